@@ -1,4 +1,4 @@
-//! Members of the control cluster and what a majority of them is.
+//! Controller (member) ids and quorum arithmetic.
 
 use std::fmt;
 
@@ -6,7 +6,7 @@ use biplane_wire::{Decode, Encode};
 
 use crate::kernel::schema::JsonSchema;
 
-/// A member's number: its Raft id, which belongs to one disk for ever. Never zero.
+/// The Raft id of a controller. It is bound to one disk permanently, and is never zero.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema)]
 #[serde(transparent)]
 pub struct MemberId(pub u64);
@@ -17,31 +17,30 @@ impl fmt::Display for MemberId {
     }
 }
 
-/// A counter that a data directory raises durably at every start of its process.
+/// A counter in the data directory that is durably incremented each time the process starts.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema,
 )]
 #[serde(transparent)]
 pub struct Incarnation(pub u64);
 
-/// The arithmetic of majorities over a fixed, configured number of voters.
+/// Majority arithmetic for a fixed number of configured voters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Quorum {
     configured: usize,
 }
 
 impl Quorum {
-    /// A quorum over `configured` voters: all that are configured, never just those that answer.
+    /// Creates a quorum. `configured` counts all configured voters, not only the reachable ones.
     pub const fn of(configured: usize) -> Self {
         Self { configured }
     }
 
-    /// The number of configured voters, n.
     pub const fn configured(self) -> usize {
         self.configured
     }
 
-    /// The fewest voters of which any two sets share one: n / 2 + 1.
+    /// Returns n / 2 + 1, the smallest size at which any two sets of voters overlap.
     pub fn majority(self) -> usize {
         if crate::kernel::mutants::active(crate::kernel::mutants::Mutant::M39HalfIsAMajority) {
             return self.configured / 2;
@@ -49,7 +48,7 @@ impl Quorum {
         self.configured / 2 + 1
     }
 
-    /// Whether `votes` are enough.
+    /// Returns whether `votes` is a majority.
     pub fn reached(self, votes: usize) -> bool {
         votes >= self.majority()
     }
@@ -60,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn two_majorities_always_meet() {
+    fn any_two_majorities_overlap() {
         for n in 1..20 {
             assert!(2 * Quorum::of(n).majority() > n, "{n}");
             assert!(Quorum::of(n).majority() <= n, "{n}");

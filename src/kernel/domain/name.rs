@@ -1,5 +1,6 @@
-//! Names of things. A name is 1–63 characters of `a–z 0–9 -`, starting and ending with a letter or
-//! digit, so that it fits a DNS label (RFC 1035, section 2.3.1, digits first allowed by RFC 1123).
+//! Validated name types. A name is 1–63 characters of `a–z 0–9 -` that starts and ends with a
+//! letter or digit, so it fits a DNS label (RFC 1035, section 2.3.1; RFC 1123 allows a leading
+//! digit).
 
 use std::borrow::Borrow;
 use std::fmt;
@@ -9,7 +10,7 @@ use biplane_wire::{Data, Decode, Decoded, Encode, Sink, Source, impl_serde};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use smol_str::SmolStr;
 
-/// Why a text is not a name.
+/// The error for a string that is not a valid name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "`{0}` is not a name: use 1 to 63 of the characters a-z 0-9 and -, with a letter or digit at both ends"
@@ -32,12 +33,11 @@ macro_rules! names {
         pub struct $name(SmolStr);
 
         impl $name {
-            /// Checks and takes a name.
+            /// Validates `text` as a name.
             pub fn new(text: &str) -> Result<Self, NameError> {
                 if is_name(text) { Ok(Self(SmolStr::new(text))) } else { Err(NameError(text.to_owned())) }
             }
 
-            /// The name as text.
             pub fn as_str(&self) -> &str {
                 &self.0
             }
@@ -103,33 +103,33 @@ macro_rules! names {
 }
 
 names! {
-    /// A plane: one of exactly two parallel copies of the stack.
+    /// The name of a plane, one of the two parallel copies of the stack.
     PlaneName
-    /// Where members and planes stand.
+    /// The name of a site, the location of controllers and planes.
     SiteName
-    /// Something users reach, with endpoints on each plane.
+    /// The name of a service, which has endpoints on each plane.
     ServiceName
-    /// Services that move together.
+    /// The name of a group of services that move together.
     GroupName
-    /// A check of a service.
+    /// The name of a service's health check.
     CheckName
-    /// A member of the control cluster.
+    /// The name of a controller.
     MemberName
-    /// A gateway: Biplane's own proxy.
+    /// The name of a gateway, Biplane's own proxy.
     GatewayName
-    /// A client of the API: a person or a program.
+    /// The name of an API client, either a person or a program.
     PrincipalName
-    /// Who acts for a plane under a lease: an agent or a gateway.
+    /// The name of a lease holder: an agent or a gateway.
     HolderName
-    /// A machine: what a fencing device cuts off.
+    /// The name of a machine that a fencing device can cut off.
     HostName
-    /// Somebody who is told of alarms: a webhook or a program.
+    /// The name of an alarm receiver: a webhook or a program.
     NotifyName
-    /// A fencing device: what cuts hosts off.
+    /// The name of a fencing device.
     DeviceName
-    /// A time at which nothing moves by itself.
+    /// The name of a freeze, a period without automatic switchovers.
     FreezeName
-    /// A safety rule over groups.
+    /// The name of a safety rule that spans groups.
     RuleName
 }
 

@@ -1,11 +1,12 @@
-//! What was probably meant by a word that nobody knows.
+//! "Did you mean" suggestions for misspelled words.
 
-/// Most known words that are compared with an unknown one.
+/// Maximum number of known words that are compared with a misspelled word.
 const CANDIDATES: usize = 1_000;
-/// Most characters of an unknown word for which a suggestion is searched.
+/// Maximum length, in characters, of a misspelled word that gets a suggestion.
 const LONGEST: usize = 64;
 
-/// The known word nearest to this one, if it is near: at most two edits, and fewer than half of the word.
+/// Returns the known word closest to `word`, if it differs by at most two edits and by fewer edits
+/// than half the length of `word`.
 pub fn nearest<'w>(word: &str, known: impl IntoIterator<Item = &'w str>) -> Option<&'w str> {
     let length = word.chars().count();
     if length > LONGEST {
@@ -20,7 +21,8 @@ pub fn nearest<'w>(word: &str, known: impl IntoIterator<Item = &'w str>) -> Opti
         .map(|(_, candidate)| candidate)
 }
 
-/// Edits between two words: a character more, less or other, and two neighbours that changed places (optimal string alignment).
+/// Returns the edit distance (optimal string alignment). An edit inserts, deletes or replaces a
+/// character, or swaps two adjacent ones.
 fn distance(a: &str, b: &str) -> usize {
     let (a, b): (Vec<char>, Vec<char>) = (a.chars().collect(), b.chars().collect());
     let first: Vec<usize> = (0..=b.len()).collect();
@@ -44,7 +46,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_slip_is_understood_and_a_stranger_is_not() {
+    fn suggests_for_typos_but_not_for_unrelated_words() {
         let known = ["interval", "timeout", "fall", "id"];
         for (word, meant) in [
             ("intervall", Some("interval")),
@@ -62,16 +64,16 @@ mod tests {
     }
 
     #[test]
-    fn so_many_words_are_compared_and_no_further_one() {
+    fn candidates_beyond_the_limit_are_ignored() {
         let strangers = |count: usize| std::iter::repeat_n("stranger", count).chain(["interval"]);
         assert_eq!(nearest("intervall", strangers(CANDIDATES - 1)), Some("interval"));
         assert_eq!(nearest("intervall", strangers(CANDIDATES)), None);
     }
 
     #[test]
-    fn a_word_of_so_many_characters_is_worth_a_guess_and_a_longer_one_is_not() {
+    fn word_over_the_length_limit_gets_no_suggestion() {
         for (length, guessed) in [(LONGEST, true), (LONGEST + 1, false)] {
-            // Of two bytes each: characters count.
+            // `ä` takes two bytes, and the limit counts characters.
             let (word, meant) = ("ä".repeat(length), "ä".repeat(length - 1));
             let known = [meant.as_str()];
             assert_eq!(nearest(&word, known), guessed.then_some(meant.as_str()), "{length}");

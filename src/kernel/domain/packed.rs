@@ -1,10 +1,10 @@
-//! Plain data with many bytes in it, inside JSON: its compact form as hexadecimal text.
+//! Embeds a byte-heavy value in JSON as the hex string of its binary encoding. Use it with
+//! `#[serde(with)]`.
 
 use biplane_wire::{Data, Decode, Decoded, Encode, Sink, Source, binary};
 
 use super::bits::hex;
 
-/// For `#[serde(with)]`.
 pub fn encode(value: &impl Encode, to: Sink<'_>) {
     match binary::to_vec(value) {
         Ok(bytes) => to(Data::Text(&hex(&bytes))),
@@ -12,7 +12,6 @@ pub fn encode(value: &impl Encode, to: Sink<'_>) {
     }
 }
 
-/// For `#[serde(with)]`.
 pub fn decode<T: Decode>(from: &mut dyn Source) -> Decoded<T> {
     let bytes = from.parse("a string", from_hex)?;
     from.checked(binary::from_bytes(&bytes))

@@ -1,4 +1,4 @@
-//! One probe: what to ask, and what came back.
+//! The target, request and result of a probe, which is one run of a health check.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -9,24 +9,25 @@ use biplane_wire::{Data, Decode, Encode, Sink, impl_serde};
 use super::{Moment, ProbeKind};
 use crate::kernel::schema::JsonSchema;
 
-/// A host and a port. The host is an address or a DNS name; names are resolved at each probe.
+/// A host and a port. The host is an IP address or a DNS name, which is resolved for each probe.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Decode, JsonSchema)]
 #[serde(try_from = "String")]
 #[schemars(into = "String")]
 pub struct Endpoint {
     /// An IP address, or a DNS name without a trailing dot.
     pub host: String,
-    /// The port.
+    /// The port number.
     pub port: u16,
 }
 
 impl Endpoint {
-    /// The host as an address, if it is one.
+    /// Returns the host as an IP address, or `None` if it is a DNS name.
     pub fn ip(&self) -> Option<IpAddr> {
         self.host.parse().ok()
     }
 
-    /// As a request names it: without the port that goes without saying.
+    /// Returns the authority for an HTTP request. The default port is omitted, except after an IPv6
+    /// address.
     pub fn authority(&self, tls: bool) -> String {
         let usual_port = if tls { 443 } else { 80 };
         if self.port == usual_port && !self.host.contains(':') {
@@ -75,48 +76,46 @@ impl TryFrom<String> for Endpoint {
     }
 }
 
-/// What is probed: two checks with equal targets are probed once.
+/// The full description of a probe. Health checks with equal targets share one probe.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub struct ProbeTarget {
-    /// Where.
     pub endpoint: Endpoint,
-    /// How.
     pub kind: ProbeKind,
-    /// The whole probe must end within this.
+    /// Timeout for the whole probe.
     pub timeout: Duration,
 }
 
-/// Numbers the probes that one process started; never reused in a process.
+/// The sequence number of a probe. A process never reuses one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 #[serde(transparent)]
 pub struct ProbeId(pub u64);
 
-/// "Probe this now."
+/// The kernel's request to run a probe immediately.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ProbeOrder {
-    /// Echoed by the result.
+    /// An id that the result echoes.
     pub id: ProbeId,
-    /// What to ask.
     pub target: std::sync::Arc<ProbeTarget>,
 }
 
-/// Why a probe failed.
+/// The reason a probe failed.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[serde(rename_all = "kebab-case")]
 pub enum ProbeFault {
-    /// Nobody listens there.
+    /// The connection was refused.
     Refused,
-    /// Not done within the timeout.
+    /// The probe did not finish within its timeout.
     TimedOut,
-    /// The name does not resolve; the text says why.
+    /// Name resolution failed, with the given error.
     Unresolved(String),
-    /// The connection broke; the text says how.
+    /// The connection broke, with the given error.
     Broken(String),
-    /// The TLS handshake failed; the text says why.
+    /// The TLS handshake failed, with the given error.
     Tls(String),
-    /// An answer, but not the demanded one; the text says what was seen and what was demanded.
+    /// The response was not the expected one. The text describes both.
     WrongAnswer(String),
-    /// This node could not probe (out of sockets, over its limit): says nothing about the target.
+    /// This node could not run the probe (out of sockets, or over its limit). This is no evidence
+    /// about the target.
     NotProbed(String),
 }
 
@@ -134,38 +133,35 @@ impl fmt::Display for ProbeFault {
     }
 }
 
-/// Where a probe's time went; zero for a stage that was not reached.
+/// The duration of each stage of a probe. A stage that was not reached is zero.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct ProbeTimings {
-    /// Until connected.
+    /// Time to establish the connection.
     pub connect: Duration,
-    /// Of the TLS handshake.
+    /// Duration of the TLS handshake.
     pub tls: Duration,
-    /// From the request to the first byte of the answer.
+    /// Time from the request to the first byte of the response.
     pub first_byte: Duration,
-    /// The whole probe.
+    /// Duration of the whole probe.
     pub total: Duration,
 }
 
-/// What came of a probe.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ProbeResult {
-    /// Of the order.
+    /// The id of the `ProbeOrder`.
     pub id: ProbeId,
-    /// When it began, on this process's clock, read before the first packet left.
+    /// Start time on this process's clock, read before the first packet was sent.
     pub began: Moment,
-    /// Passed, or why not.
     pub outcome: Result<(), ProbeFault>,
-    /// Where its time went.
     pub timings: ProbeTimings,
 }
 
-/// One sample of a query's result.
+/// One sample from the result of a metrics query.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct MetricSample {
-    /// The values of the two labels that were asked for; empty for a label that it lacks.
+    /// The values of the two requested labels. A missing label is empty.
     pub labels: [String; 2],
-    /// Its value in millionths; none if that is not a number, or negative.
+    /// The value in millionths, or `None` if it is negative or not a number.
     pub millionths: Option<u64>,
 }
 
@@ -174,7 +170,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn endpoints_read_back_as_written() {
+    fn endpoints_round_trip_and_invalid_ones_are_rejected() {
         for text in ["192.0.2.1:80", "[2001:db8::1]:443", "shop.example:8080"] {
             let endpoint = Endpoint::try_from(text.to_owned()).expect("a good endpoint");
             assert_eq!(endpoint.to_string(), text);

@@ -1,94 +1,86 @@
-//! How a target is probed: what is asked, and what is demanded of the answer.
+//! The kinds of probe, each with its request and the response that it expects.
 
 use biplane_wire::{Decode, Encode};
 
 use super::{Decimal, PlaneName, RequestFields};
 
-/// The ruleset of which members know authorities, request fields, HTTP/2 and several statuses.
+/// First ruleset that supports custom CAs, request headers, the choice of HTTP version and several
+/// status ranges in health checks.
 const FIELDS_SINCE: u32 = 8;
 
-/// What an HTTP probe asks and demands.
+/// The request and expected response of an HTTP probe.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub struct HttpProbe {
     /// Path and query, starting with `/`.
     pub path: String,
-    /// The `Host` header; the endpoint's host when empty.
+    /// The `Host` header. If empty, the endpoint's host is used.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub host: String,
-    /// Whether to speak TLS.
     #[serde(default)]
     pub tls: bool,
-    /// With TLS: whether the certificate must be good for the host.
+    /// Whether the TLS certificate must be valid for the host.
     #[serde(default)]
     pub tls_verify: bool,
-    /// Lowest and highest status that pass.
+    /// The inclusive range of status codes that pass.
     pub status: (u16, u16),
-    /// A text that the first 64 KiB of the body must contain; none demanded when empty.
+    /// Text that the first 64 KiB of the body must contain. If empty, the body is not checked.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub body_contains: String,
-    /// A header that must be there (lower case), with this value unless empty.
+    /// The lower-case name and the value of a required response header. An empty value matches any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub header: Option<(String, String)>,
-    /// Further ranges of statuses that pass.
+    /// Additional ranges of status codes that pass.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub also: Vec<(u16, u16)>,
-    /// Whether to ask in HTTP/2 and nothing else, or in HTTP/1.1 and nothing else. When absent the server chooses.
+    /// `Some(true)` forces HTTP/2 and `Some(false)` forces HTTP/1.1. With `None`, the server
+    /// chooses.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub http2: Option<bool>,
-    /// The only authorities that are trusted, as PEM, or the absolute path of a file with them that each node reads; those of
-    /// the node's system when empty.
+    /// The only trusted CAs, as PEM or as the absolute path of a PEM file on each node. If empty,
+    /// the node's system CAs are used.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub ca: String,
-    /// What is sent beside the question.
+    /// Extra request headers and credentials.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fields: Option<Box<RequestFields>>,
 }
 
-/// What a TLS probe demands of a certificate.
+/// The certificate requirements of a TLS probe.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub struct TlsProbe {
-    /// The server name that is asked for (RFC 6066, section 3); the endpoint's host when empty.
+    /// The SNI server name (RFC 6066, section 3). If empty, the endpoint's host is used.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub host: String,
-    /// Whether the certificate must be good for that name and come from an authority that the node trusts.
+    /// Whether the certificate must be valid for that name and issued by a trusted CA.
     #[serde(default)]
     pub tls_verify: bool,
-    /// Whole days that the server's own certificate must still be good for; zero: it must not have expired.
+    /// Minimum remaining validity of the leaf certificate, in whole days. With zero, it only must
+    /// not have expired.
     pub days: u32,
-    /// The only authorities that are trusted, as PEM, or the absolute path of a file with them that each node reads; those of
-    /// the node's system when empty.
+    /// The only trusted CAs, as PEM or as the absolute path of a PEM file on each node. If empty,
+    /// the node's system CAs are used.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub ca: String,
 }
 
-/// The types of record that a DNS probe asks for.
+/// The record types that a DNS probe can query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 #[serde(rename_all = "UPPERCASE")]
 pub enum DnsType {
-    /// IPv4 addresses.
     A,
-    /// IPv6 addresses.
     Aaaa,
-    /// Authorities that may sign for the name.
     Caa,
-    /// The name that stands for this one.
     Cname,
-    /// Mail servers.
     Mx,
-    /// Name servers.
     Ns,
-    /// The name of an address.
     Ptr,
-    /// The head of a zone.
     Soa,
-    /// Hosts and ports of a service.
     Srv,
-    /// Texts.
     Txt,
 }
 
 impl DnsType {
-    /// Every one with its name.
+    /// All record types with their names, in declaration order.
     pub const ALL: [(&str, Self); 10] = [
         ("A", Self::A),
         ("AAAA", Self::Aaaa),
@@ -102,113 +94,109 @@ impl DnsType {
         ("TXT", Self::Txt),
     ];
 
-    /// Its name.
     pub const fn name(self) -> &'static str {
         Self::ALL[self as usize].0
     }
 }
 
-/// What a DNS probe asks and demands: NOERROR and a record of the type.
+/// The query of a DNS probe. The probe requires NOERROR and a record of the queried type.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub struct DnsProbe {
-    /// The name, lower case, without a trailing dot.
+    /// The name to query, in lower case and without a trailing dot.
     pub name: String,
-    /// The type.
     #[serde(rename = "type")]
     pub record: DnsType,
-    /// What one of the records must be (addresses) or contain (others, as a zone file shows them); none
-    /// demanded when empty.
+    /// Text that one record must equal (for addresses) or contain (for other types, in zone file
+    /// format). If empty, any record passes.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub contains: String,
 }
 
-/// What a gRPC probe asks of the standard health service: SERVING is demanded.
+/// A probe of the standard gRPC health service. The probe requires the status SERVING.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub struct GrpcProbe {
-    /// The service that is asked about; the server as a whole when empty.
+    /// The service to check. If empty, the server as a whole is checked.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub service: String,
-    /// The authority of the request; the endpoint when empty.
+    /// The authority of the request. If empty, the endpoint is used.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub host: String,
-    /// Whether to speak TLS.
     #[serde(default)]
     pub tls: bool,
-    /// With TLS: whether the certificate must be good for the host.
+    /// Whether the TLS certificate must be valid for the host.
     #[serde(default)]
     pub tls_verify: bool,
-    /// The only authorities that are trusted, as PEM, or the absolute path of a file with them that each node reads; those of
-    /// the node's system when empty.
+    /// The only trusted CAs, as PEM or as the absolute path of a PEM file on each node. If empty,
+    /// the node's system CAs are used.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub ca: String,
-    /// What is sent beside the question.
+    /// Extra request headers and credentials.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fields: Option<Box<RequestFields>>,
 }
 
-/// What a Prometheus probe asks and demands of every sample of the answer, which must have one at least.
+/// A Prometheus query. The result must have at least one sample, and every sample must be within
+/// the bounds.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub struct PrometheusProbe {
-    /// In PromQL; gives a scalar or an instant vector.
+    /// A PromQL expression that yields a scalar or an instant vector.
     pub query: String,
-    /// Each sample must be greater.
+    /// Exclusive lower bound for each sample.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub above: Option<Decimal>,
-    /// Each sample must be less. One of the two bounds is there.
+    /// Exclusive upper bound for each sample. At least one of the two bounds is set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub below: Option<Decimal>,
-    /// Of the API for instant queries, starting with `/`.
+    /// The path of the instant query API, starting with `/`.
     pub path: String,
-    /// The `Host` header; the endpoint's host when empty.
+    /// The `Host` header. If empty, the endpoint's host is used.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub host: String,
-    /// Whether to speak TLS.
     #[serde(default)]
     pub tls: bool,
-    /// With TLS: whether the certificate must be good for the host.
+    /// Whether the TLS certificate must be valid for the host.
     #[serde(default)]
     pub tls_verify: bool,
-    /// The only authorities that are trusted, as PEM, or the absolute path of a file with them that each node reads; those of
-    /// the node's system when empty.
+    /// The only trusted CAs, as PEM or as the absolute path of a PEM file on each node. If empty,
+    /// the node's system CAs are used.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub ca: String,
-    /// What is sent beside the question.
+    /// Extra request headers and credentials.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fields: Option<Box<RequestFields>>,
 }
 
-/// A program that a probe runs: exit status 0 is demanded.
+/// A probe that runs a program and requires exit status 0.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub struct ExecProbe {
-    /// An absolute path. It runs only on nodes that allow its directory.
+    /// The absolute path of the program. It runs only on nodes that allow its directory.
     pub program: String,
-    /// What it is given, without its name; no shell reads it.
+    /// The arguments, without the program name. They do not pass through a shell.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub args: Vec<String>,
 }
 
-/// The kinds of probe.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 #[serde(rename_all = "lowercase")]
 pub enum ProbeKind {
-    /// Connect, then close.
+    /// A TCP connection that is opened and closed.
     Tcp,
     /// One HTTP GET on a fresh connection.
     Http(HttpProbe),
-    /// One TLS handshake, and a look at the certificate.
+    /// One TLS handshake and a check of the certificate.
     Tls(TlsProbe),
-    /// One DNS question.
+    /// One DNS query.
     Dns(DnsProbe),
     /// One call of `grpc.health.v1.Health/Check`.
     Grpc(GrpcProbe),
-    /// One instant query of a Prometheus.
+    /// One Prometheus instant query.
     Prometheus(PrometheusProbe),
     /// One run of a program.
     Exec(ExecProbe),
 }
 
 impl ProbeKind {
-    /// Its word in cluster files and metrics.
+    /// Returns the name of this kind in cluster files and metrics.
     pub const fn word(&self) -> &'static str {
         match self {
             Self::Tcp => "tcp",
@@ -221,7 +209,7 @@ impl ProbeKind {
         }
     }
 
-    /// The check of one plane: `${plane}` in the expected body or header becomes the plane's name.
+    /// Returns a copy in which `${plane}` in the expected body or header is replaced by `plane`.
     #[must_use]
     pub fn for_plane(&self, plane: &PlaneName) -> Self {
         let mut kind = self.clone();
@@ -234,17 +222,19 @@ impl ProbeKind {
         kind
     }
 
-    /// Whether two checks expect different answers, so that passing one tells a plane from the other.
+    /// Returns whether the two checks expect different responses, so that a pass identifies the
+    /// plane.
     pub fn expects_other_answer(&self, other: &Self) -> bool {
         let (Self::Http(one), Self::Http(other)) = (self, other) else { return false };
         one.body_contains != other.body_contains || one.header != other.header
     }
 
-    /// The network round trips that one probe may need. TLS counts as two, as in TLS 1.2.
+    /// Returns the number of network round trips that one probe may need. TLS counts as two, as in
+    /// TLS 1.2.
     pub const fn round_trips(&self) -> u32 {
         match self {
             Self::Tcp => 1,
-            // A truncated DNS answer is requested again over TCP.
+            // A query whose DNS response is truncated is repeated over TCP.
             Self::Tls(_) | Self::Dns(_) => 3,
             Self::Http(HttpProbe { tls, .. })
             | Self::Grpc(GrpcProbe { tls, .. })
@@ -260,12 +250,13 @@ impl ProbeKind {
         }
     }
 
-    /// Whether a probe begins with a TCP handshake of its own, which measures the round trip to the target.
+    /// Returns whether the probe starts with its own TCP handshake, which measures the round-trip
+    /// time to the target.
     pub const fn connects(&self) -> bool {
         !matches!(self, Self::Dns(_) | Self::Exec(_))
     }
 
-    /// The lowest ruleset whose members can read it in the log.
+    /// Returns the lowest ruleset under which controllers can read this probe from the log.
     pub fn needs_ruleset(&self) -> u32 {
         let with_more = match self {
             Self::Http(http) => !http.also.is_empty() || http.http2.is_some(),
@@ -278,7 +269,8 @@ impl ProbeKind {
         }
     }
 
-    /// The authorities that it trusts, as [`HttpProbe::ca`] has them; empty where it trusts those of the system, or needs none.
+    /// Returns the trusted CAs in the format of [`HttpProbe::ca`]. Empty if the probe uses the
+    /// system CAs or needs none.
     pub fn ca(&self) -> &str {
         match self {
             Self::Http(http) => &http.ca,
@@ -289,7 +281,7 @@ impl ProbeKind {
         }
     }
 
-    /// What it sends beside its question.
+    /// Returns the extra request headers and credentials, if any.
     pub fn fields(&self) -> Option<&RequestFields> {
         match self {
             Self::Http(http) => http.fields.as_deref(),
@@ -306,7 +298,7 @@ mod tests {
     use crate::kernel::domain::{BasicAuth, FieldValue};
 
     #[test]
-    fn kinds_are_written_as_committed() {
+    fn json_format_of_probe_kinds_is_stable() {
         let decimal = |text: &str| Decimal::try_from(text.to_owned()).ok();
         let dns = DnsProbe {
             name: "a.example".to_owned(),
@@ -352,7 +344,7 @@ mod tests {
     }
 
     #[test]
-    fn what_an_older_member_does_not_know_is_absent_when_unused_and_needs_its_ruleset() {
+    fn newer_http_options_are_omitted_when_unset_and_need_ruleset_8() {
         let plain = HttpProbe { path: "/".to_owned(), status: (200, 299), ..HttpProbe::default() };
         let json = r#"{"http":{"path":"/","tls":false,"tls_verify":false,"status":[200,299]}}"#;
         assert_eq!(serde_json::to_string(&ProbeKind::Http(plain.clone())).expect("writes"), json);
@@ -383,7 +375,7 @@ mod tests {
     }
 
     #[test]
-    fn types_have_their_own_names() {
+    fn dns_type_names_match_their_json_form() {
         for (name, record) in DnsType::ALL {
             assert_eq!(record.name(), name);
             assert_eq!(serde_json::to_string(&record).expect("writes"), format!("\"{name}\""));

@@ -1,4 +1,4 @@
-//! Numbers of things that the log creates.
+//! Ids that derive from the position of an entry in the replicated log.
 
 use std::fmt;
 use std::str::FromStr;
@@ -7,7 +7,7 @@ use biplane_wire::{Data, Decode, Decoded, Encode, Sink, Source, impl_serde};
 
 use crate::kernel::schema::JsonSchema;
 
-/// A question: the (term, index) of the log entry that asked it.
+/// The id of a confirmation round (question): the term and index of the log entry that opened it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct QuestionId {
     /// Raft term of the entry.
@@ -22,13 +22,14 @@ impl fmt::Display for QuestionId {
     }
 }
 
-/// A switchover: the index of the log entry that decided it, and its place among that entry's.
+/// The id of a switchover: the index of the log entry that decided it, and its position among the
+/// switchovers of that entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, JsonSchema)]
 #[schemars(into = "String", try_from = "String")]
 pub struct SwitchoverId {
     /// Raft index of the entry.
     pub index: u64,
-    /// 0 for the first switchover that the entry decided.
+    /// Zero-based position among the switchovers that the entry decided.
     pub nth: u32,
 }
 
@@ -57,7 +58,7 @@ macro_rules! numbered {
         pub struct $name {
             /// Raft index of the entry.
             pub index: u64,
-            /// 0 for the first of its kind in the entry.
+            /// Zero-based position among the ids of this kind that the entry created.
             pub nth: u32,
         }
 
@@ -94,23 +95,23 @@ macro_rules! numbered {
 }
 
 numbered! {
-    /// An event: the index of the log entry that made it happen, and its place among that entry's.
+    /// The id of an event: the index of the log entry that caused it, and its position among the
+    /// events of that entry.
     EventId = 'e', "an event", "e120-0";
-    /// A question to a person, whether a group may be moved.
+    /// The id of an approval request (ask), which lets an operator decide whether a group moves.
     AskId = 'p', "an ask", "p120-0";
-    /// An alarm, from when it is raised until it is cleared.
+    /// The id of an alarm, valid from when the alarm is raised until it is cleared.
     AlarmId = 'a', "an alarm", "a120-0";
-    /// A drill.
     DrillId = 'd', "a drill", "d120-0";
-    /// A plane that is left by all.
+    /// The id of an evacuation, in which all groups leave a plane.
     EvacuationId = 'v', "an evacuation", "v120-0";
-    /// A shift.
+    /// The id of a gradual shift.
     ShiftId = 'g', "a shift", "g120-0";
-    /// An outage of one group.
+    /// The id of an outage of one group.
     OutageId = 'o', "an outage", "o120-0";
 }
 
-/// Why a text is not an id.
+/// The error for a string that is not a valid id.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("`{text}` is not the id of {what}, such as {example}")]
 pub struct IdError {
@@ -124,9 +125,10 @@ fn two_numbers<A: FromStr, B: FromStr>(text: &str, first: char, between: char) -
     Some((a.parse().ok()?, b.parse().ok()?))
 }
 
-/// An id as its text, made on the stack: a state holds thousands of them, and is written whole for each of its digests.
+/// Encodes an id as text without allocating. The state holds thousands of ids and is encoded in
+/// full for each digest.
 fn write_id(to: Sink<'_>, (letter, first): (char, u64), (between, second): (char, u64)) {
-    // Two signs, and two numbers of up to twenty digits.
+    // Room for the prefix, the separator and two numbers of up to twenty digits.
     let mut text = [0; 42];
     let mut at = text.len();
     for (sign, mut number) in [(between, second), (letter, first)] {
@@ -199,7 +201,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ids_read_back_as_written() {
+    fn ids_round_trip_and_wrong_prefixes_are_rejected() {
         let q = QuestionId { term: 3, index: 120 };
         let s = SwitchoverId { index: 120, nth: 2 };
         assert_eq!(q.to_string().parse(), Ok(q));

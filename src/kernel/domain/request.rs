@@ -1,5 +1,5 @@
-//! What a check sends beside its question: header fields and a user. Secrets are named by the file that holds them, so
-//! that their values never enter the log.
+//! Extra headers and credentials that a health check sends. Secrets are referenced by file path, so
+//! their values never enter the log.
 
 use biplane_wire::decode::{Found, Want};
 use biplane_wire::shape::{Names, Presence, Record};
@@ -7,16 +7,16 @@ use biplane_wire::{Data, Decode, Decoded, Encode, Sink, Source, impl_serde};
 
 use crate::kernel::domain::sorted::SortedMap;
 
-/// The value of a header field that a check sends.
+/// The value of a request header that a health check sends.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum FieldValue {
-    /// This text.
+    /// A literal value.
     Text(String),
-    /// What a file holds. Each node reads its own.
+    /// The contents of a file, which each node reads locally.
     File {
         /// An absolute path.
         file: String,
-        /// Sent before it, for example `Bearer `.
+        /// Text to send before the contents, for example `Bearer `.
         prefix: String,
     },
 }
@@ -30,7 +30,7 @@ const FILE: Record = Record {
 
 impl_serde!(FieldValue);
 
-/// Without the name of the variant.
+/// Encodes the value untagged, without the variant name.
 impl Encode for FieldValue {
     fn encode(&self, to: Sink<'_>) {
         match self {
@@ -55,28 +55,26 @@ impl Decode for FieldValue {
     }
 }
 
-/// A user and a password (RFC 7617).
+/// Credentials for HTTP Basic authentication (RFC 7617).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub struct BasicAuth {
-    /// The user.
     pub user: String,
-    /// The absolute path of the file that holds the password. Each node reads its own.
+    /// The absolute path of the password file, which each node reads locally.
     pub password_file: String,
 }
 
-/// What a check sends beside its question.
+/// Extra headers and credentials for the request of a health check.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub struct RequestFields {
-    /// Header fields by their names, which are lower case.
+    /// Headers by lower-case name.
     #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
     pub headers: SortedMap<String, FieldValue>,
-    /// Who asks.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub basic_auth: Option<BasicAuth>,
 }
 
 impl RequestFields {
-    /// The files that hold its secrets.
+    /// Returns the paths of all files from which secrets are read.
     pub fn secret_files(&self) -> impl Iterator<Item = &str> {
         let of_headers = self.headers.values().filter_map(|value| match value {
             FieldValue::Text(_) => None,

@@ -5,22 +5,22 @@ use std::time::Duration;
 
 use biplane_wire::{Decode, Encode};
 
-/// The smallest of the last measurements. Queues, retransmissions and busy hosts only add time, so the minimum is closest to
-/// the distance.
+/// An estimator that takes the minimum of the latest measurements. Queues, retransmissions and busy
+/// hosts only add delay, so the minimum is closest to the true network latency.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct RoundTrip(VecDeque<Duration>);
 
 impl RoundTrip {
-    /// The longest round trip between sites that the default timers are made for.
+    /// Longest round-trip time between sites that the default timers are designed for.
     pub const SUPPORTED: Duration = Duration::from_millis(300);
-    /// Timeouts allow for round trips up to this. A longer one is congestion or loss, which must not hide a failure.
+    /// Longest round-trip time that timeouts allow for. Anything longer is congestion or loss,
+    /// which must not hide a failure.
     pub const ALLOWED: Duration = Duration::from_millis(400);
-    /// Timeouts ignore round trips below this.
+    /// Round-trip times below this value do not extend timeouts.
     pub const NEGLIGIBLE: Duration = Duration::from_millis(5);
-    /// Measurements that are kept.
+    /// Number of recent round-trip measurements that are retained.
     const SAMPLES: usize = 4;
 
-    /// Adds a measurement.
     pub fn add(&mut self, measured: Duration) {
         if self.is_settled() {
             self.0.pop_front();
@@ -28,22 +28,23 @@ impl RoundTrip {
         self.0.push_back(measured);
     }
 
-    /// The estimate; none before the first measurement.
+    /// Returns the estimate, or `None` before the first measurement.
     pub fn get(&self) -> Option<Duration> {
         self.0.iter().min().copied()
     }
 
-    /// Whether there are enough measurements that one late answer does not distort the estimate.
+    /// Returns whether there are enough measurements that one slow response cannot distort the
+    /// estimate.
     pub fn is_settled(&self) -> bool {
         self.0.len() >= Self::SAMPLES
     }
 
-    /// What a timeout adds for one round trip that was measured as `measured`.
+    /// Returns the time to add to a timeout for one round trip of the `measured` length.
     pub fn allowance(measured: Duration) -> Duration {
         if measured < Self::NEGLIGIBLE { Duration::ZERO } else { measured.min(Self::ALLOWED) }
     }
 
-    /// The shortest timeout that reliably fits one round trip.
+    /// Returns the shortest timeout that reliably covers one round trip.
     pub fn with_margin(round_trip: Duration) -> Duration {
         round_trip + round_trip / 4
     }
@@ -58,7 +59,7 @@ mod tests {
     }
 
     #[test]
-    fn a_late_answer_is_ignored_and_a_longer_path_is_learned() {
+    fn estimate_ignores_outliers_and_follows_a_lasting_increase() {
         let mut round_trip = RoundTrip::default();
         assert_eq!(round_trip.get(), None);
         [900, 20, 700].into_iter().for_each(|it| round_trip.add(ms(it)));
@@ -68,7 +69,7 @@ mod tests {
     }
 
     #[test]
-    fn the_allowance_is_zero_on_a_lan_and_has_a_limit() {
+    fn allowance_is_zero_on_a_lan_and_is_capped() {
         assert_eq!([2, 80, 1300].map(|it| RoundTrip::allowance(ms(it))), [0, 80, 400].map(ms));
     }
 }

@@ -1,24 +1,24 @@
-//! Where a group's users are sent.
+//! The route of a group, which decides the plane that its users are sent to.
 
 use biplane_wire::{Decode, Encode};
 
 use super::{Epoch, PlaneName};
 use crate::kernel::schema::JsonSchema;
 
-/// The route of a group: the plane that serves it, as of an epoch.
+/// The route of a group: its active plane and an epoch.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Route {
     /// The plane that users are sent to.
     pub plane: PlaneName,
-    /// Raised by every change of the others.
+    /// The epoch, which is raised whenever `plane` or `share` changes.
     pub epoch: Epoch,
-    /// While the group is shifted: of a hundred users so many are sent to the other plane.
+    /// During a gradual shift, the percentage of users that is sent to the other plane.
     #[serde(default, skip_serializing_if = "is_none")]
     pub share: u8,
 }
 
 impl Route {
-    /// One that sends all users to a plane.
+    /// Returns a route that sends all users to `plane`.
     pub const fn whole(plane: PlaneName, epoch: Epoch) -> Self {
         Self { plane, epoch, share: 0 }
     }

@@ -8,7 +8,7 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use super::reason::{Reason, Reasons};
 use super::sorted::{SortedMap, SortedSet};
 
-/// The API shows a field of this type only after [`Reasons::render`].
+/// The schema is a string, because the API exposes a `Reason` field only after [`Reasons::render`].
 impl JsonSchema for Reason {
     fn inline_schema() -> bool {
         true

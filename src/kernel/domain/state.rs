@@ -1,4 +1,4 @@
-//! What one observer says of one service on one plane.
+//! The health of one service on one plane, as seen by one observer.
 
 use std::convert::Infallible;
 use std::fmt;
@@ -7,28 +7,29 @@ use biplane_wire::{Data, Decode, Decoded, Encode, Sink, Source, impl_serde};
 
 use crate::kernel::schema::JsonSchema;
 
-/// The state of a (service, plane) as an observer reports it or as its ballot says.
+/// The health of a service on a plane, according to an observer's report or health vote.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema,
 )]
 pub enum HealthState {
-    /// Not known: cold start, restart, or no probe that answers the question. Counts for nothing.
+    /// There is no evidence: after a start or restart, or without a probe that is valid for the
+    /// confirmation round. This state is not counted.
     #[default]
     #[serde(rename = "unknown")]
     Unknown,
-    /// The service's expression holds and every check passes in good time.
+    /// The service's health expression holds, and every check passes within its latency limit.
     #[serde(rename = "up")]
     Up,
-    /// The expression holds, but a check fails or is slower than its bound.
+    /// The health expression holds, but a check fails or exceeds its latency limit.
     #[serde(rename = "degraded")]
     Degraded,
-    /// The expression does not hold.
+    /// The health expression does not hold.
     #[serde(rename = "down")]
     Down,
 }
 
 impl HealthState {
-    /// One character, as written into the log: `u`, `g`, `d`, `?`.
+    /// Returns the character that represents the state in the log: `u`, `g`, `d` or `?`.
     pub const fn letter(self) -> char {
         match self {
             Self::Unknown => '?',
@@ -38,7 +39,7 @@ impl HealthState {
         }
     }
 
-    /// The state that a letter stands for; every other letter means unknown.
+    /// The inverse of `letter`. Any other character yields `Unknown`.
     pub const fn from_letter(letter: char) -> Self {
         match letter {
             'u' => Self::Up,
@@ -60,12 +61,12 @@ impl fmt::Display for HealthState {
     }
 }
 
-/// The states of one service on the two planes, in the order in which the cluster lists its planes.
-/// Written as two letters, so that ten thousand of them fit a log entry: `"du"`.
+/// The states of one service on both planes, in the configured order of the planes. It is encoded
+/// as two letters, such as `"du"`, so that ten thousand pairs fit in a log entry.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct StatePair(pub [HealthState; 2]);
 
-/// Without a text of its own for each: a state holds thousands.
+/// Encodes without allocating, because the replicated state holds thousands of pairs.
 impl Encode for StatePair {
     fn encode(&self, to: Sink<'_>) {
         let mut letters = [0; 2];
@@ -103,7 +104,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_pair_reads_back_as_written() {
+    fn state_pair_round_trips_through_text() {
         use HealthState::{Degraded, Down, Unknown, Up};
         for a in [Unknown, Up, Degraded, Down] {
             for b in [Unknown, Up, Degraded, Down] {

@@ -1,5 +1,5 @@
-//! Time as a value. Nothing here reads a clock: a [`Moment`] is made by `runtime/clock.rs` from a
-//! real clock, or by `sim` from a number.
+//! Time types. This module reads no clock: `runtime/clock.rs` creates each [`Moment`] from a real
+//! clock, and `sim` from simulated time.
 
 use std::fmt;
 use std::ops::Add;
@@ -17,22 +17,20 @@ use crate::kernel::schema::JsonSchema;
 pub struct Moment(u64);
 
 impl Moment {
-    /// The start of this clock.
+    /// The start of the clock.
     pub const ZERO: Self = Self(0);
-    /// Later than every other moment: "never".
+    /// A moment later than all others, used to mean "never".
     pub const NEVER: Self = Self(u64::MAX);
 
-    /// A moment `micros` microseconds after the clock's start.
     pub const fn from_micros(micros: u64) -> Self {
         Self(micros)
     }
 
-    /// Microseconds since the clock's start.
     pub const fn as_micros(self) -> u64 {
         self.0
     }
 
-    /// How long after `earlier` this is; zero if it is not after.
+    /// Returns the time elapsed since `earlier`, saturating at zero.
     pub const fn since(self, earlier: Self) -> Duration {
         Duration::from_micros(self.0.saturating_sub(earlier.0))
     }
@@ -47,31 +45,32 @@ impl Add<Duration> for Moment {
     }
 }
 
-/// Why a machine wants to be woken: every wake-up carries its reason.
+/// The reason for a wake-up that a state machine requests. Every wake-up has one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 #[serde(rename_all = "kebab-case")]
 pub enum Timer {
-    /// Consensus counts one tick.
+    /// A Raft tick is due.
     ConsensusTick,
     /// A probe is due.
     Probe,
-    /// An observer tells the leader that it lives, and which reports it holds.
+    /// An observer sends the leader a heartbeat, which identifies its current reports.
     Heartbeat,
-    /// The leader looks for observers that fell silent.
+    /// The leader checks for observers that have gone silent.
     ObserverSilence,
-    /// The leader writes the time into the log, because a ledger timer is open.
+    /// The leader writes the time to the log, because a ledger timer is pending.
     LedgerTick,
-    /// A step of a switchover has a deadline.
+    /// A switchover step reaches its deadline.
     SwitchoverStep,
-    /// A client's request runs out of time.
+    /// A client request times out.
     Request,
-    /// A persist has been in flight for too long.
+    /// A disk write has been in flight for too long.
     SlowDisk,
-    /// Somebody is to be told of an alarm, or the log of failed logins.
+    /// An alarm notification is due, or failed logins must be written to the log.
     Notify,
 }
 
-/// Milliseconds that the log itself carries. It can lag true time, never outrun it beyond drift.
+/// Time in milliseconds as recorded in the replicated log. It can lag behind real time, but never
+/// runs ahead by more than clock drift.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema,
 )]
@@ -79,7 +78,7 @@ pub enum Timer {
 pub struct LedgerTime(pub u64);
 
 impl LedgerTime {
-    /// How long after `earlier` this is; zero if it is not after.
+    /// Returns the time elapsed since `earlier`, saturating at zero.
     pub const fn since(self, earlier: Self) -> Duration {
         Duration::from_millis(self.0.saturating_sub(earlier.0))
     }
@@ -94,7 +93,8 @@ impl Add<Duration> for LedgerTime {
     }
 }
 
-/// A span as people write it in a file: `200ms`, `5s`, `10m`, `1h`. Less than a millisecond is left out.
+/// Formats a duration in configuration syntax: `200ms`, `5s`, `10m`, `1h`. Fractions of a
+/// millisecond are dropped.
 pub fn span_words(span: Duration) -> String {
     let millis = span.as_millis();
     match millis {
@@ -106,7 +106,7 @@ pub fn span_words(span: Duration) -> String {
     }
 }
 
-/// A span as people say it: `999 ms`, `9.9 s`, `2 min 5 s`, `3 h 20 min`.
+/// Formats a duration for display: `999 ms`, `9.9 s`, `2 min 5 s`, `3 h 20 min`.
 pub fn spoken_span(span: Duration) -> String {
     let two = |large: u64, large_unit: &str, small: u64, small_unit: &str| match small {
         0 => format!("{large} {large_unit}"),
@@ -123,7 +123,8 @@ pub fn spoken_span(span: Duration) -> String {
     }
 }
 
-/// Milliseconds since 1970-01-01T00:00:00Z by some member's wall clock: for calendars and display only.
+/// Milliseconds since 1970-01-01T00:00:00Z on a controller's wall clock. Used only for calendars
+/// and display.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema,
 )]
@@ -131,7 +132,7 @@ pub fn spoken_span(span: Duration) -> String {
 pub struct WallTime(pub u64);
 
 impl fmt::Display for WallTime {
-    /// RFC 3339 in UTC with milliseconds.
+    /// Formats the time as RFC 3339, in UTC and with milliseconds.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (secs, millis) = (self.0 / 1000, self.0 % 1000);
         let (days, of_day) = (secs / 86_400, secs % 86_400);
@@ -142,7 +143,7 @@ impl fmt::Display for WallTime {
 }
 
 impl WallTime {
-    /// The first moment of a day `YYYY-MM-DD` in UTC, from 1970 to 9999.
+    /// Parses a date `YYYY-MM-DD` from 1970 to 9999, and returns midnight UTC at its start.
     pub fn of_date(text: &str) -> Option<Self> {
         let shape = |(at, byte): (usize, u8)| {
             if at == 4 || at == 7 { byte == b'-' } else { byte.is_ascii_digit() }
@@ -155,7 +156,7 @@ impl WallTime {
         if year < 1970 || !(1..=12).contains(&month) || !(1..=31).contains(&day) {
             return None;
         }
-        // At least as many days as there are, and at most a month more: the calendar's own function says which it is.
+        // Start from a lower bound of the day count, and search forward with `civil_from_days`.
         let about = (year - 1970) * 365 + (month - 1) * 28;
         let found =
             (about..about + 3_000).find(|days| civil_from_days(*days) == (year, month, day))?;
@@ -163,8 +164,8 @@ impl WallTime {
     }
 }
 
-/// Gregorian date of a day count since 1970-01-01 (the era algorithm of H. Hinnant, "chrono-compatible
-/// low-level date algorithms").
+/// Converts days since 1970-01-01 to a Gregorian date, with the era algorithm from H. Hinnant,
+/// "chrono-compatible low-level date algorithms".
 const fn civil_from_days(days: u64) -> (u64, u64, u64) {
     let z = days + 719_468;
     let era = z / 146_097;
@@ -178,12 +179,12 @@ const fn civil_from_days(days: u64) -> (u64, u64, u64) {
     (year, month, day)
 }
 
-/// A replication lag of `ms` milliseconds as text: in seconds if they are whole.
+/// Formats a replication lag of `ms` milliseconds, in seconds if it is a whole number of them.
 pub fn lag_in_words(ms: u128) -> String {
     if ms.is_multiple_of(1_000) { format!("{}s", ms / 1_000) } else { format!("{ms}ms") }
 }
 
-/// A span in whole milliseconds, rounded down; `u64::MAX` if it is longer than that.
+/// Returns `span` in milliseconds, rounded down and saturating at `u64::MAX`.
 pub fn whole_ms(span: Duration) -> u64 {
     span.as_millis().try_into().unwrap_or(u64::MAX)
 }
@@ -199,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn a_day_is_its_first_moment() {
+    fn date_parses_to_midnight_and_invalid_dates_are_rejected() {
         for day in ["1970-01-01", "2000-02-29", "2026-11-26", "2100-03-01", "9999-12-31"] {
             let at = WallTime::of_date(day).expect("a day");
             assert_eq!(at.to_string(), format!("{day}T00:00:00.000Z"));
@@ -212,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn a_moment_never_wraps() {
+    fn moment_arithmetic_saturates() {
         assert_eq!(Moment::NEVER + Duration::from_secs(1), Moment::NEVER);
         assert_eq!(Moment::ZERO.since(Moment::NEVER), Duration::ZERO);
     }

@@ -1,16 +1,16 @@
-//! A state machine as a table of its legal steps.
+//! State machines defined by a table of legal transitions.
 
 use std::fmt::{Display, Write};
 
-/// Every legal step: from, event, to.
+/// All legal transitions, as (from, event, to).
 pub type Transitions<S, E> = &'static [(S, E, S)];
 
-/// The state after an event; nothing where the table has no such step.
+/// Returns the state after `event`, or `None` if the table has no such transition.
 pub fn next<S: Copy + Eq, E: Copy + Eq>(table: Transitions<S, E>, state: S, event: E) -> Option<S> {
     table.iter().find(|(from, on, _)| *from == state && *on == event).map(|(_, _, to)| *to)
 }
 
-/// The table as a Graphviz picture. `states` says of each state whether it is an end.
+/// Renders the table as a Graphviz graph. The flag in `states` marks the final states.
 pub fn picture<S: Display, E: Display>(
     name: &str,
     states: &[(S, bool)],

@@ -1,4 +1,4 @@
-//! What came of what people began, and when.
+//! The result of a drill or a gradual shift, and timestamps for their records.
 
 use biplane_wire::{Decode, Encode};
 
@@ -6,25 +6,25 @@ use super::{LedgerTime, WallTime, named};
 use crate::kernel::schema::JsonSchema;
 
 named! {
-    /// What came of a drill, or of a shift.
+    /// The result of a drill or a gradual shift.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
     pub enum Verdict {
-        /// All went well, and within the goal.
+        /// Every step succeeded, and the goal was met.
         Succeeded = "succeeded",
-        /// Something did not, or it took longer than the goal.
+        /// A step failed, or the time exceeded the goal.
         Failed = "failed",
-        /// Something else came in between: a real outage, or a person.
+        /// A real outage or an operator interrupted the run.
         Interrupted = "interrupted",
-        /// It did not begin.
+        /// The run did not start.
         Refused = "refused",
     }
 }
 
-/// When something was, by both clocks of the log.
+/// A timestamp in both clocks of the replicated log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Stamp {
     /// Ledger time.
     pub at: LedgerTime,
-    /// Wall clock of the leader that logged it.
+    /// Wall-clock time of the leader that proposed the entry.
     pub wall: WallTime,
 }

@@ -8,12 +8,13 @@ use crate::kernel::enums::named;
 use crate::kernel::schema::JsonSchema;
 
 named! {
-    /// What the evidence about a new route amounts to.
+    /// The overall result of verifying a new route.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
     pub enum VerificationResult {
-        /// Every path by which users reach the group has shown that the new plane serves.
+        /// Every path to the group has been shown to lead to the new plane.
         Verified = "verified",
-        /// No path is known to be broken, but some have shown nothing, or Biplane knows of none.
+        /// No path is known to be broken, but some have given no evidence, or Biplane knows of no
+        /// path.
         #[default]
         Unverified = "unverified",
         /// At least one path does not lead users to the new plane.
@@ -21,25 +22,25 @@ named! {
     }
 }
 
-/// What the paths of a group showed after its route had changed. A path is a gateway, a driver's target, an address in a DNS
-/// answer, a secondary or a public endpoint.
+/// The evidence from a group's paths after its route changed. A path is a gateway, a driver's
+/// target, an address in a DNS answer, a secondary DNS server or a public endpoint.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Verification {
-    /// The result.
+    /// The overall result.
     pub result: VerificationResult,
-    /// The number of paths that showed that the new plane serves.
+    /// The number of paths that were shown to lead to the new plane.
     #[serde(default)]
     pub proven: u32,
-    /// Whether gateways counted users that the new plane answered. Without users, the evidence comes from checks.
+    /// Whether gateways saw the new plane serve real users. If not, the evidence comes from checks.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub users_served: bool,
     /// The paths that do not lead to the new plane, and why.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub broken: Vec<Reason>,
-    /// The paths that showed nothing, and why.
+    /// The paths that gave no evidence, and why.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unproven: Vec<Reason>,
-    /// When gateways last counted users that the old plane answered.
+    /// The last time that gateways saw the old plane serve users.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub source_served: Option<WallTime>,
     /// The structured form of the text fields.
@@ -48,12 +49,12 @@ pub struct Verification {
 }
 
 impl Verification {
-    /// Whether a path is known to be broken.
     pub fn is_broken(&self) -> bool {
         self.result == VerificationResult::Broken
     }
 
-    /// The record as the API shows it: every reason is text, and its structured form is in `reasons`.
+    /// Returns the record in its API form: each reason is rendered as text, with its structured
+    /// form in `reasons`.
     pub fn shown(&self) -> Self {
         let texts = |all: &[Reason]| all.iter().map(|it| it.to_string().into()).collect();
         Self {

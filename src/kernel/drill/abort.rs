@@ -1,4 +1,4 @@
-//! What ends a drill before its time, beside the checks of the group's services.
+//! Conditions that end a drill early, in addition to the health checks of the group's services.
 
 use std::time::Duration;
 
@@ -6,19 +6,20 @@ use biplane_wire::{Decode, Encode};
 
 use crate::kernel::domain::ProbeTarget;
 
-/// What a group's table `abort` says: of each of its drills, whoever began it.
+/// A group's `abort` table. It applies to every drill of the group, scheduled or manual.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct AbortRule {
-    /// Users are to be served by the other plane within this, or the drill turns back.
+    /// The drill turns back unless the other plane serves users within this time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub within: Option<Duration>,
-    /// Gateways lost more connections of the group than this within ten seconds.
+    /// Maximum number of the group's connections that gateways may lose within ten seconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub losses: Option<u64>,
-    /// Of a hundred connections that gateways sent to the other plane within ten seconds more than so many failed.
+    /// Maximum percentage of connections to the other plane that may fail at gateways within ten
+    /// seconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failed: Option<u64>,
-    /// A check that fails again and again ends it.
+    /// A health check whose repeated failure ends the drill.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub check: Option<ProbeTarget>,
 }

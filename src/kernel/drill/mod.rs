@@ -1,4 +1,5 @@
-//! Drills (F2): a move that is practised, and the way home. What comes next is a table, and what is known of one is its record.
+//! Drills (layer F2): a practice switchover and the return from it. This module defines their state
+//! machine and their record.
 
 mod abort;
 mod record;
@@ -10,19 +11,20 @@ pub use record::{Drill, DrillKind};
 pub use regular::RegularDrill;
 pub use table::{Event, State, TABLE, picture};
 
-/// How long things of a drill may take.
+/// Time and retry limits of drills.
 pub mod limits {
     use std::time::Duration;
 
     /// Default time for which a drill keeps a group on the other plane.
     pub const STAY: Duration = Duration::from_secs(60);
-    /// Longest time for which a drill can keep a group on the other plane. A longer stay needs a switchover.
+    /// Longest time for which a drill can keep a group on the other plane. A longer stay needs a
+    /// switchover.
     pub const STAY_MAX: Duration = Duration::from_secs(7 * 24 * 3600);
     /// Pause before another attempt to return a group to its preferred plane after a drill.
     pub const HOME_PAUSE: Duration = Duration::from_secs(10);
-    /// Number of failed attempts to return a group after a drill before a person is needed.
+    /// Number of failed attempts to return a group after a drill before an operator must step in.
     pub const HOME_TRIES: u32 = 30;
-    /// A rehearsed outage fails if no decision is made within this time.
+    /// An outage drill fails if no failover is decided within this time.
     pub const DECIDED_WITHIN: Duration = Duration::from_secs(60);
 }
 

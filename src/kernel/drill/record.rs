@@ -1,4 +1,4 @@
-//! What is known of a drill: kept in the ledger, and shown as it is kept.
+//! The record of a drill, which the ledger stores and the API returns.
 
 use biplane_wire::{Decode, Encode};
 
@@ -10,17 +10,20 @@ use crate::kernel::domain::{
 use crate::kernel::schema::JsonSchema;
 
 named! {
-    /// What is practised.
+    /// The scenario that a drill tests.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
     pub enum DrillKind {
-        /// A planned switchover to the other plane, and one home.
+        /// A planned switchover to the other plane and back.
         #[default]
         Switch = "switch",
-        /// The active plane counts as out, though it is well: the quorum decides, by the group's own policy, as it would.
+        /// The active plane is treated as failed although it is healthy. The quorum decides by the
+        /// group's policy, as in a real outage.
         Outage = "outage",
-        /// The leader of the controllers hands over, and nobody is moved: the group stays well where it is, and the next leader decides.
+        /// The leader hands over to another controller, and no users move. The group must stay
+        /// healthy, and the new leader must be able to decide.
         Controllers = "controllers",
-        /// Nothing is moved: only what would keep a planned switchover from beginning is looked at.
+        /// Nothing moves. The drill only checks whether anything would prevent a planned
+        /// switchover.
         DryRun = "dry-run",
     }
 }
@@ -28,72 +31,74 @@ named! {
 /// A drill of one group: `GET /v1/drills/{id}`.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Drill {
-    /// Its id.
+    /// The id of the drill.
     pub id: DrillId,
-    /// What is practised.
+    /// The scenario that is tested.
     pub kind: DrillKind,
-    /// The group.
+    /// The group under test.
     pub group: GroupName,
-    /// The plane on which it was found, and to which it comes back.
+    /// The plane that was active when the drill started, and to which the group returns.
     pub home: PlaneName,
-    /// The other one; home, where nobody is moved.
+    /// The target plane. It equals `home` if no users move.
     pub to: PlaneName,
-    /// Who wanted it.
+    /// The requester of the drill.
     pub by: String,
-    /// Why.
+    /// The reason that the requester gave.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub reason: String,
-    /// The time of the group's schedule that it was begun for.
+    /// For a scheduled drill, the time at which it was due.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scheduled: Option<WallTime>,
-    /// Users are to be served by the other plane after so many milliseconds.
+    /// The recovery time goal: the other plane should serve users within this many milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub goal_ms: Option<u64>,
-    /// For so many milliseconds the group stays there.
+    /// The time that the group stays on the other plane, in milliseconds.
     pub stay_ms: u64,
-    /// Safety rules that are not to stand in the way of the switchover there, by their names.
+    /// Names of the safety rules that the outbound switchover ignores.
     #[serde(default, rename = "override", skip_serializing_if = "SortedSet::is_empty")]
     pub overrides: SortedSet<RuleName>,
-    /// Of `controllers`: the term whose leader is to hand over.
+    /// For a `controllers` drill, the Raft term whose leader must hand over.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub term: Option<u64>,
-    /// Where it stands.
+    /// The current state.
     pub state: State,
-    /// When it began.
+    /// The start time.
     pub began: Stamp,
-    /// When it ended.
+    /// The end time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ended: Option<Stamp>,
-    /// While it is away: when it is brought home. While nothing is decided on a rehearsed outage: when that counts as a failure.
+    /// While the group is on the other plane, the time of its return. While an outage drill waits
+    /// for a decision, the deadline for that decision.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<LedgerTime>,
     /// The switchover to the other plane.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub away: Option<SwitchoverId>,
-    /// The last one home.
+    /// The latest switchover back to `home`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub back: Option<SwitchoverId>,
-    /// How often the way home was not open.
+    /// The number of failed attempts to return to `home`.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub missed: u32,
-    /// Why it ends early: somebody aborted it, or the group was not well on the other plane.
+    /// The reason for ending early: an operator aborted the drill, or the group was unhealthy on
+    /// the other plane.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cut_short: Option<Reason>,
-    /// What went wrong, while it goes on.
+    /// A problem that occurred while the drill was running.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trouble: Option<Reason>,
-    /// The recovery time: milliseconds from its beginning until users were seen to be served by the other plane, or until the next
-    /// leader decided.
+    /// The recovery time: milliseconds from the start of the drill until the other plane was seen
+    /// to serve users, or until the new leader made a decision.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub took_ms: Option<u64>,
-    /// Whether users reached the other plane. A drill can succeed without that evidence, if nothing is known to be broken.
-    /// Since ruleset 12.
+    /// Whether users reached the other plane. A drill can succeed without this evidence if no path
+    /// is known to be broken. Recorded from ruleset 12 on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verification: Option<Verification>,
-    /// What came of it, once it has ended.
+    /// The result, once the drill has ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verdict: Option<Verdict>,
-    /// Why that verdict.
+    /// The reason for the verdict.
     #[serde(default, skip_serializing_if = "Reason::is_empty")]
     pub why: Reason,
     /// The structured form of the text fields.
@@ -107,7 +112,8 @@ const fn is_zero(count: &u32) -> bool {
 }
 
 impl Drill {
-    /// The record as the API shows it: every reason is text, and its structured form is in `reasons`.
+    /// Returns the record in its API form: each reason is rendered as text, with its structured
+    /// form in `reasons`.
     pub fn shown(&self) -> Self {
         let mut shown = self.clone();
         shown.reasons.render("why", &mut shown.why);
@@ -121,12 +127,12 @@ impl Drill {
         shown
     }
 
-    /// Whether the group was moved, and nothing showed that its users arrived.
+    /// Returns whether the group moved without evidence that its users arrived.
     pub fn is_unverified(&self) -> bool {
         self.verification.as_ref().is_some_and(|it| it.result == VerificationResult::Unverified)
     }
 
-    /// Its verdict for people, or its state while it has none.
+    /// Returns the verdict for display, or the state if there is no verdict yet.
     pub fn result(&self) -> &'static str {
         match self.verdict {
             Some(Verdict::Succeeded) if self.is_unverified() => "not verified",
@@ -134,7 +140,7 @@ impl Drill {
         }
     }
 
-    /// What came of one that is home again, and why.
+    /// Returns the verdict and its reason, for a drill whose group has returned.
     pub fn judged(&self) -> (Verdict, Reason) {
         if let Some(why) = &self.cut_short {
             return (Verdict::Interrupted, why.clone());
@@ -197,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn a_drill_succeeds_up_to_its_goal_and_not_beyond() {
+    fn verdict_reflects_goal_abort_and_trouble() {
         assert_eq!(drill(500, None).judged().0, Verdict::Succeeded);
         assert_eq!(drill(500, Some(500)).judged().0, Verdict::Succeeded);
         let (verdict, why) = drill(501, Some(500)).judged();

@@ -1,4 +1,4 @@
-//! Drills that begin by themselves.
+//! Settings of scheduled drills.
 
 use std::time::Duration;
 
@@ -8,21 +8,20 @@ use super::record::DrillKind;
 use crate::kernel::domain::{RuleName, SortedSet};
 use crate::kernel::schedule::Written;
 
-/// What a group's table `drill` says.
+/// A group's `drill` table, which schedules recurring drills.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct RegularDrill {
-    /// When.
+    /// The schedule.
     pub when: Written,
-    /// What is practised.
     pub kind: DrillKind,
-    /// How long the group stays on the other plane.
+    /// Time that the group stays on the other plane.
     pub stay: Duration,
-    /// Users are to be served there after this long.
+    /// The recovery time goal: the other plane should serve users within this time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub goal: Option<Duration>,
-    /// One that could not be begun within this is not made up for.
+    /// Maximum delay of the start. A drill that cannot start within this time is skipped.
     pub late: Duration,
-    /// Safety rules that are not to stand in its way.
+    /// Safety rules that the drill ignores.
     #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
     pub overrides: SortedSet<RuleName>,
 }

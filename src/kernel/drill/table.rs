@@ -1,4 +1,5 @@
-//! The state machine of a drill. The picture in `docs/reference/drill.dot` is made from the table and compared by a test.
+//! The state machine of a drill. `docs/reference/drill.dot` is generated from the table, and a test
+//! checks that it is current.
 
 use biplane_wire::{Decode, Encode};
 
@@ -6,36 +7,36 @@ use crate::kernel::domain::{named, transitions};
 use crate::kernel::schema::JsonSchema;
 
 named! {
-    /// Where a drill stands.
+    /// The state of a drill.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
     pub enum State {
-        /// The group is to go to the other plane.
+        /// The group has yet to reach the other plane.
         Leaving = "leaving",
-        /// It is there.
+        /// The group is on the other plane.
         Away = "away",
-        /// It is on its way home.
+        /// The group is switching back.
         Returning = "returning",
-        /// There is a verdict.
+        /// The drill has ended and has a verdict.
         Ended = "ended",
     }
 }
 
 named! {
-    /// What can happen to it. All of it follows from the ledger, on every node alike.
+    /// An event in a drill. Events derive from the ledger, so every controller sees the same ones.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
     pub enum Event {
-        /// The group is on the other plane, and users follow.
+        /// The group and its users have reached the other plane.
         Arrive = "arrive",
-        /// Its time there is over, or it is not well there.
+        /// The stay is over, or the group is unhealthy on the other plane.
         Return = "return",
-        /// The way home was not open.
+        /// An attempt to switch back failed.
         Miss = "miss",
-        /// It is home, or it will not come home by this drill.
+        /// The group is back, or this drill will not bring it back.
         End = "end",
     }
 }
 
-/// Every legal step: from, event, to.
+/// All legal transitions, as (from, event, to).
 pub const TABLE: &[(State, Event, State)] = &[
     (State::Leaving, Event::Arrive, State::Away),
     (State::Leaving, Event::End, State::Ended),
@@ -46,13 +47,13 @@ pub const TABLE: &[(State, Event, State)] = &[
 ];
 
 impl State {
-    /// The state after an event; nothing where the table has none.
+    /// Returns the state after `event`, or `None` if the transition is illegal.
     pub fn next(self, event: Event) -> Option<Self> {
         transitions::next(TABLE, self, event)
     }
 }
 
-/// The table as a Graphviz picture.
+/// Renders the table as a Graphviz graph.
 pub fn picture() -> String {
     transitions::picture("drill", &State::ALL.map(|state| (state, state == State::Ended)), TABLE)
 }
@@ -62,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_state_is_reached_and_only_the_end_is_final() {
+    fn every_state_is_reachable_and_only_ended_is_final() {
         for state in State::ALL {
             let reached = TABLE.iter().any(|(_, _, to)| *to == state);
             assert!(state == State::Leaving || reached, "{state}");
@@ -74,7 +75,7 @@ mod tests {
     }
 
     #[test]
-    fn the_picture_of_drills_in_docs_is_this_table() {
+    fn drill_diagram_in_docs_matches_the_table() {
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/drill.dot");
         if std::env::var_os("REWRITE").is_some() {
             std::fs::write(path, picture()).expect("docs/reference can be written");

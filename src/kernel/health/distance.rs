@@ -1,7 +1,8 @@
-//! How far an observer is from each plane, and what that adds to the timeouts of its probes.
+//! Extends probe timeouts by the round-trip time from an observer to each plane.
 //!
-//! A probe that connects measures its own round trip, and `edge::probe` extends its timeout. A program or a DNS query cannot, so
-//! it gets the round trip to the plane's site, which the probes of reference targets measure.
+//! A probe that opens a TCP connection measures its own round trip, and `edge::probe` extends its
+//! timeout. A program or a DNS query cannot do that, so it uses the round-trip time to the plane's
+//! site, as measured by probes of reference targets.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,12 +12,13 @@ use biplane_wire::{Decode, Encode};
 use super::limits::TRAVEL;
 use crate::kernel::domain::{Endpoint, ProbeFault, ProbeResult, ProbeTarget, RoundTrip, SortedMap};
 
-/// The round trips to the sites of both planes.
+/// The round-trip times to the sites of both planes.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(super) struct PlaneDistances {
-    /// By plane, the reference targets that stand for its site. None for a plane at the observer's own site.
+    /// For each plane, the reference targets that represent its site. Empty for a plane at the
+    /// observer's own site.
     landmarks: [Vec<Endpoint>; 2],
-    /// Has an entry, perhaps without measurements, for each landmark whose first probe has ended.
+    /// An estimate, possibly without measurements, for each landmark whose first probe has ended.
     measured: SortedMap<Endpoint, RoundTrip>,
 }
 
@@ -26,7 +28,8 @@ impl PlaneDistances {
         self.landmarks = landmarks;
     }
 
-    /// A probe of a reference target has ended. A refusal takes one round trip, like a handshake.
+    /// Records a probe of a reference target. A refused connection counts too, because it takes one
+    /// round trip like a handshake.
     pub(super) fn on_reference(&mut self, endpoint: &Endpoint, result: &ProbeResult) {
         if !self.landmarks.iter().any(|of| of.contains(endpoint)) {
             return;
@@ -37,7 +40,8 @@ impl PlaneDistances {
         }
     }
 
-    /// The allowance for one round trip to a plane; none while a landmark's first probe has not ended.
+    /// Returns the allowance for one round trip to `plane`, or `None` until each of its landmarks
+    /// has been probed once.
     fn allowance(&self, plane: usize) -> Option<Duration> {
         let mut farthest = Duration::ZERO;
         for landmark in &self.landmarks[plane] {
@@ -46,11 +50,11 @@ impl PlaneDistances {
         Some(RoundTrip::allowance(farthest))
     }
 
-    /// The target with the timeout that a probe of it needs on this plane.
+    /// Returns `target` with its timeout adjusted for the distance to `plane`.
     pub(super) fn adjusted(&self, target: &Arc<ProbeTarget>, plane: usize) -> Arc<ProbeTarget> {
         let round_trip = self.allowance(plane);
         let timeout = if target.kind.connects() {
-            // The handshake must fit before the probe can measure anything.
+            // The timeout must cover the handshake, or the probe cannot measure its round trip.
             target.timeout.max(RoundTrip::with_margin(round_trip.unwrap_or_default()))
         } else {
             let travel = round_trip.unwrap_or(RoundTrip::SUPPORTED) * target.kind.round_trips();
@@ -76,7 +80,8 @@ mod tests {
         Endpoint { host: "192.0.2.1".to_owned(), port: 7410 }
     }
 
-    /// Plane 0 is at the observer's site, plane 1 at the landmark's.
+    /// Returns the distances after `results`. Plane 0 is at the observer's site, and plane 1 at the
+    /// landmark's.
     fn after(results: &[(u64, Result<(), ProbeFault>)]) -> PlaneDistances {
         let mut distances = PlaneDistances::default();
         distances.locate([Vec::new(), vec![landmark()]]);
@@ -94,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn a_program_gets_the_travel_time_to_a_far_plane_only() {
+    fn exec_timeout_is_extended_only_for_a_distant_plane() {
         let exec = ExecProbe { program: String::new(), args: Vec::new() };
         let program = |results| timeouts(&after(results), ProbeKind::Exec(exec.clone()), 500);
         assert_eq!(program(&[]), [ms(500), ms(2900)], "the first probe assumes the worst");
@@ -105,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn a_timeout_shorter_than_the_handshake_is_raised() {
+    fn timeout_shorter_than_the_handshake_is_raised() {
         let far = after(&[(300, Ok(()))]);
         assert_eq!(timeouts(&far, ProbeKind::Tcp, 100), [ms(100), ms(375)]);
         assert_eq!(timeouts(&far, ProbeKind::Tcp, 500), [ms(500), ms(500)]);

@@ -1,26 +1,29 @@
-//! A service's state on a plane from the states of its checks.
+//! Derives the state of a service on a plane from the states of its checks.
 
 use super::Require;
 use crate::kernel::domain::HealthState;
 
-/// What is known of one check on one plane.
+/// The state of one check on one plane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum CheckState {
-    /// Nothing that counts.
+    /// There is no valid result.
     Unknown,
-    /// It passes.
+    /// The check passes.
     Up,
-    /// It passes, but takes longer than its bound.
+    /// The check passes, but exceeds its latency limit.
     Slow,
-    /// It fails.
+    /// The check fails.
     Down,
 }
 
-/// Three-valued: the answer is the one that every possible state of the unknown checks leads to, and
-/// unknown where they lead to different ones.
+/// Evaluates `require` in three-valued logic. The result is `Unknown` unless every possible state
+/// of the unknown checks gives the same result.
 ///
-/// Down: the expression cannot hold. Up: it holds and every check passes in time. Degraded: it holds and
-/// some check is down or slow. A number of checks that cannot be met counts as "all", zero as one.
+/// - `Down`: the requirement cannot be met.
+/// - `Up`: it is met, and every check passes in time.
+/// - `Degraded`: it is met, but some check is down or slow.
+///
+/// A required count is clamped between one and the number of checks.
 pub fn evaluate(require: Require, checks: impl IntoIterator<Item = CheckState>) -> HealthState {
     let (mut unknown, mut up, mut slow, mut down) = (0_usize, 0_usize, 0_usize, 0_usize);
     for check in checks {
@@ -59,7 +62,7 @@ mod tests {
 
     use super::*;
 
-    /// Every list of `length` states out of `states`.
+    /// Returns all sequences of `length` elements from `states`.
     fn lists(states: &[CheckState], length: usize) -> Vec<Vec<CheckState>> {
         let mut lists = vec![Vec::new()];
         for _ in 0..length {
@@ -71,7 +74,7 @@ mod tests {
         lists
     }
 
-    /// The plain meaning, for lists without unknown checks.
+    /// A reference implementation for lists without unknown checks.
     fn known(require: Require, checks: &[CheckState]) -> HealthState {
         let passing = checks.iter().filter(|check| **check != Down).count();
         let holds = match require {
@@ -87,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn the_answer_is_what_every_completion_agrees_on() {
+    fn result_is_known_only_if_all_values_of_unknown_checks_agree() {
         for length in 1..=4 {
             let mut requires = vec![Require::All, Require::Any];
             requires.extend((1..=length).map(Require::AtLeast));
@@ -113,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn a_senseless_number_of_checks_is_still_met_by_all_of_them() {
+    fn required_count_is_clamped_to_the_number_of_checks() {
         assert_eq!(evaluate(Require::AtLeast(9), [Up, Up]), HealthState::Up);
         assert_eq!(evaluate(Require::AtLeast(0), [Down, Down]), HealthState::Down);
         assert_eq!(evaluate(Require::All, []), HealthState::Unknown);

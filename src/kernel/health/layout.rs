@@ -1,4 +1,4 @@
-//! What is probed and for whom: equal checks of one endpoint are probed once.
+//! Maps health checks to probe targets, so that equal checks of one endpoint share a probe.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use crate::kernel::domain::{
     CheckName, Endpoint, PlaneName, ProbeKind, ProbeTarget, ServiceName, SortedMap,
 };
 
-/// One target with everything that decides how and how often it is probed and how it is judged.
+/// A probe target with its thresholds and intervals.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub(super) struct ProbeSpec {
     pub(super) judged: Judged,
@@ -19,7 +19,8 @@ pub(super) struct ProbeSpec {
     pub(super) fast_interval: Duration,
 }
 
-/// The part of a spec on which the meaning of past results rests: while it stays, they stay.
+/// The part of a `ProbeSpec` that gives past results their meaning. Results survive a
+/// reconfiguration if this part is unchanged.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub(super) struct Judged {
     pub(super) target: Arc<ProbeTarget>,
@@ -28,26 +29,27 @@ pub(super) struct Judged {
     pub(super) slow: Option<Duration>,
 }
 
-/// A service: its checks by name, each with the number of its target on each plane.
+/// The checks of a service, each with the index of its target on each plane.
 #[derive(Debug, Encode, Decode)]
 pub(super) struct ServiceLayout {
     pub(super) name: ServiceName,
     pub(super) require: Require,
     pub(super) checks: Vec<(CheckName, [Option<usize>; 2])>,
-    /// The place of [`Service::timed_check`] in `checks`.
+    /// The index in `checks` of [`Service::timed_check`].
     pub(super) timed: Option<usize>,
 }
 
-/// Never changes once it is made, so that a prober is cheap to clone.
+/// The mapping between services and probe targets. It is immutable, so that a prober is cheap to
+/// clone.
 #[derive(Debug, Default, Encode, Decode)]
 pub(super) struct Layout {
-    /// In order; a target's number is its place here.
+    /// The sorted specs. A target is identified by its index here.
     pub(super) specs: Vec<ProbeSpec>,
-    /// By target: the (service, plane) that it speaks for, in order.
+    /// For each target, the sorted (service, plane) indexes that use it.
     pub(super) users: Vec<Vec<(usize, usize)>>,
-    /// In the order of their names.
+    /// The services, sorted by name.
     pub(super) services: Vec<ServiceLayout>,
-    /// The targets that tell whether this observer is isolated.
+    /// The reference targets, whose probes show whether this observer is isolated.
     pub(super) references: Vec<usize>,
 }
 
@@ -103,19 +105,19 @@ impl Layout {
         Self { specs: numbers.into_keys().collect(), users, services, references }
     }
 
-    /// Probes that are started in a second while each target is probed at its fastest; one at least for each, for
-    /// all begin within their first second.
+    /// Returns the probes per second if every target is probed at its fast interval. Each target
+    /// counts at least once, because all start within the first second.
     fn starts_a_second(&self) -> u64 {
         let micros = |span: Duration| u64::try_from(span.as_micros()).unwrap_or(u64::MAX).max(1);
         self.specs.iter().map(|spec| 1_000_000_u64.div_ceil(micros(spec.fast_interval))).sum()
     }
 
-    /// A service's place.
+    /// Returns the index of a service.
     pub(super) fn service(&self, name: &ServiceName) -> Option<usize> {
         self.services.binary_search_by(|service| service.name.cmp(name)).ok()
     }
 
-    /// The targets of a service on both planes.
+    /// Returns the indexes of a service's targets on both planes.
     pub(super) fn targets_of(&self, service: usize) -> impl Iterator<Item = usize> + '_ {
         self.services[service]
             .checks
@@ -125,8 +127,9 @@ impl Layout {
     }
 }
 
-/// Probes a second that an observer starts at full speed: equal checks of one endpoint are one, and checks with other
-/// thresholds are not equal. Intervals are jittered, so it may be up to a ninth more for a while.
+/// Returns the number of probes per second that an observer starts at the fast intervals. Equal
+/// checks of one endpoint count once, unless their thresholds differ. Jitter can briefly raise the
+/// rate by up to a ninth.
 pub fn probe_rate(
     planes: &[PlaneName; 2],
     services: &SortedMap<ServiceName, Service>,
@@ -151,7 +154,8 @@ fn spec_of(check: &super::Check, target: &Arc<ProbeTarget>) -> ProbeSpec {
     }
 }
 
-/// A connect is enough to know that there is a way; one result is enough to believe it.
+/// Returns the spec for a reference target. A TCP connection proves that the network works, and one
+/// result is enough to change the state.
 fn reference(endpoint: &Endpoint, interval: Duration) -> ProbeSpec {
     let interval = interval.max(limits::SHORTEST_INTERVAL);
     ProbeSpec {

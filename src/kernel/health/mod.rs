@@ -1,4 +1,5 @@
-//! Health (F1): probe → report → ballot → verdict. Pure; each file is one station on that way.
+//! Health evaluation (layer F1), without I/O. Probe results become an observer's reports and health
+//! votes (ballots), and a quorum of those becomes a verdict.
 
 mod distance;
 mod expression;

@@ -1,4 +1,4 @@
-//! Everything that one observer probes, and what it makes of the results.
+//! Schedules the probes of one observer and evaluates their results.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -16,61 +16,64 @@ use crate::kernel::domain::{
     ProbeResult, ServiceName, SortedMap, SortedSet, StatePair,
 };
 
-/// What a result changed. Lists are in the order of the services' names and name nothing twice.
+/// The changes that a probe result caused. Lists are sorted by service name and have no duplicates.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Changes {
-    /// Services whose report is another than before.
+    /// Services whose report changed.
     pub reports: Vec<ServiceName>,
-    /// (service, plane) against which something speaks now, and nothing did before.
+    /// The (service, plane) pairs that became suspect.
     pub suspects: Vec<(ServiceName, usize)>,
-    /// (service, plane) against which nothing speaks any more.
+    /// The (service, plane) pairs that stopped being suspect.
     pub cleared: Vec<(ServiceName, usize)>,
-    /// Services whose ballots may have changed: the users of the target.
+    /// Services that use the probed target, and whose health votes may therefore have changed.
     pub results: Vec<ServiceName>,
-    /// Where the result says no more than the one before: when that one began. Ballots for questions seen by then are as
-    /// they were.
+    /// If the result only repeats the previous one, the start time of that previous probe. Votes in
+    /// confirmation rounds that were seen by that time are unchanged.
     pub no_news_since: Option<Moment>,
-    /// Whether it was a reference target, so that `isolated` may have changed.
+    /// Whether a reference target was probed, in which case `isolated` may have changed.
     pub reference: bool,
 }
 
-/// What was last made known of a (service, plane).
+/// The last reported state of a service on one plane.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
 struct Known {
     state: HealthState,
     suspect: bool,
 }
 
-/// Decides when to probe what, and keeps what came of it: reports, suspects, ballots, isolation.
+/// Schedules probes, and derives reports, suspects, health votes (ballots) and isolation from their
+/// results.
 ///
-/// Equal checks of one endpoint are probed once. One probe of a target is in flight, and at most one more beside it, for
-/// a question that the first cannot answer because it began before. One whose result does not come within its timeout,
-/// [`super::limits::TRAVEL`] and [`super::limits::RESULT_GRACE`] is given up and says nothing.
+/// Equal checks of one endpoint share a probe. A target normally has one probe in flight. A second
+/// one may start if a confirmation round (question) needs a probe that began after it. A probe
+/// without a result after its timeout, [`super::limits::TRAVEL`] and
+/// [`super::limits::RESULT_GRACE`] is abandoned and counts as neither success nor failure.
 #[derive(Clone, Debug, Encode, Decode)]
 pub struct Prober {
     seed: u64,
     last_id: u64,
     layout: Arc<Layout>,
-    /// By the target's number.
+    /// The state of each target, in the order of `layout.specs`.
     targets: Vec<Target>,
-    /// Each target once, by its `due`.
+    /// One entry per target, ordered by its `due` time.
     queue: SortedSet<(Moment, usize)>,
     in_flight: SortedMap<ProbeId, usize>,
-    /// By the service's place, then plane.
+    /// Indexed by service, then by plane.
     known: Vec<[Known; 2]>,
     reports: SortedMap<ServiceName, StatePair>,
     suspects: SortedMap<ServiceName, [bool; 2]>,
-    /// Targets whose checks are unknown because they cannot be made.
+    /// Targets whose checks are unknown because their probes cannot run.
     unmade: SortedSet<usize>,
     #[serde(default)]
     distances: PlaneDistances,
-    /// What probes that were given up have changed since it was last asked for: targets, and what was known of them.
+    /// Targets that an abandoned probe has changed since the last call of `given_up`, each with its
+    /// earlier check state and `failing` flag.
     #[serde(skip)]
     given_up: Vec<(usize, (CheckState, bool))>,
 }
 
 impl Prober {
-    /// Probes nothing until configured. Equal seeds spread probes equally.
+    /// Creates a prober that is idle until configured. The seed determines the timing of probes.
     pub fn new(seed: u64) -> Self {
         Self {
             seed,
@@ -88,8 +91,9 @@ impl Prober {
         }
     }
 
-    /// Replaces what is probed. A target that stays, judged by the same thresholds, keeps its state; a new
-    /// one is unknown. `references` are probed by TCP, each `reference_interval` with that as timeout.
+    /// Replaces the set of targets. A target that remains with the same thresholds keeps its state,
+    /// and a new one starts as unknown. `references` are probed over TCP every
+    /// `reference_interval`, which is also their timeout.
     pub fn configure(
         &mut self,
         now: Moment,
@@ -126,7 +130,8 @@ impl Prober {
         self.judge_anew();
     }
 
-    /// Names, for each plane, the reference targets whose round trip is taken as the distance to it.
+    /// Sets, for each plane, the reference targets whose round-trip time is used as the distance to
+    /// that plane.
     pub fn locate_planes(&mut self, landmarks: [Vec<Endpoint>; 2]) {
         self.distances.locate(landmarks);
     }
@@ -146,12 +151,13 @@ impl Prober {
         }
     }
 
-    /// When `poll` has something to do; [`Moment::NEVER`] if nothing is probed.
+    /// Returns the time at which `poll` next has work, or [`Moment::NEVER`] if there are no
+    /// targets.
     pub fn next_due(&self) -> Moment {
         self.queue.first().map_or(Moment::NEVER, |(due, _)| *due)
     }
 
-    /// The next probe that is due; call until it returns nothing.
+    /// Returns the next probe that is due. Call it until it returns `None`.
     pub fn poll(&mut self, now: Moment) -> Option<ProbeOrder> {
         while let Some((due, number)) = self.queue.first().copied() {
             if due > now {
@@ -192,7 +198,7 @@ impl Prober {
         None
     }
 
-    /// What probes that were given up have changed: after `poll`.
+    /// Takes the changes that abandoned probes caused. Call it after `poll`.
     pub fn given_up(&mut self) -> Changes {
         let mut changes = Changes::default();
         if self.given_up.is_empty() {
@@ -212,7 +218,8 @@ impl Prober {
         self.queue.insert((due, number));
     }
 
-    /// Whose response time a probe in flight measures: each service by its place in the order of names, with the plane.
+    /// Returns the (service, plane) indexes whose response time the in-flight probe `id` measures.
+    /// Services are indexed in name order.
     pub fn timed_by(&self, id: ProbeId) -> impl Iterator<Item = (usize, usize)> {
         let layout = &self.layout;
         self.in_flight.get(&id).into_iter().flat_map(move |number| {
@@ -223,8 +230,8 @@ impl Prober {
         })
     }
 
-    /// Takes a result. One that nobody waits for any more is ignored. The cost is that of the services which
-    /// use the target.
+    /// Processes a probe result, unless the probe was abandoned or superseded. The cost is
+    /// proportional to the number of services that use the target.
     pub fn on_result(&mut self, now: Moment, result: ProbeResult) -> Changes {
         let mut changes = Changes::default();
         let Some(number) = self.in_flight.remove(&result.id) else { return changes };
@@ -247,7 +254,7 @@ impl Prober {
             self.unmade.remove(&number);
         }
         if newest {
-            // What began before it has nothing to add.
+            // The newer result supersedes an older probe that is still in flight.
             if let Some(older) = target.older.take() {
                 self.in_flight.remove(&older);
             }
@@ -263,7 +270,7 @@ impl Prober {
         changes
     }
 
-    /// Something was heard of a target, or nothing for long: its services may be another thing now.
+    /// Re-evaluates the services that use a target, after one of its probes ended or was abandoned.
     fn spread(
         &mut self,
         layout: &Layout,
@@ -318,14 +325,15 @@ impl Prober {
         Known { state, suspect: failing || against }
     }
 
-    /// Probes the targets of these services at once, because a hint speaks against them; a target in flight is probed
-    /// again after it. No target is probed more often than its `fast_interval`.
+    /// Probes the targets of `services` as soon as their `fast_interval` allows, because a hint
+    /// suggests a failure. A target with a probe in flight is probed again after that probe ends.
     pub fn hasten(&mut self, now: Moment, services: &SortedSet<ServiceName>) {
         self.hasten_services(now, services, false);
     }
 
-    /// The same for a question that is seen now, and for the reference targets: what is in flight began before it and does
-    /// not answer it, so a fresh probe starts beside it.
+    /// Like `hasten`, but for a confirmation round that was just seen, and including the reference
+    /// targets. A probe in flight began too early to count for the round, so a new one starts in
+    /// parallel.
     pub fn question(&mut self, now: Moment, services: &SortedSet<ServiceName>) {
         self.hasten_services(now, services, true);
         let layout = Arc::clone(&self.layout);
@@ -353,7 +361,7 @@ impl Prober {
         }
     }
 
-    /// Checks that cannot be made, so many at the most: service, plane, check, and what was seen of it.
+    /// Returns up to `most` checks that cannot run, as (service, plane, check, details).
     pub fn unmade(
         &self,
         now: Moment,
@@ -371,20 +379,20 @@ impl Prober {
         self.unmade.iter().flat_map(of).take(most).collect()
     }
 
-    /// The debounced view of every configured service.
+    /// Returns the debounced state of every configured service.
     pub fn reports(&self) -> &SortedMap<ServiceName, StatePair> {
         &self.reports
     }
 
-    /// The services against which something speaks, by plane: a check whose newest probe failed, or a report
-    /// of down or degraded. Services without suspicion are not listed.
+    /// Returns the suspect services, with a flag for each plane. A service is suspect if the latest
+    /// probe of one of its checks failed, or if it is reported as down or degraded.
     pub fn suspects(&self) -> &SortedMap<ServiceName, [bool; 2]> {
         &self.suspects
     }
 
-    /// What this observer says to a question that it has seen at `seen`: a check is down or up only if the
-    /// report says so and its newest finished probe, begun no earlier, agrees; else unknown. Nothing of a service
-    /// that is not probed.
+    /// Returns this observer's health vote in a confirmation round that it saw at `seen`, or `None`
+    /// if the service is not probed. A check counts as up or down only if its latest finished probe
+    /// began at or after `seen` and agrees with the debounced state. Otherwise it is unknown.
     pub fn ballot(&self, service: &ServiceName, seen: Moment) -> Option<StatePair> {
         let service = &self.layout.services[self.layout.service(service)?];
         let state = |plane: usize| {
@@ -397,9 +405,10 @@ impl Prober {
         Some(StatePair([state(0), state(1)]))
     }
 
-    /// Whether this observer is cut off, by the newest finished probe of each reference target, begun no
-    /// earlier than `seen`: yes when all failed, no when one passed or there is nothing to reach, and nothing
-    /// while that is not known.
+    /// Returns whether this observer is cut off from the network, judging by the latest finished
+    /// probe of each reference target. Probes that began before `seen` do not count. The result is
+    /// `true` if all failed, `false` if one passed or there are no reference targets, and otherwise
+    /// `None`.
     pub fn isolated(&self, seen: Option<Moment>) -> Option<bool> {
         let mut all_known = true;
         for number in &self.layout.references {
@@ -412,7 +421,7 @@ impl Prober {
         all_known.then_some(!self.layout.references.is_empty())
     }
 
-    /// What is known of each check of a service, by plane; nothing for an unknown service.
+    /// Returns the details of each check of a service, by plane, or `None` for an unknown service.
     pub fn seen(
         &self,
         service: &ServiceName,
@@ -429,7 +438,8 @@ impl Prober {
         }))
     }
 
-    /// What is known of each check of a service, in words, by plane; nothing for an unknown service.
+    /// Returns a description of each check of a service, by plane, or `None` for an unknown
+    /// service.
     pub fn describe(&self, service: &ServiceName) -> Option<[SortedMap<CheckName, String>; 2]> {
         let service = &self.layout.services[self.layout.service(service)?];
         Some([0, 1].map(|plane| {

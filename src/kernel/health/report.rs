@@ -1,12 +1,13 @@
-//! The debounced view that one observer has of one target.
+//! Debounces one observer's probe results for one target.
 
 use biplane_wire::{Decode, Encode};
 
 use crate::kernel::domain::HealthState;
 
-/// Hysteresis: `fall` failures in a row make a target down, `rise` successes in a row make it up.
+/// Hysteresis: `fall` consecutive failures make a target down, and `rise` consecutive successes
+/// make it up.
 ///
-/// Nothing is known at first, and it takes as many results to know as it takes to change.
+/// The state starts as unknown, and the same thresholds apply to the first change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Debounce {
     fall: u32,
@@ -17,7 +18,7 @@ pub struct Debounce {
 }
 
 impl Debounce {
-    /// Thresholds below one count as one.
+    /// Thresholds of zero are raised to one.
     pub fn new(fall: u32, rise: u32) -> Self {
         Self {
             fall: fall.max(1),
@@ -28,7 +29,7 @@ impl Debounce {
         }
     }
 
-    /// Takes a result; says the new state if it changed.
+    /// Records a result, and returns the new state if it changed.
     pub fn on(&mut self, passed: bool) -> Option<HealthState> {
         self.streak = if passed == self.passed { self.streak.saturating_add(1) } else { 1 };
         self.passed = passed;
@@ -41,32 +42,32 @@ impl Debounce {
         Some(state)
     }
 
-    /// Nothing is known any more.
+    /// Resets the state to unknown.
     pub fn forget(&mut self) {
         *self = Self::new(self.fall, self.rise);
     }
 
-    /// Unknown, up or down; never degraded.
+    /// Returns the debounced state, which is never `Degraded`.
     pub const fn state(&self) -> HealthState {
         self.state
     }
 
-    /// Whether the last result was a success; nothing before the first.
+    /// Returns whether the last probe passed, or `None` before the first result.
     pub fn last(&self) -> Option<bool> {
         (self.streak > 0).then_some(self.passed)
     }
 
-    /// How many results in a row were like the last one.
+    /// Returns the number of consecutive results that equal the last one.
     pub const fn streak(&self) -> u32 {
         self.streak
     }
 
-    /// How many in a row like the last one are needed.
+    /// Returns the threshold that applies to the current streak.
     pub const fn needed(&self) -> u32 {
         if self.passed { self.rise } else { self.fall }
     }
 
-    /// Whether the last result speaks against the state, or nothing is known yet.
+    /// Returns whether the last result contradicts the state, or the state is unknown.
     pub fn disagrees(&self) -> bool {
         match self.state {
             HealthState::Up => self.last() == Some(false),
@@ -83,7 +84,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nothing_is_known_until_enough_results_agree() {
+    fn state_is_unknown_until_enough_results_agree() {
         let mut debounce = Debounce::new(3, 2);
         assert_eq!(debounce.on(true), None);
         assert_eq!(debounce.on(false), None);
@@ -99,7 +100,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn the_state_is_that_of_the_last_run_that_was_long_enough(
+        fn state_follows_the_last_streak_that_reached_its_threshold(
             fall in 1u32..5,
             rise in 1u32..5,
             results in prop::collection::vec(any::<bool>(), 0..60),

@@ -1,4 +1,4 @@
-//! What one observer has seen of each check: thresholds, state, and the last samples, for people.
+//! One observer's details of each check, for display: thresholds, state and recent probes.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use crate::kernel::domain::{
 };
 use crate::kernel::schema::JsonSchema;
 
-/// One probe that ended.
+/// A finished probe.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(super) struct Sample {
     began: Moment,
@@ -19,7 +19,7 @@ pub(super) struct Sample {
     fault: Option<ProbeFault>,
 }
 
-/// The last probes of one target, oldest first.
+/// The most recent probes of one target, oldest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub(super) struct Samples(VecDeque<Sample>);
 
@@ -42,42 +42,43 @@ impl Samples {
     }
 }
 
-/// One probe that ended, as people read it.
+/// A finished probe.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct SampleSeen {
-    /// Milliseconds since it began.
+    /// Milliseconds since the probe started.
     pub ago_ms: u64,
-    /// Microseconds that it took.
+    /// Duration of the probe in microseconds.
     pub took_us: u64,
-    /// Why it failed; absent when it passed.
+    /// The reason the probe failed. Absent if it passed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
 }
 
-/// What one observer makes of one check on one plane.
+/// One observer's view of one check on one plane.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct CheckSeen {
-    /// `unknown`, `up`, `slow`, `down`: after so many results in a row.
+    /// The state after `fall` and `rise` are applied: `unknown`, `up`, `slow` or `down`.
     pub state: String,
-    /// How many results in a row were like the last one.
+    /// The number of consecutive results that equal the last one.
     pub streak: u32,
-    /// Failures in a row until down.
+    /// The number of consecutive failures that make the check down.
     pub fall: u32,
-    /// Successes in a row until up.
+    /// The number of consecutive successes that make the check up.
     pub rise: u32,
     /// Milliseconds between two probes.
     pub interval_ms: u64,
-    /// Milliseconds after which a probe has failed.
+    /// The probe timeout in milliseconds.
     pub timeout_ms: u64,
-    /// Milliseconds above which a probe that passed is slow.
+    /// The latency limit in milliseconds. A successful probe that takes longer is slow.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub slow_ms: Option<u64>,
-    /// Milliseconds for which no probe of it could be made, when that is why it is unknown. The newest sample says why.
+    /// If the check is unknown because its probes cannot run, the milliseconds for which that has
+    /// lasted. The newest sample gives the cause.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unmade_ms: Option<u64>,
-    /// The last probes, newest first.
+    /// The most recent probes, newest first.
     pub samples: Vec<SampleSeen>,
 }
 
-/// Of one observer: service → plane → check.
+/// One observer's view of its checks, by service, plane and check.
 pub type Seen = SortedMap<ServiceName, SortedMap<PlaneName, SortedMap<CheckName, CheckSeen>>>;

@@ -1,4 +1,4 @@
-//! What the cluster file says of a service and its checks.
+//! The configuration of a service and its health checks.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,54 +7,51 @@ use biplane_wire::{Decode, Encode};
 
 use crate::kernel::domain::{CheckName, PlaneName, ProbeKind, ProbeTarget, ServiceName, SortedMap};
 
-/// How many of a service's checks must pass for its expression to hold.
+/// The number of a service's checks that must pass.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
 #[serde(rename_all = "snake_case")]
 pub enum Require {
-    /// Every one.
     #[default]
     All,
-    /// One or more.
     Any,
-    /// This many or more.
     AtLeast(usize),
 }
 
 /// One check of a service, with its target on each plane.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Check {
-    /// What is probed on each plane; both planes are there.
+    /// The target on each plane. Both planes have an entry.
     pub targets: SortedMap<PlaneName, Arc<ProbeTarget>>,
-    /// Between the starts of two probes while report and results agree.
+    /// Time between the starts of two probes while the results agree with the reported state.
     pub interval: Duration,
-    /// The same while they disagree.
+    /// Time between the starts of two probes while the results disagree with the reported state.
     pub fast_interval: Duration,
-    /// Failures in a row until down.
+    /// Number of consecutive failures that make the check down.
     pub fall: u32,
-    /// Successes in a row until up.
+    /// Number of consecutive successes that make the check up.
     pub rise: u32,
     /// A probe that passes but takes longer than this makes the service degraded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub slow: Option<Duration>,
 }
 
-/// A service.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Service {
-    /// Whether its outage takes the group out; a supporting service is only shown.
+    /// Whether a failure of this service counts as a failure of its group. Other services are only
+    /// displayed.
     pub critical: bool,
-    /// Its checks; never empty.
+    /// The health checks. There is at least one.
     pub checks: SortedMap<CheckName, Check>,
-    /// How many of them must pass.
     #[serde(default)]
     pub require: Require,
-    /// The services that it calls. The comparison of the planes finds likely culprits by them.
+    /// The services that this one calls. The plane comparison uses them to find likely culprits.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub calls: Vec<ServiceName>,
 }
 
 impl Service {
-    /// The check whose response time says most about the service, with its place in `checks`. A query of Prometheus says nothing.
+    /// Returns the check whose response time best represents the service, with its index in
+    /// `checks`. Prometheus queries are never chosen.
     pub fn timed_check(&self) -> Option<(usize, &Check)> {
         let rank = |check: &Check| match check.targets.values().next()?.kind {
             ProbeKind::Http(_) => Some(0),

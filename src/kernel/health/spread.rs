@@ -1,4 +1,5 @@
-//! Probe times spread by a hash: no randomness, and equal seeds give equal runs.
+//! Spreads probe times with a hash instead of randomness, so that runs with the same seed are
+//! identical.
 
 use std::hash::{Hash, Hasher};
 use std::time::Duration;
@@ -6,7 +7,8 @@ use std::time::Duration;
 use super::limits;
 use crate::kernel::domain::bits::splitmix;
 
-/// FNV-1a, 64 bits (Fowler, Noll, Vo): the same on every run, unlike the standard library's default.
+/// The 64-bit FNV-1a hash (Fowler, Noll, Vo). Unlike the standard library's default hasher, it is
+/// the same in every run.
 struct Fnv(u64);
 
 impl Hasher for Fnv {
@@ -21,7 +23,6 @@ impl Hasher for Fnv {
     }
 }
 
-/// A number for a value under a seed.
 pub(super) fn hash_of(seed: u64, value: &impl Hash) -> u64 {
     let mut hasher = Fnv(0xcbf2_9ce4_8422_2325);
     seed.hash(&mut hasher);
@@ -29,13 +30,14 @@ pub(super) fn hash_of(seed: u64, value: &impl Hash) -> u64 {
     splitmix(hasher.finish())
 }
 
-/// How long after the start the first probe begins: somewhere within the interval, and soon.
+/// Returns the delay of the first probe, which is less than both `interval` and
+/// `FIRST_PROBE_WITHIN`.
 pub(super) fn first_after(hash: u64, interval: Duration) -> Duration {
     let within = micros(interval.min(limits::FIRST_PROBE_WITHIN)).max(1);
     Duration::from_micros(splitmix(hash) % within)
 }
 
-/// The interval before probe number `count`, a tenth longer or shorter at most.
+/// Returns the interval before probe number `count`, with up to 10 % of jitter in either direction.
 pub(super) fn jittered(hash: u64, count: u64, interval: Duration) -> Duration {
     let whole = micros(interval.max(limits::SHORTEST_INTERVAL));
     let part = whole / limits::JITTER_PART;
@@ -43,7 +45,7 @@ pub(super) fn jittered(hash: u64, count: u64, interval: Duration) -> Duration {
     Duration::from_micros(whole - part + drawn)
 }
 
-/// No interval is longer than what fits half of a [`u64`], so that sums do.
+/// Converts to microseconds, capped so that sums cannot overflow a [`u64`].
 fn micros(duration: Duration) -> u64 {
     u64::try_from(duration.as_micros()).unwrap_or(u64::MAX).min(u64::MAX / 4)
 }
@@ -53,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn jitter_stays_within_a_tenth_and_uses_all_of_it() {
+    fn jitter_is_deterministic_and_spans_ten_percent() {
         let interval = Duration::from_secs(1);
         let drawn: Vec<Duration> = (0..1000).map(|count| jittered(7, count, interval)).collect();
         assert!(drawn.iter().all(|d| d.as_millis() >= 900 && d.as_micros() <= 1_100_000));
@@ -64,7 +66,7 @@ mod tests {
     }
 
     #[test]
-    fn first_probes_start_soon_and_not_together() {
+    fn first_probes_are_spread_over_the_first_second() {
         let firsts: Vec<Duration> =
             (0..100u64).map(|n| first_after(hash_of(1, &n), Duration::from_secs(60))).collect();
         assert!(firsts.iter().all(|first| *first < Duration::from_secs(1)));
@@ -73,7 +75,7 @@ mod tests {
     }
 
     #[test]
-    fn no_interval_overflows() {
+    fn jitter_handles_zero_and_maximum_intervals() {
         assert!(jittered(1, 1, Duration::MAX) > Duration::from_secs(1));
         assert!(jittered(1, 1, Duration::ZERO) > Duration::ZERO);
     }

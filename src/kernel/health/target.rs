@@ -1,4 +1,4 @@
-//! What is known of one target, and when it is probed next.
+//! The state and schedule of one probe target.
 
 use std::time::Duration;
 
@@ -12,47 +12,50 @@ use crate::kernel::domain::{
     HealthState, Moment, ProbeFault, ProbeId, ProbeKind, ProbeResult, ProbeTimings, whole_ms,
 };
 
-/// A probe under way.
+/// A probe in flight.
 #[derive(Clone, Copy, Debug, Encode, Decode)]
 pub(super) struct Flight {
     pub(super) id: ProbeId,
     began: Moment,
-    /// When its result is waited for no more.
+    /// The time at which the probe is abandoned.
     give_up: Moment,
 }
 
-/// One target's state. Its place in the queue is `due`: the next start, or the moment at which a probe
-/// in flight is given up.
+/// The state of one target. The prober's queue is ordered by `due`, which is the time to start the
+/// next probe or to abandon the one in flight.
 #[derive(Clone, Debug, Encode, Decode)]
 pub(super) struct Target {
     hash: u64,
-    /// How many probes were started.
+    /// Number of probes started.
     count: u64,
     results: Debounce,
-    /// Debounces "in good time" over the probes that passed; the target is slow while this is down.
+    /// Debounces whether successful probes met the latency limit. The target is slow while this is
+    /// down.
     speed: Debounce,
-    /// When the newest finished probe began.
+    /// Start time of the latest finished probe.
     newest: Option<Moment>,
     fault: Option<ProbeFault>,
-    /// Why the newest probe said nothing about the target, if it did not.
+    /// The error, if the latest probe could not run.
     hindered: Option<ProbeFault>,
-    /// How many probes in a row said nothing about the target.
+    /// Number of consecutive probes that could not run.
     unmade: u32,
-    /// Whether its check is unknown for that.
+    /// Whether the check is unknown because its probes cannot run.
     pub(super) is_unmade: bool,
-    /// When a probe last said something, or the target was new.
+    /// Time of the last success or failure, or of the target's creation.
     spoke: Moment,
-    /// Whether the newest finished probe passed. It outlives `results`, which are forgotten when nothing is heard.
+    /// Whether the latest finished probe passed. Unlike `results`, this is not reset when probes
+    /// cannot run.
     passed: Option<bool>,
-    /// The last probes, for people.
+    /// Recent probes, for display.
     samples: Samples,
-    /// Where the time of the newest finished probe went.
+    /// Timings of the latest finished probe.
     timings: ProbeTimings,
     pub(super) in_flight: Option<Flight>,
-    /// A probe beside which a fresh one was started. It counts if it ends first.
+    /// An earlier probe that is still in flight alongside `in_flight`. Its result counts only if it
+    /// arrives first.
     pub(super) older: Option<ProbeId>,
     started: Option<Moment>,
-    /// Somebody wants a probe begun later than the one in flight.
+    /// Whether a probe that starts after the one in flight has been requested.
     pub(super) hastened: bool,
     pub(super) due: Moment,
 }
@@ -83,7 +86,7 @@ impl Target {
         }
     }
 
-    /// As the debounced results say.
+    /// Returns the debounced state.
     pub(super) fn check_state(&self) -> CheckState {
         match self.results.state() {
             HealthState::Unknown => CheckState::Unknown,
@@ -93,7 +96,8 @@ impl Target {
         }
     }
 
-    /// The same, if the newest finished probe began no earlier than `seen` and agrees; else unknown.
+    /// Returns the debounced state if the latest finished probe began at or after `seen` and agrees
+    /// with it, and `Unknown` otherwise.
     pub(super) fn check_state_since(&self, seen: Moment) -> CheckState {
         let state = self.check_state();
         let agrees = match state {
@@ -104,7 +108,8 @@ impl Target {
         if agrees { state } else { CheckState::Unknown }
     }
 
-    /// Whether the newest finished probe passed; nothing if there is none, or it began before `seen`.
+    /// Returns whether the latest finished probe passed, or `None` if there is none or it began
+    /// before `seen`.
     pub(super) fn passed_since(&self, seen: Option<Moment>) -> Option<bool> {
         let newest = self.newest?;
         if seen.is_some_and(|seen| newest < seen) {
@@ -113,12 +118,12 @@ impl Target {
         self.passed
     }
 
-    /// When the newest finished probe began.
+    /// Returns the start time of the latest finished probe.
     pub(super) const fn newest(&self) -> Option<Moment> {
         self.newest
     }
 
-    /// Whether the newest finished probe failed.
+    /// Returns whether the latest finished probe failed.
     pub(super) fn failing(&self) -> bool {
         self.results.last() == Some(false)
     }
@@ -132,17 +137,18 @@ impl Target {
         self.results.disagrees() || speed_disagrees
     }
 
-    /// Whether the probe in flight has had its time.
+    /// Returns whether it is time to abandon the probe in flight.
     pub(super) fn is_overdue(&self, now: Moment) -> bool {
         self.in_flight.is_some_and(|flight| flight.give_up <= now)
     }
 
-    /// Whether a question that is seen now needs a fresh probe beside the one in flight: at most one.
+    /// Returns whether a confirmation round seen at `now` needs a new probe in parallel with the
+    /// one in flight. At most two probes run at once.
     pub(super) fn takes_another(&self, now: Moment) -> bool {
         self.older.is_none() && self.in_flight.is_some_and(|flight| flight.began < now)
     }
 
-    /// Notes a start and returns when to give the probe up.
+    /// Records the start of a probe, and returns the time at which to abandon it.
     pub(super) fn start(&mut self, now: Moment, id: ProbeId, spec: &ProbeSpec) -> Moment {
         let target = &spec.judged.target;
         // A TCP check ends with its handshake, so its timeout is not extended afterwards.
@@ -156,8 +162,8 @@ impl Target {
         give_up
     }
 
-    /// Takes the result of a probe in flight. What says nothing about the target changes nothing of what
-    /// is known, for a while.
+    /// Records the result of a probe in flight. A probe that could not run leaves the state
+    /// unchanged, until `record_not_run` resets it.
     pub(super) fn finish(&mut self, now: Moment, spec: &ProbeSpec, result: ProbeResult) {
         if self.older == Some(result.id) {
             self.older = None;
@@ -185,8 +191,8 @@ impl Target {
         self.timings = result.timings;
     }
 
-    /// A probe said nothing about the target. When several in a row did not, and for some time, what was known of it
-    /// before is forgotten: an old word is no word.
+    /// Records that a probe could not run. After `UNMADE_PROBES` in a row and `UNMADE_FOR`, the
+    /// earlier results are too old to trust and the state becomes unknown.
     pub(super) fn not_made(&mut self, now: Moment, why: ProbeFault) {
         self.hindered = Some(why);
         self.unmade = self.unmade.saturating_add(1);
@@ -198,7 +204,8 @@ impl Target {
         }
     }
 
-    /// When the next probe starts, after one ended or was given up.
+    /// Returns the start time of the next probe, after one has ended or was abandoned. `judged` is
+    /// false if that probe could not run.
     pub(super) fn next_start(&self, now: Moment, spec: &ProbeSpec, judged: bool) -> Moment {
         let started = self.started.unwrap_or(now);
         let next = if self.hastened && judged {
@@ -211,12 +218,12 @@ impl Target {
         next.max(now)
     }
 
-    /// When a probe may start at the soonest.
+    /// Returns the earliest time at which another probe may start.
     pub(super) fn soonest(&self, now: Moment, spec: &ProbeSpec) -> Moment {
         self.started.map_or(now, |started| now.max(started + spec.fast_interval))
     }
 
-    /// What is known, as data.
+    /// Returns the state and recent probes for the API.
     pub(super) fn seen(&self, spec: &ProbeSpec, now: Moment) -> CheckSeen {
         let Judged { fall, rise, slow, .. } = &spec.judged;
         let state = match self.check_state() {
@@ -238,7 +245,7 @@ impl Target {
         }
     }
 
-    /// What is known, in words, and why it is not known better.
+    /// Describes the state as text, including the reason if probes cannot run.
     pub(super) fn describe(&self, spec: &ProbeSpec) -> String {
         match (&self.hindered, self.results.last()) {
             (None, None) => "unknown: not probed yet".to_owned(),
@@ -272,7 +279,7 @@ impl Target {
     }
 }
 
-/// The time of a probe, and of each stage that it came through.
+/// Displays the duration of a probe and of each stage that it reached.
 struct Spent(ProbeTimings);
 
 impl std::fmt::Display for Spent {
@@ -287,7 +294,7 @@ impl std::fmt::Display for Spent {
     }
 }
 
-/// Milliseconds with one decimal place.
+/// Displays a duration in milliseconds with one decimal place.
 struct Millis(Duration);
 
 impl std::fmt::Display for Millis {

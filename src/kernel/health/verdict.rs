@@ -6,24 +6,24 @@ use crate::kernel::domain::{HealthState, Quorum, named};
 use crate::kernel::mutants::{self, Mutant};
 
 named! {
-    /// What the quorum says.
+    /// The health of a service on a plane, as a quorum of observers sees it.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
     pub enum Verdict {
-        /// Fewer than a majority say anything that counts.
+        /// Fewer than a majority cast a usable vote.
         NoData = "no-data",
-        /// They disagree: a path is broken.
+        /// The observers disagree, which points to a broken network path.
         Partial = "partial",
-        /// A majority say up.
+        /// A majority vote up.
         Up = "up",
-        /// A majority say down or degraded, and not a majority down.
+        /// A majority vote down or degraded, but no majority votes down.
         Degraded = "degraded",
-        /// A majority say down.
+        /// A majority vote down.
         Down = "down",
     }
 }
 
-/// Counts the votes of usable observers; `unknown` is no vote. The majority is that of all who are
-/// configured, not of those who answered.
+/// Counts the votes of usable observers, ignoring `Unknown`. The majority is that of all configured
+/// observers, not of those that responded.
 pub fn verdict(quorum: Quorum, votes: impl IntoIterator<Item = HealthState>) -> Verdict {
     let (mut up, mut degraded, mut down) = (0, 0, 0);
     for vote in votes {
@@ -62,7 +62,7 @@ mod tests {
 
     const ALL: [HealthState; 4] = [Unknown, Up, Degraded, Down];
 
-    /// Every list of votes of `n` observers.
+    /// Returns all combinations of votes by `n` observers.
     fn elections(n: usize) -> Vec<Vec<HealthState>> {
         let mut lists = vec![Vec::new()];
         for _ in 0..n {
@@ -74,7 +74,7 @@ mod tests {
         lists
     }
 
-    /// The definition, word by word.
+    /// A reference implementation that follows the definition literally.
     fn defined(n: usize, votes: &[HealthState]) -> Verdict {
         let m = n / 2 + 1;
         let count = |state| votes.iter().filter(|vote| **vote == state).count();
@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn the_verdict_of_up_to_five_observers_is_as_defined() {
+    fn verdict_matches_the_definition_for_up_to_five_observers() {
         for n in 1..=5 {
             for votes in elections(n) {
                 let found = verdict(Quorum::of(n), votes.iter().copied());
@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn one_of_three_that_answers_decides_nothing() {
+    fn single_vote_of_three_observers_yields_no_data() {
         for vote in ALL {
             assert_eq!(verdict(Quorum::of(3), [vote]), Verdict::NoData);
         }
@@ -112,7 +112,7 @@ mod tests {
         assert_eq!(verdict(Quorum::of(3), [Down, Up]), Verdict::Partial);
     }
 
-    /// From best to worst, as far as they can be compared.
+    /// Ranks verdicts from best to worst. `NoData` has no rank.
     fn badness(verdict: Verdict) -> Option<u8> {
         match verdict {
             Verdict::NoData => None,
@@ -125,7 +125,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_worse_vote_never_makes_a_better_verdict(
+        fn worse_vote_never_improves_the_verdict(
             votes in prop::collection::vec(prop::sample::select(&ALL[1..]), 1..9),
             which in any::<prop::sample::Index>(),
         ) {
@@ -139,7 +139,7 @@ mod tests {
         }
 
         #[test]
-        fn the_order_of_votes_does_not_matter(
+        fn order_of_votes_does_not_matter(
             mut votes in prop::collection::vec(prop::sample::select(&ALL[..]), 1..9),
         ) {
             let quorum = Quorum::of(votes.len());
@@ -149,7 +149,7 @@ mod tests {
         }
 
         #[test]
-        fn silence_never_makes_a_verdict_the_opposite(
+        fn missing_votes_never_flip_up_and_down(
             votes in prop::collection::vec(prop::sample::select(&ALL[..]), 1..9),
             silent in prop::collection::vec(any::<bool>(), 9),
         ) {

@@ -1,23 +1,22 @@
-//! Capacity: whether a plane has ever carried as much as the next hour may bring.
+//! Estimates capacity: whether a plane has ever served the load that the next hour may bring.
 
 use std::collections::VecDeque;
 
 use biplane_wire::{Decode, Encode};
 
-/// Hourly peaks that are kept: 28 days.
+/// Number of hourly load peaks that are retained: 28 days.
 const HOURS_KEPT: usize = 672;
-/// Steps from one hour to the next that it takes to trust their percentile.
+/// Number of hour-to-hour changes in load that are needed before their percentile is trusted.
 const STEPS_NEEDED: usize = 20;
-/// The bound holds in so many of a hundred hours.
+/// Percentage of hours in which the load forecast should hold.
 const PERCENTILE: usize = 95;
 const HOUR: u64 = 3_600;
 
-/// The highest rate that a plane has served well.
+/// The highest rate that a plane has served while healthy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Served {
-    /// The rate.
     pub rate: u64,
-    /// When it last did so.
+    /// The last time that the plane served this rate, in seconds.
     pub second: u64,
 }
 
@@ -25,30 +24,32 @@ pub struct Served {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 #[serde(rename_all = "snake_case")]
 pub enum Capacity {
-    /// It has served as much as the next hour may need.
+    /// The plane has already served the rate that the next hour may need.
     Enough {
-        /// The highest rate that it has served well.
+        /// The highest rate that the plane has served while healthy.
         served: u64,
-        /// The bound for the next hour.
+        /// The forecast upper bound for the next hour.
         needed: u64,
     },
-    /// It has not. It may still be able to.
+    /// The plane has never served that rate, although it may be able to.
     NotProven {
-        /// The highest rate that it has served well; zero if it has served none.
+        /// The highest rate that the plane has served while healthy, or zero if it has served
+        /// nothing.
         served: u64,
-        /// The bound for the next hour.
+        /// The forecast upper bound for the next hour.
         needed: u64,
     },
     /// No load was measured in this hour or the last.
     Unknown,
 }
 
-/// The hourly peaks of one group and what each plane has served well, in at most 6 kB.
+/// The hourly load peaks of one group, and the highest rate that each plane has served while
+/// healthy. It takes at most 6 kB.
 ///
-/// Rates have any one unit, such as requests a second. Rates above 2^32 - 1 count as that.
+/// Rates may be in any consistent unit, such as requests per second. They are capped at 2^32 - 1.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Room {
-    /// The oldest first. `None` for an hour without a measurement.
+    /// Hourly peaks, oldest first. An hour without a measurement is `None`.
     peaks: VecDeque<Option<u32>>,
     /// The hour of the last peak.
     hour: u64,
@@ -56,7 +57,8 @@ pub struct Room {
 }
 
 impl Room {
-    /// Notes the rate of the whole group, on both planes together. A rate from an earlier hour counts for the latest.
+    /// Records the rate of the whole group, summed over both planes. A rate from an earlier hour
+    /// counts towards the latest hour.
     pub fn observe(&mut self, second: u64, rate: u64) {
         let hour = (second / HOUR).max(self.hour);
         let passed = if self.peaks.is_empty() { 1 } else { hour - self.hour };
@@ -73,7 +75,8 @@ impl Room {
         }
     }
 
-    /// Notes that a plane served this rate while it was up and not worse than usual. Planes other than 0 and 1 are ignored.
+    /// Records that a plane served `rate` while it was up and no worse than usual. Planes other
+    /// than 0 and 1 are ignored.
     pub fn served_well(&mut self, plane: usize, second: u64, rate: u64) {
         if let Some(best) = self.served.get_mut(plane)
             && best.is_none_or(|best| rate >= best.rate)
@@ -82,19 +85,20 @@ impl Room {
         }
     }
 
-    /// The highest rate that a plane has served well.
+    /// Returns the highest rate that `plane` has served while healthy.
     pub fn served(&self, plane: usize) -> Option<Served> {
         self.served.get(plane).copied().flatten()
     }
 
-    /// A rate that the next hour stays below in about 95 of 100 hours. `None` without a measurement in this hour or the last.
+    /// Returns a rate that the next hour stays below about 95 % of the time, or `None` without a
+    /// measurement in this hour or the last.
     ///
-    /// It is the recent peak plus the 95th percentile of the steps from hour to hour, on square roots. During the first 20
-    /// hours it is the recent peak plus half.
+    /// The bound is the recent peak plus the 95th percentile of the hour-to-hour increases,
+    /// computed on square roots. During the first 20 hours it is 1.5 times the recent peak.
     pub fn bound(&self, second: u64) -> Option<u64> {
         let recent = 2_u64.saturating_sub((second / HOUR).saturating_sub(self.hour));
         let peak = *self.peaks.iter().rev().take(usize::try_from(recent).ok()?).flatten().max()?;
-        // The last hour is not over, so its step is not known yet.
+        // Skip the current hour, because its peak is not final.
         let over = self.peaks.iter().take(self.peaks.len() - 1);
         let mut steps: Vec<u64> = (over.clone().zip(over.skip(1)))
             .filter_map(|(from, to)| Some(root((*to)?).saturating_sub(root((*from)?))))
@@ -107,7 +111,7 @@ impl Room {
         Some((bound * bound).div_ceil(1 << 24).max(peak.into()))
     }
 
-    /// Whether a plane has served as much as the next hour may need.
+    /// Returns whether `plane` has served the rate that the next hour may need.
     pub fn capacity(&self, plane: usize, second: u64) -> Capacity {
         let served = self.served(plane).map_or(0, |best| best.rate);
         match self.bound(second) {
@@ -118,7 +122,7 @@ impl Room {
     }
 }
 
-/// The square root, with 12 binary places.
+/// Returns the square root in fixed point, with 12 fractional bits.
 fn root(rate: u32) -> u64 {
     (u64::from(rate) << 24).isqrt()
 }

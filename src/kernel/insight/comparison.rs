@@ -1,4 +1,4 @@
-//! The plane comparison for one group: each plane is the control group of the other.
+//! The plane comparison for one group. Each plane serves as the baseline for the other.
 
 use biplane_wire::{Decode, Encode};
 
@@ -10,9 +10,9 @@ use super::load::Classes;
 use super::sample::{Peers, Sample};
 use super::window::Reading;
 
-/// The length of a window that the rules are made for.
+/// Window length, in seconds, that the comparison rules are tuned for.
 pub const WINDOW_SECONDS: u64 = 10;
-/// Windows to learn before the first finding: five minutes.
+/// Number of windows to learn from before the first finding: five minutes.
 pub const LEARNING_WINDOWS: u32 = 30;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
@@ -45,13 +45,14 @@ pub struct Comparison {
     services: Box<[Service]>,
     classes: Classes,
     learning: u32,
-    /// None for [`Assessment::Normal`], which most groups are in.
+    /// `None` represents [`Assessment::Normal`], the state of most groups.
     assessment: Option<Box<Assessment>>,
     separate: Option<Box<[Finding; 2]>>,
 }
 
 impl Comparison {
-    /// For so many services. Each learns for `learning_windows` (at least 2) before it counts: see [`LEARNING_WINDOWS`].
+    /// Creates a comparison of `services` services. Each one counts only after it has learned for
+    /// `learning_windows` (at least 2). See [`LEARNING_WINDOWS`].
     pub fn new(services: usize, learning_windows: u32) -> Self {
         let learning = learning_windows.max(2);
         Self {
@@ -63,12 +64,12 @@ impl Comparison {
         }
     }
 
-    /// How many services it compares.
+    /// Returns the number of services.
     pub const fn services(&self) -> usize {
         self.services.len()
     }
 
-    /// The memory that its services take while no failures are suspected, in bytes.
+    /// Returns the bytes of memory that the services take while no failures are suspected.
     pub fn bytes(&self) -> usize {
         self.services
             .iter()
@@ -76,25 +77,28 @@ impl Comparison {
             .sum()
     }
 
-    /// The result of the last window.
+    /// Returns the result of the last window.
     pub fn assessment(&self) -> &Assessment {
         self.assessment.as_deref().unwrap_or(&Assessment::Normal)
     }
 
-    /// By plane, the findings behind a shared result, if each plane has a problem of its own.
+    /// Returns the finding for each plane, if the result is `Shared` because each plane has a
+    /// problem of its own.
     pub fn separate(&self) -> Option<&[Finding; 2]> {
         self.separate.as_deref()
     }
 
-    /// Forgets what is usual and learns again. Call it when the load moves between the planes.
+    /// Discards the baselines and starts to learn again. Call it when the load moves between the
+    /// planes.
     pub fn forget(&mut self) {
         *self = Self::new(self.services.len(), self.learning);
     }
 
-    /// Takes one window and returns the new result.
+    /// Processes one window and returns the new result.
     ///
-    /// `readings` is by service and plane; services past its end have missing readings. `rate` is the group's requests a
-    /// second, where known. `calls` only orders the culprits.
+    /// `readings` is indexed by service and plane. Services beyond its end count as having no
+    /// reading. `rate` is the group's requests per second, if known. `calls` affects only the
+    /// ranking of culprits.
     pub fn observe(
         &mut self,
         readings: &[[Reading; 2]],
@@ -102,7 +106,8 @@ impl Comparison {
         calls: &Calls,
     ) -> &Assessment {
         let (load, learning) = (self.classes.enter(rate), self.learning);
-        // Two tenths of a deviation for each doubling of the services beyond eight.
+        // More services mean more chances of a false alarm. Raise the thresholds by 0.2 deviations
+        // for each doubling beyond eight services.
         let caution = 2 * i64::from((self.services.len() / 8).max(1).ilog2());
         let samples: Vec<Option<Sample>> = (self.services.iter_mut().enumerate())
             .map(|(index, service)| {
@@ -143,7 +148,8 @@ impl Comparison {
         }
     }
 
-    /// The result for a finding, which counts on from the last result if that was of the same kind.
+    /// Wraps `finding` in an assessment. Its window count continues from the last result if that
+    /// blamed the same plane, or if both are shared.
     fn continued(&self, plane: Option<usize>, mut finding: Finding) -> Assessment {
         if let Some(last) = self.assessment().finding()
             && self.assessment().worse_plane() == plane
@@ -156,7 +162,7 @@ impl Comparison {
         }
     }
 
-    /// What is confirmed at a place. Failures come before latency.
+    /// Returns the confirmed finding at `place`, if any. Failures take precedence over latency.
     fn finding(&self, place: Place, calls: &Calls) -> Option<Finding> {
         [Signal::Failures, Signal::Latency].into_iter().find_map(|signal| {
             let shown = |service: usize| {

@@ -1,4 +1,4 @@
-//! Likely culprits: the services whose rise is not explained by the services that they call.
+//! Finds likely culprits: services that got worse by more than the services they call can explain.
 
 use std::cmp::Reverse;
 
@@ -7,33 +7,34 @@ use biplane_wire::{Decode, Encode};
 use crate::kernel::domain::Order as _;
 use crate::kernel::domain::{SortedMap, SortedSet};
 
-/// Likely culprits that are named.
+/// Maximum number of likely culprits that are reported.
 pub const MAX_CULPRITS: usize = 3;
 
-/// Who calls whom, and how often each service is called. The default knows of no calls.
+/// The call graph of the services, and the rate at which each is called. The default is empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Calls {
-    /// Caller and callee.
+    /// (caller, callee) pairs.
     edges: SortedSet<(usize, usize)>,
     rates: SortedMap<usize, u64>,
     exempt: SortedSet<usize>,
 }
 
 impl Calls {
-    /// Notes that one service calls another. Cycles are allowed; repeats and calls of a service to itself are ignored.
+    /// Records that `caller` calls `callee`. Cycles are allowed. Duplicates and self-calls are
+    /// ignored.
     pub fn add(&mut self, caller: usize, callee: usize) {
         if caller != callee {
             self.edges.insert((caller, callee));
         }
     }
 
-    /// Notes how often a service is called, by all callers together, in any unit that all services share.
-    /// A service without a rate counts with the mean of the known rates.
+    /// Sets the rate at which all callers together call `service`, in any unit that all services
+    /// share. A service without a rate gets the mean of the known rates.
     pub fn set_rate(&mut self, service: usize, rate: u64) {
         self.rates.insert(service, rate);
     }
 
-    /// Keeps a service from being named. Its rise still explains that of its callers.
+    /// Excludes `service` from the culprits. Its rise still explains the rise of its callers.
     pub fn exempt(&mut self, service: usize) {
         self.exempt.insert(service);
     }
@@ -49,7 +50,7 @@ impl Calls {
 }
 
 impl FromIterator<(usize, usize)> for Calls {
-    /// From pairs of caller and callee.
+    /// Builds the graph from (caller, callee) pairs.
     fn from_iter<T: IntoIterator<Item = (usize, usize)>>(pairs: T) -> Self {
         let mut calls = Self::default();
         pairs.into_iter().for_each(|(caller, callee)| calls.add(caller, callee));
@@ -57,21 +58,23 @@ impl FromIterator<(usize, usize)> for Calls {
     }
 }
 
-/// A likely culprit. Rises have the unit of the signal.
+/// A likely culprit. Rises are in the unit of the signal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Culprit {
-    /// Its index.
+    /// The index of the service.
     pub service: usize,
-    /// How much worse it is than usual.
+    /// The amount by which the service is worse than usual.
     pub rise: i64,
     /// The part of the rise that its callees do not explain.
     pub own_rise: i64,
 }
 
-/// Up to three services whose own rise is above zero, the largest first, weighted by how often each is called.
+/// Returns up to three services whose own rise is positive. They are ranked by that rise, weighted
+/// by their call rates.
 ///
-/// `rises` has, by service, how much worse it is than usual; `None` where that is unknown. Without call relations the
-/// order is that of the rises. Costs O((services + calls) · log calls).
+/// `rises` holds the amount by which each service is worse than usual, or `None` if that is
+/// unknown. Without a call graph, the ranking follows `rises`. Runs in O((services + calls) · log
+/// calls).
 pub fn culprits(rises: &[Option<i64>], calls: &Calls) -> Vec<Culprit> {
     let mean = calls.mean_rate();
     let rate = |service: usize| calls.rates.get(&service).map_or(mean, |rate| i128::from(*rate));
@@ -82,7 +85,7 @@ pub fn culprits(rises: &[Option<i64>], calls: &Calls) -> Vec<Culprit> {
     let cycle = cycles(rises.len(), calls, |service| weighted(service) > 0);
     let mut ranked: Vec<(Reverse<i128>, usize)> = (0..rises.len())
         .map(|service| {
-            // Services that wait for each other would explain each other away.
+            // Ignore callees on the same cycle, whose rises would cancel each other out.
             let outside = calls.callees(service).filter(|c| cycle.get(*c) != Some(&cycle[service]));
             let own = outside.map(weighted).fold(weighted(service), i128::saturating_sub);
             (Reverse(own), service)
@@ -101,7 +104,8 @@ pub fn culprits(rises: &[Option<i64>], calls: &Calls) -> Vec<Culprit> {
         .collect()
 }
 
-/// By service, a number that it shares only with the risen services on a cycle with it (Kosaraju's algorithm).
+/// Returns the id of each service's strongly connected component in the graph of `risen` services
+/// (Kosaraju's algorithm).
 fn cycles(services: usize, calls: &Calls, risen: impl Fn(usize) -> bool) -> Vec<usize> {
     let mut callers = vec![Vec::new(); services];
     let (mut seen, mut finished) = (vec![false; services], Vec::new());

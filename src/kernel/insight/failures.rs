@@ -1,39 +1,44 @@
-//! The failures of one service on both planes.
+//! Compares the failure rate of one service on both planes.
 //!
-//! A few probes say little about a share of failures, and failures come in clumps. So a finding needs a cumulative sum (CUSUM)
-//! to which no single window adds much, and a χ² test over all that was counted since that sum left zero.
+//! A few probes are weak evidence of a failure rate, and failures come in bursts. A finding
+//! therefore needs a cumulative sum (CUSUM) to which each window adds a limited amount, and a χ²
+//! test over all counts since that sum was last zero.
 
 use biplane_wire::{Decode, Encode};
 
 use super::finding::{Evidence, Place, Values};
 use super::window::Reading;
 
-/// Requests on each plane that a comparison takes. Fewer are collected over several windows.
+/// Minimum number of requests on each plane for one comparison of failure rates. Fewer are
+/// accumulated over several windows.
 const REQUESTS: u32 = 20;
-/// A window with more requests is scaled down to so many.
+/// Maximum number of requests that one window counts for. Larger counts are scaled down.
 const MAX_REQUESTS: u64 = 100_000;
-/// Windows without a comparison after which collected requests and a finding expire.
+/// Number of windows without a comparison after which accumulated requests and any finding expire.
 const STALE_WINDOWS: u8 = 30;
-/// The cumulative sum that confirms a finding, in hundredths of a deviation.
+/// Cumulative sum that confirms a finding of failures, in hundredths of a standard deviation.
 const CONFIRMED: i64 = 900;
-/// The most that one comparison adds to the sum, so that it takes three.
+/// Maximum that one comparison adds to the cumulative sum, so that a finding needs three
+/// comparisons.
 const STEP: i64 = 400;
-/// What every comparison takes off the sum.
+/// Amount that every comparison subtracts from the cumulative sum.
 const DRIFT: i64 = 60;
-/// The χ² between the planes that names one: 30 failures against none, at equal rates.
+/// Minimum χ² between the planes to blame one of them. It corresponds to 30 failures against none,
+/// at equal request rates.
 const CHI_SQUARED: u128 = 30;
-/// A finding has at least this share of failures above the usual one, in parts per million.
+/// Minimum rise of the failure rate above its usual value for a finding, in parts per million.
 const LEAST_PPM: u64 = 5_000;
-/// The counts of a finding are halved after so many comparisons, so that they follow the present.
+/// Number of comparisons after which the counts behind a finding are halved, so that they reflect
+/// recent windows.
 const SPAN: u8 = 60;
-/// The usual share follows about so many comparisons.
+/// Approximate number of comparisons that the usual failure rate is averaged over.
 const MEMORY: u32 = 256;
-/// Unusual comparisons in a row that are not learned: an hour.
+/// Number of consecutive unusual comparisons that are kept out of the usual failure rate: one hour.
 const PAUSE_WINDOWS: u16 = 360;
 const MILLION: u64 = 1_000_000;
 const PLACES: [Place; 3] = [Place::Plane(0), Place::Plane(1), Place::Both];
 
-/// Requests on one plane, and the failures among them.
+/// The number of requests on one plane, and how many of them failed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
 struct Count {
     requests: u32,
@@ -59,27 +64,29 @@ impl Count {
     }
 }
 
-/// The square root of a share, in ten-thousandths. On this scale the noise of counting does not depend on the share.
+/// Returns the square root of a failure rate, in ten-thousandths. On this scale, sampling noise is
+/// independent of the rate.
 fn root(ppm: u64) -> i64 {
     (ppm * 100).isqrt().cast_signed()
 }
 
-/// The growing suspicion of a problem at one place.
+/// The accumulated evidence of a problem on one plane or on both.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
 struct Run {
     /// The cumulative sum, in hundredths of a deviation.
     sum: u16,
-    /// What was counted since the sum left zero.
+    /// Counts for each plane since the sum was last zero.
     counts: [Count; 2],
     samples: u8,
     windows: u16,
-    /// Hundredths of failures by which the latest windows fall short of a third of the run's share.
+    /// The failures, in hundredths, by which recent windows fall short of a third of this run's
+    /// failure rate.
     shortfall: u16,
     confirmed: bool,
 }
 
 impl Run {
-    /// Adds a comparison that speaks for the suspicion by `score` hundredths of a deviation.
+    /// Adds a comparison that supports the suspicion by `score` hundredths of a deviation.
     fn add(&mut self, place: Place, score: i64, counts: [Count; 2]) {
         let short = |plane: usize| {
             let expected = self.counts[plane].ppm() * u64::from(counts[plane].requests) / 10_000;
@@ -91,7 +98,7 @@ impl Run {
         };
         let shortfall = (i64::from(self.shortfall) + short).max(0);
         let sum = (i64::from(self.sum) + score.min(STEP) - DRIFT).min(CONFIRMED + STEP);
-        // Four failures short: the problem is over.
+        // A shortfall of four failures means that the problem is over.
         if sum <= 0 || shortfall >= 400 {
             *self = Self::default();
             return;
@@ -108,7 +115,7 @@ impl Run {
         self.counts[1].add(counts[1]);
     }
 
-    /// Whether the counts bear the suspicion out.
+    /// Returns whether the accumulated counts confirm the suspicion.
     fn holds(&self, place: Place, usual: [u64; 2], caution: i64) -> bool {
         let shares = self.counts.map(Count::ppm);
         let has_risen =
@@ -127,30 +134,33 @@ impl Run {
     }
 }
 
-/// The failures of one service.
+/// The failure statistics of one service.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub(super) struct Failures {
     collected: [Count; 2],
-    /// Windows since the last comparison.
+    /// Number of windows since the last comparison.
     idle: u8,
-    /// The usual shares, in parts per billion.
+    /// The usual failure rate of each plane, in parts per billion.
     usual: [u32; 2],
-    /// The mean distance from the usual difference of the roots, in millionths.
+    /// Mean absolute deviation of the difference between the square roots of the two rates, in
+    /// millionths.
     spread: u32,
     learned: u32,
-    /// Unusual comparisons in a row.
+    /// Number of consecutive unusual comparisons.
     paused: u16,
-    /// In the order of [`PLACES`]. None while nothing is suspected, which saves a quarter of a service's memory.
+    /// One run for each of [`PLACES`]. `None` while nothing is suspected, which saves a quarter of
+    /// a service's memory.
     runs: Option<Box<[Run; 3]>>,
 }
 
 impl Failures {
-    /// Windows learned.
+    /// Returns the number of windows learned.
     pub(super) const fn learned(&self) -> u32 {
         self.learned
     }
 
-    /// Takes a window's readings. `caution` is in tenths of a deviation, as for latency.
+    /// Processes the readings of one window. `caution` raises the threshold, in tenths of a
+    /// deviation as for latency.
     pub(super) fn read(&mut self, readings: &[Reading; 2], learning: u32, caution: i64) {
         for run in self.runs.as_deref_mut().into_iter().flatten().filter(|run| run.sum > 0) {
             run.windows = run.windows.saturating_add(1);
@@ -161,7 +171,7 @@ impl Failures {
             let fewest = u64::from(counts[0].requests.min(counts[1].requests));
             let counting = (25_000_000 / fewest).isqrt().cast_signed();
             let deviation = counting.max(i64::from(self.spread) / 80).max(100);
-            // Twice a share is 1.41 times its root.
+            // Doubling a rate multiplies its square root by 1.41.
             let above =
                 |plane: usize, base: i64| (roots[plane] - base * 141 / 100) * 100 / deviation;
             let own = [above(0, root(usual[0])), above(1, root(usual[1]))];
@@ -195,7 +205,8 @@ impl Failures {
         if self.idle > STALE_WINDOWS {
             (self.collected, self.runs, self.idle) = Default::default();
         }
-        // Only windows with both planes count: otherwise the two counts would cover different times.
+        // Count only windows with requests on both planes, or the two counts would cover different
+        // periods.
         if readings.iter().all(|reading| reading.requests() > 0) {
             self.collected[0].add(Count::of(&readings[0]));
             self.collected[1].add(Count::of(&readings[1]));
@@ -222,7 +233,7 @@ impl Failures {
         follow(&mut self.usual[1], shares[1] * 1_000, steps);
     }
 
-    /// In parts per million.
+    /// Returns the usual failure rates in parts per million.
     fn usual(&self) -> [u64; 2] {
         self.usual.map(|ppb| u64::from(ppb) / 1_000)
     }
@@ -231,7 +242,8 @@ impl Failures {
         Values { now: run.counts.map(Count::ppm), usual: self.usual() }
     }
 
-    /// The problem that is confirmed, if one is. While both planes fail, one is named only at four times the other's share.
+    /// Returns the confirmed problem, if any. While both planes fail, one is blamed only if its
+    /// rate is four times the other's.
     pub(super) fn evidence(&self) -> Option<Evidence> {
         let runs = self.runs();
         let both = &runs[2];
@@ -248,7 +260,7 @@ impl Failures {
         })
     }
 
-    /// The rise in parts per million at a place, if it stands out from the noise.
+    /// Returns the rise at `place` in parts per million, if it exceeds the noise.
     pub(super) fn rise(&self, place: Place) -> Option<i64> {
         let (run, _) = self.runs.as_deref()?.iter().zip(PLACES).find(|(_, at)| *at == place)?;
         (run.confirmed || i64::from(run.sum) >= STEP).then(|| self.values(run).rise(place))

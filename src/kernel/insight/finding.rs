@@ -1,16 +1,16 @@
-//! What the plane comparison answers.
+//! The result types of the plane comparison.
 
 use biplane_wire::{Decode, Encode};
 
 use super::culprits::Culprit;
 
-/// What is compared.
+/// The metric that is compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 #[serde(rename_all = "snake_case")]
 pub enum Signal {
-    /// Median latency. Its values are microseconds.
+    /// Median latency, in microseconds.
     Latency,
-    /// The share of failed requests. Its values are parts per million.
+    /// The rate of failed requests, in parts per million.
     Failures,
 }
 
@@ -20,29 +20,27 @@ pub enum Signal {
 pub enum Assessment {
     /// No service has had enough windows with readings from both planes.
     Learning {
-        /// Windows learned, of the service that has most.
+        /// The highest number of windows that any service has learned.
         windows: u32,
-        /// Windows that it takes.
+        /// The number of windows required.
         needed: u32,
     },
-    /// Nothing unusual.
+    /// Nothing is unusual.
     Normal,
-    /// One plane is worse than usual and worse than the other one: moving away from it would help.
+    /// One plane is worse than usual and worse than the other, so leaving it would help.
     Worse {
-        /// 0 or 1.
+        /// The index of the plane, 0 or 1.
         plane: usize,
-        /// The evidence.
         finding: Finding,
     },
-    /// Both planes are worse than usual: switching would not cure it.
+    /// Both planes are worse than usual, so a switchover would not help.
     Shared {
-        /// The evidence.
         finding: Finding,
     },
 }
 
 impl Assessment {
-    /// The plane that is worse, if one is.
+    /// Returns the plane that is worse, if there is one.
     pub const fn worse_plane(&self) -> Option<usize> {
         match self {
             Self::Worse { plane, .. } => Some(*plane),
@@ -50,7 +48,7 @@ impl Assessment {
         }
     }
 
-    /// The evidence, if something is unusual.
+    /// Returns the finding, if anything is unusual.
     pub const fn finding(&self) -> Option<&Finding> {
         match self {
             Self::Worse { finding, .. } | Self::Shared { finding } => Some(finding),
@@ -59,36 +57,37 @@ impl Assessment {
     }
 }
 
-/// The service that shows a problem best. Values have the unit of the signal.
+/// The evidence of a problem, from the service that shows it best. Values are in the unit of the
+/// signal.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Finding {
-    /// Its index: the likeliest culprit among the services that are unusual.
+    /// The index of the service: the likeliest culprit among the unusual ones.
     pub service: usize,
-    /// What is unusual.
+    /// The metric that is unusual.
     pub signal: Signal,
-    /// The present values, by plane.
+    /// The current values, by plane.
     pub values: [u64; 2],
     /// The usual values at this load, by plane.
     pub usual: [u64; 2],
-    /// For how many windows the result has held, with those that it took to confirm it.
+    /// Number of windows for which the result has held, including those needed to confirm it.
     pub windows: u32,
     /// One to three likely culprits, the likeliest first.
     pub culprits: Vec<Culprit>,
 }
 
 impl Finding {
-    /// The usual value of plane 0 minus that of plane 1.
+    /// Returns the usual value of plane 0 minus that of plane 1.
     pub fn usual_difference(&self) -> i64 {
         super::level::difference(self.usual[0], self.usual[1])
     }
 }
 
-/// Where one signal of one service places a problem.
+/// The location of a problem, according to one signal of one service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub(super) enum Place {
-    /// On this plane only.
+    /// Only on the plane with this index.
     Plane(u8),
-    /// On both.
+    /// On both planes.
     Both,
 }
 
@@ -96,9 +95,9 @@ pub(super) enum Place {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Evidence {
     pub(super) place: Place,
-    /// Whether it has lasted long enough to be reported.
+    /// Whether the problem has lasted long enough to be reported.
     pub(super) confirmed: bool,
-    /// Windows since it began.
+    /// Number of windows since the problem began.
     pub(super) windows: u32,
     pub(super) values: Values,
 }
@@ -109,7 +108,7 @@ impl Evidence {
     }
 }
 
-/// Present and usual values of one signal, by plane.
+/// The current and usual values of one signal, by plane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Values {
     pub(super) now: [u64; 2],
@@ -117,7 +116,8 @@ pub(super) struct Values {
 }
 
 impl Values {
-    /// The rise on one plane beyond that on the other, or the rise that both have.
+    /// Returns how much more one plane has risen than the other or, for `Both`, the rise that they
+    /// share.
     pub(super) fn rise(&self, place: Place) -> i64 {
         let rise = |plane: usize| super::level::difference(self.now[plane], self.usual[plane]);
         match place {

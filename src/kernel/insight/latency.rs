@@ -1,4 +1,5 @@
-//! The latency of one service over time: what is learned, and when a problem counts as confirmed.
+//! Tracks the latency of one service: learns its usual values, and decides when a problem is
+//! confirmed.
 
 use biplane_wire::{Decode, Encode};
 
@@ -9,32 +10,37 @@ use super::sample::{Basis, LEAST_CHANGE, LEAST_GAP, LEAST_SHARED_RISE, Past, Pee
 use super::usual::{MEMORY, Usual};
 use super::window::Reading;
 
-/// Answers from each plane that a comparison takes. Fewer are collected over several windows.
+/// Minimum number of responses from each plane for one latency comparison. Fewer are accumulated
+/// over several windows.
 const ANSWERS: usize = 3;
-/// A finding takes two comparisons, and one more for each of these that a plane's answers fall short of.
+/// A finding needs two comparisons, plus one for each of these thresholds that a plane's response
+/// count is below.
 const FEW_ANSWERS: [u8; 2] = [10, 5];
-/// Windows without a comparison after which collected answers and a finding expire.
+/// Number of windows without a comparison after which accumulated responses and any finding expire.
 const STALE_WINDOWS: u8 = 18;
-/// The tenths of a deviation by which an unusual window does not count towards a finding.
+/// The part of an unusual window's excess that is treated as noise and does not count towards a
+/// finding, in tenths of a standard deviation.
 const NOISE_TENTHS: i64 = 20;
-/// The sum of the tenths beyond that which confirms a finding: two windows at 5 deviations, three at 4, five at 3.2.
+/// Total excess beyond the noise that confirms a latency finding, in tenths of a standard
+/// deviation: two windows at 5 deviations, three at 4, or five at 3.2.
 const CONFIRMED_TENTHS: u16 = 60;
-/// Unusual comparisons in a row that are not learned: an hour.
+/// Number of consecutive unusual comparisons that are kept out of the usual latency: one hour.
 const PAUSE_WINDOWS: u16 = 360;
-/// Comparisons in a row with one plane faster than usual, after which the service learns again.
+/// Number of consecutive comparisons with one plane faster than usual, after which the service's
+/// usual latency is learned again.
 const FASTER_WINDOWS: u8 = 6;
-/// Windows after which a load class can be used.
+/// Number of windows that a load class must learn before it is used.
 const CLASS_WINDOWS: u32 = 12;
 
-/// Comparisons in a row that place a problem in the same way.
+/// Consecutive comparisons that locate a problem in the same place.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 struct Streak {
     place: Place,
     samples: u8,
-    /// The sum of their distances beyond the noise, in tenths of a deviation.
+    /// The sum of their excess beyond the noise, in tenths of a deviation.
     tenths: u16,
     windows: u16,
-    /// The latencies of the last few, averaged.
+    /// The average latency of the last few comparisons, by plane.
     micros: [u32; 2],
     confirmed: bool,
 }
@@ -58,7 +64,7 @@ impl Streak {
     }
 }
 
-/// The last answers of one plane that no comparison has used yet, in microseconds.
+/// The latest latencies of one plane that no comparison has used yet, in microseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
 struct Collected {
     micros: [u32; ANSWERS],
@@ -82,35 +88,37 @@ impl Collected {
     }
 }
 
-/// The latency of one service.
+/// The latency statistics of one service.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub(super) struct Latency {
-    /// By the slot of the load class.
+    /// The usual latency, indexed by the slot of the load class.
     usual: Vec<Usual>,
     collected: [Collected; 2],
-    /// Windows since the last comparison.
+    /// Number of windows since the last comparison.
     idle: u8,
     learned: u32,
-    /// The mean distance of both planes from their usual level.
+    /// Mean absolute deviation of the two planes' average from its usual level.
     swing: i32,
-    /// The levels of the last comparison.
+    /// The levels (logarithmic latencies) of the last comparison.
     recent: [i32; 2],
-    /// The part of the change that came from a plane getting faster: above zero if that is plane 1.
+    /// The part of the change that is due to a plane getting faster. It is positive if that is
+    /// plane 1.
     excused: i32,
     last: Option<Sample>,
     streak: Option<Streak>,
-    /// The plane that was named since the last usual comparison.
+    /// The plane that has been blamed since the last normal comparison.
     named: Option<u8>,
-    /// Whether the last comparison was passed over as a stall.
+    /// Whether the last comparison was skipped as a brief stall of the healthy plane.
     stalled: bool,
-    /// Unusual comparisons in a row.
+    /// Number of consecutive unusual comparisons.
     paused: u16,
-    /// Comparisons in a row in which most of the change is excused.
+    /// Number of consecutive comparisons in which most of the change was due to a plane getting
+    /// faster.
     faster: u8,
 }
 
 impl Latency {
-    /// Windows learned.
+    /// Returns the number of windows learned.
     pub(super) const fn learned(&self) -> u32 {
         self.learned
     }
@@ -119,7 +127,8 @@ impl Latency {
         self.usual.capacity() * size_of::<Usual>()
     }
 
-    /// Takes a window's readings. Returns a sample to [`judge`](Self::judge), if they complete one and its load is known.
+    /// Processes the readings of one window. Returns a sample for [`judge`](Self::judge) if there
+    /// are enough responses and a baseline exists for this load.
     pub(super) fn read(
         &mut self,
         readings: &[Reading; 2],
@@ -158,8 +167,11 @@ impl Latency {
         None
     }
 
-    /// At a load that is not known yet: whether the named plane may still have its fault. To learn would make that usual.
-    /// The finding itself stays only while both planes respond as before, since the load may explain anything else.
+    /// Returns whether the blamed plane may still have its fault, at a load that has no baseline
+    /// yet. Learning would then make the fault the baseline.
+    ///
+    /// The finding itself survives only while both planes respond as before, because the new load
+    /// could explain any other change.
     fn may_still_be_faulty(&mut self, levels: [i64; 2]) -> bool {
         let Some((plane, last)) = self.named.map(usize::from).zip(self.last) else { return false };
         let (before, gap) = (last.levels(), |it: [i64; 2]| it[plane] - it[1 - plane]);
@@ -173,10 +185,12 @@ impl Latency {
         true
     }
 
-    /// The medians of both planes once each has enough answers, and the lower number of answers.
+    /// Accumulates `readings`. Once both planes have enough responses, returns their medians and
+    /// the smaller response count.
     fn collect(&mut self, readings: &[Reading; 2]) -> Option<([u32; 2], u8)> {
         self.idle = self.idle.saturating_add(1);
-        // Where most requests fail, the few answers say little: the slow ones have timed out.
+        // If most requests fail, the remaining latencies are biased, because the slow requests have
+        // timed out.
         let failing = readings.iter().any(|reading| reading.failures > reading.answers);
         if self.idle > STALE_WINDOWS || failing {
             (self.collected, self.last, self.streak, self.idle) = Default::default();
@@ -192,7 +206,7 @@ impl Latency {
         Some((micros, answers))
     }
 
-    /// Judges the sample of this window, and learns it unless it is unusual.
+    /// Evaluates the sample of this window, and adds it to the baseline unless it is unusual.
     pub(super) fn judge(&mut self, sample: Sample, peers: Peers, load: &Load) {
         let (levels, change, slot) = (sample.levels(), sample.change(), load.slot);
         let moves = [0, 1].map(|plane| levels[plane] - i64::from(self.recent[plane]));
@@ -203,14 +217,16 @@ impl Latency {
         // A surge of load explains any rise of the busier plane.
         let busy = |plane: usize| load.surge && peers.handicap[plane] >= LEAST_GAP;
         self.excuse(&sample, [0, 1].map(|plane| if busy(plane) { 0 } else { moves[plane] }), peers);
-        // A plane that has just got much faster keeps its finding only at the full thresholds.
+        // A blamed plane that has just become much faster loses the halved thresholds of a
+        // confirmed finding.
         let stands = |place: &Place| !matches!(place, Place::Plane(plane) if -moves[usize::from(*plane)] > LEAST_CHANGE);
         let held =
             self.streak.filter(|streak| streak.confirmed).map(|streak| streak.place).filter(stands);
         let before = self.last.map_or(0, |last| last.change().abs());
         let past = Past { held, excused: i64::from(self.excused).abs(), swing: self.swing.into() };
         self.streak = sample.place(peers, past).map(|(place, tenths)| {
-            // What is left after a stall does not add to it.
+            // A change that has more than halved is the tail of a stall, and does not extend an
+            // unconfirmed streak.
             let faded = |streak: &Streak| {
                 !streak.confirmed && place != Place::Both && change.abs() * 2 < before
             };
@@ -220,7 +236,8 @@ impl Latency {
             streak
         });
         self.last = Some(sample);
-        // Against another class, a far difference may only be the effect of the load.
+        // If the baseline is from another load class, a large difference may be due to the load
+        // alone.
         let far = sample.basis == Basis::Own && change.abs() > sample.threshold(peers);
         let faster = sample.basis == Basis::Own
             && past.excused >= LEAST_CHANGE
@@ -239,7 +256,7 @@ impl Latency {
         }
     }
 
-    /// The plane of the finding that stands.
+    /// Returns the plane that the confirmed finding blames, if any.
     fn named_now(&self) -> Option<u8> {
         match self.streak {
             Some(Streak { place: Place::Plane(plane), confirmed: true, .. }) => Some(plane),
@@ -247,7 +264,9 @@ impl Latency {
         }
     }
 
-    /// Whether the healthy plane has just jumped while the named one is no better. One such window ends no finding.
+    /// Returns whether to skip this window because the healthy plane's latency jumped while the
+    /// blamed plane did not improve. A single such window does not end a finding, but a second in a
+    /// row is not skipped.
     fn passes_over(&mut self, moves: [i64; 2]) -> bool {
         let stalls = self.named_now().map(usize::from).is_some_and(|plane| {
             moves[plane] > -LEAST_GAP && moves[1 - plane] - moves[plane] > LEAST_GAP
@@ -256,8 +275,9 @@ impl Latency {
         self.stalled
     }
 
-    /// Notes how much of the change did not come from a plane getting slower: the other one got faster, or the usual values of
-    /// this load class are out of date. A later rise of both planes then makes no fault of it.
+    /// Records how much of the change is not due to a plane getting slower: either the other plane
+    /// got faster, or the baseline of this load class is stale. This stops a later rise on both
+    /// planes from looking like a fault of one.
     fn excuse(&mut self, sample: &Sample, moves: [i64; 2], peers: Peers) {
         let (size, sign) = (sample.change().abs(), sample.change().signum());
         let (worse, better) = if sign > 0 { (0, 1) } else { (1, 0) };
@@ -265,7 +285,7 @@ impl Latency {
         let mut excused = if size * 3 > before { before } else { 0 };
         let jump = size - self.last.map_or(0, |last| (last.change() * sign).max(0));
         let unearned = jump - moves[worse].min(moves[worse] - moves[better]).max(0);
-        // A fault shows again when a shared slowdown that hid it ends.
+        // A fault reappears when the shared slowdown that masked it ends.
         let returns = self.named.map(usize::from) == Some(worse) && moves[better] < -LEAST_GAP;
         if unearned >= LEAST_GAP && unearned * 2 > jump && !returns {
             excused = (excused + unearned).min(size);
@@ -277,7 +297,8 @@ impl Latency {
         self.excused = stored(excused * sign);
     }
 
-    /// How much slower plane 0 usually is than plane 1 in the load class of a slot, as far as that is learned.
+    /// Returns how much slower plane 0 usually is than plane 1 in the load class at `slot`, or zero
+    /// if that has not been learned.
     pub(super) fn usual_difference(&self, slot: usize) -> i64 {
         self.usual.get(slot).map_or(0, Usual::difference)
     }
@@ -294,14 +315,14 @@ impl Latency {
         self.learned = self.learned.saturating_add(1);
     }
 
-    /// The problem that the last comparisons show, if they show one.
+    /// Returns the problem that the latest comparisons show, if any.
     pub(super) fn evidence(&self) -> Option<Evidence> {
         let Streak { place, confirmed, windows, micros, .. } = self.streak?;
         let values = Sample { micros, ..self.last? }.values();
         Some(Evidence { place, confirmed, windows: windows.into(), values })
     }
 
-    /// The rise in microseconds at a place, if it stands out from the noise.
+    /// Returns the rise at `place` in microseconds, if it exceeds the noise.
     pub(super) fn rise(&self, place: Place) -> Option<i64> {
         if let Some(evidence) = self.evidence().filter(|evidence| evidence.place == place) {
             return Some(evidence.rise());

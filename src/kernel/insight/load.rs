@@ -1,19 +1,20 @@
-//! Load classes: four to a doubling of the request rate, each with a slot for what is usual at that load.
+//! Load classes, four for each doubling of the request rate. Each class has a slot that indexes the
+//! usual values at that load.
 
 use biplane_wire::{Decode, Encode};
 
 use super::level::{DOUBLING, level};
 
-/// Load classes that a group remembers. A new one replaces the one that was seen longest ago.
+/// Maximum number of load classes per group. A new class replaces the least recently seen one.
 const CLASSES_KEPT: usize = 20;
 
-/// A load class. `None` where the rate is unknown.
+/// A load class, or `None` if the request rate is unknown.
 pub(super) type Class = Option<u8>;
 
 /// The load classes that a group has seen.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub(super) struct Classes {
-    /// By slot: the class, and the window in which it was last seen.
+    /// For each slot, its class and the window in which that class was last seen.
     slots: Vec<(Class, u64)>,
     window: u64,
 }
@@ -21,20 +22,20 @@ pub(super) struct Classes {
 /// The load of one window.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Load {
-    /// The slot of its class.
+    /// The slot of this window's load class.
     pub(super) slot: usize,
-    /// Whether the slot held another class, or none, until now.
+    /// Whether the slot was just assigned to this class.
     pub(super) fresh: bool,
     /// Whether the load has risen by two classes or more since the last window.
     pub(super) surge: bool,
-    /// The slots that may stand for this load, the best first.
+    /// The slots whose baselines may be used for this load, best first.
     pub(super) like: Vec<usize>,
-    /// The slot of the class just below, which stands for this load only with an allowance.
+    /// The slot of the next lower class, whose baseline may be used only with an extra margin.
     pub(super) below: Option<usize>,
 }
 
 impl Classes {
-    /// Notes a window's requests a second.
+    /// Records the requests per second of a new window, and returns its load.
     pub(super) fn enter(&mut self, rate: Option<u64>) -> Load {
         let class: Class = rate.and_then(|rate| u8::try_from(level(rate) * 4 / DOUBLING).ok());
         let last = self.slots.iter().max_by_key(|(_, seen)| *seen).and_then(|(class, _)| *class);
@@ -48,7 +49,8 @@ impl Classes {
             (0..self.slots.len()).min_by_key(|slot| self.slots[*slot].1).unwrap_or(0)
         });
         self.slots[slot] = (class, self.window);
-        // Less load makes no plane slower, so any higher class may stand in. More load can slow the busy plane by any amount.
+        // Less load never slows a plane, so any higher class can serve as the baseline. More load
+        // can slow the busy plane by any amount.
         let mut like: Vec<usize> = (0..self.slots.len())
             .filter(|at| {
                 self.slots[*at].0.is_some() == class.is_some() && self.slots[*at].0 >= class

@@ -1,7 +1,7 @@
-//! Rules that show what is wrong: the plane comparison, likely culprits, unusual values and capacity.
+//! Diagnostic rules: the plane comparison, likely culprits, unusual values and capacity.
 //!
-//! Services are known by their index, and the two planes as 0 and 1. Every rule works in whole numbers and accepts any input.
-//! Nothing here moves traffic.
+//! Services are identified by index, and the two planes as 0 and 1. All rules use integer
+//! arithmetic and accept any input. None of them moves traffic.
 
 mod capacity;
 mod comparison;

@@ -1,55 +1,58 @@
-//! Unusual values: those well outside the range of the last 28 days.
+//! Detects unusual values: those well outside the range of the last 28 days.
 
 use biplane_wire::{Decode, Encode};
 
-/// Days whose lowest and highest value are kept.
+/// Number of days whose minimum and maximum are retained.
 const DAYS_KEPT: u64 = 28;
-/// Days with values that it takes before any value is unusual.
+/// Number of days with values that are needed before a value can be unusual.
 const DAYS_NEEDED: usize = 2;
-/// Days with values from which on the most extreme day is left out. Of fewer days, that would leave too narrow a range.
+/// Number of days with values from which the most extreme day is excluded from the usual range.
+/// With fewer days, the range would become too narrow.
 const DAYS_TO_TRIM: usize = 4;
-/// Usual values in a row that end an episode.
+/// Number of consecutive usual values that end an episode of unusual ones.
 const QUIET_VALUES: u8 = 12;
-/// How far outside the range an unusual value is, in percent of the range's width.
+/// Distance outside the usual range beyond which a value is unusual, in percent of the range's
+/// width.
 const MARGIN_PERCENT: i128 = 15;
-/// The least width of the range, in percent of its larger end.
+/// Minimum width of the usual range, in percent of its larger end.
 const WIDTH_PERCENT: i128 = 5;
 const DAY: u64 = 86_400;
 
-/// On which side of the range a value lies.
+/// The side of the usual range on which a value lies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 #[serde(rename_all = "snake_case")]
 pub enum Side {
-    /// Above.
     High,
-    /// Below.
     Low,
 }
 
 /// A value well outside the usual range, in the unit of the signal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Unusual {
-    /// Above or below.
     pub side: Side,
-    /// The value.
     pub value: i64,
-    /// The usual range: the second-lowest daily minimum and the second-highest daily maximum; of under four days, the extremes.
+    /// The usual range, from the second-lowest daily minimum to the second-highest daily maximum.
+    /// With fewer than four days, the extremes are used.
     pub usual: [i64; 2],
-    /// Days with values behind that range, 2 to 28.
+    /// Number of days on which the range is based, from 2 to 28.
     pub days: u32,
-    /// Whether it passes every value of those days. Only then is it "the highest (or lowest) in so many days".
+    /// Whether the value lies beyond every value of those days. Only then may it be called "the
+    /// highest (or lowest) in N days".
     pub record: bool,
-    /// Whether it begins an episode: at least 12 usual values came since the last unusual one.
+    /// Whether the value starts an episode, which needs at least 12 usual values since the last
+    /// unusual one.
     pub begins: bool,
 }
 
-/// The lowest and the highest value of a day, each as [`pack`] makes it. The lowest of a day without values is the higher one.
+/// The minimum and maximum of one day, encoded by [`pack`]. For a day without values, the minimum
+/// is above the maximum.
 type Day = [i32; 2];
 const EMPTY: Day = [i32::MAX, i32::MIN];
-/// Binary places of a kept value: it is exact up to 67 million, and within one part in 33 million above.
+/// Number of mantissa bits of a stored daily extreme. Values are exact up to 67 million, and within
+/// one part in 33 million above that.
 const PLACES: u32 = 25;
 
-/// The ends of the days before today.
+/// The usual range and the extremes of the days before today.
 struct Ends {
     usual: [i64; 2],
     record: [i64; 2],
@@ -59,16 +62,17 @@ struct Ends {
 /// The daily minima and maxima of one signal, in at most 280 bytes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Range {
-    /// The second at which today began.
+    /// The start of the current day, in seconds.
     today: u64,
-    /// The oldest first, today last.
+    /// The daily extremes, oldest first and today last.
     days: Vec<Day>,
-    /// Usual values that it still takes to end the episode.
+    /// Number of usual values that are still needed to end the current episode.
     unquiet: u8,
 }
 
 impl Range {
-    /// Judges a value and learns it. Days are counted from the first value; a value from an earlier day counts for the latest.
+    /// Records `value`, and returns the details if it is unusual. Days are counted from the first
+    /// value. A value from an earlier day counts towards the latest day.
     pub fn observe(&mut self, second: u64, value: i64) -> Option<Unusual> {
         let mut passed = second.saturating_sub(self.today) / DAY;
         self.today += passed * DAY;
@@ -91,13 +95,13 @@ impl Range {
         unusual
     }
 
-    /// The usual range, low and high. `None` until two days before today have values.
+    /// Returns the usual range as low and high, or `None` until two days before today have values.
     pub fn usual(&self) -> Option<[i64; 2]> {
         self.ends().map(|ends| ends.usual)
     }
 
     fn ends(&self) -> Option<Ends> {
-        // The most extreme value, then the next.
+        // Each array holds the most extreme value and the runner-up.
         let (mut lows, mut highs, mut days) = ([i32::MAX; 2], [i32::MIN; 2], 0);
         for [low, high] in self.days.split_last()?.1.iter().copied().filter(|day| *day != EMPTY) {
             lows = [lows[0].min(low), lows[1].min(lows[0].max(low))];
@@ -113,7 +117,7 @@ impl Range {
     fn judge(&self, value: i64) -> Option<Unusual> {
         let Ends { usual, record, days } = self.ends()?;
         let [bottom, top] = usual.map(i128::from);
-        // Both in hundredths, the margin in ten-thousandths.
+        // `width` is scaled by 100, and `margin` by 10,000.
         let width = ((top - bottom) * 100).max(top.abs().max(bottom.abs()) * WIDTH_PERCENT);
         let margin = width * MARGIN_PERCENT;
         let (side, record) = if (i128::from(value) - top) * 10_000 > margin {
@@ -127,7 +131,7 @@ impl Range {
     }
 }
 
-/// A sign, an exponent and a mantissa, which sort like the value.
+/// Compresses `value` into a sign, an exponent and a mantissa. The encoding preserves order.
 fn pack(value: i64) -> i32 {
     let size = value.unsigned_abs();
     let shift = size.max(1).ilog2().saturating_sub(PLACES);

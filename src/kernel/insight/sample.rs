@@ -1,7 +1,8 @@
-//! One comparison of a service's latency on both planes, and where it places a problem.
+//! Compares one latency sample of a service on both planes, and locates any problem.
 //!
-//! A plane is named only if three things hold: the difference between the planes is unusual, that plane's own rise explains it,
-//! and it is slower than the other plane now. A plane that gets faster, or recovers, meets only the first.
+//! A plane is blamed only if the difference between the planes is unusual, the plane's own rise
+//! explains it, and it is currently slower than the other plane. If a plane gets faster or
+//! recovers, only the first condition holds.
 
 use biplane_wire::{Decode, Encode};
 
@@ -9,20 +10,21 @@ use super::finding::{Place, Values};
 use super::level::{BUCKET, level, number};
 use super::usual::Usual;
 
-/// An unusual difference is so many tenths of a deviation from the usual one.
+/// Distance from the usual latency difference between the planes beyond which a difference is
+/// unusual, in tenths of a standard deviation.
 const UNUSUAL_TENTHS: i64 = 32;
-/// An unusual difference is at least 30 % from the usual one.
+/// Minimum change of the latency difference between the planes that counts as unusual: 30 %.
 pub(super) const LEAST_CHANGE: i64 = 3 * BUCKET;
-/// The worse plane is at least 19 % slower than the other.
+/// Minimum amount by which a blamed plane is slower than the other: 19 %.
 pub(super) const LEAST_GAP: i64 = 2 * BUCKET;
-/// A rise of both planes is at least 41 %.
+/// Minimum latency rise on both planes that counts as a shared slowdown: 41 %.
 pub(super) const LEAST_SHARED_RISE: i64 = 4 * BUCKET;
-/// Smaller gaps and rises, in microseconds, are the noise of schedulers.
+/// Minimum latency gap or rise, in microseconds. Anything smaller is scheduler noise.
 const LEAST_MICROS: u32 = 1_000;
-/// Services that it takes to tell what most of them do.
+/// Number of services that are needed to detect a rise that most of them share.
 const PEERS_NEEDED: usize = 3;
 
-/// From which load class a sample has its usual values.
+/// The load class that supplied a sample's usual values, relative to its own class.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub(super) enum Basis {
     Own,
@@ -30,32 +32,35 @@ pub(super) enum Basis {
     Lower,
 }
 
-/// The latencies of one comparison, beside the usual ones.
+/// The latencies of one comparison, together with the usual ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub(super) struct Sample {
-    /// By plane.
+    /// The median latency of each plane.
     pub(super) micros: [u32; 2],
     pub(super) usual: Usual,
     pub(super) basis: Basis,
-    /// The answers behind the median of the plane that has fewer, up to 255.
+    /// The smaller of the two planes' response counts, capped at 255.
     pub(super) answers: u8,
 }
 
-/// What all services of the group tell about a window.
+/// Statistics of one window over all services of the group.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Peers {
-    /// The rise that most services have on both planes. A fall counts up to 16 %.
+    /// The rise that most services have on both planes. A fall is negative, and is capped at 16 %.
     pub(super) common_rise: i64,
-    /// By plane, the most that any service is usually slower there. More load, or a shared slowdown, can magnify that.
+    /// For each plane, the largest amount by which any service is usually slower there. More load,
+    /// or a shared slowdown, can magnify it.
     pub(super) handicap: [i64; 2],
-    /// By plane, the ground that it has lost in three quarters of the services. An uneven shared slowdown looks like that.
+    /// For each plane, the relative slowdown that three quarters of the services show there. An
+    /// uneven shared slowdown has this effect.
     tilt: [i64; 2],
-    /// Tenths of a deviation that are added to the thresholds, since many services have many chances of a false alarm.
+    /// Tenths of a deviation to add to the thresholds, because more services mean more chances of a
+    /// false alarm.
     pub(super) caution: i64,
 }
 
 impl Peers {
-    /// From the window's samples, and from each service's usual difference.
+    /// Computes the statistics from the window's samples and each service's usual difference.
     pub(super) fn of(
         samples: &[Option<Sample>],
         usual: impl Iterator<Item = i64>,
@@ -81,14 +86,14 @@ impl Peers {
     }
 }
 
-/// What a service's earlier comparisons add to the judgement.
+/// The state from a service's earlier comparisons that affects the current one.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Past {
-    /// The place of the finding that stands. It stays at half the thresholds.
+    /// The place of the current confirmed finding, which needs only half the thresholds to persist.
     pub(super) held: Option<Place>,
-    /// The part of the change that came from a plane getting faster.
+    /// The part of the change that is due to a plane getting faster.
     pub(super) excused: i64,
-    /// The mean distance of both planes from their usual level.
+    /// Mean absolute deviation of the two planes' average from its usual level.
     pub(super) swing: i64,
 }
 
@@ -102,24 +107,26 @@ impl Sample {
         [now[0] - usual[0], now[1] - usual[1]]
     }
 
-    /// The difference between the planes minus the usual one: above zero where plane 0 has lost ground.
+    /// Returns the difference between the planes minus the usual difference. It is positive if
+    /// plane 0 has become relatively slower.
     pub(super) fn change(&self) -> i64 {
         let rises = self.rises();
         rises[0] - rises[1]
     }
 
-    /// The change beyond which the difference is unusual.
+    /// Returns the change beyond which the difference is unusual.
     pub(super) fn threshold(&self, peers: Peers) -> i64 {
         (self.usual.deviation() * (UNUSUAL_TENTHS + peers.caution) / 10).max(LEAST_CHANGE)
     }
 
-    /// The rise that both planes have.
+    /// Returns the rise that both planes share.
     pub(super) fn shared_rise(&self) -> i64 {
         let rises = self.rises();
         rises[0].min(rises[1])
     }
 
-    /// The rise, or the fall, that both planes have; zero if they went different ways.
+    /// Returns the rise or fall that both planes share, or zero if they moved in opposite
+    /// directions.
     fn shared_move(&self) -> i64 {
         let rises = self.rises();
         0.clamp(rises[0].min(rises[1]), rises[0].max(rises[1]))
@@ -129,7 +136,8 @@ impl Sample {
         Values { now: self.micros.map(u64::from), usual: self.usual.levels().map(number) }
     }
 
-    /// Where it places a problem, and how far out the difference is, in tenths of a deviation.
+    /// Returns the location of a problem, if there is one, and the size of the change in tenths of
+    /// a deviation.
     pub(super) fn place(&self, peers: Peers, past: Past) -> Option<(Place, i64)> {
         let (levels, rises, deviation) = (self.levels(), self.rises(), self.usual.deviation());
         let eased =

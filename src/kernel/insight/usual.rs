@@ -4,50 +4,53 @@ use biplane_wire::{Decode, Encode};
 
 use super::level::{BUCKET, follow};
 
-/// The means follow about so many windows: 43 minutes.
+/// Approximate number of windows that the usual latency is averaged over: 43 minutes.
 pub(super) const MEMORY: u16 = 256;
 
-/// Moving means, in levels.
+/// Moving averages of latency, as levels on the logarithmic scale.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub(super) struct Usual {
-    /// Plane 0 minus plane 1.
+    /// The level of plane 0 minus that of plane 1.
     difference: i32,
     /// The mean of both planes.
     middle: i32,
-    /// The mean distance from the usual difference.
+    /// Mean absolute deviation of the difference.
     spread: i32,
     windows: u16,
 }
 
 impl Usual {
-    /// Windows learned, up to 256.
+    /// Returns the number of windows learned, up to 256.
     pub(super) fn windows(&self) -> u32 {
         self.windows.into()
     }
 
-    /// Plane 0 minus plane 1.
+    /// Returns the usual level of plane 0 minus that of plane 1.
     pub(super) fn difference(&self) -> i64 {
         self.difference.into()
     }
 
-    /// By plane.
+    /// Returns the usual level of each plane.
     pub(super) fn levels(&self) -> [i64; 2] {
         let (middle, half) = (i64::from(self.middle), i64::from(self.difference) / 2);
         [middle + half, middle - half]
     }
 
-    /// The standard deviation of the difference, widened while it rests on few windows. At least half a bucket.
+    /// Returns the standard deviation of the difference, widened while it is based on few windows.
+    /// It is at least half a bucket.
     pub(super) fn deviation(&self) -> i64 {
         let deviation = i64::from(self.spread) * 5 / 4;
         (deviation + deviation * 6 / i64::from(self.windows.max(6))).max(BUCKET / 2)
     }
 
-    /// Learns a window. What is far out counts as three deviations, once there are enough windows to tell.
+    /// Adds a window to the averages. Once there are enough windows, outliers are clamped to three
+    /// deviations.
     pub(super) fn learn(&mut self, mut levels: [i64; 2]) {
         let reach = if self.windows < 4 { i64::MAX } else { 3 * self.deviation() };
         let (whole, usual) = (levels[0] - levels[1] - self.difference(), self.levels());
         let change = whole.clamp(-reach, reach);
-        // The excess comes off the plane that moved. Otherwise the other one's usual level would shift by half of it.
+        // Clamp the plane that moved more. Otherwise the other plane's usual level would shift by
+        // half of the excess.
         if (levels[0] - usual[0]).abs() > (levels[1] - usual[1]).abs() {
             levels[0] -= whole - change;
         } else {
@@ -57,12 +60,14 @@ impl Usual {
             follow(&mut self.spread, change.abs(), self.windows);
         }
         self.windows = self.windows.saturating_add(1).min(MEMORY);
-        // The same memory for both keeps each plane's usual level apart from the other plane's changes.
+        // Both averages use the same weight, so a change on one plane does not affect the other
+        // plane's usual level.
         follow(&mut self.difference, levels[0] - levels[1], self.windows);
         follow(&mut self.middle, levels[0].midpoint(levels[1]), self.windows);
     }
 
-    /// Moves a little towards a lasting change. The spread stays, so that the next fault is found as easily.
+    /// Moves the averages slightly towards a lasting change. The spread is unchanged, so the next
+    /// fault is as easy to detect.
     pub(super) fn accept(&mut self, levels: [i64; 2]) {
         follow(&mut self.difference, levels[0] - levels[1], MEMORY);
         follow(&mut self.middle, levels[0].midpoint(levels[1]), MEMORY);

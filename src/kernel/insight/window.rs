@@ -1,43 +1,48 @@
-//! One window of one service on one plane: its answers and failures, and the reading that they yield.
+//! Summarises the responses and failures of one service on one plane during one window.
 
 use biplane_wire::{Decode, Encode};
 
-/// Latencies that a window keeps. Of more answers it keeps an even sample.
+/// Maximum number of latencies that a window stores. Beyond that, it stores a uniform sample.
 const SAMPLES_KEPT: usize = 32;
-/// Binary places of a kept latency: it is exact below 4 ms, and within 0.05 % above.
+/// Number of mantissa bits of a stored latency. Latencies are exact below 4 ms, and within 0.05 %
+/// above that.
 const PLACES: u32 = 11;
 
-/// What one service did on one plane in one window. The default is a missing reading, which is no evidence.
+/// The summary of one service on one plane in one window. The default is a missing reading, which
+/// is no evidence.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Reading {
-    /// The median latency of the good answers, in microseconds.
+    /// The median latency of successful responses, in microseconds.
     pub median_us: Option<u64>,
-    /// Good answers. Zero beside a median means that their number is unknown, and the median is trusted.
+    /// Number of successful responses. Zero together with a median means that the count is unknown
+    /// and the median is trusted.
     pub answers: u64,
-    /// Failed requests. They are not among the answers.
+    /// Number of failed requests, which `answers` does not include.
     pub failures: u64,
 }
 
 impl Reading {
-    /// A median latency in microseconds, from a source that does not count answers.
+    /// Creates a reading from a source that reports a median latency but no counts.
     pub const fn latency(median_us: u64) -> Self {
         Self { median_us: Some(median_us), answers: 0, failures: 0 }
     }
 
-    /// Adds failures from a source that gives only their share, in parts per million. It counts as 10,000 requests.
+    /// Sets the counts from a source that reports only a failure rate, in parts per million. The
+    /// reading counts as 10,000 requests.
     #[must_use]
     pub fn with_failure_share(self, ppm: u64) -> Self {
         let failures = ppm.min(1_000_000) / 100;
         Self { answers: 10_000 - failures, failures, ..self }
     }
 
-    /// Answers and failures together.
+    /// Returns the number of successful and failed requests.
     pub const fn requests(&self) -> u64 {
         self.answers.saturating_add(self.failures)
     }
 }
 
-/// Collects the results of one service on one plane until the window ends. 72 bytes, nothing on the heap.
+/// Collects the results of one service on one plane until the window ends. It takes 72 bytes and
+/// does not allocate.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Window {
     samples: [u16; SAMPLES_KEPT],
@@ -46,10 +51,11 @@ pub struct Window {
 }
 
 impl Window {
-    /// Counts a good answer that took so many microseconds. More than an hour counts as about an hour.
+    /// Records a successful response that took `micros`. Latencies are capped at about an hour.
     pub fn answer(&mut self, micros: u64) {
         let seen = u64::from(self.answers);
-        // Reservoir sampling by a hash of the count: a fixed stride would keep the answers of one observer only.
+        // Reservoir sampling, driven by a hash of the count. A fixed stride could sample the
+        // responses of only one observer.
         let slot = if seen < SAMPLES_KEPT as u64 { seen } else { scatter(seen) % (seen + 1) };
         if let Some(sample) = usize::try_from(slot).ok().and_then(|at| self.samples.get_mut(at)) {
             *sample = pack(micros);
@@ -62,7 +68,8 @@ impl Window {
         self.failures = self.failures.saturating_add(1);
     }
 
-    /// The reading so far. Of two middle latencies, the median is the lower.
+    /// Returns the reading so far. For an even count, the median is the lower of the two middle
+    /// latencies.
     pub fn reading(&self) -> Reading {
         let mut samples = self.samples;
         let kept = &mut samples[..SAMPLES_KEPT.min(self.answers as usize)];
@@ -74,7 +81,7 @@ impl Window {
         }
     }
 
-    /// Ends the window: returns its reading, and begins an empty one.
+    /// Returns the reading and starts an empty window.
     pub fn take(&mut self) -> Reading {
         std::mem::take(self).reading()
     }
@@ -85,7 +92,7 @@ const fn scatter(count: u64) -> u64 {
     (mixed ^ (mixed >> 32)).wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 24
 }
 
-/// An exponent and a mantissa, which sort like the latency.
+/// Compresses a latency into an exponent and a mantissa. The encoding preserves order.
 fn pack(micros: u64) -> u16 {
     let micros = micros.min(u32::MAX.into());
     let shift = micros.max(1).ilog2().saturating_sub(PLACES);

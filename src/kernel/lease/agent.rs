@@ -1,8 +1,10 @@
-//! An agent: holds the leases of exclusive groups for one plane's host, by hooks. It is a machine like the controllers are: time
-//! and effects are values, the shell around it makes no choices, and the simulator runs it as the process does.
+//! The agent's state machine, which holds the leases of exclusive groups for one host and starts
+//! and stops their services with hooks. As in the controller, time and effects are values and the
+//! runtime makes no decisions, so the simulator runs the same logic as the real process.
 //!
-//! It fences before it registers: whatever an earlier process left running is stopped first. It says that it has stopped when its
-//! disk says so.
+//! The agent runs the `fence` hook before it registers, to stop anything that an earlier process
+//! left running. It confirms a stop to the controllers only after it has written the fenced epoch
+//! to disk.
 
 mod exchange;
 mod held;
@@ -24,17 +26,18 @@ use crate::kernel::mutants::{self, Mutant};
 
 pub use exchange::{AgentInput, AgentOutput, CheckRule, HookKind};
 
-/// An agent that ends, and has stopped, says so for so long. Who was not told waits for the end of its lease.
+/// Time for which an exiting agent tries to tell the controllers that it has stopped. Controllers
+/// that it cannot reach wait for its lease to expire.
 const RESIGNING: Duration = Duration::from_secs(2);
 
-/// What is asked of the controllers again and again until it is answered.
+/// A request to the controllers that is resent until they respond.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 struct Asked {
     what: SortedSet<GroupName>,
     again: Option<Moment>,
 }
 
-/// What it said of how its service runs.
+/// The kind of report that the agent sent about its service.
 #[derive(Clone, Copy, Debug)]
 enum Heard {
     Started,
@@ -46,7 +49,7 @@ enum Heard {
 pub struct Agent {
     holder: Holder,
     plane: PlaneName,
-    /// How long the first fence may take: of terms nothing is known yet.
+    /// Timeout for the initial `fence` hook, which runs before the lease terms are known.
     patience: Duration,
     now: Moment,
     groups: SortedMap<GroupName, Held>,
@@ -57,14 +60,16 @@ pub struct Agent {
     resigning: Asked,
     watch: Option<Watch>,
     leaves: bool,
-    /// Since when it has stopped all, and only says so.
+    /// During shutdown, the time at which all services had stopped and only the resignation
+    /// remained.
     still: Option<Moment>,
     #[serde(skip)]
     outputs: VecDeque<AgentOutput>,
 }
 
 impl Agent {
-    /// A process that starts. `fenced`: what its disk has of fences, by group.
+    /// Creates the agent for a new process. `fenced` lists its groups, each with the fenced epoch
+    /// that is stored on disk.
     pub fn new(
         holder: &Holder,
         plane: &PlaneName,
@@ -97,14 +102,15 @@ impl Agent {
         agent
     }
 
-    /// It holds this group too from its next turn on, if it does not yet. Nothing was fenced of it here.
+    /// Adds `group` from the next turn on, with no fenced epoch. Does nothing if the agent already
+    /// has the group.
     pub fn take_up(&mut self, group: &GroupName) {
         let own = (self.holder.clone(), group.clone(), self.plane.clone());
         let patience = self.patience;
         self.groups.entry(group.clone()).or_insert_with(|| Held::new(own, patience, None));
     }
 
-    /// Looks at what acts, for these groups.
+    /// Enables the `check` hook for the running services of these groups.
     #[must_use]
     pub fn with_checks(mut self, rules: SortedMap<GroupName, CheckRule>) -> Self {
         for (group, rule) in rules {
@@ -115,68 +121,73 @@ impl Agent {
         self
     }
 
-    /// Has a watchdog reset the host unless it goes on; `timeout` after it was set last it does.
+    /// Enables a watchdog that resets the host `timeout` after the agent last petted it.
     #[must_use]
     pub const fn with_watchdog(mut self, timeout: Duration) -> Self {
         self.watch = Some(Watch::new(timeout));
         self
     }
 
-    /// Whether what acts for a group was well when it was looked at last; none before.
+    /// Returns whether the group's running service passed its last `check` hook, or `None` before
+    /// the first one.
     pub fn is_well(&self, group: &GroupName) -> Option<bool> {
         self.groups.get(group).and_then(|held| held.is_well)
     }
 
-    /// Whether the watchdog watches a group while it acts: its timeout must be shorter than the lease, and longer than the lease
-    /// without the time to stop. None where there is no watchdog, or the terms are not known.
+    /// Returns whether the watchdog covers the group while its service runs. For that, its timeout
+    /// must lie between the lease length minus the stop time, and the lease length. Returns `None`
+    /// without a watchdog, or while the terms are unknown.
     pub fn is_watched(&self, group: &GroupName) -> Option<bool> {
         let entry = self.groups.get(group)?.entry.as_ref()?;
         self.watch.as_ref().map(|watch| watch.fits(entry))
     }
 
-    /// The epoch up to which its disk has it that a group was fenced here, and the one at which the controllers say that its plane may
-    /// act, where that is no newer: then it never will, for theirs is another log than the one that fenced.
+    /// Returns the fenced epoch on disk and the controllers' epoch, if the controllers have
+    /// activated this plane at an epoch that is already fenced here. The agent never starts the
+    /// service at that epoch, because the controllers' log is not the one that fenced it.
     pub fn barred(&self, group: &GroupName) -> Option<(Epoch, Epoch)> {
         self.groups.get(group).and_then(|held| held.barred(&self.plane))
     }
 
-    /// What it may do for a group now: asked at the point of use, with a clock that was just read.
+    /// Returns the agent's current permission to run the group's service. Call it at the point of
+    /// use, with a fresh clock reading.
     pub fn right(&self, group: &GroupName, now: Moment) -> Option<Right> {
         self.groups.get(group).and_then(|held| held.hold.right(now))
     }
 
-    /// The plane on which its host stands.
+    /// Returns the plane of the agent's host.
     pub const fn plane(&self) -> &PlaneName {
         &self.plane
     }
 
-    /// Where it stands with each group.
+    /// Returns the phase of each group.
     pub fn phases(&self) -> impl Iterator<Item = (&GroupName, Phase)> {
         self.groups.iter().map(|(group, held)| (group, held.hold.phase()))
     }
 
-    /// Whether the process may end: nothing runs for any group, and the controllers know it, or did not answer for long.
+    /// Returns whether the process may exit: shutdown was requested, all services have stopped, and
+    /// the controllers have acknowledged that or `RESIGN_TIMEOUT` has passed.
     pub fn is_over(&self) -> bool {
         let silent = self.still.is_some_and(|still| self.now >= still + RESIGNING);
         self.leaves && self.is_still() && (silent || self.to_resign().is_empty())
     }
 
-    /// Whether nothing runs for any group.
+    /// Returns whether every service is stopped and no hook is running.
     fn is_still(&self) -> bool {
         self.groups
             .values()
             .all(|held| held.hook.is_none() && held.hold.phase() == (Phase::Stopped {}))
     }
 
-    /// The groups that it holds, or would.
+    /// Returns the agent's groups, whether or not it holds their leases.
     pub fn groups(&self) -> impl Iterator<Item = &GroupName> {
         self.groups.keys()
     }
 
-    /// Takes one input, then runs one turn.
+    /// Handles one input, then runs one turn.
     ///
     /// # Panics
-    /// When its clock goes back.
+    /// If `now` is earlier than in the previous call.
     pub fn handle(&mut self, now: Moment, input: AgentInput) {
         assert!(now >= self.now, "one process's clock never goes back");
         self.now = now;
@@ -189,7 +200,7 @@ impl Agent {
         self.turn();
     }
 
-    /// The next output; `None` after the `WaitUntil` that ends a turn.
+    /// Returns the next output, or `None` after the `WaitUntil` that ends a turn.
     pub fn poll(&mut self) -> Option<AgentOutput> {
         self.outputs.pop_front()
     }
@@ -203,7 +214,8 @@ impl Agent {
                 }
             }
             AgentInput::Registered { asked, refused } => {
-                // Who was refused asks again after a while, and not at once.
+                // Refused groups stay pending, so they are retried after a delay instead of
+                // immediately.
                 for group in asked.difference(&refused) {
                     if let Some(held) = self.groups.get_mut(group) {
                         held.take_seat();
@@ -268,7 +280,9 @@ impl Agent {
         }
     }
 
-    /// What it said of a group was answered: the group, if that was taken. Where it has no seat it says so once more when it has one.
+    /// Handles the reply to a report about `group`, and returns the group's state if the report was
+    /// accepted. If the agent turns out to be unregistered (`unseated`), it resends the report
+    /// after it has registered again.
     fn heard_of(&mut self, group: &GroupName, unseated: bool, what: Heard) -> Option<&mut Held> {
         match what {
             Heard::Started => self.starting.answered(group),
@@ -290,11 +304,12 @@ impl Agent {
         match answer {
             Answer::Granted(echo) => held.hold.granted(echo, self.now),
             Answer::Refused(_, Refusal::NotRegistered {}) => held.seated = false,
-            // Whoever it follows may be behind.
+            // The lease table may come from a controller that lags, so act on this refusal
+            // directly.
             Answer::Refused(_, Refusal::Fenced { fence, epoch }) => {
                 held.hold.fence(*epoch, *fence);
             }
-            // The table says the same, and with what is to be done.
+            // The lease table carries the same information, with the details needed to act on it.
             Answer::Refused(..) => {}
         }
     }
@@ -339,7 +354,7 @@ impl Agent {
         let wanted: SortedSet<GroupName> = wanted.map(|(group, _)| group.clone()).collect();
         if self.registering.is_due(&wanted, self.now) {
             for group in &wanted {
-                // Whether or not it hears of it.
+                // The registration may take effect even if its reply is lost.
                 self.groups.entry(group.clone()).and_modify(|held| held.known = true);
             }
             self.outputs.push_back(AgentOutput::Register(wanted));
@@ -370,7 +385,7 @@ impl Agent {
 
     fn tell_returned(&mut self) {
         let fences = self.groups.iter_mut().filter_map(|(group, held)| {
-            // Its disk must have it, or a process that follows could hold it again.
+            // The fence must be on disk first, or a later process could hold that epoch again.
             let kept = held.kept >= held.hold.fenced();
             let free = kept && held.cleared && held.hook.is_none();
             if !free || held.hold.phase() != (Phase::Stopped {}) {
@@ -384,7 +399,7 @@ impl Agent {
         }
     }
 
-    /// The groups in which it may have a seat, and needs none any more.
+    /// Returns the groups in which the agent may be registered and is ready to resign.
     fn to_resign(&self) -> SortedSet<GroupName> {
         let free = |held: &Held| held.known && held.cleared && held.kept >= held.hold.fenced();
         self.groups.iter().filter(|(_, held)| free(held)).map(|(group, _)| group.clone()).collect()
@@ -411,7 +426,8 @@ impl Agent {
 }
 
 impl Asked {
-    /// Whether this is to be asked now: because it is new, or because nobody has answered for a while.
+    /// Returns whether to send the request for `wanted`, because it names a new group or the retry
+    /// interval has passed. If so, records it as sent.
     fn is_due(&mut self, wanted: &SortedSet<GroupName>, now: Moment) -> bool {
         if wanted.is_empty() {
             *self = Self::default();

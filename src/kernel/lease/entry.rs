@@ -1,4 +1,5 @@
-//! What holders follow of a group: who may act, at which epoch, and what was fenced.
+//! The entry of the lease table that holders follow for a group: the active plane, the epoch and
+//! any fence.
 
 use std::time::Duration;
 
@@ -9,53 +10,57 @@ use super::terms::Terms;
 use crate::kernel::domain::{Epoch, PlaneName, millis};
 use crate::kernel::schema::JsonSchema;
 
-/// One exclusive group, as its holders follow it.
+/// The lease of one exclusive group, as agents and gateways see it.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct LeaseEntry {
-    /// The plane that may act; nobody may while a fence stands.
+    /// The plane that may run the service. Absent while the group is fenced.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub plane: Option<PlaneName>,
-    /// At which epoch; while a fence stands, the one that was fenced.
+    /// The epoch of the lease. While the group is fenced, the epoch that was fenced.
     pub epoch: Epoch,
-    /// The fence that stands.
+    /// The current fence, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fence: Option<FenceEntry>,
-    /// A holder has stopped so long after it sent the renewal that was granted last.
+    /// The lease length. A holder has stopped at the latest this long after it sent its last
+    /// granted renewal.
     #[serde(rename = "length_ms", with = "millis")]
     #[schemars(with = "u64")]
     pub length: Duration,
-    /// How long it needs to stop.
+    /// The time that a holder needs to stop the service.
     #[serde(rename = "stop_ms", with = "millis")]
     #[schemars(with = "u64")]
     pub stop: Duration,
-    /// Between two renewals.
+    /// The interval between renewals.
     #[serde(rename = "renew_ms", with = "millis")]
     #[schemars(with = "u64")]
     pub renew: Duration,
-    /// A member that has not answered a holder after so long is still heard, and the next one is asked; 0 where nobody said how
-    /// long.
+    /// The time after which a holder tries the next controller, while it still accepts a late reply
+    /// from the previous one. 0 if unspecified.
     #[serde(rename = "timeout_ms", with = "millis", default)]
     #[schemars(with = "u64")]
     pub timeout: Duration,
-    /// Whether a holder that hears nothing goes on until it is fenced.
+    /// Whether a holder that loses contact with the controllers keeps running until it is fenced.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub keep: bool,
-    /// The entry that the lease began with: another one is another lease, and what ran before it is stopped first.
+    /// The index of the log entry at which the lease began. A different index means a new lease,
+    /// and anything that ran before it must be stopped first.
     #[serde(default)]
     pub since: u64,
 }
 
-/// A fence that stands.
+/// A fence in effect, which revokes the lease of a plane.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct FenceEntry {
-    /// The entry that fenced: a Return names it.
+    /// The index of the log entry that set the fence. A holder quotes it when it confirms that it
+    /// has stopped.
     pub index: u64,
-    /// The plane that may act no more.
+    /// The plane that must stop the service.
     pub plane: PlaneName,
 }
 
 impl LeaseEntry {
-    /// Of a group with this lease, whose members may take so long to answer.
+    /// Builds the entry for a group's lease. `timeout` is the time that a controller may take to
+    /// respond.
     pub fn new(tenure: &GroupLease, timeout: Duration) -> Self {
         let Terms { lease, stop, renew, keep, .. } = *tenure.terms();
         let fence = tenure.fence_standing();
@@ -73,7 +78,7 @@ impl LeaseEntry {
         }
     }
 
-    /// The terms, as far as a holder goes by them.
+    /// Returns the terms that a holder needs. The margin and the drift are zero.
     pub const fn terms(&self) -> Terms {
         let Self { length, stop, renew, keep, .. } = *self;
         let (margin, drift_ppm) = (Duration::ZERO, 0);

@@ -1,32 +1,34 @@
-//! Who says that a host is cut off.
+//! Requests to fencing devices, and the source of a confirmation that a host is cut off.
 
 use biplane_wire::{Decode, Encode};
 
 use crate::kernel::domain::DeviceName;
 
-/// A request to a device, as the log knows it: its answer counts for this one alone.
+/// Identifies a request to a fencing device by its log entry. A response counts only for its own
+/// request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub struct Asked {
-    /// The entry that says that it is asked. It is asked after that was applied, and so after the fence.
+    /// The index of the entry that announces the request. The device is called after that entry is
+    /// applied, and thus after the fence.
     pub index: u64,
-    /// Its term: only the leader that wrote it asks the device, and no other speaks for it.
+    /// The term of that entry. Only the leader that wrote it calls the device and reports the
+    /// result.
     pub term: u64,
 }
 
-/// Who says that a host is cut off.
+/// The source of the confirmation that a host is cut off.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[serde(rename_all = "kebab-case")]
 pub enum FencedBy {
-    /// A device.
+    /// A fencing device.
     Device {
-        /// Which.
         device: DeviceName,
     },
-    /// Two people.
+    /// Two operators.
     People {
-        /// Who certified it.
+        /// The operator who certified that the host is cut off.
         certified: String,
-        /// Who approved of that.
+        /// The operator who approved the certification.
         approved: String,
     },
 }

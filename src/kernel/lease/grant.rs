@@ -1,11 +1,13 @@
-//! The controllers' side of a renewal: it is answered from a state that a quorum confirmed after it had arrived (rule 3). The
-//! round of confirmation is the one of linearizable reads; one serves all that have gathered.
+//! The controller's side of a renewal. The reply comes from a state that a quorum confirmed after
+//! the renewal arrived. This uses the quorum round of linearizable reads, and one round serves all
+//! waiting renewals.
 
 use super::renewal::{Answer, Refusal, Renewal};
 use super::tenure::GroupLease;
 use crate::kernel::domain::GroupName;
 
-/// Answers renewals from a state that holds everything that was committed before they arrived.
+/// Grants or refuses each renewal. `tenure` must look up leases in a state that includes everything
+/// committed before the renewals arrived.
 pub fn answer<'a>(
     renewals: impl IntoIterator<Item = Renewal>,
     mut tenure: impl FnMut(&GroupName) -> Option<&'a GroupLease>,

@@ -1,5 +1,5 @@
-//! The holder's side: when it may act, and when it must stop by itself. It rests on its own clock alone, read at the point of use;
-//! timers are hints (rule 1).
+//! The holder's side of a lease: when it may run the service, and when it must stop on its own.
+//! Decisions depend only on the holder's clock, read at the point of use. Timers are only hints.
 
 use std::time::Duration;
 
@@ -11,31 +11,28 @@ use super::terms::Terms;
 use crate::kernel::domain::{Epoch, GroupName, Moment, PlaneName, SortedMap};
 use crate::kernel::mutants::{self, Mutant};
 
-/// Where a holder stands with one group.
+/// The state of one group's service at a holder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 #[serde(rename_all = "kebab-case")]
 pub enum Phase {
-    /// It does not act, and nothing of it runs.
+    /// No part of the service is running.
     Stopped {},
-    /// It is being started.
+    /// The service is starting.
     Starting {
-        /// At this epoch.
         epoch: Epoch,
     },
-    /// It acts.
+    /// The service is running.
     Acting {
-        /// At this epoch.
         epoch: Epoch,
     },
-    /// It is being stopped; it may still act.
+    /// The service is stopping, and may still be running.
     Stopping {
-        /// What it acted at.
+        /// The epoch at which the service ran.
         epoch: Epoch,
     },
 }
 
 impl Phase {
-    /// In a word.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Stopped {} => "stopped",
@@ -46,35 +43,33 @@ impl Phase {
     }
 }
 
-/// What it may do.
+/// A holder's permission to run the service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub struct Right {
-    /// At this epoch.
     pub epoch: Epoch,
-    /// Nothing is begun from this moment on.
+    /// The time from which the holder must not begin any new work.
     pub until: Moment,
 }
 
-/// What is to be done now.
+/// An action that the holder must take immediately.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub enum Order {
-    /// Start to act at this epoch; what does not end before the deadline is killed.
+    /// Start the service. A start that has not finished by the deadline is killed.
     Start {
-        /// At this epoch.
         epoch: Epoch,
         /// The deadline.
         by: Moment,
     },
-    /// Stop: at the deadline nothing of it may run any more.
+    /// Stop the service. No part of it may be running at the deadline.
     Stop {
-        /// What it acted at.
+        /// The epoch at which the service ran.
         epoch: Epoch,
         /// The deadline.
         by: Moment,
     },
-    /// Tell the controllers that it has stopped, for this fence.
+    /// Confirm to the controllers that the service has stopped for this fence.
     Return {
-        /// The entry that fenced.
+        /// The log index of the fence.
         fence: u64,
     },
 }
@@ -92,13 +87,14 @@ struct Sent {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Encode, Decode)]
 struct Lease {
     epoch: Epoch,
-    /// It has stopped by then; never, where it is kept until a fence.
+    /// The time by which the service must have stopped. `Moment::NEVER` if the lease lasts until a
+    /// fence.
     ends: Moment,
-    /// How long it needs for that.
+    /// The time needed to stop.
     stop: Duration,
 }
 
-/// One holder and one group.
+/// One holder's view of the lease of one group.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Encode, Decode)]
 pub struct HeldLease {
     holder: Holder,
@@ -108,19 +104,22 @@ pub struct HeldLease {
     seq: u64,
     sent: SortedMap<u64, Sent>,
     lease: Option<Lease>,
-    /// Nothing at this epoch or an older one is ever held again: it was fenced here, or before this process.
+    /// The highest epoch that this process or an earlier one saw fenced. Epochs up to it are never
+    /// held again.
     fenced: Option<Epoch>,
-    /// The fence that is to be answered by a Return.
+    /// The log index of a fence that still needs a `Return`.
     owed: Option<u64>,
-    /// Nothing at this epoch or an older one is held by this process any more: what acts does not do so well.
+    /// The epoch at which the service was given up as unhealthy. This process does not hold epochs
+    /// up to it again.
     given_up: Option<Epoch>,
-    /// Whether the process ends: it holds nothing new.
+    /// Whether the process is shutting down, and so accepts no new lease.
     leaves: bool,
     phase: Phase,
 }
 
 impl HeldLease {
-    /// A process that starts, when nothing of an earlier one runs any more. `fenced`: what the controllers fenced, as its disk has it.
+    /// Creates the state for a new process. Nothing that an earlier process started may still be
+    /// running. `fenced` is the fenced epoch stored on disk.
     pub fn new(
         (holder, group, plane): (Holder, GroupName, PlaneName),
         terms: Terms,
@@ -142,17 +141,17 @@ impl HeldLease {
         }
     }
 
-    /// Where it stands.
     pub const fn phase(&self) -> Phase {
         self.phase
     }
 
-    /// The terms that it goes by from its next renewal on. What was granted before ends when it was to end.
+    /// Sets the terms for future renewals. A lease that was already granted keeps its end time.
     pub const fn set_terms(&mut self, terms: Terms) {
         self.terms = terms;
     }
 
-    /// A renewal at this epoch, to leave after `now` was read; none where it is this holder's no more.
+    /// Returns a renewal for `epoch`, or `None` if this holder may not hold that epoch. The renewal
+    /// must be sent after `now` was read.
     pub fn renew(&mut self, epoch: Epoch, now: Moment) -> Option<Renewal> {
         if !self.may_hold(epoch) {
             return None;
@@ -167,7 +166,8 @@ impl HeldLease {
         Some(Renewal { holder, seq: self.seq, group, plane, epoch, lease, keep })
     }
 
-    /// A renewal was granted. What is not known, was for another process, is too late or fenced changes nothing.
+    /// Records a grant. Ignores it if it matches no renewal of this process, has already expired,
+    /// or is for a fenced epoch.
     pub fn granted(&mut self, echo: &Renewal, now: Moment) {
         let own =
             echo.holder == self.holder && echo.group == self.group && echo.plane == self.plane;
@@ -189,7 +189,7 @@ impl HeldLease {
         let from = if mutants::active(Mutant::M21LeaseFromReceipt) { now } else { sent.at };
         let ends = if sent.keep { Moment::NEVER } else { from + sent.lease };
         let lease = Lease { epoch: sent.epoch, ends, stop: sent.stop };
-        // What was sent before it is answered by it.
+        // This grant supersedes all earlier renewals.
         self.sent = self.sent.split_off(&(echo.seq + 1));
         if self.is_fenced(lease.epoch) || lease.ends <= now {
             return;
@@ -199,13 +199,14 @@ impl HeldLease {
                 held.ends = held.ends.max(lease.ends);
                 held.stop = held.stop.max(lease.stop);
             }
-            // Another epoch begins when the one before has been stopped.
+            // Ignore an older epoch, and accept a newer one only after the service has stopped.
             Some(held) if held.epoch > lease.epoch || self.phase != (Phase::Stopped {}) => {}
             held => *held = Some(lease),
         }
     }
 
-    /// The process ends: what it holds is stopped, in the time that is left of its lease, and nothing is held any more.
+    /// Begins shutdown: the service is stopped within the remaining lease time, and no new lease is
+    /// accepted.
     pub const fn leave(&mut self) {
         self.leaves = true;
     }
@@ -215,30 +216,30 @@ impl HeldLease {
         !self.leaves && !given_up && !self.is_fenced(epoch)
     }
 
-    /// What it acts for is not well: it is stopped, in the time that is left of its lease, and held again at a newer epoch only.
+    /// Gives up the lease because the service is unhealthy. The service is stopped within the
+    /// remaining lease time, and starts again only at a newer epoch.
     pub fn give_up(&mut self) {
         if let Phase::Acting { epoch } = self.phase {
             self.given_up = Some(epoch);
         }
     }
 
-    /// Whether what acted at this epoch was given up.
+    /// Returns whether the service was given up at `epoch`.
     pub fn gave_up(&self, epoch: Epoch) -> bool {
         self.given_up == Some(epoch)
     }
 
-    /// On which plane it holds.
     pub const fn plane(&self) -> &PlaneName {
         &self.plane
     }
 
-    /// Whether what it acted for was given up.
+    /// Returns whether the service was given up, and no lease of a newer epoch is held.
     pub fn has_given_up(&self) -> bool {
         let held = self.lease.map(|lease| lease.epoch);
         self.given_up.is_some() && held.is_none_or(|epoch| Some(epoch) <= self.given_up)
     }
 
-    /// When the lease ends that was granted last, whether it acts or not.
+    /// Returns the end of the last granted lease, whether or not the service is running.
     pub fn granted_until(&self) -> Option<Moment> {
         self.lease.map(|lease| lease.ends)
     }
@@ -247,7 +248,8 @@ impl HeldLease {
         self.fenced.is_some_and(|fenced| epoch <= fenced)
     }
 
-    /// The controllers have fenced the group at this epoch, by this entry. An older fence than one it knows is nothing new.
+    /// Records that the log entry `fence` has fenced the group up to `epoch`. Ignores a fence that
+    /// is older than the one already pending.
     pub fn fence(&mut self, epoch: Epoch, fence: u64) {
         let held = self.lease.filter(|_| mutants::active(Mutant::M54LateFenceStops));
         let epoch = held.map_or(epoch, |lease| epoch.max(lease.epoch));
@@ -263,8 +265,9 @@ impl HeldLease {
         }
     }
 
-    /// Somebody was given a newer epoch than this. What is held at an older one has ended, whoever accounted for this process and
-    /// however sure he was: it is stopped in the time that stopping takes, and never held again.
+    /// Records that the controllers have reached epoch `newer`. A lease of an older epoch is over,
+    /// even if a device or an operator wrongly confirmed that this process had stopped. The service
+    /// is stopped in the usual stop time, and that epoch is never held again.
     pub fn passed(&mut self, newer: Epoch) {
         let Some(lease) = self.lease.filter(|lease| lease.epoch < newer) else { return };
         self.fenced = self.fenced.max(Some(lease.epoch));
@@ -273,7 +276,7 @@ impl HeldLease {
         }
     }
 
-    /// What it may begin now.
+    /// Returns the permission to begin new work at `now`, if the holder has it.
     pub fn right(&self, now: Moment) -> Option<Right> {
         let Phase::Acting { epoch } = self.phase else { return None };
         let lease = self.lease.filter(|lease| lease.epoch == epoch && self.may_hold(epoch))?;
@@ -281,7 +284,7 @@ impl HeldLease {
         (now < until).then_some(Right { epoch, until })
     }
 
-    /// When it begins to stop.
+    /// Returns the time at which the holder must begin to stop.
     fn stops_at(&self, lease: Lease) -> Moment {
         if lease.ends == Moment::NEVER {
             return Moment::NEVER;
@@ -295,13 +298,17 @@ impl HeldLease {
         Moment::from_micros(ends.saturating_sub(stop))
     }
 
-    /// When nothing of it may run any more: for whoever enforces that from outside, by a kill, a kernel's timer or a watchdog.
+    /// Returns the time by which no part of the service may be running, or `None` if it is stopped.
+    /// This is the deadline for external enforcement by a kill, a packet-filter timer or a
+    /// watchdog.
     pub fn ends(&self) -> Option<Moment> {
         let runs = self.phase != (Phase::Stopped {});
         runs.then(|| self.lease.map_or(Moment::ZERO, |lease| lease.ends))
     }
 
-    /// What is to be done now. A start and a stop are ordered once, a Return until it is told: their ends are told with [`Self::started`], [`Self::stopped`] or [`Self::told`].
+    /// Returns the action to take now. `Start` and `Stop` are returned once, and `Return` until it
+    /// is acknowledged. Report their completion with [`Self::started`], [`Self::stopped`] and
+    /// [`Self::told`].
     pub fn order(&mut self, now: Moment) -> Option<Order> {
         let stops_at = self.lease.map(|lease| (lease, self.stops_at(lease)));
         match (self.phase, stops_at) {
@@ -313,7 +320,7 @@ impl HeldLease {
                     return None;
                 }
                 self.phase = Phase::Stopping { epoch };
-                // Kept until it was fenced it has the time that stopping takes, and no longer.
+                // A `keep` lease has no end time. Allow it the stop time and no more.
                 let kept = now + self.terms.stop;
                 if let Some(lease) = self.lease.as_mut().filter(|held| held.ends == Moment::NEVER) {
                     lease.ends = kept;
@@ -334,45 +341,47 @@ impl HeldLease {
         }
     }
 
-    /// The hook that starts it has ended well. Whatever came meanwhile is seen to by the next order.
+    /// Records that the start hook succeeded. The next call of `order` handles anything that
+    /// happened in the meantime.
     pub const fn started(&mut self) {
         if let Phase::Starting { epoch } = self.phase {
             self.phase = Phase::Acting { epoch };
         }
     }
 
-    /// The fence that is to be answered by a Return, once nothing of it runs.
+    /// Returns the fence that needs a `Return` once the service has stopped.
     pub const fn owed(&self) -> Option<u64> {
         self.owed
     }
 
-    /// What starts it has failed, or was ended: whatever runs of it is to be stopped.
+    /// Records that the start hook failed or was killed. Anything that it started must be stopped.
     pub const fn failed(&mut self) {
         if let Phase::Starting { epoch } = self.phase {
             self.phase = Phase::Stopping { epoch };
         }
     }
 
-    /// What it must never hold again, up to this epoch.
+    /// Returns the highest epoch that must never be held again.
     pub const fn fenced(&self) -> Option<Epoch> {
         self.fenced
     }
 
-    /// Nothing of it runs any more.
+    /// Records that the service has stopped completely.
     pub const fn stopped(&mut self) {
         if let Phase::Stopping { .. } = self.phase {
             self.phase = Phase::Stopped {};
         }
     }
 
-    /// The controllers have this Return in their log, or that fence stands no more.
+    /// Records that the controllers have logged the `Return` for `fence`, or that the fence has
+    /// ended.
     pub fn told(&mut self, fence: u64) {
         if self.owed.is_some_and(|owed| owed <= fence) {
             self.owed = None;
         }
     }
 
-    /// When [`Self::order`] is to be asked again, if nothing comes before.
+    /// Returns the time to call [`Self::order`] again, unless an input arrives first.
     pub fn due(&self) -> Moment {
         match (self.phase, self.lease) {
             (Phase::Starting { .. } | Phase::Acting { .. }, Some(lease)) => self.stops_at(lease),

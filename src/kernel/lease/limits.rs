@@ -1,16 +1,21 @@
-//! Bounds of leases.
+//! Limits of leases.
 
-/// Largest clock drift that can be configured, in millionths. A higher value would not limit a clock in practice.
+/// Maximum configurable clock drift, in parts per million. A higher value would not constrain a
+/// real clock.
 pub const DRIFT_PPM: u32 = 100_000;
-/// Most processes registered for one group, including former ones that are still waited for. Further ones are refused.
+/// Maximum number of processes registered for one group, including removed ones that may still run.
+/// Further registrations are refused.
 pub const REGISTERED: usize = 1_000;
-/// Most groups that one agent or gateway reports in one message.
+/// Maximum number of groups that an agent or gateway reports in one message.
 pub const GROUPS_TOGETHER: usize = 1_000;
-/// Most earlier processes for which an agent or gateway can report in one message. A message with more is refused.
+/// Maximum number of its earlier processes that an agent or gateway can name in one message. A
+/// message with more is refused.
 pub const RUNS_TOGETHER: usize = 64;
-/// Most earlier processes that are remembered for a registered one. None of these can take its place.
+/// Maximum number of earlier processes that are remembered for a registered process. None of them
+/// can replace it.
 pub const RUNS_FOLLOWED: usize = 64;
-/// Most renewals of one agent or gateway for one group whose answers are still accepted.
+/// Maximum number of outstanding renewals per group for which an agent or gateway still accepts a
+/// reply.
 pub const RENEWALS_SENT: usize = 16;
-/// A standby agent renews less often than an active one, by this factor.
+/// Factor by which a standby agent renews less often than an active one.
 pub const STANDS_BY: u32 = 10;

@@ -1,12 +1,22 @@
-//! Leases (F1): the right of a plane to act for an exclusive group at an epoch, and why two planes never have it at once.
+//! Leases (layer F1). A lease lets one plane run an exclusive group at an epoch, and two planes
+//! never have one at the same time.
 //!
-//! A holder stops by itself `lease` after it *sent* the renewal that was granted last, on its own clock. The controllers grant only
-//! what a quorum confirmed after the renewal arrived; once a fence is committed nothing more is granted, and whoever has waited W
-//! on one clock since it *applied* that fence has outlasted every lease. No two clocks are ever compared. (Gray and Cheriton,
-//! "Leases", SOSP 1989; here with the drift of clocks as a bound, and with words of those who stopped early.)
+//! A holder (an agent or a gateway) has stopped at the latest `Terms::lease` after it *sent* its
+//! last granted renewal, on its own clock. Controllers grant a renewal only from a state that a
+//! quorum confirmed after the renewal arrived. Once a *fence*, the log entry that revokes a plane's
+//! lease, is committed, nothing more is granted. A controller that waits for `Terms::wait` on its
+//! own clock after it *applied* the fence has therefore outlasted every lease. No two clocks are
+//! ever compared.
 //!
-//! `terms` says how long, `renewal` is what is sent, `tenure` is what the log says of a group, `grant` what a controller answers,
-//! `notes` when it applied what is waited for, `hold` what a holder may do and when it must stop.
+//! This follows Gray and Cheriton, "Leases", SOSP 1989. It adds a bound on clock drift, and a
+//! `Return` message with which a holder confirms that it has stopped early.
+//!
+//! - `terms`: the durations.
+//! - `renewal`: the messages.
+//! - `tenure`: the replicated lease state of a group.
+//! - `grant`: the controller's reply to a renewal.
+//! - `notes`: the times at which a controller applied the entries that it waits for.
+//! - `hold`: when a holder may run the service and when it must stop.
 
 mod fenced_by;
 pub mod limits;

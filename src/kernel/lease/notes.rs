@@ -1,4 +1,5 @@
-//! When a controller's own process applied what is waited for, on its own clock: rule 4 of the wait.
+//! Records when a controller process applied each fence or removal of a holder, on its own clock.
+//! The wait for leases to expire counts from that time.
 
 use std::time::Duration;
 
@@ -8,15 +9,18 @@ use super::tenure::{GroupLease, Proof};
 use crate::kernel::domain::{GroupName, Moment, SortedMap, pairs};
 use crate::kernel::mutants::{self, Mutant};
 
-/// Under M41 alone: where the append of a fence is noted, whose index is not known yet.
+/// Placeholder index under which the planted fault M41 records a fence that is appended and has no
+/// index yet. Unused otherwise.
 const APPENDED: u64 = u64::MAX;
 
-/// Notes of one process. A process that is started again notes anew when it applies again, which is later and never too early.
+/// The apply times of one process, by group and log index. A restarted process records new times
+/// when it applies the entries again, which can only lengthen the wait.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Encode, Decode)]
 pub struct FenceTimes(#[serde(with = "pairs")] SortedMap<(GroupName, u64), Moment>);
 
 impl FenceTimes {
-    /// This process has just applied the entry at an index, which fences the group or ends a registration.
+    /// Records that this process has just applied the entry at `index`, which fences the group or
+    /// ends a registration.
     pub fn applied(&mut self, group: &GroupName, index: u64, now: Moment) {
         let mut since = now;
         if mutants::active(Mutant::M41WaitFromAppend) {
@@ -25,23 +29,26 @@ impl FenceTimes {
         self.0.entry((group.clone(), index)).or_insert(since);
     }
 
-    /// The wait for the entry at an index begins again.
+    /// Restarts the wait for the entry at `index`.
     pub fn begin_again(&mut self, group: &GroupName, index: u64, now: Moment) {
         self.0.insert((group.clone(), index), now);
     }
 
-    /// This process, as the leader, has just appended an entry that fences the group. That is nothing to count from: until it
-    /// is committed, leases are granted.
+    /// Called when this process, as leader, has appended a fence. The wait must not start here,
+    /// because leases are granted until the fence is committed. Only the planted fault M41 records
+    /// it.
     pub fn appended(&mut self, group: &GroupName, now: Moment) {
         if mutants::active(Mutant::M41WaitFromAppend) {
             self.0.insert((group.clone(), APPENDED), now);
         }
     }
 
-    /// The fence of this group that stands, and why nobody acts any more on the plane that it fenced.
+    /// Returns the index of the group's current fence, and the proof that the service has stopped
+    /// on the fenced plane.
     ///
     /// # Errors
-    /// When that is not sure: the moment at which this process will have waited for long enough, if no holder's word comes before.
+    /// If there is no proof yet, returns the time at which this process will have waited long
+    /// enough. Confirmations from the holders can end the wait sooner.
     pub fn proof(
         &self,
         group: &GroupName,
@@ -70,42 +77,43 @@ impl FenceTimes {
         }
     }
 
-    /// Whether so long has passed since then, on this clock. Never of what this process has not applied.
+    /// Returns whether `wait` has passed since this process applied the entry at `index`. Returns
+    /// `false` if it has not applied that entry.
     pub fn waited(&self, group: &GroupName, index: u64, now: Moment, wait: Duration) -> bool {
         self.0.get(&(group.clone(), index)).is_some_and(|at| now.since(*at) >= wait)
     }
 
-    /// Under M51 alone: any entry of the group for which so long was waited.
+    /// Returns any entry of the group that was applied at least `wait` ago. Only the planted fault
+    /// M51 uses it.
     fn waited_for(&self, group: &GroupName, now: Moment, wait: Duration) -> Option<u64> {
         let mut of = self.0.iter().filter(|((of, _), at)| of == group && now.since(**at) >= wait);
         of.next().map(|((_, index), _)| *index)
     }
 
-    /// When it will have.
+    /// Returns the time at which `waited` becomes true.
     pub fn due(&self, group: &GroupName, index: u64, wait: Duration) -> Moment {
         self.0.get(&(group.clone(), index)).map_or(Moment::NEVER, |at| *at + wait)
     }
 
-    /// Nobody waits any more for what a group's entries up to this index began, but for these.
+    /// Drops the group's times up to index `up_to`, except those for which `but` returns true.
     pub fn forget(&mut self, group: &GroupName, up_to: u64, but: impl Fn(u64) -> bool) {
         self.0.retain(|(of, index), _| of != group || *index > up_to || but(*index));
     }
 
-    /// Only these are waited for: the state was taken over as a whole.
+    /// Retains only the times for which `waited_for` returns true. Used after the whole state was
+    /// replaced.
     pub fn keep_only(&mut self, waited_for: impl Fn(&GroupName, u64) -> bool) {
         self.0.retain(|(group, index), _| waited_for(group, *index));
     }
 
-    /// How many there are.
     pub fn len(&self) -> usize {
         if mutants::PLANTABLE {
-            // With M41, the simulator has to find the short wait, not the extra note.
+            // With M41, the simulator must detect the short wait, not the extra map entry.
             return self.0.keys().filter(|(_, index)| *index != APPENDED).count();
         }
         self.0.len()
     }
 
-    /// Whether there is none.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
@@ -116,18 +124,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_wait_counts_from_this_process_own_note_and_from_nothing_else() {
+    fn wait_starts_when_this_process_first_applies_the_entry() {
         let shop = GroupName::new("shop").expect("a name");
         let wait = Duration::from_secs(5);
         let at = |seconds: u64| Moment::from_micros(seconds * 1_000_000);
         let mut notes = FenceTimes::default();
         assert!(!notes.waited(&shop, 7, Moment::NEVER, wait), "it has not applied it");
         assert_eq!(notes.due(&shop, 7, wait), Moment::NEVER);
-        // What is appended may be committed much later, and until then leases are granted.
+        // An appended fence may be committed much later, and leases are granted until then.
         notes.appended(&shop, at(1));
         assert!(notes.is_empty());
         notes.applied(&shop, 7, at(10));
-        // Told again it is the same entry.
+        // Applying the same entry again does not restart the wait.
         notes.applied(&shop, 7, at(12));
         assert!(!notes.waited(&shop, 7, Moment::from_micros(14_999_999), wait));
         assert!(notes.waited(&shop, 7, at(15), wait) && !notes.waited(&shop, 8, at(15), wait));

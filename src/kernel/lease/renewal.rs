@@ -1,4 +1,4 @@
-//! What a holder asks for, and what it is answered.
+//! The messages between lease holders and controllers.
 
 use std::fmt;
 use std::time::Duration;
@@ -8,27 +8,29 @@ use biplane_wire::{Decode, Encode};
 use crate::kernel::domain::{Epoch, GroupName, HolderName, PlaneName, millis};
 use crate::kernel::schema::JsonSchema;
 
-/// The hook `check` of an agent fails.
+/// A report that an agent's `check` hook fails.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Unwell {
-    /// On which plane.
+    /// The agent's plane.
     pub plane: PlaneName,
-    /// Of what acts, or did, at this epoch.
+    /// The epoch at which the service runs or ran.
     pub epoch: Epoch,
-    /// Whether the agent has stopped it for that; else it acts on.
+    /// Whether the agent has stopped the service because of the failure. Otherwise the service
+    /// keeps running.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub stopped: bool,
 }
 
-/// 128 random bits, drawn when a process starts: no two processes are one holder, whatever they are called.
+/// A process id of 128 random bits, drawn at startup. It tells apart processes that have the same
+/// name.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema)]
 #[serde(into = "String", try_from = "String")]
 #[schemars(with = "String", extend("pattern" = "^[0-9a-fA-F]{32}$"))]
 pub struct Run(pub u128);
 
 impl Run {
-    /// Of 128 of these random bits.
+    /// Creates an id from the first 128 bits of `bytes`.
     pub fn of_entropy(bytes: [u8; 32]) -> Self {
         let mut first = [0; 16];
         first.copy_from_slice(&bytes[..16]);
@@ -36,7 +38,7 @@ impl Run {
     }
 }
 
-/// A text that is no process.
+/// The error for a string that is not a valid process id.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("a process is named by 32 hexadecimal digits")]
 pub struct NoRun;
@@ -66,9 +68,9 @@ impl fmt::Debug for Run {
 /// One process of an agent or a gateway.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema)]
 pub struct Holder {
-    /// What it is called.
+    /// The name of the agent or gateway.
     pub name: HolderName,
-    /// Which process of that name.
+    /// The id of this process among those with that name.
     pub run: Run,
 }
 
@@ -78,72 +80,75 @@ impl fmt::Display for Holder {
     }
 }
 
-/// A holder asks to go on. The grant echoes all of it, so that an answer to another question is never taken for this one's.
+/// A holder's request to extend its lease. The grant echoes every field, so it cannot be mistaken
+/// for the reply to another request.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema)]
 pub struct Renewal {
-    /// Who.
+    /// The requesting process.
     pub holder: Holder,
-    /// Which of its renewals; it keeps when it sent each.
+    /// The sequence number, under which the holder remembers the send time.
     pub seq: u64,
-    /// For which group.
+    /// The exclusive group.
     pub group: GroupName,
-    /// On which plane.
+    /// The plane on which the holder runs the service.
     pub plane: PlaneName,
-    /// At which epoch.
+    /// The epoch of the lease.
     pub epoch: Epoch,
-    /// D, as the holder goes by it.
+    /// The lease length that the holder assumes.
     #[serde(rename = "length_ms", with = "millis")]
     #[schemars(with = "u64")]
     pub lease: Duration,
-    /// See [`super::Terms::keep`], as the holder goes by it.
+    /// Whether the holder assumes that it may keep running until it is fenced.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub keep: bool,
 }
 
-/// Why a renewal is refused. The holder goes on for as long as it was granted before, and no longer.
+/// The reason a renewal is refused. The holder may run until its previous grant ends, and no
+/// longer.
 #[derive(
     Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema, thiserror::Error,
 )]
 pub enum Refusal {
-    /// The group has no lease at all.
+    /// The group has no lease.
     #[error("there is no exclusive group of this name")]
     NoGroup {},
-    /// A fence stands: nobody may act.
+    /// The holder's plane is fenced, and no plane is active.
     #[error("the group is fenced up to epoch {epoch}, by entry {fence}")]
     Fenced {
-        /// The entry that fenced: a Return names it.
+        /// The index of the log entry that set the fence. A holder quotes it when it confirms that
+        /// it has stopped.
         fence: u64,
-        /// Nobody acts at this epoch or an older one.
+        /// The highest epoch that is fenced.
         epoch: Epoch,
     },
-    /// Another plane may act, or this one at another epoch; or none, while the other one is being fenced.
+    /// The other plane is active or being fenced, or this plane is active at a different epoch.
     #[error("plane {plane} is active, or was active last, at epoch {epoch}")]
     NotActive {
-        /// The plane that may, or was the last.
+        /// The plane that is active, or was active last.
         plane: PlaneName,
-        /// At this epoch.
+        /// The epoch of that plane.
         epoch: Epoch,
     },
-    /// The log does not know this process, or no longer.
+    /// The process is not registered, or has been removed.
     #[error("this process is not registered: fence, then register")]
     NotRegistered {},
-    /// It goes by other terms.
+    /// The holder's terms differ from those in force.
     #[error("the lease is {lease:?}{}", if *keep { ", and is kept until a fence" } else { "" })]
     OtherTerms {
-        /// D in force.
+        /// The lease length in force.
         #[serde(rename = "length_ms", with = "millis")]
         #[schemars(with = "u64")]
         lease: Duration,
-        /// See [`super::Terms::keep`].
+        /// Whether holders keep running until they are fenced, under the terms in force.
         keep: bool,
     },
 }
 
-/// What a controller answers.
+/// A controller's reply to a renewal.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema)]
 pub enum Answer {
-    /// Granted: until D after this renewal was sent.
+    /// The lease is granted. It ends one lease length after this renewal was sent.
     Granted(Renewal),
-    /// Not granted.
+    /// The renewal is refused, for the given reason.
     Refused(Renewal, Refusal),
 }

@@ -1,4 +1,4 @@
-//! What the cluster file says of an exclusive group.
+//! The configuration of an exclusive group.
 
 use std::time::Duration;
 
@@ -8,27 +8,27 @@ use super::terms::Terms;
 use crate::kernel::domain::named;
 
 named! {
-    /// What keeps a plane from acting whose lease has ended.
+    /// The mechanism that stops a plane from serving after its lease has ended.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
     pub enum Enforcement {
-        /// An agent alone: what it watches goes on while the agent is paused.
+        /// Only an agent. The service keeps running if the agent is paused.
         Cooperative = "cooperative",
-        /// A gateway: paused between its check and its write it delivers what it had read.
+        /// A gateway. If it is paused between its lease check and a write, it still delivers the
+        /// data that it had read.
         Bounded = "bounded",
-        /// The far side refuses older epochs, a device has cut the hosts off, or a kernel's timer closes the way.
+        /// The receiving side rejects older epochs, a fencing device cuts off the hosts, or a timer
+        /// in the packet filter blocks the traffic.
         Strong = "strong",
     }
 }
 
-/// An exclusive group: one plane may act.
+/// The settings of an exclusive group, which runs on one plane at a time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Exclusive {
-    /// The terms of its leases.
     pub terms: Terms,
-    /// What keeps a plane from acting after its lease.
     pub enforcement: Enforcement,
-    /// How long the holders of a plane that may act are waited for until they do.
+    /// Timeout for the holders of a newly activated plane to start the service.
     pub start: Duration,
-    /// How long one renewal may take on its way to a member and back.
+    /// Timeout for one renewal's round trip to a controller.
     pub timeout: Duration,
 }

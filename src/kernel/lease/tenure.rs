@@ -1,5 +1,8 @@
-//! What the log says of an exclusive group's lease: who may act, who might still, and what is accounted for. Part of the ledger's
-//! state: a fold of commands, each total, each refused with a reason that changes nothing.
+//! The replicated lease state (tenure) of an exclusive group: the active plane, the holders that
+//! may still be running, and the progress of a fence.
+//!
+//! The state is part of the ledger. Each command either succeeds, or is refused with a reason and
+//! changes nothing.
 
 use std::time::Duration;
 
@@ -19,107 +22,112 @@ mod restored;
 
 pub use restored::RestoredFence;
 
-/// Whether a registered process may still be granted anything.
+/// Whether a registered process can still be granted leases.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 #[serde(rename_all = "kebab-case")]
 pub enum RegistrationState {
-    /// It may.
+    /// The process can be granted leases.
     Live {},
-    /// Not since the entry at this index, and what it was granted before may not have ended: it is waited for all the same.
+    /// The process is granted nothing more. Its last lease may not have ended, so a fence still
+    /// waits for it.
     Tombstone {
-        /// The entry that removed it, or that brought another process of its name.
+        /// The index of the entry that removed the process, or that registered another one with its
+        /// name.
         since: u64,
     },
 }
 
-/// One process as a holder on one plane: a gateway is one on both.
+/// The key of a registration (seat): one process on one plane. A gateway has one on each plane.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub struct RegisteredHolder {
-    /// On which plane.
     pub plane: PlaneName,
-    /// Who.
     pub holder: Holder,
 }
 
-/// One seat: it may act for the group, or might.
+/// The registration (seat) of a process that may run the group's service, or may still be running
+/// it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub struct Registration {
-    /// On which host: what a fencing device confirms.
+    /// The host of the process, which a fencing device can cut off.
     pub host: HostName,
-    /// The entry that registered it.
+    /// The index of the entry that registered the process.
     pub at: u64,
-    /// Whether it is one still.
     pub standing: RegistrationState,
-    /// The epoch at which it last said that it acts.
+    /// The epoch at which the process last reported the service as running.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub acts: Option<Epoch>,
-    /// What it last said of a service that is not well.
+    /// The last report that the service is unhealthy.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unwell: Option<Unwell>,
-    /// Whether it is a gateway: it lets nobody through, and runs nothing.
+    /// Whether the process is a gateway, which only forwards traffic and runs no service.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub gateway: bool,
-    /// Those of its name that ran before it: what they said is late, and takes its seat from nobody.
+    /// Earlier processes with the same name. Their delayed registrations must not displace this
+    /// one.
     #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
     pub after: SortedSet<Run>,
 }
 
 impl Registration {
-    /// Whether it stopped what it had started at this epoch because that was not well.
+    /// Returns whether the process stopped the service at `epoch` because it was unhealthy.
     pub fn has_stopped(&self, epoch: Epoch) -> bool {
         self.unwell.as_ref().is_some_and(|unwell| unwell.stopped && unwell.epoch == epoch)
     }
 }
 
-/// A fence under way, or done.
+/// The revocation of a plane's lease, in progress or complete.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub struct Fence {
-    /// The entry that fenced: everything that ends it names it.
+    /// The index of the entry that set the fence. Every command that ends the fence names this
+    /// index.
     pub index: u64,
-    /// The plane that may act no more.
+    /// The plane that must stop the service.
     pub plane: PlaneName,
-    /// Up to this epoch.
+    /// The highest epoch that is fenced.
     pub epoch: Epoch,
-    /// Whether there was anybody to be accounted for, or whoever was has resigned. Of nobody nothing is known: then only time will
-    /// do.
+    /// Whether the plane had any holder, registered or since resigned. If it had none, there is no
+    /// evidence about what runs there, and only waiting can complete the fence.
     pub anybody: bool,
-    /// How it was ended; while it is under way, nothing.
+    /// The proof that completed the fence, or `None` while it is in progress.
     pub done: Option<Proof>,
-    /// Whether it was set by a restore, which knows nothing of the grants since the backup. Since ruleset 9.
+    /// Set if a restore created the fence. A restore knows nothing of the leases granted after the
+    /// backup. Since ruleset 9.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restored: Option<RestoredFence>,
 }
 
-/// Why nobody acts on a fenced plane any more.
+/// The evidence that the service has stopped on a fenced plane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 #[serde(rename_all = "kebab-case")]
 pub enum Proof {
-    /// Whoever says so has waited W since it applied the fence.
+    /// The proposing controller has waited for `GroupLease::wait` since it applied the fence.
     Waited,
-    /// Everybody of the wait set has returned, or its host is confirmed to be fenced.
+    /// Every holder on the plane has confirmed its stop, or its host is confirmed to be cut off.
     Accounted,
 }
 
 /// The lease of one group.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Encode, Decode)]
 pub struct GroupLease {
-    /// Which plane may act, and at which epoch.
+    /// The active plane and its epoch.
     active: Option<(PlaneName, Epoch)>,
-    /// The newest epoch that any plane was given, or that was fenced.
+    /// The highest epoch that was activated or fenced.
     last: Epoch,
     fence: Option<Fence>,
     #[serde(with = "pairs")]
     seats: SortedMap<RegisteredHolder, Registration>,
-    /// What was asked last to cut off each host whose holders are waited for.
+    /// The latest device request for each host whose holders the fence waits for.
     #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
     asked: SortedMap<HostName, Asked>,
-    /// Whether somebody has resigned from the plane that may act, since it may.
+    /// Whether a holder has resigned from the active plane since it became active.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     resigned: bool,
     terms: Terms,
-    /// The longest of each that a holder may still go by: since the last fence that is done.
+    /// The field-wise maximum of all terms since the last completed fence. A holder may still be
+    /// using any of them.
     longest: Terms,
-    /// The entry that it began with: what ran before may run without a lease. 0 where nobody wrote it down.
+    /// The index of the entry at which the lease began, or 0 if that was not recorded. A service
+    /// started earlier may be running without a lease.
     #[serde(default, skip_serializing_if = "is_zero")]
     began: u64,
 }
@@ -130,7 +138,7 @@ const fn is_zero(number: &u64) -> bool {
 }
 
 impl GroupLease {
-    /// A group begins: this plane may act, at this epoch.
+    /// Creates the lease of a new group, with `plane` active at `epoch`.
     pub const fn new(plane: PlaneName, epoch: Epoch, terms: Terms) -> Self {
         let active = Some((plane, epoch));
         let seats = SortedMap::new();
@@ -140,35 +148,36 @@ impl GroupLease {
         Self { active, last, fence, seats, asked, resigned, terms, longest, began }
     }
 
-    /// The same, of a group that had a lease before, or none: it begins with this entry, and no epoch up to this one is given again.
+    /// Marks the lease as beginning at entry `index`, for a group that existed before, with or
+    /// without a lease. Epochs up to `last` are never reused.
     #[must_use]
     pub fn beginning(mut self, index: u64, last: Epoch) -> Self {
         (self.began, self.last) = (index, self.last.max(last));
         self
     }
 
-    /// The entry that it began with.
+    /// Returns the index of the entry at which the lease began.
     pub const fn began(&self) -> u64 {
         self.began
     }
 
-    /// Which plane may act, and at which epoch; none while a fence stands.
+    /// Returns the active plane and its epoch, or `None` while the group is fenced.
     pub fn active(&self) -> Option<(&PlaneName, Epoch)> {
         self.active.as_ref().map(|(plane, epoch)| (plane, *epoch))
     }
 
-    /// The fence that stands.
+    /// Returns the current fence, if any.
     pub const fn fence_standing(&self) -> Option<&Fence> {
         self.fence.as_ref()
     }
 
-    /// The terms in force.
     pub const fn terms(&self) -> &Terms {
         &self.terms
     }
 
-    /// Whether no time makes sure that its holders have stopped. Of a plane on which nobody was registered it does: nobody was
-    /// granted anything there.
+    /// Returns whether waiting cannot prove that the holders have stopped, because of `keep` terms
+    /// or an uncertified restore. Even with `keep`, waiting suffices for a plane that had no
+    /// holder, because no lease was granted there.
     pub fn keeps(&self) -> bool {
         let nobody = self
             .fence
@@ -178,23 +187,25 @@ impl GroupLease {
         (self.longest.keep && !nobody) || (self.awaits_certificate() && !opens)
     }
 
-    /// W: how long the end of every lease is waited for, under the longest terms that anybody may still go by.
+    /// Returns the time to wait until every lease has expired, under the longest terms that a
+    /// holder may still use.
     pub fn wait(&self) -> Duration {
         self.longest.wait()
     }
 
-    /// The newest epoch that any plane was given.
+    /// Returns the highest epoch so far.
     pub const fn last(&self) -> Epoch {
         self.last
     }
 
-    /// Everybody who is registered, or was and is waited for.
+    /// Returns all registrations (seats), including those of removed processes that may still run.
     pub const fn seats(&self) -> &SortedMap<RegisteredHolder, Registration> {
         &self.seats
     }
 
-    /// How many processes of a plane may be granted something, and how many of them say that they act at this epoch. Where an
-    /// agent runs what acts, gateways are not counted: a way that is open leads nowhere by itself.
+    /// Returns the number of live holders on `plane`, and how many of them report the service as
+    /// running at `epoch`. If the plane has an agent, gateways are not counted, because an open
+    /// gateway does not show that the service runs.
     pub fn acting(&self, plane: &PlaneName, epoch: Epoch) -> (usize, usize) {
         let live = || {
             let here = |(seat, known): &(&RegisteredHolder, &Registration)| {
@@ -210,7 +221,7 @@ impl GroupLease {
             })
     }
 
-    /// The entries that those who are waited for without a fence were removed by.
+    /// Returns the tombstones, each with the index of the entry that removed the process.
     pub fn buried(&self) -> impl Iterator<Item = (&RegisteredHolder, u64)> {
         self.seats.iter().filter_map(|(seat, known)| match known.standing {
             RegistrationState::Tombstone { since } => Some((seat, since)),
@@ -218,12 +229,13 @@ impl GroupLease {
         })
     }
 
-    /// A process takes a seat. Another one of its name is granted nothing from now on; of those that ran before it on its disk,
-    /// and have ended, nobody has to wait for anything: it has stopped what they left.
+    /// Registers a process. Other processes with its name become tombstones. Those in `after` ran
+    /// earlier on the same host and disk, and are dropped without a wait because the new process
+    /// has stopped what they left running.
     ///
     /// # Errors
-    /// While that plane is being fenced, for a process that was removed or followed, by one that came after it too, or when there
-    /// are too many.
+    /// If the plane is being fenced, if the process was removed or superseded by a successor, or if
+    /// the group has too many registrations.
     pub fn register(
         &mut self,
         seat: RegisteredHolder,
@@ -254,7 +266,7 @@ impl GroupLease {
         if self.seats.len() >= REGISTERED && !follows {
             return Err(TenureError::Full {});
         }
-        // Those before it that have ended followed others, and so does it.
+        // Inherit the predecessors of the processes that this one replaces.
         let theirs = self.seats.iter().filter(|(other, known)| followed(other, known));
         let theirs = theirs.flat_map(|(_, known)| known.after.iter());
         let all = after.iter().chain(theirs).copied().filter(|run| *run != seat.holder.run);
@@ -273,8 +285,9 @@ impl GroupLease {
         Ok(())
     }
 
-    /// A process that was removed asks once more. With `keep` no time frees its seat, and it is waited for as long as it lives: it takes
-    /// the seat back. Elsewhere it is given another one when the end of its last lease was waited for.
+    /// Handles a new registration by a removed process. With `keep`, its tombstone never expires,
+    /// so it is revived unless a successor exists. Otherwise the process can register only after
+    /// its last lease has expired and the tombstone is gone.
     fn take_back(&mut self, seat: &RegisteredHolder, index: u64) -> Outcome {
         let follows = |(other, known): (&RegisteredHolder, &Registration)| {
             let live = known.standing == RegistrationState::Live {};
@@ -291,17 +304,18 @@ impl GroupLease {
         Ok(())
     }
 
-    /// Who has this seat is a gateway.
+    /// Marks the holder of `seat` as a gateway.
     pub fn carries(&mut self, seat: &RegisteredHolder) {
         if let Some(known) = self.seats.get_mut(seat) {
             known.gateway = true;
         }
     }
 
-    /// A process says that it has stopped, and ends: it asks for nothing any more, and nobody waits for it.
+    /// Unregisters a process that has stopped the service and is exiting. No fence waits for it
+    /// afterwards.
     ///
     /// # Errors
-    /// When it has no seat.
+    /// If the process is not registered.
     pub fn resign(&mut self, holder: &Holder) -> Outcome {
         let on = self.active.as_ref().map(|(plane, _)| plane);
         let (before, mut resigned) = (self.seats.len(), false);
@@ -314,10 +328,10 @@ impl GroupLease {
         if self.seats.len() < before { Ok(()) } else { Err(TenureError::Unknown {}) }
     }
 
-    /// Whoever is called so is granted nothing from now on.
+    /// Turns every live process called `name` into a tombstone, which is granted nothing more.
     ///
     /// # Errors
-    /// When nobody live is.
+    /// If no live process has that name.
     pub fn remove(&mut self, name: &HolderName, index: u64) -> Outcome {
         if self.bury(index, |holder| holder.name == *name) {
             Ok(())
@@ -340,10 +354,11 @@ impl GroupLease {
         any
     }
 
-    /// A tombstone's last lease has ended: whoever says so has waited W since it applied the entry that made it one.
+    /// Drops a tombstone whose last lease has expired. The proposing controller must have waited
+    /// for `wait` since it applied the entry `since`.
     ///
     /// # Errors
-    /// When it is none of that entry.
+    /// If `seat` is not a tombstone from that entry.
     pub fn forget(&mut self, seat: &RegisteredHolder, since: u64) -> Outcome {
         let known = self.seats.get(seat).map(|known| known.standing);
         if known != Some(RegistrationState::Tombstone { since }) {
@@ -353,10 +368,10 @@ impl GroupLease {
         Ok(())
     }
 
-    /// A process says that it acts, at this epoch.
+    /// Records a holder's report that the service is running at `epoch`.
     ///
     /// # Errors
-    /// When it holds no seat there, or its plane may not act at that epoch.
+    /// If the holder has no live registration, or its plane is not active at that epoch.
     pub fn started(&mut self, seat: &RegisteredHolder, epoch: Epoch) -> Outcome {
         if self.active != Some((seat.plane.clone(), epoch)) {
             return Err(TenureError::NotActive { epoch });
@@ -373,10 +388,10 @@ impl GroupLease {
         self.seats.get_mut(seat)
     }
 
-    /// From this entry on nobody is granted anything: the plane that could act is fenced, at its epoch.
+    /// Fences the active plane at its epoch. From entry `index` on, no renewal is granted.
     ///
     /// # Errors
-    /// When a fence stands.
+    /// If the group is already fenced.
     pub fn fence(&mut self, index: u64) -> Outcome {
         let Some((plane, epoch)) = self.active.take() else {
             let plane = self.fence.as_ref().map(|fence| fence.plane.clone());
@@ -390,16 +405,17 @@ impl GroupLease {
         Ok(())
     }
 
-    /// Everybody who may still act on a plane.
+    /// Returns the holders that may still be running on `plane`.
     pub fn wait_set<'a>(&'a self, plane: &'a PlaneName) -> impl Iterator<Item = &'a Holder> {
         self.seats.keys().filter(move |seat| seat.plane == *plane).map(|seat| &seat.holder)
     }
 
-    /// A process says that it has stopped, for this fence: nothing that it was granted counts any more, nor that those were who ran
-    /// before it on its disk and have ended.
+    /// Records a holder's confirmation that it has stopped for `fence`. This drops its registration
+    /// on the fenced plane, and those of the exited processes in `after` that ran earlier on its
+    /// disk.
     ///
     /// # Errors
-    /// When that fence does not stand, or the process is not waited for.
+    /// If that fence is not in progress, or does not wait for the holder.
     pub fn returned(&mut self, holder: &Holder, after: &SortedSet<Run>, fence: u64) -> Outcome {
         let fence = self.mistaken(fence, Mutant::M43AnyReturnCounts);
         let plane = self.under_way(fence)?.plane.clone();
@@ -422,10 +438,10 @@ impl GroupLease {
         if fence.done.is_some() { Err(TenureError::Done {}) } else { Ok(fence) }
     }
 
-    /// Whether everybody of the wait set of the fence that stands is accounted for.
+    /// Checks that every holder on the fenced plane is known to have stopped.
     ///
     /// # Errors
-    /// How many are not.
+    /// If some are not, with their number. Also if there is no fence, or the plane had no holder.
     pub fn accounted(&self) -> Outcome {
         let fence = self.fence.as_ref().ok_or(TenureError::NotFenced {})?;
         let left = self.wait_set(&fence.plane).count();
@@ -433,17 +449,18 @@ impl GroupLease {
         if anybody && left == 0 { Ok(()) } else { Err(TenureError::Unaccounted { left }) }
     }
 
-    /// The fence of this entry is done: nobody acts on its plane.
+    /// Completes the fence with index `fence`, given a proof that the service has stopped on its
+    /// plane.
     ///
     /// # Errors
-    /// When another one stands, or the proof does not hold.
+    /// If that fence is not in progress, or the proof does not hold.
     pub fn fence_done(&mut self, fence: u64, proof: Proof) -> Outcome {
         let fence = self.mistaken(fence, Mutant::M51EarlierProofTaken);
         let plane = self.under_way(fence)?.plane.clone();
         match proof {
             Proof::Accounted => self.accounted()?,
             Proof::Waited if self.keeps() => return Err(TenureError::Keeps {}),
-            // Every lease has ended, and whoever had one must register anew.
+            // Every lease has expired, so the plane's holders must register again.
             Proof::Waited => self.seats.retain(|seat, _| seat.plane != plane),
         }
         if let Some(fence) = &mut self.fence {
@@ -453,10 +470,10 @@ impl GroupLease {
         Ok(())
     }
 
-    /// A plane may act, at a new epoch.
+    /// Makes `plane` active at a new epoch.
     ///
     /// # Errors
-    /// Before a fence is done, or at an epoch that is not new.
+    /// If there is no completed fence, or `epoch` is not higher than all earlier ones.
     pub fn activate(&mut self, plane: PlaneName, epoch: Epoch) -> Outcome {
         let fence = self.fence.as_ref().ok_or(TenureError::NotFenced {})?;
         if fence.done.is_none() {
@@ -471,19 +488,20 @@ impl GroupLease {
         Ok(())
     }
 
-    /// This fence; with the planted fault, the one that stands.
+    /// Returns `fence`. If the planted fault is active, returns the index of the current fence
+    /// instead.
     fn mistaken(&self, fence: u64, fault: Mutant) -> u64 {
         let stands = self.fence.as_ref().map_or(fence, |stands| stands.index);
         if stands != fence && mutants::active(fault) { stands } else { fence }
     }
 
-    /// Other terms are in force from now on. Whoever goes by the old ones is refused its next renewal, and is waited for by the
-    /// longer of both.
+    /// Puts new terms in force. A holder that uses the old ones has its next renewal refused, and a
+    /// fence waits by the longer of the two.
     pub fn set_terms(&mut self, terms: Terms) {
         let keep = self.longest.keep;
         self.longest = self.longest.longest(terms);
         if self.fence.is_some() {
-            // Nobody is granted anything by the new terms before the next plane is opened.
+            // No lease is granted under the new terms until the next plane is activated.
             self.longest.keep = keep;
         }
         if mutants::active(Mutant::M45LongLeasesForgotten) {

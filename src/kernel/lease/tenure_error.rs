@@ -1,4 +1,4 @@
-//! Why a word about a lease is not taken.
+//! The reasons for refusing a command about a lease.
 
 use std::fmt;
 
@@ -9,55 +9,54 @@ use crate::kernel::domain::{Epoch, Field, PlaneName, Reason, reasons};
 
 pub(crate) type Outcome = Result<(), TenureError>;
 
-/// A command that does nothing, and why.
+/// The reason a lease command was refused. A refused command changes nothing.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub enum TenureError {
-    /// A fence stands.
+    /// The plane is being fenced.
     Fencing {
-        /// Which plane.
         plane: PlaneName,
     },
-    /// None does.
+    /// There is no fence.
     NotFenced {},
-    /// Another one does.
+    /// The command names a fence other than the current one.
     OtherFence {
-        /// The one that was named.
+        /// The index that the command named.
         named: u64,
-        /// The one that stands.
+        /// The index of the current fence.
         stands: u64,
     },
-    /// No time makes sure of it: holders go on until they are fenced.
+    /// Waiting proves nothing, because holders keep running until they are fenced.
     Keeps {},
-    /// It is done already.
+    /// The fence is already complete.
     Done {},
-    /// It is not done.
+    /// The fence is not complete.
     NotDone {},
-    /// There are those who may still act.
+    /// Some holders may still be running.
     Unaccounted {
-        /// How many; none when nobody was there to be accounted for.
+        /// The number of such holders. Zero if the plane had no holder that could confirm a stop.
         left: usize,
     },
-    /// An epoch that is not the next.
+    /// The epoch is not higher than all earlier ones.
     OldEpoch {
-        /// The one that was given.
+        /// The requested epoch.
         epoch: Epoch,
-        /// The newest that there was.
+        /// The highest epoch so far.
         last: Epoch,
     },
-    /// The answer of a device to another request than the last one of this leader.
+    /// A device's response does not belong to the latest request of this leader.
     NotAsked {},
-    /// No word ends such a wait.
+    /// The fence waits for no known holder, so no confirmation can end it.
     NobodyWaitedFor {},
-    /// Nobody of that kind.
+    /// No registration matches the command.
     Unknown {},
-    /// A process that was removed, or that another one of its name has followed.
+    /// The process was removed, or superseded by another one with its name.
     Again {},
-    /// It acts at an epoch that is not the one in force.
+    /// The holder's plane is not active at the reported epoch.
     NotActive {
-        /// The one that it named.
+        /// The reported epoch.
         epoch: Epoch,
     },
-    /// Too many.
+    /// The group has too many registrations.
     Full {},
 }
 

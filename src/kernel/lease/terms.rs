@@ -1,5 +1,5 @@
-//! How long a lease is, and how long its end is waited for: the settings of an exclusive group, and the two inequalities
-//! that make them safe and useful.
+//! The timing of leases: their length, the wait until they have certainly expired, and the
+//! inequalities that keep them safe and usable.
 
 use std::time::Duration;
 
@@ -10,71 +10,77 @@ use crate::kernel::mutants::{self, Mutant};
 
 const MILLION: u128 = 1_000_000;
 
-/// The terms of a group's leases. Replicated; D travels in each renewal and grant.
+/// The replicated terms of a group's leases. Each renewal and grant carries the lease length.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub struct Terms {
-    /// D: a holder has stopped so long after it sent the renewal that was granted, on its own clock.
+    /// The lease length, D. A holder has stopped at the latest this long after it sent its last
+    /// granted renewal, on its own clock.
     pub lease: Duration,
-    /// How long it needs to stop: the timeout of its `fence` hook, and the kill after that.
+    /// The time that a holder needs to stop: the timeout of its `fence` hook and the kill that
+    /// follows.
     pub stop: Duration,
-    /// What is added to the wait for what no clock sees: the end of a write, a watchdog's reset.
+    /// Extra waiting time for delays that no clock measures, such as a write in progress or a
+    /// watchdog's reset.
     pub margin: Duration,
-    /// Between two renewals.
+    /// The interval between renewals.
     pub renew: Duration,
-    /// ρ, in millionths: no clock of a holder or a member runs faster or slower than true time by more.
+    /// The maximum clock drift ρ of any holder or controller against real time, in parts per
+    /// million.
     pub drift_ppm: u32,
-    /// Whether a holder that hears nothing goes on until it is fenced. Then no time makes sure that it has stopped.
+    /// Whether a holder that loses contact with the controllers keeps running until it is fenced.
+    /// If so, waiting cannot prove that it has stopped.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub keep: bool,
 }
 
-/// What the control cluster itself needs in order to renew leases through the death of its leader.
+/// The cluster's timeouts, which determine how long renewals can stall when the leader fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Pace {
-    /// Longest time without a leader until an election.
+    /// The maximum election timeout.
     pub election_max: Duration,
-    /// One request from a holder to a member.
+    /// Timeout for one request from a holder to a controller.
     pub rpc_timeout: Duration,
 }
 
-/// Terms that cannot hold together, with the numbers.
+/// A violated constraint on the lease terms, with the values involved.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TermsError {
-    /// The rate of clocks is no bound.
+    /// The clock drift exceeds its limit.
     #[error("max_clock_drift is {ppm} millionths; the limit is {DRIFT_PPM}")]
     Drift {
-        /// What was given.
+        /// The configured drift.
         ppm: u32,
     },
-    /// Nothing is left to act in.
+    /// Stopping takes the whole lease, which leaves no time to run.
     #[error(
         "a holder that needs {stop:?} to stop has no time to run under a lease of {lease:?}: length must be more \
          than stop"
     )]
     NothingLeft {
-        /// D.
+        /// The lease length.
         lease: Duration,
         /// See [`Terms::stop`].
         stop: Duration,
     },
-    /// The death of a leader would stop every exclusive group.
+    /// The lease is so short that a failure of the leader would stop every exclusive group.
     #[error(
         "length − stop = {left:?} is less than renew + 2 × election_max + 3 × timeout = {needed:?}: the loss of a \
          leader would stop the group; raise length to {least:?}, or lower election_max or renew"
     )]
     TooShort {
-        /// D − stop.
+        /// The lease length minus the stop time.
         left: Duration,
-        /// What it must not be less than.
+        /// The minimum for `left`.
         needed: Duration,
-        /// The shortest lease that will do.
+        /// The shortest valid lease length.
         least: Duration,
     },
 }
 
 impl Terms {
-    /// W = D·(1+ρ)/(1−ρ) + margin, rounded up to a microsecond: whoever waits for so long on one clock has seen the end of every
-    /// lease of D that began before, on any other clock within the bound.
+    /// Returns W = D·(1+ρ)/(1−ρ) + margin, rounded up to a microsecond, for lease length D and
+    /// drift ρ. A wait of W on one clock outlasts every lease that began earlier on any other clock
+    /// within the drift bound.
     pub fn wait(&self) -> Duration {
         let mut drift = u128::from(self.drift_ppm.min(DRIFT_PPM));
         if mutants::active(Mutant::M20NoDriftInWait) {
@@ -85,15 +91,15 @@ impl Terms {
         Duration::from_micros(u64::try_from(micros).unwrap_or(u64::MAX)).saturating_add(self.margin)
     }
 
-    /// How long after it sent a renewal a holder begins to stop.
+    /// Returns the time from sending a renewal until the holder must begin to stop.
     pub const fn act_for(&self) -> Duration {
         self.lease.saturating_sub(self.stop)
     }
 
-    /// Whether they hold together.
+    /// Validates the terms.
     ///
     /// # Errors
-    /// Every inequality that does not hold, with its numbers and what to raise.
+    /// Returns each violated inequality, with its values and the setting to change.
     pub fn check(&self, pace: &Pace) -> Result<(), Vec<TermsError>> {
         let mut faults = Vec::new();
         if self.drift_ppm > DRIFT_PPM {
@@ -110,7 +116,8 @@ impl Terms {
         if faults.is_empty() { Ok(()) } else { Err(faults) }
     }
 
-    /// The longer of each: what is waited for while holders may still go by either (rule 7).
+    /// Returns the field-wise maximum, which determines the wait while holders may use either set
+    /// of terms.
     #[must_use]
     pub fn longest(self, other: Self) -> Self {
         Self {
@@ -140,24 +147,25 @@ mod tests {
     const PACE: Pace = Pace { election_max: ms(1_000), rpc_timeout: ms(500) };
 
     #[test]
-    fn whoever_waits_on_the_fastest_clock_outlasts_a_lease_on_the_slowest() {
+    fn wait_on_the_fastest_clock_outlasts_a_lease_on_the_slowest() {
         for drift_ppm in [0, 1, 500, 4_000, DRIFT_PPM] {
             for lease in [ms(1), ms(1_000), ms(3_000), Duration::from_micros(1_000_001)] {
                 let terms = Terms { lease, drift_ppm, margin: Duration::ZERO, ..terms() };
                 let (wait, drift) = (terms.wait().as_micros(), u128::from(drift_ppm));
-                // True time that passes while the waiting clock, the fastest allowed, counts W; and while the slowest counts D. Both
-                // times a million squared.
+                // The real time that passes while the fastest allowed clock counts the wait, and
+                // while the slowest counts the lease. Both are multiplied by the same factor to
+                // stay in integers.
                 let waited = wait * MILLION * (MILLION - drift);
                 let leased = lease.as_micros() * MILLION * (MILLION + drift);
                 assert!(waited >= leased, "{terms:?}");
-                // And not by more than the rounding.
+                // The wait exceeds the lease only by the rounding.
                 assert!(waited - leased < MILLION * MILLION, "{terms:?}");
             }
         }
     }
 
     #[test]
-    fn terms_that_do_not_hold_together_say_which_and_by_how_much() {
+    fn invalid_terms_report_each_violation_with_its_values() {
         assert_eq!(terms().check(&PACE), Ok(()));
         let least = Terms { lease: ms(500 + 2_000 + 1_500 + 1_000), ..terms() };
         assert_eq!(least.check(&PACE), Ok(()), "the bound itself will do");
@@ -178,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn the_longest_of_each_is_waited_for() {
+    fn longest_takes_the_maximum_of_each_field() {
         let long = Terms { lease: ms(9_000), drift_ppm: 100, ..terms() };
         let wide = Terms { margin: ms(700), ..terms() };
         let both = long.longest(wide);

@@ -1,4 +1,5 @@
-//! A lease from its first renewal to the other plane's, and each way in which a weaker rule would break.
+//! Tests of a lease from its first renewal to the handover to the other plane, including the cases
+//! in which a weaker rule would be unsafe.
 
 use std::time::Duration;
 
@@ -44,7 +45,7 @@ fn host(name: &str) -> HostName {
     HostName::new(name).expect("a name")
 }
 
-/// On this host, and nobody before it.
+/// Returns the registration arguments for a process on host `at` that has no predecessors.
 fn alone(at: &str) -> (HostName, &'static SortedSet<Run>) {
     static NOBODY: SortedSet<Run> = SortedSet::new();
     (host(at), &NOBODY)
@@ -54,7 +55,7 @@ fn seat(name: &str, run: u128, on: &str) -> RegisteredHolder {
     RegisteredHolder { plane: plane(on), holder: holder(name, run) }
 }
 
-/// East may act, at epoch 1; an agent stands on each side.
+/// Returns a lease with east active at epoch 1, and one agent registered on each plane.
 fn tenure() -> GroupLease {
     let mut tenure = GroupLease::new(plane("east"), epoch(1), terms());
     assert_eq!(tenure.register(seat("agent-e", 1, "east"), alone("east-1"), 2), Ok(()));
@@ -66,7 +67,7 @@ fn hold(name: &str, run: u128, on: &str) -> HeldLease {
     HeldLease::new((holder(name, run), shop(), plane(on)), terms(), None)
 }
 
-/// One that acts at epoch 1, by a renewal that it sent at a time.
+/// Returns a holder that runs at epoch 1, under a renewal sent at `sent` milliseconds.
 fn acting(sent: u64) -> HeldLease {
     let mut hold = hold("agent-e", 1, "east");
     let renewal = hold.renew(epoch(1), at(sent)).expect("nothing is fenced");
@@ -78,12 +79,12 @@ fn acting(sent: u64) -> HeldLease {
 }
 
 #[test]
-fn a_holder_stops_by_itself_so_long_after_it_sent_what_was_granted_last() {
+fn lease_runs_from_the_send_time_of_the_last_granted_renewal() {
     let mut hold = acting(1_000);
     let until = at(1_000 + D - STOP);
     assert_eq!(hold.right(at(1_200)), Some(Right { epoch: epoch(1), until }));
     assert_eq!((hold.due(), hold.order(at(4_999))), (until, None));
-    // Sent, and not granted: it moves nothing.
+    // A renewal extends nothing until it is granted.
     let second = hold.renew(epoch(1), at(2_000)).expect("nothing is fenced");
     assert_eq!(
         (hold.right(at(4_999)).map(|right| right.until), hold.right(until)),
@@ -95,11 +96,12 @@ fn a_holder_stops_by_itself_so_long_after_it_sent_what_was_granted_last() {
         at(2_000 + D - STOP),
         "counted from when it was sent, not from when it was heard of"
     );
-    // The answer to the first, once more, moves nothing back.
+    // A duplicate grant of the first renewal does not shorten the lease.
     let first = Renewal { seq: 1, ..second };
     hold.granted(&first, at(5_000));
     assert_eq!(hold.due(), at(6_000));
-    // A timer that comes late is a hint: nothing is begun, and it stops at once.
+    // Even if the timer fires late, the holder has no permission past its deadline and stops
+    // immediately.
     assert_eq!(hold.right(at(6_500)), None);
     let stop = Order::Stop { epoch: epoch(1), by: at(2_000 + D) };
     assert_eq!(hold.order(at(6_500)), Some(stop));
@@ -109,7 +111,7 @@ fn a_holder_stops_by_itself_so_long_after_it_sent_what_was_granted_last() {
 }
 
 #[test]
-fn a_grant_of_another_process_seq_epoch_or_length_gives_nothing() {
+fn mismatched_or_late_grant_starts_nothing() {
     let mut hold = hold("agent-e", 1, "east");
     let own = hold.renew(epoch(2), at(0)).expect("nothing is fenced");
     let others = [
@@ -123,7 +125,8 @@ fn a_grant_of_another_process_seq_epoch_or_length_gives_nothing() {
         hold.granted(other, at(100));
         assert_eq!(hold.order(at(100)), None, "{other:?}");
     }
-    // Its own, when the lease has ended on its clock.
+    // The matching grant is useless too if it arrives after the lease has ended on the holder's
+    // clock.
     let mut late = hold.clone();
     late.granted(&own, at(D));
     assert_eq!(late.order(at(D)), None);
@@ -133,7 +136,7 @@ fn a_grant_of_another_process_seq_epoch_or_length_gives_nothing() {
 }
 
 #[test]
-fn what_was_fenced_is_never_held_again_and_is_answered_by_one_return() {
+fn fenced_epoch_is_never_held_again_and_return_follows_the_stop() {
     let mut hold = acting(0);
     let late = hold.renew(epoch(1), at(900)).expect("nothing is fenced");
     hold.fence(epoch(1), 40);
@@ -148,7 +151,7 @@ fn what_was_fenced_is_never_held_again_and_is_answered_by_one_return() {
     assert_eq!(hold.order(at(1_400)), Some(Order::Return { fence: 40 }), "another fence's");
     hold.told(40);
     assert_eq!((hold.order(at(1_500)), hold.renew(epoch(1), at(1_500))), (None, None));
-    // It comes again, late: nothing is owed for what is done.
+    // A late duplicate of the old fence does not affect a lease at a newer epoch.
     let mut newer = hold.clone();
     let renewal = newer.renew(epoch(3), at(2_000)).expect("a newer epoch");
     newer.granted(&renewal, at(2_100));
@@ -159,7 +162,7 @@ fn what_was_fenced_is_never_held_again_and_is_answered_by_one_return() {
 }
 
 #[test]
-fn only_a_live_process_of_the_active_plane_is_granted_its_epoch_and_length() {
+fn grant_needs_live_holder_active_plane_and_matching_epoch_and_terms() {
     let mut tenure = tenure();
     let mut east = hold("agent-e", 1, "east");
     let own = east.renew(epoch(1), at(0)).expect("nothing is fenced");
@@ -169,7 +172,7 @@ fn only_a_live_process_of_the_active_plane_is_granted_its_epoch_and_length() {
         change(&mut other);
         tenure.judge(&other).expect_err("it is not")
     };
-    // Who stands by hears whether it has its seat.
+    // A standby holder learns from the refusal whether it is registered.
     assert_eq!(judge(&tenure, &|r| r.plane = plane("west")), Refusal::NotRegistered {});
     let west = hold("agent-w", 2, "west").renew(epoch(1), at(0)).expect("nothing is fenced");
     let stands_by = Refusal::NotActive { plane: plane("east"), epoch: epoch(1) };
@@ -184,7 +187,8 @@ fn only_a_live_process_of_the_active_plane_is_granted_its_epoch_and_length() {
         judge(&tenure, &|r| r.lease = ms(1)),
         Refusal::OtherTerms { lease: ms(D), keep: false }
     );
-    // Another process of its name: the one before is granted nothing, and is waited for.
+    // A new process with the same name supersedes the old one, which is granted nothing but is
+    // still waited for.
     assert_eq!(tenure.register(seat("agent-e", 5, "east"), alone("east-1"), 9), Ok(()));
     assert_eq!(judge(&tenure, &|_| {}), Refusal::NotRegistered {});
     assert_eq!(
@@ -197,7 +201,7 @@ fn only_a_live_process_of_the_active_plane_is_granted_its_epoch_and_length() {
 }
 
 #[test]
-fn the_other_plane_opens_when_all_have_returned_for_this_very_fence() {
+fn other_plane_activates_after_all_holders_confirm_the_current_fence() {
     let mut tenure = tenure();
     let (east, west) = (holder("agent-e", 1), holder("agent-w", 2));
     assert_eq!(
@@ -236,7 +240,7 @@ fn the_other_plane_opens_when_all_have_returned_for_this_very_fence() {
 }
 
 #[test]
-fn of_nobody_nothing_is_known_and_a_host_is_confirmed_for_all_who_run_there() {
+fn fence_without_holders_waits_and_devices_confirm_per_host() {
     let mut nobody = GroupLease::new(plane("east"), epoch(1), terms());
     assert_eq!(nobody.fence(3), Ok(()));
     assert_eq!(nobody.fence_done(3, Proof::Accounted), Err(TenureError::Unaccounted { left: 0 }));
@@ -252,7 +256,7 @@ fn of_nobody_nothing_is_known_and_a_host_is_confirmed_for_all_who_run_there() {
     assert_eq!(two.ask_device(&host("west-1"), 6, asked(7)), Err(TenureError::Unknown {}));
     assert_eq!(two.ask_device(&host("east-1"), 6, asked(7)), Ok(()));
     assert_eq!(two.confirmed(&host("east-1"), 6, asked(7)), Ok(()));
-    // The one that was superseded runs on another host, which nobody has confirmed.
+    // The superseded process runs on another host, which is not confirmed to be cut off.
     assert_eq!(two.accounted(), Err(TenureError::Unaccounted { left: 1 }));
     let never = two.confirmed(&host("east-2"), 6, asked(7));
     assert_eq!(never, Err(TenureError::NotAsked {}), "that was about another host");
@@ -262,7 +266,7 @@ fn of_nobody_nothing_is_known_and_a_host_is_confirmed_for_all_who_run_there() {
 }
 
 #[test]
-fn whoever_was_removed_is_waited_for_until_somebody_has_waited_since_then() {
+fn removed_holder_stays_a_tombstone_until_its_lease_expires() {
     let mut tenure = tenure();
     let east = seat("agent-e", 1, "east");
     let name = &east.holder.name;
@@ -278,7 +282,7 @@ fn whoever_was_removed_is_waited_for_until_somebody_has_waited_since_then() {
 }
 
 #[test]
-fn shorter_terms_are_waited_for_as_long_as_anybody_may_go_by_the_longer_ones() {
+fn shorter_terms_shorten_the_wait_only_after_a_completed_fence() {
     let mut tenure = tenure();
     let long = tenure.wait();
     let short = Terms { lease: ms(2_500), stop: ms(100), ..terms() };
@@ -288,7 +292,7 @@ fn shorter_terms_are_waited_for_as_long_as_anybody_may_go_by_the_longer_ones() {
     assert_eq!(tenure.wait(), long);
     assert_eq!(tenure.fence_done(7, Proof::Waited), Ok(()));
     assert_eq!(tenure.wait(), short.wait());
-    // A holder begins to stop as early as either of the terms wants it.
+    // A holder begins to stop at the earlier of the times that the old and the new terms require.
     let mut hold = acting(0);
     hold.set_terms(short);
     assert_eq!(hold.due(), at(D - STOP));
@@ -297,7 +301,7 @@ fn shorter_terms_are_waited_for_as_long_as_anybody_may_go_by_the_longer_ones() {
 }
 
 #[test]
-fn who_goes_on_until_it_is_fenced_is_not_outwaited_and_stops_in_time_when_it_is() {
+fn keep_lease_never_expires_and_stops_in_time_when_fenced() {
     let kept = Terms { keep: true, ..terms() };
     let mut tenure = tenure();
     tenure.set_terms(kept);
@@ -315,7 +319,7 @@ fn who_goes_on_until_it_is_fenced_is_not_outwaited_and_stops_in_time_when_it_is(
         hold.right(at(900_000)).is_some() && hold.due() == Moment::NEVER,
         "it hears nothing, and goes on"
     );
-    // The terms are the old ones again, and it may not have heard of that.
+    // The terms change back, but the holder may not have learned that.
     tenure.set_terms(terms());
     assert!(tenure.keeps());
     assert_eq!(tenure.fence(7), Ok(()));
@@ -332,13 +336,13 @@ fn who_goes_on_until_it_is_fenced_is_not_outwaited_and_stops_in_time_when_it_is(
 }
 
 #[test]
-fn where_nobody_was_registered_time_is_proof_enough_even_of_those_who_go_on() {
+fn waiting_completes_a_fence_if_no_keep_lease_was_granted() {
     let kept = Terms { keep: true, ..terms() };
     let mut nobody = GroupLease::new(plane("east"), epoch(1), kept);
     assert!(nobody.keeps());
     assert_eq!(nobody.fence(3), Ok(()));
     assert_eq!(nobody.fence_done(3, Proof::Waited), Ok(()));
-    // Terms that come while a fence stands bind nobody yet.
+    // Terms that are set during a fence do not apply to that fence.
     let mut changed = tenure();
     assert_eq!(changed.fence(7), Ok(()));
     changed.set_terms(kept);
@@ -347,7 +351,7 @@ fn where_nobody_was_registered_time_is_proof_enough_even_of_those_who_go_on() {
 }
 
 #[test]
-fn a_renewal_is_answered_by_the_state_of_its_own_group() {
+fn each_renewal_is_judged_by_its_own_group() {
     let mut east = hold("agent-e", 1, "east");
     let mut renewal = || east.renew(epoch(1), at(0)).expect("nothing is fenced");
     let open = tenure();
@@ -365,7 +369,7 @@ fn a_renewal_is_answered_by_the_state_of_its_own_group() {
 }
 
 #[test]
-fn one_process_has_a_seat_on_both_planes_and_says_where_it_acts() {
+fn gateway_registers_on_both_planes_and_starts_on_the_active_one() {
     let mut tenure = tenure();
     let both = [seat("gateway", 7, "east"), seat("gateway", 7, "west")];
     for seat in both.clone() {
@@ -375,7 +379,7 @@ fn one_process_has_a_seat_on_both_planes_and_says_where_it_acts() {
     assert_eq!(tenure.acting(&plane("east"), epoch(1)), (2, 0));
     assert_eq!(tenure.started(&east, epoch(1)), Ok(()));
     assert_eq!(tenure.acting(&plane("east"), epoch(1)), (2, 1));
-    // Where an agent is registered a gateway's way alone leads nowhere; where none is, it is all that there is.
+    // A gateway counts only if the plane has no registered agent.
     let mut ways = tenure.clone();
     ways.carries(&east);
     assert_eq!(ways.acting(&plane("east"), epoch(1)), (1, 0));
@@ -384,7 +388,7 @@ fn one_process_has_a_seat_on_both_planes_and_says_where_it_acts() {
     let passive = TenureError::NotActive { epoch: epoch(1) };
     assert_eq!(tenure.started(&west, epoch(1)), Err(passive));
     assert_eq!(tenure.started(&seat("agent-e", 9, "east"), epoch(1)), Err(TenureError::Unknown {}));
-    // What it returns is its seat on the plane that was fenced; on the other it goes on.
+    // The gateway returns only its registration on the fenced plane, and keeps the other.
     assert_eq!(tenure.fence(6), Ok(()));
     assert_eq!(tenure.returned(&east.holder, &SortedSet::new(), 6), Ok(()));
     assert_eq!(tenure.returned(&holder("agent-e", 1), &SortedSet::new(), 6), Ok(()));
@@ -392,18 +396,18 @@ fn one_process_has_a_seat_on_both_planes_and_says_where_it_acts() {
     assert_eq!(tenure.activate(plane("west"), epoch(2)), Ok(()));
     assert_eq!(tenure.started(&west, epoch(2)), Ok(()));
     assert_eq!(tenure.acting(&plane("west"), epoch(2)), (2, 1));
-    // Another process of its name takes both of its seats away.
+    // A new process with the same name supersedes it on every plane.
     assert_eq!(tenure.register(seat("gateway", 8, "west"), alone("edge-1"), 9), Ok(()));
     assert_eq!(tenure.buried().collect::<Vec<_>>(), [(&west, 9)]);
     assert_eq!(tenure.started(&west, epoch(2)), Err(TenureError::Unknown {}));
 }
 
 #[test]
-fn a_process_answers_for_those_that_ended_before_it_on_its_disk_and_for_no_others() {
+fn process_accounts_only_for_predecessors_on_its_own_disk() {
     let mut tenure = tenure();
     tenure.set_terms(Terms { keep: true, ..terms() });
     let after: SortedSet<Run> = [Run(1)].into();
-    // Elsewhere nothing is known of what the one before it left.
+    // A process on another host cannot know what its predecessor left running.
     let mut elsewhere = tenure.clone();
     assert_eq!(elsewhere.register(seat("agent-e", 5, "east"), (host("east-9"), &after), 9), Ok(()));
     assert_eq!(elsewhere.buried().count(), 1);
@@ -411,7 +415,7 @@ fn a_process_answers_for_those_that_ended_before_it_on_its_disk_and_for_no_other
     assert_eq!(tenure.buried().count(), 0);
     assert_eq!(tenure.fence(11), Ok(()));
     assert_eq!(tenure.returned(&holder("agent-e", 5), &SortedSet::new(), 11), Ok(()));
-    // Where a fence stood already when it started, its word is theirs too.
+    // If the process starts during a fence, its `Return` also covers its predecessors.
     let mut late = self::tenure();
     assert_eq!(late.fence(11), Ok(()));
     let again = holder("agent-e", 5);
@@ -426,7 +430,7 @@ fn a_process_answers_for_those_that_ended_before_it_on_its_disk_and_for_no_other
 }
 
 #[test]
-fn no_more_are_registered_than_there_is_room_for() {
+fn registrations_and_outstanding_renewals_are_limited() {
     let mut east = hold("agent-e", 1, "east");
     let renewal = east.renew(epoch(1), at(0)).expect("nothing is fenced");
     let mut tenure = GroupLease::new(plane("east"), epoch(1), terms());
@@ -437,7 +441,7 @@ fn no_more_are_registered_than_there_is_room_for() {
         assert_eq!(next(&mut tenure, run), Ok(()));
     }
     assert_eq!(next(&mut tenure, limits::REGISTERED as u128), Err(TenureError::Full {}));
-    // Renewals whose answers nobody waits for any more are forgotten, the oldest first.
+    // Beyond `RENEWALS_SENT`, the oldest renewal is forgotten and its grant is ignored.
     let first = renewal;
     for n in 1..=limits::RENEWALS_SENT as u64 {
         east.renew(epoch(1), at(n)).expect("nothing is fenced");

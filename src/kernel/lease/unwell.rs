@@ -1,15 +1,15 @@
-//! What an agent says of a service that it started and that is not well.
+//! Records an agent's report that its service is unhealthy.
 
 use super::renewal::Unwell;
 use super::tenure::{GroupLease, RegisteredHolder, RegistrationState};
 use super::tenure_error::TenureError;
 
 impl GroupLease {
-    /// A process says that what it started is not well. What it has stopped for that acts no more at that epoch, whatever it said
-    /// before comes late.
+    /// Records a holder's report that its service is unhealthy (unwell). Once the holder has
+    /// reported a stop for that reason, any other report for that epoch is stale and is ignored.
     ///
     /// # Errors
-    /// When it holds no seat there, or its plane may not act at that epoch.
+    /// If the holder has no live registration, or its plane is not active at that epoch.
     pub fn unwell(&mut self, seat: &RegisteredHolder, said: &Unwell) -> Result<(), TenureError> {
         if self.active() != Some((&seat.plane, said.epoch)) || said.plane != seat.plane {
             return Err(TenureError::NotActive { epoch: said.epoch });

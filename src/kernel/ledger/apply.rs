@@ -20,10 +20,12 @@ use super::{Applied, Envelope, RefusalReason, Refused, limits};
 use crate::kernel::domain::{LedgerTime, whole_ms};
 
 impl Ledger {
-    /// Applies one committed entry. Total: what cannot be done is refused with a reason.
+    /// Applies one committed entry. This never fails: a command that cannot be carried out is
+    /// refused with a reason.
     ///
     /// # Panics
-    /// When entries come out of order: that is a bug of consensus, and going on would lose history.
+    /// If entries arrive out of order. That is a bug in consensus, and continuing would lose
+    /// history.
     pub fn apply(&mut self, index: u64, term: u64, data: &[u8]) -> Vec<Applied> {
         assert_eq!(index, self.index + 1, "entries are applied in order, without gaps");
         assert!(term >= self.term, "terms never go back along the log");
@@ -79,14 +81,14 @@ fn apply_envelope(
     follow_evacuation(ledger, entry);
     if !ledger.shifts().live.is_empty() {
         follow_shifts(ledger, entry);
-        // Whose users went home with it has left the plane.
+        // A group whose shift has just rolled back may thereby have left the evacuated plane.
         follow_evacuation(ledger, entry);
     }
     look_at_planes(ledger, entry);
     tell_failovers(ledger, entry);
 }
 
-/// Time has passed: what is over ends.
+/// Handles the timers that have expired.
 fn pass_time(ledger: &mut Ledger, entry: &mut Entry) {
     if ledger.next_timer.is_none_or(|timer| timer > ledger.time) {
         return;

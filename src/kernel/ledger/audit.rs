@@ -1,4 +1,4 @@
-//! The audit trail: a hash chain over the command bytes as logged.
+//! The audit log: a hash chain over the exact bytes of the log entries.
 
 use std::sync::Arc;
 
@@ -10,23 +10,25 @@ use super::limits::AUDIT_LINKS;
 use crate::kernel::domain::bits::hex;
 use crate::kernel::schema::JsonSchema;
 
-/// One link: the entry's place and the chain's head after it.
+/// One link of the chain: an entry's index, and the head hash after that entry.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct AuditLink {
     /// Raft index.
     pub index: u64,
-    /// Hex of SHA-256(previous head ‖ index ‖ term ‖ bytes), numbers as 8 bytes big-endian.
+    /// The hex form of SHA-256(previous head ‖ index ‖ term ‖ bytes). The numbers are 8 bytes each,
+    /// big-endian.
     pub head: Arc<str>,
 }
 
-/// The chain's head, its length and its last links.
+/// The head hash of the chain, its length and its latest links.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Audit {
-    /// Entries chained so far.
+    /// Number of entries in the chain.
     pub count: u64,
-    /// The head; 64 zeros before the first entry. Shared: each published state has all of these.
+    /// The head hash, which is 64 zeros before the first entry. It is an `Arc` because every
+    /// published state contains these hashes.
     pub head: Arc<str>,
-    /// The last links, oldest first.
+    /// The latest links, oldest first.
     pub recent: Vec<AuditLink>,
 }
 
@@ -37,7 +39,7 @@ impl Default for Audit {
 }
 
 impl Audit {
-    /// Chains one entry.
+    /// Appends one entry to the chain.
     pub fn chain(&mut self, index: u64, term: u64, bytes: &[u8]) {
         self.head = link(&self.head, index, term, bytes).into();
         self.count += 1;
@@ -48,7 +50,7 @@ impl Audit {
     }
 }
 
-/// The chain's head after an entry.
+/// Returns the head hash after an entry, given the one before it.
 fn link(before: &str, index: u64, term: u64, bytes: &[u8]) -> String {
     let mut hash = Sha256::new();
     hash.update(before.as_bytes());
@@ -58,23 +60,23 @@ fn link(before: &str, index: u64, term: u64, bytes: &[u8]) -> String {
     hex(&hash.finalize())
 }
 
-/// An entry as it was applied, with its place in the chain.
+/// An applied entry and its position in the chain.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AuditRecord {
     /// Raft index.
     pub index: u64,
     /// Raft term.
     pub term: u64,
-    /// The chain's head before it.
+    /// The head hash before this entry.
     pub before: Arc<str>,
-    /// And after it.
+    /// The head hash after this entry.
     pub head: Arc<str>,
-    /// Its bytes, as logged.
+    /// The bytes of the entry, exactly as logged.
     pub data: Bytes,
 }
 
 impl AuditRecord {
-    /// As it is kept and exported.
+    /// Converts the record to the form that is archived and exported.
     pub fn line(&self) -> AuditLine {
         let text = std::str::from_utf8(&self.data).map(str::to_owned);
         let (entry, bytes) = match text {
@@ -86,27 +88,27 @@ impl AuditRecord {
     }
 }
 
-/// One line of the audit trail.
+/// One line of the audit log.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct AuditLine {
     /// Raft index of the entry.
     pub index: u64,
     /// Raft term of the entry.
     pub term: u64,
-    /// The chain's head before it: 64 hexadecimal digits.
+    /// The head hash of the chain before this entry, as 64 hexadecimal digits.
     pub before: String,
-    /// And after it.
+    /// The head hash of the chain after this entry.
     pub head: String,
-    /// The entry as it was logged: JSON, as text, so that no byte of it changes.
+    /// The entry's JSON, embedded as a string so that its bytes are preserved exactly.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub entry: Option<String>,
-    /// The same in hexadecimal digits, where it is not text.
+    /// The entry in hexadecimal, if it is not valid UTF-8.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bytes: Option<String>,
 }
 
 impl AuditLine {
-    /// Whether its head is that of its bytes.
+    /// Returns whether `head` is the correct hash for the other fields.
     pub fn is_sound(&self) -> bool {
         let bytes = match (&self.entry, &self.bytes) {
             (Some(text), None) => Some(text.as_bytes().to_vec()),
@@ -117,30 +119,32 @@ impl AuditLine {
     }
 }
 
-/// Lines of one node's archive: `GET /v1/audit`.
+/// A page of one node's audit archive: `GET /v1/audit`.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct AuditPage {
-    /// The first entry that this node still has, if it has any.
+    /// The index of the oldest entry that this node still has, if any.
     pub oldest: Option<u64>,
-    /// The lines, in order. One whose `before` is not the `head` before it follows a gap of this node.
+    /// The lines, in log order. If a line's `before` differs from the previous line's `head`, this
+    /// node's archive has a gap there.
     pub lines: Vec<AuditLine>,
-    /// Whether there are more after them.
+    /// Whether more lines follow.
     pub more: bool,
 }
 
-/// Where the chain stands: `GET /v1/audit/head`. Who notes it down can see later whether anything up to here was changed.
+/// The current head of the audit chain: `GET /v1/audit/head`. Record it to detect later changes to
+/// any entry up to this one.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct AuditHead {
-    /// Entries chained so far.
+    /// The number of entries in the chain.
     pub count: u64,
-    /// The last entry's index; 0 before the first.
+    /// The index of the last entry, or 0 if there is none.
     pub index: u64,
-    /// The head.
+    /// The head hash.
     pub head: String,
 }
 
 impl Audit {
-    /// Where the chain stands.
+    /// Returns the current head of the chain.
     pub fn stands(&self) -> AuditHead {
         let index = self.recent.last().map_or(0, |link| link.index);
         AuditHead { count: self.count, index, head: self.head.to_string() }
@@ -172,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_is_sound_until_one_byte_of_it_is_another() {
+    fn changing_any_hashed_field_invalidates_an_audit_line() {
         for data in [&b"{\"format\":1}"[..], b"\xff\xfe\x00"] {
             let mut audit = Audit::default();
             let before = audit.head.clone();
@@ -192,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn the_state_holds_only_the_last_links() {
+    fn state_retains_only_the_latest_links() {
         let mut audit = Audit::default();
         for index in 1..=40 {
             audit.chain(index, 1, b"x");

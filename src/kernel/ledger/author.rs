@@ -1,4 +1,4 @@
-//! Who wanted something, and in which words.
+//! Identifies the author of a command, the author's reason and the request that carried it.
 
 use biplane_wire::{Decode, Encode};
 use sha2::{Digest as _, Sha256};
@@ -7,18 +7,17 @@ use super::limits;
 use crate::kernel::domain::{Incarnation, MemberId, Reason, WallTime};
 use crate::kernel::schema::JsonSchema;
 
-/// What a person wants of a freeze or a drain.
+/// An operator's request to set or lift a freeze or a drain.
 #[derive(Debug)]
 pub(crate) struct OperatorChange {
-    /// On or off.
+    /// `true` to set it, and `false` to lift it.
     pub(super) on: bool,
-    /// Why.
     pub(super) reason: Reason,
-    /// For how long, in milliseconds.
+    /// The duration in milliseconds, or `None` for no expiry.
     pub(super) for_ms: Option<u64>,
 }
 
-/// A person's reason, cut to its limit at a character.
+/// Truncates an operator's reason to `REASON_MAX` characters.
 pub(super) fn shortened(reason: String) -> String {
     if reason.chars().count() <= limits::REASON_MAX {
         return reason;
@@ -26,51 +25,52 @@ pub(super) fn shortened(reason: String) -> String {
     reason.chars().take(limits::REASON_MAX).collect()
 }
 
-/// Who did something, and when by the wall clock of the leader.
+/// The author and time of an action.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Done {
-    /// Who.
+    /// The author.
     pub by: String,
-    /// When.
+    /// The time on the leader's wall clock.
     pub at: WallTime,
 }
 
-/// Names one request of one process for ever: (member, incarnation, counter).
+/// A permanently unique id of a request: the controller, its incarnation and a counter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub struct RequestKey {
-    /// The idempotency key that its client gave. It comes first, so that requests with one key sort together. Since ruleset 10.
+    /// The client's idempotency key. It is the first field, so that requests with the same key sort
+    /// together. Since ruleset 10.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub client: Option<ClientKey>,
-    /// The member that took it.
+    /// The controller that received the request.
     pub member: MemberId,
-    /// Of that member's process.
+    /// The incarnation of that controller's process.
     pub incarnation: Incarnation,
-    /// Counts that process's requests.
+    /// The sequence number of the request within that process.
     pub counter: u64,
 }
 
 impl RequestKey {
-    /// Of a request without an idempotency key.
+    /// Creates the id of a request without an idempotency key.
     pub const fn new(member: MemberId, incarnation: Incarnation, counter: u64) -> Self {
         Self { client: None, member, incarnation, counter }
     }
 }
 
-/// A client's idempotency key and its request, as hashes.
+/// Hashes of a client's idempotency key and of its request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub struct ClientKey {
-    /// Of the principal and the key.
+    /// The hash of the principal and the key.
     pub(super) key: [u64; 2],
-    /// Of what the request asks for.
+    /// The hash of the request body.
     pub(super) body: u64,
 }
 
 impl ClientKey {
-    /// Each principal has keys of its own.
+    /// Hashes a key and its request. Keys are scoped to their principal.
     pub fn new(principal: &str, key: &str, body: &[u8]) -> Self {
         let word =
             |hash: &[u8]| hash[..8].iter().fold(0, |word, byte| word << 8 | u64::from(*byte));
-        // Neither names nor keys contain a space.
+        // The separator is unambiguous, because neither names nor keys contain a space.
         let name = Sha256::digest(format!("{principal} {key}"));
         Self { key: [word(&name), word(&name[8..])], body: word(&Sha256::digest(body)) }
     }

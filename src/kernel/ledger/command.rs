@@ -1,5 +1,5 @@
-//! What can be logged. Commands are self-describing JSON: unknown fields are kept in the bytes and ignored,
-//! an unknown command is refused with a reason.
+//! The commands of the replicated log. They are self-describing JSON: unknown fields stay in the
+//! bytes and are ignored, and an unknown command is refused with a reason.
 
 use std::sync::Arc;
 
@@ -27,473 +27,412 @@ use crate::kernel::ledger::switchover::command::{Move, SwitchCommand};
 use crate::kernel::shift::Compared;
 use crate::kernel::switchover::Event;
 
-/// A configuration takes the place of the one in force.
+/// A request to replace the configuration.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ConfigCommand {
-    /// Which request.
     pub request: RequestKey,
-    /// Who.
     pub by: String,
-    /// Why.
     #[serde(default)]
     pub reason: String,
-    /// The number of the configuration that its author saw.
+    /// The configuration version on which the author based the change.
     pub base: u64,
-    /// The cluster file, as it was written.
+    /// The original text of the cluster file.
     pub text: String,
-    /// The same, checked. Members' addresses in it are not used.
+    /// The parsed and validated file. The controllers' addresses in it are ignored.
     pub cluster: Box<Cluster>,
 }
 
-/// A command.
+/// A command in the replicated log.
+///
+/// Several variants share these fields: `request` identifies a client request, so that it is
+/// applied only once. `by` names its author, and `reason` is the author's explanation.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[serde(rename_all = "kebab-case")]
 pub enum Command {
-    /// The cluster's settings: configuration 1 by the first leader.
+    /// Sets configuration 1. The first leader proposes it.
     Configure(Box<Cluster>),
-    /// Another configuration takes the place of the one in force. Since ruleset 2.
+    /// Replaces the configuration. Since ruleset 2.
     Reconfigure(ConfigCommand),
-    /// The text of a configuration in force that has none yet. Since ruleset 2.
+    /// Supplies the text of the current configuration, if it has none yet. Since ruleset 2.
     ConfigText {
-        /// The configuration's number.
+        /// The configuration version.
         version: u64,
-        /// The cluster file, as it was written.
+        /// The original text of the cluster file.
         text: String,
     },
-    /// A controller is replaced or moved. Since ruleset 9.
+    /// Replaces a controller or changes its address. Since ruleset 9.
     Members(MemberCommand),
-    /// Time passed.
+    /// Only advances ledger time.
     Tick {},
-    /// What an observer sees now, as far as it is new.
+    /// Changes in an observer's view of service health.
     Report {
-        /// Who.
         observer: MemberId,
-        /// Of its process.
         incarnation: Incarnation,
-        /// Counts that process's reports and ballots.
+        /// The sequence number among that process's reports and health votes.
         seq: u64,
-        /// Whether it cannot reach other sites.
+        /// Whether the observer cannot reach other sites.
         isolated: bool,
-        /// Services whose states changed since the ledger last heard.
+        /// The services whose states differ from those in the ledger.
         states: SortedMap<ServiceName, StatePair>,
     },
-    /// What an observer's failed checks saw. It precedes the report or ballot that it explains, and decides nothing. Since
-    /// ruleset 12.
+    /// The errors of an observer's failed checks. The command precedes the report or health vote
+    /// that it explains, and affects no decision. Since ruleset 12.
     Faults {
-        /// Who.
         observer: MemberId,
-        /// Each result once, with the services that have it.
+        /// Each distinct error, with the services that have it.
         faults: Vec<SharedFault>,
     },
-    /// The leader has not heard an observer for too long. Takes votes away, gives none.
+    /// The leader has lost contact with an observer. This can only remove votes, never add any.
     ObserverLost {
-        /// Who.
         observer: MemberId,
-        /// The process that fell silent.
+        /// The process that went silent.
         incarnation: Incarnation,
     },
-    /// Every observer is asked about these groups.
+    /// Opens a confirmation round, in which every observer checks these groups again.
     Question {
-        /// Which groups.
         groups: SortedSet<GroupName>,
-        /// The configuration that the question is about.
+        /// The configuration version that the round refers to.
         config: u64,
-        /// What made the leader ask, for people.
+        /// The leader's reason for opening the round, for display.
         why: Reason,
     },
-    /// An observer's answer, as far as it is new: its states replace those it gave before.
+    /// An update of an observer's health vote. Its states replace the observer's earlier ones for
+    /// the same services.
     Ballot {
-        /// To which question.
+        /// The confirmation round.
         question: QuestionId,
-        /// Who.
         observer: MemberId,
-        /// Of its process.
         incarnation: Incarnation,
-        /// Counts that process's reports and ballots.
+        /// The sequence number among that process's reports and health votes.
         seq: u64,
-        /// Whether it cannot reach other sites, by probes begun after the question.
+        /// Whether the observer cannot reach other sites, according to probes that began after the
+        /// round opened.
         isolated: bool,
-        /// States by probes begun after the question.
+        /// The states according to probes that began after the round opened.
         states: SortedMap<ServiceName, StatePair>,
     },
-    /// The quorum's ballots are enough: move these groups. Ratified by every node at apply.
+    /// Moves groups because a quorum of health votes calls for it. Every controller checks the
+    /// decision when it applies it.
     Decide {
-        /// The question whose ballots are counted.
+        /// The confirmation round whose votes count.
         question: QuestionId,
-        /// The groups.
         moves: Vec<Move>,
     },
-    /// An operator moves a group.
+    /// An operator's request to move a group.
     Switch(SwitchCommand),
-    /// A switchover takes a step.
+    /// Advances a switchover by one step.
     Advance {
-        /// Which.
         switchover: SwitchoverId,
-        /// The event of the table.
+        /// The event in the switchover's state machine.
         event: Event,
-        /// For `route` of a planned or automatic one: the question whose ballots are counted.
+        /// For the `route` event of a planned or automatic switchover, the confirmation round whose
+        /// votes count.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         question: Option<QuestionId>,
-        /// For what opens an exclusive group's plane: why nobody acts on the other. Since ruleset 4.
+        /// For the step that activates an exclusive group's plane, the proof that the service has
+        /// stopped on the other. Since ruleset 4.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         proof: Option<FenceProof>,
-        /// Who has not shown the new epoch.
+        /// The paths that have not yet shown the new epoch.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         converging: Vec<Reason>,
-        /// What happened, or what a person has to do.
+        /// A description of what happened, or of what an operator must do.
         #[serde(default, skip_serializing_if = "Reason::is_empty")]
         note: Reason,
-        /// For the step that ends a verification: what the paths showed. Since ruleset 12.
+        /// For the step that ends a verification, the evidence from the paths. Since ruleset 12.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         verification: Option<Arc<Verification>>,
     },
-    /// Nothing automatic for these groups (all, when empty).
+    /// Freezes or thaws groups. A frozen group has no automatic switchovers.
     Freeze {
-        /// Which request.
         request: RequestKey,
-        /// Who.
         by: String,
-        /// Which groups.
+        /// The groups. An empty set means all groups.
         groups: SortedSet<GroupName>,
-        /// On or off.
+        /// `true` to freeze, and `false` to thaw.
         on: bool,
-        /// Why.
         reason: String,
-        /// For how long, in milliseconds; until thawed when absent. Since ruleset 3.
+        /// The duration in milliseconds. If absent, the freeze lasts until a thaw. Since ruleset 3.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         for_ms: Option<u64>,
-        /// Whether switchovers under way turn back, as far as their route has not changed. Since ruleset 3.
+        /// Whether to abort switchovers in progress whose route has not changed yet. Since
+        /// ruleset 3.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         abort: bool,
     },
-    /// People are asked whether these groups may be moved: the ballots say so, and their mode is `ask`. Since ruleset 3.
+    /// Opens approval requests for groups in mode `ask` whose health votes call for a failover.
+    /// Since ruleset 3.
     Ask {
-        /// The question whose ballots are counted.
+        /// The confirmation round whose votes count.
         question: QuestionId,
-        /// The moves.
         moves: Vec<Move>,
     },
-    /// What an ask was about is over. Since ruleset 3.
+    /// Closes an approval request whose cause has gone. Since ruleset 3.
     AskOver {
-        /// Which.
         ask: AskId,
-        /// Why.
         why: Reason,
     },
-    /// A person answers an ask. Since ruleset 3.
+    /// An operator approves or denies an approval request. Since ruleset 3.
     Answer {
-        /// Which request.
         request: RequestKey,
-        /// Who.
         by: String,
-        /// Which ask.
         ask: AskId,
-        /// Yes or no.
         approve: bool,
-        /// Why.
         #[serde(default)]
         reason: String,
     },
-    /// What stands against the cluster, as far as it is new, and what stands no more. Since ruleset 3.
+    /// Raises and clears alarms. Since ruleset 3.
     Alarms {
-        /// New.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         raised: Vec<Condition>,
-        /// Over.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         cleared: Vec<AlarmId>,
     },
-    /// A person has seen an alarm. Since ruleset 3.
+    /// An operator acknowledges an alarm. Since ruleset 3.
     Acknowledge {
-        /// Which request.
         request: RequestKey,
-        /// Who.
         by: String,
-        /// Which alarm.
         alarm: AlarmId,
-        /// What is done about it.
+        /// The operator's note on what is being done about it.
         #[serde(default)]
         reason: String,
     },
-    /// Somebody has a notice, and all before it. Since ruleset 3.
+    /// Records that a receiver has been sent a notification and all earlier ones. Since ruleset 3.
     Notified {
-        /// Who.
+        /// The receiver.
         target: NotifyName,
-        /// The notice's id.
+        /// The id of the notification.
         notice: EventId,
     },
-    /// Logins that a member turned away since it last said so. Since ruleset 3.
+    /// The logins that a controller has rejected since its last such command. Since ruleset 3.
     LoginsFailed {
-        /// Which member.
         member: MemberId,
-        /// Of its process.
         incarnation: Incarnation,
-        /// Counts what that process says of logins.
+        /// The sequence number among that process's reports of failed logins.
         seq: u64,
-        /// How many.
         count: u64,
-        /// The address of the last one.
+        /// The client address of the last failed login.
         from: String,
     },
-    /// Who may come in. Since ruleset 2.
+    /// Creates or revokes an access token. Since ruleset 2.
     Token {
-        /// Which request.
         request: RequestKey,
-        /// Who.
         by: String,
-        /// Whose.
+        /// The principal that the token belongs to.
         name: PrincipalName,
-        /// What happens to it.
         change: TokenChange,
     },
-    /// A process takes its seats: it may be granted leases of these groups on these planes. Since ruleset 4.
+    /// Registers a process as a lease holder for these groups on these planes. Since ruleset 4.
     Register {
-        /// Which request.
         request: RequestKey,
-        /// Who.
         holder: Holder,
-        /// On which host it runs: what a fencing device cuts off.
+        /// The host of the process, which a fencing device can cut off.
         host: HostName,
-        /// On which planes.
         planes: SortedSet<PlaneName>,
-        /// Of which groups.
         groups: SortedSet<GroupName>,
-        /// Processes of its name that ran before it on its disk, and have ended; what they left it has stopped.
+        /// Exited processes with the same name that ran earlier on this disk. The new process has
+        /// stopped anything that they left running.
         #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
         after: SortedSet<Run>,
-        /// Whether it is a gateway.
+        /// Whether the holder is a gateway.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         gateway: bool,
     },
-    /// A process says that it acts. Since ruleset 4.
+    /// A holder reports that its services are running. Since ruleset 4.
     Started {
-        /// Which request.
         request: RequestKey,
-        /// Who.
         holder: Holder,
-        /// For which groups, on which plane, at which epoch.
+        /// For each group, the plane and epoch at which its service runs.
         acts: SortedMap<GroupName, (PlaneName, Epoch)>,
-        /// For which groups what it started is not well. Since ruleset 5.
+        /// The groups whose service is unhealthy. Since ruleset 5.
         #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
         unwell: SortedMap<GroupName, Unwell>,
     },
-    /// A process has stopped for good, for these fences. Since ruleset 4.
+    /// A holder confirms that its services have stopped for these fences. Since ruleset 4.
     Return {
-        /// Which request.
         request: RequestKey,
-        /// Who.
         holder: Holder,
-        /// The entries that fenced, by group.
+        /// The log index of each group's fence.
         fences: SortedMap<GroupName, u64>,
-        /// Processes of its name that ran before it on its disk, and have ended.
+        /// Exited processes with the same name that ran earlier on this disk.
         #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
         after: SortedSet<Run>,
-        /// For these groups whatever fence stands or comes: the process ends.
+        /// The groups that the holder leaves because it is exiting. This satisfies any current or
+        /// future fence.
         #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
         resigns: SortedSet<GroupName>,
     },
-    /// Whoever is called so is granted nothing from now on. Since ruleset 4.
+    /// Stops granting leases to every process with this name. Since ruleset 4.
     RemoveHolder {
-        /// Which request.
         request: RequestKey,
-        /// Who.
         by: String,
-        /// Whom.
         name: HolderName,
-        /// Why.
         #[serde(default)]
         reason: String,
     },
-    /// A gateway is gone for good: nobody waits for it, and no alarm speaks of it. Since ruleset 8.
+    /// Removes a gateway that is permanently gone, so that nothing waits for it and no alarm names
+    /// it. Since ruleset 8.
     RemoveGateway {
-        /// Which request.
         request: RequestKey,
-        /// Who.
         by: String,
-        /// Which gateway.
         name: GatewayName,
-        /// Why.
         #[serde(default, skip_serializing_if = "String::is_empty")]
         reason: String,
     },
-    /// A gateway follows a newer epoch of a shared group than this log knows: its route gets one above that. Since ruleset 8.
+    /// Raises a shared group's epoch above the one that a gateway follows, which is newer than any
+    /// in this log. Since ruleset 8.
     Outrank {
-        /// Which group.
         group: GroupName,
-        /// What the gateway follows.
+        /// The epoch that the gateway follows.
         above: Epoch,
     },
-    /// The leader has waited so long since these seats were taken away that their last leases have ended. Since ruleset 4.
+    /// Drops removed registrations (seats), after the leader has waited for their last leases to
+    /// expire. Since ruleset 4.
     ForgetSeats {
-        /// Of this group.
         group: GroupName,
-        /// Each with the entry that took it away.
+        /// Each registration, with the index of the entry that removed it.
         seats: Vec<(RegisteredHolder, u64)>,
     },
-    /// Nobody acts any more for a group that there is no more. Since ruleset 4.
+    /// Ends the lease of a removed exclusive group, once its service has stopped. Since ruleset 4.
     Dissolve {
-        /// Which.
         group: GroupName,
-        /// Why nobody does.
+        /// The proof that the service has stopped.
         proof: FenceProof,
     },
-    /// A program that a switchover ran has ended. Since ruleset 4.
+    /// Records the result of a hook that a switchover ran. Since ruleset 4.
     HookEnded {
-        /// Of which switchover.
         switchover: SwitchoverId,
-        /// What came of it.
         receipt: HookReceipt,
     },
-    /// How far the plane of a group that does not act is behind the one that does. Since ruleset 4.
+    /// Records the replication lag of a group's standby plane. Since ruleset 4.
     Lag {
-        /// Of which group.
         group: GroupName,
-        /// Which plane is behind.
+        /// The plane that lags.
         plane: PlaneName,
-        /// By so many milliseconds.
         lag_ms: u64,
     },
     /// An operator retries, skips, aborts, pauses or resumes a switchover. Since ruleset 4.
     Intervene(InterveneCommand),
-    /// A drill begins. Since ruleset 5.
+    /// Starts a drill. Since ruleset 5.
     Drill(DrillCommand),
-    /// It is time for a drill of this group's schedule, or it was and it is not made up for. Since ruleset 5.
+    /// Starts or skips a group's scheduled drill. Since ruleset 5.
     Scheduled {
-        /// Which group.
         group: GroupName,
-        /// The times of its schedule up to this one are done with.
+        /// The scheduled time. It and all earlier ones count as handled.
         at: WallTime,
-        /// Why there is none.
+        /// The reason, if the drill is skipped.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         skip: Option<Reason>,
     },
-    /// A freeze window has begun. Since ruleset 6.
+    /// Records the start of a freeze window. Since ruleset 6.
     FreezeWindow {
-        /// Which.
         name: FreezeName,
-        /// At this time; those before are done with.
+        /// The scheduled start. Earlier occurrences count as handled.
         at: WallTime,
-        /// For so many milliseconds more; nothing where it is over, or the calendar leaves it out.
+        /// The remaining duration in milliseconds. Zero if the window is over, or the calendar
+        /// excludes it.
         left_ms: u64,
     },
-    /// A person wants a switch that another one is to approve of. Since ruleset 6.
+    /// An operator proposes a switchover that a second operator must approve. Since ruleset 6.
     Propose(SwitchCommand),
-    /// So many connections were lost for a switchover that has ended, as gateways count them. Since ruleset 5.
+    /// Records the number of connections that gateways lost during an ended switchover. Since
+    /// ruleset 5.
     Lost {
-        /// Which.
         switchover: SwitchoverId,
-        /// How many.
         connections: u64,
     },
-    /// What a group's table `abort` names speaks against a drill: it turns back, or comes home at once. Since ruleset 5.
+    /// Ends a drill early because a condition in the group's `abort` table is met. The group rolls
+    /// back or returns immediately. Since ruleset 5.
     CutShort {
-        /// Which.
         drill: DrillId,
-        /// Why.
         why: Reason,
     },
-    /// A drill ends early: its group stays at home, or comes home at once. Since ruleset 5.
+    /// An operator aborts a drill. The group stays on its original plane, or returns to it
+    /// immediately. Since ruleset 5.
     AbortDrill {
-        /// Which request.
         request: RequestKey,
-        /// Who.
         by: String,
-        /// Which.
         drill: DrillId,
-        /// Why.
         #[serde(default)]
         reason: String,
     },
-    /// All are to leave a plane. Since ruleset 5.
+    /// Starts an evacuation. Since ruleset 5.
     Evacuate(EvacuateCommand),
-    /// No further group is to leave it. Since ruleset 5.
+    /// Stops an evacuation from moving any more groups. Since ruleset 5.
     AbortEvacuation(AbortEvacuationCommand),
-    /// A shift begins. Since ruleset 5.
+    /// Starts a gradual shift. Since ruleset 5.
     Shift(ShiftCommand),
-    /// The leader has compared the planes of a shift. Since ruleset 5.
+    /// Records the leader's comparison of the planes during a gradual shift. Since ruleset 5.
     Compared {
-        /// Which.
         shift: ShiftId,
-        /// Since the route has this epoch.
+        /// The route epoch at which the compared period began.
         epoch: Epoch,
-        /// What it found.
         compared: Compared,
     },
-    /// A person pauses a shift, lets it go on, or ends it early. Since ruleset 5.
+    /// An operator pauses, resumes or aborts a gradual shift. Since ruleset 5.
     Steer(SteerCommand),
-    /// The leader is about to ask a fencing device to cut off a host whose holders have not returned. Since ruleset 4.
+    /// Announces that the leader will call a fencing device to cut off a host whose holders have
+    /// not confirmed their stop. Since ruleset 4.
     AskDevice {
-        /// Which device.
         device: DeviceName,
-        /// Which host.
         host: HostName,
-        /// The entries that fenced, by group.
+        /// The log index of each group's fence.
         fences: SortedMap<GroupName, u64>,
     },
-    /// It has cut off the host. Since ruleset 4.
+    /// A fencing device has cut off the host. Since ruleset 4.
     Confirm {
-        /// Which device.
         device: DeviceName,
-        /// Which host.
         host: HostName,
-        /// The entry that said that it is asked.
+        /// The index of the `AskDevice` entry.
         asked: u64,
-        /// The entries that fenced, by group.
+        /// The log index of each group's fence.
         fences: SortedMap<GroupName, u64>,
-        /// The newest of what it wrote.
+        /// The end of the device's output.
         #[serde(default, skip_serializing_if = "String::is_empty")]
         said: String,
     },
-    /// It has not, or nobody knows whether it has. Since ruleset 4.
+    /// A fencing device has failed to cut off the host, or the result is unknown. Since ruleset 4.
     DeviceFailed {
-        /// Which device.
         device: DeviceName,
-        /// Which host.
         host: HostName,
-        /// The entry that said that it is asked.
+        /// The index of the `AskDevice` entry.
         asked: u64,
-        /// The entries that fenced, by group.
+        /// The log index of each group's fence.
         fences: SortedMap<GroupName, u64>,
-        /// In words, with the newest of what it wrote.
+        /// The error, with the end of the device's output.
         why: Reason,
     },
-    /// A person says that nobody acts any more on any host of a plane that is fenced; another one has to approve. Since ruleset 4.
+    /// An operator certifies that the service has stopped on all hosts of a fenced plane. A second
+    /// operator must approve. Since ruleset 4.
     Certify {
-        /// Which request.
         request: RequestKey,
-        /// Who.
         by: String,
-        /// Of this group.
         group: GroupName,
-        /// Which plane.
         plane: PlaneName,
-        /// The entry that fenced; the one that stands when absent.
+        /// The log index of the fence. If absent, the current fence is meant.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         fence: Option<u64>,
-        /// How it is known.
+        /// The operator's evidence that the service has stopped.
         #[serde(default)]
         reason: String,
     },
-    /// Every member knows these rules: they are in force from the next entry on. Never back.
+    /// Raises the ruleset to one that every controller supports, from the next entry on. The
+    /// ruleset is never lowered.
     Raise {
-        /// The ruleset.
         ruleset: u32,
     },
-    /// A person has finished an upgrade. Since ruleset 9.
+    /// An operator finishes an upgrade. Since ruleset 9.
     Upgrade(super::UpgradeCommand),
-    /// A plane is not to be chosen.
+    /// Excludes a plane as a target, or allows it again.
     Drain {
-        /// Which request.
         request: RequestKey,
-        /// Who.
         by: String,
-        /// Which plane.
         plane: PlaneName,
-        /// On or off.
+        /// `true` to exclude the plane, and `false` to allow it.
         on: bool,
-        /// Why.
         reason: String,
-        /// For how long, in milliseconds; until lifted when absent. Since ruleset 3.
+        /// The duration in milliseconds. If absent, the exclusion lasts until it is lifted. Since
+        /// ruleset 3.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         for_ms: Option<u64>,
     },

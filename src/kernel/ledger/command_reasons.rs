@@ -1,10 +1,11 @@
-//! The reasons that the leader composes and sends in commands.
+//! Converts the reasons that the leader puts into commands to the form that the ruleset requires.
 
 use super::command::Command;
 use crate::kernel::domain::Form;
 
 impl Command {
-    /// Brings its reasons into `form`. A member below ruleset 9 cannot parse a structured one.
+    /// Converts the command's reasons to `form`. A controller below ruleset 9 cannot parse a
+    /// structured reason.
     pub fn convert_reasons(&mut self, form: Form) {
         match self {
             Self::Question { why, .. }

@@ -1,4 +1,4 @@
-//! Passes each command to the capability that carries it out.
+//! Dispatches each command to the capability that applies it.
 
 use std::sync::Arc;
 
@@ -38,7 +38,7 @@ use super::{
     TOKENS_SINCE, WATCHED_SINCE,
 };
 
-/// Carries out one command. The match is a table with one line for each command.
+/// Applies one command. The match is laid out as a table, with one line per command.
 #[rustfmt::skip]
 pub(super) fn apply_command(l: &mut Ledger, e: &mut Entry, command: Command) {
     if let Some(reason) = unknown_in(l.ruleset(), &command) {
@@ -120,7 +120,7 @@ pub(super) fn apply_command(l: &mut Ledger, e: &mut Entry, command: Command) {
     }
 }
 
-/// A request is carried out once, and answered as often as it comes.
+/// Applies a request at most once. A repeated request gets the stored outcome.
 fn once<T: Into<Outcome>>(
     ledger: &mut Ledger,
     entry: &mut Entry,
@@ -138,7 +138,8 @@ fn once<T: Into<Outcome>>(
     entry.applied.push(Applied::Settled(request, outcome));
 }
 
-/// The refusal that a member of an older version gives for a command that its ruleset lacks.
+/// Returns a refusal if `ruleset` lacks the command. It is the same refusal that a controller of
+/// that older version gives.
 fn unknown_in(ruleset: u32, command: &Command) -> Option<RefusalReason> {
     let (since, why) = match command {
         Command::Reconfigure(_) => (RECONFIGURE_SINCE, "unknown variant `reconfigure`"),

@@ -1,4 +1,4 @@
-//! One log entry: a batch of commands with its time stamps.
+//! The encoding of a log entry: a batch of commands with timestamps.
 
 use biplane_wire::{Decode, Encode, json};
 use serde_json::value::RawValue;
@@ -6,33 +6,35 @@ use serde_json::value::RawValue;
 use super::command::Command;
 use crate::kernel::domain::{LedgerTime, MemberId, WallTime, read_json};
 
-/// The format that this version writes. Readers take every format up to it.
+/// The log entry format that this version writes. It reads every format up to this one.
 pub const FORMAT: u32 = 1;
 
-/// The newest rules of ratification that this version knows. Two versions that judge a command differently would hold
-/// different states, so a change of any guard is a new ruleset, in force from the entry that raises it. Each new one gets a
-/// golden log.
+/// The newest ruleset that this version supports. Versions that judged a command differently would
+/// diverge, so any change of a condition needs a new ruleset, which takes effect from the entry
+/// that raises it. Each new ruleset gets a golden log.
 pub const RULESET: u32 = 12;
 
-/// What every format begins with, for ever: its number can be read without knowing the rest.
+/// The prefix of every format, present and future, so that the format number can be read without
+/// parsing the rest.
 const HEAD: &[u8] = b"{\"format\":";
 
-/// What one log entry holds.
+/// The contents of one log entry.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Envelope {
-    /// [`FORMAT`] of the writer.
+    /// The writer's [`FORMAT`].
     pub format: u32,
-    /// Ledger time; apply takes the maximum of this and what stands.
+    /// Ledger time. Applying the entry advances the ledger's clock to this value, but never sets it
+    /// back.
     pub at: LedgerTime,
-    /// Wall clock of the leader that proposed it.
+    /// Wall-clock time of the leader that proposed the entry.
     pub wall: WallTime,
-    /// That leader.
+    /// The leader that proposed the entry.
     pub by: MemberId,
     /// The commands, in order.
     pub commands: Vec<Command>,
 }
 
-/// An envelope whose commands are read one by one, because one of them is not known here.
+/// An envelope with unparsed commands, used when this version does not know one of them.
 #[derive(serde::Deserialize)]
 struct Loose<'a> {
     format: u32,
@@ -44,20 +46,20 @@ struct Loose<'a> {
 }
 
 impl Envelope {
-    /// The bytes that are logged.
+    /// Returns the bytes to write to the log.
     pub fn encode(&self) -> Vec<u8> {
         json::to_vec(self).expect("commands hold only text keys, numbers and text: all JSON")
     }
 
-    /// The format of logged bytes, if they begin as every format does.
+    /// Returns the format number of a log entry, or `None` if it lacks the usual prefix.
     pub fn format_of(bytes: &[u8]) -> Option<u32> {
         let number = bytes.strip_prefix(HEAD)?;
         let digits = number.iter().take_while(|byte| byte.is_ascii_digit()).count();
         std::str::from_utf8(&number[..digits]).ok()?.parse().ok()
     }
 
-    /// Reads logged bytes. Commands that this version does not know come back as the reason why not, in
-    /// their place: apply refuses them and goes on.
+    /// Decodes a log entry. Commands that this version does not know are returned separately, each
+    /// as its position and parse error, so that `apply` can refuse them and continue.
     pub fn decode(bytes: &[u8]) -> Result<(Self, Vec<(usize, String)>), String> {
         if let Ok(envelope) = read_json::<Self>(bytes) {
             return Ok((envelope, Vec::new()));

@@ -1,4 +1,4 @@
-//! Events, for people and programs that follow them.
+//! The event log, which operators and programs can follow.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -12,68 +12,69 @@ use crate::kernel::domain::{EventId, GroupName, Reason, Reasons, WallTime, named
 use crate::kernel::schema::JsonSchema;
 
 named! {
-    /// What kind of thing happened.
+    /// The category of an event.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
     pub enum EventKind {
-        /// Another configuration is in force.
+        /// A new configuration took effect.
         Configured = "configured",
-        /// A switchover began, turned back, or ended.
+        /// A switchover started, rolled back or ended.
         Switchover = "switchover",
         /// A group's route changed.
         Route = "route",
-        /// An observer fell silent, or is heard again.
+        /// An observer became unreachable, or reachable again.
         Observer = "observer",
         /// A group was frozen or thawed.
         Freeze = "freeze",
-        /// A plane was drained, or may be chosen again.
+        /// A plane was excluded as a target (drained), or allowed again.
         Drain = "drain",
-        /// A token was made or revoked.
+        /// A token was created or revoked.
         Token = "token",
-        /// A person was asked, answered, or is asked no more.
+        /// An approval request was opened, answered or closed.
         Ask = "ask",
         /// An alarm was raised, acknowledged or cleared.
         Alarm = "alarm",
         /// Logins failed.
         Login = "login",
-        /// A plane may act for an exclusive group, or a holder was removed.
+        /// A plane became active for an exclusive group, or a lease holder was removed.
         Lease = "lease",
-        /// A drill began, got to the other plane, or ended.
+        /// A drill started, reached the other plane or ended.
         Drill = "drill",
-        /// All begin to leave a plane, or have left it.
+        /// An evacuation started or ended.
         Evacuation = "evacuation",
-        /// A shift began, waits for a person, turned back, or ended.
+        /// A gradual shift started, paused for an operator, rolled back or ended.
         Shift = "shift",
-        /// A controller joins, leaves or moves.
+        /// A controller joined, left or changed its address.
         Member = "member",
-        /// The verdict on a service changed.
+        /// The health verdict of a service changed.
         Health = "health",
     }
 }
 
-/// One thing that happened.
+/// An entry of the event log.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct LoggedEvent {
-    /// Its number; grows from event to event, with gaps.
+    /// The id of the event. Ids increase, but have gaps.
     pub id: EventId,
-    /// When, by the wall clock of the leader.
+    /// The time on the leader's wall clock.
     pub at: WallTime,
-    /// What kind of thing.
+    /// The category of the event.
     pub kind: EventKind,
-    /// The group that it concerns, if it is one.
+    /// The group, if the event concerns a single one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub group: Option<GroupName>,
-    /// A sentence.
+    /// A one-sentence description.
     pub text: Reason,
     /// The structured form of the text fields.
     #[serde(default, skip_serializing_if = "Reasons::is_empty")]
     pub reasons: Reasons,
-    /// The names and ids in it. It is always absent in the replicated state.
+    /// The names and ids that the event refers to. The replicated state never stores this field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub about: Option<Box<About>>,
 }
 
 impl LoggedEvent {
-    /// The record as the API shows it: every reason is text, and its structured form is in `reasons`.
+    /// Returns the event in its API form: each reason is rendered as text, with its structured form
+    /// in `reasons`.
     pub fn shown(&self) -> Self {
         let mut shown = self.clone();
         shown.about = self.text.kind().map(|_| Box::new(About::of(&self.text)));
@@ -82,29 +83,29 @@ impl LoggedEvent {
     }
 }
 
-/// The newest events.
+/// The most recent events.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Events {
-    /// Oldest first.
+    /// The retained events, oldest first.
     pub kept: VecDeque<Arc<LoggedEvent>>,
-    /// The last one that is not kept any more.
+    /// The id of the newest event that has been dropped.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lost: Option<EventId>,
 }
 
 impl Events {
-    /// Those after `since`, oldest first.
+    /// Returns the events after `since`, oldest first.
     pub fn after(&self, since: EventId) -> impl Iterator<Item = &Arc<LoggedEvent>> {
         let first = self.kept.partition_point(|event| event.id <= since);
         self.kept.range(first..)
     }
 
-    /// Whether events after `since` are not kept any more.
+    /// Returns whether any event after `since` has been dropped.
     pub fn gap_after(&self, since: EventId) -> bool {
         self.lost.is_some_and(|lost| lost > since)
     }
 
-    /// The newest number.
+    /// Returns the id of the newest event.
     pub fn newest(&self) -> EventId {
         self.kept.back().map_or_else(|| self.lost.unwrap_or_default(), |event| event.id)
     }

@@ -1,4 +1,4 @@
-//! Who and what an event is about, for programs that filter and link events.
+//! Extracts the names and ids from an event, for programs that filter and link events.
 
 use biplane_wire::{Decode, Encode};
 
@@ -9,16 +9,16 @@ use crate::kernel::schema::JsonSchema;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(default)]
 pub struct About {
-    /// Who did it: the name of a token, or a part of Biplane.
+    /// The author: the name of a token, or a component of Biplane.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub by: Option<String>,
-    /// The plane; of a move, its target.
+    /// The plane. For a switchover, this is its target.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub plane: Option<String>,
     /// The service whose health has changed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub service: Option<String>,
-    /// Its new verdict.
+    /// The new verdict of that service.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub verdict: Option<String>,
     /// The switchover.
@@ -42,10 +42,10 @@ pub struct About {
 }
 
 impl About {
-    /// Reads them from the fields of an event's reason.
+    /// Extracts the names and ids from the fields of an event's reason.
     pub fn of(reason: &Reason) -> Self {
         let text = |name| reason.field(name).and_then(Reason::as_text);
-        // Each kind of id has a letter of its own.
+        // Each kind of id has its own prefix letter, so at most one parse succeeds.
         let id = text("old").or_else(|| text("id")).unwrap_or_default();
         Self {
             by: author(reason),
@@ -62,7 +62,8 @@ impl About {
     }
 }
 
-/// The field `by`, also of the reason that says what an operator did to a switchover, drill or shift, or asked approval for.
+/// Returns the field `by`. It also searches nested reasons, such as an operator's action on a
+/// switchover, drill or shift, or the subject of an approval request.
 fn author(reason: &Reason) -> Option<String> {
     match reason.field("by") {
         Some(by) => Some(author(by).unwrap_or_else(|| by.to_string())),

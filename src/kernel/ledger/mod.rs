@@ -1,8 +1,11 @@
-//! The ledger (F3): what the cluster has agreed, as a fold of commands.
+//! The ledger (layer F3): the replicated state, built by applying the commands of the log in order.
 //!
-//! `command` says what can be logged, `envelope` how it is written, `apply` and `dispatch` fold it into `state`, `audit` chains the bytes.
-//! Each capability has a folder, and a store whose fields only that folder can change. Logic that needs one store is a method of it.
-//! Steps that span capabilities are functions; those that only read take `&Ledger`.
+//! `command` defines the commands and `envelope` their encoding. `apply` and `dispatch` apply them
+//! to `state`, and `audit` chains the hashes of the entries.
+//!
+//! Each capability has a folder, and a store whose fields only that folder can change. Logic that
+//! needs one store is a method of that store. Steps that span capabilities are functions, which
+//! take `&Ledger` if they only read.
 
 mod access;
 mod alarm;
@@ -133,121 +136,148 @@ pub use switchover::passed_over::passed_over;
 pub use switchover::propose::foregone_proposal;
 pub use upgrade::command::UpgradeCommand;
 
-/// Limits of the replicated state; nothing in it grows without one of these.
+/// Limits of the replicated state. Everything in the state that can grow is bounded by one of them.
 pub mod limits {
     use std::time::Duration;
 
-    /// A record with this many steps gets no more marks for changes of the leader. Its own steps need the room.
+    /// Number of steps in a switchover record from which changes of leader are not recorded, to
+    /// leave room for the switchover's own steps.
     pub const STEPS_BEFORE_MARKS: usize = 8;
-    /// Most ended switchovers that are kept, in addition to the last one of each group. Up to twice this number may remain
-    /// for a while. The oldest are removed first.
+    /// Maximum number of ended switchovers that are retained, in addition to the last one of each
+    /// group. Up to twice as many may remain for a while. The oldest are removed first.
     pub const SWITCHOVERS_KEPT: usize = 1_000;
-    /// Most outcomes of requests that are kept in case a request is repeated. The oldest are removed first.
+    /// Maximum number of request outcomes that are retained to answer repeated requests. The oldest
+    /// are removed first.
     pub const OUTCOMES_KEPT: usize = 10_000;
-    /// Most refused groups in an outcome that is kept. An outcome with more is not kept, and the request can be repeated.
+    /// Maximum number of refused groups in a retained outcome. A larger outcome is not retained, so
+    /// its request can be run again.
     pub const REFUSALS_KEPT: usize = 16;
-    /// Time for which outcomes of requests are kept, measured by the replicated log.
+    /// Time for which request outcomes are retained, measured by the replicated log.
     pub const OUTCOMES_KEPT_FOR: Duration = Duration::from_secs(24 * 3600);
-    /// Most links of the audit chain that the state holds. Older ones are in the log.
+    /// Maximum number of audit chain links in the replicated state. Older ones are in the log.
     pub const AUDIT_LINKS: usize = 16;
-    /// Most times of automatic switchovers that are kept per group. The largest budget counts as many.
+    /// Maximum number of timestamps of automatic switchovers that are retained per group. This is
+    /// also the largest budget.
     pub const AUTOMATIC_TIMES_KEPT: usize = 1_000;
-    /// Most groups in open confirmation rounds that do not make the rounds longer.
+    /// Number of groups in open confirmation rounds up to which the rounds are not extended.
     pub const ASKED_EASILY: usize = 100;
-    /// Each group beyond [`ASKED_EASILY`] extends all confirmation rounds by this time. Ten thousand groups keep all
-    /// observers busy. A round that closes before its answers arrive is wasted and must be repeated.
+    /// Time by which each group beyond [`ASKED_EASILY`] extends all confirmation rounds. Ten
+    /// thousand groups keep all observers busy, and a round that closes before its votes arrive
+    /// must be repeated.
     pub const ASKED_GROUP: Duration = Duration::from_millis(1);
-    /// Most open and recently closed confirmation rounds that are kept.
+    /// Maximum number of open and recently closed confirmation rounds that are retained.
     pub const QUESTIONS_KEPT: usize = 64;
-    /// Most configuration texts that are kept for a rollback, including the active one.
+    /// Maximum number of configuration texts that are retained for a rollback, including the active
+    /// one.
     pub const CONFIGS_KEPT: usize = 16;
-    /// Most bytes of configuration texts that are kept for a rollback. The active one is kept at any size.
+    /// Maximum total size in bytes of the configuration texts that are retained for a rollback. The
+    /// active one is retained at any size.
     pub const CONFIGS_BYTES: usize = 4 << 20;
-    /// Most replaced controllers that are remembered. An older one is refused too, but is not told that it was replaced.
+    /// Maximum number of replaced controllers that are remembered. An older one is still refused,
+    /// but is not told that it was replaced.
     pub const RETIRED_KEPT: usize = 64;
-    /// Most differences between two configurations that are shown individually.
+    /// Maximum number of differences between two configurations that are listed individually.
     pub const CHANGES_SHOWN: usize = 1_000;
-    /// Most events that are kept for clients that follow them. The oldest are removed first.
+    /// Maximum number of events that are retained for clients. The oldest are removed first.
     pub const EVENTS_KEPT: usize = 2_000;
-    /// Most changes of verdicts in one entry that have an event each. More share one event for each plane and verdict.
+    /// Maximum number of verdict changes in one log entry that get an event each. Beyond that,
+    /// there is one event per plane and verdict.
     pub const VERDICTS_TOLD: usize = 8;
-    /// Most changes of one verdict that have an event until it is stable again. One more event says that it flaps.
+    /// Maximum number of events for changes of one verdict until it is stable again. One further
+    /// event reports that it is flapping.
     pub const VERDICT_CHANGES_TOLD: u8 = 8;
-    /// A verdict that has not changed for this time is stable.
+    /// Time without a change after which a verdict counts as stable.
     pub const VERDICT_STABLE: Duration = Duration::from_secs(5 * 60);
-    /// Most by which a gateway that follows a newer epoch can raise the epoch of the cluster.
+    /// Maximum amount by which a gateway that follows a newer epoch can raise the cluster's epoch.
     pub const EPOCHS_RAISED: u64 = 1_000_000;
-    /// Most closed approval requests that are kept for the people who asked or answered. The oldest are removed first.
+    /// Maximum number of closed approval requests that are retained for the operators involved. The
+    /// oldest are removed first.
     pub const ASKS_KEPT: usize = 200;
-    /// Most approval requests of one proposer within `ask_expires`, open or closed. Further ones are refused.
+    /// Maximum number of approval requests by one proposer within `ask_expires`, open or closed.
+    /// Further ones are refused.
     pub const PROPOSALS_EACH: usize = 8;
-    /// Most approval requests of all proposers together within `ask_expires`. Further ones are refused.
+    /// Maximum number of approval requests by all proposers together within `ask_expires`. Further
+    /// ones are refused.
     pub const PROPOSALS: usize = 32;
-    /// Most closed approval requests of proposers that are kept, in addition to [`ASKS_KEPT`]. The oldest are removed first.
+    /// Maximum number of closed approval requests by proposers that are retained, in addition to
+    /// [`ASKS_KEPT`]. The oldest are removed first.
     pub const PROPOSALS_KEPT: usize = 64;
-    /// A group without a successful drill in this time counts as not practised, unless `[goals] drill` sets another time.
+    /// Time without a successful drill after which a group counts as untested, unless
+    /// `[goals] drill` sets another time.
     pub const DRILLED_WITHIN: Duration = Duration::from_secs(90 * 24 * 3600);
-    /// Most drills under way at once. Further ones are refused.
+    /// Maximum number of concurrent drills. Further ones are refused.
     pub const DRILLS_AT_ONCE: usize = 64;
-    /// Most ended drills that are kept. This holds a year of weekly drills of twenty groups. The oldest are removed first.
+    /// Maximum number of ended drills that are retained, enough for a year of weekly drills of
+    /// twenty groups. The oldest are removed first.
     pub const DRILLS_KEPT: usize = 2_000;
-    /// Longest drill that one person can start for a group whose moves need two persons.
+    /// Longest drill that a single operator can start for a group whose switchovers need two
+    /// operators.
     pub const DRILL_ALONE: Duration = Duration::from_secs(15 * 60);
-    /// One group in this many may return to its preferred plane at a time, and always at least one.
+    /// One group in this many may fail back at a time, and always at least one.
     pub const FAILBACK_SHARE: usize = 20;
-    /// Pause before a group is checked again that could not return to its healthy preferred plane.
+    /// Delay before the next attempt, when a group could not fail back to its healthy preferred
+    /// plane.
     pub const FAILBACK_LOOK: Duration = Duration::from_secs(10);
-    /// Most groups that move at once during an evacuation.
+    /// Maximum number of groups that move at once during an evacuation.
     pub const EVACUATED_AT_ONCE: u32 = 500;
-    /// Most months for which outages are counted. The oldest are removed first.
-    pub const MONTHS_KEPT: usize = 36;
-    /// If an observer saw a failure more than this time before the quorum did, it counts as a different failure.
-    pub const SEEN_BEFORE: Duration = Duration::from_secs(60);
-    /// Most ended outages that are kept. Up to twice this number may remain for a while. The oldest are removed first.
-    pub const OUTAGES_KEPT: usize = 1_000;
-    /// Most characters that are kept of what a failed check saw. The rest is cut off.
-    pub const FAULT_CHARS: usize = 160;
-    /// Most different results of failed checks that an observer logs in full at once. Of further ones it logs only the class,
-    /// such as `wrong answer`.
-    pub const FAULTS_IN_FULL: usize = 16;
-    /// Most results of failed checks that a record, an event or an alarm has for each plane.
-    pub const FAILED_CHECKS_KEPT: usize = 3;
-    /// Most evacuations that are kept. The oldest are removed first.
-    pub const EVACUATIONS_KEPT: usize = 20;
-    /// Most gradual shifts under way at once. Further ones are refused.
-    pub const SHIFTS_AT_ONCE: usize = 16;
-    /// Most ended gradual shifts that are kept. The oldest are removed first.
-    pub const SHIFTS_KEPT: usize = 200;
-    /// Most agents without a report that they had stopped that a switchover's record names.
-    pub const UNSAID_NAMED: usize = 8;
-    /// Most agents that are remembered because they never reported that they had stopped. Further ones appear only in an
-    /// event.
-    pub const UNRETURNED_KEPT: usize = 1_000;
-    /// Most open alarms of one kind. One alarm of the kind `more` reports the number of further ones.
-    pub const ALARMS_OF_KIND: usize = 200;
-    /// Most simultaneous failovers from one plane that have an alarm each. If there are more, they share one alarm.
-    pub const FAILOVERS_TOLD: usize = 3;
-    /// Most groups that a shared failover alarm names, and most services that it names per group. Further ones are only
-    /// counted.
-    pub const FAILOVERS_NAMED: usize = 3;
-    /// A delay of a move that is shorter than this is not recorded.
-    pub const DELAY_TOLD: Duration = Duration::from_secs(1);
-    /// Most reasons for the delay of one move that are recorded separately.
-    pub const DELAYS_KEPT: usize = 8;
-    /// Most notices that are kept because a receiver still lacks them. The oldest of the most frequent kind are removed
+    /// Maximum number of months for which outage statistics are retained. The oldest are removed
     /// first.
+    pub const MONTHS_KEPT: usize = 36;
+    /// A failure that an observer saw more than this time before the quorum did counts as a
+    /// separate failure.
+    pub const SEEN_BEFORE: Duration = Duration::from_secs(60);
+    /// Maximum number of ended outages that are retained. Up to twice as many may remain for a
+    /// while. The oldest are removed first.
+    pub const OUTAGES_KEPT: usize = 1_000;
+    /// Maximum length, in characters, of the stored error of a failed check. Longer errors are
+    /// truncated.
+    pub const FAULT_CHARS: usize = 160;
+    /// Maximum number of distinct check errors that an observer logs in full at once. For further
+    /// ones it logs only the class, such as `wrong answer`.
+    pub const FAULTS_IN_FULL: usize = 16;
+    /// Maximum number of failed checks per plane that a record, an event or an alarm lists.
+    pub const FAILED_CHECKS_KEPT: usize = 3;
+    /// Maximum number of evacuations that are retained. The oldest are removed first.
+    pub const EVACUATIONS_KEPT: usize = 20;
+    /// Maximum number of concurrent gradual shifts. Further ones are refused.
+    pub const SHIFTS_AT_ONCE: usize = 16;
+    /// Maximum number of ended gradual shifts that are retained. The oldest are removed first.
+    pub const SHIFTS_KEPT: usize = 200;
+    /// Maximum number of agents that a switchover record names as not having confirmed their stop.
+    pub const UNSAID_NAMED: usize = 8;
+    /// Maximum number of agents that are remembered as never having confirmed their stop. Further
+    /// ones appear only in an event.
+    pub const UNRETURNED_KEPT: usize = 1_000;
+    /// Maximum number of open alarms of one kind. One alarm of the kind `more` counts the rest.
+    pub const ALARMS_OF_KIND: usize = 200;
+    /// Maximum number of simultaneous failovers from one plane that get an alarm each. Beyond that,
+    /// they share one alarm.
+    pub const FAILOVERS_TOLD: usize = 3;
+    /// Maximum number of groups that a shared failover alarm names, and of services that it names
+    /// per group. The rest are only counted.
+    pub const FAILOVERS_NAMED: usize = 3;
+    /// Shortest delay of a switchover that is recorded.
+    pub const DELAY_TOLD: Duration = Duration::from_secs(1);
+    /// Maximum number of reasons for the delay of one switchover that are recorded separately.
+    pub const DELAYS_KEPT: usize = 8;
+    /// Maximum number of alarm notifications that wait for delivery to a receiver. The oldest of
+    /// the most frequent kind are removed first.
     pub const NOTICES_KEPT: usize = 2_000;
-    /// Most characters that are kept of the address of a failed login. The rest is cut off.
+    /// Maximum length, in characters, of the stored address of a failed login. Longer addresses are
+    /// truncated.
     pub const ADDRESS_CHARS: usize = 64;
-    /// Most tokens in the log, including revoked ones. The same limit applies separately to revoked names without a token.
-    /// An expired token is removed when its place is needed.
+    /// Maximum number of tokens, including revoked ones. The same limit applies separately to
+    /// revoked names without a token. An expired token is removed when room is needed.
     pub const TOKENS: usize = 1_000;
-    /// Shortest time between the expiry of a token and its removal. The leader's clock may be ahead.
+    /// Minimum time between the expiry of a token and its removal, because the leader's clock may
+    /// be ahead.
     pub const EXPIRED_FOR: Duration = Duration::from_secs(3600);
-    /// Most restores that the state records. The oldest are removed first.
+    /// Maximum number of restores that are recorded. The oldest are removed first.
     pub const RESTORES_KEPT: usize = 8;
-    /// Most generations that one restore may advance. More would make the new DNS serials look older than the old ones.
+    /// Maximum number of generations by which one restore may advance. More would make the new DNS
+    /// serials look older than the old ones.
     pub const GENERATIONS_SKIPPED: u32 = 1_000;
-    /// Most characters of a reason that a person gives. The rest is cut off.
+    /// Maximum length, in characters, of a reason that an operator gives. Longer reasons are
+    /// truncated.
     pub const REASON_MAX: usize = 1_000;
 }

@@ -11,9 +11,10 @@ use crate::kernel::domain::{
     SwitchoverId, Verdict, WallTime,
 };
 
-/// A value for a field: a name, an id, a number, a list or another reason. Times and durations become milliseconds.
+/// A value for a field: a name, an id, a number, a list or another reason. Times and durations
+/// become milliseconds.
 pub trait Field {
-    /// The value as it is stored.
+    /// Converts the value to its stored form.
     fn reason(&self) -> Reason;
 }
 

@@ -1,26 +1,27 @@
-//! The two forms in which reasons are stored, and comparisons that hold across them.
+//! The two forms in which reasons are stored, and comparisons that work across both.
 //!
-//! The state keeps its old sentences when the ruleset is raised. These are compared with legacy sentences, never with the wording.
+//! Sentences that were stored before the ruleset was raised stay in the state. They are compared
+//! with a kind's legacy sentence, never with its current wording.
 
 use super::value::Reason;
 
 /// How a ruleset stores reasons.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Form {
-    /// As legacy sentences, which older members compute too.
+    /// As legacy sentences, which older controllers also produce.
     Legacy,
     /// As kinds and fields.
     Structured,
 }
 
 impl Form {
-    /// `reason` in this form.
+    /// Returns `reason` converted to this form.
     pub fn of(self, mut reason: Reason) -> Reason {
         self.convert(&mut reason);
         reason
     }
 
-    /// Brings `reason` into this form.
+    /// Converts `reason` to this form in place.
     pub fn convert(self, reason: &mut Reason) {
         if self == Self::Legacy && reason.as_text().is_none() {
             *reason = reason.legacy().into();
@@ -29,12 +30,13 @@ impl Form {
 }
 
 impl Reason {
-    /// Whether this stored reason is `other`, in either form.
+    /// Returns whether this stored reason, in either form, equals `other`.
     pub fn is(&self, other: &Self) -> bool {
         self.as_text().map_or_else(|| self == other, |text| *other == text)
     }
 
-    /// Like [`Self::is`], but numbers may differ: a wait that counts down is still the same wait.
+    /// Like [`Self::is`], but ignores numbers, so that a countdown remains the same reason as it
+    /// runs.
     pub fn is_like(&self, other: &Self) -> bool {
         let Some(text) = self.as_text() else { return self.same_shape(other) };
         let kept = |c: &char| !c.is_ascii_digit();

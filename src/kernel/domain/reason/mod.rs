@@ -1,4 +1,5 @@
-//! Structured reasons: the state stores a kind and its fields, and text is rendered where people read it.
+//! Structured reasons. The replicated state stores a kind and its fields, and the text is rendered
+//! only for display.
 
 pub mod catalogue;
 mod field;

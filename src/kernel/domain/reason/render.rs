@@ -1,6 +1,7 @@
 //! Renders a reason as text, from the templates of the catalogue.
 //!
-//! `{name}` is a field and `{name:style}` a field in a style. A part in `[brackets]` is left out if a field in it is empty.
+//! `{name}` inserts a field, and `{name:style}` formats it. A part in `[brackets]` is omitted if a
+//! field in it is empty.
 
 use std::fmt;
 use std::time::Duration;
@@ -19,12 +20,12 @@ impl fmt::Display for Reason {
 }
 
 impl Reason {
-    /// The sentence that rulesets below 9 store. Rewording a kind does not change it.
+    /// Returns the sentence that rulesets below 9 store. Rewording a kind does not change it.
     pub fn legacy(&self) -> String {
         render(self, |entry| entry.legacy)
     }
 
-    /// The texts of `reasons`, with `separator` between them.
+    /// Renders `reasons` and joins them with `separator`.
     pub fn join(reasons: &[Self], separator: &str) -> String {
         reasons.iter().map(Self::to_string).collect::<Vec<_>>().join(separator)
     }
@@ -59,7 +60,7 @@ fn write(out: &mut String, reason: &Reason, style: &str, template: Template) {
                 }
                 return;
             }
-            // A newer version wrote this kind.
+            // The kind is unknown, so a newer version wrote it. Show its name and fields.
             out.push_str(&node.kind.replace('_', " "));
             for (name, value) in &node.fields {
                 out.extend([" (", name, ": "]);
@@ -90,7 +91,8 @@ fn fill(out: &mut String, text: &str, reason: &Reason, template: Template) {
     }
 }
 
-/// A number in `style`, if there is such a style. Legacy sentences use these: add a style rather than change one.
+/// Formats `number` in `style`, or returns `None` for an unknown style. Legacy sentences depend on
+/// the styles, so add a new one instead of changing one.
 pub(super) fn styled(number: u64, style: &str) -> Option<String> {
     let span = Duration::from_millis(number);
     Some(match (style, number) {

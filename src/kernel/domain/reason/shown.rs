@@ -1,4 +1,5 @@
-//! Reasons in the API: each text field is a string, and `reasons` beside it holds the structured form.
+//! Reasons in the API: each text field is a string, and `reasons` beside it holds the structured
+//! form.
 
 use biplane_wire::{Decode, Encode};
 
@@ -6,13 +7,14 @@ use super::field::Field;
 use super::value::Reason;
 use crate::kernel::domain::sorted::SortedMap;
 
-/// The structured form of an object's text fields, by field name. It is always empty in the replicated state.
+/// The structured form of an object's text fields, by field name. It is always empty in the
+/// replicated state.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 #[serde(transparent)]
 pub struct Reasons(SortedMap<String, Reason>);
 
 impl Reasons {
-    /// The structured form of an object's only text field.
+    /// Creates the structured form for an object with a single text field.
     pub fn of(name: &str, reason: &dyn Field) -> Self {
         Self::default().and(name, reason)
     }
@@ -26,7 +28,7 @@ impl Reasons {
         self
     }
 
-    /// Replaces the field `name` by its text, and keeps its structured form here.
+    /// Replaces `field` with its rendered text, and stores its structured form under `name`.
     pub fn render(&mut self, name: &str, field: &mut Reason) {
         if field.as_text().is_none() {
             let text = field.to_string().into();
@@ -34,17 +36,18 @@ impl Reasons {
         }
     }
 
-    /// The structured form of the field `name`.
+    /// Returns the structured form of the field `name`.
     pub fn get(&self, name: &str) -> Option<&Reason> {
         self.0.get(name)
     }
 
-    /// The legacy sentence of the field `name`, whose text is `shown`. It is the same for every server version and wording.
+    /// Returns the legacy sentence of the field `name`, whose rendered text is `shown`. The result
+    /// does not depend on the server's version or wording.
     pub fn legacy(&self, name: &str, shown: &str) -> String {
         self.get(name).map_or_else(|| shown.to_owned(), Reason::legacy)
     }
 
-    /// Whether every field is plain text.
+    /// Returns whether every field is plain text.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

@@ -1,4 +1,4 @@
-//! The catalogue, rendering, comparisons and the serde form.
+//! Tests of the reason catalogue, rendering, comparison and serialisation.
 
 use super::catalogue::{self as reasons, Entry, FILES, find};
 use super::render::styled;
@@ -10,7 +10,7 @@ fn entries() -> impl Iterator<Item = &'static Entry> {
     FILES.iter().copied().flatten()
 }
 
-/// The fields that a template names. Panics if it is malformed.
+/// Returns the field names in a template. Panics if the template is malformed.
 fn placeholders(template: &str) -> SortedSet<&str> {
     let signs: String = template.chars().filter(|c| "{}[]".contains(*c)).collect();
     assert!(!signs.contains("[]"), "brackets without a field: {template}");
@@ -25,7 +25,7 @@ fn placeholders(template: &str) -> SortedSet<&str> {
 }
 
 #[test]
-fn the_placeholders_of_every_template_match_its_fields() {
+fn template_placeholders_match_declared_fields() {
     for entry in entries() {
         let fields: SortedSet<&str> = entry.fields.iter().copied().collect();
         assert!(!fields.contains("kind"), "{}: say what it is the kind of", entry.kind);
@@ -35,7 +35,7 @@ fn the_placeholders_of_every_template_match_its_fields() {
 }
 
 #[test]
-fn every_kind_is_unique_and_in_its_sorted_place() {
+fn kinds_are_unique_and_sorted() {
     let mut seen = SortedSet::new();
     for Entry { kind, .. } in entries() {
         assert!(seen.insert(kind), "{kind} is declared twice");
@@ -44,7 +44,7 @@ fn every_kind_is_unique_and_in_its_sorted_place() {
 }
 
 #[test]
-fn no_kind_changes_its_name_its_fields_or_its_legacy_sentence() {
+fn names_fields_and_legacy_sentences_match_the_golden_file() {
     let line = |it: &Entry| format!("{}({}) {}", it.kind, it.fields.join(", "), it.legacy);
     let now: SortedSet<String> = entries().map(line).collect();
     let frozen = include_str!("../../../../tests/data/golden/ledger/reasons.txt");
@@ -54,7 +54,7 @@ fn no_kind_changes_its_name_its_fields_or_its_legacy_sentence() {
 }
 
 #[test]
-fn optional_parts_lists_and_styles_are_rendered_and_text_is_no_template() {
+fn renders_optional_parts_lists_and_styles_without_expanding_field_values() {
     assert_eq!(reasons::author(&"ann", &"").legacy(), "ann");
     assert_eq!(reasons::author(&"ann", &"[{by}]").legacy(), "ann: [{by}]");
     assert_eq!(reasons::first_names(&vec!["a", "b"], &2_u8).legacy(), "a, b and 2 more");
@@ -63,7 +63,7 @@ fn optional_parts_lists_and_styles_are_rendered_and_text_is_no_template() {
 }
 
 #[test]
-fn an_unknown_kind_is_readable_and_is_written_back_unchanged() {
+fn unknown_kind_is_displayed_and_round_trips_unchanged() {
     let json = r#"{"kind":"disk_full","fields":{"hosts":["a","b"],"percent":99}}"#;
     let reason: Reason = read_json(json.as_bytes()).expect("a reason");
     assert_eq!(reason.to_string(), "disk full (hosts: a, b) (percent: 99)");
@@ -74,7 +74,7 @@ fn an_unknown_kind_is_readable_and_is_written_back_unchanged() {
 }
 
 #[test]
-fn comparisons_hold_in_both_forms() {
+fn comparisons_work_in_legacy_and_structured_form() {
     let dwell = |ms: u64| reasons::hold_dwell(&ms);
     for form in [Form::Legacy, Form::Structured] {
         let stored = form.of(dwell(900));
@@ -85,7 +85,7 @@ fn comparisons_hold_in_both_forms() {
 }
 
 #[test]
-fn shortening_cuts_texts_and_lists_and_keeps_the_kind() {
+fn shortening_truncates_texts_and_lists_but_keeps_the_kind() {
     let long = reasons::author(&"ann", &"ä".repeat(11));
     assert_eq!(long.shortened(10), reasons::author(&"ann", &"ä".repeat(10)));
     let many = reasons::several(&vec!["shop"; 10_000]);
@@ -93,7 +93,7 @@ fn shortening_cuts_texts_and_lists_and_keeps_the_kind() {
 }
 
 #[test]
-fn the_api_lists_only_structured_fields() {
+fn api_reasons_omit_plain_text_fields() {
     let list = vec![Reason::from("old"), reasons::skipped_drain()];
     let shown = Reasons::of("cause", &"release").and("old", &vec!["a"]).and("skipped", &list);
     let json = r#"{"skipped":["old",{"kind":"skipped_drain","fields":{}}]}"#;

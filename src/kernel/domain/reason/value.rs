@@ -1,4 +1,4 @@
-//! The value that records, events, refusals and alarms store in place of a sentence.
+//! The `Reason` type, which records, events, refusals and alarms store instead of a sentence.
 
 use std::sync::Arc;
 
@@ -6,12 +6,13 @@ use smol_str::SmolStr;
 
 use crate::kernel::domain::sorted::Order as _;
 
-/// The optional field that every kind can have. No entry of the catalogue may declare it.
+/// An optional field that any kind can carry. Catalogue entries must not declare it.
 pub(super) const DETAIL: &str = "detail";
 
-/// Why something happened: plain text, or a kind with fields. A clone shares its memory.
+/// An explanation: either plain text, or a kind with fields. Clones share their memory.
 ///
-/// Plain text comes from a person, from another program, or from a ruleset below 9. `Display` renders the wording for people.
+/// Plain text comes from an operator, from another program, or from a ruleset below 9. `Display`
+/// renders the current wording.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reason(pub(super) Value);
 
@@ -26,7 +27,7 @@ pub(super) enum Value {
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Node {
     pub(super) kind: SmolStr,
-    /// Sorted by name. Empty fields are left out.
+    /// The non-empty fields, sorted by name.
     pub(super) fields: Box<[(SmolStr, Reason)]>,
 }
 
@@ -55,8 +56,9 @@ impl Reason {
         Self(Value::Kind(Arc::new(Node { kind, fields: fields.into() })))
     }
 
-    /// Adds the field `detail`, which is shown after the sentence. The kind and the other fields stay as programs know them.
-    /// Plain text is returned unchanged. Stored since ruleset 12.
+    /// Adds the field `detail`, which is rendered after the sentence. The kind and the other
+    /// fields, on which clients rely, do not change. Plain text is returned as it is. Details are
+    /// stored from ruleset 12 on.
     #[must_use]
     pub fn with_detail(self, detail: Self) -> Self {
         let Value::Kind(node) = &self.0 else { return self };
@@ -65,7 +67,7 @@ impl Reason {
         Self::of_kind(node.kind.clone(), fields)
     }
 
-    /// Whether no reason was given.
+    /// Returns whether no reason was given.
     pub fn is_empty(&self) -> bool {
         match &self.0 {
             Value::Text(text) => text.is_empty(),
@@ -74,34 +76,34 @@ impl Reason {
         }
     }
 
-    /// Makes it empty.
     pub fn clear(&mut self) {
         *self = Self::default();
     }
 
-    /// The text, if this is plain text.
+    /// Returns the text if this is plain text.
     pub fn as_text(&self) -> Option<&str> {
         if let Value::Text(text) = &self.0 { Some(text) } else { None }
     }
 
-    /// The name of its kind. Plain text has none.
+    /// Returns the name of the kind, or `None` for plain text.
     pub fn kind(&self) -> Option<&str> {
         if let Value::Kind(node) = &self.0 { Some(&node.kind) } else { None }
     }
 
-    /// Whether it has a kind, or is a list with an item that has one.
+    /// Returns whether this value has a kind, or is a list that contains one.
     pub(super) fn has_kind(&self) -> bool {
         self.kind().is_some()
             || matches!(&self.0, Value::List(items) if items.iter().any(Self::has_kind))
     }
 
-    /// The field `name`, unless it is missing or empty.
+    /// Returns the field `name`, or `None` if it is missing or empty.
     pub fn field(&self, name: &str) -> Option<&Self> {
         let Value::Kind(node) = &self.0 else { return None };
         node.fields.iter().find(|(known, _)| known == name).map(|(_, value)| value)
     }
 
-    /// Cuts each text in it to `max` characters, and ends each list with the item that reaches `max`.
+    /// Returns a copy with each text truncated to `max` characters, and each list cut after the
+    /// item at which its size reaches `max`.
     pub fn shortened(&self, max: usize) -> Self {
         match &self.0 {
             Value::Text(text) if text.len() > max => {
@@ -126,7 +128,7 @@ impl Reason {
         }
     }
 
-    /// The characters of its texts, plus one for each value.
+    /// Returns the number of characters in all texts, plus one for each value.
     fn size(&self) -> usize {
         1 + match &self.0 {
             Value::Text(text) => text.chars().count(),
@@ -136,7 +138,7 @@ impl Reason {
         }
     }
 
-    /// Whether the two differ in nothing but numbers.
+    /// Returns whether the two are equal apart from numbers.
     pub(super) fn same_shape(&self, other: &Self) -> bool {
         match (&self.0, &other.0) {
             (Value::Number(_), Value::Number(_)) => true,

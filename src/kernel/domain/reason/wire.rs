@@ -1,7 +1,7 @@
-//! The serde form of a reason: a string, a number, a list, or `{"kind": …, "fields": {…}}`.
+//! Serialises a reason as a string, a number, a list, or `{"kind": …, "fields": {…}}`.
 //!
-//! Plain text is written exactly as a `String` is. Reading needs a self-describing format: commands, snapshots and checkpoints are
-//! JSON, also inside postcard frames.
+//! Plain text is encoded exactly like a `String`. Decoding needs a self-describing format, so
+//! commands, snapshots and checkpoints are JSON even inside postcard frames.
 
 use biplane_wire::decode::{Found, Want};
 use biplane_wire::encode::Items;

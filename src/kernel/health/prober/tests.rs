@@ -1,4 +1,4 @@
-//! When probes are due, and what their results change.
+//! Tests of probe scheduling and of how results change reports.
 
 mod ballots;
 mod beside;
@@ -36,7 +36,7 @@ fn target(host: &str) -> Arc<ProbeTarget> {
     Arc::new(ProbeTarget { endpoint: endpoint(host), kind: ProbeKind::Tcp, timeout })
 }
 
-/// A check of `east.HOST` and `west.HOST`: fall 3, rise 2.
+/// Returns a check of `east.HOST` and `west.HOST`, with `fall` 3 and `rise` 2.
 fn check(host: &str) -> Check {
     Check {
         targets: planes()
@@ -58,15 +58,15 @@ fn service(checks: &[(&str, Check)], require: Require) -> Service {
     Service { critical: true, checks: checks.collect(), require, calls: Vec::new() }
 }
 
-/// A prober with a world around it, in which every target passes unless it is told otherwise.
+/// A prober with fake targets, which pass unless they are listed in `failing`.
 struct World {
     prober: Prober,
     now: Moment,
-    /// Hosts that fail, and how.
+    /// The hosts that fail, each with its fault.
     failing: SortedMap<String, ProbeFault>,
     took: Duration,
     changes: Changes,
-    /// (when, host) of each probe.
+    /// The start time and host of each probe.
     log: Vec<(Moment, String)>,
 }
 
@@ -101,7 +101,7 @@ impl World {
         self.prober.on_result(self.now, ProbeResult { id: order.id, began, outcome, timings })
     }
 
-    /// Lets time pass until `until`; probes are answered at once.
+    /// Advances time to `until`, completing each probe immediately.
     fn run(&mut self, until: Moment) {
         while self.prober.next_due() <= until {
             self.now = self.now.max(self.prober.next_due());
@@ -141,7 +141,7 @@ fn shop() -> World {
 }
 
 #[test]
-fn a_service_is_unknown_until_enough_probes_agree_and_soon_known() {
+fn service_starts_unknown_and_is_up_after_rise_probes() {
     let mut world = shop();
     assert_eq!(world.report("shop"), "??");
     assert_eq!(world.words("shop", 0), "unknown: not probed yet");
@@ -154,7 +154,7 @@ fn a_service_is_unknown_until_enough_probes_agree_and_soon_known() {
 }
 
 #[test]
-fn a_probe_that_cannot_be_made_changes_nothing_and_says_why() {
+fn probe_that_cannot_run_keeps_the_state_and_shows_why() {
     let mut world = shop();
     let why = ProbeFault::NotProbed("no such program".to_owned());
     world.fail("east.shop", why.clone());
@@ -173,7 +173,7 @@ fn a_probe_that_cannot_be_made_changes_nothing_and_says_why() {
 }
 
 #[test]
-fn an_outage_is_suspected_at_the_first_failure_and_reported_after_fall_fast_probes() {
+fn outage_is_suspected_and_reported_after_fall_fast_probes() {
     let mut world = shop();
     world.run(ms(10_000));
     world.changes = Changes::default();
@@ -196,7 +196,7 @@ fn an_outage_is_suspected_at_the_first_failure_and_reported_after_fall_fast_prob
 }
 
 #[test]
-fn probes_keep_their_interval_within_a_tenth() {
+fn probe_intervals_stay_within_ten_percent() {
     let mut world = shop();
     world.run(ms(5000));
     world.log.clear();
@@ -210,7 +210,7 @@ fn probes_keep_their_interval_within_a_tenth() {
 }
 
 #[test]
-fn equal_checks_are_probed_once_and_feed_every_service() {
+fn equal_checks_share_one_probe_across_services() {
     let one = service(&[("web", check("shared"))], Require::All);
     let mut other = one.clone();
     other.critical = false;
@@ -229,7 +229,7 @@ fn equal_checks_are_probed_once_and_feed_every_service() {
 }
 
 #[test]
-fn a_lost_result_stops_nothing_and_says_nothing() {
+fn lost_result_neither_stops_probing_nor_counts_as_failure() {
     let mut world = shop();
     world.run(ms(3000));
     let mut lost = Vec::new();
@@ -249,7 +249,7 @@ fn a_lost_result_stops_nothing_and_says_nothing() {
 }
 
 #[test]
-fn a_probe_that_was_not_made_says_nothing_about_its_target() {
+fn probe_that_cannot_run_is_no_evidence_for_a_vote() {
     let mut world = shop();
     world.run(ms(3000));
     let ballot = world.ballot("shop", ms(1500));
@@ -278,7 +278,7 @@ fn hastening_probes_at_once_but_never_faster_than_the_fast_interval() {
 }
 
 #[test]
-fn a_target_in_flight_when_hastened_is_probed_again_after_it() {
+fn hastened_target_is_probed_again_after_its_current_probe() {
     let mut world = shop();
     world.run(ms(5000));
     let order = loop {
@@ -302,7 +302,7 @@ fn a_target_in_flight_when_hastened_is_probed_again_after_it() {
 }
 
 #[test]
-fn new_settings_keep_the_state_of_targets_that_stay() {
+fn reconfiguration_keeps_the_state_of_unchanged_targets() {
     let mut world = shop();
     world.run(ms(5000));
     let mut slower = check("shop");
@@ -322,7 +322,7 @@ fn new_settings_keep_the_state_of_targets_that_stay() {
 }
 
 #[test]
-fn a_result_in_flight_over_new_settings_still_counts() {
+fn probe_in_flight_during_reconfiguration_still_counts() {
     let mut world = shop();
     world.run(ms(5000));
     world.now = world.prober.next_due();
@@ -336,7 +336,7 @@ fn a_result_in_flight_over_new_settings_still_counts() {
 }
 
 #[test]
-fn a_slow_target_degrades_its_service_only_when_it_stays_slow() {
+fn service_is_degraded_only_if_its_target_stays_slow() {
     let mut slow = check("shop");
     slow.slow = Some(Duration::from_millis(100));
     let mut world = World::new(&[("shop", service(&[("web", slow)], Require::All))]);
@@ -357,7 +357,7 @@ fn a_slow_target_degrades_its_service_only_when_it_stays_slow() {
 }
 
 #[test]
-fn one_of_two_alternatives_down_is_degraded() {
+fn require_any_with_one_check_down_is_degraded() {
     let either = service(&[("a", check("a")), ("b", check("b"))], Require::Any);
     let mut world = World::new(&[("shop", either)]);
     world.fail("east.a", ProbeFault::Refused);
@@ -369,7 +369,7 @@ fn one_of_two_alternatives_down_is_degraded() {
 }
 
 #[test]
-fn the_death_of_fifty_endpoints_concerns_ten_thousand_services_once_each() {
+fn failure_of_shared_endpoints_reports_each_service_once() {
     let services: Vec<(String, Service)> = (0..10_000)
         .map(|n| {
             let host = format!("h{}", n % 50);
@@ -393,7 +393,7 @@ fn the_death_of_fifty_endpoints_concerns_ten_thousand_services_once_each() {
 }
 
 #[test]
-fn ten_thousand_targets_are_each_probed_soon_and_spread() {
+fn first_probes_of_many_targets_spread_evenly_over_one_second() {
     let services: Vec<(String, Service)> = (0..5_000)
         .map(|n| (format!("s{n}"), service(&[("web", check(&format!("h{n}")))], Require::All)))
         .collect();
@@ -434,10 +434,11 @@ fn events() -> impl Strategy<Value = Vec<Event>> {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
-    /// Reports, suspects and the queue stay what their definitions say, whatever happens; and no ballot says
-    /// anything before a probe was begun since the question.
+    /// The incrementally maintained reports and suspects must match a full recomputation, and the
+    /// queue must hold each target once. A health vote must stay unknown until a probe has started
+    /// after the confirmation round began.
     #[test]
-    fn what_is_kept_is_what_a_recount_would_find(events in events()) {
+    fn incremental_state_matches_full_recomputation(events in events()) {
         let hosts = ["east.a", "west.a", "east.b", "west.b"];
         let mut world = World::new(&[
             ("any", service(&[("a", check("a")), ("b", check("b"))], Require::Any)),

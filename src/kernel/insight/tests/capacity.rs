@@ -1,11 +1,11 @@
-//! Capacity.
+//! Tests of the capacity estimate.
 
 use super::*;
 
 const HOUR: u64 = 3_600;
 
 #[test]
-fn a_plane_has_enough_once_it_has_served_the_bound() {
+fn capacity_is_enough_once_the_plane_has_served_the_forecast() {
     let mut room = Room::default();
     assert_eq!(room.capacity(1, 0), Capacity::Unknown);
     room.observe(10, 600);
@@ -20,14 +20,14 @@ fn a_plane_has_enough_once_it_has_served_the_bound() {
 }
 
 #[test]
-fn a_steady_load_needs_no_more_than_itself() {
+fn forecast_of_a_steady_load_equals_that_load() {
     let mut room = Room::default();
     (0..30).for_each(|hour| room.observe(hour * HOUR, 777));
     assert_eq!(room.bound(29 * HOUR), Some(777));
 }
 
 #[test]
-fn the_bound_holds_in_about_95_of_100_hours() {
+fn forecast_holds_in_about_95_percent_of_hours() {
     let (mut dice, mut room, mut held) = (Dice::new(1), Room::default(), 0);
     for hour in 0..1_100_u64 {
         let rate = (200 + 60 * (hour % 24).abs_diff(12)) * (700 + dice.below(600)) / 1_000;
@@ -39,7 +39,7 @@ fn the_bound_holds_in_about_95_of_100_hours() {
 }
 
 #[test]
-fn for_any_input_the_bound_is_at_least_the_last_rate() {
+fn forecast_is_never_below_the_last_rate() {
     for seed in 1..=50 {
         let (mut dice, mut room, mut second) = (Dice::new(seed), Room::default(), 0_u64);
         for _ in 0..100 {

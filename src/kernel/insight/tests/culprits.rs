@@ -1,4 +1,4 @@
-//! Likely culprits.
+//! Tests of the ranking of likely culprits.
 
 use super::*;
 
@@ -8,13 +8,13 @@ fn named(rises: &[i64], calls: &Calls) -> Vec<usize> {
 }
 
 #[test]
-fn without_relations_the_three_largest_rises_are_named() {
+fn without_a_call_graph_the_three_largest_rises_are_culprits() {
     assert_eq!(named(&[5, -9, 30, 0, 20, 10], &Calls::default()), [2, 4, 5]);
     assert_eq!(named(&[0, -1], &Calls::default()), [0; 0]);
 }
 
 #[test]
-fn a_callee_explains_its_callers() {
+fn rise_of_a_callee_is_subtracted_from_its_callers() {
     let mut calls: Calls = [(0, 1), (1, 2), (1, 1), (0, 99)].into_iter().collect();
     let found = culprits(&[Some(45), Some(40), Some(40), None], &calls);
     assert_eq!(
@@ -29,7 +29,7 @@ fn a_callee_explains_its_callers() {
 }
 
 #[test]
-fn a_small_rise_counts_for_more_where_calls_are_many() {
+fn rises_are_weighted_by_call_rate() {
     let mut calls: Calls = [(0, 1)].into_iter().collect();
     assert_eq!(named(&[100, 10], &calls), [0, 1]);
     calls.set_rate(0, 1);
@@ -38,7 +38,7 @@ fn a_small_rise_counts_for_more_where_calls_are_many() {
 }
 
 #[test]
-fn services_on_a_cycle_do_not_explain_each_other_away() {
+fn rises_on_a_call_cycle_do_not_cancel_out() {
     let calls = [(0, 1), (1, 2), (2, 1)].into_iter().collect();
     assert_eq!(named(&[41, 40, 40], &calls), [1, 2, 0]);
     let ring = (0..20_000).map(|service| (service, (service + 1) % 20_000)).collect();
@@ -60,7 +60,7 @@ fn in_any_tree_the_one_slow_service_is_the_only_culprit() {
 }
 
 #[test]
-fn any_numbers_and_relations_give_at_most_three_risen_services() {
+fn any_input_yields_at_most_three_culprits_with_positive_rises() {
     for seed in 1..=500 {
         let (mut dice, mut calls) = (Dice::new(seed), Calls::default());
         for _ in 0..dice.below(20) {

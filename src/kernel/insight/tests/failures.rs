@@ -1,8 +1,9 @@
-//! The comparison by failures.
+//! Tests of the comparison of failure rates.
 
 use super::*;
 
-/// Windows until plane 1 is named, when `pay` fails there so many times in a thousand.
+/// Returns the number of windows until plane 1 is blamed, when `per_mille` of the requests to `pay`
+/// fail there.
 fn windows_to_find(seed: u64, per_mille: u64) -> usize {
     let mut shop = Shop::learned(seed);
     shop.failing[1][2] = per_mille;
@@ -18,7 +19,7 @@ fn windows_to_find(seed: u64, per_mille: u64) -> usize {
 }
 
 #[test]
-fn at_three_probes_a_second_failures_are_found_the_sooner_the_more_there_are() {
+fn higher_failure_rates_are_detected_sooner() {
     for (per_mille, windows) in [(1_000, 3..=3), (200, 4..=7), (50, 16..=26)] {
         let mut found: Vec<usize> = (1..=11).map(|seed| windows_to_find(seed, per_mille)).collect();
         found.sort_unstable();
@@ -27,7 +28,7 @@ fn at_three_probes_a_second_failures_are_found_the_sooner_the_more_there_are() {
 }
 
 #[test]
-fn one_window_of_failures_is_no_finding_and_an_outage_clears_at_once() {
+fn one_bad_window_is_ignored_and_findings_clear_on_recovery() {
     let mut shop = Shop::learned(1);
     for (windows, named) in [(1, None), (5, Some(0))] {
         shop.failing[0] = [1_000; 3];
@@ -48,7 +49,7 @@ fn failures_on_both_planes_are_shared() {
 }
 
 #[test]
-fn failures_that_were_learned_and_end_blame_nobody() {
+fn recovery_from_a_learned_failure_rate_blames_no_plane() {
     let mut shop = Shop::new(1);
     shop.failing = [[100; 3], [400; 3]];
     shop.run(60, [WELL; 2]);
@@ -57,14 +58,14 @@ fn failures_that_were_learned_and_end_blame_nobody() {
 }
 
 #[test]
-fn a_slow_plane_is_not_named_while_the_other_one_fails() {
+fn slow_plane_is_not_blamed_while_the_other_fails() {
     let mut shop = Shop::learned(1);
     shop.failing[1][2] = 1_000;
     assert!(is_shared(&shop.run(5, [[10, 60, 30], WELL])));
 }
 
 #[test]
-fn shares_from_a_query_are_compared_without_latency() {
+fn failure_rates_from_a_query_are_compared_without_latency() {
     let mut comparison = Comparison::new(1, 10);
     for ppm in [1_000; 20].into_iter().chain([20_000; 3]) {
         let readings = [1_000, ppm].map(|ppm| Reading::default().with_failure_share(ppm));

@@ -1,4 +1,4 @@
-//! The comparison by latency.
+//! Tests of the comparison of latency.
 
 use super::*;
 
@@ -9,7 +9,7 @@ fn times(work: [u64; 3], factor: u64) -> [u64; 3] {
 }
 
 #[test]
-fn it_learns_for_its_windows_and_again_after_forgetting() {
+fn comparison_learns_first_and_restarts_after_forget() {
     let mut shop = Shop::new(1);
     let results = shop.run(30, [WELL; 2]);
     assert_eq!(results[28], Assessment::Learning { windows: 29, needed: 30 });
@@ -20,7 +20,7 @@ fn it_learns_for_its_windows_and_again_after_forgetting() {
 }
 
 #[test]
-fn a_slow_service_is_named_in_its_second_window_and_cleared_when_it_recovers() {
+fn slow_service_is_blamed_after_two_windows_until_it_recovers() {
     for plane in [0, 1] {
         let (mut shop, mut work) = (Shop::learned(2), [WELL; 2]);
         work[plane] = SLOW_CART;
@@ -43,7 +43,7 @@ fn a_slow_service_is_named_in_its_second_window_and_cleared_when_it_recovers() {
 }
 
 #[test]
-fn a_finding_stands_for_over_an_hour_and_a_lasting_change_becomes_usual() {
+fn lasting_slowdown_is_reported_over_an_hour_then_becomes_usual() {
     let mut shop = Shop::learned(3);
     let results = shop.run(1_500, [SLOW_CART, WELL]);
     assert!(results[1..500].iter().all(|result| result.worse_plane() == Some(0)));
@@ -52,7 +52,7 @@ fn a_finding_stands_for_over_an_hour_and_a_lasting_change_becomes_usual() {
 }
 
 #[test]
-fn a_finding_outlasts_a_stall_of_the_other_plane_and_returns_after_a_shared_slowdown() {
+fn finding_survives_a_stall_and_returns_after_a_shared_slowdown() {
     let mut shop = Shop::learned(3);
     shop.run(3, [SLOW_CART, WELL]);
     let stall = [shop.run(1, [SLOW_CART, times(WELL, 4)]), shop.run(10, [SLOW_CART, WELL])];
@@ -62,7 +62,7 @@ fn a_finding_outlasts_a_stall_of_the_other_plane_and_returns_after_a_shared_slow
 }
 
 #[test]
-fn a_slowdown_of_both_planes_is_shared_and_so_is_one_on_each() {
+fn slowdowns_on_both_planes_are_shared_even_in_different_services() {
     for work in [[SLOW_CART; 2], [times(WELL, 3); 2], [SLOW_CART, [10, 20, 90]]] {
         let results = Shop::learned(4).run(10, work);
         assert!(names_no_plane(&results) && is_shared(&results), "{work:?}: {results:?}");
@@ -70,14 +70,14 @@ fn a_slowdown_of_both_planes_is_shared_and_so_is_one_on_each() {
 }
 
 #[test]
-fn a_slow_service_is_named_while_everything_is_slow() {
+fn slow_service_is_detected_during_a_shared_slowdown() {
     let mut shop = Shop::learned(5);
     shop.run(5, [times(WELL, 2); 2]);
     assert_eq!(shop.run(3, [times(WELL, 2), times(SLOW_CART, 2)])[2].worse_plane(), Some(1));
 }
 
 #[test]
-fn a_plane_that_gets_faster_is_no_fault_of_the_other_even_if_both_then_slow_down() {
+fn speedup_of_one_plane_never_blames_the_other() {
     for pause in [1, 3, 10, 50] {
         let mut shop = Shop::learned(6);
         let mut results = shop.run(pause, [WELL, [5, 10, 15]]);
@@ -89,7 +89,7 @@ fn a_plane_that_gets_faster_is_no_fault_of_the_other_even_if_both_then_slow_down
 }
 
 #[test]
-fn a_plane_that_was_slow_while_learning_recovers_without_blame_and_a_relapse_is_found() {
+fn recovery_from_slow_baseline_blames_no_plane_but_relapse_does() {
     for after in [WELL, times(WELL, 3)] {
         let mut shop = Shop::new(7);
         shop.run(60, [WELL, times(WELL, 3)]);
@@ -102,14 +102,14 @@ fn a_plane_that_was_slow_while_learning_recovers_without_blame_and_a_relapse_is_
 }
 
 #[test]
-fn a_plane_that_is_still_the_faster_one_is_not_worse() {
+fn plane_that_remains_the_faster_one_is_not_blamed() {
     let mut shop = Shop::new(8);
     shop.run(60, [WELL, times(WELL, 5)]);
     assert!(names_no_plane(&shop.run(20, [SLOW_CART, times(WELL, 5)])));
 }
 
 #[test]
-fn load_on_the_active_plane_is_no_fault_but_a_fault_under_that_load_is_found() {
+fn load_is_not_a_fault_but_faults_under_load_are_detected() {
     let mut shop = Shop::new(9);
     for (rate, factor) in [(100, 1), (400, 3), (100, 1), (400, 3)] {
         shop.rate = Some(rate);
@@ -119,7 +119,7 @@ fn load_on_the_active_plane_is_no_fault_but_a_fault_under_that_load_is_found() {
 }
 
 #[test]
-fn a_finding_outlasts_a_load_that_was_never_seen_and_ends_there_with_its_fault() {
+fn finding_survives_an_unfamiliar_load_until_the_fault_ends() {
     let mut shop = Shop::new(9);
     shop.rate = Some(100);
     shop.run(40, [WELL; 2]);
@@ -135,7 +135,7 @@ fn a_finding_outlasts_a_load_that_was_never_seen_and_ends_there_with_its_fault()
 }
 
 #[test]
-fn missing_readings_are_no_evidence_and_a_finding_expires_without_any() {
+fn missing_readings_raise_no_finding_and_let_one_expire() {
     let (mut shop, calls) = (Shop::learned(10), Calls::default());
     let alone = [[Reading::latency(900_000), Reading::default()]; 3];
     for _ in 0..50 {
@@ -148,7 +148,7 @@ fn missing_readings_are_no_evidence_and_a_finding_expires_without_any() {
 }
 
 #[test]
-fn single_answers_are_collected_over_several_windows() {
+fn single_responses_are_accumulated_over_several_windows() {
     let mut comparison = Comparison::new(1, 5);
     let mut see = |micros: [u64; 2]| {
         let readings = micros.map(|us| Reading { median_us: Some(us), answers: 1, failures: 0 });
@@ -161,7 +161,7 @@ fn single_answers_are_collected_over_several_windows() {
 }
 
 #[test]
-fn less_than_a_millisecond_is_no_difference() {
+fn gap_below_one_millisecond_is_ignored() {
     for (slow, named) in [(1_100, None), (1_300, Some(0))] {
         let mut comparison = Comparison::new(1, 5);
         for micros in [200; 10].into_iter().chain([slow; 5]) {

@@ -9,7 +9,7 @@ mod state;
 
 use super::*;
 
-/// A seeded source of numbers (xorshift).
+/// A seeded random number generator (xorshift).
 struct Dice(u64);
 
 impl Dice {
@@ -24,7 +24,7 @@ impl Dice {
         self.0 % bound
     }
 
-    /// A number of any size, with the ends of the range often.
+    /// Returns a number of any magnitude, often near the ends of the `u64` range.
     const fn wild(&mut self) -> u64 {
         match self.below(4) {
             0 => self.below(3),
@@ -34,16 +34,17 @@ impl Dice {
     }
 }
 
-/// `web` (0) calls `cart` (1); `pay` (2) stands alone. Each is probed 30 times a window.
+/// A simulated group in which `web` (0) calls `cart` (1), and `pay` (2) is independent. Each
+/// service is probed 30 times per window.
 struct Shop {
     comparison: Comparison,
     dice: Dice,
     rate: Option<u64>,
-    /// By plane and service, in a thousand requests.
+    /// Failures per thousand requests, by plane and service.
     failing: [[u64; 3]; 2],
 }
 
-/// Milliseconds of each service's own work on a healthy plane.
+/// Each service's own processing time on a healthy plane, in milliseconds.
 const WELL: [u64; 3] = [10, 20, 30];
 
 impl Shop {
@@ -52,14 +53,15 @@ impl Shop {
         Self { comparison, dice: Dice::new(seed), rate: None, failing: [[0; 3]; 2] }
     }
 
-    /// After ten healthy minutes.
+    /// Returns a shop that has run for ten healthy minutes.
     fn learned(seed: u64) -> Self {
         let mut shop = Self::new(seed);
         shop.run(60, [WELL; 2]);
         shop
     }
 
-    /// The results of so many windows in which each service does this much own work, by plane.
+    /// Runs `windows` windows and returns their results. `work` is each service's own processing
+    /// time in milliseconds, by plane.
     fn run(&mut self, windows: usize, work: [[u64; 3]; 2]) -> Vec<Assessment> {
         let window = |_| {
             let mut reading = |service: usize, plane: usize| {

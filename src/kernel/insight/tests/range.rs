@@ -1,10 +1,10 @@
-//! Unusual values.
+//! Tests of the detection of unusual values.
 
 use super::*;
 
 const DAY: u64 = 86_400;
 
-/// Has seen values from 100 to the given high on each day.
+/// Returns a range that has seen, on each day, values from 100 to that day's entry in `highs`.
 fn after(highs: &[i64]) -> Range {
     let mut range = Range::default();
     for (day, high) in (0..).zip(highs) {
@@ -16,14 +16,14 @@ fn after(highs: &[i64]) -> Range {
 }
 
 #[test]
-fn a_value_is_unusual_beyond_fifteen_percent_of_the_range_and_after_two_days() {
+fn unusual_needs_two_days_and_a_fifteen_percent_margin() {
     let side = |value| after(&[200; 2]).observe(2 * DAY, value).map(|unusual| unusual.side);
     assert_eq!([216, 215, 85, 84].map(side), [Some(Side::High), None, None, Some(Side::Low)]);
     assert_eq!(after(&[200; 2]).observe(2 * DAY - 1, 9_999), None);
 }
 
 #[test]
-fn a_constant_signal_has_a_range_of_five_percent() {
+fn constant_signal_gets_a_minimum_range_of_five_percent() {
     let mut range = Range::default();
     (0..3).for_each(|day| _ = range.observe(day * DAY, -10_000));
     assert_eq!(
@@ -33,7 +33,7 @@ fn a_constant_signal_has_a_range_of_five_percent() {
 }
 
 #[test]
-fn one_extreme_day_does_not_hide_the_next_but_two_do_for_28_days() {
+fn one_extreme_day_is_trimmed_but_two_count_for_28_days() {
     let found = after(&[200, 900, 200, 200]).observe(4 * DAY, 500).unwrap();
     assert_eq!((found.usual, found.days, found.record), ([100, 200], 4, false));
     for (calm_days, unusual) in [(26, false), (27, true)] {
@@ -44,7 +44,7 @@ fn one_extreme_day_does_not_hide_the_next_but_two_do_for_28_days() {
 }
 
 #[test]
-fn an_episode_ends_after_twelve_usual_values() {
+fn episode_ends_after_twelve_usual_values() {
     for (quiet, begins) in [(11, false), (12, true)] {
         let mut range = after(&[200; 3]);
         assert!(
@@ -56,7 +56,7 @@ fn an_episode_ends_after_twelve_usual_values() {
 }
 
 #[test]
-fn for_any_input_an_unusual_value_lies_outside_its_range() {
+fn unusual_value_always_lies_outside_the_usual_range() {
     let mut unusual = 0;
     for seed in 1..=100 {
         let (mut dice, mut range, mut second) = (Dice::new(seed), Range::default(), 0_u64);

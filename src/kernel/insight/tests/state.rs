@@ -1,10 +1,11 @@
-//! Windows, the scale, and the size and soundness of the saved state.
+//! Tests of windows, the logarithmic scale, and the size and serialisation of the comparison's
+//! state.
 
 use super::super::level::{DOUBLING, level, number};
 use super::*;
 
 #[test]
-fn a_window_yields_its_median_and_counts_and_then_is_empty() {
+fn take_returns_median_and_counts_and_resets_the_window() {
     let mut window = Window::default();
     [900, 100, 4_000, 300].into_iter().for_each(|micros| window.answer(micros));
     window.fail();
@@ -14,7 +15,7 @@ fn a_window_yields_its_median_and_counts_and_then_is_empty() {
 }
 
 #[test]
-fn a_long_window_samples_all_of_its_answers_and_observers() {
+fn full_window_samples_evenly_over_time_and_observers() {
     let (mut rising, mut alternating) = (Window::default(), Window::default());
     for answer in 0..10_000 {
         rising.answer(answer);
@@ -25,7 +26,7 @@ fn a_long_window_samples_all_of_its_answers_and_observers() {
 }
 
 #[test]
-fn windows_and_levels_keep_a_number_to_a_thousandth() {
+fn windows_and_levels_are_accurate_to_a_thousandth() {
     let mut dice = Dice::new(1);
     for _ in 0..5_000 {
         let (micros, mut window) = (dice.wild().max(1), Window::default());
@@ -38,7 +39,7 @@ fn windows_and_levels_keep_a_number_to_a_thousandth() {
 }
 
 #[test]
-fn any_readings_give_mirrored_results_for_mirrored_planes_and_a_state_that_can_be_saved() {
+fn comparison_is_symmetric_in_the_planes_and_its_state_round_trips() {
     let mut named = 0;
     for seed in 1..=40 {
         let mut dice = Dice::new(seed);
@@ -67,7 +68,7 @@ fn any_readings_give_mirrored_results_for_mirrored_planes_and_a_state_that_can_b
 }
 
 #[test]
-fn a_thousand_services_with_every_load_class_and_their_windows_take_under_750_kb() {
+fn thousand_services_with_all_load_classes_take_under_750_kb() {
     let mut comparison = Comparison::new(1_000, 2);
     let readings = [[Reading { median_us: Some(5_000), answers: 30, failures: 0 }; 2]; 1_000];
     for doublings in 0..30 {

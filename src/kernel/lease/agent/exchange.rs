@@ -1,4 +1,4 @@
-//! What can happen to an agent, and what it wants done.
+//! The inputs and outputs of the agent's state machine.
 
 use std::time::Duration;
 
@@ -9,134 +9,136 @@ use super::super::renewal::{Answer, Renewal};
 use crate::kernel::domain::{Epoch, GroupName, Moment, PlaneName, SortedMap, SortedSet, named};
 use crate::kernel::lease::renewal::Unwell;
 
-/// Until what was asked of the controllers, and not answered, is asked again; and until a hook that failed is tried again.
+/// Delay before an agent resends an unanswered request to the controllers, or retries a failed
+/// hook.
 pub(super) const AGAIN: Duration = Duration::from_millis(500);
 
 named! {
-    /// What a hook is run for.
+    /// The purpose of a hook.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
     pub enum HookKind {
-        /// Act from now on.
+        /// Starts the service.
         Activate = "activate",
-        /// Act no more, in good order.
+        /// Stops the service gracefully.
         Deactivate = "deactivate",
-        /// Act no more, at once. It has ended well only when nothing of the service runs.
+        /// Stops the service immediately. It succeeds only if no part of the service is left
+        /// running.
         Fence = "fence",
-        /// Say whether what acts is well.
+        /// Checks the health of the running service.
         Check = "check",
     }
 }
 
-/// When what acts is looked at.
+/// The settings of the `check` hook.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct CheckRule {
-    /// Between the starts of two checks; one that takes longer is killed, and has failed.
+    /// Time between the starts of two checks. A check that takes longer is killed and counts as
+    /// failed.
     pub every: Duration,
-    /// Whether what fails is stopped; else it is only told.
+    /// Whether a failed check stops the service. Otherwise the failure is only reported.
     pub stops: bool,
 }
 
-/// What can happen to an agent.
+/// An input to the agent.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum AgentInput {
-    /// Time passed.
     TimePassed,
-    /// What the controllers say of all exclusive groups.
+    /// The controllers' lease table, which lists all exclusive groups.
     Followed(SortedMap<GroupName, LeaseEntry>),
-    /// A registration was answered.
+    /// The reply to `Register`.
     Registered {
-        /// For these groups it was asked.
+        /// The groups in the request.
         asked: SortedSet<GroupName>,
-        /// For these of them it was not taken.
+        /// The groups among them that were refused.
         refused: SortedSet<GroupName>,
     },
-    /// Renewals were answered.
+    /// The replies to `Renew`.
     Renewed(Vec<Answer>),
-    /// What it said of groups that it acts for was answered.
+    /// The reply to `Started`.
     StartedTold {
-        /// At which epochs it had said so: it was taken, or is not true any more.
+        /// The reported epochs. Each report was accepted or is obsolete, except for those in
+        /// `unseated`.
         told: SortedMap<GroupName, Epoch>,
-        /// But for these of them, in which it has no seat.
+        /// The groups in which the agent is not registered.
         unseated: SortedSet<GroupName>,
     },
-    /// What it said of services that are not well was answered: it was taken, or is not true any more.
+    /// The reply to `Unwell`. Each report was accepted or is obsolete, except for those in
+    /// `unseated`.
     UnwellTold {
-        /// What it had said.
+        /// The reports that were sent.
         told: SortedMap<GroupName, Unwell>,
-        /// In these of them it has no seat.
+        /// The groups in which the agent is not registered.
         unseated: SortedSet<GroupName>,
     },
-    /// What it said of groups that it leaves for good was taken, or nobody knows it there.
+    /// The reply to `Resign`. In each group, the resignation was accepted or the agent was not
+    /// registered.
     Resigned(SortedSet<GroupName>),
-    /// What it said of groups that it has stopped for was taken, or nobody waits for it.
+    /// The reply to `Return`. In each group, the confirmation was accepted or the fence does not
+    /// wait for the agent.
     Returned(SortedMap<GroupName, u64>),
-    /// A hook has ended, and whether well.
+    /// A hook has finished.
     HookEnded {
-        /// Whose.
         group: GroupName,
-        /// Which.
         hook: HookKind,
-        /// Whether it said that all is well.
+        /// Whether the hook succeeded.
         well: bool,
     },
-    /// The process is asked to end: it stops what it holds. `Agent::is_over` says when it may.
+    /// A request to shut down. The agent stops its services, and `Agent::is_over` tells when the
+    /// process may exit.
     Leave,
-    /// The disk has it that nothing up to this epoch is held again.
+    /// The write that `Keep` requested is durable.
     Kept {
-        /// For which group.
         group: GroupName,
-        /// Up to this epoch.
+        /// The fenced epoch that was written.
         epoch: Epoch,
     },
 }
 
-/// What an agent wants done.
+/// An action that the agent asks its runtime to perform.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AgentOutput {
-    /// Ask for seats of these groups.
+    /// Register as a holder of these groups.
     Register(SortedSet<GroupName>),
-    /// Ask to go on.
+    /// Send these lease renewals.
     Renew(Vec<Renewal>),
-    /// Say that it acts.
+    /// Report that these services are running.
     Started(SortedMap<GroupName, (PlaneName, Epoch)>),
-    /// Say that what it started is not well.
+    /// Report that these services are unhealthy.
     Unwell(SortedMap<GroupName, Unwell>),
-    /// Say that it has stopped for these fences.
+    /// Confirm that the services have stopped for these fences.
     Return(SortedMap<GroupName, u64>),
-    /// Say that it has stopped for good, whatever fence comes: the process ends.
+    /// Report that the services have stopped and the process is exiting, which also satisfies any
+    /// later fence.
     Resign(SortedSet<GroupName>),
-    /// Run a hook. At the deadline it is killed by a `Kill`.
+    /// Run a hook. If it is still running at the deadline, a `Kill` follows.
     Run {
-        /// Whose.
         group: GroupName,
-        /// Which.
         hook: HookKind,
-        /// For which epoch; for none when an agent starts.
+        /// The epoch of the lease, or `None` for the initial `fence` hook.
         epoch: Option<Epoch>,
-        /// Why, in words.
+        /// A human-readable reason for running the hook.
         reason: &'static str,
         /// The deadline.
         by: Moment,
     },
-    /// Kill the hook that runs, and whatever it started.
+    /// Kill the group's running hook and everything that it started.
     Kill {
-        /// Whose.
         group: GroupName,
     },
-    /// Write durably that nothing up to this epoch is held again.
+    /// Write durably that epochs up to `epoch` must never be held again.
     Keep {
-        /// For which group.
         group: GroupName,
-        /// Up to this epoch.
         epoch: Epoch,
     },
-    /// Set the watchdog's time anew, from now: opened, if it is not. Comes before what it is to watch.
+    /// Restart the watchdog's timer, and open the device first if necessary. This precedes the
+    /// start of any service that it covers.
     Pet {
-        /// Not after this: it would reset the host when a lease has ended.
+        /// The latest time to do so. Any later, and the host would be reset only after a lease has
+        /// ended.
         by: Moment,
     },
-    /// Close the watchdog in good order: nothing runs that it would watch.
+    /// Close the watchdog cleanly, because no service that it covers is running.
     Disarm,
-    /// Nothing to do until then. Always the last output.
+    /// There is nothing to do until this time. This is always the last output of a turn.
     WaitUntil(Moment),
 }

@@ -1,4 +1,4 @@
-//! One group of an agent: its hold, its hooks, and what its disk has.
+//! An agent's state for one group: its lease, its hooks and the fenced epoch on disk.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -15,61 +15,63 @@ use super::watch::Watch;
 use crate::kernel::domain::{Epoch, GroupName, Moment, PlaneName};
 use crate::kernel::lease::renewal::Unwell;
 
-/// One group.
 #[derive(Clone, Debug, Encode, Decode)]
 pub(super) struct Held {
     pub(super) hold: HeldLease,
     pub(super) entry: Option<LeaseEntry>,
-    /// Whether what an earlier process may have left was stopped, or whoever ran it while the group had no lease.
+    /// Whether the initial `fence` hook has stopped anything that an earlier process left, or that
+    /// ran while the group had no lease.
     pub(super) cleared: bool,
-    /// Whether that is for a lease that began while this process ran.
+    /// Whether that initial `fence` is for a lease that began while this process was running.
     pub(super) anew: bool,
-    /// With which entry the lease began when the controllers were heard last; none: there was no lease.
+    /// `LeaseEntry::since` in the last lease table. `None` before the first table, and `Some(None)`
+    /// if the group had no lease.
     pub(super) since: Option<Option<u64>>,
-    /// Whether the controllers have its seat, as far as it knows.
+    /// Whether the agent believes that it is registered.
     pub(super) seated: bool,
-    /// Whether they may have it, whatever it knows.
+    /// Whether the agent may be registered, even if it has received no confirmation.
     pub(super) known: bool,
-    /// The newest fence for which it has said that it has stopped, and was answered.
+    /// The latest fence whose `Return` was acknowledged.
     pub(super) returned: u64,
-    /// The hook that runs, and when it is killed.
+    /// The running hook and its deadline.
     pub(super) hook: Option<(HookKind, Moment)>,
     pub(super) killed: bool,
-    /// What the disk has of fences.
+    /// The fenced epoch that is stored on disk.
     pub(super) kept: Option<Epoch>,
     pub(super) keeping: Option<Epoch>,
-    /// No hook is begun before.
+    /// The earliest time at which the next start or stop hook may run.
     pub(super) not_before: Moment,
-    /// What the stop that is under way is due by.
+    /// The deadline of the stop in progress.
     pub(super) stop_by: Moment,
-    /// Whether there may be time to stop in good order.
+    /// Whether a graceful stop may still be attempted.
     pub(super) in_good_order: bool,
     pub(super) renewed_at: Option<Moment>,
-    /// The epoch of which it says that it acts, until that is taken.
+    /// The epoch to report as running, until that report is accepted.
     pub(super) acts: Option<Epoch>,
-    /// What it says of a service that is not well, until that is taken.
+    /// The report of an unhealthy service to send, until it is accepted.
     pub(super) unwell: Option<Unwell>,
-    /// When it was granted something last or, standing by, answered; or its plane was opened.
+    /// The time of the last grant, of the last reply while on standby, or of the last change of
+    /// active plane or epoch.
     pub(super) answered_at: Moment,
-    /// Whether what starts it has failed, and has not ended well since.
+    /// Whether the `activate` hook has failed and not succeeded since.
     pub(super) start_failed: bool,
-    /// When what acts is looked at, and when next.
+    /// The settings of the `check` hook, which is next due at `check_at`.
     pub(super) check: Option<CheckRule>,
     pub(super) check_at: Moment,
-    /// What the last look said.
+    /// The result of the last `check` hook.
     pub(super) is_well: Option<bool>,
-    /// Whether a watchdog watches it while it acts.
+    /// Whether a watchdog covers the service while it runs.
     pub(super) watched: bool,
 }
 
 impl Held {
-    /// A process that starts. `fenced`: what its disk has of fences.
+    /// Creates the state for a new process. `fenced` is the fenced epoch stored on disk.
     pub(super) fn new(
         own: (Holder, GroupName, PlaneName),
         patience: Duration,
         fenced: Option<Epoch>,
     ) -> Self {
-        // Nothing is held before the terms are known.
+        // A lease length of zero ensures that nothing is held before the real terms are known.
         let (lease, stop) = (Duration::ZERO, patience);
         let (margin, renew) = (Duration::ZERO, AGAIN);
         let terms = Terms { lease, stop, margin, renew, drift_ppm: 0, keep: false };
@@ -105,7 +107,8 @@ impl Held {
         let since = entry.as_ref().map(|entry| entry.since);
         let another = self.since.replace(since).is_some_and(|before| before != since);
         if another && since.is_some() && self.hold.phase() == (Phase::Stopped {}) {
-            // What it holds is stopped by itself; of what others have started it knows nothing.
+            // A new lease has begun. The agent's own service is stopped, but something else may
+            // have started one, so run `fence` again.
             (self.cleared, self.seated, self.anew) = (false, false, true);
         }
         if let Some(entry) = &entry {
@@ -115,14 +118,15 @@ impl Held {
             }
             self.hold.set_terms(entry.terms());
             match &entry.fence {
-                // Whoever has said so need not say it again: nobody waits for him.
+                // This fence has already received the agent's `Return`, and does not wait for it.
                 Some(fence) if fence.plane == *plane && fence.index <= self.returned => {}
                 Some(fence) if fence.plane == *plane => self.hold.fence(entry.epoch, fence.index),
-                // Whatever was owed, nobody waits for it any more.
+                // This plane is not being fenced, so any pending `Return` is obsolete.
                 _ => self.hold.told(u64::MAX),
             }
             self.hold.passed(entry.epoch);
-            // A fence takes seats away, and this process may have been asleep through it.
+            // A new epoch implies a fence, which drops registrations. This process may have missed
+            // it.
             self.seated &= self.entry.as_ref().is_some_and(|old| old.epoch == entry.epoch);
         }
         self.entry = entry;
@@ -140,7 +144,7 @@ impl Held {
         }
     }
 
-    /// Does what is to be done by hooks.
+    /// Starts or kills hooks as the lease requires, and requests a write of any newly fenced epoch.
     pub(super) fn act(
         &mut self,
         group: &GroupName,
@@ -176,7 +180,7 @@ impl Held {
                     }
                 }
             }
-            // Nothing is started before what watches it can.
+            // Do not start the service until the watchdog can cover it.
             Phase::Stopped {} if free && self.is_covered(watch, now) => {
                 if let Some(Order::Start { epoch, by }) = self.hold.order(now) {
                     self.run(group, (HookKind::Activate, Some(epoch)), "it may act", by, out);
@@ -198,7 +202,6 @@ impl Held {
         watch.is_none_or(|watch| idle || !self.watched || watch.covers(&self.hold, now))
     }
 
-    /// Looks whether what acts is well.
     fn look(&mut self, group: &GroupName, now: Moment, out: &mut VecDeque<AgentOutput>) {
         let (Some(rule), Phase::Acting { epoch }) = (self.check, self.hold.phase()) else { return };
         if self.hook.is_none() && self.check_at <= now {
@@ -207,7 +210,8 @@ impl Held {
         }
     }
 
-    /// In good order while there is time for that, and else at once.
+    /// Runs the `deactivate` hook if there is time for a graceful stop, and otherwise the `fence`
+    /// hook.
     fn stop(
         &mut self,
         group: &GroupName,
@@ -220,7 +224,7 @@ impl Held {
         let (hook, by) = if self.in_good_order && now + stop < self.stop_by {
             (HookKind::Deactivate, now + self.stop_by.since(now + stop))
         } else {
-            // After its deadline it is tried all the same: others wait until it has surely ended.
+            // Try even after the deadline, because others are waiting for a confirmed stop.
             let in_time = now < self.stop_by;
             (HookKind::Fence, if in_time { self.stop_by } else { now + stop.max(AGAIN) })
         };
@@ -260,7 +264,7 @@ impl Held {
             (HookKind::Activate, false) => {
                 self.hold.failed();
                 self.start_failed = true;
-                // What failed to start is stopped at once.
+                // After a failed start, skip the graceful stop.
                 self.stop_by = self.hold.ends().unwrap_or(now);
                 self.in_good_order = false;
             }
@@ -277,18 +281,19 @@ impl Held {
                 self.not_before = now + AGAIN;
             }
             (HookKind::Check, well) => {
-                // One that a stop has killed says nothing.
+                // Ignore a check that was killed by a stop.
                 if let Phase::Acting { epoch } = self.hold.phase() {
                     self.looked_at(epoch, well);
                 }
             }
-            // There is no more time for good order.
+            // The graceful stop failed, so use `fence` next.
             (HookKind::Deactivate, false) => self.in_good_order = false,
             (HookKind::Fence, false) => self.not_before = now + AGAIN,
         }
     }
 
-    /// The controllers are told when this changes: of what acts they think that it is well.
+    /// Records the result of a `check` hook. Only changes are reported, because the controllers
+    /// assume that a running service is healthy.
     fn looked_at(&mut self, epoch: Epoch, well: bool) {
         let was_well = self.is_well.replace(well).unwrap_or(true);
         match (was_well, well) {
@@ -301,7 +306,8 @@ impl Held {
         }
     }
 
-    /// It has a seat, perhaps a new one: whoever gave it that knows nothing of what it said before.
+    /// Records a successful registration. It may be a new one without the earlier reports, so the
+    /// service's state is reported again.
     pub(super) fn take_seat(&mut self) {
         self.seated = true;
         let epoch = self.entry.as_ref().map(|entry| entry.epoch);
@@ -322,8 +328,9 @@ impl Held {
         Unwell { plane: self.hold.plane().clone(), epoch, stopped }
     }
 
-    /// The epoch that its disk has as fenced, where its plane may act at this one or an older one: the log that says so is another
-    /// than before.
+    /// Returns the fenced epoch on disk and the controllers' epoch, if this plane is active at an
+    /// epoch that is already fenced here. The controllers' log must then differ from the one that
+    /// fenced it.
     pub(super) fn barred(&self, plane: &PlaneName) -> Option<(Epoch, Epoch)> {
         let entry = self.entry.as_ref().filter(|entry| entry.plane.as_ref() == Some(plane))?;
         let fenced = self.hold.fenced().filter(|fenced| *fenced >= entry.epoch)?;
@@ -360,7 +367,8 @@ impl Held {
     }
 }
 
-/// Between two renewals. Whoever stands by asks too, seldom: it is refused, and hears whether it still has its seat.
+/// Returns the interval between renewals. A standby agent also renews, but less often: the refusal
+/// tells it whether it is still registered.
 fn pace(entry: &LeaseEntry, plane: &PlaneName) -> Duration {
     if entry.plane.as_ref() == Some(plane) { entry.renew } else { entry.renew * STANDS_BY }
 }

@@ -1,7 +1,7 @@
-//! Whether a service could act here, or does: for who checks the health of both planes by one question.
+//! The agent's readiness, which lets one health check cover both planes of an exclusive group.
 //!
-//! A service that runs on one plane alone answers no check on the other. Its agent is on both, and knows more: whether what acts is
-//! well, and whether what stands by would be started.
+//! The service runs on only one plane, so it cannot respond to checks on the other. Its agents run
+//! on both, and know whether the active service is healthy and whether the standby one would start.
 
 use std::time::Duration;
 
@@ -12,8 +12,8 @@ use super::held::Held;
 use crate::kernel::domain::{GroupName, Moment, PlaneName};
 
 impl Agent {
-    /// Whether the service of a group acts here and is well, or would be started here; else why not. Nothing of a group that it does
-    /// not hold.
+    /// Returns `Ok` if the group's service is running here and healthy, or could be started here,
+    /// and otherwise the reason. Returns `None` for a group that the agent does not have.
     pub fn readiness(&self, group: &GroupName, now: Moment) -> Option<Result<(), &'static str>> {
         let held = self.groups.get(group)?;
         Some(held.why_not_ready(&self.plane, now).map_or(Ok(()), Err))
@@ -24,9 +24,10 @@ impl Held {
     fn why_not_ready(&self, plane: &PlaneName, now: Moment) -> Option<&'static str> {
         let Some(entry) = &self.entry else { return Some("no controller has sent it this group") };
         let here = entry.plane.as_ref() == Some(plane);
-        // It asks for nothing until another plane or this one is opened, and would be started again.
+        // A fenced agent sends no renewals until a plane is activated, but could start the service
+        // again.
         let fenced = entry.fence.as_ref().is_some_and(|fence| fence.plane == *plane);
-        // Between two renewals of who stands by, and as much again.
+        // Allow the lease length plus two standby renewal intervals.
         let patience = entry.length + entry.renew * (2 * STANDS_BY);
         let lapsed = |since: Moment, for_long: Duration| now.since(since) > for_long;
         match self.hold.phase() {
@@ -37,7 +38,7 @@ impl Held {
                 Some("its check failed, and it was stopped")
             }
             _ if here && self.start_failed => Some("its hook `activate` fails"),
-            // One that is opened, or starts, has the time that a lease lasts.
+            // A newly activated plane has one lease length to obtain a grant.
             Phase::Stopped {} if here && lapsed(self.answered_at, entry.length) => {
                 Some("its plane is active, but it has no lease")
             }

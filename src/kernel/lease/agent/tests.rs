@@ -1,4 +1,4 @@
-//! An agent through its life, with hooks and a disk that do what the test says, against a group's lease as the log has it.
+//! Tests of an agent's life cycle, with scripted hooks and disk, against a real `GroupLease`.
 
 use super::super::{GroupLease, LeaseEntry, Proof, RegisteredHolder, Run, answer};
 use super::*;
@@ -32,22 +32,23 @@ fn seat() -> RegisteredHolder {
     RegisteredHolder { plane: plane("east"), holder: holder() }
 }
 
-/// An agent of the east, the lease of `shop`, and what became of its outputs.
+/// A test harness with an agent on the east plane, the lease of `shop`, and a record of the agent's
+/// outputs.
 struct Bench {
     now: Moment,
     agent: Agent,
     tenure: GroupLease,
     index: u64,
-    /// The hook that runs.
+    /// The running hook, with its epoch and deadline.
     running: Option<(HookKind, Option<Epoch>, Moment)>,
     ran: Vec<HookKind>,
     kills: usize,
     kept: Option<Epoch>,
     resigned: usize,
-    /// When the watchdog was set, and how often it was closed.
+    /// The times at which the watchdog was petted.
     pets: Vec<Moment>,
     disarmed: usize,
-    /// Whether its disk writes, and whether the controllers are reached.
+    /// Whether disk writes complete.
     writes: bool,
     reached: bool,
     wake: Moment,
@@ -89,7 +90,7 @@ impl Bench {
         bench
     }
 
-    /// One that acts.
+    /// Returns a harness whose agent is running the service.
     fn acting() -> Self {
         Self::acting_with(|agent| agent)
     }
@@ -119,14 +120,14 @@ impl Bench {
         }
     }
 
-    /// The hook that runs is this one, and ends.
+    /// Asserts that `hook` is running, and finishes it with the result `well`.
     fn hook(&mut self, hook: HookKind, well: bool) {
         let (running, ..) = self.running.take().unwrap_or_else(|| panic!("{hook:?} does not run"));
         assert_eq!(running, hook);
         self.put(AgentInput::HookEnded { group: shop(), hook, well });
     }
 
-    /// Time passes, as the agent wakes.
+    /// Advances time, waking the agent whenever it asks.
     fn pass(&mut self, millis: u64) {
         let until = self.now + ms(millis);
         while self.now < until {
@@ -135,7 +136,7 @@ impl Bench {
         }
     }
 
-    /// Whether it said that its service is not well, and whether it stopped it for that.
+    /// Returns `Some(stopped)` if the agent has reported its service as unhealthy.
     fn unwell(&self) -> Option<bool> {
         let known = self.tenure.seats().get(&seat())?;
         known.unwell.as_ref().map(|unwell| unwell.stopped)
@@ -226,11 +227,11 @@ impl Bench {
 }
 
 #[test]
-fn an_agent_that_starts_fences_first_then_registers_then_acts_and_says_so() {
+fn new_agent_fences_then_registers_then_starts_and_reports() {
     let mut bench = Bench::new();
     bench.follow();
     assert_eq!((bench.ran.as_slice(), bench.tenure.seats().len()), (&[HookKind::Fence][..], 0));
-    // It does not end well: it is tried again, and nothing else is done.
+    // A failed `fence` hook is retried, and nothing else happens in the meantime.
     bench.hook(HookKind::Fence, false);
     bench.pass(400);
     assert_eq!(bench.running, None);
@@ -244,13 +245,13 @@ fn an_agent_that_starts_fences_first_then_registers_then_acts_and_says_so() {
     bench.hook(HookKind::Activate, true);
     assert!(bench.acts());
     assert_eq!(bench.tenure.acting(&plane("east"), epoch(1)), (1, 1));
-    // It goes on by its renewals, for as long as it likes.
+    // Renewals keep the service running indefinitely.
     bench.pass(60_000);
     assert!(bench.acts() && bench.ran.len() == 3, "{:?}", bench.ran);
 }
 
 #[test]
-fn whoever_hears_nothing_stops_by_itself_in_time_and_says_nothing() {
+fn agent_without_contact_stops_in_time_and_restarts_on_reconnection() {
     let mut bench = Bench::acting();
     bench.reached = false;
     bench.pass(3_400);
@@ -260,7 +261,7 @@ fn whoever_hears_nothing_stops_by_itself_in_time_and_says_nothing() {
     let (hook, _, by) = bench.running.expect("it is stopped");
     assert_eq!(hook, HookKind::Fence, "there is no time for good order");
     assert!(by <= bench.now + ms(1_000));
-    // The hook hangs: it is killed at the end of the lease, and stopping is tried again until it has ended well.
+    // The hook hangs. It is killed when the lease ends, and the stop is retried until it succeeds.
     bench.pass(1_600);
     assert!(bench.kills == 1 && bench.running.is_some_and(|(hook, ..)| hook == HookKind::Fence));
     bench.hook(HookKind::Fence, true);
@@ -272,7 +273,7 @@ fn whoever_hears_nothing_stops_by_itself_in_time_and_says_nothing() {
 }
 
 #[test]
-fn a_fence_is_answered_when_nothing_runs_and_the_disk_has_it() {
+fn fence_is_confirmed_only_after_the_stop_and_disk_write() {
     for disk in [true, false] {
         let mut bench = Bench::acting();
         bench.writes = disk;
@@ -291,7 +292,8 @@ fn a_fence_is_answered_when_nothing_runs_and_the_disk_has_it() {
         if !disk {
             continue;
         }
-        // The other plane acts and is fenced; then this one may again, at its new epoch and after a new registration.
+        // The other plane is activated and fenced. This plane then runs again, at a new epoch and
+        // with a new registration.
         assert_eq!(bench.tenure.fence_done(fence, Proof::Accounted), Ok(()));
         assert_eq!(bench.tenure.activate(plane("west"), epoch(2)), Ok(()));
         bench.follow();
@@ -307,7 +309,7 @@ fn a_fence_is_answered_when_nothing_runs_and_the_disk_has_it() {
 }
 
 #[test]
-fn a_fence_ends_a_start_that_is_under_way() {
+fn fence_aborts_a_start_in_progress() {
     let mut bench = Bench::new();
     bench.hook(HookKind::Fence, true);
     bench.follow();
@@ -322,7 +324,7 @@ fn a_fence_ends_a_start_that_is_under_way() {
 }
 
 #[test]
-fn a_start_that_fails_is_stopped_and_tried_again() {
+fn failed_start_is_cleaned_up_and_retried() {
     let mut bench = Bench::new();
     bench.hook(HookKind::Fence, true);
     bench.follow();
@@ -335,7 +337,7 @@ fn a_start_that_fails_is_stopped_and_tried_again() {
 }
 
 #[test]
-fn another_process_of_its_name_takes_its_seat_and_it_stops() {
+fn agent_stops_when_another_process_registers_under_its_name() {
     let mut bench = Bench::acting();
     let other = Holder { run: Run(8), ..holder() };
     let taken = RegisteredHolder { plane: plane("east"), holder: other };
@@ -347,11 +349,11 @@ fn another_process_of_its_name_takes_its_seat_and_it_stops() {
 }
 
 #[test]
-fn a_seat_that_is_gone_is_taken_again_before_it_says_once_more_that_it_acts() {
+fn unregistered_agent_registers_again_and_resends_its_start_report() {
     let mut bench = Bench::new();
     bench.hook(HookKind::Fence, true);
     bench.follow();
-    // Whoever removed it, its lease goes on until its end.
+    // The registration disappears, but the granted lease remains valid until it ends.
     assert_eq!(bench.tenure.resign(&holder()), Ok(()));
     bench.hook(HookKind::Activate, true);
     assert!(bench.acts());
@@ -359,7 +361,7 @@ fn a_seat_that_is_gone_is_taken_again_before_it_says_once_more_that_it_acts() {
 }
 
 #[test]
-fn an_agent_that_ends_gives_its_seat_back_when_nothing_runs() {
+fn exiting_agent_resigns_once_the_service_has_stopped() {
     let mut bench = Bench::acting();
     bench.put(AgentInput::Leave);
     bench.hook(HookKind::Deactivate, false);
@@ -374,7 +376,7 @@ fn an_agent_that_ends_gives_its_seat_back_when_nothing_runs() {
 }
 
 #[test]
-fn an_agent_that_ends_and_reaches_nobody_does_not_wait_for_ever() {
+fn exiting_agent_gives_up_on_unreachable_controllers() {
     let mut bench = Bench::acting();
     bench.reached = false;
     bench.put(AgentInput::Leave);
@@ -383,7 +385,7 @@ fn an_agent_that_ends_and_reaches_nobody_does_not_wait_for_ever() {
     assert!(!bench.agent.is_over(), "it may be heard yet");
     bench.pass(200);
     assert!(bench.agent.is_over());
-    // One that nobody knows has nobody to tell.
+    // An agent that never registered can exit without resigning.
     let mut nobody = Bench::new();
     nobody.put(AgentInput::Leave);
     nobody.hook(HookKind::Fence, true);
@@ -391,7 +393,7 @@ fn an_agent_that_ends_and_reaches_nobody_does_not_wait_for_ever() {
 }
 
 #[test]
-fn a_hook_that_stops_is_killed_when_the_lease_ends_however_little_time_is_left() {
+fn fence_hook_deadline_respects_even_a_short_stop_time() {
     for stop in [ms(100), ms(400), ms(1_000)] {
         let mut bench = Bench::acting();
         bench.tenure.set_terms(Terms { stop, ..*bench.tenure.terms() });
@@ -408,7 +410,7 @@ fn a_hook_that_stops_is_killed_when_the_lease_ends_however_little_time_is_left()
 }
 
 #[test]
-fn whoever_stands_by_hears_that_it_has_lost_its_seat_and_takes_it_again() {
+fn standby_agent_notices_a_lost_registration_and_registers_again() {
     let mut bench = Bench::acting();
     let fence = bench.fence();
     bench.follow();
@@ -424,9 +426,10 @@ fn whoever_stands_by_hears_that_it_has_lost_its_seat_and_takes_it_again() {
     assert!(bench.tenure.seats().contains_key(&seat()), "it has asked, though it may not act");
 }
 
-/// Said twice it would be refused, and each refusal would bring another table, and that another Return.
+/// A second `Return` would be refused. Each refusal would bring a new lease table, which would
+/// trigger another `Return`.
 #[test]
-fn whoever_has_returned_says_so_once_however_often_it_hears_of_the_fence() {
+fn return_is_sent_only_once_per_fence() {
     let mut bench = Bench::acting_with(|agent| agent);
     bench.fence();
     bench.follow();
@@ -438,7 +441,7 @@ fn whoever_has_returned_says_so_once_however_often_it_hears_of_the_fence() {
     }
 }
 
-/// An agent that is started, with what its disk has as fenced, and is shown that its plane may act at epoch 1.
+/// Starts an agent with `fenced` on its disk, and shows it that its plane is active at epoch 1.
 fn started_with(fenced: Option<Epoch>) -> Bench {
     let now = Moment::from_micros(1_000_000);
     let groups = [(shop(), fenced)].into();
@@ -449,9 +452,10 @@ fn started_with(fenced: Option<Epoch>) -> Bench {
     bench
 }
 
-/// The table that it is shown may be older than the fence that its disk has, as after a restore of the controllers' state.
+/// The lease table can be older than the fence on the agent's disk, for example after the
+/// controllers were restored from a backup.
 #[test]
-fn whoever_starts_again_does_not_ask_for_an_epoch_that_its_disk_has_as_fenced() {
+fn restarted_agent_never_runs_at_an_epoch_fenced_on_its_disk() {
     assert_eq!(started_with(None).ran, [HookKind::Fence, HookKind::Activate]);
     let mut bench = started_with(Some(epoch(1)));
     assert_eq!((bench.ran.as_slice(), bench.running), (&[HookKind::Fence][..], None));
@@ -465,9 +469,9 @@ fn whoever_starts_again_does_not_ask_for_an_epoch_that_its_disk_has_as_fenced() 
     assert_eq!(bench.agent.barred(&shop()), None);
 }
 
-/// Somebody was wrong who said that its host is off. With `keep` no time would ever end what it holds.
+/// The host was wrongly confirmed to be off. With `keep`, the agent's lease would never expire.
 #[test]
-fn whoever_hears_that_another_plane_may_act_stops_though_no_fence_stands_any_more() {
+fn agent_that_missed_the_fence_stops_on_seeing_a_newer_epoch() {
     for keep in [true, false] {
         let mut bench = Bench::acting_with(|agent| agent);
         bench.tenure.set_terms(Terms { keep, ..*bench.tenure.terms() });

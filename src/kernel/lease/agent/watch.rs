@@ -1,7 +1,9 @@
-//! A watchdog that resets the host when an agent does not go on: no later than any lease ends that it watches.
+//! Drives a watchdog device that resets the host if the agent hangs, no later than the end of any
+//! lease that it covers.
 //!
-//! It is set anew only when a renewal was granted, and only while every lease that it watches lasts for longer than the device
-//! takes. So nothing that it watches acts past its lease, whatever became of the agent.
+//! After it is armed, the watchdog is petted only when a renewal is granted, and only while every
+//! covered lease outlasts its timeout. A covered service therefore cannot outlive its lease,
+//! whatever happens to the agent.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -13,11 +15,11 @@ use super::super::hold::{HeldLease, Phase};
 use super::exchange::AgentOutput;
 use crate::kernel::domain::Moment;
 
-/// The device, as the machine knows it.
+/// The agent's view of the watchdog device.
 #[derive(Clone, Debug, Encode, Decode)]
 pub(super) struct Watch {
     timeout: Duration,
-    /// Whether it counts.
+    /// Whether the device's timer is running.
     armed: bool,
     /// Whether a renewal was granted in this turn.
     pub(super) granted: bool,
@@ -28,13 +30,15 @@ impl Watch {
         Self { timeout, armed: false, granted: false }
     }
 
-    /// Whether a group under these terms can be watched: what is cut off must have the time to stop before the host is reset.
+    /// Returns whether the timeout suits these lease terms. The reset must come before the lease
+    /// ends, but after an agent that lost contact has begun to stop the service.
     pub(super) fn fits(&self, entry: &LeaseEntry) -> bool {
         let to_stop = entry.length.saturating_sub(entry.stop);
         !entry.keep && to_stop < self.timeout && self.timeout < entry.length
     }
 
-    /// Whether the device would reset the host, set now, before this lease ends.
+    /// Returns whether the device, if petted at `now`, would reset the host no later than the end
+    /// of this lease.
     pub(super) fn covers(&self, hold: &HeldLease, now: Moment) -> bool {
         hold.granted_until().is_some_and(|ends| now + self.timeout <= ends)
     }
@@ -55,7 +59,7 @@ impl Watch {
             self.armed = true;
             let ends = runs.filter_map(HeldLease::granted_until).min();
             let by = ends.map_or(now, |ends| now + ends.since(now + self.timeout));
-            // Before anything is started.
+            // Put it first, so that the watchdog is armed before any service starts.
             out.push_front(AgentOutput::Pet { by });
         }
     }

@@ -1,4 +1,5 @@
-//! Hosts that are cut off: by a device that was asked after the fence, or as two people say. Whoever ran there acts no more.
+//! Accounts for holders whose hosts are cut off, as confirmed by a fencing device that was called
+//! after the fence, or by two operators.
 
 use super::GroupLease;
 use crate::kernel::domain::{HostName, PlaneName, SortedSet};
@@ -7,7 +8,7 @@ use crate::kernel::lease::tenure_error::{Outcome, TenureError};
 use crate::kernel::mutants::{self, Mutant};
 
 impl GroupLease {
-    /// The hosts on which somebody is waited for, while a fence is under way.
+    /// Returns the hosts of the holders that a fence in progress still waits for.
     pub fn hosts_waited_for(&self) -> SortedSet<&HostName> {
         let Some(fence) = self.fence.as_ref().filter(|fence| fence.done.is_none()) else {
             return SortedSet::new();
@@ -16,15 +17,16 @@ impl GroupLease {
         waited_for.map(|(_, known)| &known.host).collect()
     }
 
-    /// What was asked last to cut off a host.
+    /// Returns the latest device request to cut off `host`.
     pub fn asked(&self, host: &HostName) -> Option<Asked> {
         self.asked.get(host).copied()
     }
 
-    /// A device is to be asked, for this fence, to cut off a host. What was asked before counts no more.
+    /// Records a request to a device to cut off `host` for this fence. It supersedes any earlier
+    /// request for that host.
     ///
     /// # Errors
-    /// When that fence does not stand, or nobody is waited for there.
+    /// If that fence is not in progress, or waits for no holder on that host.
     pub fn ask_device(&mut self, host: &HostName, fence: u64, asked: Asked) -> Outcome {
         self.under_way(fence)?;
         if !self.hosts_waited_for().contains(host) {
@@ -34,10 +36,12 @@ impl GroupLease {
         Ok(())
     }
 
-    /// A device has cut off a host, when it was asked so, for this fence: whoever runs there acts no more.
+    /// Records a device's confirmation that it has cut off `host`, and drops the holders there from
+    /// the fenced plane.
     ///
     /// # Errors
-    /// When that fence does not stand, when the answer is to another request than the last, or nobody is waited for there.
+    /// If that fence is not in progress, if `asked` is not the latest request, or if the fence
+    /// waits for no holder on that host.
     pub fn confirmed(&mut self, host: &HostName, fence: u64, asked: Asked) -> Outcome {
         let fence = self.mistaken(fence, Mutant::M55AnyAnswerOfDevice);
         let plane = self.under_way(fence)?.plane.clone();
@@ -51,10 +55,11 @@ impl GroupLease {
         if self.seats.len() < before { Ok(()) } else { Err(TenureError::Unknown {}) }
     }
 
-    /// People say, for this fence, that nobody acts any more on any host of its plane: these are the hosts.
+    /// Records the operators' certification that the service has stopped on all hosts of the fenced
+    /// plane, and returns those hosts.
     ///
     /// # Errors
-    /// When that fence does not stand, or nobody is waited for.
+    /// If that fence is not in progress, or waits for no holder.
     pub fn certified(
         &mut self,
         plane: &PlaneName,
@@ -66,10 +71,11 @@ impl GroupLease {
         Ok(hosts)
     }
 
-    /// The fence that stands on this plane, and the hosts on which somebody is waited for: what people would speak of.
+    /// Returns the index of the fence on `plane`, and the hosts that a certification would cover.
     ///
     /// # Errors
-    /// When no fence of that plane stands, another one than is named does, or nobody is waited for.
+    /// If no fence of that plane is in progress, if `named` is a different fence, or if the fence
+    /// waits for no holder.
     pub fn may_be_certified(
         &self,
         plane: &PlaneName,

@@ -1,17 +1,17 @@
-//! What a renewal is answered, by what the log says.
+//! Decides from the replicated state whether a renewal is granted.
 
 use super::{GroupLease, RegisteredHolder, Registration, RegistrationState};
 use crate::kernel::lease::renewal::{Refusal, Renewal};
 use crate::kernel::lease::terms::Terms;
 
-/// Seats that are looked through one after the other.
+/// Maximum number of lease registrations that are searched linearly. More are looked up by key.
 const FEW: usize = 16;
 
 impl GroupLease {
-    /// Whether a renewal may be granted, as of this state.
+    /// Checks whether `renewal` may be granted in this state.
     ///
     /// # Errors
-    /// Why not.
+    /// Returns the reason for the refusal.
     pub fn judge(&self, renewal: &Renewal) -> Result<(), Refusal> {
         if let Some(fence) = self.fence.as_ref().filter(|fence| fence.plane == renewal.plane) {
             return Err(Refusal::Fenced { fence: fence.index, epoch: fence.epoch });
@@ -20,7 +20,7 @@ impl GroupLease {
         if known.is_none_or(|known| known.standing != RegistrationState::Live {}) {
             return Err(Refusal::NotRegistered {});
         }
-        // While a fence stands, the last that did.
+        // During a fence, report the plane that was active last.
         let last = || self.fence.as_ref().map(|fence| (&fence.plane, fence.epoch));
         let (plane, epoch) = self.active().or_else(last).ok_or(Refusal::NoGroup {})?;
         if self.active.is_none() || renewal.plane != *plane || renewal.epoch != epoch {
@@ -41,7 +41,8 @@ impl GroupLease {
                 .seats
                 .get(&RegisteredHolder { plane: plane.clone(), holder: holder.clone() });
         }
-        // Thousands of groups are asked about at once: of few processes one is found by its number sooner than by names.
+        // One batch can renew thousands of groups. With few registrations, comparing process ids is
+        // faster than comparing names.
         let own = |seat: &RegisteredHolder| {
             seat.holder.run == holder.run && seat.plane == *plane && seat.holder == *holder
         };

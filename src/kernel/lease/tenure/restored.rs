@@ -1,5 +1,5 @@
-//! A lease after a restore. The log has lost its end, so anybody may hold a lease, on either plane, and the old controllers
-//! may still renew it. Only people can know that they do not.
+//! The lease state after a restore. The end of the log is lost, so a holder on either plane may
+//! have a lease, and the old controllers may still renew it. Only operators can rule that out.
 
 use biplane_wire::{Decode, Encode};
 
@@ -7,19 +7,21 @@ use super::{Fence, GroupLease};
 use crate::kernel::domain::{Epoch, PlaneName};
 use crate::kernel::mutants::{self, Mutant};
 
-/// What the fence of a restore waits for.
+/// The stage of a fence that a restore has set.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 #[serde(rename_all = "kebab-case")]
 pub enum RestoredFence {
-    /// Two people, who certify that the old controllers are off. No time ends this wait.
+    /// Two operators must certify that the old controllers are off. Waiting does not end this
+    /// stage.
     Uncertified,
-    /// The end of the last leases that the old controllers granted.
+    /// The last leases that the old controllers granted must expire.
     Certified,
 }
 
 impl GroupLease {
-    /// From entry `index` on nobody may act, up to `epoch`. The fence stands on `standby`, so that holders on the other plane
-    /// can take their seats. It waits for no seat: those of the backup prove nothing.
+    /// Fences the group up to `epoch`, from entry `index` on. The fence is placed on `standby`, so
+    /// that holders on the other plane can register. It waits for no holder, because registrations
+    /// from the backup prove nothing.
     pub fn restore(
         &mut self,
         standby: PlaneName,
@@ -35,13 +37,15 @@ impl GroupLease {
         self.asked.clear();
     }
 
-    /// Whether it stays closed until two people certify that the controllers from before a restore are off.
+    /// Returns whether the group stays fenced until two operators certify that the controllers from
+    /// before a restore are off.
     pub fn awaits_certificate(&self) -> bool {
         self.fence.as_ref().is_some_and(|fence| fence.restored == Some(RestoredFence::Uncertified))
     }
 
-    /// Two people have certified it, in entry `index`. The old controllers may have granted leases until just before, so the
-    /// fence and its wait begin again there. Holders that still run register again.
+    /// Records that certification, made in entry `index`. The old controllers may have granted
+    /// leases until just before, so the fence and its wait restart at that entry. Holders that are
+    /// still running must register again.
     pub fn certify_restore(&mut self, index: u64) {
         if let Some(fence) = &mut self.fence {
             (fence.index, fence.restored) = (index, Some(RestoredFence::Certified));

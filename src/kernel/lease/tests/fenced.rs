@@ -1,20 +1,21 @@
-//! Hosts that are cut off: which word of a device counts, and what people certify.
+//! Tests of fencing by devices and by the certification of operators.
 
 use super::*;
 
 #[test]
-fn a_devices_answer_counts_for_the_fence_and_the_request_that_it_answers() {
+fn device_confirmation_counts_only_for_its_own_fence_and_request() {
     let mut tenure = tenure();
     let (host, first, second) =
         (host("east-1"), Asked { index: 7, term: 1 }, Asked { index: 9, term: 2 });
     assert_eq!(tenure.fence(6), Ok(()));
     assert_eq!(tenure.ask_device(&host, 6, first), Ok(()));
-    // Another leader asks anew: what the one before it hears is nothing any more.
+    // A new leader repeats the request, which invalidates the response to the previous leader.
     assert_eq!(tenure.ask_device(&host, 6, second), Ok(()));
     assert_eq!(tenure.confirmed(&host, 6, first), Err(TenureError::NotAsked {}));
     let same_entry = Asked { term: 1, ..second };
     assert_eq!(tenure.confirmed(&host, 6, same_entry), Err(TenureError::NotAsked {}));
-    // The fence ends otherwise, and the plane is fenced again: what was asked before that counts for nothing.
+    // The fence ends by waiting, and the plane is fenced again. Requests for the old fence do not
+    // count for the new one.
     assert_eq!(tenure.fence_done(6, Proof::Waited), Ok(()));
     assert_eq!(tenure.activate(plane("east"), epoch(2)), Ok(()));
     assert_eq!(tenure.register(seat("agent-e", 2, "east"), alone("east-1"), 11), Ok(()));
@@ -26,7 +27,7 @@ fn a_devices_answer_counts_for_the_fence_and_the_request_that_it_answers() {
 }
 
 #[test]
-fn one_returns_and_the_hosts_of_the_others_are_cut_off_and_all_are_accounted_for() {
+fn returns_and_device_confirmations_together_complete_a_fence() {
     let mut tenure = tenure();
     let (one, two) = (seat("one", 7, "east"), seat("two", 8, "east"));
     assert_eq!(tenure.register(one.clone(), alone("east-2"), 4), Ok(()));
@@ -43,13 +44,13 @@ fn one_returns_and_the_hosts_of_the_others_are_cut_off_and_all_are_accounted_for
     assert_eq!(tenure.confirmed(&host("east-2"), 6, asked), Ok(()));
     assert_eq!(tenure.fence_done(6, Proof::Accounted), Ok(()));
     assert_eq!(tenure.activate(plane("west"), epoch(2)), Ok(()));
-    // What was cut off comes back: it has no seat, and takes one like anybody who is new.
+    // A holder that was cut off comes back and registers like a new one.
     let back = tenure.register(one, alone("east-2"), 9);
     assert_eq!(back, Ok(()));
 }
 
 #[test]
-fn people_speak_for_all_hosts_of_the_plane_and_for_this_fence() {
+fn certification_covers_all_hosts_but_only_the_named_fence() {
     let mut tenure = tenure();
     assert_eq!(tenure.register(seat("one", 7, "east"), alone("east-2"), 4), Ok(()));
     let none = tenure.may_be_certified(&plane("east"), None);

@@ -1,9 +1,9 @@
-//! Seats that are given back, and words that come late.
+//! Tests of registrations (seats): resignation, removal and delayed requests.
 
 use super::*;
 
 #[test]
-fn a_word_of_a_process_that_another_has_followed_takes_nobodys_seat() {
+fn late_registration_of_a_predecessor_is_refused() {
     let mut tenure = GroupLease::new(plane("east"), epoch(1), terms());
     let mut take = |run: u128, after: &[u128]| {
         let after = after.iter().map(|run| Run(*run)).collect();
@@ -18,13 +18,13 @@ fn a_word_of_a_process_that_another_has_followed_takes_nobodys_seat() {
     assert_eq!(take(3, &[2]), Ok(()), "the same once more");
     let seated = seat("agent-e", 3, "east");
     assert!(tenure.seats().keys().eq([&seated]) && tenure.buried().count() == 0);
-    // Of one of which nothing is known the newest that the log has is the newest.
+    // Between processes with no known succession, the last to register in the log wins.
     assert_eq!(tenure.register(seat("agent-e", 9, "east"), alone("east-1"), 6), Ok(()));
     assert_eq!(tenure.buried().count(), 1);
 }
 
 #[test]
-fn who_was_removed_and_is_waited_for_without_end_takes_its_seat_back_unless_another_has_followed() {
+fn removed_keep_holder_can_register_again_unless_superseded() {
     let again = Err(TenureError::Again {});
     for (keep, back) in [(true, Ok(())), (false, again.clone())] {
         let mut tenure = GroupLease::new(plane("east"), epoch(1), Terms { keep, ..terms() });
@@ -33,7 +33,8 @@ fn who_was_removed_and_is_waited_for_without_end_takes_its_seat_back_unless_anot
         assert_eq!(tenure.remove(&own.holder.name, 4), Ok(()));
         assert_eq!(tenure.register(own.clone(), alone("east-1"), 5), back, "keep: {keep}");
         assert_eq!(tenure.buried().count(), usize::from(!keep));
-        // A later process of its name, on another disk: what the first still says is late.
+        // Once a later process with the same name registers from another disk, the first one cannot
+        // come back.
         assert_eq!(tenure.register(seat("agent-e", 2, "east"), alone("east-2"), 6), Ok(()));
         assert_eq!(tenure.register(own, alone("east-1"), 7), again, "keep: {keep}");
         assert_eq!(tenure.buried().count(), 1);
@@ -41,11 +42,11 @@ fn who_was_removed_and_is_waited_for_without_end_takes_its_seat_back_unless_anot
 }
 
 #[test]
-fn so_many_that_were_followed_are_kept_and_no_more() {
+fn remembered_predecessors_are_limited() {
     let most = limits::RUNS_FOLLOWED as u128;
     for (own, late) in [(most - 1, Err(TenureError::Again {})), (most, Ok(()))] {
         let mut tenure = GroupLease::new(plane("east"), epoch(1), terms());
-        // The first followed 1000; the second followed the first and others.
+        // Process 0 succeeds process 1000. Process 2000 then succeeds process 0 and others.
         let first: SortedSet<Run> = [Run(1_000)].into();
         let mut take = |run, after: &SortedSet<Run>| {
             tenure.register(seat("agent-e", run, "east"), (host("east-1"), after), 5)
@@ -62,7 +63,7 @@ fn so_many_that_were_followed_are_kept_and_no_more() {
 }
 
 #[test]
-fn whoever_has_resigned_is_waited_for_by_no_fence_and_the_others_are() {
+fn fence_waits_for_every_holder_except_those_that_resigned() {
     let mut tenure = tenure();
     assert_eq!(
         tenure.resign(&holder("agent-e", 9)),
@@ -78,14 +79,14 @@ fn whoever_has_resigned_is_waited_for_by_no_fence_and_the_others_are() {
     assert_eq!(both.accounted(), Err(TenureError::Unaccounted { left: 1 }));
     assert_eq!(tenure.accounted(), Ok(()));
     assert_eq!(tenure.fence_done(7, Proof::Accounted), Ok(()));
-    // It says nothing of the plane that is opened next, nor of those who may act there.
+    // The resignation does not count for the next active plane or its holders.
     assert_eq!(tenure.activate(plane("west"), epoch(2)), Ok(()));
     let mut nobody = GroupLease::new(plane("east"), epoch(1), terms());
     assert_eq!(nobody.fence(3), Ok(()));
     assert_eq!(nobody.accounted(), Err(TenureError::Unaccounted { left: 0 }), "nobody resigned");
     assert_eq!(tenure.fence(9), Ok(()));
     assert_eq!(tenure.accounted(), Err(TenureError::Unaccounted { left: 1 }));
-    // While a fence stands it counts as a Return.
+    // During a fence, a resignation counts as a `Return`.
     let mut fenced = both;
     assert_eq!(fenced.resign(&holder("agent-x", 4)), Ok(()));
     assert_eq!(fenced.accounted(), Ok(()));

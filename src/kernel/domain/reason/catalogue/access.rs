@@ -1,4 +1,4 @@
-//! The reasons for tokens and logins.
+//! Reasons about tokens, client certificates and logins.
 
 use super::entry::{Entry, build, catalogue};
 

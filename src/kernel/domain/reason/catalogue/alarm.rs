@@ -1,4 +1,4 @@
-//! The reasons for alarms, their receivers, and checks that cannot run.
+//! Reasons about alarms, their receivers, and health checks that cannot run.
 
 use super::entry::{Entry, build, catalogue};
 

@@ -1,4 +1,4 @@
-//! The reasons for approval requests.
+//! Reasons about approval requests.
 
 use super::entry::{Entry, build, catalogue};
 

@@ -1,4 +1,4 @@
-//! What the comparison of the planes finds, whether a switchover would help, and capacity.
+//! Reasons from the plane comparison: findings, capacity, and whether a switchover would help.
 
 use super::entry::{Entry, build, catalogue};
 

@@ -1,4 +1,4 @@
-//! The reasons for drills and their schedules.
+//! Reasons about drills and their schedules.
 
 use super::entry::{Entry, build, catalogue};
 

@@ -1,19 +1,18 @@
-//! One entry of the catalogue, and the macro that declares entries.
+//! The type of a catalogue entry, and the macro that declares entries.
 
 use smol_str::SmolStr;
 
 use crate::kernel::domain::{Field, Reason};
 
-/// A kind of reason.
+/// The definition of one kind of reason.
 #[derive(Debug)]
 pub struct Entry {
-    /// The name in the state and in the API.
+    /// The name of the kind in the replicated state and the API.
     pub kind: &'static str,
-    /// The names of its fields.
     pub fields: &'static [&'static str],
     /// The template of the sentence that rulesets below 9 store. It must never change.
     pub legacy: &'static str,
-    /// The template of the text shown to people.
+    /// The template of the text that users see.
     pub wording: &'static str,
 }
 
@@ -22,8 +21,8 @@ pub(super) fn build(kind: &'static str, fields: &[(&'static str, &dyn Field)]) -
     Reason::of_kind(SmolStr::new_static(kind), fields.collect())
 }
 
-/// Declares kinds, sorted by name, and a constructor for each: `kind(fields) = "legacy sentence" => "wording";`.
-/// Without a wording, people see the legacy sentence.
+/// Declares kinds and a constructor for each, as `kind(fields) = "legacy sentence" => "wording";`.
+/// The entries must be sorted by name. The wording defaults to the legacy sentence.
 macro_rules! catalogue {
     (@wording $legacy:literal) => { $legacy };
     (@wording $legacy:literal $wording:literal) => { $wording };

@@ -1,4 +1,4 @@
-//! The reasons for evacuations.
+//! Reasons about evacuations.
 
 use super::entry::{Entry, build, catalogue};
 

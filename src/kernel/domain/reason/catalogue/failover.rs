@@ -1,4 +1,4 @@
-//! The reasons for failover and failback alarms.
+//! Reasons for failover and failback alarms.
 
 use super::entry::{Entry, build, catalogue};
 

@@ -1,4 +1,4 @@
-//! The reasons for freezes and drains.
+//! Reasons about freezes and excluded (drained) planes.
 
 use super::entry::{Entry, build, catalogue};
 

@@ -1,4 +1,4 @@
-//! The reasons for gateways and their epochs.
+//! Reasons about gateways and their epochs.
 
 use super::entry::{Entry, build, catalogue};
 

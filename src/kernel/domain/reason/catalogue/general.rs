@@ -1,4 +1,4 @@
-//! The reasons for several capabilities.
+//! Reasons that several capabilities share.
 
 use super::entry::{Entry, build, catalogue};
 

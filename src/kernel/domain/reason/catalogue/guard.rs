@@ -1,4 +1,5 @@
-//! The reasons for guards: the health of a plane, rules and holds.
+//! Reasons that hold back an automatic switchover: plane health, safety rules and the conditions
+//! (guards) of the policy.
 
 use super::entry::{Entry, build, catalogue};
 

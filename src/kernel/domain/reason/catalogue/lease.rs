@@ -1,4 +1,4 @@
-//! The reasons for leases, agents and fencing.
+//! Reasons about leases, agents and fencing.
 
 use super::entry::{Entry, build, catalogue};
 

@@ -1,4 +1,4 @@
-//! The reasons for controllers and observers.
+//! Reasons about controllers and observers.
 
 use super::entry::{Entry, build, catalogue};
 

@@ -1,6 +1,8 @@
-//! Every kind of reason, with its fields, its text and a constructor. Each capability has one file.
+//! The catalogue of reason kinds, each with its fields, text and constructor. There is one file per
+//! capability.
 //!
-//! To reword a kind, add `=> "new text"` to its entry. Names, fields and legacy sentences are part of the stored format.
+//! To reword a kind, add `=> "new text"` to its entry. Names, fields and legacy sentences are part
+//! of the stored format.
 
 mod access;
 mod alarm;
@@ -83,7 +85,7 @@ pub(super) const FILES: &[&[Entry]] = &[
     upgrade::ENTRIES,
 ];
 
-/// The entry of `kind`, if this version knows it.
+/// Returns the entry for `kind`, or `None` if this version does not know it.
 pub fn find(kind: &str) -> Option<&'static Entry> {
     FILES.iter().find_map(|file| file.get(file.binary_search_by_key(&kind, |it| it.kind).ok()?))
 }

@@ -1,4 +1,4 @@
-//! What failed checks saw, and the loss of a site.
+//! Reasons about outages: the results of failed checks, and the loss of a site.
 
 use super::entry::{Entry, build, catalogue};
 

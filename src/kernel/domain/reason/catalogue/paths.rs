@@ -1,4 +1,4 @@
-//! The reasons about the paths by which users reach a plane: verification and readiness.
+//! Reasons about the paths by which users reach a plane, for verification and readiness.
 
 use super::entry::{Entry, build, catalogue};
 

@@ -1,4 +1,4 @@
-//! The reasons for asking the observers about a group, and the changes of their verdicts.
+//! Reasons for starting a confirmation round, and for changes of verdicts.
 
 use super::entry::{Entry, build, catalogue};
 

@@ -1,4 +1,4 @@
-//! The reasons for refused commands.
+//! Reasons for refusing a command.
 
 use super::entry::{Entry, build, catalogue};
 

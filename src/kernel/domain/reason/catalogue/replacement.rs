@@ -1,4 +1,4 @@
-//! The reasons for replacements and moves of controllers.
+//! Reasons about replacing a controller or changing its address.
 
 use super::entry::{Entry, build, catalogue};
 

@@ -1,4 +1,4 @@
-//! The reasons for backups and restores.
+//! Reasons about backups and restores.
 
 use super::entry::{Entry, build, catalogue};
 

@@ -1,4 +1,4 @@
-//! The reasons for configuration changes.
+//! Reasons about configuration changes.
 
 use super::entry::{Entry, build, catalogue};
 

@@ -1,4 +1,4 @@
-//! The reasons for gradual shifts.
+//! Reasons about gradual shifts.
 
 use super::entry::{Entry, build, catalogue};
 

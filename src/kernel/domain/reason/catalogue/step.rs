@@ -1,4 +1,4 @@
-//! The reasons for the leader's notes on the steps of a switchover.
+//! Reasons that the leader records for the steps of a switchover.
 
 use super::entry::{Entry, build, catalogue};
 

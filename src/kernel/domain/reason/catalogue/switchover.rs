@@ -1,4 +1,4 @@
-//! The reasons for switchover records and events.
+//! Reasons for switchover records and events.
 
 use super::entry::{Entry, build, catalogue};
 

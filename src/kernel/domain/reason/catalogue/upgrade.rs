@@ -1,4 +1,4 @@
-//! The reasons for upgrades.
+//! Reasons about upgrades.
 
 use super::entry::{Entry, build, catalogue};
 

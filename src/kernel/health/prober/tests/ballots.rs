@@ -1,9 +1,9 @@
-//! What a ballot rests on.
+//! Tests of which probes count for a health vote (ballot) and for isolation.
 
 use super::*;
 
 #[test]
-fn a_ballot_rests_on_probes_begun_after_the_question_was_seen() {
+fn vote_counts_only_probes_started_after_the_round_was_seen() {
     let mut world = shop();
     world.run(ms(5000));
     world.fail("east.shop", ProbeFault::Refused);
@@ -19,9 +19,10 @@ fn a_ballot_rests_on_probes_begun_after_the_question_was_seen() {
     assert_eq!(world.prober.ballot(&name("other"), seen), None);
 }
 
-/// One target may speak for hundreds of services: what is no news to anybody is not looked at for each of them.
+/// One target can serve hundreds of services. `no_news_since` lets the caller skip re-evaluating
+/// their votes when nothing has changed.
 #[test]
-fn a_result_that_repeats_the_one_before_is_news_to_later_questions_alone() {
+fn repeated_result_leaves_votes_in_earlier_rounds_unchanged() {
     let mut world = shop();
     world.run(ms(5000));
     let next = |world: &mut World| {
@@ -36,7 +37,7 @@ fn a_result_that_repeats_the_one_before_is_news_to_later_questions_alone() {
 }
 
 #[test]
-fn a_result_against_the_report_makes_the_ballot_unknown() {
+fn vote_is_unknown_if_latest_result_contradicts_the_report() {
     let mut world = shop();
     world.run(ms(5000));
     world.fail("east.shop", ProbeFault::Refused);
@@ -50,7 +51,7 @@ fn a_result_against_the_report_makes_the_ballot_unknown() {
 }
 
 #[test]
-fn an_observer_is_isolated_when_no_reference_answers_since() {
+fn observer_is_isolated_when_all_reference_probes_fail() {
     let mut world = World::new(&[]);
     assert_eq!(world.prober.isolated(None), Some(false), "nothing to reach");
     assert_eq!(world.prober.next_due(), Moment::NEVER);

@@ -1,8 +1,8 @@
-//! A question finds probes under way that began before it.
+//! Tests of confirmation rounds that begin while a probe is already in flight.
 
 use super::*;
 
-/// Lets time pass until a probe of the east plane begins, which is not answered.
+/// Advances time until a probe of the east plane starts, and leaves that probe in flight.
 fn hanging(world: &mut World) -> (ProbeOrder, Moment) {
     loop {
         world.now = world.now.max(world.prober.next_due());
@@ -14,7 +14,8 @@ fn hanging(world: &mut World) -> (ProbeOrder, Moment) {
     }
 }
 
-/// The orders that come until then, each with its time; nothing is answered.
+/// Advances time to `until`, and returns the probes of the east plane with their start times. No
+/// probe is completed.
 fn orders(world: &mut World, until: Moment) -> Vec<(ProbeOrder, Moment)> {
     let mut all = Vec::new();
     while world.prober.next_due() <= until {
@@ -30,7 +31,7 @@ fn orders(world: &mut World, until: Moment) -> Vec<(ProbeOrder, Moment)> {
 }
 
 #[test]
-fn a_question_is_answered_by_a_fresh_probe_beside_the_one_that_hangs() {
+fn confirmation_round_starts_a_new_probe_alongside_a_hanging_one() {
     let mut world = shop();
     world.run(ms(5000));
     let (old, began) = hanging(&mut world);
@@ -39,12 +40,12 @@ fn a_question_is_answered_by_a_fresh_probe_beside_the_one_that_hangs() {
     world.prober.question(asked, &[name("shop")].into());
     let fresh = orders(&mut world, asked + Duration::from_millis(100));
     assert_eq!(fresh.iter().map(|(_, at)| *at).collect::<Vec<_>>(), [asked], "at once, and one");
-    // One more question finds one beside it, and begins none.
+    // A second round starts no probe, because two are already in flight.
     world.now = world.now + Duration::from_millis(150);
     world.prober.question(world.now, &[name("shop")].into());
     let until = world.now + Duration::from_millis(50);
     assert_eq!(orders(&mut world, until).len(), 0);
-    // The old one says what it has to say, and does not answer the question; the fresh one does.
+    // Only the new probe counts for the vote, even though the old one finishes first.
     world.answer(&old, began);
     assert_eq!(&world.ballot("shop", asked)[..1], "?");
     world.answer(&fresh[0].0, asked);
@@ -52,7 +53,7 @@ fn a_question_is_answered_by_a_fresh_probe_beside_the_one_that_hangs() {
 }
 
 #[test]
-fn the_older_probe_has_nothing_to_add_when_the_fresh_one_ended_first() {
+fn older_probe_is_ignored_if_the_newer_one_finishes_first() {
     let mut world = shop();
     world.run(ms(5000));
     let (old, began) = hanging(&mut world);
@@ -67,7 +68,7 @@ fn the_older_probe_has_nothing_to_add_when_the_fresh_one_ended_first() {
 }
 
 #[test]
-fn a_fresh_probe_keeps_the_fast_interval_and_a_hint_starts_none() {
+fn parallel_probe_respects_fast_interval_and_hints_start_none() {
     let mut world = shop();
     world.run(ms(5000));
     let (_, began) = hanging(&mut world);

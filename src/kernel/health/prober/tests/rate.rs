@@ -1,10 +1,11 @@
-//! How many probes are started, whatever happens.
+//! Tests of the upper bound on the probe rate.
 
 use super::super::super::{limits, probe_rate};
 use super::*;
 use crate::kernel::domain::TlsProbe;
 
-/// A few services, some of whose checks are equal but for their thresholds or their intervals.
+/// Returns services whose checks include duplicates, and some that differ only in thresholds or
+/// intervals.
 fn services() -> SortedMap<ServiceName, Service> {
     let slower = Check { interval: 3 * SECOND, fast_interval: SECOND, ..check("mail") };
     let stricter = Check { fall: 1, ..check("shop") };
@@ -19,18 +20,19 @@ fn services() -> SortedMap<ServiceName, Service> {
 }
 
 #[test]
-fn equal_checks_count_once_and_other_thresholds_make_another_probe() {
+fn rate_counts_equal_checks_once_unless_thresholds_differ() {
     let rate = |services: &SortedMap<ServiceName, Service>, references: &[Endpoint]| {
         probe_rate(&planes(), services, references, SECOND)
     };
-    // On two planes: shop five times a second, twice for its thresholds; mail and archive once.
+    // Per plane: `shop` at five probes a second for each of its two sets of thresholds, and `mail`
+    // and `archive` at one each.
     assert_eq!(rate(&services(), &[]), 2 * (5 + 5 + 1 + 1));
     assert_eq!(rate(&services(), &[endpoint("far"), endpoint("far")]), 24 + 5);
     assert_eq!(rate(&SortedMap::new(), &[]), 0);
 }
 
 #[test]
-fn what_a_kind_demands_makes_another_probe() {
+fn checks_with_different_expectations_are_probed_separately() {
     let tls = |days: u32| {
         let mut check = check("shop");
         for target in check.targets.values_mut() {
@@ -48,7 +50,7 @@ fn what_a_kind_demands_makes_another_probe() {
 }
 
 #[test]
-fn however_bad_it_is_no_second_has_more_probes_than_were_reckoned_with() {
+fn worst_case_probe_rate_stays_within_the_estimate() {
     let references = [endpoint("far")];
     let most = probe_rate(&planes(), &services(), &references, SECOND);
     let mut prober = Prober::new(3);
@@ -58,7 +60,7 @@ fn however_bad_it_is_no_second_has_more_probes_than_were_reckoned_with() {
     let mut now = Moment::ZERO;
     for step in 0..20_000_u64 {
         now = ms(step);
-        // Hints without end, and every other probe fails.
+        // Request probes constantly, and fail every second one.
         prober.hasten(now, &all);
         prober.question(now, &all);
         while let Some(order) = prober.poll(now) {
@@ -73,7 +75,8 @@ fn however_bad_it_is_no_second_has_more_probes_than_were_reckoned_with() {
         let end = from + SECOND;
         u64::try_from(starts.iter().filter(|at| (from..end).contains(at)).count()).expect("few")
     };
-    // Jitter makes an interval shorter by a tenth: for each target one probe more may fall into a second.
+    // Jitter can shorten an interval by a tenth, and each target may fit one extra probe into a
+    // given second.
     let targets = u64::try_from(prober.targets.len()).expect("few");
     let bound = most + most / (limits::JITTER_PART - 1) + targets;
     let busiest = (0..19).map(|second| in_second(ms(second * 1000))).max().expect("some");

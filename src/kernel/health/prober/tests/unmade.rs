@@ -1,4 +1,4 @@
-//! Checks that cannot be made for a while.
+//! Tests of checks whose probes cannot run for a while.
 
 use super::*;
 
@@ -6,14 +6,14 @@ fn out_of_sockets() -> ProbeFault {
     ProbeFault::NotProbed("out of sockets".to_owned())
 }
 
-/// The checks that cannot be made now: by service, plane and check.
+/// Lists the checks that currently cannot run, as "service plane check".
 fn unmade(world: &World, most: usize) -> Vec<String> {
     let all = world.prober.unmade(world.now, most).into_iter();
     all.map(|(service, plane, check, _)| format!("{service} {plane} {check}")).collect()
 }
 
 #[test]
-fn a_check_that_cannot_be_made_is_unknown_after_a_while_and_known_again_soon() {
+fn check_that_cannot_run_becomes_unknown_and_recovers() {
     let mut world = shop();
     world.run(ms(3000));
     world.fail("east.shop", out_of_sockets());
@@ -37,7 +37,7 @@ fn a_check_that_cannot_be_made_is_unknown_after_a_while_and_known_again_soon() {
 }
 
 #[test]
-fn what_was_down_is_unknown_too_when_nobody_can_look() {
+fn down_check_becomes_unknown_when_probes_cannot_run() {
     let mut world = shop();
     world.fail("east.shop", ProbeFault::Refused);
     world.run(ms(5000));
@@ -49,7 +49,7 @@ fn what_was_down_is_unknown_too_when_nobody_can_look() {
 }
 
 #[test]
-fn a_check_that_is_seldom_made_is_not_unknown_for_one_probe() {
+fn infrequent_check_needs_several_missed_probes_to_become_unknown() {
     let mut seldom = check("shop");
     seldom.interval = Duration::from_secs(30);
     let mut world = World::new(&[("shop", service(&[("web", seldom)], Require::All))]);
@@ -62,7 +62,7 @@ fn a_check_that_is_seldom_made_is_not_unknown_for_one_probe() {
 }
 
 #[test]
-fn a_check_whose_probes_never_end_is_unknown_too() {
+fn check_whose_probes_hang_becomes_unknown() {
     let mut world = shop();
     world.run(ms(3000));
     let mut changes = Changes::default();
@@ -76,7 +76,7 @@ fn a_check_whose_probes_never_end_is_unknown_too() {
 }
 
 #[test]
-fn who_was_cut_off_stays_so_while_references_cannot_be_tried() {
+fn observer_stays_isolated_while_reference_probes_cannot_run() {
     let mut world = World::new(&[]);
     world.configure(&[], &[endpoint("r1")]);
     world.fail("r1", ProbeFault::TimedOut);
@@ -89,7 +89,7 @@ fn who_was_cut_off_stays_so_while_references_cannot_be_tried() {
 }
 
 #[test]
-fn so_many_checks_that_cannot_be_made_are_told_and_no_more() {
+fn list_of_checks_that_cannot_run_respects_its_limit() {
     let checks: Vec<(String, Check)> =
         (0..4).map(|n| (format!("c{n}"), check(&format!("h{n}")))).collect();
     let checks: Vec<(&str, Check)> =

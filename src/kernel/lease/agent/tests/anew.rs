@@ -1,14 +1,15 @@
-//! A lease that begins while the agent runs: what there was before knows nothing of it.
+//! Tests of a new lease that begins while the agent is running. A service that was started earlier
+//! knows nothing of that lease.
 
 use super::*;
 
 #[test]
-fn what_others_started_while_there_was_no_lease_is_stopped_before_a_seat_is_taken() {
+fn agent_runs_the_fence_hook_before_registering_for_a_new_lease() {
     let mut bench = Bench::acting();
     bench.fence();
     bench.follow();
     bench.hook(HookKind::Deactivate, true);
-    // The group is shared, and its services are started by somebody else.
+    // The group becomes shared, and something other than the agent starts its services.
     bench.put(AgentInput::Followed(SortedMap::new()));
     bench.pass(2_000);
     assert_eq!(bench.running, None);
@@ -20,7 +21,7 @@ fn what_others_started_while_there_was_no_lease_is_stopped_before_a_seat_is_take
     bench.hook(HookKind::Fence, true);
     bench.hook(HookKind::Activate, true);
     assert_eq!(bench.tenure.acting(&plane("east"), epoch(60)), (1, 1));
-    // One lease follows another while it hears nothing: the same.
+    // The same applies if a new lease replaces the old one, and the agent sees no table in between.
     bench.fence();
     bench.follow();
     bench.hook(HookKind::Deactivate, true);

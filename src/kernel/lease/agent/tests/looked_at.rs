@@ -1,4 +1,4 @@
-//! What acts is looked at, and a watchdog is set while renewals are granted.
+//! Tests of the agent's `check` hook, watchdog and readiness.
 
 use super::*;
 use crate::kernel::lease::Renewal;
@@ -8,7 +8,7 @@ fn checks(stops: bool) -> impl FnOnce(Agent) -> Agent {
 }
 
 #[test]
-fn what_acts_is_looked_at_every_so_often_and_what_fails_is_told_and_acts_on() {
+fn failed_periodic_check_is_reported_while_the_service_keeps_running() {
     let mut bench = Bench::acting_with(checks(false));
     assert_eq!((bench.agent.is_well(&shop()), bench.running), (None, None), "it has just begun");
     bench.pass(1_000);
@@ -22,13 +22,13 @@ fn what_acts_is_looked_at_every_so_often_and_what_fails_is_told_and_acts_on() {
     assert_eq!(bench.unwell(), None);
     bench.hook(HookKind::Check, false);
     assert!(bench.acts() && bench.agent.is_well(&shop()) == Some(false));
-    // The controllers hear it, and that it acts on.
+    // The controllers learn that the service is unhealthy and still running.
     assert_eq!(bench.unwell(), Some(false));
     assert_eq!(bench.tenure.acting(&plane("east"), epoch(1)), (1, 1));
     bench.pass(1_000);
     bench.hook(HookKind::Check, true);
     assert_eq!((bench.agent.is_well(&shop()), bench.unwell()), (Some(true), None));
-    // One that takes longer has failed.
+    // A check that exceeds its interval is killed and counts as failed.
     bench.pass(1_999);
     assert_eq!(bench.kills, 0);
     bench.pass(1);
@@ -36,7 +36,7 @@ fn what_acts_is_looked_at_every_so_often_and_what_fails_is_told_and_acts_on() {
 }
 
 #[test]
-fn where_the_file_says_so_what_fails_is_stopped_and_acts_again_at_a_newer_epoch_only() {
+fn failed_check_stops_the_service_until_a_newer_epoch_if_configured() {
     let mut bench = Bench::acting_with(checks(true));
     bench.pass(1_000);
     bench.hook(HookKind::Check, true);
@@ -50,10 +50,10 @@ fn where_the_file_says_so_what_fails_is_stopped_and_acts_again_at_a_newer_epoch_
     assert!(bench.running.is_none() && !bench.acts() && bench.agent.is_well(&shop()).is_none());
     assert_eq!(bench.unwell(), Some(true));
     assert_eq!(bench.tenure.acting(&plane("east"), epoch(1)), (1, 0));
-    // What it said before comes late, and once more.
+    // A delayed duplicate of the earlier start report is ignored.
     assert_eq!(bench.tenure.started(&seat(), epoch(1)), Ok(()));
     assert_eq!(bench.tenure.acting(&plane("east"), epoch(1)), (1, 0));
-    // It is there, and answers a fence.
+    // The agent is still registered, and confirms a fence.
     let fence = bench.fence();
     bench.follow();
     assert_eq!(bench.tenure.fence_done(fence, Proof::Accounted), Ok(()));
@@ -65,7 +65,7 @@ fn where_the_file_says_so_what_fails_is_stopped_and_acts_again_at_a_newer_epoch_
 }
 
 #[test]
-fn who_is_given_another_seat_says_anew_that_its_service_is_not_well() {
+fn unhealthy_report_is_resent_after_a_new_registration() {
     let mut bench = Bench::acting_with(checks(true));
     bench.pass(1_000);
     bench.reached = false;
@@ -93,7 +93,7 @@ fn who_is_given_another_seat_says_anew_that_its_service_is_not_well() {
 }
 
 #[test]
-fn a_fence_does_not_wait_for_a_check() {
+fn fence_kills_a_running_check() {
     let mut bench = Bench::acting_with(checks(true));
     bench.pass(1_000);
     assert!(matches!(bench.running, Some((HookKind::Check, ..))));
@@ -105,13 +105,13 @@ fn a_fence_does_not_wait_for_a_check() {
     assert_eq!(bench.tenure.accounted(), Ok(()));
 }
 
-/// Of a lease of 5 s, which is stopped within 1 s.
+/// Adds a watchdog with `timeout` in milliseconds. The lease lasts 5 s, with a stop time of 1 s.
 fn watchdog(timeout: u64) -> impl FnOnce(Agent) -> Agent {
     move |agent| agent.with_watchdog(ms(timeout))
 }
 
 #[test]
-fn a_watchdog_is_set_before_anything_is_started_and_then_by_granted_renewals_alone() {
+fn watchdog_is_armed_before_start_and_petted_only_on_grants() {
     let mut bench = Bench::with(watchdog(4_500));
     bench.hook(HookKind::Fence, true);
     assert_eq!(bench.pets, []);
@@ -121,7 +121,8 @@ fn a_watchdog_is_set_before_anything_is_started_and_then_by_granted_renewals_alo
     bench.hook(HookKind::Activate, true);
     bench.pass(5_000);
     assert_eq!(bench.pets.len(), 11, "with every renewal");
-    // Who hears nothing sets it no more: the host is reset before the lease ends, or what runs has stopped before.
+    // Without grants, the agent stops petting. Either the service stops first, or the host is reset
+    // before the lease ends.
     let sent = bench.pets[10];
     bench.reached = false;
     bench.pass(4_100);
@@ -133,7 +134,7 @@ fn a_watchdog_is_set_before_anything_is_started_and_then_by_granted_renewals_alo
     bench.pass(600);
     bench.hook(HookKind::Fence, true);
     assert_eq!(bench.disarmed, 1);
-    // The next start sets it anew.
+    // The next start arms the watchdog again.
     bench.reached = true;
     bench.follow();
     bench.pass(1_100);
@@ -145,14 +146,15 @@ fn a_watchdog_is_set_before_anything_is_started_and_then_by_granted_renewals_alo
 }
 
 #[test]
-fn nothing_is_started_that_the_watchdog_would_outlast() {
+fn service_does_not_start_if_watchdog_timeout_outlasts_the_lease() {
     let mut bench = Bench::with(watchdog(4_600));
     bench.hook(HookKind::Fence, true);
     bench.follow();
     bench.hook(HookKind::Activate, false);
     bench.hook(HookKind::Fence, true);
     bench.reached = false;
-    // The lease that it has ends in 4,400 ms, before the host were reset: it is started by the next one.
+    // The current lease ends in 4,400 ms, before the watchdog would reset the host. The start
+    // therefore waits for the next grant.
     bench.pass(600);
     assert_eq!(bench.running, None);
     bench.reached = true;
@@ -162,7 +164,7 @@ fn nothing_is_started_that_the_watchdog_would_outlast() {
 }
 
 #[test]
-fn a_watchdog_watches_only_what_it_leaves_the_time_to_stop_and_does_not_outlast() {
+fn watchdog_applies_only_if_its_timeout_falls_within_the_stop_period() {
     for (timeout, fits) in [(4_000, false), (4_001, true), (4_999, true), (5_000, false)] {
         let bench = Bench::acting_with(watchdog(timeout));
         assert_eq!(bench.agent.is_watched(&shop()), Some(fits), "{timeout}");
@@ -172,7 +174,7 @@ fn a_watchdog_watches_only_what_it_leaves_the_time_to_stop_and_does_not_outlast(
 }
 
 #[test]
-fn an_agent_is_ready_where_its_service_is_well_or_would_be_started() {
+fn agent_is_ready_if_its_service_is_healthy_or_could_start() {
     let ready = |bench: &Bench| bench.agent.readiness(&shop(), bench.now).expect("it is held");
     let mut bench = Bench::with(checks(true));
     assert_eq!(ready(&bench), Err("no controller has sent it this group"));
@@ -192,7 +194,7 @@ fn an_agent_is_ready_where_its_service_is_well_or_would_be_started() {
     bench.hook(HookKind::Deactivate, true);
     bench.pass(9_000);
     assert_eq!(ready(&bench), Err("its check failed, and it was stopped"));
-    // Another plane acts: here it would be started, as long as somebody answers.
+    // On standby, the agent is ready as long as a controller responds.
     let fence = bench.fence();
     bench.follow();
     bench.pass(60_000);
@@ -210,7 +212,7 @@ fn an_agent_is_ready_where_its_service_is_well_or_would_be_started() {
 }
 
 #[test]
-fn who_may_act_and_is_granted_nothing_is_not_ready() {
+fn active_agent_without_a_grant_is_not_ready() {
     let mut bench = Bench::acting();
     bench.reached = false;
     bench.pass(4_100);
