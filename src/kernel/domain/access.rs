@@ -1,4 +1,4 @@
-//! Who may do what: roles of clients, and how far a role reaches.
+//! The roles of clients, and their scope.
 
 use std::fmt;
 use std::str::FromStr;
@@ -9,28 +9,28 @@ use super::{GroupName, PrincipalName};
 use crate::kernel::domain::sorted::SortedSet;
 use crate::kernel::schema::JsonSchema;
 
-/// What a client may do.
+/// The role of a client, which determines its permissions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum AccessRole {
-    /// Read everything but tokens, and run dry runs.
+    /// May read everything except tokens, and run dry runs.
     Viewer,
-    /// Follow the routes, and tell what a gateway sees.
+    /// May follow the routes and send gateway reports.
     Gateway,
-    /// What a viewer may; switch, freeze, drain.
+    /// Has a viewer's permissions, and may switch, freeze and drain.
     Operator,
-    /// Everything: the configuration and tokens, too.
+    /// May do everything, including changes to the configuration and tokens.
     Admin,
-    /// What a viewer may; request approval of a planned switch. Since ruleset 11.
+    /// Has a viewer's permissions, and may request approval of a planned switch. Since ruleset 11.
     Proposer,
 }
 
 impl AccessRole {
-    /// Every role, the least first.
+    /// All roles, the least privileged first.
     pub const ALL: [Self; 5] =
         [Self::Viewer, Self::Proposer, Self::Gateway, Self::Operator, Self::Admin];
 
-    /// Its name.
+    /// Returns the role's name.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Viewer => "viewer",
@@ -48,7 +48,7 @@ impl fmt::Display for AccessRole {
     }
 }
 
-/// No role has this name.
+/// The error for an unknown role name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("`{0}` is not a role: write viewer, proposer, gateway, operator or admin")]
 pub struct NoSuchRole(pub String);
@@ -62,20 +62,19 @@ impl FromStr for AccessRole {
     }
 }
 
-/// A client that was let in.
+/// An authenticated client.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Principal {
-    /// Who: stands in every record that it makes.
+    /// The client's name, which appears in every record that it causes.
     pub name: PrincipalName,
-    /// What it may do.
     pub role: AccessRole,
-    /// The groups that it may act on; all when empty.
+    /// The groups that the client may operate on. Empty means all.
     #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
     pub groups: SortedSet<GroupName>,
 }
 
 impl Principal {
-    /// Whether it may act on this group, as far as its scope goes.
+    /// Returns whether the group is within the client's scope.
     pub fn reaches(&self, group: &GroupName) -> bool {
         self.groups.is_empty() || self.groups.contains(group)
     }

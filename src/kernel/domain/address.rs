@@ -1,4 +1,4 @@
-//! Where a process of the cluster is reached.
+//! The network address of a process of the cluster.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -8,8 +8,8 @@ use biplane_wire::{Data, Decode, Encode, Sink, impl_serde};
 use super::Endpoint;
 use crate::kernel::schema::JsonSchema;
 
-/// An IP address or a DNS name, and a port. A name is looked up for each new connection, so that a process may come back at another
-/// address.
+/// An IP address or a DNS name, and a port. A name is looked up for each new connection, so that a
+/// process may come back at another address.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Decode, JsonSchema)]
 #[serde(try_from = "String")]
 #[schemars(with = "String")]
@@ -21,7 +21,7 @@ pub enum Address {
 }
 
 impl Address {
-    /// The IP address and the port, if it is no name.
+    /// Returns the socket address, or `None` for a DNS name.
     pub const fn socket(&self) -> Option<SocketAddr> {
         match self {
             Self::Socket(address) => Some(*address),
@@ -29,12 +29,11 @@ impl Address {
         }
     }
 
-    /// Whether it has to be looked up.
+    /// Returns whether this is a DNS name, which must be resolved.
     pub const fn is_named(&self) -> bool {
         matches!(self, Self::Named(_))
     }
 
-    /// The port.
     pub const fn port(&self) -> u16 {
         match self {
             Self::Socket(address) => address.port(),
@@ -42,7 +41,7 @@ impl Address {
         }
     }
 
-    /// As what is probed.
+    /// Converts the address to an `Endpoint`, as health checks use it.
     pub fn endpoint(&self) -> Endpoint {
         match self {
             Self::Socket(address) => {
@@ -90,7 +89,7 @@ impl TryFrom<String> for Address {
         };
         let endpoint = Endpoint::try_from(text.clone()).map_err(|_| wrong())?;
         let host = endpoint.host.to_ascii_lowercase();
-        // 192.0.2.256 is no name, and no address either.
+        // Reject text such as 192.0.2.256, which is neither a name nor an address.
         let last = host.rsplit('.').find(|label| !label.is_empty()).unwrap_or_default();
         let number = last.bytes().all(|byte| byte.is_ascii_digit());
         if number || host.contains(':') {
@@ -109,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn an_ip_address_is_written_as_versions_before_names_wrote_it() {
+    fn ip_address_serialises_like_socket_addr() {
         for text in ["192.0.2.1:7410", "[2001:db8::1]:7410", "[fe80::1%2]:7410", "0.0.0.0:0"] {
             let socket: SocketAddr = text.parse().expect("an address");
             let address = read(text).expect("an address");
@@ -121,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_keeps_its_port_and_loses_its_capitals() {
+    fn dns_name_is_lowercased_and_invalid_addresses_are_refused() {
         let address = read("Biplane-1.Control.example:7410").expect("a name");
         assert_eq!(address.to_string(), "biplane-1.control.example:7410");
         assert!(address.is_named() && address.port() == 7410);

@@ -1,8 +1,9 @@
-//! What was made for JSON (fields that may be missing), inside a format that knows no names: as JSON text.
+//! Encodes a value as JSON text inside a format without field names. This is needed for types that
+//! omit fields when serialised.
 
 use biplane_wire::{Data, Decode, Decoded, Encode, Sink, Source, json};
 
-/// For `#[serde(with)]`.
+/// Encodes `value` as a JSON string. For `#[serde(with)]`.
 pub fn encode(value: &impl Encode, to: Sink<'_>) {
     match json::to_string(value) {
         Ok(text) => to(Data::Text(&text)),
@@ -10,7 +11,7 @@ pub fn encode(value: &impl Encode, to: Sink<'_>) {
     }
 }
 
-/// For `#[serde(with)]`.
+/// Decodes a value from a JSON string. For `#[serde(with)]`.
 pub fn decode<T: Decode>(from: &mut dyn Source) -> Decoded<T> {
     from.parse("a string", json::from_str)
 }

@@ -1,6 +1,6 @@
-//! Bytes as text.
+//! Base64 encoding.
 
-/// Base64 with padding (RFC 4648, section 4).
+/// Encodes `bytes` as Base64 with padding (RFC 4648, section 4).
 pub fn base64(bytes: &[u8]) -> String {
     const SIGNS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
     let mut text = String::with_capacity(bytes.len().div_ceil(3) * 4);
@@ -20,7 +20,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn base64_is_as_the_standard_has_it() {
+    fn base64_matches_known_encodings() {
         for (text, coded) in [
             ("", ""),
             ("f", "Zg=="),

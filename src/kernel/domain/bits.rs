@@ -1,16 +1,17 @@
 //! Small functions on bits and bytes that several layers need.
 
-/// What SplitMix64 adds to its state for each number.
+/// Increment that SplitMix64 adds to its state for each number.
 const SPLITMIX_STEP: u64 = 0x9e37_79b9_7f4a_7c15;
 
-/// The finaliser of SplitMix64 (Steele, Lea and Flood, 2014). Every input bit affects every output bit.
+/// The finaliser of SplitMix64 (Steele, Lea and Flood, 2014). Every input bit affects every output
+/// bit.
 pub const fn mix(z: u64) -> u64 {
     let z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     let z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
     z ^ (z >> 31)
 }
 
-/// The number that SplitMix64 yields from `state`.
+/// Returns the number that SplitMix64 yields from `state`.
 pub const fn splitmix(state: u64) -> u64 {
     mix(state.wrapping_add(SPLITMIX_STEP))
 }
@@ -22,9 +23,9 @@ pub const fn next_splitmix(state: &mut u64) -> u64 {
     number
 }
 
-/// Two lowercase hexadecimal digits for each byte.
+/// Returns two lowercase hexadecimal digits for each byte.
 pub fn hex(bytes: &[u8]) -> String {
-    // Each applied entry needs one of these: the formatting machinery is too slow.
+    // This runs for every applied entry, and `format!` is too slow for that.
     let mut text = String::with_capacity(2 * bytes.len());
     for half in bytes.iter().flat_map(|byte| [byte >> 4, byte & 15]) {
         text.push(char::from(b"0123456789abcdef"[usize::from(half)]));

@@ -1,19 +1,20 @@
-//! A decimal number without a float: what a check holds samples against.
+//! A fixed-point decimal number, for the thresholds with which checks compare samples. The kernel
+//! uses no floats.
 
 use std::fmt;
 
 use biplane_wire::{Decode, Encode};
 
-/// A number in billionths: equal numbers are equal, however they were written.
+/// A number stored in billionths, so that equal numbers compare equal however they were written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 #[serde(into = "String", try_from = "String")]
 pub struct Decimal(i128);
 
-/// Digits before the point.
+/// Maximum number of digits before the decimal point.
 const WHOLE: usize = 18;
-/// Digits after it.
+/// Maximum number of digits after the decimal point.
 const PLACES: usize = 9;
-/// 1 in billionths.
+/// The number 1, in billionths.
 const ONE: i128 = 1_000_000_000;
 
 impl fmt::Display for Decimal {
@@ -69,7 +70,7 @@ mod tests {
     }
 
     #[test]
-    fn numbers_are_kept_to_the_last_digit_and_compared() {
+    fn decimals_round_trip_exactly_and_compare_by_value() {
         for (text, shown) in [
             ("0", "0"),
             ("-0.0", "0"),
@@ -87,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_number_or_too_long_is_refused() {
+    fn malformed_or_overlong_decimal_is_refused() {
         let long = "1".repeat(WHOLE + 1);
         let fine = "0.".to_owned() + &"1".repeat(PLACES + 1);
         let bad =

@@ -7,19 +7,20 @@ use biplane_wire::{Decode, Encode};
 
 use crate::kernel::schema::JsonSchema;
 
-/// (ledger generation, counter): grows with every change of a group's route, never reused for a name,
-/// carried into every actuator. Written `generation.counter`.
+/// The version of a group's route, written `generation.counter`. It grows with every change of the
+/// route, is never reused for a group name, and is passed to everything that applies the route.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema)]
 #[serde(into = "String", try_from = "String")]
 pub struct Epoch {
-    /// Raised by a restore or a break-glass; 1 in a fresh cluster.
+    /// The generation, which a restore or an emergency recovery (break-glass) raises. It is 1 in a
+    /// new cluster.
     pub generation: u32,
-    /// Raised by every change of the route.
+    /// A counter that every change of the route raises.
     pub counter: u64,
 }
 
 impl Epoch {
-    /// The epoch after this one.
+    /// Returns the epoch after this one.
     pub const fn next(self) -> Self {
         Self { generation: self.generation, counter: self.counter + 1 }
     }
@@ -31,7 +32,7 @@ impl fmt::Display for Epoch {
     }
 }
 
-/// Why a text is not an epoch.
+/// The error for text that is not an epoch.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("`{0}` is not an epoch: write GENERATION.COUNTER, for example 1.7")]
 pub struct EpochError(pub String);
@@ -68,7 +69,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_epoch_reads_back_as_written() {
+    fn epoch_round_trips_through_text() {
         let epoch = Epoch { generation: 2, counter: 40 };
         assert_eq!(epoch.to_string().parse(), Ok(epoch));
         assert!("2".parse::<Epoch>().is_err());
@@ -76,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_generation_outranks_every_counter() {
+    fn new_generation_outranks_every_counter() {
         let old = Epoch { generation: 1, counter: u64::MAX };
         let new = Epoch { generation: 2, counter: 0 };
         assert!(new > old);

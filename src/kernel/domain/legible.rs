@@ -1,10 +1,12 @@
-//! Text of others, fit for people's eyes: what would steer a terminal or reverse a line is shown, not done.
+//! Makes untrusted text safe to display. Characters that would control a terminal or reverse a line
+//! are escaped.
 
 use std::borrow::Cow;
 use std::fmt::Write as _;
 
-/// Whether a character is no sign but does something to the signs around it, or cannot be seen: controls, line and
-/// paragraph separators, and all format characters (general categories Cc, Zl, Zp and Cf of Unicode 16).
+/// Returns whether a character is invisible or affects the characters around it: controls, line and
+/// paragraph separators, and all format characters (general categories Cc, Zl, Zp and Cf of Unicode
+/// 16).
 pub fn steers(c: char) -> bool {
     c.is_control()
         || matches!(c,
@@ -14,8 +16,9 @@ pub fn steers(c: char) -> bool {
             | '\u{1bca0}'..='\u{1bca3}' | '\u{1d173}'..='\u{1d17a}' | '\u{e0001}' | '\u{e0020}'..='\u{e007f}')
 }
 
-/// Lines as they are; but for line feeds and tabs, what [`steers`] stands there as JSON writes it: `\u202e`. So the same
-/// does for JSON, whose strings alone can hold such characters, and means the same afterwards.
+/// Escapes the characters for which [`steers`] is true, except line feeds and tabs, in JSON's
+/// notation: `\u202e`. This also works on JSON text without changing its meaning, since only its
+/// strings can contain such characters.
 pub fn lines(text: &str) -> Cow<'_, str> {
     let kept = |c: char| !steers(c) || matches!(c, '\n' | '\t');
     if text.chars().all(kept) {
@@ -28,7 +31,7 @@ pub fn lines(text: &str) -> Cow<'_, str> {
     Cow::Owned(shown)
 }
 
-/// The same as one line: line breaks and tabs become blanks.
+/// Like `lines`, but replaces line breaks and tabs with spaces.
 pub fn one_line(text: &str) -> String {
     let mut shown = String::with_capacity(text.len());
     for c in text.chars() {
@@ -48,7 +51,7 @@ fn push_escaped(shown: &mut String, c: char) {
     }
 }
 
-/// A sentence in lines that fit a terminal of 80 columns. All but the first begin with `indent`.
+/// Wraps a sentence for a terminal of 80 columns. All lines but the first begin with `indent`.
 pub fn wrapped(text: &str, indent: &str) -> String {
     let mut lines = vec![String::new()];
     for word in text.split(' ') {
@@ -68,7 +71,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_steers_is_shown_and_everything_else_stays() {
+    fn control_characters_are_escaped_and_others_unchanged() {
         let plain = "größer → \"a\\b\" 日本\n\tx";
         assert!(matches!(lines(plain), Cow::Borrowed(same) if same == plain));
         assert_eq!(one_line("a\r\n\tb"), "a   b");
@@ -87,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn json_means_the_same_afterwards() {
+    fn escaping_preserves_meaning_of_json() {
         let value = serde_json::json!({ "a\u{202e}": ["\u{7f}\u{e0041}\u{1b}", "x\ny"] });
         let text = serde_json::to_string_pretty(&value).expect("text keys");
         let shown = lines(&text);

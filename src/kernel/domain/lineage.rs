@@ -1,4 +1,4 @@
-//! What tells a restored cluster from the one that it was restored from.
+//! Lineages, which distinguish a restored cluster from the one that it was restored from.
 
 use std::fmt;
 use std::str::FromStr;
@@ -7,27 +7,30 @@ use biplane_wire::{Decode, Encode};
 
 use crate::kernel::mutants::{self, Mutant};
 
-/// Names one history of the log: 32 bits of its generation, then 96 random bits. So a later restore has the greater lineage.
-/// The default, 0, is that of a cluster that was never restored.
+/// Identifies one history of the log: 32 bits of generation, then 96 random bits. A later
+/// generation therefore has the greater lineage. The default, 0, belongs to a cluster that was
+/// never restored.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 #[serde(try_from = "String", into = "String")]
 pub struct Lineage(pub u128);
 
-/// What a controller makes of the lineage of another one. They work together only if it is the same.
+/// How another controller's lineage relates to this one's. Controllers only cooperate if it is the
+/// same.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kinship {
-    /// Both have one history.
+    /// Both share one history.
     Same,
-    /// The other one is an old controller, and raises an alarm.
+    /// The other controller has an older lineage, which raises an alarm.
     Older,
-    /// It comes from another restore that began the same generation. Only a person knows which of the two is wanted.
+    /// The other controller comes from a different restore to the same generation. Only an operator
+    /// can know which of the two is wanted.
     Rival,
     /// A restore has replaced this controller, which must stop.
     Newer,
 }
 
 impl Lineage {
-    /// What a controller of this lineage makes of one that says `theirs`.
+    /// Classifies the lineage `theirs` relative to this one.
     pub fn meets(self, theirs: Self) -> Kinship {
         if theirs == self || mutants::active(Mutant::M101LineageIgnored) {
             Kinship::Same
@@ -40,12 +43,12 @@ impl Lineage {
         }
     }
 
-    /// Of a restore that begins this generation.
+    /// Returns the lineage of a restore that begins this generation.
     pub fn new(generation: u32, random: [u8; 12]) -> Self {
         Self(random.into_iter().fold(generation.into(), |high, low| high << 8 | u128::from(low)))
     }
 
-    /// The generation of its epochs.
+    /// Returns the generation of this lineage's epochs.
     pub fn generation(self) -> u32 {
         u32::try_from(self.0 >> 96).unwrap_or(u32::MAX).max(1)
     }
@@ -81,20 +84,22 @@ impl From<Lineage> for String {
     }
 }
 
-/// A restore advances the log index by this number for each generation. No log that was lost has come so far.
+/// Amount by which a restore advances the log index for each generation. No lost log can have grown
+/// this far.
 pub const RESTORE_GAP: u64 = (1 << 32) + (1 << 24);
 
-/// A log index that every state of this generation has reached.
+/// Returns a log index that every state of this generation has reached.
 pub fn first_index_of(generation: u32) -> u64 {
     u64::from(generation.saturating_sub(1)).saturating_mul(RESTORE_GAP)
 }
 
-/// The generation of a state with this log index.
+/// Returns the generation of a state with this log index.
 pub fn generation_at(index: u64) -> u32 {
     u32::try_from(index / RESTORE_GAP + 1).unwrap_or(u32::MAX)
 }
 
-/// Whether a restore lies between two log indices or revisions: `index` is too far behind `newest` for any lag.
+/// Returns whether a restore lies between two log indexes or revisions: `index` is further behind
+/// `newest` than any lag could explain.
 pub const fn is_before_restore(index: u64, newest: u64) -> bool {
     newest.saturating_sub(index) > RESTORE_GAP / 2
 }
@@ -104,7 +109,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_later_generation_has_the_greater_lineage_and_its_text_reads_back() {
+    fn lineages_order_by_generation_and_round_trip_through_text() {
         let (second, third) = (Lineage::new(2, [255; 12]), Lineage::new(3, [0; 12]));
         assert!(Lineage::default() < second && second < third);
         assert_eq!([Lineage::default(), second, third].map(Lineage::generation), [1, 2, 3]);
@@ -115,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_later_generation_replaces_a_controller() {
+    fn only_later_generation_replaces_controller() {
         use Kinship::{Newer, Older, Rival, Same};
         let own = Lineage::new(2, [5; 12]);
         let others = [Lineage::default(), own, Lineage::new(2, [6; 12]), Lineage::new(3, [0; 12])];
@@ -124,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn lag_is_no_restore() {
+    fn replication_lag_is_not_mistaken_for_restore() {
         assert_eq!([0, first_index_of(2) - 1, first_index_of(2)].map(generation_at), [1, 1, 2]);
         assert!(!is_before_restore(0, 1_000_000_000));
         assert!(is_before_restore(1_000_000_000, first_index_of(2)));

@@ -1,15 +1,17 @@
-//! Which users are sent to the other plane while a group is shifted.
+//! Assigns users to buckets (lots), which decide who is sent to the other plane during a gradual
+//! shift.
 
 use std::net::IpAddr;
 
-/// How many lots there are: a hundredth of a percent each.
+/// Number of buckets (lots) for a gradual shift. Each holds a hundredth of a percent of the users.
 pub const LOTS: u64 = 10_000;
 
-/// The lot of a user's address, from 0 to [`LOTS`], in one draw. Who is sent to the other plane at a small share is at every
-/// greater one, for a share takes the lots from below.
+/// Returns the bucket of a user's address, below [`LOTS`], for the seed `draw`. A share takes the
+/// lowest buckets, so a user who is moved at a small share stays moved at every larger one.
 ///
-/// Users behind one address share its lot, and so do those of one IPv6 network of 64 bits: a host changes its address there as it likes.
-/// The words are mixed as FNV-1a does, and finished as MurmurHash3 does, so that neighbours have nothing in common.
+/// Users behind one address share a bucket. So do those of one IPv6 /64 network, in which a host
+/// may change its address at will. The bytes are mixed as in FNV-1a and finalised as in
+/// MurmurHash3, so that neighbouring addresses are uncorrelated.
 pub fn lot(address: IpAddr, draw: &[u8]) -> u64 {
     let mix = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);
     let hash = draw.iter().fold(0xcbf2_9ce4_8422_2325, mix);
@@ -29,7 +31,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_share_of_neighbouring_addresses_is_what_it_says_within_a_percent() {
+    fn shares_of_neighbouring_addresses_are_accurate_within_one_percent() {
         let address = |n: u32| IpAddr::V4(Ipv4Addr::from(0x0a00_0000 + n));
         let lots: Vec<u64> = (0..20_000).map(|n| lot(address(n), b"shop")).collect();
         for share in [1, 5, 25, 50, 75] {
@@ -42,7 +44,7 @@ mod tests {
     }
 
     #[test]
-    fn a_host_keeps_its_lot_whatever_its_address_in_its_network() {
+    fn lot_is_same_within_ipv6_network_and_for_mapped_ipv4() {
         let host = |last: u16| IpAddr::V6(Ipv6Addr::new(0x2001, 0xdb8, 1, 2, 3, 4, 5, last));
         assert_eq!(lot(host(1), b""), lot(host(2), b""));
         let v4 = Ipv4Addr::new(192, 0, 2, 7);

@@ -1,4 +1,5 @@
-//! The words of the project (F0): one word, one thing. Plain data, no behaviour beyond arithmetic.
+//! The shared types of the project (layer F0), one per concept. They are plain data, with no
+//! behaviour beyond arithmetic.
 
 mod access;
 mod address;

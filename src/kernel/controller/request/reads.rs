@@ -1,6 +1,7 @@
-//! Linearizable reads: a ReadIndex round that began after the request arrived, answered at `applied >= index`,
-//! from the state read then. A request joins the *next* round, never one in flight. Rounds overlap: between
-//! distant sites a round takes two round trips, and a lost one cannot be told from a slow one.
+//! Linearizable reads. A request waits for a Raft ReadIndex round that began after it arrived, and
+//! is served from the state once `applied >= index`. It joins the *next* round, never one in
+//! flight. Rounds may overlap: between distant sites a round takes two round trips, and a lost one
+//! cannot be told from a slow one.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -12,9 +13,11 @@ use crate::kernel::controller::{Context, RequestId, limits};
 use crate::kernel::domain::{Incarnation, Moment};
 use crate::kernel::mutants::{self, Mutant};
 
-/// If a round of reads has no answer after this time, another one begins beside it, under a new context.
+/// Time after which an unconfirmed round of reads is followed by another, with a new context. The
+/// earlier round stays valid.
 const ROUND_EVERY: Duration = Duration::from_millis(100);
-/// Most rounds of reads whose answers are awaited. The requests of an older one pass to the round after it.
+/// Maximum number of read rounds in flight. Beyond it, the oldest round's requests move to the next
+/// one.
 const ROUNDS_MAX: usize = 32;
 
 #[derive(Clone, Debug, Encode, Decode)]
@@ -24,16 +27,17 @@ struct Round {
     requests: Vec<RequestId>,
 }
 
-/// Rounds of reads.
+/// The linearizable reads in progress.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Reads {
     counter: u64,
-    /// For the next round.
+    /// Requests waiting for the next round.
     waiting: Vec<RequestId>,
-    /// The rounds under way, oldest first. An answer also confirms the requests of all earlier rounds.
+    /// The rounds in flight, oldest first. Confirming one also confirms the requests of all earlier
+    /// rounds.
     #[serde(default)]
     rounds: VecDeque<Round>,
-    /// Confirmed, waiting for the state to reach an index.
+    /// Confirmed requests, with the log index that the state must reach.
     confirmed: Vec<(u64, Vec<RequestId>)>,
 }
 
@@ -42,7 +46,7 @@ impl Reads {
         self.rounds.back().map_or(Moment::NEVER, |round| round.began + ROUND_EVERY)
     }
 
-    /// How many wait.
+    /// Returns the number of pending reads.
     pub(crate) fn size(&self) -> usize {
         let round: usize = self.rounds.iter().map(|round| round.requests.len()).sum();
         let confirmed: usize = self.confirmed.iter().map(|(_, requests)| requests.len()).sum();
@@ -76,7 +80,8 @@ impl Reads {
         }
     }
 
-    /// Consensus confirmed a round. An answer to another context, or to another process, is dropped.
+    /// Handles Raft's confirmation of a round. One for an unknown context, such as an earlier
+    /// process's, is ignored.
     pub(crate) fn on_readable(&mut self, context: ReadContext, index: u64) {
         let Some(at) = self.rounds.iter().rposition(|round| round.context == context) else {
             return;
@@ -86,7 +91,7 @@ impl Reads {
         self.drop_unneeded_rounds();
     }
 
-    /// Begins a round if one is wanted. Returns the context that consensus has to confirm.
+    /// Starts a round if one is needed. Returns the context that Raft must confirm.
     pub(crate) fn next_round(
         &mut self,
         cx: &Context,
@@ -127,7 +132,7 @@ impl Reads {
         None
     }
 
-    /// Takes the confirmed requests that the state at `applied` can answer.
+    /// Removes and returns the confirmed requests that the state at index `applied` can serve.
     pub(crate) fn take_ready(&mut self, applied: u64) -> Vec<RequestId> {
         if self.confirmed.is_empty() {
             return Vec::new();
@@ -147,7 +152,7 @@ mod tests {
     use crate::kernel::controller::tests::fixture::*;
 
     #[test]
-    fn a_late_answer_confirms_only_the_requests_that_came_before_its_round() {
+    fn late_confirmation_covers_only_requests_before_its_round() {
         let (mut f, mut reads) = (Fixture::new(shared()), Reads::default());
         let mut contexts = Vec::new();
         for id in 1..=6 {
@@ -163,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn a_request_outlasts_any_number_of_lost_rounds() {
+    fn request_survives_any_number_of_lost_rounds() {
         let (mut f, mut reads) = (Fixture::new(shared()), Reads::default());
         reads.add(RequestId(1));
         let mut last = None;

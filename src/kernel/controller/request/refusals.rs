@@ -1,11 +1,12 @@
-//! What the ledger refuses, in words for people: what to do next.
+//! Turns the ledger's refusals into messages for operators, with advice on what to do next.
 
 use crate::kernel::controller::{Refusal, RefusalKind};
 use crate::kernel::domain::{Field, GroupName, RuleName, nearest};
 use crate::kernel::ledger::{Ledger, RefusalReason};
 use crate::kernel::policy::Hold;
 
-/// A refusal of the ledger, with the name that was probably meant.
+/// Converts a refusal of the ledger for a client. For an unknown name, suggests the closest known
+/// one.
 pub(crate) fn refusal(ledger: &Ledger, reason: &RefusalReason) -> Refusal {
     let (kind, next) = classify(reason);
     let next = match meant(ledger, reason) {
@@ -31,7 +32,7 @@ fn meant<'a>(ledger: &'a Ledger, reason: &RefusalReason) -> Option<&'a str> {
     }
 }
 
-/// Whether every member knows the commands of this ruleset.
+/// Returns a refusal unless the active ruleset is at least `needed`.
 pub(crate) fn all_know(ledger: &Ledger, needed: u32) -> Result<(), Refusal> {
     let rules = ledger.ruleset();
     if rules >= needed {
@@ -45,7 +46,7 @@ pub(crate) fn all_know(ledger: &Ledger, needed: u32) -> Result<(), Refusal> {
     Err(Refusal { kind: RefusalKind::Unavailable, why: why.into(), next: next.to_owned() })
 }
 
-/// The class of a refusal, and what to do next.
+/// Returns the class of a refusal and the advice for it.
 fn classify(reason: &RefusalReason) -> (RefusalKind, &'static str) {
     use RefusalKind::{
         Conflict, NotFound, StaleConfiguration, StaleEpoch, Unavailable, Unprocessable,

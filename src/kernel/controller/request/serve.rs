@@ -1,4 +1,5 @@
-//! The way of a request through a turn: admission, a linearizable read if it needs one, and the answer.
+//! Takes a request through a turn: admission, a linearizable read if it needs one, and the
+//! response.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -56,7 +57,8 @@ impl Controller {
             .or_else(|| self.standby_unreachable(action))
     }
 
-    /// Refuses what has no precheck of a switchover before it: the first step of a shift, and the dry run of a drill.
+    /// Refuses a shift or a drill's dry run if users cannot reach the standby plane. Neither runs a
+    /// switchover's precheck first.
     fn standby_unreachable(&self, action: &Action) -> Option<Refusal> {
         let group = match action {
             Action::Shift(shift) => &shift.group,
@@ -70,8 +72,8 @@ impl Controller {
         Some(Refusal { kind: RefusalKind::Conflict, why, next })
     }
 
-    /// How long a request waits for an answer. Where there has been no quorum for all that time already, it is for as long as
-    /// two elections take.
+    /// Returns the timeout for a request. If the quorum has already been lost for a full timeout,
+    /// it is cut to two election timeouts.
     fn patience(&self) -> Duration {
         let timing = self.cx.timing();
         let most = timing.request_timeout;
@@ -81,7 +83,8 @@ impl Controller {
         if lost { most.min(timing.election_max * 2) } else { most }
     }
 
-    /// The state is as fresh as these requests demand: answer the reads, make commands of the rest.
+    /// Serves requests whose linearizable read is complete: responds to reads, and turns the others
+    /// into commands.
     fn answer_reads(&mut self, ids: &[RequestId]) {
         let leader_at = self.leader_at();
         let mut view: Option<Arc<View>> = None;
@@ -168,7 +171,8 @@ impl Controller {
     pub(crate) fn serve_requests(&mut self) {
         let leader_at = self.leader_at();
         self.requests.resend(&self.cx, &mut self.out, leader_at);
-        // Clients' commands came after the leader's part of the turn, and are logged in the same turn.
+        // Clients' commands are queued after the leader's part of the turn. Flush again to log them
+        // in the same turn.
         self.leader.flush(&self.cx, &mut self.out, &mut self.soft, &mut self.consensus);
         self.requests.expire(&self.cx, &mut self.out, &mut self.reads);
     }

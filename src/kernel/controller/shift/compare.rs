@@ -1,7 +1,8 @@
-//! The leader compares the planes between which users are shifted, by what gateways counted since the step began.
+//! The leader compares the two planes of a gradual shift, using the gateways' counters since the
+//! current step began.
 //!
-//! Gateways count anew for each epoch of a route, and say all that they counted: so every member knows as much, and a new leader goes on
-//! where the old one was.
+//! Gateways restart their counters with each epoch of a route and always report totals. So every
+//! member has the same data, and a new leader continues where the old one stopped.
 
 use biplane_wire::{Decode, Encode};
 
@@ -18,16 +19,16 @@ use crate::kernel::shift::{
     needed, worse,
 };
 
-/// What each gateway said last of the groups that are shifted.
+/// Each gateway's latest counters for the groups in a shift or drill.
 type Heard = SortedMap<GatewayName, SortedMap<GroupName, Traffic>>;
 
-/// The windows of one step.
+/// The sampling windows of one step.
 #[derive(Clone, Debug, Encode, Decode)]
 struct Sampled {
     epoch: Epoch,
     /// When the last window ended.
     at: Moment,
-    /// What had been counted by then: all connections and the failed ones, of the plane that users come from, and of the other one.
+    /// The (total, failed) connections at that time, on the source plane and on the target plane.
     seen: [(u64, u64); 2],
     windows: Windows,
 }
@@ -42,7 +43,7 @@ impl Sampled {
             return;
         }
         let seen = [home, to].map(|tally| (tally.all(), tally.failed));
-        // A gateway that was started anew counts from nothing.
+        // A restarted gateway counts from zero, so the totals may shrink.
         let more = |plane: usize| {
             let ((all, failed), before) = (seen[plane], self.seen[plane]);
             (all.saturating_sub(before.0), failed.saturating_sub(before.1))
@@ -52,28 +53,28 @@ impl Sampled {
     }
 }
 
-/// What is known of the traffic of shifted groups.
+/// The traffic counters of groups in a shift or drill.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Shifting {
     heard: Heard,
-    /// Of which step this leader has said how the planes compare, and when.
+    /// The step (by epoch) for which this leader last proposed a comparison, and when.
     told: SortedMap<ShiftId, (Epoch, Moment)>,
-    /// What was counted of each step, window by window.
+    /// The sampling windows of each shift's current step.
     sampled: SortedMap<ShiftId, Sampled>,
 }
 
 impl Shifting {
-    /// How many gateways have counted something.
+    /// Returns the number of gateways with counters.
     pub(crate) fn size(&self) -> usize {
         self.heard.len()
     }
 
-    /// What only a leader remembers.
+    /// Forgets this leader's proposals when it steps down.
     pub(crate) fn forget_told(&mut self) {
         self.told.clear();
     }
 
-    /// What all gateways counted of the plane on which a group is, since its route has this epoch.
+    /// Returns the sum of all gateways' counters for the group's active plane in the route's epoch.
     pub(crate) fn tally_of(&self, group: &GroupName, route: &Route) -> Tally {
         let mut all = Tally::default();
         let said = self.heard.values().filter_map(|groups| groups.get(group));
@@ -82,7 +83,7 @@ impl Shifting {
         all
     }
 
-    /// What all gateways counted of a group since its route has this epoch: of the plane it comes from, and of the other one.
+    /// Returns the sums of all gateways' counters in `epoch`, for the source and the target plane.
     fn of(&self, shift: &Shift, epoch: Epoch) -> (Tally, Tally) {
         let (mut home, mut to) = (Tally::default(), Tally::default());
         let said = self.heard.values().filter_map(|groups| groups.get(&shift.group));
@@ -93,7 +94,7 @@ impl Shifting {
         (home, to)
     }
 
-    /// A gateway's counts go to the other members, too.
+    /// Records a gateway's counters and relays them to the other members.
     pub(crate) fn pass_on(&mut self, cx: &Context, out: &mut Sink, report: &GatewayReport) {
         if report.traffic.is_empty() && !self.heard.contains_key(&report.gateway) {
             return;
@@ -105,7 +106,8 @@ impl Shifting {
         self.on_traffic(cx, report.gateway.clone(), report.traffic.clone());
     }
 
-    /// Only of groups that are shifted or drilled, and of the two planes: the rest would be kept without bound.
+    /// Records a gateway's counters. Only configured planes and groups in a shift or drill are
+    /// stored, to keep the table bounded.
     pub(crate) fn on_traffic(
         &mut self,
         cx: &Context,
@@ -128,7 +130,8 @@ impl Shifting {
         self.sample(cx);
     }
 
-    /// Every member notes what is new of each step, second by second: any of them may lead next.
+    /// Adds a window to each running step about once a second. Every member does this, because any
+    /// may lead next.
     fn sample(&mut self, cx: &Context) {
         let (shifts, now) = (cx.ledger.shifts(), cx.now);
         self.sampled.retain(|id, _| {
@@ -146,7 +149,7 @@ impl Shifting {
         }
     }
 
-    /// Says of each step that is over, or goes wrong, how the planes compare.
+    /// Proposes a comparison for each step that has finished or is clearly going wrong.
     pub(crate) fn watch(&mut self, cx: &Context, out: &mut Sink, ledger_now: Option<LedgerTime>) {
         self.sample(cx);
         let shifts = cx.ledger.shifts();
@@ -169,7 +172,7 @@ impl Shifting {
         }
     }
 
-    /// What was counted since each shift's last step.
+    /// Returns the counters of each running shift since its last step.
     pub(crate) fn counted_so_far(&self, ledger: &Ledger) -> SortedMap<ShiftId, SoFar> {
         let shifts = ledger.shifts();
         let live = shifts.running();
@@ -230,7 +233,7 @@ fn comparison(found: Found, why: Reason, home: &Tally, to: &Tally) -> Compared {
     Compared { found, why, home: Seen::from(home), to: Seen::from(to), reasons: Reasons::default() }
 }
 
-/// That the other plane answers too few of its users well for more to be admitted; nothing where it does not.
+/// Returns a reason if the target plane's success rate is too low to admit more users.
 fn too_many_failures(shift: &Shift, to: &Tally) -> Option<Reason> {
     let wanted = shift.admit_permille?;
     let well = u128::from(to.answered) * 1_000;
@@ -239,7 +242,7 @@ fn too_many_failures(shift: &Shift, to: &Tally) -> Option<Reason> {
     (!enough).then(|| reasons::success_rate_too_low(&plane, &to.answered, &to.all(), &wanted, &id))
 }
 
-/// That too little is known, and what a person can do.
+/// Returns the reason for a step with too few samples, with advice for the operator.
 fn too_few_samples(shift: &Shift, wanted: u64, home: &Tally, to: &Tally) -> Reason {
     let id = shift.id;
     let what = if home.all() + to.all() == 0 {
@@ -257,7 +260,7 @@ mod tests {
     use crate::kernel::controller::tests::fixture::*;
 
     #[test]
-    fn a_step_is_judged_once_by_what_gateways_counted() {
+    fn step_is_judged_once_from_gateway_counters() {
         for (answered, failed, found) in
             [(9_000, 0, Found::Fit), (0, 0, Found::Unsure), (9_000, 9_000, Found::Worse)]
         {

@@ -1,4 +1,4 @@
-//! Gradual shifts: how the planes compare, and how far a shift is.
+//! Gradual shifts: comparing the planes, and reporting progress.
 
 pub(super) mod compare;
 pub(super) mod report;

@@ -1,4 +1,4 @@
-//! Shifts, as people see them: what one would do, and how it goes.
+//! Plans, progress reports and alarm texts for gradual shifts.
 
 use crate::kernel::controller::{ShiftPlan, ShiftReport, View};
 use crate::kernel::domain::{GroupName, Reason, ShiftId, reasons};
@@ -7,7 +7,7 @@ use crate::kernel::mutants::{self, Mutant};
 use crate::kernel::shift::{Shift, State};
 
 impl View {
-    /// What a shift of this group would do now; nothing for an unknown group.
+    /// Returns the plan of a shift started at this moment, or `None` for an unknown group.
     pub fn shift_plan(&self, group: &GroupName, steps: Vec<u8>) -> Option<ShiftPlan> {
         let home = self.ledger.routes().get(group)?.plane.clone();
         let to = self.ledger.config()?.other_plane(&home)?.clone();
@@ -26,19 +26,19 @@ impl View {
         })
     }
 
-    /// The shifts that are kept, newest first.
+    /// Returns the retained shifts, newest first.
     pub fn shifts(&self) -> Vec<Shift> {
         self.ledger.shifts().kept.values().rev().map(|shift| shift.shown()).collect()
     }
 
-    /// One shift, and how it goes.
+    /// Returns one shift with its progress.
     pub fn shift(&self, id: ShiftId) -> Option<ShiftReport> {
         let shift = self.ledger.shifts().kept.get(&id)?.shown();
         let so_far = self.details.as_ref().and_then(|it| it.so_far.get(&id)).cloned();
         Some(ShiftReport { shift, so_far })
     }
 
-    /// The evacuation that goes on, in words.
+    /// Describes the running evacuation, if any.
     pub(crate) fn evacuating(&self) -> Option<String> {
         let id = self.ledger.evacuating()?;
         let it = self.ledger.evacuations().get(&id)?;
@@ -46,7 +46,7 @@ impl View {
         Some(format!("{id}: {there} of {} groups have left {}", all + it.left.len(), it.plane))
     }
 
-    /// The shifts that go on, in words.
+    /// Returns a description of each running shift.
     pub(crate) fn shifting(&self) -> impl Iterator<Item = String> {
         self.ledger.shifts().running().map(|shift| {
             let Shift { id, group, state, to, paused, .. } = shift.as_ref();
@@ -61,7 +61,7 @@ impl View {
     }
 }
 
-/// That a freeze holds users where nobody serves them.
+/// Returns an alarm text if a freeze keeps a share of the users on a plane that is down.
 fn left_on_a_dead_plane(ledger: &Ledger, shift: &Shift) -> Option<Reason> {
     let Shift { id, group, to, .. } = shift;
     let plane = ledger.config()?.plane_index(to)?;
@@ -71,7 +71,7 @@ fn left_on_a_dead_plane(ledger: &Ledger, shift: &Shift) -> Option<Reason> {
         .then(|| reasons::shift_frozen_on_failed_plane(&shift.share(), &group, &to, &id))
 }
 
-/// Shifts that go no further without a person.
+/// Returns an alarm text for each shift that cannot continue without an operator.
 pub(crate) fn waiting_shifts(ledger: &Ledger) -> Vec<(GroupName, Reason)> {
     let live = ledger.shifts().running();
     let waiting = live.filter_map(|shift| {

@@ -1,4 +1,4 @@
-//! Shifts, as people see them.
+//! API types of gradual shifts.
 
 use biplane_wire::{Decode, Encode};
 
@@ -6,42 +6,42 @@ use crate::kernel::domain::{GroupName, PlaneName};
 use crate::kernel::schema::JsonSchema;
 use crate::kernel::shift::{Seen, Shift};
 
-/// What a shift would do now.
+/// The plan of a gradual shift, if it were started at this moment.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct ShiftPlan {
-    /// The group.
+    /// The name of the group.
     pub group: GroupName,
-    /// The plane that its users come from.
+    /// The plane that the users would leave.
     pub home: PlaneName,
-    /// The other one.
+    /// The plane to which the users would move.
     pub to: PlaneName,
-    /// Of a hundred users so many, one step after the other; then all.
+    /// The percentage of users moved at each step. After the last step, all of them move.
     pub steps: Vec<u8>,
-    /// What would keep it from beginning now; empty when nothing would.
+    /// The reasons why the shift could not start. Empty if it could.
     pub obstacles: Vec<String>,
-    /// What would not prevent it, and should be known before.
+    /// Problems that would not prevent the shift, but should be known beforehand.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
 }
 
-/// What gateways have counted of both planes since the step of a shift began.
+/// The gateways' counters for both planes since the current step of a shift began.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct SoFar {
-    /// Of the plane that the users come from.
+    /// The counters for the plane that the users are leaving.
     pub home: Seen,
-    /// Of the other one.
+    /// The counters for the plane to which they are moving.
     pub to: Seen,
-    /// Each of them has to answer so many connections until they are compared.
+    /// The number of connections that each plane needs before they are compared.
     pub wanted: u64,
 }
 
-/// A shift, and how it goes now: `GET /v1/shifts/{id}`.
+/// A gradual shift with its progress: `GET /v1/shifts/{id}`.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct ShiftReport {
     /// The shift.
     #[serde(flatten)]
     pub shift: Shift,
-    /// What was counted since its last step, while it goes on; absent in a stale answer.
+    /// The counters since the last step, while the shift is running. Absent in a stale read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub so_far: Option<SoFar>,
 }

@@ -1,4 +1,5 @@
-//! Approval requests: the leader ends those whose cause is gone, and asks the observers about approved ones.
+//! The leader's upkeep of approval requests: it closes those whose cause is gone, and starts
+//! confirmation rounds for approved ones.
 
 use std::ops::Bound;
 use std::sync::Arc;
@@ -12,13 +13,14 @@ use crate::kernel::ledger::{ApprovalRequest, AskState, Command, Evidence, Ledger
 
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Approvals {
-    /// The next look continues after this request.
+    /// The next check continues after this request.
     looked_at: Option<AskId>,
 }
 
 impl Approvals {
-    /// Asks die with their cause; what was approved is asked about anew until ballots decide. Who denied is not asked again
-    /// before its time, but may be when the cause was gone in between. So many at a time, one after the other.
+    /// Checks a bounded batch of approval requests, in rotation. Closes those whose cause is gone,
+    /// and repeats the confirmation round for approved ones until the votes decide. A denial
+    /// suppresses new requests for a time, but is also closed when its cause is gone.
     pub(crate) fn watch(&mut self, cx: &Context, out: &mut Sink, questions: &mut Questions) {
         let current = |ask: &&Arc<ApprovalRequest>| {
             let denied = matches!(ask.state, AskState::Denied { .. });
@@ -51,9 +53,9 @@ impl Approvals {
     }
 }
 
-/// Why there is nothing to ask about any more, if there is not.
+/// Returns why an approval request is obsolete, if it is.
 fn why_over(ledger: &Ledger, ask: &ApprovalRequest) -> Option<Reason> {
-    // What people certify is void when its fence ends, and not before.
+    // A request to certify a fence only becomes void when that fence ends.
     if ask.certifies.is_some() {
         return None;
     }
@@ -65,7 +67,8 @@ fn why_over(ledger: &Ledger, ask: &ApprovalRequest) -> Option<Reason> {
         return None;
     }
     let facts = ledger.facts(&ask.group, Evidence::Reports)?;
-    // Reports may come later than the ballots that say the same: whoever asked by those would ask again at once.
+    // Reports may lag behind the health votes. Closing a request that the votes still support would
+    // only reopen it at once.
     let question = ledger.groups().get(&ask.group).and_then(|state| state.question);
     let voted = question.and_then(|q| ledger.facts(&ask.group, Evidence::Ballots(q)));
     let voted_out =
@@ -81,7 +84,7 @@ mod tests {
     use crate::kernel::policy::Mode;
 
     #[test]
-    fn a_request_ends_when_the_active_plane_recovers() {
+    fn approval_request_closes_when_active_plane_recovers() {
         let mut f = Fixture::new(many(1, Mode::Ask));
         f.vote([Down, Up]);
         let question = f.cx.ledger.groups()[&shop()].question.unwrap();

@@ -1,4 +1,5 @@
-//! Whom each verification still waits for. Only the leader knows; it tells the others, so that every controller can show it.
+//! Tracks what each verification is waiting for. Only the leader knows this, so it sends it to the
+//! other controllers for display.
 
 use std::sync::Arc;
 
@@ -9,10 +10,11 @@ use crate::kernel::controller::{Context, Sink, limits};
 use crate::kernel::domain::{Moment, SortedMap, SwitchoverId};
 use crate::kernel::ledger::HEALTH_SINCE;
 
-/// By switchover: the DNS servers, gateways and public endpoints that do not show its route yet, in words.
+/// For each switchover, descriptions of the DNS servers, gateways and public endpoints that do not
+/// follow its route yet.
 pub(crate) type AwaitedShown = SortedMap<SwitchoverId, Vec<String>>;
 
-/// What the leader said last.
+/// The leader's latest report of what verifications are waiting for.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Awaited {
     shown: Arc<AwaitedShown>,
@@ -20,17 +22,18 @@ pub(crate) struct Awaited {
 }
 
 impl Awaited {
-    /// It may name switchovers that have ended since.
+    /// Returns the latest report. It may include switchovers that have since ended.
     pub(crate) fn shown(&self) -> Arc<AwaitedShown> {
         Arc::clone(&self.shown)
     }
 
-    /// Whether the leader is to tell again. Frames may be lost, so it repeats itself.
+    /// Returns whether the leader should send the report again. It repeats it because frames may be
+    /// lost.
     pub(crate) fn is_due(&self, cx: &Context) -> bool {
         cx.now >= self.next_look && cx.ledger.ruleset() >= HEALTH_SINCE
     }
 
-    /// At the leader.
+    /// Stores the leader's own report and sends it to the other members.
     pub(crate) fn report_to_members(
         &mut self,
         cx: &Context,

@@ -1,4 +1,5 @@
-//! When the leader decides: ballots changed, or time passed for a decision that is held.
+//! Decides on failovers. The leader evaluates a group when its health votes (ballots) change, or
+//! when time passes while its decision is held.
 
 use biplane_wire::{Decode, Encode};
 
@@ -10,23 +11,24 @@ use crate::kernel::domain::{
 use crate::kernel::ledger::{self, ALARMS_SINCE, Command, Evidence, Ledger, Move};
 use crate::kernel::policy::{Decision, Hold};
 
-/// A decision that is held.
+/// The state of a decision that is held.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(crate) enum Held {
-    /// Ballots are on their way: only they, or the end of the time for them, change anything.
+    /// Votes are still expected. Only a vote or this deadline can change the decision.
     Voting(LedgerTime),
-    /// Looked at again whenever the ledger's time moves; what was said of it.
+    /// The hold has been logged with this text, without digits. It is evaluated again whenever
+    /// ledger time advances.
     Told(String),
 }
 
-/// Turns ballots into moves, approval requests or holds.
+/// Turns health votes into moves, approval requests or holds.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Decisions {
-    /// Groups whose ballots changed.
+    /// Groups to evaluate in the next turn.
     dirty: SortedSet<GroupName>,
-    /// Groups with an open question whose decision is held.
+    /// Groups with an open confirmation round whose decision is held.
     held: SortedMap<GroupName, Held>,
-    /// When they were last checked because the ledger's time moved.
+    /// When the held groups were last evaluated because ledger time advanced.
     held_looked_at: LedgerTime,
     /// Groups in an approval request that was proposed and is not applied.
     asking_people: SortedSet<GroupName>,
@@ -41,7 +43,7 @@ impl Decisions {
         &self.held
     }
 
-    /// Whether a decision needs the ledger's time to move.
+    /// Returns whether a decision needs ledger time to advance.
     pub(crate) fn is_waiting(&self) -> bool {
         !self.held.is_empty() || !self.deciding.is_empty()
     }
@@ -57,7 +59,7 @@ impl Decisions {
         self.dirty.insert(group.clone());
     }
 
-    /// Ballots changed for these services.
+    /// Marks the groups of these services for evaluation, after their votes changed.
     pub(crate) fn on_voted(
         &mut self,
         ledger: &Ledger,
@@ -74,8 +76,8 @@ impl Decisions {
         }
     }
 
-    /// The ledger's time moved: what is held may be free now. Where thousands are held it moves with every entry, and they
-    /// are looked at now and then.
+    /// Marks held groups for evaluation after ledger time has advanced. That happens with every
+    /// entry, so this is rate-limited when many groups are held.
     pub(crate) fn recheck_held_by_time(&mut self, ledger: &Ledger) {
         let now = ledger.time();
         let many = self.held.len() > limits::HELD_LOOKED_AT;
@@ -85,7 +87,7 @@ impl Decisions {
         }
     }
 
-    /// What is held may be free now.
+    /// Marks the held groups for evaluation, except those that still wait for votes.
     pub(crate) fn recheck_held(&mut self, ledger: &Ledger) {
         let now = ledger.time();
         let voting = |held: &Held| matches!(held, Held::Voting(until) if now < *until);
@@ -127,7 +129,7 @@ impl Decisions {
         if let Some(last) = state.switchover
             && ledger.in_flight(group)
         {
-            // Its ballots decide on a switchover under way.
+            // These votes belong to a running switchover.
             steps.wake(last);
             return None;
         }
@@ -161,7 +163,7 @@ impl Decisions {
         }
     }
 
-    /// A person decides: the ask stands in the log, once.
+    /// Queues an approval request for the group, unless it already has one.
     fn request_approval(&mut self, ledger: &Ledger, group: &GroupName, question: QuestionId) {
         let asked = ledger.groups().get(group).is_none_or(|state| state.ask.is_some());
         if asked || ledger.ruleset() < ALARMS_SINCE {
@@ -185,7 +187,8 @@ impl Decisions {
         group: &GroupName,
         decision: &Decision,
     ) {
-        // Counters in the words (milliseconds left) must not make it new each time.
+        // Digits are dropped from the key below, so that a countdown in the text does not log the
+        // hold again.
         let drill = ledger::rehearsed(ledger, group);
         let drill = drill.map_or_else(String::new, |id| format!("{id} rehearses an outage: "));
         let words = format!("{drill}{decision}");
@@ -220,7 +223,7 @@ impl Decisions {
         self.asking_people.remove(group);
     }
 
-    /// The ledger refused a move. It is decided again when the ledger's time moves.
+    /// Handles a move that the ledger refused. It is evaluated again when ledger time advances.
     pub(crate) fn on_refused(&mut self, ledger: &Ledger, group: GroupName) {
         self.deciding.remove(&group);
         if ledger.groups().contains_key(&group) {
@@ -235,10 +238,12 @@ impl Decisions {
     }
 }
 
-/// Round trips to the farthest observer that are added to [`limits::VOTING`]: for the request, two HTTPS checks and the vote.
+/// Number of round trips to the farthest observer that are added to [`limits::VOTING`]: for the
+/// request, two HTTPS checks and the vote.
 const VOTING_ROUND_TRIPS: u32 = 10;
 
-/// Until when a hold only says that ballots are still on their way: no news yet.
+/// Returns the deadline for votes if the hold may only mean that votes are still missing. Such a
+/// hold is not logged yet.
 fn voting_until(cx: &Context, question: QuestionId, decision: &Decision) -> Option<LedgerTime> {
     let Decision::Hold(reasons) = decision else { return None };
     let unclear = matches!(
@@ -265,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn a_move_is_proposed_once_and_again_after_a_refusal() {
+    fn move_is_proposed_once_and_again_after_refusal() {
         let (mut f, mut decisions) = (Fixture::new(shared()), Decisions::default());
         f.vote([Down, Up]);
         decide(&mut f, &mut decisions);
@@ -277,7 +282,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hold_is_logged_once() {
+    fn hold_is_logged_once() {
         let (mut f, mut decisions) = (Fixture::new(shared()), Decisions::default());
         f.vote([Down, Down]);
         f.pass(limits::VOTING);
@@ -289,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn held_groups_are_looked_at_whenever_time_moves_and_more_of_them_after_a_pause() {
+    fn recheck_of_held_groups_is_rate_limited_above_threshold() {
         for (groups, at_once) in
             [(limits::HELD_LOOKED_AT, true), (limits::HELD_LOOKED_AT + 1, false)]
         {
@@ -310,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn so_many_groups_that_may_be_held_are_judged_in_one_look() {
+    fn held_groups_judged_per_check_are_bounded() {
         let judged = limits::HELD_LOOKED_AT;
         for groups in [judged, judged + 1] {
             let f = Fixture::new(many(groups, crate::kernel::policy::Mode::Auto));

@@ -1,5 +1,6 @@
-//! DNS servers that had not followed a switch when it was done. The leader asks each of them until it shows the route, and
-//! people are told of it meanwhile. The record of the switchover names them, so the next leader goes on.
+//! DNS servers that had not followed a switchover when it ended. The leader queries each until it
+//! serves the route, and raises an alarm meanwhile. The switchover's record names them, so a new
+//! leader can continue.
 
 use biplane_wire::{Decode, Encode};
 
@@ -10,34 +11,34 @@ use crate::kernel::domain::{
 };
 use crate::kernel::ledger::{Ledger, WATCHED_SINCE};
 
-/// What a server said last.
+/// A server's last response.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 enum DnsAnswer {
-    /// It was not asked yet.
+    /// The server has not been queried yet.
     Nothing,
-    /// An older route.
+    /// The server returned an older route.
     Old(PlaneName, Epoch),
-    /// Nobody listens there: nobody is sent anywhere by it.
+    /// Nothing listens at the address, so it misdirects no users.
     Absent,
-    /// No answer that tells. It may answer others.
+    /// The query failed or gave no usable response. The server may still respond to other clients.
     Silent(Reason),
 }
 
-/// One server.
+/// A DNS server that has not followed a switchover.
 #[derive(Clone, Debug, Encode, Decode)]
 struct Late {
-    /// Of the newest of the switchovers that it had not followed.
+    /// The newest switchover that the server had not followed.
     switchover: SwitchoverId,
     group: GroupName,
     said: DnsAnswer,
     retry: Retry,
 }
 
-/// The DNS servers that the leader keeps asking.
+/// The DNS servers that the leader keeps querying.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct DnsBehind {
     late: SortedMap<MemberId, Late>,
-    /// Whether this leader has looked at the switchovers of those before it.
+    /// Whether this leader has scanned the switchovers of earlier leaders.
     taken_over: bool,
 }
 
@@ -46,20 +47,21 @@ impl DnsBehind {
         self.late.values().map(|late| late.retry.due()).min().unwrap_or(Moment::NEVER)
     }
 
-    /// How many servers are asked from time to time.
+    /// Returns the number of servers being polled.
     pub(crate) fn size(&self) -> usize {
         self.late.len()
     }
 
-    /// A switchover has ended, as the log has it: whoever had not followed by then is asked until it does.
+    /// Once a switchover has ended, starts polling the servers that its record lists as not yet
+    /// following.
     pub(crate) fn on_switchover(&mut self, cx: &Context, id: SwitchoverId) {
         let Some(switchover) = cx.ledger.switchovers().get(&id) else { return };
         let Some(config) = cx.ledger.config() else { return };
-        // Under an older ruleset nobody is asked, so nothing may become due.
+        // Older rulesets do not poll, so no timer may become due.
         if !switchover.state.ended() || cx.ledger.ruleset() < WATCHED_SINCE {
             return;
         }
-        // Whoever followed this one has made up for those before it.
+        // This switchover supersedes the group's earlier ones.
         self.late.retain(|_, late| late.group != switchover.group);
         for word in &switchover.converging {
             let member = config.serving().find(|member| word.is(&reasons::member(&member.name)));
@@ -73,7 +75,7 @@ impl DnsBehind {
         }
     }
 
-    /// Asks those whose time has come.
+    /// Queries the servers that are due.
     pub(crate) fn ask(&mut self, cx: &Context, out: &mut Sink) {
         if cx.ledger.ruleset() < WATCHED_SINCE {
             return;
@@ -98,7 +100,7 @@ impl DnsBehind {
         });
     }
 
-    /// Takes the receipt of such a question; false when it is not one.
+    /// Handles the receipt of a query. Returns false for any other receipt.
     pub(crate) fn on_receipt(&mut self, ledger: &Ledger, receipt: &Receipt) -> bool {
         let found = self.late.iter_mut().find(|(_, late)| late.retry.awaits(receipt));
         let Some((member, late)) = found else { return false };
@@ -118,7 +120,7 @@ impl DnsBehind {
         true
     }
 
-    /// What people are told of it: the member's name, the group, and a sentence.
+    /// Returns an alarm for each server that is behind or silent, as (member name, group, text).
     pub(crate) fn troubles(&self, ledger: &Ledger) -> Vec<(String, GroupName, Reason)> {
         let Some(config) = ledger.config() else { return Vec::new() };
         let told = self.late.iter().filter_map(|(member, late)| {
@@ -146,7 +148,7 @@ mod tests {
     use crate::kernel::switchover::{Kind, State};
 
     #[test]
-    fn a_new_leader_asks_a_late_server_until_it_shows_the_route() {
+    fn new_leader_polls_late_server_until_it_serves_route() {
         let (mut f, mut behind) = (Fixture::new(shared()), DnsBehind::default());
         let old = f.dns();
         f.switch(Kind::Forced, State::Verifying);

@@ -1,5 +1,5 @@
-//! Driving switchovers from step to step. Every step is a command; what was proposed and got lost is proposed
-//! again, and the ledger refuses what comes twice.
+//! Drives switchovers from step to step. Every step is a command. A lost proposal is repeated, and
+//! the ledger refuses duplicates.
 
 use std::sync::Arc;
 
@@ -19,17 +19,19 @@ use crate::kernel::ledger::{self, Evidence};
 use crate::kernel::mutants::{self, Mutant};
 use crate::kernel::switchover::{Event, Hook, Kind, State, Switchover};
 
-/// What the ballots say of the target of a switchover that fences.
+/// The health votes' verdict on the target of a switchover that is fencing.
 enum Target {
-    /// It is up, by these ballots; by force they are not asked.
+    /// The target is up according to this confirmation round. `None` for a forced switchover, which
+    /// needs none.
     Up(Option<QuestionId>),
-    /// They are on their way.
+    /// Votes are still expected.
     Waiting,
-    /// It is not.
+    /// The target is not up, for this reason.
     NotUp(Reason),
 }
 
-/// Chooses the next step of each queued switchover. It borrows the parts that a step can wait for, for one turn.
+/// Chooses the next step of each queued switchover. For one turn, it borrows the components that a
+/// step can wait for.
 pub(crate) struct Driver<'a> {
     pub(crate) cx: &'a Context,
     pub(crate) out: &'a mut Sink,
@@ -111,13 +113,15 @@ impl Driver<'_> {
         }
     }
 
-    /// Why users could not follow a move that nobody is forced to make. A failover never waits for this.
+    /// Returns why users could not reach the target of a graceful switchover. A failover never
+    /// waits for this.
     fn unreachable_target(&self, switchover: &Switchover) -> Option<Reason> {
         let survey = switchover.graceful().then(|| self.witnesses.survey(self.cx))??;
         survey.unreachable(&switchover.group, &switchover.to)
     }
 
-    /// The program that comes before: when it has ended well the prechecks are made anew, for it may have taken long.
+    /// Runs the `before` hook. After it succeeds the prechecks are repeated, because it may have
+    /// taken long.
     fn drive_preparing(&mut self, switchover: &Arc<Switchover>) {
         let id = switchover.id;
         match switchover.handover.hooks.get(&Hook::Before) {
@@ -132,7 +136,8 @@ impl Driver<'_> {
         }
     }
 
-    /// Nobody may act, and those who could are waited for. Meanwhile the observers are asked anew whether the target is up.
+    /// Drives the fencing state, in which no plane may run the group. Waits for the source's
+    /// holders to stop, while confirmation rounds keep checking that the target is up.
     fn drive_fencing(&mut self, switchover: &Arc<Switchover>) {
         let (id, group) = (switchover.id, &switchover.group);
         let proof = self.waits.fence_proof(self.cx, group);
@@ -164,9 +169,9 @@ impl Driver<'_> {
         }
     }
 
-    /// What the ballots say of the target, asked anew while its plane is waited for. The source is fenced: nothing is gained by
-    /// what is said of it.
-    /// Until it is sure that nobody acts there they are asked again without end; only then they may have said no.
+    /// Returns the votes' verdict on the target, and requests a new round if none is open. Votes on
+    /// the source are irrelevant, since it is fenced. Rounds repeat indefinitely until the source
+    /// is proven stopped (`sure`); only then can the result be `NotUp`.
     fn target_asked(&mut self, switchover: &Switchover, sure: bool) -> Target {
         let Switchover { id, group, kind, to, .. } = switchover;
         if *kind == Kind::Forced {
@@ -186,7 +191,8 @@ impl Driver<'_> {
             return Target::Waiting;
         };
         if facts.target.good() {
-            // Whatever it is waited for now, it is not the word of the observers: they are asked for it as long as that takes.
+            // The switchover may still wait for something else, so allow further rounds for as long
+            // as that takes.
             self.fencing.target_is_up(*id);
             return Target::Up(Some(question));
         }
@@ -198,7 +204,8 @@ impl Driver<'_> {
         }
     }
 
-    /// What never acted on the target can go on at the source, if that is good.
+    /// Undoes the switchover if the source is healthy, which is safe because the target never ran
+    /// the group. Otherwise keeps waiting.
     fn go_back_or_wait(&mut self, switchover: &Switchover, why: Reason) {
         let Switchover { id, group, from, .. } = switchover;
         let fenced = self.cx.ledger.tenure(group).and_then(|tenure| tenure.fence_standing());
@@ -211,7 +218,8 @@ impl Driver<'_> {
         self.fencing.nobody_acts(self.cx, *id, why);
     }
 
-    /// The target may act: the route follows as soon as somebody there does.
+    /// Waits for a holder on the target to start the service, then changes the route. If none
+    /// starts in time, the switchover is stuck.
     fn drive_activating(&mut self, switchover: &Arc<Switchover>) {
         let Switchover { id, group, to, epoch, .. } = &**switchover;
         let (Some(tenure), Some(epoch)) = (self.cx.ledger.tenure(group), *epoch) else { return };
@@ -235,7 +243,8 @@ impl Driver<'_> {
         self.steps.advance(self.out, *id, Event::Strand, note);
     }
 
-    /// The way back: the source is opened again when nobody acts on the plane that was fenced.
+    /// Undoes an exclusive switchover: opens the source again once the fenced plane is proven
+    /// stopped.
     fn drive_way_back(&mut self, switchover: &Arc<Switchover>, note: Reason) {
         match self.waits.fence_proof(self.cx, &switchover.group) {
             Ok(proof) => {
@@ -254,7 +263,8 @@ impl Driver<'_> {
         }
     }
 
-    /// Holders that go on until they are fenced have not said that they have stopped: people are told, if that lasts.
+    /// Waits for the holders until `due`. If leases never expire and a holder has not confirmed its
+    /// stop, records that for an alarm.
     fn wait_for_holders(&mut self, switchover: &Switchover, due: Moment) {
         self.fencing.wait_until(switchover.id, due);
         let keeps = self.cx.ledger.tenure(&switchover.group).is_some_and(|tenure| tenure.keeps());
@@ -271,7 +281,7 @@ mod tests {
     use crate::kernel::controller::tests::fixture::*;
 
     #[test]
-    fn ballots_on_the_target_decide_a_planned_switchover() {
+    fn votes_on_target_decide_planned_switchover() {
         for (west, state) in [(Up, State::Routing), (Down, State::Undone)] {
             let mut f = Fixture::new(shared());
             f.switch(Kind::Planned, State::Prechecking);
@@ -282,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn the_target_opens_only_after_the_leases_of_the_source_have_ended() {
+    fn target_opens_only_after_source_leases_expire() {
         let (mut f, mut waits) = (Fixture::new(exclusive()), LeaseWaits::default());
         f.register();
         f.switch(Kind::Forced, State::Fencing);

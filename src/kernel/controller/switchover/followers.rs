@@ -1,7 +1,8 @@
-//! Gateways, as those who follow routes: what each says that it follows, and what that means for a verification.
+//! Evaluates for a verification which route each gateway reports that it follows.
 //!
-//! A gateway's word is an outsider's: its token may be misused, names can be made up, a process can be broken. So it may
-//! hold up `done` for a while and raise alarms, and it never moves users back.
+//! Gateway reports are not fully trusted: a token may be misused, names can be invented, and a
+//! process can be faulty. So they may delay `done` for a while and raise alarms, but never roll a
+//! switchover back.
 
 use std::time::Duration;
 
@@ -12,16 +13,16 @@ use crate::kernel::domain::{Epoch, GatewayName, GroupName, Reason, reasons};
 /// How gateways follow the route of one switchover.
 #[derive(Default)]
 pub(crate) struct Followers<'a> {
-    /// How many show the new epoch.
+    /// The number of gateways that report the new epoch.
     pub(crate) showing: usize,
-    /// Who shows an older one and was heard in time: the name, and what it shows.
+    /// The gateways that recently reported an older epoch, with that epoch.
     pub(crate) behind: Vec<(&'a GatewayName, Epoch)>,
-    /// Who shows an older one and has fallen silent.
+    /// The gateways that last reported an older epoch and have fallen silent.
     pub(crate) silent: Vec<&'a GatewayName>,
 }
 
 impl Followers<'_> {
-    /// Who does not follow, in words, the first so many by name.
+    /// Describes the gateways that do not follow: the first few by name, then a count of the rest.
     pub(crate) fn missing(&self) -> Vec<Reason> {
         let names = self.behind.iter().map(|(name, _)| *name).chain(self.silent.iter().copied());
         let mut missing: Vec<Reason> =
@@ -33,7 +34,8 @@ impl Followers<'_> {
         missing
     }
 
-    /// How many are heard and behind, and who is furthest; empty when nobody is.
+    /// Describes how many reporting gateways are behind and which is furthest. Returns `None` if
+    /// none is.
     pub(crate) fn worst(&self) -> Option<Reason> {
         let (name, epoch) = self.behind.iter().min_by_key(|(_, epoch)| *epoch)?;
         Some(match self.behind.len() {
@@ -43,7 +45,7 @@ impl Followers<'_> {
     }
 }
 
-/// That a gateway is heard and is behind, in words.
+/// Returns an alarm text if the gateway is still reporting and is behind.
 pub(crate) fn behind_in_words(
     cx: &Context,
     name: &GatewayName,
@@ -55,7 +57,8 @@ pub(crate) fn behind_in_words(
     (!silent).then(|| reasons::gateway_behind(&name, &groups, &worst, &follows, &current))
 }
 
-/// How gateways follow a group's route of this epoch; who carries nothing of the group is not asked.
+/// Classifies the gateways by whether they follow the group's route at `epoch`. Those that do not
+/// carry the group are ignored.
 pub(crate) fn followers<'a>(
     cx: &Context,
     gateways: &'a Gateways,

@@ -1,5 +1,5 @@
-//! Programs of switchovers: the leader has them run on its own host, and logs what came of them. A new leader runs what has no
-//! receipt again, so a program may be run twice for one switchover; its id says so.
+//! Switchover hooks. The leader runs them on its own host and logs their results. A new leader
+//! reruns a hook that has no logged result, so a hook may run twice, with the same switchover id.
 
 use std::sync::Arc;
 
@@ -14,28 +14,28 @@ use crate::kernel::domain::{Field, Moment, Reason, SortedMap, SwitchoverId, reas
 use crate::kernel::ledger::{self, Command, HookReceipt, Ledger};
 use crate::kernel::switchover::{Hook, Replication, State, Switchover, parse_lag};
 
-/// One that runs, or was tried.
+/// A hook that is running or has been attempted.
 #[derive(Clone, Debug, Encode, Decode)]
 struct Running {
     hook: Hook,
-    /// Of `replication`: the entry that fenced.
+    /// For the `replication` hook, the log index of the fence.
     fence: Option<u64>,
     retry: Retry,
-    /// Whether it may run.
+    /// Whether the next run may start.
     ready: bool,
-    /// Since when this leader has asked.
+    /// When this leader first ran the hook.
     since: Moment,
-    /// Runs that failed, in a row or not.
+    /// The total number of failed runs.
     failures: u32,
 }
 
-/// Whether a target is near enough to be opened.
+/// Whether the target's replication has caught up enough to open it.
 pub(crate) enum CatchUp {
-    /// It is, or that is accepted.
+    /// The target has caught up, or the data loss is accepted.
     Near,
-    /// It is not yet, or nobody has said: in words.
+    /// The target is still behind, or its lag is unknown.
     Waiting(Reason),
-    /// It was not in time: in words.
+    /// The target did not catch up in time.
     Late(Reason),
 }
 
@@ -50,19 +50,21 @@ impl RunningHooks {
         self.by_switchover.values().map(|it| it.retry.due()).min().unwrap_or(Moment::NEVER)
     }
 
-    /// How many there are.
+    /// Returns the number of switchovers with a current hook.
     pub(crate) fn size(&self) -> usize {
         self.by_switchover.len()
     }
 
-    /// The program that comes after: it changes nothing, so it is tried a few times and then told of.
+    /// Runs the `after` hook if it is due. It cannot affect the switchover, so it is tried a few
+    /// times and then only reported as failed.
     pub(crate) fn run_after(&mut self, cx: &Context, out: &mut Sink, switchover: &Arc<Switchover>) {
         if wants_after(&cx.ledger, switchover) {
             self.run(cx, out, switchover, Hook::After, None);
         }
     }
 
-    /// How near the target is to what the source wrote until it was fenced: asked anew until it is near enough.
+    /// Returns whether the target has the data that the source wrote before it was fenced. Reruns
+    /// the replication hook until it has.
     pub(crate) fn catch_up(
         &mut self,
         cx: &Context,
@@ -85,7 +87,7 @@ impl RunningHooks {
         CatchUp::Late(reasons::catch_up_timed_out(&within, &why, &max_lag))
     }
 
-    /// What people are told when nobody acts on either plane.
+    /// Returns the alarm text for a group that runs on neither plane, with advice.
     pub(crate) fn words_of_nobody(
         &self,
         cx: &Context,
@@ -112,7 +114,7 @@ impl RunningHooks {
         reasons::no_active_plane(&group, &why, &way_out)
     }
 
-    /// Runs one, unless it runs already or has just run.
+    /// Starts a hook, unless it is running or has just run.
     pub(crate) fn run(
         &mut self,
         cx: &Context,
@@ -125,7 +127,7 @@ impl RunningHooks {
         let Some(settings) =
             ledger::hooks_of(&cx.ledger, switchover).and_then(|hooks| hooks.get(hook)).cloned()
         else {
-            // A configuration took it away meanwhile: there is nothing to wait for.
+            // A configuration change has removed the hook, so there is nothing to wait for.
             return no_such_hook(out, id, hook, fence);
         };
         let retry = Retry::at(Moment::NEVER);
@@ -152,7 +154,7 @@ impl RunningHooks {
         known.retry.order(cx, out, Effect::Hook(Box::new(order)), settings.timeout);
     }
 
-    /// What waits for a time that has come is looked at again.
+    /// Queues the switchovers whose hook is due to run again, and forgets hooks that are finished.
     pub(crate) fn wake_due(&mut self, cx: &Context, steps: &mut Steps) {
         self.by_switchover.retain(|id, running| {
             if running.retry.due() > cx.now {
@@ -177,7 +179,7 @@ impl RunningHooks {
         });
     }
 
-    /// Takes the receipt of a program; false when it is not one.
+    /// Handles the receipt of a hook. Returns false for any other receipt.
     pub(crate) fn on_receipt(&mut self, cx: &Context, out: &mut Sink, receipt: &Receipt) -> bool {
         let known = self.by_switchover.iter_mut().find(|(_, it)| it.retry.awaits(receipt));
         let Some((id, running)) = known else { return false };
@@ -200,7 +202,7 @@ impl RunningHooks {
     }
 }
 
-/// Whether a switchover that is done has a program to run that it has not run.
+/// Returns whether a finished switchover still has to run its `after` hook.
 pub(crate) fn wants_after(ledger: &Ledger, switchover: &Switchover) -> bool {
     let last = ledger.groups().get(&switchover.group).and_then(|state| state.switchover);
     switchover.handover.owes_after
@@ -216,7 +218,8 @@ fn no_such_hook(out: &mut Sink, id: SwitchoverId, hook: Hook, fence: Option<u64>
     }
 }
 
-/// Whether the record would be another with this; what is asked every second is not logged every second.
+/// Returns whether this result would change the record. A hook that runs every second must not be
+/// logged every second.
 fn says_something_new(ledger: &Ledger, id: SwitchoverId, said: &HookReceipt) -> bool {
     let switchover = ledger.switchovers().get(&id);
     let note = switchover.and_then(|switchover| switchover.handover.hooks.get(&said.hook));
@@ -226,7 +229,7 @@ fn says_something_new(ledger: &Ledger, id: SwitchoverId, said: &HookReceipt) -> 
     })
 }
 
-/// What a program's end means.
+/// Interprets the outcome of a hook's run.
 pub(crate) fn receipt_of(
     hook: Hook,
     fence: Option<u64>,
@@ -257,7 +260,7 @@ mod tests {
     use crate::kernel::switchover::Kind;
 
     #[test]
-    fn a_hook_whose_receipt_is_lost_runs_again_and_only_the_new_receipt_counts() {
+    fn hook_with_lost_receipt_reruns_and_old_receipt_is_ignored() {
         let (mut f, mut hooks) = (Fixture::new(hooked(shared(), false)), RunningHooks::default());
         let (it, mut steps) = (f.switch(Kind::Planned, State::Preparing), Steps::default());
         hooks.run(&f.cx, &mut f.out, &it, Hook::Before, None);
@@ -274,7 +277,7 @@ mod tests {
     }
 
     #[test]
-    fn a_replication_hook_passes_only_if_it_prints_a_time() {
+    fn replication_hook_passes_only_if_it_prints_duration() {
         for (text, lag) in [("350ms\nmore", Some(350)), ("soon", None)] {
             let said = receipt_of(Hook::Replication, None, &Ok(ReceiptOutcome::Hook(text.into())));
             assert_eq!((said.passed, said.lag_ms), (lag.is_some(), lag));

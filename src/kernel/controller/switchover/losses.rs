@@ -1,7 +1,8 @@
-//! How many connections a switchover cost, where gateways stand between users and planes.
+//! Counts the connections that gateways lost during a switchover.
 //!
-//! A gateway's word is an outsider's: it stands in the record, and decides nothing. Every member hears every gateway, so whoever leads
-//! when a switchover has ended can say it.
+//! Gateway reports are not fully trusted, so the count is recorded but decides nothing. Every
+//! member receives every gateway's counts, so any leader can log the total when a switchover has
+//! ended.
 
 use std::collections::VecDeque;
 
@@ -13,50 +14,52 @@ use crate::kernel::controller::{Context, GatewayReport, Sink, limits};
 use crate::kernel::domain::{GatewayName, GroupName, Incarnation, Moment, SortedMap, SwitchoverId};
 use crate::kernel::ledger::{Command, DRILLS_SINCE, Ledger};
 
-/// Of one group: how many connections were lost until when, since this process began. The oldest is from before all that is asked about.
+/// Samples of one group's total lost connections since this process started. The oldest sample
+/// predates the window and serves as its baseline.
 type Counts = VecDeque<(Moment, u64)>;
 
 /// A switchover whose losses are not in the ledger yet.
 #[derive(Clone, Debug, Encode, Decode)]
 struct Open {
     group: GroupName,
-    /// What was lost before it.
+    /// The group's total shortly before the switchover began.
     before: u64,
-    /// When it was seen to have ended.
+    /// When this member saw the switchover end.
     ended: Option<Moment>,
-    /// Whether this leader has proposed it.
+    /// Whether this leader has proposed the count.
     told: bool,
 }
 
-/// What a gateway said last.
+/// A gateway's latest loss counters.
 #[derive(Clone, Debug, Encode, Decode)]
 struct Said {
     incarnation: Incarnation,
     lost: SortedMap<GroupName, u64>,
 }
 
-/// What gateways lost, and for whom it is counted.
+/// The gateways' loss counters, and the switchovers for which they are being counted.
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Losses {
     said: SortedMap<GatewayName, Said>,
     counts: SortedMap<GroupName, Counts>,
     open: SortedMap<SwitchoverId, Open>,
-    /// When it is looked at next whom to forget.
+    /// The time of the next expiry check.
     look_at: Moment,
 }
 
 impl Losses {
-    /// Groups of which something was lost, and switchovers that are open.
+    /// Returns the number of groups with losses and of switchovers being counted.
     pub(crate) fn sizes(&self) -> (usize, usize) {
         (self.counts.len(), self.open.len())
     }
 
-    /// The most counts that are kept of one group.
+    /// Returns the largest number of samples stored for one group.
     pub(crate) fn longest(&self) -> usize {
         self.counts.values().map(VecDeque::len).max().unwrap_or_default()
     }
 
-    /// A gateway's counts, after what it said before. What it lost before it was heard for the first time is nobody's.
+    /// Adds the increase since the gateway's previous report. Its first report only sets the
+    /// baseline.
     fn heard(&mut self, now: Moment, gateway: GatewayName, said: Said) {
         if self.said.len() >= limits::GATEWAYS && !self.said.contains_key(&gateway) {
             return;
@@ -79,7 +82,7 @@ impl Losses {
             Some(last) if now.since(last.0) < limits::LOSSES_STEP => last.1 = total,
             _ => counts.push_back((now, total)),
         }
-        // One that is older than all that is asked about says how many there were before.
+        // Keep one sample from before the window as the baseline.
         while counts.get(1).is_some_and(|(at, _)| now.since(*at) > limits::LOSSES_BEFORE) {
             counts.pop_front();
         }
@@ -89,31 +92,32 @@ impl Losses {
         self.counts.get(group).and_then(VecDeque::back).map_or(0, |(_, total)| *total)
     }
 
-    /// How many there were some time before now.
+    /// Returns the group's total as of `LOSSES_BEFORE` ago.
     pub(crate) fn before(&self, now: Moment, group: &GroupName) -> u64 {
         let old = |(at, _): &&(Moment, u64)| now.since(*at) > limits::LOSSES_BEFORE;
         let counts = self.counts.get(group).into_iter().flatten();
         counts.take_while(old).last().map_or(0, |(_, total)| *total)
     }
 
-    /// A gateway is gone for good.
+    /// Forgets a gateway that was removed.
     pub(crate) fn forget(&mut self, gateway: &GatewayName) {
         self.said.remove(gateway);
     }
 
-    /// Groups that are gone are forgotten.
+    /// Forgets the groups that were removed.
     pub(crate) fn keep(&mut self, ledger: &Ledger) {
         let there = |group: &GroupName| ledger.routes().contains_key(group);
         self.counts.retain(|group, _| there(group));
         self.said.values_mut().for_each(|said| said.lost.retain(|group, _| there(group)));
     }
 
-    /// What only a leader has said is said again by the next one, if it is not in the ledger.
+    /// Forgets this leader's proposals when it steps down, so that counts missing from the ledger
+    /// are proposed again.
     pub(crate) fn forget_told(&mut self) {
         self.open.values_mut().for_each(|open| open.told = false);
     }
 
-    /// A gateway's counts go to the other members, too, when they are new.
+    /// Records a gateway's counters and relays them to the other members, if they have changed.
     pub(crate) fn pass_on(&mut self, cx: &Context, out: &mut Sink, report: &GatewayReport) {
         let GatewayReport { gateway, incarnation, lost, .. } = report;
         let said = self.said.get(gateway);
@@ -127,7 +131,7 @@ impl Losses {
         self.on_losses(cx, gateway.clone(), *incarnation, lost.clone());
     }
 
-    /// What it says of groups that there are not is nobody's business, and would be kept without bound.
+    /// Records a gateway's counters. Unknown groups are dropped, to keep the table bounded.
     pub(crate) fn on_losses(
         &mut self,
         cx: &Context,
@@ -139,7 +143,7 @@ impl Losses {
         self.heard(cx.now, gateway, Said { incarnation, lost });
     }
 
-    /// A switchover took a step: from its beginning on its losses are counted.
+    /// Starts counting for a new switchover, and notes when it ends.
     pub(crate) fn on_switchover(&mut self, cx: &Context, id: SwitchoverId) {
         let Some(switchover) = cx.ledger.switchovers().get(&id) else {
             return;
@@ -154,7 +158,8 @@ impl Losses {
         }
     }
 
-    /// Logs what switchovers cost that ended a short time ago. It goes through all of them: not for every turn.
+    /// Proposes the losses of recently ended switchovers. Scans all of them, so it should not be
+    /// called in every turn.
     pub(crate) fn propose(&mut self, cx: &Context, out: &mut Sink, gateways: &Gateways) {
         if self.open.is_empty() || gateways.heard().is_empty() {
             return;
@@ -179,7 +184,7 @@ impl Losses {
         }
     }
 
-    /// What nobody will log any more, on every member.
+    /// Drops the entries that are too old to be logged. Runs on every member.
     pub(crate) fn expire(&mut self, cx: &Context) {
         if self.open.is_empty() || cx.now < self.look_at {
             return;
@@ -214,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_gateway_lost_is_counted_once_and_anew_when_it_is_started_again() {
+    fn losses_are_counted_once_across_gateway_restart() {
         let mut losses = Losses::default();
         losses.says(0, 1, 7);
         assert_eq!(losses.so_far(&shop()), 0, "that was before anybody heard of it");
@@ -226,14 +231,14 @@ mod tests {
     }
 
     #[test]
-    fn what_was_lost_long_before_is_not_counted_and_little_is_kept() {
+    fn baseline_excludes_recent_losses_and_samples_stay_bounded() {
         let mut losses = Losses::default();
         losses.says(0, 1, 0);
         for second in 0..60 {
             losses.says(second, 1, second + 1);
         }
         let span = limits::LOSSES_BEFORE.as_secs();
-        // One a second: those of the last ten seconds are not from before.
+        // One loss per second: those of the last ten seconds are excluded.
         assert_eq!(losses.before(at(59), &shop()), 60 - span - 1);
         assert!(losses.longest() <= usize::try_from(span).expect("small") + 2, "{losses:?}");
         assert_eq!(losses.before(at(59 + span + 1), &shop()), 60);

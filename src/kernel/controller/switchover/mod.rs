@@ -1,4 +1,4 @@
-//! Switchovers, at the leader: when to decide, each step, and whether the world followed.
+//! The leader's side of switchovers: deciding, driving each step, and verifying the result.
 
 pub(super) mod approvals;
 pub(super) mod awaited;

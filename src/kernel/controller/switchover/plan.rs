@@ -1,4 +1,4 @@
-//! The dry run of a switch: what would happen, what is in the way, and what a person should know before.
+//! The dry run of a switchover: its steps, obstacles and warnings.
 
 use crate::kernel::controller::compare::advice;
 use crate::kernel::controller::compare::shown::Advice;
@@ -12,7 +12,8 @@ use crate::kernel::switchover::{
     FORCED_STEPS, FORCED_STEPS_EXCLUSIVE, Kind, PLANNED_STEPS, PLANNED_STEPS_EXCLUSIVE,
 };
 
-/// Reads, changes nothing. The ledger judges it as it judges the command.
+/// Returns the plan without changing anything. The ledger judges it by the same rules as the real
+/// command.
 pub(crate) fn plan(cx: &Context, soft: &SoftState, command: &SwitchCommand, by: By) -> Response {
     let SwitchCommand { moved, kind, .. } = command;
     let Move { group, to, .. } = moved;
@@ -53,7 +54,7 @@ pub(crate) fn plan(cx: &Context, soft: &SoftState, command: &SwitchCommand, by: 
         _ if exclusive => PLANNED_STEPS_EXCLUSIVE,
         Kind::Planned | Kind::Automatic | Kind::Approved => PLANNED_STEPS,
     };
-    // A plane that was fenced is opened again: what is left is the other one.
+    // If the route's own plane was fenced and is being reopened, the source is the other plane.
     let from = if there || route.plane != *to { &route.plane } else { &facts.target_name };
     Response::Plan(Plan {
         group: group.clone(),
@@ -67,7 +68,7 @@ pub(crate) fn plan(cx: &Context, soft: &SoftState, command: &SwitchCommand, by: 
     })
 }
 
-/// What a person should know before he moves a group.
+/// Returns the warnings that an operator should see before moving a group.
 fn before_a_switch(cx: &Context, holders: &Holders, moved: &Move, kind: Kind) -> Vec<String> {
     let Move { group, to, .. } = moved;
     let mut warnings = holders.listener(cx).before_a_switch(&cx.ledger, group, to);
@@ -84,7 +85,8 @@ fn before_a_switch(cx: &Context, holders: &Holders, moved: &Move, kind: Kind) ->
     warnings
 }
 
-/// The switch would begin, and its first step would end it: the ballots have to say that the target is up.
+/// Returns an obstacle if the target is not up. The switchover would start, but its precheck would
+/// fail.
 fn not_up(facts: &Facts<'_>, exclusive: bool) -> Option<String> {
     if facts.target.good() {
         return None;

@@ -1,4 +1,4 @@
-//! Prechecks: fresh ballots must confirm the target before a switchover moves users.
+//! Prechecks: fresh health votes (ballots) must confirm the target before a switchover moves users.
 
 use biplane_wire::{Decode, Encode};
 
@@ -11,7 +11,7 @@ use crate::kernel::health::Verdict;
 use crate::kernel::ledger::{Evidence, Ledger};
 use crate::kernel::switchover::{Kind, Switchover};
 
-/// What the ballots say of a switchover that is being prechecked.
+/// The result of a switchover's precheck so far.
 pub(crate) enum Precheck {
     Passed(QuestionId),
     Waiting,
@@ -20,9 +20,9 @@ pub(crate) enum Precheck {
 
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Prechecks {
-    /// Switchovers for which this leader has asked.
+    /// Switchovers for which this leader has requested a confirmation round.
     asked: SortedSet<SwitchoverId>,
-    /// Groups to ask about in this turn.
+    /// Groups that need a confirmation round in this turn.
     to_ask: SortedSet<GroupName>,
     /// When a path to the target of a switchover was first seen to be broken.
     #[serde(default)]
@@ -39,7 +39,8 @@ impl Prechecks {
         self.unreachable.remove(&id);
     }
 
-    /// Notes that users cannot reach the target, and returns whether that has lasted for longer than a new check takes.
+    /// Notes that users cannot reach the target, and returns whether that has lasted for longer
+    /// than a new check takes.
     pub(crate) fn gives_up_on_paths(&mut self, cx: &Context, id: SwitchoverId) -> bool {
         // Health votes from before the wait may have expired by its end.
         self.asked.remove(&id);
@@ -50,7 +51,7 @@ impl Prechecks {
         self.to_ask.insert(group.clone());
     }
 
-    /// Asks about all groups of this turn together.
+    /// Proposes one confirmation round for all groups queued in this turn.
     pub(crate) fn ask(&mut self, ledger: &Ledger, out: &mut Sink, questions: &mut Questions) {
         if !self.to_ask.is_empty() {
             let groups = std::mem::take(&mut self.to_ask);
@@ -92,7 +93,7 @@ impl Prechecks {
         if facts.target.good() && enough {
             return Precheck::Passed(question);
         }
-        // A target that a majority calls down or degraded will not come up by waiting.
+        // If a majority calls the target down or degraded, waiting will not help.
         match &facts.target.first_not_up {
             Some((service, verdict @ (Verdict::Down | Verdict::Degraded))) => {
                 Precheck::Failed(reasons::precheck_failed(&service, &verdict, &switchover.to))
@@ -110,7 +111,7 @@ mod tests {
     use crate::kernel::switchover::State;
 
     #[test]
-    fn a_precheck_asks_once_and_fails_if_the_question_closes_unanswered() {
+    fn precheck_opens_one_round_and_fails_if_it_closes_undecided() {
         let mut f = Fixture::new(shared());
         let (mut checks, mut questions) = (Prechecks::default(), Questions::default());
         let it = f.switch(Kind::Planned, State::Prechecking);

@@ -12,11 +12,11 @@ use crate::kernel::ledger::{Command, FenceProof, Ledger};
 
 use crate::kernel::switchover::Event;
 
-/// How a verification ends.
+/// The result of a verification.
 #[derive(Debug)]
 pub(crate) struct Conclusion {
     pub(crate) event: Event,
-    /// The DNS servers, gateways and public endpoints that do not show the route yet.
+    /// The DNS servers, gateways and public endpoints that do not follow the route yet.
     pub(crate) converging: Vec<Reason>,
     pub(crate) note: Reason,
     pub(crate) verification: Option<Verification>,
@@ -51,7 +51,7 @@ impl Steps {
         self.advance_with(out, id, event, None, None, note);
     }
 
-    /// Proposes a step that rests on ballots, or on proof that the source is fenced.
+    /// Proposes a step that depends on health votes, or on proof that the source is fenced.
     pub(crate) fn advance_with(
         &mut self,
         out: &mut Sink,
@@ -92,7 +92,7 @@ impl Steps {
         }
     }
 
-    /// A step was applied. The switchover leaves the queue until it is woken again.
+    /// Called when a step was applied. The switchover leaves the queue until it is woken again.
     pub(crate) fn on_step(&mut self, id: SwitchoverId) {
         self.proposed.remove(&id);
         self.due.remove(&id);
@@ -112,7 +112,7 @@ mod tests {
     use crate::kernel::controller::tests::fixture::*;
 
     #[test]
-    fn a_step_is_proposed_once_and_a_refusal_queues_it_again() {
+    fn step_is_proposed_once_and_requeued_after_refusal() {
         let (mut f, mut steps) = (Fixture::new(shared()), Steps::default());
         let id = SwitchoverId { index: 9, nth: 0 };
         steps.advance(&mut f.out, id, Event::Route, Reason::default());

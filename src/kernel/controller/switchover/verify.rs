@@ -1,11 +1,13 @@
 //! Verifies a new route from outside, in two stages.
 //!
-//! First the route must have spread: to at least half of the controllers' DNS servers, to the gateways that still report, and to
-//! the public endpoints. Half is enough, because with a witness there is one DNS server at each of two sites. Gateways are awaited
-//! until `verify_timeout`; if none follows, the switchover is stuck. Only what controllers saw themselves rolls it back: see
+//! First the route must have spread: to at least half of the controllers' DNS servers, to the
+//! gateways that still report, and to the public endpoints. Half is enough, because with a witness
+//! there is one DNS server at each of two sites. Gateways are awaited until `verify_timeout`; if
+//! none follows, the switchover is stuck. Only what controllers saw themselves rolls it back: see
 //! `docs/development/design-decisions.md#13-gateways-do-not-roll-back`.
 //!
-//! Then the paths of users are judged by `paths::verdict`. The switchover is verified only if each has shown that the new plane serves.
+//! Then the paths of users are judged by `paths::verdict`. The switchover is verified only if each
+//! has shown that the new plane serves.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,23 +32,26 @@ use crate::kernel::ledger::{Cluster, Ledger};
 use crate::kernel::mutants::{self, Mutant};
 use crate::kernel::switchover::{Event, Kind, Switchover};
 
-/// One thing to be asked.
+/// A place at which the new route is checked: one name at a DNS server, or a public endpoint (front
+/// door).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 enum Vantage {
     Dns(MemberId, String),
     FrontDoor(Endpoint),
 }
 
-/// One switchover that is being verified.
+/// The state of one switchover's verification.
 #[derive(Clone, Debug, Encode, Decode)]
 struct Running {
-    /// The leader had applied so much when it began: with that the route, whatever was decided before.
+    /// The leader's applied index when verification began. A member that has reached it has applied
+    /// the route.
     since: u64,
-    /// When the first of them was asked: until then a crowd of others was before it.
+    /// When the first vantage was queried. Time spent queued behind other verifications does not
+    /// count.
     started: Option<Moment>,
-    /// Everybody who is asked.
+    /// All vantages to query.
     vantages: Arc<[Vantage]>,
-    /// Answered as hoped.
+    /// The vantages that have confirmed the new route.
     good: SortedSet<Vantage>,
     /// The serials of the group's zones, which secondaries must reach.
     #[serde(default)]
@@ -54,12 +59,12 @@ struct Running {
     /// The members at whose DNS address nothing listens. They send no user anywhere.
     #[serde(default)]
     absent: SortedSet<MemberId>,
-    /// Why a front door was not open when it was asked last.
+    /// The last error of each public endpoint.
     shut: SortedMap<String, String>,
-    /// Being asked, or not to be asked again before.
+    /// The earliest time for the next query of each vantage.
     #[serde(with = "pairs")]
     not_before: SortedMap<Vantage, Moment>,
-    /// The effect by which each was asked last.
+    /// The effect in flight for each vantage.
     #[serde(with = "pairs")]
     asked_by: SortedMap<Vantage, EffectId>,
 }
@@ -68,37 +73,38 @@ struct Running {
 #[derive(Clone, Debug, Default, Encode, Decode)]
 pub(crate) struct Verifying {
     running: SortedMap<SwitchoverId, Running>,
-    /// Of them, those that something came for.
+    /// The verifications with new evidence to evaluate.
     touched: SortedSet<SwitchoverId>,
-    /// Of them, those that wait for a place among the effects.
+    /// The verifications that wait for a free effect slot.
     starved: SortedSet<SwitchoverId>,
-    /// When all of them are looked at.
+    /// When all verifications are next evaluated.
     round: Option<Moment>,
-    /// By group, of this configuration.
+    /// A configuration version, and its vantages by group.
     vantages: (u64, SortedMap<GroupName, Arc<[Vantage]>>),
     effects: SortedMap<EffectId, (SwitchoverId, Vantage)>,
 }
 
-/// How far a verification has come.
+/// The progress of a route's propagation.
 struct Standing<'a> {
-    /// Enough members and the front doors show the new epoch.
+    /// Whether enough members serve the new epoch and all public endpoints pass.
     shown: bool,
     followers: Followers<'a>,
-    /// Who does not show the new epoch, in words.
+    /// Descriptions of the parties that do not follow the new epoch.
     missing: Vec<Reason>,
-    /// Whether DNS servers are among them: one that follows a moment later is not to be called late.
+    /// Whether any DNS server is missing. Verification then lingers, so that a server that follows
+    /// a moment later is not reported as late.
     dns_missing: bool,
     /// The members whose DNS servers may still answer with the old route.
     late_dns_servers: Vec<&'a MemberName>,
 }
 
 impl Verifying {
-    /// How many effects are under way.
+    /// Returns the number of effects in flight.
     pub(crate) fn effects(&self) -> usize {
         self.effects.len()
     }
 
-    /// How many switchovers are verified.
+    /// Returns the number of running verifications.
     pub(crate) fn size(&self) -> usize {
         self.running.len()
     }
@@ -113,7 +119,7 @@ impl Verifying {
         self.starved.remove(&id);
     }
 
-    /// Something came that may complete this one.
+    /// Marks a verification for evaluation, because new evidence may complete it.
     pub(crate) fn touch(&mut self, id: SwitchoverId) {
         if self.running.contains_key(&id) {
             self.touched.insert(id);
@@ -153,7 +159,7 @@ impl Verifying {
         self.touch(id);
     }
 
-    /// Everybody who is asked about a group. Found once for all groups of a configuration.
+    /// Returns the vantages of a group. They are computed once per configuration, for all groups.
     fn vantages(&mut self, ledger: &Ledger, group: &GroupName) -> Arc<[Vantage]> {
         let version = ledger.config_version();
         if self.vantages.0 != version
@@ -170,7 +176,7 @@ impl Verifying {
             running.asked_by.remove(&vantage);
         }
         self.touch(id);
-        // The place that is free now is the next one's.
+        // Hand the freed effect slot to the next waiting verification.
         if let Some(next) = self.starved.pop_first() {
             self.touch(next);
         }
@@ -249,7 +255,8 @@ impl Verifying {
         }
     }
 
-    /// Whom the oldest verifications wait for, of those that did not succeed at once.
+    /// Returns what the oldest verifications are waiting for, skipping those that have only just
+    /// begun.
     pub(crate) fn awaited(&self, cx: &Context, witnesses: &Witnesses<'_>) -> AwaitedShown {
         let survey = (!self.running.is_empty()).then(|| witnesses.survey(cx)).flatten();
         let of = |(id, running): (&SwitchoverId, &Running)| {
@@ -280,7 +287,8 @@ impl Verifying {
             if waiting || running.good.contains(&vantage) {
                 continue;
             }
-            // Asked before, and its receipt is lost: it would keep its place for ever.
+            // The previous query's receipt is lost. Free its slot, or it would stay occupied for
+            // ever.
             if let Some(lost) = running.asked_by.remove(&vantage) {
                 self.effects.remove(&lost);
             }
@@ -289,7 +297,8 @@ impl Verifying {
                 return;
             }
             running.started.get_or_insert(now);
-            // A receipt comes within the effect's timeout; one that was lost is not waited for without end.
+            // A receipt normally arrives within the effect's timeout. Set a deadline in case it is
+            // lost.
             running.not_before.insert(vantage.clone(), now + limits::RECEIPT_LOST);
             let mut timeout = config.timing.verify_timeout.min(Duration::from_secs(1));
             let effect = match &vantage {
@@ -321,7 +330,7 @@ impl Running {
     }
 }
 
-/// How a verification ends. None while evidence is still awaited.
+/// Returns the result of a verification, or `None` while evidence is still awaited.
 fn conclusion(
     cx: &Context,
     survey: Option<&Survey<'_>>,
@@ -333,7 +342,8 @@ fn conclusion(
     let age = running.age(cx.now);
     let late = running.started.is_some() && age >= cx.timing().verify_timeout;
     let worst = followers.worst().filter(|_| !mutants::active(Mutant::M79NoGatewayWaited));
-    // A far DNS server learns of the route later than the leader, and each query to it takes a round trip.
+    // A far DNS server learns of the route later than the leader, and each query to it takes a
+    // round trip.
     let lingers = limits::VERIFY_LINGERS + cx.distances.allowance() * 3;
     let to = &switchover.to;
     let end =
@@ -358,7 +368,8 @@ fn conclusion(
     else {
         return Some(spread);
     };
-    // A broken path may heal: a service that has just been started may not listen yet. A drill does not make users wait for that.
+    // A broken path may recover, for example when a service that has just started begins to listen.
+    // A drill of a shared group does not make users wait for that.
     let shared_drill = switchover.drill.is_some() && cx.ledger.tenure(&switchover.group).is_none();
     let gives_up =
         late || (shared_drill && age >= limits::PATHS_RECHECKED && judged.verification.is_broken());
@@ -371,7 +382,8 @@ fn conclusion(
         VerificationResult::Unverified => reasons::route_not_verified(unproven),
         VerificationResult::Broken => reasons::route_broken(to, broken),
     };
-    // A drill that is done returns by itself, and whoever forced a switchover has decided already.
+    // A finished drill switches back by itself, and an operator who forced a switchover has already
+    // decided.
     let stuck = judged.cut_off && switchover.drill.is_none() && switchover.kind != Kind::Forced;
     let event = if stuck { Event::Strand } else { Event::Verified };
     Some(Conclusion { event, note, verification: Some(judged.verification), ..spread })
@@ -395,7 +407,8 @@ fn judge(
     }))
 }
 
-/// The step and the note for a route that too few DNS servers or public endpoints have shown.
+/// Returns the step and note for a route that too few DNS servers or public endpoints have
+/// confirmed.
 fn after_failure(ledger: &Ledger, switchover: &Switchover, missing: &[Reason]) -> (Event, Reason) {
     let Switchover { group, from, to, .. } = switchover;
     if ledger.tenure(group).is_some() {
@@ -407,7 +420,7 @@ fn after_failure(ledger: &Ledger, switchover: &Switchover, missing: &[Reason]) -
     (Event::Strand, reasons::unverified_source_down(&missing, from))
 }
 
-/// Counts who shows the new epoch.
+/// Determines which members, gateways and public endpoints follow the new epoch.
 fn standing<'a>(
     cx: &Context,
     witnesses: &Witnesses<'a>,
@@ -438,7 +451,7 @@ fn standing<'a>(
     let mut shown = showing >= enough(serving);
     let dns_missing = named && showing < serving;
     if shown && !named {
-        // No user of a group without a name asks a DNS server.
+        // Users of a group without a DNS name query no DNS server.
         missing.clear();
     }
     let in_time = config.timing.verify_timeout;
@@ -459,12 +472,14 @@ fn standing<'a>(
     Standing { shown, followers, missing, dns_missing, late_dns_servers }
 }
 
-/// A member whose names are asked shows it in its answers; for a group without names its word counts.
+/// Returns whether a member has applied the log up to `since`. This replaces the DNS query for a
+/// group without DNS names.
 fn has_applied(cx: &Context, peers: &Peers, member: MemberId, since: u64) -> bool {
     member == cx.me || peers.applied().get(&member).is_some_and(|at| *at >= since)
 }
 
-/// How a front door of a switchover's group is checked now that users are sent to the other plane.
+/// Returns the checks for a public endpoint of the switchover's group, as it should respond from
+/// the target plane.
 fn door_checks(config: &Cluster, switchover: &Switchover, door: &Endpoint) -> Vec<ProbeTarget> {
     let mut routes = config.routes.values();
     let route = routes
@@ -472,13 +487,14 @@ fn door_checks(config: &Cluster, switchover: &Switchover, door: &Endpoint) -> Ve
     route.map(|route| config.door_checks(route, &switchover.to)).unwrap_or_default()
 }
 
-/// How many of so many members that serve DNS must show a new epoch.
+/// Returns how many of the `serving` DNS members must serve a new epoch: at least half.
 fn enough(serving: usize) -> usize {
     let majority = Quorum::of(serving).majority();
     if serving.is_multiple_of(2) { majority - 1 } else { majority }
 }
 
-/// Everybody who is asked about each group: each member that serves DNS for its names, and the front doors of its routes.
+/// Returns the vantages of each group: its names at each member that serves DNS, and the public
+/// endpoints of its routes.
 fn all_vantages(config: &Cluster) -> SortedMap<GroupName, Arc<[Vantage]>> {
     let mut names: SortedMap<&GroupName, Vec<&String>> = SortedMap::new();
     for name in config.zones.values().flat_map(|zone| &zone.names) {
@@ -537,7 +553,7 @@ mod tests {
     }
 
     #[test]
-    fn who_has_applied_the_decision_and_not_the_route_does_not_show_it() {
+    fn member_counts_only_after_applying_the_route_entry() {
         let (mut f, mut verifying) = begun(Cluster { zones: SortedMap::new(), ..shared() });
         let (id, mut peers) = (f.switchover().id, Peers::default());
         for (applied, step) in [(id.index + 1, None), (f.cx.ledger.index(), Some(Event::Verified))]

@@ -1,4 +1,5 @@
-//! The parts of a controller that know whether users follow a route.
+//! The components of a controller that know whether users follow a route. They are unrelated to the
+//! `witness` role.
 
 use crate::kernel::controller::Context;
 use crate::kernel::controller::gateway::registry::Gateways;
@@ -20,7 +21,8 @@ impl<'a> Witnesses<'a> {
         Self { peers: &soft.peers, gateways: &soft.gateways, paths: &soft.paths }
     }
 
-    /// None below ruleset 12, whose records have no place for what a survey finds.
+    /// Returns a survey of the paths, or `None` below ruleset 12, whose records cannot store its
+    /// findings.
     pub(crate) fn survey(&self, cx: &'a Context) -> Option<Survey<'a>> {
         if cx.ledger.ruleset() < EVIDENCE_SINCE {
             return None;

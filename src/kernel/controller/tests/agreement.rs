@@ -1,10 +1,10 @@
-//! States that differ, formats and rules that are not known.
+//! Tests of diverging states, unknown entry formats and unknown rulesets.
 
 use super::*;
 use crate::kernel::controller::member::agreement::Agreement;
 use crate::kernel::ledger::{Command, Envelope, FORMAT, Ledger, RULESET};
 
-/// Freezes and thaws: entries, and nothing else.
+/// Appends `count` log entries by freezing and thawing.
 fn entries(trio: &mut Trio, count: u64) {
     let leader = trio.leader().expect("a steady trio has one").0;
     for number in 0..count {
@@ -20,10 +20,10 @@ fn entries(trio: &mut Trio, count: u64) {
 }
 
 #[test]
-fn the_member_whose_state_is_not_that_of_the_majority_leaves_consensus() {
+fn member_with_diverging_state_leaves_consensus() {
     let mut trio = Trio::steady(Mode::Auto);
     let odd = (1..=3).map(MemberId).find(|id| trio.leader() != Some(*id)).expect("two followers");
-    // A bit that flipped in memory: the same index, another state.
+    // Simulate a bit flip in memory: the same index, but a different state.
     let ledger = trio.nodes[&odd].controller.ledger().to_bytes();
     let text = String::from_utf8(ledger).expect("JSON is text");
     let flipped = text.replacen("\"generation\":1", "\"generation\":3", 1);
@@ -41,7 +41,7 @@ fn the_member_whose_state_is_not_that_of_the_majority_leaves_consensus() {
         "{:#?}",
         trio.trace
     );
-    // The others go on.
+    // The other two members still fail over.
     trio.set_plane("east", false);
     trio.run(Duration::from_secs(10));
     for id in (1..=3).filter(|id| *id != odd.0) {
@@ -50,7 +50,7 @@ fn the_member_whose_state_is_not_that_of_the_majority_leaves_consensus() {
 }
 
 #[test]
-fn equal_states_are_compared_and_nobody_leaves() {
+fn equal_states_keep_all_members_in_consensus() {
     let mut trio = Trio::steady(Mode::Auto);
     entries(&mut trio, 2 * limits::DIGEST_ENTRIES);
     assert!(trio.views().all(|view| view.warnings.is_empty()));
@@ -58,7 +58,7 @@ fn equal_states_are_compared_and_nobody_leaves() {
 }
 
 #[test]
-fn an_entry_of_a_newer_format_is_not_applied_but_left_alone() {
+fn entry_of_newer_format_halts_applying() {
     let mut trio = Trio::steady(Mode::Auto);
     let controller = &mut trio.nodes.get_mut(&MemberId(1)).expect("it lives").controller;
     let before = controller.ledger().digest();
@@ -79,7 +79,7 @@ fn an_entry_of_a_newer_format_is_not_applied_but_left_alone() {
 }
 
 #[test]
-fn a_ruleset_is_raised_when_every_member_knows_it_and_not_before() {
+fn ruleset_is_raised_only_when_every_member_supports_it() {
     let mut trio = Trio::steady(Mode::Auto);
     for id in [1, 2] {
         trio.nodes.get_mut(&MemberId(id)).expect("it lives").controller.soft.agreement =
@@ -92,7 +92,7 @@ fn a_ruleset_is_raised_when_every_member_knows_it_and_not_before() {
     trio.run_until("raised", |t| {
         t.nodes.values().all(|node| node.controller.ledger().ruleset() == RULESET + 1)
     });
-    // A version that does not know it cannot come back.
+    // A member on a version without the new ruleset cannot rejoin.
     trio.kill(MemberId(3));
     trio.restart(MemberId(3));
     trio.run_until("it left", |t| t.view(3).warnings.join("").contains("left consensus"));
@@ -102,7 +102,7 @@ fn a_ruleset_is_raised_when_every_member_knows_it_and_not_before() {
 }
 
 #[test]
-fn a_state_by_unknown_rules_takes_no_further_entry() {
+fn state_with_unknown_ruleset_applies_no_further_entry() {
     let mut trio = Trio::steady(Mode::Auto);
     let controller = &mut trio.nodes.get_mut(&MemberId(1)).expect("it lives").controller;
     let text = String::from_utf8(controller.ledger().to_bytes()).expect("JSON is text");
@@ -113,7 +113,7 @@ fn a_state_by_unknown_rules_takes_no_further_entry() {
     );
     assert_ne!(text, newer);
     controller.cx.ledger = Ledger::from_bytes(newer.as_bytes()).expect("a state");
-    // As after a start, or a leader's snapshot.
+    // This is what happens after a start or a snapshot from the leader.
     controller.take_over_ledger();
     let before = controller.ledger().digest();
     let (index, term) = (controller.ledger().index() + 1, controller.term());

@@ -1,10 +1,11 @@
-//! People are asked, alarms stand, and others are told: with three controllers, across leaders.
+//! Tests of approval requests, alarms and notifications, with three controllers and across changes
+//! of leader.
 
 use super::*;
 use crate::kernel::domain::{AlarmId, AskId, NotifyName};
 use crate::kernel::ledger::{AlarmKind, Notify, NotifyKind, limits as ledger_limits};
 
-/// A cluster that tells `pager` of alarms, and that it lives.
+/// Returns a cluster that sends alarms and heartbeats to the receiver `pager`.
 pub(super) fn telling(mode: Mode) -> Trio {
     let mut cluster = settings::cluster(mode);
     let kind = NotifyKind::Webhook { url: "http://192.0.2.1/".to_owned() };
@@ -30,7 +31,7 @@ pub(super) fn alarm_of(trio: &Trio, kind: AlarmKind) -> Option<AlarmId> {
     trio.view(1).alarms().iter().find(|alarm| alarm.kind == kind).map(|alarm| alarm.id)
 }
 
-/// Phases of one kind of alarm, as they were told, each id once.
+/// Returns the phases of the delivered notices for one kind of alarm, without duplicates.
 pub(super) fn told(trio: &Trio, kind: &str) -> Vec<String> {
     let mut seen = SortedSet::new();
     let messages = trio.pager.told.borrow();
@@ -43,7 +44,7 @@ pub(super) fn told(trio: &Trio, kind: &str) -> Vec<String> {
 }
 
 #[test]
-fn who_is_asked_approves_and_the_group_is_moved_by_fresh_ballots() {
+fn approval_moves_group_after_fresh_votes() {
     let mut trio = Trio::steady(Mode::Ask);
     trio.set_plane("east", false);
     trio.run_until("an ask", |t| ask_of(t).is_some());
@@ -63,7 +64,7 @@ fn who_is_asked_approves_and_the_group_is_moved_by_fresh_ballots() {
 }
 
 #[test]
-fn an_ask_dies_with_its_cause_and_a_late_approval_moves_nothing() {
+fn request_closes_on_recovery_and_late_approval_moves_nothing() {
     let mut trio = Trio::steady(Mode::Ask);
     trio.set_plane("east", false);
     trio.run_until("an ask", |t| ask_of(t).is_some());
@@ -79,12 +80,12 @@ fn an_ask_dies_with_its_cause_and_a_late_approval_moves_nothing() {
 }
 
 #[test]
-fn an_approval_in_the_moment_of_recovery_is_judged_by_fresh_ballots() {
+fn approval_during_recovery_is_judged_by_fresh_votes() {
     let mut trio = Trio::steady(Mode::Ask);
     trio.set_plane("east", false);
     trio.run_until("an ask", |t| ask_of(t).is_some());
     let ask = ask_of(&trio).expect("an ask").id;
-    // It comes back in the very moment of the approval: reports still say down.
+    // The plane recovers at the moment of the approval, while reports still say that it is down.
     trio.set_plane("east", true);
     answer(&mut trio, ask, true);
     trio.run_until("over", |t| t.view(1).ask(ask).is_some_and(|ask| ask.state == "over"));
@@ -92,12 +93,12 @@ fn an_approval_in_the_moment_of_recovery_is_judged_by_fresh_ballots() {
 }
 
 #[test]
-fn an_approval_survives_the_leader() {
+fn approval_survives_leader_change() {
     let mut trio = Trio::steady(Mode::Ask);
     trio.set_plane("east", false);
     trio.run_until("an ask", |t| ask_of(t).is_some());
     let ask = ask_of(&trio).expect("an ask").id;
-    // Ballots for the question that follows do not reach the leader before it dies.
+    // Keep the votes of the following round from reaching the leader before it dies.
     let leader = trio.leader().expect("a leader");
     trio.network.mute = trio.nodes.keys().copied().filter(|id| *id != leader).collect();
     let reply =
@@ -112,7 +113,7 @@ fn an_approval_survives_the_leader() {
 }
 
 #[test]
-fn who_denied_is_not_asked_again_while_the_cause_stands() {
+fn denied_request_is_not_repeated_during_same_outage() {
     let mut trio = Trio::steady(Mode::Ask);
     trio.set_plane("east", false);
     trio.run_until("an ask", |t| ask_of(t).is_some());
@@ -121,14 +122,14 @@ fn who_denied_is_not_asked_again_while_the_cause_stands() {
     trio.run(Duration::from_secs(60));
     assert_eq!(trio.view(1).asks().len(), 1);
     assert!(trio.all_on("east"));
-    // It is not forgotten: what stands, and what moves the group all the same.
+    // The status and an alarm still show the problem, and how to move the group anyway.
     let because = trio.view(1).status(trio.now).groups[0].because.clone();
     assert!(
         because.contains("operator denied") && because.contains("switch shop --to west"),
         "{because}"
     );
     assert!(alarm_of(&trio, AlarmKind::Held).is_some());
-    // When it was well in between, the next outage is another question.
+    // After a recovery, the next outage creates a new request.
     trio.set_plane("east", true);
     trio.run(Duration::from_secs(10));
     assert_eq!(alarm_of(&trio, AlarmKind::Held), None);
@@ -137,7 +138,7 @@ fn who_denied_is_not_asked_again_while_the_cause_stands() {
 }
 
 #[test]
-fn an_ask_that_nobody_answers_expires_and_comes_again() {
+fn unanswered_request_expires_and_is_reopened() {
     let mut trio = Trio::of({
         let mut cluster = settings::cluster(Mode::Ask);
         for group in cluster.groups.values_mut() {
@@ -154,9 +155,9 @@ fn an_ask_that_nobody_answers_expires_and_comes_again() {
     trio.run_until("another", |t| ask_of(t).is_some_and(|ask| ask.id != first));
 }
 
-/// Questions come ever more slowly, up to a minute apart; the alarm is one all the same.
+/// Confirmation rounds back off to a minute apart, but the alarm stays the same one throughout.
 #[test]
-fn an_alarm_of_what_is_held_stands_between_questions_too() {
+fn held_alarm_stays_open_between_confirmation_rounds() {
     let mut trio = telling(Mode::Auto);
     trio.set_plane("west", false);
     trio.run(Duration::from_secs(5));
@@ -171,7 +172,7 @@ fn an_alarm_of_what_is_held_stands_between_questions_too() {
 }
 
 #[test]
-fn what_is_held_is_an_alarm_until_it_is_over_and_everybody_is_told_of_it_in_order() {
+fn held_alarm_notifies_raise_acknowledge_and_clear_in_order() {
     let mut trio = telling(Mode::Auto);
     trio.set_plane("west", false);
     trio.run(Duration::from_secs(5));
@@ -192,7 +193,7 @@ fn what_is_held_is_an_alarm_until_it_is_over_and_everybody_is_told_of_it_in_orde
 }
 
 #[test]
-fn who_cannot_be_told_is_told_later_by_whoever_leads_then() {
+fn undelivered_notice_is_sent_by_next_leader() {
     let mut trio = telling(Mode::Auto);
     trio.pager.deaf = true;
     trio.set_plane("west", false);
@@ -207,7 +208,7 @@ fn who_cannot_be_told_is_told_later_by_whoever_leads_then() {
 }
 
 #[test]
-fn a_member_that_is_lost_is_an_alarm_until_it_is_back() {
+fn lost_member_raises_alarm_until_it_returns() {
     let mut trio = telling(Mode::Auto);
     let leader = trio.leader().expect("a leader");
     let other = trio.nodes.keys().copied().find(|id| *id != leader).expect("three");
@@ -223,16 +224,16 @@ fn a_member_that_is_lost_is_an_alarm_until_it_is_back() {
     assert_eq!(told(&trio, "member-lost"), ["raised", "cleared"]);
 }
 
-/// This member's wall clock says so many milliseconds more than the others'.
+/// Sets this member's wall clock `by` milliseconds ahead of the others'.
 pub(super) fn shift(trio: &mut Trio, id: MemberId, by: u64) {
-    // On a whole millisecond, so that nothing is rounded.
+    // Align to a whole millisecond, so that nothing is rounded.
     trio.run(Duration::from_micros(1_000 - trio.now.as_micros() % 1_000));
     let since = (trio.now.as_micros() - 1_000_000) / 1_000;
     trio.feed(id, Input::WallClock(WallTime(1_700_000_000_000 + since + by)));
 }
 
 #[test]
-fn clocks_that_differ_by_more_than_a_second_are_an_alarm() {
+fn clock_offset_above_one_second_raises_alarm() {
     let mut trio = telling(Mode::Auto);
     let leader = trio.leader().expect("a leader");
     let other = trio.nodes.keys().copied().find(|id| *id != leader).expect("three");
@@ -249,8 +250,9 @@ fn clocks_that_differ_by_more_than_a_second_are_an_alarm() {
     assert_eq!(told(&trio, "clock"), ["raised", "cleared"]);
 }
 
-/// Another member's card arrives, at a controller that heard none: this far ahead of its own clock, so long after the
-/// last. What it then says of that member's clock: the difference, and whether it is sure.
+/// Advances time by `after` and delivers a card from a fictitious member whose clock is `ahead`
+/// milliseconds ahead. Returns the controller's smallest offset for that member, and whether it is
+/// sure of it.
 fn card_arrives(controller: &mut Controller, after: Duration, ahead: i64) -> (i64, bool) {
     controller.cx.now = controller.cx.now + after;
     let wall = controller.cx.wall_now().0.checked_add_signed(ahead).expect("a late year");
@@ -262,12 +264,12 @@ fn card_arrives(controller: &mut Controller, after: Duration, ahead: i64) -> (i6
 }
 
 #[test]
-fn a_late_message_is_no_difference_of_clocks_and_so_many_in_a_row_are() {
+fn clock_offset_counts_only_after_consecutive_late_cards() {
     let mut trio = Trio::steady(Mode::Auto);
     let controller = &mut trio.nodes.get_mut(&MemberId(1)).expect("it lives").controller;
     let arrives =
         |controller: &mut Controller, ahead| card_arrives(controller, limits::CARD, ahead);
-    // Whatever the first ones say, it takes so many to be sure.
+    // The offset is only certain after `CLOCK_SPANS` cards, whatever they say.
     for _ in 1..limits::CLOCK_SPANS {
         assert_eq!(arrives(controller, -4_000), (-4_000, false));
     }
@@ -281,14 +283,14 @@ fn a_late_message_is_no_difference_of_clocks_and_so_many_in_a_row_are() {
         -5_000,
         "what was heard last is shown"
     );
-    // One that is on time clears it at once, be it from a clock that is ahead.
+    // One timely card corrects the offset at once, even from a clock that is slightly ahead.
     assert_eq!(arrives(controller, 20), (20, true));
     let kept = serde_json::to_string(&controller.soft.cards).expect("it is written to journals");
     assert!(!kept.contains("-4001") && kept.contains("-5000"), "{kept}");
 }
 
 #[test]
-fn cards_that_come_often_are_judged_over_as_long_a_time() {
+fn frequent_cards_are_judged_over_same_time_span() {
     let mut trio = Trio::steady(Mode::Auto);
     let controller = &mut trio.nodes.get_mut(&MemberId(1)).expect("it lives").controller;
     let often = Duration::from_millis(500);
@@ -304,7 +306,7 @@ fn cards_that_come_often_are_judged_over_as_long_a_time() {
 }
 
 #[test]
-fn made_up_gateways_hide_no_member_that_is_lost_and_what_is_left_out_is_counted() {
+fn gateway_alarm_flood_is_capped_and_hides_no_lost_member() {
     let mut trio = telling(Mode::Auto);
     let epoch = trio.view(1).routes[&group("shop")].epoch;
     for number in 0..limits::GATEWAYS {
@@ -330,13 +332,14 @@ fn made_up_gateways_hide_no_member_that_is_lost_and_what_is_left_out_is_counted(
         more[0].text
     );
     assert_eq!(count(&trio, AlarmKind::GatewayLost, leader.0), ledger_limits::ALARMS_OF_KIND);
-    // Nobody can tell whether there ever were such gateways: it stands until a person has looked.
+    // The cluster cannot tell whether these gateways ever existed, so the alarms stay open until an
+    // operator acts.
     trio.run(limits::GATEWAY_FORGOTTEN);
     assert_eq!(count(&trio, AlarmKind::GatewayLost, leader.0), ledger_limits::ALARMS_OF_KIND);
 }
 
 #[test]
-fn a_freeze_ends_by_itself_and_a_quiet_cluster_logs_nothing_until_then() {
+fn timed_freeze_expires_without_log_entries_meanwhile() {
     let mut trio = Trio::steady(Mode::Auto);
     let freeze = Action::Freeze {
         groups: Vec::new(),
@@ -361,7 +364,7 @@ fn a_freeze_ends_by_itself_and_a_quiet_cluster_logs_nothing_until_then() {
 }
 
 #[test]
-fn failed_logins_are_told_to_the_log_once_and_raise_an_alarm() {
+fn failed_logins_are_logged_once_and_raise_alarm() {
     let mut trio = Trio::steady(Mode::Auto);
     let failed = || Input::LoginsFailed { count: 4, from: "192.0.2.9".to_owned() };
     let other = trio.nodes.keys().copied().find(|id| Some(*id) != trio.leader()).expect("three");
@@ -377,7 +380,7 @@ fn failed_logins_are_told_to_the_log_once_and_raise_an_alarm() {
 }
 
 #[test]
-fn a_login_that_fails_before_every_member_was_heard_is_told_when_they_were() {
+fn early_failed_login_is_reported_once_all_members_joined() {
     let mut trio = Trio::new(Mode::Auto);
     trio.kill(MemberId(3));
     trio.run_until("a leader", |t| t.leader().is_some() && t.configured());

@@ -1,10 +1,10 @@
-//! Each bound, and one beyond it.
+//! Tests of each limit, at the limit and one beyond it.
 
 use super::*;
 use crate::kernel::domain::{ServiceName, StatePair};
 use crate::kernel::ledger::{Command, Envelope};
 
-/// A cluster in which that many groups with a service each live on east, with a name of the zone each.
+/// Returns a cluster with this many groups on east, each with one service and one DNS name.
 pub(crate) fn many(groups: usize, mode: Mode) -> Cluster {
     let mut cluster = settings::cluster(mode);
     let web = ServiceName::new("web").expect("a good name");
@@ -23,7 +23,7 @@ pub(crate) fn many(groups: usize, mode: Mode) -> Cluster {
     cluster
 }
 
-/// A trio of these groups that knows both planes to be up.
+/// Returns a running trio with this many groups and both planes up.
 fn steady(groups: usize, mode: Mode) -> Trio {
     let mut trio = Trio::of(many(groups, mode));
     trio.run_until("configured", Trio::configured);
@@ -31,7 +31,7 @@ fn steady(groups: usize, mode: Mode) -> Trio {
     trio
 }
 
-/// What stands in the log, entry by entry.
+/// Returns the commands of each log entry.
 fn logged(trio: &Trio) -> Vec<Vec<Command>> {
     let entries = &trio.disks[&MemberId(1)].entries;
     let commands = |data: &bytes::Bytes| Envelope::decode(data).expect("an envelope").0.commands;
@@ -42,7 +42,7 @@ fn logged(trio: &Trio) -> Vec<Vec<Command>> {
         .collect()
 }
 
-/// Of how many groups each decision in the log speaks.
+/// Returns the number of groups in each logged decision.
 fn decisions(trio: &Trio) -> Vec<usize> {
     let of = |command: &Command| match command {
         Command::Decide { moves, .. } => Some(moves.len()),
@@ -52,7 +52,7 @@ fn decisions(trio: &Trio) -> Vec<usize> {
 }
 
 #[test]
-fn so_many_groups_are_decided_by_one_command_and_one_more_by_another() {
+fn decisions_beyond_batch_limit_go_into_second_command() {
     for (groups, expected) in
         [(limits::BATCH, vec![limits::BATCH]), (limits::BATCH + 1, vec![limits::BATCH, 1])]
     {
@@ -64,8 +64,8 @@ fn so_many_groups_are_decided_by_one_command_and_one_more_by_another() {
 }
 
 #[test]
-fn so_many_effects_are_under_way_and_more_wait() {
-    // Three servers are asked for each group.
+fn effects_beyond_limit_wait_for_free_slot() {
+    // Three DNS servers are queried for each group.
     let groups = limits::EFFECTS / 3 + 2;
     let mut trio = steady(groups, Mode::Auto);
     trio.set_plane("east", false);
@@ -85,7 +85,7 @@ fn so_many_effects_are_under_way_and_more_wait() {
 }
 
 #[test]
-fn so_many_asks_are_looked_at_at_once_and_one_more_in_the_next_look() {
+fn approval_requests_beyond_limit_wait_for_next_check() {
     let groups = limits::ASKS_LOOKED_AT + 1;
     let mut trio = steady(groups, Mode::Ask);
     trio.set_plane("east", false);
@@ -94,14 +94,14 @@ fn so_many_asks_are_looked_at_at_once_and_one_more_in_the_next_look() {
         asks.values().filter(|ask| ask.state.live()).count()
     };
     trio.run_until("people are asked", |trio| live(trio) == groups);
-    // Their cause is gone.
+    // Remove the cause of the requests.
     trio.set_plane("east", true);
     trio.run_until("all are over", |trio| live(trio) == 0);
     let over = |entry: &Vec<Command>| {
         entry.iter().filter(|command| matches!(command, Command::AskOver { .. })).count()
     };
     let mut entries: Vec<usize> = logged(&trio).iter().map(over).filter(|over| *over > 0).collect();
-    // Looks take turns: which of the two came first depends on when the cause was gone.
+    // The batches alternate, so their order depends on when the plane recovered.
     entries.sort_unstable();
     assert_eq!(entries, [1, limits::ASKS_LOOKED_AT]);
 }
@@ -118,7 +118,7 @@ fn report(services: usize) -> Command {
 }
 
 #[test]
-fn an_entry_speaks_of_so_many_services_and_a_command_of_more_stands_alone() {
+fn entry_weight_is_bounded_and_oversized_command_goes_alone() {
     let half = limits::ENTRY_WEIGHT / 2;
     assert_eq!(sink::batch_len(&[report(half), report(half)]), 2);
     assert_eq!(sink::batch_len(&[report(half), report(half + 1)]), 1);
@@ -126,7 +126,7 @@ fn an_entry_speaks_of_so_many_services_and_a_command_of_more_stands_alone() {
 }
 
 #[test]
-fn an_observer_tells_the_samples_of_so_many_services_of_a_group() {
+fn observer_sends_samples_for_bounded_number_of_services() {
     for services in [limits::EXPLAINED_SERVICES, limits::EXPLAINED_SERVICES + 1] {
         let mut cluster = settings::cluster(Mode::Auto);
         let web = ServiceName::new("web").expect("a good name");
@@ -157,7 +157,7 @@ fn entry(trio: &mut Trio, reason: String) {
     assert!(matches!(trio.ask_action(leader, action), Response::Done));
 }
 
-/// How many entries, and of how many bytes, the leader's log holds.
+/// Returns the size of the leader's log, in entries and in bytes.
 fn log_of(trio: &Trio) -> (usize, usize) {
     let leader = trio.leader().expect("a steady trio has one");
     let consensus = &trio.nodes[&leader].controller.consensus;
@@ -165,7 +165,7 @@ fn log_of(trio: &Trio) -> (usize, usize) {
 }
 
 #[test]
-fn the_log_grows_to_so_many_entries_and_with_one_more_it_is_compacted() {
+fn log_is_compacted_at_entry_limit() {
     let mut trio = Trio::steady(Mode::Auto);
     let before = log_of(&trio).0;
     let mut most = before;
@@ -178,7 +178,7 @@ fn the_log_grows_to_so_many_entries_and_with_one_more_it_is_compacted() {
 }
 
 #[test]
-fn the_log_grows_to_so_many_bytes_and_beyond_them_it_is_compacted() {
+fn log_is_compacted_at_byte_limit() {
     let mut trio = Trio::steady(Mode::Auto);
     let step = 1 << 20;
     let mut most = log_of(&trio).1;

@@ -1,4 +1,5 @@
-//! What the checks saw stays in records, events and messages, and every outage has a record.
+//! Tests that check failures are preserved in records, events and notifications, and that every
+//! outage has a record.
 
 use super::alarms::{alarm_of, telling};
 use super::*;
@@ -11,7 +12,7 @@ fn outages_at(trio: &Trio, node: u64) -> Vec<Outage> {
     outages(&trio.view(node).ledger).collect()
 }
 
-/// The messages of one kind that the receiver has taken.
+/// Returns the messages of one kind that the receiver has accepted.
 fn messages(trio: &Trio, kind: &str) -> Vec<serde_json::Value> {
     let told = trio.pager.told.borrow();
     let all = told.iter().map(|body| serde_json::from_str::<serde_json::Value>(body).unwrap());
@@ -19,7 +20,7 @@ fn messages(trio: &Trio, kind: &str) -> Vec<serde_json::Value> {
 }
 
 #[test]
-fn the_cause_of_a_failover_outlasts_the_recovery_and_a_restart_of_every_controller() {
+fn failover_cause_survives_recovery_and_restart_of_all_controllers() {
     let mut trio = telling(Mode::Auto);
     trio.run(Duration::from_secs(10));
     trio.set_plane("east", false);
@@ -55,7 +56,7 @@ fn the_cause_of_a_failover_outlasts_the_recovery_and_a_restart_of_every_controll
 }
 
 #[test]
-fn an_outage_without_a_switchover_has_a_record_with_its_cause_and_what_held_the_group() {
+fn outage_without_switchover_records_cause_and_holds() {
     for (mode, west_up, kind, held) in [
         (Mode::Ask, true, AlarmKind::Ask, "waited for approval"),
         (Mode::Observe, true, AlarmKind::Held, "observe"),

@@ -1,4 +1,5 @@
-//! Three controllers, their disks, a network and two planes, on one virtual clock.
+//! The test harness `Trio`: three controllers, their disks, a network and two planes, on one
+//! virtual clock.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -38,24 +39,24 @@ impl Node {
 /// Faults of the network between the members.
 #[derive(Default)]
 pub(super) struct Network {
-    /// Nothing gets to this member; what it sends arrives.
+    /// A member that receives nothing. Its own frames still arrive.
     pub(super) shut: Option<MemberId>,
-    /// What this member sends is held back.
+    /// A member whose outgoing frames are held back.
     pub(super) muffled: Option<MemberId>,
     muffled_frames: Vec<(MemberId, Input)>,
     /// Members whose commands for the leader are lost.
     pub(super) mute: SortedSet<MemberId>,
-    /// The path to this member loses whatever of consensus has more than a few bytes.
+    /// A member to which Raft messages of more than 100 bytes are lost.
     pub(super) narrow: Option<MemberId>,
 }
 
 /// The receiver of notices.
 pub(super) struct Pager {
-    /// Nobody takes what he is told of alarms.
+    /// Whether every delivery fails.
     pub(super) deaf: bool,
-    /// What whoever is told answers to a message.
+    /// Computes the receiver's response to a message body.
     pub(super) receiver: fn(&str) -> Result<ReceiptOutcome, String>,
-    /// What was told of alarms, and taken.
+    /// The bodies of the accepted messages.
     pub(super) told: std::cell::RefCell<Vec<String>>,
 }
 
@@ -68,25 +69,26 @@ pub(super) struct Trio {
     up: SortedMap<String, bool>,
     /// Observers that cannot see plane east.
     pub(super) blind: SortedSet<MemberId>,
-    /// Observers that cannot make a probe of plane east.
+    /// Observers that cannot run their checks of plane east.
     pub(super) unable: SortedSet<MemberId>,
-    /// This member's disk gives no receipts; they wait here.
+    /// A member whose disk is stalled. Its write receipts wait in `stalled_receipts`.
     pub(super) stalled: Option<MemberId>,
     stalled_receipts: Vec<(MemberId, Input)>,
-    /// So many receipts of effects are lost.
+    /// The number of upcoming effect receipts to drop.
     pub(super) lost_receipts: usize,
-    /// Nobody's DNS server answers verification.
+    /// Whether effects fail with "no answer", including the DNS queries of a verification.
     pub(super) deaf_dns: bool,
     /// How long a probe takes.
     pub(super) takes: fn(&Endpoint) -> Duration,
-    /// Programs that were run, and what each comes to; they end well where that is not said.
+    /// The switchover hooks that were run, in order. Their results are set in `says`; the default
+    /// is success.
     pub(super) ran: std::cell::RefCell<Vec<Hook>>,
-    /// Groups whose lag was asked, in order.
+    /// The groups whose lag was polled, in order.
     pub(super) lags_asked: Vec<String>,
     pub(super) says: SortedMap<Hook, Result<String, String>>,
-    /// What comes of the check of a group's table `abort`.
+    /// The result of the check in a group's `abort` table.
     pub(super) checked: Result<(), String>,
-    /// Requests to fencing devices that are not answered: whose, for which fences, and which host.
+    /// Unanswered requests to fencing devices, as (member, fences, effect, host).
     pub(super) devices_asked: Vec<(MemberId, Vec<FenceOrder>, EffectId, HostName)>,
     pub(super) network: Network,
     pub(super) pager: Pager,
@@ -141,12 +143,12 @@ impl Trio {
         trio
     }
 
-    /// A trio that knows both planes to be up.
+    /// Returns a trio that sees both planes as up.
     pub(super) fn steady(mode: Mode) -> Self {
         Self::steady_of(super::settings::cluster(mode))
     }
 
-    /// The same of this cluster.
+    /// Like `steady`, with the given configuration.
     pub(super) fn steady_of(cluster: Cluster) -> Self {
         let mut trio = Self::of(cluster);
         trio.run_until("both planes up", |t| {
@@ -190,13 +192,13 @@ impl Trio {
         self.inputs.retain(|(to, _)| *to != id);
     }
 
-    /// The disk that stalled ends its writes, in order.
+    /// Completes the stalled disk's writes, in order.
     pub(super) fn release_disk(&mut self) {
         self.stalled = None;
         self.inputs.extend(self.stalled_receipts.drain(..));
     }
 
-    /// What was held back arrives, in order.
+    /// Delivers the held-back frames, in order.
     pub(super) fn unmuffle(&mut self) {
         self.network.muffled = None;
         self.inputs.extend(self.network.muffled_frames.drain(..));

@@ -1,4 +1,5 @@
-//! The comparison of the planes in a running cluster: from probes and gateways to status, alarm, advice and record.
+//! The comparison of the planes in a running cluster: from probes and gateways to status, alarm,
+//! advice and record.
 
 use super::*;
 use crate::kernel::domain::{Endpoint, ProbeTarget, ServiceName, WallTime};
@@ -7,16 +8,16 @@ use crate::kernel::shift::{self, Tally};
 
 const SECOND: Duration = Duration::from_secs(1);
 const EAST: &str = "10.0.0.1";
-/// The port of `cart`. `web` calls it.
+/// The port of the service `cart`, which `web` calls.
 const CART: u16 = 81;
 
-/// `web` takes 10 ms more than `cart`.
+/// Returns a check's duration: the given time for `cart`, and 10 ms more for `web`.
 fn with_cart(at: &Endpoint, east_ms: u64, west_ms: u64) -> Duration {
     let cart = if at.host == EAST { east_ms } else { west_ms };
     Duration::from_millis(if at.port == CART { cart } else { cart + 10 })
 }
 
-/// A cluster that has learned that `cart` takes 20 ms on both planes.
+/// Returns a cluster that has learned that `cart` takes 20 ms on both planes.
 fn learned(mode: Mode) -> Trio {
     let mut cluster = settings::cluster(mode);
     let [web, name] = ["web", "cart"].map(|name| ServiceName::new(name).unwrap());
@@ -61,7 +62,7 @@ fn dry_run(trio: &mut Trio) -> Plan {
 }
 
 #[test]
-fn a_slow_service_is_named_and_moves_nobody_and_the_record_of_a_switch_keeps_the_finding() {
+fn slow_service_is_reported_and_recorded_but_causes_no_failover() {
     let mut trio = learned(Mode::Auto);
     assert_eq!(dry_run(&mut trio).advice.unwrap().helps, Some(false));
     trio.takes = |at| with_cart(at, 60, 20);
@@ -83,7 +84,8 @@ fn a_slow_service_is_named_and_moves_nobody_and_the_record_of_a_switch_keeps_the
     let advice = trio.view(2).switchovers().next().unwrap().impact.advice.unwrap();
     assert!(advice.helps == Some(true) && advice.text.contains(finding), "{advice:?}");
 
-    // The slow east is usual by now, and still no place to go to or to stay in.
+    // The slow east has become the baseline, but the advice still warns against moving to it or
+    // staying on it.
     until(&mut trio, ComparisonResult::Usual);
     let advice = dry_run(&mut trio).advice.unwrap();
     assert!(
@@ -98,7 +100,7 @@ fn a_slow_service_is_named_and_moves_nobody_and_the_record_of_a_switch_keeps_the
 }
 
 #[test]
-fn a_slow_standby_or_a_shared_slowdown_speaks_against_a_switch_but_never_holds_a_failover() {
+fn slow_standby_or_shared_slowdown_only_advises_against_switch() {
     let mut trio = learned(Mode::Auto);
     trio.takes = |at| with_cart(at, 70, 70);
     until(&mut trio, ComparisonResult::Shared);
@@ -118,7 +120,7 @@ fn a_slow_standby_or_a_shared_slowdown_speaks_against_a_switch_but_never_holds_a
 }
 
 #[test]
-fn a_fault_on_each_plane_is_shared_and_both_are_named_and_have_an_alarm() {
+fn separate_faults_on_both_planes_each_raise_alarm() {
     let mut trio = learned(Mode::Auto);
     trio.takes = |at| match (at.host == EAST, at.port == CART) {
         (true, false) | (false, true) => 90 * SECOND / 1_000,
@@ -134,7 +136,7 @@ fn a_fault_on_each_plane_is_shared_and_both_are_named_and_have_an_alarm() {
 }
 
 #[test]
-fn users_that_fail_at_the_gateways_are_shown_although_nothing_compares_with_them() {
+fn gateway_failures_are_shown_without_standby_traffic() {
     let mut trio = learned(Mode::Auto);
     carry(&mut trio, 8, 12);
     let summary = trio.view(1).comparison_summary(&group("shop")).unwrap();
@@ -145,7 +147,8 @@ fn users_that_fail_at_the_gateways_are_shown_although_nothing_compares_with_them
     );
 }
 
-/// A gateway reports so many good and failed connections a second to east, for eight seconds.
+/// Simulates a gateway that reports `good` and `bad` connections per second to east, for eight
+/// seconds.
 fn carry(trio: &mut Trio, good: u64, bad: u64) {
     for half in 1..=16 {
         let [answered, failed] = [good, bad].map(|rate| rate * half / 2);
@@ -165,7 +168,7 @@ fn carry(trio: &mut Trio, good: u64, bad: u64) {
 }
 
 #[test]
-fn dry_runs_drills_and_approval_requests_warn_of_a_load_that_the_target_has_never_served() {
+fn dry_runs_drills_and_approval_requests_warn_of_unproven_capacity() {
     let mut trio = learned(Mode::Ask);
     assert_eq!((compared(&trio, 2).capacity, dry_run(&mut trio).warnings), (None, Vec::new()));
     carry(&mut trio, 200, 0);
@@ -191,7 +194,7 @@ fn dry_runs_drills_and_approval_requests_warn_of_a_load_that_the_target_has_neve
 }
 
 #[test]
-fn a_value_outside_its_range_is_a_remark_and_no_alarm_and_a_restart_keeps_what_was_learned() {
+fn learned_range_survives_restart_and_outlier_is_only_remark() {
     let mut trio = learned(Mode::Auto);
     let to_day = |trio: &mut Trio, day: u64| {
         let wall = WallTime(1_700_003_600_000 + day * 86_400_000);
@@ -217,7 +220,7 @@ fn a_value_outside_its_range_is_a_remark_and_no_alarm_and_a_restart_keeps_what_w
 }
 
 #[test]
-fn an_excluded_group_is_not_compared() {
+fn excluded_group_is_not_compared() {
     let mut cluster = settings::cluster(Mode::Auto);
     cluster.comparison.exclude.insert(group("shop"));
     let mut trio = Trio::steady_of(cluster);

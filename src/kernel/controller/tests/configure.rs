@@ -1,4 +1,4 @@
-//! Another configuration while something is under way.
+//! Tests of configuration changes, including changes during a switchover.
 
 use super::cluster::Trio;
 use super::settings::cluster;
@@ -14,17 +14,17 @@ fn wish(cluster: Cluster, text: &str, dry_run: bool) -> Action {
     }))
 }
 
-/// The same, but for one setting.
+/// Returns the test configuration with a longer `verify_timeout`.
 fn slower() -> Cluster {
     let mut slower = cluster(Mode::Ask);
     slower.timing.verify_timeout += Duration::from_secs(1);
     slower
 }
 
-/// A question that was on its way when the configuration changed is refused: it is asked again, or the switchover would
-/// wait for its answer for ever.
+/// A confirmation round that is in flight when the configuration changes is refused. It must be
+/// proposed again, or the switchover would wait for ever.
 #[test]
-fn a_switchover_goes_on_whenever_the_configuration_changes_under_it() {
+fn switchover_completes_despite_concurrent_configuration_change() {
     for delay in 0..40 {
         let mut trio = Trio::steady(Mode::Ask);
         let leader = trio.leader().expect("steady");
@@ -44,7 +44,7 @@ fn a_switchover_goes_on_whenever_the_configuration_changes_under_it() {
 }
 
 #[test]
-fn a_dead_plane_is_left_in_the_new_configuration_too() {
+fn failover_completes_despite_concurrent_configuration_change() {
     for delay in 0..20 {
         let mut trio = Trio::steady(Mode::Auto);
         trio.set_plane("east", false);
@@ -58,7 +58,7 @@ fn a_dead_plane_is_left_in_the_new_configuration_too() {
 }
 
 #[test]
-fn the_same_text_again_changes_nothing_and_a_dry_run_neither() {
+fn dry_run_and_identical_text_change_nothing() {
     let mut trio = Trio::steady(Mode::Ask);
     let plan = trio.ask_action(3, wish(slower(), "slower", true));
     let Response::ConfigPlan(plan) = plan else { panic!("{plan:?}") };
@@ -72,7 +72,7 @@ fn the_same_text_again_changes_nothing_and_a_dry_run_neither() {
 }
 
 #[test]
-fn a_plan_says_of_a_configuration_in_force_that_it_is_and_of_a_stale_one_that_it_is_refused() {
+fn plan_recognises_active_configuration_and_stale_base() {
     let mut trio = Trio::steady(Mode::Ask);
     trio.ask_action(2, wish(slower(), "slower", false));
     let mut plan = |base: u64, text: &str| {
@@ -91,7 +91,7 @@ fn a_plan_says_of_a_configuration_in_force_that_it_is_and_of_a_stale_one_that_it
 }
 
 #[test]
-fn a_command_that_an_entry_just_holds_is_taken_and_one_byte_more_is_refused() {
+fn configuration_at_size_limit_is_accepted_and_larger_refused() {
     let mut trio = Trio::steady(Mode::Ask);
     let refusal = |trio: &mut Trio, at: u64, len: usize| {
         let reply = trio.ask_action(at, wish(slower(), &"#".repeat(len), false));
@@ -105,7 +105,7 @@ fn a_command_that_an_entry_just_holds_is_taken_and_one_byte_more_is_refused() {
     let beside = bytes.expect("it says how many") - limits::COMMAND_BYTES;
     let most = limits::COMMAND_BYTES - beside;
     let leader = trio.leader().expect("steady").0;
-    // From where it has to be sent to the leader.
+    // Use a follower, so that the command must be forwarded to the leader.
     let from = leader % 3 + 1;
     assert!(refusal(&mut trio, from, most + 1).is_some());
     assert_eq!(refusal(&mut trio, from, most), None);
@@ -113,7 +113,7 @@ fn a_command_that_an_entry_just_holds_is_taken_and_one_byte_more_is_refused() {
 }
 
 #[test]
-fn a_group_that_is_gone_is_forgotten() {
+fn removed_group_is_forgotten() {
     let mut trio = Trio::steady(Mode::Observe);
     trio.set_plane("east", false);
     trio.run(Duration::from_secs(3));
@@ -123,7 +123,7 @@ fn a_group_that_is_gone_is_forgotten() {
     none.services.clear();
     let reply = trio.ask_action(1, wish(none, "none", false));
     assert!(matches!(reply, Response::Configured { version: 2, .. }), "{reply:?}");
-    // Its alarm is cleared in the first seconds.
+    // The group's alarm is cleared within the first seconds.
     trio.run(Duration::from_secs(10));
     let index = trio.view(1).ledger.index();
     trio.run(Duration::from_secs(60));

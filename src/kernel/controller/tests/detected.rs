@@ -1,4 +1,5 @@
-//! What the cluster sees of its own faults: checks that cannot run, and members that nothing gets to.
+//! Tests that the cluster detects its own faults: checks that cannot run, and members that receive
+//! nothing.
 
 use super::*;
 use crate::kernel::domain::CheckName;
@@ -22,7 +23,7 @@ fn says(trio: &Trio, observer: &str) -> HealthState {
 }
 
 #[test]
-fn a_check_that_one_observer_cannot_make_is_told_and_the_others_still_move_the_group() {
+fn unrunnable_check_raises_alarm_and_other_observers_still_fail_over() {
     let mut trio = Trio::steady(Mode::Auto);
     let name = trio.cluster.members[&MemberId(2)].name.clone();
     trio.unable.insert(MemberId(2));
@@ -44,7 +45,7 @@ fn a_check_that_one_observer_cannot_make_is_told_and_the_others_still_move_the_g
 }
 
 #[test]
-fn when_no_observer_can_look_nothing_moves_and_everybody_is_told() {
+fn check_that_no_observer_can_run_alarms_and_holds_failover() {
     let mut trio = Trio::steady(Mode::Auto);
     trio.unable = ALL.into();
     trio.set_plane("east", false);
@@ -55,13 +56,13 @@ fn when_no_observer_can_look_nothing_moves_and_everybody_is_told() {
     assert!(all.contains("no observer can check shop on east"), "{all}");
     trio.run(Duration::from_secs(60));
     assert!(trio.all_on("east"), "nothing is known, so nothing moves");
-    // Who sees it again sees it dead.
+    // Once the checks run again, they find the plane dead.
     trio.unable.clear();
     trio.run_until("the route on west", |t| t.all_on("west"));
 }
 
 #[test]
-fn an_observer_beside_the_members_tells_what_it_cannot_make() {
+fn standalone_observer_reports_unrunnable_checks() {
     let mut trio = Trio::with_observers();
     trio.unable.insert(visitors::ONE);
     trio.run_until("an alarm", |t| alarm(t, AlarmKind::Check).is_some());
@@ -71,7 +72,7 @@ fn an_observer_beside_the_members_tells_what_it_cannot_make() {
     trio.run_until("no alarm", |t| alarm(t, AlarmKind::Check).is_none());
 }
 
-/// A cluster whose one service has so many checks; the second member can make none of them on east.
+/// Returns a cluster whose only service has `count` checks, none of which member 2 can run on east.
 fn with_checks(count: usize) -> Trio {
     let mut cluster = settings::cluster(Mode::Auto);
     for service in cluster.services.values_mut() {
@@ -87,7 +88,7 @@ fn with_checks(count: usize) -> Trio {
 }
 
 #[test]
-fn an_observer_that_can_make_hardly_any_check_is_one_alarm() {
+fn observer_with_many_unrunnable_checks_raises_single_alarm() {
     let count = |trio: &Trio| {
         let alarms = trio.view(1).alarms();
         alarms.iter().filter(|alarm| alarm.kind == AlarmKind::Check).count()
@@ -101,7 +102,7 @@ fn an_observer_that_can_make_hardly_any_check_is_one_alarm() {
 }
 
 #[test]
-fn so_many_checks_are_warned_of_one_by_one_and_further_ones_are_counted() {
+fn unrunnable_check_warnings_beyond_limit_are_counted() {
     let lines = |trio: &Trio| {
         let all = trio.view(1).status(trio.now).warnings;
         all.into_iter().filter(|text| text.contains("cannot run")).collect::<Vec<_>>()
@@ -113,12 +114,12 @@ fn so_many_checks_are_warned_of_one_by_one_and_further_ones_are_counted() {
 }
 
 #[test]
-fn a_member_that_nothing_gets_to_is_an_alarm_though_it_is_heard() {
+fn member_that_sends_but_receives_nothing_raises_alarm() {
     let mut trio = Trio::steady(Mode::Auto);
     let leader = trio.leader().expect("a leader");
     let shut = ALL.into_iter().find(|id| *id != leader).expect("three");
     let watcher = ALL.into_iter().find(|id| *id != leader && *id != shut).expect("three");
-    // Nothing is logged meanwhile: it lags behind nothing.
+    // Nothing is logged meanwhile, so the member cannot be detected by lagging behind.
     trio.run(Duration::from_secs(20));
     assert!(alarm(&trio, AlarmKind::MemberApart).is_none());
     trio.network.shut = Some(shut);
@@ -148,7 +149,7 @@ fn a_member_that_nothing_gets_to_is_an_alarm_though_it_is_heard() {
 }
 
 #[test]
-fn a_member_that_answers_and_does_not_get_the_log_is_an_alarm() {
+fn member_that_responds_but_gets_no_entries_raises_alarm() {
     let mut trio = Trio::steady(Mode::Auto);
     let leader = trio.leader().expect("a leader");
     let slow = ALL.into_iter().find(|id| *id != leader).expect("three");

@@ -1,13 +1,13 @@
-//! A disk that does not answer.
+//! Tests of slow and stuck disks, and of members that fall behind.
 
 use super::*;
 
 #[test]
-fn a_node_whose_disk_is_stuck_stands_apart_until_it_answers() {
+fn node_with_stuck_disk_leaves_consensus_until_write_completes() {
     let mut trio = Trio::steady(Mode::Auto);
     let old = trio.leader().expect("a steady trio has one");
     trio.stalled = Some(old);
-    // Something to write: the plane dies.
+    // Fail the plane, so that there is something to write.
     trio.set_plane("east", false);
     trio.run_until("another leader", |t| t.leader().is_some_and(|leader| leader != old));
     trio.run_until("the route on west at the others", |t| {
@@ -16,7 +16,7 @@ fn a_node_whose_disk_is_stuck_stands_apart_until_it_answers() {
             .filter(|(id, _)| **id != old)
             .all(|(_, node)| node.controller.view().routes[&group("shop")].plane == plane("west"))
     });
-    // Ten elections of a second, and the time until it was written to again.
+    // Wait for ten election timeouts of one second, plus the time until the next write.
     trio.run(Duration::from_secs(15));
     let view = trio.view(old.0);
     assert!(!view.in_quorum);
@@ -41,9 +41,9 @@ fn a_node_whose_disk_is_stuck_stands_apart_until_it_answers() {
     });
 }
 
-/// Those who follow it, gateways and resolvers, are led elsewhere long before it stands apart.
+/// Gateways and resolvers are thus sent to other nodes long before this one leaves consensus.
 #[test]
-fn a_node_whose_disk_is_slow_says_that_it_may_be_behind() {
+fn node_with_slow_disk_reports_it_may_be_stale() {
     let mut trio = Trio::steady(Mode::Auto);
     let leader = trio.leader().expect("a steady trio has one");
     let slow = (1..=3).map(MemberId).find(|id| *id != leader).expect("two others");
@@ -65,9 +65,9 @@ fn a_node_whose_disk_is_slow_says_that_it_may_be_behind() {
     assert!(trio.view(slow.0).warnings.iter().all(|w| !w.contains("longer than an election")));
 }
 
-/// Heartbeats come through and entries do not, as where large packets are lost on the way.
+/// Heartbeats arrive but entries do not, as on a path that drops large packets.
 #[test]
-fn a_node_that_hears_its_leader_and_gets_no_entries_says_that_it_is_behind() {
+fn node_with_heartbeats_but_no_entries_reports_being_behind() {
     let mut trio = Trio::steady(Mode::Auto);
     let leader = trio.leader().expect("a steady trio has one");
     let narrow = (1..=3).map(MemberId).find(|id| *id != leader).expect("two others");
@@ -85,7 +85,7 @@ fn a_node_that_hears_its_leader_and_gets_no_entries_says_that_it_is_behind() {
 }
 
 #[test]
-fn the_end_of_a_switchover_has_a_kind_of_its_own() {
+fn finished_switchover_emits_done_event_on_each_node() {
     let mut trio = Trio::steady(Mode::Auto);
     trio.set_plane("east", false);
     trio.run_until("done", |t| t.last_state() == "done");
@@ -94,7 +94,7 @@ fn the_end_of_a_switchover_has_a_kind_of_its_own() {
 }
 
 #[test]
-fn what_is_left_of_a_dwell_is_told_in_a_quiet_cluster() {
+fn cooldown_expires_in_idle_cluster_and_ticks_then_stop() {
     let mut trio = Trio::steady(Mode::Auto);
     trio.set_plane("east", false);
     trio.run_until("done", |t| t.last_state() == "done");
@@ -105,23 +105,23 @@ fn what_is_left_of_a_dwell_is_told_in_a_quiet_cluster() {
     assert!(!dwell(&trio).open, "{:?}", dwell(&trio));
     trio.run(limits::DWELL_TICK + Duration::from_secs(1));
     assert!(dwell(&trio).open, "{:?}", dwell(&trio));
-    // Until the window of its question has run out.
+    // Wait until the confirmation round's window has ended.
     trio.run(Duration::from_secs(20));
     let quiet = trio.view(1).applied;
     trio.run(Duration::from_secs(30));
     assert_eq!(trio.view(1).applied, quiet, "a quiet cluster writes nothing");
 }
 
-/// Whoever stands still together with all others leads on in the old term: what waits for the ledger's time must not be told
-/// that no time has passed.
+/// If all members pause together, the leader continues in its old term. Ledger timers must then see
+/// the time that has passed.
 #[test]
-fn the_ledgers_time_goes_on_for_a_leader_that_takes_office_again_in_its_term() {
+fn ledger_time_advances_when_leader_resumes_in_same_term() {
     let mut trio = Trio::steady(Mode::Auto);
     let leader = trio.leader().expect("a steady trio has one");
     let term = trio.view(leader.0).term;
     trio.stalled = Some(leader);
     trio.set_plane("east", false);
-    // Something is being written when all three stop.
+    // Pause all three members while a write is in flight.
     let writes = |trio: &Trio| trio.nodes[&leader].size("writes under way") > 0;
     trio.run_until("a write", writes);
     let before = trio.view(leader.0).ledger.time();

@@ -1,4 +1,4 @@
-//! Explanations: what every observer has seen, and one test for each reason to hold.
+//! Tests of `explain`: the observers' samples, and one test for each reason to hold a failover.
 
 use super::*;
 use crate::kernel::domain::{Endpoint, ServiceName};
@@ -11,7 +11,8 @@ fn explain(trio: &mut Trio, at: u64) -> Explanation {
     view.explain(trio.now, &group("shop")).expect("a known group")
 }
 
-/// The guard, closed, with its value; and that it is named among what would have to be true.
+/// Asserts that the condition (guard) is not met and shows `value`, and that `would_switch_if`
+/// names `remedy`.
 #[track_caller]
 fn holds(trio: &mut Trio, guard: &str, value: &str, remedy: &str) {
     let explained = explain(trio, 2);
@@ -22,7 +23,7 @@ fn holds(trio: &mut Trio, guard: &str, value: &str, remedy: &str) {
     assert!(conditions.contains(remedy), "{conditions}");
 }
 
-/// A steady trio of this configuration.
+/// Returns a running trio with the test configuration as modified by `change`.
 fn of(change: impl FnOnce(&mut Cluster)) -> Trio {
     let mut cluster = settings::cluster(Mode::Auto);
     change(&mut cluster);
@@ -42,7 +43,7 @@ fn outage(trio: &mut Trio) {
 }
 
 #[test]
-fn every_observer_tells_its_samples_thresholds_and_ballot() {
+fn explanation_has_each_observers_samples_thresholds_and_vote() {
     let mut trio = Trio::steady(Mode::Observe);
     outage(&mut trio);
     let explained = explain(&mut trio, 1);
@@ -66,7 +67,7 @@ fn every_observer_tells_its_samples_thresholds_and_ballot() {
 }
 
 #[test]
-fn who_does_not_answer_is_left_out_and_the_answer_comes_all_the_same() {
+fn explanation_omits_observer_that_does_not_respond() {
     let mut trio = Trio::steady(Mode::Auto);
     let dead = trio.nodes.keys().copied().find(|id| Some(*id) != trio.leader()).expect("three");
     let asker = trio.nodes.keys().copied().find(|id| *id != dead).expect("three").0;
@@ -80,9 +81,9 @@ fn who_does_not_answer_is_left_out_and_the_answer_comes_all_the_same() {
     assert_eq!(silent.why.as_deref(), Some("it is unreachable"));
 }
 
-/// What is said of a past switchover is what was so then.
+/// A past switchover is explained by the conditions at its time.
 #[test]
-fn a_record_tells_the_guards_of_then_and_an_explanation_those_of_now() {
+fn record_shows_past_conditions_and_explanation_current_ones() {
     let mut trio = of(|cluster| {
         policy(cluster).dwell = Duration::from_secs(600);
         let window = Duration::from_secs(3600);
@@ -116,9 +117,9 @@ fn a_record_tells_the_guards_of_then_and_an_explanation_those_of_now() {
 }
 
 #[test]
-fn hold_in_flight() {
+fn explains_hold_for_running_switchover() {
     let mut trio = Trio::steady(Mode::Auto);
-    // The ballots that a planned switch waits for do not come.
+    // Block the votes that a planned switchover waits for.
     let leader = trio.leader().expect("a leader");
     trio.network.mute = trio.nodes.keys().copied().filter(|id| *id != leader).collect();
     trio.ask(leader.0, switch("shop", Some("west"), SwitchKind::Planned));
@@ -126,7 +127,7 @@ fn hold_in_flight() {
 }
 
 #[test]
-fn hold_no_data() {
+fn explains_hold_for_too_few_votes() {
     let mut trio = of(|_| {});
     let others: Vec<MemberId> =
         trio.nodes.keys().copied().filter(|id| Some(*id) != trio.leader()).collect();
@@ -134,7 +135,7 @@ fn hold_no_data() {
     let leader = trio.leader().expect("a leader").0;
     trio.set_plane("east", false);
     trio.run(Duration::from_secs(2));
-    // Their reports are what they were: of their ballots there are too few.
+    // The muted members' reports are unchanged, and too few votes arrive.
     let explained = explain(&mut trio, leader);
     assert_eq!(explained.group.decision, "hold", "{}", explained.group.because);
     assert!(explained.group.because.contains("too few observers"), "{}", explained.group.because);
@@ -143,13 +144,13 @@ fn hold_no_data() {
 }
 
 #[test]
-fn hold_partial() {
+fn explains_hold_for_disagreeing_observers() {
     let mut trio = of(|_| {});
     trio.blind.insert(MemberId(2));
     trio.run(Duration::from_secs(3));
     let explained = explain(&mut trio, 1);
     assert!(explained.sums[&plane("east")].contains("up"), "two of three see it up");
-    // With one seeing nothing at all, one against and one for are no majority.
+    // With the third observer gone, one vote for and one against are no majority.
     trio.kill(MemberId(3));
     trio.run(Duration::from_secs(10));
     let explained = explain(&mut trio, 1);
@@ -157,7 +158,7 @@ fn hold_partial() {
 }
 
 #[test]
-fn hold_degraded() {
+fn explains_hold_for_merely_degraded_source() {
     let mut trio = of(|cluster| {
         for service in cluster.services.values_mut() {
             for check in service.checks.values_mut() {
@@ -171,7 +172,7 @@ fn hold_degraded() {
 }
 
 #[test]
-fn hold_not_enough_down() {
+fn explains_hold_for_too_few_services_down() {
     let mut trio = of(|cluster| {
         let shop = cluster.groups.get_mut(&group("shop")).expect("it is there");
         shop.out_when = OutWhen::AtLeast(2);
@@ -181,7 +182,7 @@ fn hold_not_enough_down() {
 }
 
 #[test]
-fn hold_both_down() {
+fn explains_hold_for_both_planes_down() {
     let mut trio = Trio::steady(Mode::Auto);
     trio.set_plane("west", false);
     trio.run(Duration::from_secs(3));
@@ -192,7 +193,7 @@ fn hold_both_down() {
 }
 
 #[test]
-fn hold_target_not_good() {
+fn explains_hold_for_target_without_data() {
     let mut trio = of(|cluster| {
         for service in cluster.services.values_mut() {
             for check in service.checks.values_mut() {
@@ -205,7 +206,7 @@ fn hold_target_not_good() {
 }
 
 #[test]
-fn hold_target_drained() {
+fn explains_hold_for_excluded_target() {
     let mut trio = Trio::steady(Mode::Auto);
     let drain =
         Action::Drain { plane: plane("west"), on: true, reason: "works".to_owned(), for_ms: None };
@@ -220,7 +221,7 @@ fn hold_target_drained() {
 }
 
 #[test]
-fn hold_target_unstable() {
+fn explains_hold_for_flapping_target() {
     let mut trio = of(|cluster| {
         let window = Duration::from_secs(600);
         policy(cluster).flap_limit = Some(FlapLimit { downs: 2, window });
@@ -234,7 +235,7 @@ fn hold_target_unstable() {
 }
 
 #[test]
-fn hold_frozen() {
+fn explains_hold_for_frozen_group() {
     let mut trio = Trio::steady(Mode::Auto);
     let freeze = Action::Freeze {
         groups: Vec::new(),
@@ -249,13 +250,14 @@ fn hold_frozen() {
 }
 
 #[test]
-fn hold_dwell() {
+fn explains_hold_for_cooldown() {
     let mut trio = of(|cluster| policy(cluster).dwell = Duration::from_secs(600));
     outage(&mut trio);
     trio.run_until("on west", |t| t.all_on("west"));
     trio.set_plane("east", true);
     trio.run(Duration::from_secs(5));
-    // Its only critical service is down there: it goes back at once, and then it stays.
+    // The only critical service is down on west, so the group may leave once within the cooldown.
+    // After that it stays.
     trio.set_plane("west", false);
     trio.run_until("back on east", |t| t.all_on("east"));
     trio.set_plane("west", true);
@@ -266,7 +268,7 @@ fn hold_dwell() {
 }
 
 #[test]
-fn hold_budget() {
+fn explains_hold_for_exhausted_budget() {
     let mut trio = of(|cluster| {
         policy(cluster).dwell = Duration::ZERO;
         let window = Duration::from_secs(3600);
@@ -282,7 +284,7 @@ fn hold_budget() {
 }
 
 #[test]
-fn hold_too_few_sites() {
+fn explains_hold_for_too_few_sites() {
     let mut trio = of(|cluster| {
         let west = cluster.planes[1].site.clone();
         let last = cluster.members.values_mut().next_back().expect("three");
@@ -294,8 +296,9 @@ fn hold_too_few_sites() {
 }
 
 #[test]
-fn hold_one_site_voted() {
-    // Five members, three of them at the target's site; the other two are dead, and what the three see is one site's word.
+fn explains_hold_for_votes_from_one_site() {
+    // Five members, three of them at the target's site. The other two are dead, so all votes come
+    // from one site.
     let mut trio = of(|cluster| {
         let (east, west) = (cluster.planes[0].site.clone(), cluster.planes[1].site.clone());
         let third = cluster.members[&MemberId(3)].site.clone();
@@ -309,7 +312,7 @@ fn hold_one_site_voted() {
         for id in 1..=3 {
             cluster.members.get_mut(&MemberId(id)).expect("it is there").site = west.clone();
         }
-        // They reach another site, so they are not isolated.
+        // The three reach another site, so they are not isolated.
         let reference = Endpoint { host: "10.0.0.2".to_owned(), port: 80 };
         cluster.references.insert(east, vec![reference]);
     });
@@ -320,14 +323,14 @@ fn hold_one_site_voted() {
 }
 
 #[test]
-fn hold_observed() {
+fn explains_hold_for_observe_mode() {
     let mut trio = Trio::steady(Mode::Observe);
     outage(&mut trio);
     holds(&mut trio, "mode", "observe", "the group's mode is ask or auto");
 }
 
 #[test]
-fn hold_asks() {
+fn explains_hold_for_ask_mode() {
     let mut trio = Trio::steady(Mode::Ask);
     outage(&mut trio);
     holds(&mut trio, "mode", "ask", "a person approves");

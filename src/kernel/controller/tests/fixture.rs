@@ -1,4 +1,5 @@
-//! A context and a sink for the unit tests of one part: no consensus, no network, no other member.
+//! A context and a sink for unit tests of one component, without consensus, network or other
+//! members.
 
 pub(crate) use super::bounds::many;
 pub(crate) use super::cluster::{group, plane};
@@ -59,7 +60,7 @@ pub(crate) struct Fixture {
 }
 
 impl Fixture {
-    /// Member 1 with an empty ledger.
+    /// Returns member 1 with an empty ledger.
     pub(crate) fn unconfigured(cluster: Cluster) -> Self {
         let now = Moment::from_micros(1_000_000);
         let cx = Context {
@@ -75,7 +76,7 @@ impl Fixture {
         Self { cx, out: Sink::default(), soft: SoftState::new("".into(), None, 1) }
     }
 
-    /// Member 1 of a cluster whose observers report both planes as up.
+    /// Returns member 1 of a cluster whose observers report both planes as up.
     pub(crate) fn new(cluster: Cluster) -> Self {
         let mut f = Self::unconfigured(cluster.clone());
         f.log(Command::Raise { ruleset: RULESET });
@@ -98,12 +99,12 @@ impl Fixture {
         applied
     }
 
-    /// Applies what was proposed.
+    /// Applies the next batch of proposed commands.
     pub(crate) fn commit(&mut self) -> Vec<Applied> {
         self.out.take_batch().into_iter().flat_map(|command| self.log(command)).collect()
     }
 
-    /// Takes the effects that were ordered since the last call, which must be `N`.
+    /// Returns the ids of the effects requested since the last call. Panics unless there are `N`.
     #[track_caller]
     pub(crate) fn effects<const N: usize>(&mut self) -> [EffectId; N] {
         let ids = self.out.outputs().drain(..).filter_map(|output| match output {
@@ -117,7 +118,8 @@ impl Fixture {
         RequestKey::new(self.cx.me, Incarnation(1), self.cx.ledger.index())
     }
 
-    /// All observers report this of east and west, and vote so if a question is open.
+    /// Logs these states of east and west as every observer's report, and as its vote if a
+    /// confirmation round is open.
     pub(crate) fn report(&mut self, planes: [HealthState; 2]) {
         for observer in [1, 2, 3].map(MemberId) {
             let (incarnation, seq, isolated) = (Incarnation(1), self.cx.ledger.index(), false);
@@ -143,7 +145,7 @@ impl Fixture {
         }
     }
 
-    /// Opens a question about the group, and answers it.
+    /// Opens a confirmation round for the group, and logs these states as all votes.
     pub(crate) fn vote(&mut self, planes: [HealthState; 2]) {
         self.log(Command::Question { groups: [shop()].into(), config: 1, why: Reason::default() });
         self.report(planes);
@@ -227,7 +229,7 @@ impl Fixture {
         self.commit();
     }
 
-    /// The answer of a DNS server that shows the current route.
+    /// Returns the response of a DNS server that serves the current route.
     pub(crate) fn dns(&self) -> ReceiptOutcome {
         let route = &self.cx.ledger.routes()[&shop()];
         ReceiptOutcome::Dns(EpochRecord {

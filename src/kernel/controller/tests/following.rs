@@ -1,10 +1,11 @@
-//! What DNS answers while a node may be behind, and who is told that a server has not followed.
+//! Tests of DNS responses while a node may be behind, and of the alarm for a server that has not
+//! followed a switchover.
 
 use super::*;
 use crate::kernel::ledger::{AlarmKind, WATCHED_SINCE};
 use crate::kernel::zone::{Zone, ZoneSettings};
 
-/// A trio that knows the newest rules; its leader, and another member.
+/// Returns a trio on a ruleset that watches DNS servers, with its leader and another member.
 fn trio() -> (Trio, MemberId, MemberId) {
     let mut trio = Trio::steady(Mode::Auto);
     trio.run_until("the newest rules", |t| t.view(1).ledger.ruleset() >= WATCHED_SINCE);
@@ -17,7 +18,8 @@ fn serials(view: &View) -> Vec<(String, u32)> {
     view.zones.iter().map(|(origin, zone)| (origin.clone(), zone.serial)).collect()
 }
 
-/// What the machine beside this member's kernel makes of what it shows, once it is known that nobody knows better.
+/// Returns the member's `Following` state after it has learned that no other server has newer
+/// zones.
 fn settled(trio: &Trio, of: MemberId) -> Following {
     let view = trio.view(of.0);
     let mut following = Following::new(of);
@@ -29,7 +31,8 @@ fn settled(trio: &Trio, of: MemberId) -> Following {
     following
 }
 
-/// The other member's disk is stuck, and users are on west; what it knows of that.
+/// Returns a trio whose users have moved to west while the other member's disk is stuck, with that
+/// member's `Following` state.
 fn behind() -> (Trio, MemberId, MemberId, Following) {
     let (mut trio, leader, other) = trio();
     let mut following = settled(&trio, other);
@@ -44,12 +47,12 @@ fn behind() -> (Trio, MemberId, MemberId, Following) {
 }
 
 #[test]
-fn a_server_that_is_out_of_touch_follows_defers_to_who_knows_better_and_else_answers() {
+fn stale_dns_server_follows_or_defers_to_newer_else_serves() {
     let (mut trio, leader, other, mut following) = behind();
     let (old, new) = (trio.view(other.0), trio.view(leader.0));
     assert_eq!(following.questions().len(), 2 * old.zones.len());
     assert_eq!(following.followees().len(), 2);
-    // Nobody answers: what it knows is better than nothing.
+    // If no other server responds, stale data is better than none.
     following.answered(trio.now, trio.now, []);
     assert_eq!(following.served(), Served { zones: old.zones.clone(), withheld: Arc::default() });
     assert!(!following.is_current(trio.now));
@@ -58,7 +61,8 @@ fn a_server_that_is_out_of_touch_follows_defers_to_who_knows_better_and_else_ans
     following.told(leader, &new.names());
     assert_eq!(following.served(), Served { zones: new.zones.clone(), withheld: Arc::default() });
     assert!(following.is_current(trio.now));
-    // An older word changes nothing, and a gateway that knows no more is not asked for it.
+    // An older table changes nothing, and a gateway is not asked for a revision that is already
+    // known.
     following.told(leader, &old.names());
     assert_eq!(following.served().zones, new.zones);
     assert_eq!(following.offered(trio.now, new.names().revision), Offer::Known);
@@ -72,7 +76,7 @@ fn a_server_that_is_out_of_touch_follows_defers_to_who_knows_better_and_else_ans
 }
 
 #[test]
-fn a_restored_server_follows_no_controller_and_no_gateway_from_before_the_restore() {
+fn restored_server_ignores_routes_from_before_restore() {
     let (trio, leader, other, mut following) = behind();
     let (mut restored, old) = (trio.view(other.0), trio.view(leader.0).names());
     let mut ledger: serde_json::Value =
@@ -88,7 +92,7 @@ fn a_restored_server_follows_no_controller_and_no_gateway_from_before_the_restor
 }
 
 #[test]
-fn what_a_gateway_tells_is_followed_where_no_controller_is_reached() {
+fn server_follows_gateway_relay_when_no_controller_is_reachable() {
     let (trio, leader, _, mut following) = behind();
     let names = trio.view(leader.0).names();
     assert_eq!(following.offered(trio.now, names.revision), Offer::Wanted);
@@ -96,15 +100,15 @@ fn what_a_gateway_tells_is_followed_where_no_controller_is_reached() {
     assert_eq!(following.served().zones, trio.view(leader.0).zones);
     assert!(following.is_current(trio.now));
     assert!(!following.is_current(trio.now + limits::RELAYED + Duration::from_millis(1)));
-    // Whoever does not know yet that it is out of touch is asked again soon.
+    // A server that does not yet know that it is behind tells the gateway to offer again later.
     let mut unaware = settled(&trio, leader);
     assert_eq!(unaware.offered(trio.now, names.revision), Offer::Known);
     assert_eq!(unaware.offered(trio.now, names.revision + 1), Offer::Later);
 }
 
-/// The other settings are not here, so neither is what the others answer.
+/// The node lacks the new configuration, so it cannot reproduce the other servers' zones.
 #[test]
-fn after_a_change_of_the_settings_another_server_goes_first_and_without_one_the_newest_route_counts()
+fn after_config_change_server_defers_or_else_serves_newest_routes()
  {
     let (trio, leader, _, mut following) = behind();
     let new = trio.view(leader.0);
@@ -122,9 +126,10 @@ fn after_a_change_of_the_settings_another_server_goes_first_and_without_one_the_
     assert_eq!(names(&served.zones), names(&new.zones));
 }
 
-/// Two that are both out of touch: the newer one answers, whoever asks whom.
+/// If both servers have lost the quorum, the one with newer zones keeps serving, regardless of the
+/// order of their queries.
 #[test]
-fn of_two_servers_that_are_out_of_touch_one_answers() {
+fn newer_of_two_stale_servers_keeps_serving() {
     let (trio, leader, other, mut older) = behind();
     let mut newer = settled(&trio, leader);
     newer.stuck(trio.now, true);
@@ -143,10 +148,10 @@ fn of_two_servers_that_are_out_of_touch_one_answers() {
 }
 
 #[test]
-fn who_stood_still_looks_at_the_others_first_and_whose_kernel_is_stuck_answers_on() {
+fn paused_server_checks_peers_first_but_stuck_kernel_keeps_serving() {
     let (trio, leader, _) = trio();
     let mut following = settled(&trio, leader);
-    // It was in touch for long, and a group was switched meanwhile.
+    // Simulate a long pause of a server that had a quorum, during which a group was switched.
     let later = trio.now + 2 * limits::IN_TOUCH_WINS;
     following.woke(later);
     assert!(!following.served().withheld.is_empty());
@@ -161,7 +166,7 @@ fn who_stood_still_looks_at_the_others_first_and_whose_kernel_is_stuck_answers_o
 }
 
 #[test]
-fn so_many_zones_are_asked_about_and_no_further_one() {
+fn number_of_zones_queried_is_bounded() {
     for (count, asked) in [(limits::ZONES_ASKED, 64), (limits::ZONES_ASKED + 1, 64)] {
         let mut cluster = settings::cluster(Mode::Ask);
         let zone = cluster.zones.values().next().expect("it has one").clone();
@@ -182,7 +187,7 @@ fn so_many_zones_are_asked_about_and_no_further_one() {
 }
 
 #[test]
-fn a_change_of_names_leads_to_the_same_table_from_wherever_it_is_taken() {
+fn name_table_delta_reproduces_full_table() {
     let (mut trio, leader, _) = trio();
     let first = trio.view(leader.0).names();
     trio.set_plane("east", false);
@@ -198,9 +203,10 @@ fn a_change_of_names_leads_to_the_same_table_from_wherever_it_is_taken() {
     assert_eq!(other.since(&second), other, "whole after a change of the settings");
 }
 
-/// Verified is a switch when enough servers show it. Whoever does not is named, and people hear of it until it does.
+/// A switchover is verified once enough servers follow it. A late server is named in the record and
+/// in an alarm until it follows.
 #[test]
-fn a_dns_server_that_has_not_followed_is_in_the_record_and_an_alarm_until_it_does() {
+fn late_dns_server_is_recorded_and_alarms_until_it_follows() {
     let (mut trio, leader, other) = trio();
     trio.stalled = Some(other);
     trio.ask(leader.0, switch("shop", Some("west"), SwitchKind::Planned));
@@ -222,9 +228,9 @@ fn a_dns_server_that_has_not_followed_is_in_the_record_and_an_alarm_until_it_doe
     trio.run_until("it has followed", |t| alarm(t).is_none());
 }
 
-/// Everybody shows the route a moment later: nobody is called late.
+/// All servers follow within moments, so none is recorded as late.
 #[test]
-fn who_follows_a_moment_after_the_others_is_not_late() {
+fn server_following_moments_later_is_not_recorded_as_late() {
     let (mut trio, leader, _) = trio();
     trio.ask(leader.0, switch("shop", Some("west"), SwitchKind::Planned));
     trio.run_until("done", |t| t.last_state() == "done");

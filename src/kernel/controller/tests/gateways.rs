@@ -1,25 +1,25 @@
-//! What gateways say to a trio.
+//! Helpers that deliver gateway reports to a trio, and a test of counting lost connections.
 
 use super::*;
 use crate::kernel::domain::{Epoch, GroupName};
 
 impl Trio {
-    /// A gateway's word, heard by everybody.
+    /// Reports to all members that this process of `edge-1` follows `epoch`.
     pub(super) fn gateway_says(&mut self, process: u64, epoch: Epoch) {
         self.gateway_reports("edge-1", process, SortedMap::from([(group("shop"), epoch)]), 0);
     }
 
-    /// The same, and how many connections it has lost so far.
+    /// Like `gateway_says`, with the number of connections lost so far.
     pub(super) fn gateway_lost(&mut self, epoch: Epoch, lost: u64) {
         self.gateway_reports("edge-1", 1, SortedMap::from([(group("shop"), epoch)]), lost);
     }
 
-    /// Another gateway says it.
+    /// Like `gateway_says`, for the gateway `name`.
     pub(super) fn other_gateway_says(&mut self, name: &str, epoch: Epoch) {
         self.gateway_reports(name, 1, SortedMap::from([(group("shop"), epoch)]), 0);
     }
 
-    /// Its last word: it carries nothing any more.
+    /// Sends the sign-off of `edge-1`: a report without groups.
     pub(super) fn gateway_leaves(&mut self, process: u64) {
         self.gateway_reports("edge-1", process, SortedMap::new(), 0);
     }
@@ -42,7 +42,7 @@ impl Trio {
         self.all_hear(&report);
     }
 
-    /// A gateway's report reaches every member.
+    /// Delivers a gateway's report to every member.
     pub(super) fn all_hear(&mut self, report: &GatewayReport) {
         for id in self.nodes.keys() {
             self.inputs.push_back((*id, Input::Gateway(report.clone())));
@@ -51,11 +51,12 @@ impl Trio {
 }
 
 #[test]
-fn what_gateways_lost_for_a_switchover_stands_in_its_record_whoever_leads_then() {
+fn lost_connections_are_recorded_despite_leader_change() {
     let mut trio = Trio::steady(Mode::Ask);
     let epoch = |t: &Trio| t.nodes.values().next().map(|_| t.view(2).routes[&group("shop")].epoch);
     let old = epoch(&trio).expect("it lives");
-    // What it lost before it was heard, long before the switchover, and a moment before it.
+    // Report losses from before the first report, from long before the switchover, and from just
+    // before it.
     trio.gateway_lost(old, 5);
     trio.run(Duration::from_secs(1));
     trio.gateway_lost(old, 7);

@@ -1,4 +1,4 @@
-//! Programs that switchovers run, and what operators do to a switchover.
+//! Tests of switchover hooks, replication lag and operator interventions.
 
 use super::leases::{go, intervene, ms, secs, terms, took, until, with_agents, with_agents_of};
 use crate::kernel::ledger;
@@ -13,7 +13,7 @@ fn program() -> HookProgram {
     HookProgram { program: vec!["/usr/lib/biplane/hook".to_owned()], timeout: secs(1) }
 }
 
-/// A group that has every program.
+/// Adds `before` and `after` hooks to the group, and optionally a replication hook.
 pub(crate) fn hooked(mut cluster: Cluster, replication: bool) -> Cluster {
     let lag =
         || Replication { program: program(), max_lag: ms(500), within: secs(4), every: secs(2) };
@@ -50,7 +50,7 @@ fn has_alarm(trio: &Trio, words: &str) -> bool {
 }
 
 #[test]
-fn before_a_planned_switch_a_program_runs_and_after_it_another() {
+fn planned_switch_runs_before_and_after_hooks() {
     let mut trio = shared(Mode::Ask);
     trio.says.insert(Hook::After, Ok("told them\nand more".to_owned()));
     go(&mut trio, "west", SwitchKind::Planned);
@@ -65,14 +65,14 @@ fn before_a_planned_switch_a_program_runs_and_after_it_another() {
         steps.starts_with(&["decided", "prechecking", "preparing", "prechecking"]),
         "{steps:?}"
     );
-    // Nobody who gives the source up waits for it to be announced.
+    // A forced switchover skips the `before` hook.
     go(&mut trio, "east", SwitchKind::Forced);
     trio.run_until("the end", |t| t.last_state() == "done" && t.all_on("east"));
     assert_eq!(hook(&newest(&trio), Hook::Before), None);
 }
 
 #[test]
-fn a_program_before_that_does_not_end_well_ends_the_switch_and_nothing_has_changed() {
+fn failing_before_hook_abandons_switch_without_changes() {
     let mut trio = shared(Mode::Ask);
     trio.says.insert(Hook::Before, Err("exit status 3: the night shift says no".to_owned()));
     go(&mut trio, "west", SwitchKind::Planned);
@@ -84,7 +84,7 @@ fn a_program_before_that_does_not_end_well_ends_the_switch_and_nothing_has_chang
 }
 
 #[test]
-fn a_program_after_that_fails_is_run_so_often_and_the_switch_is_done_all_the_same() {
+fn failing_after_hook_has_bounded_retries_and_switch_stays_done() {
     let mut trio = shared(Mode::Ask);
     trio.says.insert(Hook::After, Err("exit status 1".to_owned()));
     go(&mut trio, "west", SwitchKind::Planned);
@@ -98,7 +98,7 @@ fn a_program_after_that_fails_is_run_so_often_and_the_switch_is_done_all_the_sam
 }
 
 #[test]
-fn a_leader_that_dies_while_a_program_runs_leaves_it_to_the_next() {
+fn new_leader_reruns_hook_interrupted_by_leader_death() {
     let mut trio = shared(Mode::Ask);
     trio.lost_receipts = 1;
     go(&mut trio, "west", SwitchKind::Planned);
@@ -119,7 +119,7 @@ fn lag(trio: &mut Trio, says: &str) {
 }
 
 #[test]
-fn a_target_is_opened_when_it_is_near_enough_and_not_a_millisecond_further() {
+fn target_opens_only_if_lag_is_within_max_lag() {
     let cluster = hooked(leases::exclusive(Mode::Ask, terms()), true);
     for (says, opens) in [("500ms", true), ("501ms", false), ("soon", false)] {
         let (mut trio, mut east, mut west) = with_agents_of(cluster.clone(), terms());
@@ -131,16 +131,16 @@ fn a_target_is_opened_when_it_is_near_enough_and_not_a_millisecond_further() {
         assert_eq!(note.passed, says != "soon", "{note:?}");
         assert_eq!(west.acts(trio.now), opens, "{says}");
         if !opens {
-            // Nobody acted for as long as was waited, and then the source goes on at a new epoch.
+            // No plane ran the group during the wait. The source then resumes at a new epoch.
             trio.run_until("the way back", |t| t.last_state() == "undone");
             assert!(record.outcome.contains("not caught up"), "{}", record.outcome);
         }
     }
 }
 
-/// The observers are asked about the target several times meanwhile: each time they say that it is up.
+/// Several confirmation rounds run during the wait, and each finds the target up.
 #[test]
-fn a_target_that_is_behind_is_waited_for_as_long_as_the_file_says_and_the_outcome_says_why_it_went_back()
+fn lagging_target_is_awaited_for_configured_time_then_undone()
  {
     let mut cluster = hooked(leases::exclusive(Mode::Ask, terms()), true);
     let hooks = &mut cluster.groups.get_mut(&group("shop")).expect("it is there").hooks;
@@ -156,7 +156,7 @@ fn a_target_that_is_behind_is_waited_for_as_long_as_the_file_says_and_the_outcom
 }
 
 #[test]
-fn a_target_that_catches_up_while_it_is_waited_for_is_opened() {
+fn target_opens_when_it_catches_up_during_wait() {
     let cluster = hooked(leases::exclusive(Mode::Ask, terms()), true);
     let (mut trio, mut east, mut west) = with_agents_of(cluster, terms());
     lag(&mut trio, "2s");
@@ -173,7 +173,7 @@ fn a_target_that_catches_up_while_it_is_waited_for_is_opened() {
 }
 
 #[test]
-fn a_forced_switch_loses_only_what_was_named() {
+fn forced_switch_proceeds_only_if_accepted_loss_covers_lag() {
     let cluster = hooked(leases::exclusive(Mode::Ask, terms()), true);
     let (mut trio, mut east, mut west) = with_agents_of(cluster, terms());
     lag(&mut trio, "12s");
@@ -199,7 +199,7 @@ fn a_forced_switch_loses_only_what_was_named() {
 }
 
 #[test]
-fn whoever_forces_names_the_loss_at_once_and_any_covers_what_nobody_knows() {
+fn forced_switch_accepting_any_loss_proceeds_with_unknown_lag() {
     let cluster = hooked(leases::exclusive(Mode::Ask, terms()), true);
     let (mut trio, _east, mut west) = with_agents_of(cluster, terms());
     trio.says.insert(Hook::Replication, Err("no answer".to_owned()));
@@ -213,7 +213,7 @@ fn whoever_forces_names_the_loss_at_once_and_any_covers_what_nobody_knows() {
 }
 
 #[test]
-fn one_that_is_stuck_is_tried_again_or_goes_on_without_and_is_not_aborted_where_data_would_be_lost()
+fn stuck_activation_allows_retry_or_skip_but_not_abort()
 {
     for what in [Intervention::Retry, Intervention::Skip] {
         let (mut trio, mut east, mut west) = with_agents(Mode::Ask, terms());
@@ -246,7 +246,7 @@ fn one_that_is_stuck_is_tried_again_or_goes_on_without_and_is_not_aborted_where_
 }
 
 #[test]
-fn a_paused_switch_waits_for_a_person_and_gives_way_to_the_quorum() {
+fn paused_switch_waits_for_operator_but_yields_to_failover() {
     let mut trio = shared(Mode::Auto);
     trio.lost_receipts = 100_000;
     go(&mut trio, "west", SwitchKind::Planned);
@@ -274,7 +274,7 @@ fn a_paused_switch_waits_for_a_person_and_gives_way_to_the_quorum() {
 }
 
 #[test]
-fn a_switch_that_has_changed_nothing_is_aborted_and_so_is_one_that_waits_for_the_end_of_a_lease() {
+fn switch_waiting_for_lease_can_be_aborted() {
     let (mut trio, _east, _west) = with_agents(Mode::Ask, terms());
     go(&mut trio, "west", SwitchKind::Planned);
     trio.run_until("the fence", |t| took(t, "fencing"));
@@ -285,7 +285,7 @@ fn a_switch_that_has_changed_nothing_is_aborted_and_so_is_one_that_waits_for_the
 }
 
 #[test]
-fn a_verification_that_nobody_waits_for_is_accepted() {
+fn operator_can_skip_verification() {
     let mut trio = Trio::new(Mode::Ask);
     trio.run_until("the configuration", Trio::configured);
     trio.run(secs(2));
@@ -298,9 +298,9 @@ fn a_verification_that_nobody_waits_for_is_accepted() {
 }
 
 #[test]
-fn whoever_skips_what_is_not_waited_for_is_refused_and_a_loss_that_is_named_again_takes_the_place_of_the_first()
+fn lease_wait_cannot_be_skipped_and_latest_accepted_loss_wins()
  {
-    // Without a program that says how far the target is behind only leases are waited for: those nobody skips.
+    // Without a replication hook the switchover waits only for leases, which cannot be skipped.
     let (mut trio, _east, _west) = with_agents(Mode::Ask, terms());
     go(&mut trio, "west", SwitchKind::Forced);
     trio.run_until("the fence", |t| took(t, "fencing"));
@@ -321,7 +321,7 @@ fn whoever_skips_what_is_not_waited_for_is_refused_and_a_loss_that_is_named_agai
 }
 
 #[test]
-fn a_program_that_is_configured_later_is_not_run_for_a_switch_that_was_done_before() {
+fn hook_added_later_does_not_run_for_finished_switch() {
     let mut trio = Trio::new(Mode::Ask);
     trio.run_until("the configuration", Trio::configured);
     trio.run(secs(2));
@@ -344,7 +344,7 @@ fn a_program_that_is_configured_later_is_not_run_for_a_switch_that_was_done_befo
 }
 
 #[test]
-fn so_many_groups_are_asked_at_once_for_their_lag_and_one_more_waits() {
+fn lag_polls_beyond_concurrency_limit_wait() {
     let groups = limits::LAGS_AT_ONCE + 1;
     let mut cluster = bounds::many(groups, Mode::Ask);
     for settings in cluster.groups.values_mut() {
@@ -357,25 +357,26 @@ fn so_many_groups_are_asked_at_once_for_their_lag_and_one_more_waits() {
     trio.lost_receipts = limits::LAGS_AT_ONCE;
     trio.run(secs(4));
     assert_eq!((trio.lags_asked.len(), trio.lost_receipts), (limits::LAGS_AT_ONCE, 0));
-    // Nobody answered: when they count as lost there is room for the last one.
+    // No receipt arrives. Once the polls expire, there is room for the last group.
     trio.run(secs(4));
     let asked: SortedSet<String> = trio.lags_asked.iter().cloned().collect();
     assert_eq!((asked.len(), trio.lags_asked.len()), (groups, groups));
 }
 
-/// How far west is behind, as the log of the first node says.
+/// Returns west's lag according to the first node's ledger.
 fn known(trio: &Trio) -> Option<u64> {
     ledger::known_lag(&trio.view(1).ledger, &group("shop")).map(|known| known.lag_ms)
 }
 
 #[test]
-fn what_was_said_last_of_a_target_is_known_when_nobody_can_say_it_any_more() {
+fn last_known_lag_is_retained_when_measurement_fails() {
     let cluster = hooked(leases::exclusive(Mode::Ask, terms()), true);
     let (mut trio, mut east, mut west) = with_agents_of(cluster, terms());
     lag(&mut trio, "350ms");
     trio.run_until("the word", |t| known(t) == Some(350));
     let logged = trio.view(1).ledger.index();
-    // Longer than between two answers, and no longer than who stands by may say nothing.
+    // Run for longer than the polling interval, but less than the time after which the standby
+    // agent counts as silent.
     for _ in 0..15 {
         trio.run(secs(1));
         east.turn(&mut trio, 2);
@@ -384,7 +385,7 @@ fn what_was_said_last_of_a_target_is_known_when_nobody_can_say_it_any_more() {
     let at = trio.view(1).ledger.groups()[&group("shop")].lag.clone().expect("it is known").at;
     assert_eq!(known(&trio), Some(350));
     assert_eq!(trio.view(1).ledger.index(), logged, "what is said again is no news");
-    // A new leader knows it as well.
+    // A new leader knows the lag as well.
     let leader = trio.leader().expect("a leader");
     trio.says.insert(Hook::Replication, Err("the source does not answer".to_owned()));
     trio.kill(leader);
@@ -406,7 +407,7 @@ fn what_was_said_last_of_a_target_is_known_when_nobody_can_say_it_any_more() {
 }
 
 #[test]
-fn people_are_told_of_a_lag_that_is_too_long_and_of_one_that_nobody_can_say() {
+fn excessive_or_unmeasurable_lag_raises_alarm() {
     let cluster = hooked(leases::exclusive(Mode::Ask, terms()), true);
     let (mut trio, mut east, mut west) = with_agents_of(cluster, terms());
     let mut run = |trio: &mut Trio, seconds: u64| {
@@ -416,7 +417,7 @@ fn people_are_told_of_a_lag_that_is_too_long_and_of_one_that_nobody_can_say() {
             west.turn(trio, 2);
         }
     };
-    // At most 500 ms, and for 4 s it is waited for.
+    // `max_lag` is 500 ms and `within` is 4 s, so the alarm threshold is 4500 ms.
     lag(&mut trio, "4500ms");
     run(&mut trio, 20);
     assert!(known(&trio) == Some(4_500) && !has_alarm(&trio, "behind"));

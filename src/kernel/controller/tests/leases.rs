@@ -1,4 +1,5 @@
-//! Exclusive groups on three controllers: agents that hold leases, and who may act when.
+//! Tests of exclusive groups with three controllers: agents that hold leases, and which of them may
+//! run the service when.
 
 mod devices;
 mod rounds;
@@ -25,7 +26,7 @@ pub(super) fn terms() -> Terms {
     Terms { lease, stop, margin, renew: ms(500), drift_ppm: 500, keep: false }
 }
 
-/// A person steps in at the last switchover.
+/// Sends an operator's intervention for the last switchover.
 pub(super) fn intervene(
     trio: &mut Trio,
     what: Intervention,
@@ -48,12 +49,12 @@ pub(super) fn exclusive(mode: Mode, terms: Terms) -> Cluster {
     cluster
 }
 
-/// An agent: what it is told and does by itself. It is asked to do its part by the test, as often as that wants.
+/// A simulated agent. It only does anything when the test calls `turn`.
 pub(super) struct Agent {
     pub(super) hold: HeldLease,
     holder: Holder,
     plane: PlaneName,
-    /// Whether it does what it is ordered to.
+    /// Whether the agent can start its service when ordered to.
     pub(super) able: bool,
 }
 
@@ -88,7 +89,7 @@ impl Agent {
         matches!(&reply, Response::Leases { refused } if refused.is_empty())
     }
 
-    /// One round: looks at who may act, renews, and carries out what it is ordered to.
+    /// Runs one round: checks the lease state, renews, and carries out the resulting orders.
     pub(super) fn turn(&mut self, trio: &mut Trio, member: u64) {
         let view = trio.view(member);
         let Some(tenure) = view.ledger.tenure(&group("shop")).cloned() else { return };
@@ -129,7 +130,7 @@ impl Agent {
         }
     }
 
-    /// What it was ordered to start has started, late.
+    /// Reports, belatedly, that the service has started.
     pub(super) fn acts_at_last(&mut self, trio: &mut Trio) {
         self.able = true;
         self.hold.started();
@@ -146,7 +147,8 @@ impl Agent {
     }
 }
 
-/// Three controllers that know both planes to be up, and an agent on each; the one of the east acts.
+/// Returns three controllers that see both planes up, and an agent on each plane. The one on east
+/// is active.
 pub(super) fn with_agents(mode: Mode, terms: Terms) -> (Trio, Agent, Agent) {
     with_agents_of(exclusive(mode, terms), terms)
 }
@@ -174,7 +176,7 @@ pub(super) fn go(trio: &mut Trio, to: &str, kind: SwitchKind) {
     assert!(matches!(reply, Response::Accepted { .. }), "{reply:?}");
 }
 
-/// Whether the last switchover has taken this step, as any of them knows.
+/// Returns whether the last switchover has taken this step on any member.
 pub(super) fn took(trio: &Trio, step: &str) -> bool {
     trio.nodes.values().any(|node| {
         let last = node.controller.ledger().switchovers().values().next_back();
@@ -182,7 +184,8 @@ pub(super) fn took(trio: &Trio, step: &str) -> bool {
     })
 }
 
-/// Lets agents have their turns until the last switchover has taken a step; never may two act.
+/// Runs the agents until the last switchover has taken `step`, and returns the elapsed time.
+/// Asserts that two are never active at once.
 pub(super) fn until(trio: &mut Trio, agents: &mut [&mut Agent], step: &str) -> Duration {
     let began = trio.now;
     while !took(trio, step) {
@@ -198,7 +201,7 @@ pub(super) fn until(trio: &mut Trio, agents: &mut [&mut Agent], step: &str) -> D
 }
 
 #[test]
-fn a_plane_that_is_well_and_on_which_nobody_acts_is_not_called_well() {
+fn status_reports_healthy_plane_without_active_agent() {
     let mut trio = Trio::of(exclusive(Mode::Ask, terms()));
     trio.run_until("the configuration", Trio::configured);
     trio.run(secs(2));
@@ -224,7 +227,7 @@ fn a_plane_that_is_well_and_on_which_nobody_acts_is_not_called_well() {
 }
 
 #[test]
-fn a_planned_switch_waits_for_the_word_of_whoever_acts_and_for_nothing_else() {
+fn planned_switch_waits_only_for_active_agents_confirmation() {
     let (mut trio, mut east, mut west) = with_agents(Mode::Ask, terms());
     go(&mut trio, "west", SwitchKind::Planned);
     let took = until(&mut trio, &mut [&mut east, &mut west], "verified");
@@ -235,7 +238,7 @@ fn a_planned_switch_waits_for_the_word_of_whoever_acts_and_for_nothing_else() {
     for step in ["fencing", "fenced", "routed", "verified"] {
         assert!(steps.contains(&step), "{steps:?}");
     }
-    // And back: the old holder must register anew, because it gave its seat back.
+    // Switch back. The old holder must register again, because it gave up its registration.
     assert!(east.register(&mut trio, 1));
     go(&mut trio, "east", SwitchKind::Planned);
     until(&mut trio, &mut [&mut east, &mut west], "verified");
@@ -243,12 +246,12 @@ fn a_planned_switch_waits_for_the_word_of_whoever_acts_and_for_nothing_else() {
 }
 
 #[test]
-fn of_a_holder_that_says_nothing_the_end_of_its_lease_is_waited_for_and_no_longer() {
+fn silent_holder_is_awaited_exactly_until_lease_expires() {
     let (mut trio, mut east, mut west) = with_agents(Mode::Auto, terms());
     east.turn(&mut trio, 2);
     let sent = trio.now;
     trio.set_plane("east", false);
-    // Cut off from everybody: it goes by its own clock.
+    // The east agent gets no more turns, as if cut off, and must rely on its own clock.
     trio.run_until("the fence", |t| took(t, "fencing"));
     let fenced = trio.now;
     let took = until(&mut trio, &mut [&mut west], "fenced");
@@ -261,7 +264,7 @@ fn of_a_holder_that_says_nothing_the_end_of_its_lease_is_waited_for_and_no_longe
 }
 
 #[test]
-fn the_death_of_the_leader_costs_no_second_wait_and_a_start_anew_one_from_its_own_note() {
+fn lease_wait_survives_leader_death_but_restarts_after_full_restart() {
     for all in [false, true] {
         let (mut trio, _east, mut west) = with_agents(Mode::Ask, terms());
         go(&mut trio, "west", SwitchKind::Forced);
@@ -285,7 +288,7 @@ fn the_death_of_the_leader_costs_no_second_wait_and_a_start_anew_one_from_its_ow
             trio.run(ms(20));
         }
         let waited = trio.now.since(from);
-        // What the test sees is as old as the last step of its clock.
+        // Allow for the granularity of the test's clock steps.
         assert!(waited + ms(50) >= terms().wait(), "{waited:?}, all: {all}");
         assert!(waited < terms().wait() + secs(2), "{waited:?}, all: {all}");
         west.turn(&mut trio, alive);
@@ -294,7 +297,7 @@ fn the_death_of_the_leader_costs_no_second_wait_and_a_start_anew_one_from_its_ow
 }
 
 #[test]
-fn where_holders_go_on_until_they_are_fenced_no_time_opens_the_other_plane() {
+fn with_keep_elapsed_time_never_opens_other_plane() {
     let kept = Terms { keep: true, ..terms() };
     let (mut trio, mut east, mut west) = with_agents(Mode::Ask, kept);
     trio.set_plane("east", false);
@@ -307,7 +310,7 @@ fn where_holders_go_on_until_they_are_fenced_no_time_opens_the_other_plane() {
 }
 
 #[test]
-fn a_target_that_is_lost_while_the_source_is_fenced_gives_it_back_at_a_new_epoch() {
+fn target_failure_during_fencing_reopens_source_at_new_epoch() {
     let (mut trio, mut east, _west) = with_agents(Mode::Ask, terms());
     go(&mut trio, "west", SwitchKind::Planned);
     trio.run_until("the fence", |t| took(t, "fencing"));
@@ -326,7 +329,7 @@ fn a_target_that_is_lost_while_the_source_is_fenced_gives_it_back_at_a_new_epoch
 }
 
 #[test]
-fn a_plane_whose_holders_never_act_is_not_routed_to_and_a_person_is_told() {
+fn switch_is_stuck_if_target_agents_never_start() {
     let (mut trio, mut east, mut west) = with_agents(Mode::Ask, terms());
     west.able = false;
     go(&mut trio, "west", SwitchKind::Planned);
@@ -334,7 +337,7 @@ fn a_plane_whose_holders_never_act_is_not_routed_to_and_a_person_is_told() {
     assert!(trio.all_on("east"));
     let record = trio.view(1).switchovers().next().expect("there is one");
     assert!(record.outcome.contains("hooks of their agents"), "{}", record.outcome);
-    // By hand, once more: the plane that could act is fenced first.
+    // Switch again by hand. The plane that could have been active is fenced first.
     west.able = true;
     west.hold.started();
     assert!(west.acts(trio.now));
@@ -349,7 +352,7 @@ fn a_plane_whose_holders_never_act_is_not_routed_to_and_a_person_is_told() {
 }
 
 #[test]
-fn a_plane_without_holders_is_not_routed_to_and_the_old_one_can_be_opened_again() {
+fn target_without_holders_gets_no_route_and_source_can_reopen() {
     let (mut trio, mut east, west) = with_agents(Mode::Ask, terms());
     let name = west.holder.name;
     trio.ask_action(3, Action::RemoveHolder { name, reason: String::new() });
@@ -370,7 +373,7 @@ fn a_plane_without_holders_is_not_routed_to_and_the_old_one_can_be_opened_again(
 }
 
 #[test]
-fn whoever_was_removed_is_waited_for_and_then_forgotten() {
+fn removed_holder_is_waited_out_and_then_forgotten() {
     let (mut trio, mut east, mut west) = with_agents(Mode::Ask, terms());
     let name = east.holder.name.clone();
     let reply = trio.ask_action(3, Action::RemoveHolder { name, reason: String::new() });
@@ -384,14 +387,14 @@ fn whoever_was_removed_is_waited_for_and_then_forgotten() {
     trio.run(secs(3));
     assert_eq!(seats(&trio), 1, "{}", trio.trace.join("\n"));
     assert!(east.hold.right(trio.now).is_none());
-    // Of nobody nothing is known: only time will do.
+    // With no registered holder to confirm a stop, only the lease time proves it.
     go(&mut trio, "west", SwitchKind::Forced);
     let took = until(&mut trio, &mut [&mut west], "verified");
     assert!(took >= terms().wait(), "{took:?}");
 }
 
 #[test]
-fn a_holder_speaks_of_so_many_groups_at_once_and_of_no_more() {
+fn holder_request_with_too_many_groups_or_runs_is_refused() {
     let (mut trio, east, _west) = with_agents(Mode::Ask, terms());
     let most = crate::kernel::lease::limits::GROUPS_TOGETHER;
     for (count, taken) in [(most, true), (most + 1, false)] {
@@ -400,7 +403,7 @@ fn a_holder_speaks_of_so_many_groups_at_once_and_of_no_more() {
         let (after, resigns) = (SortedSet::new(), SortedSet::new());
         let reply = trio.ask_action(2, Action::Return { holder, fences, after, resigns });
         assert_eq!(matches!(reply, Response::Leases { .. }), taken, "{count}");
-        // Those that it resigns from count with the others.
+        // Resigned groups count towards the same limit.
         let (holder, fences) = (east.holder.clone(), [(group("shop"), 1)].into());
         let (after, resigns) =
             (SortedSet::new(), (1..count).map(|n| group(&format!("g{n}"))).collect());

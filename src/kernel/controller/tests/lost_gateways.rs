@@ -1,4 +1,4 @@
-//! Gateways that are lost, removed, or follow what the log does not hold.
+//! Tests of gateways that are lost or removed, or follow a route that the log does not have.
 
 use super::alarms::{alarm_of, telling, told};
 use super::*;
@@ -10,7 +10,7 @@ fn remove_gateway(trio: &mut Trio, name: &str) -> Response {
 }
 
 #[test]
-fn a_gateway_that_is_lost_stays_an_alarm_until_it_is_heard_again_whoever_leads() {
+fn lost_gateway_alarm_survives_restarts_until_gateway_reports() {
     let mut trio = telling(Mode::Auto);
     let epoch = trio.view(1).routes[&group("shop")].epoch;
     trio.gateway_says(1, epoch);
@@ -21,7 +21,7 @@ fn a_gateway_that_is_lost_stays_an_alarm_until_it_is_heard_again_whoever_leads()
     trio.run_until("an alarm", lost);
     trio.run(limits::GATEWAY_FORGOTTEN * 2);
     assert!(lost(&trio), "it is as dead as before");
-    // Processes that never heard it know it by the log.
+    // Restarted controllers have never seen the gateway, and keep the alarm from the log.
     for id in 1..=3 {
         trio.kill(MemberId(id));
         trio.restart(MemberId(id));
@@ -34,14 +34,14 @@ fn a_gateway_that_is_lost_stays_an_alarm_until_it_is_heard_again_whoever_leads()
 }
 
 #[test]
-fn a_gateway_that_says_farewell_is_no_alarm() {
+fn gateway_that_signs_off_raises_no_alarm() {
     let mut trio = telling(Mode::Auto);
     let epoch = trio.view(1).routes[&group("shop")].epoch;
     trio.gateway_says(1, epoch);
     trio.gateway_leaves(1);
     trio.run(Duration::from_secs(30));
     assert_eq!(alarm_of(&trio, AlarmKind::GatewayLost), None);
-    // Nor does one stand on that was lost, came back and left.
+    // The alarm also clears for a gateway that was lost, came back and signed off.
     trio.gateway_says(2, epoch);
     trio.run_until("an alarm", |t| alarm_of(t, AlarmKind::GatewayLost).is_some());
     trio.gateway_says(3, epoch);
@@ -50,7 +50,7 @@ fn a_gateway_that_says_farewell_is_no_alarm() {
 }
 
 #[test]
-fn a_person_removes_a_gateway_that_is_gone_and_not_one_that_lives() {
+fn operator_can_remove_lost_gateway_but_not_live_one() {
     let mut trio = telling(Mode::Auto);
     let epoch = trio.view(1).routes[&group("shop")].epoch;
     let kind = |reply: &Response| match reply {
@@ -73,7 +73,7 @@ fn a_person_removes_a_gateway_that_is_gone_and_not_one_that_lives() {
 }
 
 #[test]
-fn a_gateway_that_follows_a_newer_route_than_the_log_holds_is_told_and_outranked() {
+fn gateway_ahead_of_log_raises_alarm_and_route_epoch() {
     let mut trio = telling(Mode::Auto);
     let own = trio.view(1).routes[&group("shop")].epoch;
     let newer = crate::kernel::domain::Epoch { counter: own.counter + 3, ..own };
@@ -95,7 +95,7 @@ fn a_gateway_that_follows_a_newer_route_than_the_log_holds_is_told_and_outranked
 }
 
 #[test]
-fn no_epoch_is_raised_for_a_plane_that_is_not_well_and_people_are_told_what_to_do() {
+fn epoch_is_not_raised_for_unhealthy_plane_and_alarm_advises() {
     let mut trio = telling(Mode::Observe);
     let own = trio.view(1).routes[&group("shop")].epoch;
     trio.set_plane("east", false);
@@ -110,7 +110,7 @@ fn no_epoch_is_raised_for_a_plane_that_is_not_well_and_people_are_told_what_to_d
 }
 
 #[test]
-fn a_gateway_that_is_heard_and_does_not_follow_is_an_alarm_until_it_does() {
+fn gateway_on_old_epoch_raises_alarm_until_it_follows() {
     let mut trio = Trio::steady(Mode::Ask);
     let old = trio.view(1).routes[&group("shop")].epoch;
     let reply = trio.ask(1, switch("shop", Some("west"), SwitchKind::Planned));

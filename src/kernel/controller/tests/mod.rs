@@ -1,5 +1,5 @@
-//! Three controllers in one test, with a network and disks that answer at once: the machine's plain paths.
-//! Faults are the simulator's business.
+//! Tests of three controllers with a network and disks that respond at once. They cover the normal
+//! paths; fault injection is left to the simulator.
 
 mod agreement;
 mod alarms;
@@ -41,7 +41,7 @@ use crate::kernel::domain::{GatewayName, HealthState, Incarnation, SortedMap, So
 use crate::kernel::policy::Mode;
 
 #[test]
-fn a_leader_is_elected_and_logs_the_configuration() {
+fn leader_is_elected_and_logs_configuration() {
     let mut trio = Trio::new(Mode::Auto);
     trio.run_until("a leader with a configuration", |t| t.leader().is_some() && t.configured());
     assert!(trio.views().all(|view| view.routes[&group("shop")].plane == plane("east")));
@@ -49,7 +49,7 @@ fn a_leader_is_elected_and_logs_the_configuration() {
 }
 
 #[test]
-fn a_dead_plane_is_left_by_quorum_and_the_switchover_is_verified() {
+fn dead_plane_fails_over_by_quorum_and_is_verified() {
     let mut trio = Trio::steady(Mode::Auto);
     trio.set_plane("east", false);
     trio.run_until("the route on west everywhere", |t| t.all_on("west"));
@@ -67,7 +67,7 @@ fn a_dead_plane_is_left_by_quorum_and_the_switchover_is_verified() {
 }
 
 #[test]
-fn what_was_suspected_of_the_plane_that_was_left_asks_about_nobody() {
+fn suspicion_of_former_plane_opens_no_round_after_switchover() {
     let mut trio = Trio::steady(Mode::Auto);
     let asked = |trio: &Trio| trio.trace.iter().filter(|line| line.contains(" question ")).count();
     let open = |trio: &Trio| {
@@ -83,7 +83,7 @@ fn what_was_suspected_of_the_plane_that_was_left_asks_about_nobody() {
     };
     blink(&mut trio);
     trio.run_until("the first question", open);
-    // Suspected again while that is open: the suspicion outlives it.
+    // Raise a second suspicion while the round is open, so that it outlives the round.
     trio.run(Duration::from_millis(2500));
     blink(&mut trio);
     trio.run_until("it is closed", |t| !open(t));
@@ -106,7 +106,7 @@ fn one_blind_observer_moves_nothing() {
 }
 
 #[test]
-fn with_both_planes_sick_the_route_stays_and_says_why() {
+fn route_stays_with_explanation_when_both_planes_are_down() {
     let mut trio = Trio::steady(Mode::Auto);
     trio.set_plane("west", false);
     trio.run(Duration::from_secs(3));
@@ -120,7 +120,7 @@ fn with_both_planes_sick_the_route_stays_and_says_why() {
 }
 
 #[test]
-fn an_ask_waits_for_a_person_whose_switch_is_prechecked_and_done() {
+fn ask_mode_waits_until_operator_switches() {
     let mut trio = Trio::steady(Mode::Ask);
     trio.set_plane("east", false);
     trio.run(Duration::from_secs(10));
@@ -132,7 +132,7 @@ fn an_ask_waits_for_a_person_whose_switch_is_prechecked_and_done() {
 }
 
 #[test]
-fn a_planned_switch_to_a_dead_plane_is_undone_and_a_forced_one_goes_there() {
+fn planned_switch_to_dead_plane_is_undone_but_forced_succeeds() {
     let mut trio = Trio::steady(Mode::Ask);
     trio.set_plane("west", false);
     trio.run(Duration::from_secs(5));
@@ -148,7 +148,7 @@ fn a_planned_switch_to_a_dead_plane_is_undone_and_a_forced_one_goes_there() {
 }
 
 #[test]
-fn a_repeated_request_is_the_same_switchover_at_another_node_too() {
+fn repeated_request_at_another_node_returns_same_switchover() {
     let mut trio = Trio::steady(Mode::Ask);
     let request = |key: &str, reason: &str| SwitchRequest {
         idempotency_key: Some(key.to_owned()),
@@ -171,7 +171,7 @@ fn a_repeated_request_is_the_same_switchover_at_another_node_too() {
 }
 
 #[test]
-fn a_dry_run_changes_nothing_and_names_the_obstacles() {
+fn dry_run_changes_nothing_and_names_obstacles() {
     let mut trio = Trio::steady(Mode::Ask);
     trio.set_plane("west", false);
     trio.run(Duration::from_secs(5));
@@ -190,7 +190,7 @@ fn a_dry_run_changes_nothing_and_names_the_obstacles() {
 }
 
 #[test]
-fn every_status_names_a_site_whose_loss_takes_the_quorum_and_says_that_automation_is_off() {
+fn status_warns_and_automation_is_off_if_one_site_holds_quorum() {
     let steady = Trio::steady(Mode::Auto);
     assert_eq!(steady.view(1).status(steady.now).warnings, Vec::<String>::new());
     let mut shape = settings::cluster(Mode::Auto);
@@ -209,7 +209,7 @@ fn every_status_names_a_site_whose_loss_takes_the_quorum_and_says_that_automatio
 }
 
 #[test]
-fn a_stale_epoch_and_an_unknown_group_are_refused_in_words() {
+fn stale_epoch_and_unknown_group_are_refused() {
     let mut trio = Trio::steady(Mode::Ask);
     let stale = SwitchRequest {
         epoch: "1.0".parse().ok(),
@@ -222,7 +222,7 @@ fn a_stale_epoch_and_an_unknown_group_are_refused_in_words() {
 }
 
 #[test]
-fn a_frozen_group_is_not_moved_until_it_is_thawed() {
+fn frozen_group_is_not_moved_until_thawed() {
     let mut trio = Trio::steady(Mode::Auto);
     let freeze = |on| Action::Freeze {
         groups: Vec::new(),
@@ -240,7 +240,7 @@ fn a_frozen_group_is_not_moved_until_it_is_thawed() {
 }
 
 #[test]
-fn the_leader_dies_with_the_plane_and_its_successor_switches() {
+fn new_leader_fails_over_when_leader_dies_with_plane() {
     let mut trio = Trio::steady(Mode::Auto);
     let leader = trio.leader().expect("a leader");
     trio.set_plane("east", false);
@@ -251,7 +251,7 @@ fn the_leader_dies_with_the_plane_and_its_successor_switches() {
 }
 
 #[test]
-fn without_a_quorum_a_request_is_refused_or_unknown_and_nothing_moves() {
+fn request_without_quorum_is_refused_or_unknown_and_moves_nothing() {
     let mut trio = Trio::steady(Mode::Auto);
     trio.kill(MemberId(2));
     trio.kill(MemberId(3));
@@ -268,7 +268,7 @@ fn without_a_quorum_a_request_is_refused_or_unknown_and_nothing_moves() {
 }
 
 #[test]
-fn a_report_that_arrives_after_it_has_become_untrue_is_corrected() {
+fn report_outdated_on_arrival_is_corrected() {
     let mut trio = Trio::steady(Mode::Observe);
     let leader = trio.leader().expect("a leader");
     let late = trio.nodes.keys().copied().find(|id| *id != leader).expect("a follower");
@@ -321,7 +321,7 @@ fn switch(name: &str, to: Option<&str>, kind: SwitchKind) -> SwitchRequest {
 }
 
 #[test]
-fn a_node_that_has_no_configuration_yet_sleeps_between_its_ticks() {
+fn unconfigured_node_sleeps_between_ticks() {
     let mut trio = Trio::new(Mode::Auto);
     trio.kill(MemberId(2));
     trio.kill(MemberId(3));
@@ -331,7 +331,7 @@ fn a_node_that_has_no_configuration_yet_sleeps_between_its_ticks() {
 }
 
 #[test]
-fn a_quiet_node_sleeps_between_its_timers() {
+fn idle_node_sleeps_between_timers() {
     let mut trio = Trio::steady(Mode::Auto);
     trio.run(Duration::from_secs(5));
     let before = trio.turns;

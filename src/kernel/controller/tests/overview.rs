@@ -1,4 +1,5 @@
-//! What the console shows and sends: the overview, whom a verification waits for, and requests with idempotency keys.
+//! Tests of what the console uses: the overview, the progress of a verification, and requests with
+//! idempotency keys.
 
 use super::*;
 use crate::kernel::domain::ServiceName;
@@ -17,7 +18,7 @@ fn keyed(trio: &mut Trio, at: u64, key: &str, action: &Action) -> Response {
 }
 
 #[test]
-fn the_overview_of_a_quiet_cluster_does_not_change() {
+fn overview_of_idle_cluster_does_not_change() {
     let mut trio = Trio::steady(Mode::Auto);
     let before = overview(&trio, 2, &GroupPage::default());
     trio.run(Duration::from_millis(7_350));
@@ -27,7 +28,7 @@ fn the_overview_of_a_quiet_cluster_does_not_change() {
 }
 
 #[test]
-fn an_approval_request_comes_with_its_evidence() {
+fn approval_request_includes_its_evidence() {
     let mut trio = Trio::steady(Mode::Ask);
     trio.set_plane("east", false);
     trio.run(Duration::from_secs(5));
@@ -48,7 +49,7 @@ fn an_approval_request_comes_with_its_evidence() {
 }
 
 #[test]
-fn groups_come_in_pages_with_the_troubled_ones_first() {
+fn groups_are_paged_with_troubled_ones_first() {
     let mut cluster = settings::cluster(Mode::Observe);
     let (shop, web) = (cluster.groups[&group("shop")].clone(), cluster.services.clone());
     let web = web.into_values().next().expect("one service");
@@ -72,7 +73,7 @@ fn groups_come_in_pages_with_the_troubled_ones_first() {
 }
 
 #[test]
-fn every_controller_shows_whom_a_verification_waits_for() {
+fn every_controller_shows_what_verification_waits_for() {
     let mut trio = Trio::steady(Mode::Ask);
     let old = trio.view(1).routes[&group("shop")].epoch;
     trio.gateway_says(1, old);
@@ -95,7 +96,7 @@ fn every_controller_shows_whom_a_verification_waits_for() {
 }
 
 #[test]
-fn a_drill_that_is_sent_again_with_its_key_starts_once() {
+fn drill_resent_with_same_key_starts_once() {
     let mut trio = Trio::steady(Mode::Ask);
     let drill = |stay_ms| {
         Action::Drill(DrillRequest {

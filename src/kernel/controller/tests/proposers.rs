@@ -1,4 +1,4 @@
-//! Requests of proposers, through a follower and the leader.
+//! Tests of requests from clients with the proposer role, through a follower and the leader.
 
 use super::*;
 use crate::kernel::domain::{AccessRole, PrincipalName};
@@ -10,7 +10,7 @@ fn proposal(to: &str) -> Action {
 }
 
 #[test]
-fn the_role_is_refused_until_every_member_knows_it() {
+fn proposer_role_is_refused_until_all_members_support_it() {
     let mut trio = Trio::new(Mode::Auto);
     for node in trio.nodes.values_mut() {
         node.controller.soft.agreement = Agreement::knowing(PROPOSER_SINCE - 1);
@@ -29,7 +29,7 @@ fn the_role_is_refused_until_every_member_knows_it() {
 }
 
 #[test]
-fn every_member_relays_the_role_and_logs_neither_repeats_nor_refusals() {
+fn any_member_relays_proposal_without_logging_repeats_or_refusals() {
     for first in 1..=3 {
         let mut trio = Trio::steady(Mode::Auto);
         trio.run(Duration::from_secs(2));
@@ -53,7 +53,7 @@ fn every_member_relays_the_role_and_logs_neither_repeats_nor_refusals() {
 }
 
 #[test]
-fn the_console_shows_the_request_of_a_failover_before_an_older_proposal() {
+fn overview_lists_failover_request_before_older_proposal() {
     let mut trio = Trio::steady(Mode::Ask);
     trio.run(Duration::from_secs(2));
     trio.ask_action_by("bot", 1, proposal("west"));

@@ -1,4 +1,4 @@
-//! What is lost, late or out of order is made good.
+//! Tests of recovery from lost, late and reordered messages, and of queue limits.
 
 use super::*;
 use crate::kernel::consensus::SnapshotRecord;
@@ -12,12 +12,12 @@ fn web() -> ServiceName {
     ServiceName::new("web").expect("a good name")
 }
 
-/// One controller alone, that nobody leads: what it is told is all it knows.
+/// A single controller without a leader. The test applies log entries to it directly.
 struct Alone {
     controller: Controller,
     now: Moment,
     index: u64,
-    /// Probes of plane east that wait for their result.
+    /// Health checks that await their result.
     orders: Vec<ProbeOrder>,
 }
 
@@ -52,14 +52,14 @@ impl Alone {
         Envelope { format: FORMAT, at, wall, by, commands }.encode().into()
     }
 
-    /// An entry is applied here, as consensus would have it.
+    /// Applies an entry, as if Raft had committed it.
     fn log(&mut self, commands: Vec<Command>) {
         self.index += 1;
         let data = Self::entry(commands, 1_000);
         self.controller.apply_one(self.index, 1, &data);
     }
 
-    /// One turn; the probes of east get this result, those of others succeed.
+    /// Runs one turn. Checks of east pass if `east_up` is set; all others pass.
     fn turn(&mut self, east_up: bool) {
         self.now = self.now + Duration::from_millis(100);
         self.controller.handle(self.now, Input::TimePassed);
@@ -88,12 +88,12 @@ impl Alone {
         }
     }
 
-    /// What this observer would say now; each call is a new word of it.
+    /// Returns the commands that this observer would send. Each call counts as sending them.
     fn say(&mut self) -> Vec<Command> {
         self.controller.soft.local.own_words(&self.controller.cx, false)
     }
 
-    /// The same, of its ballot alone.
+    /// Like `say`, but returns only the vote in round `id`.
     fn next_ballot(&mut self, id: QuestionId) -> Option<Command> {
         let of =
             |said: &Command| matches!(said, Command::Ballot { question, .. } if *question == id);
@@ -102,7 +102,7 @@ impl Alone {
 }
 
 #[test]
-fn a_report_that_changed_while_it_was_under_way_is_sent_again() {
+fn report_outdated_in_flight_is_resent() {
     let mut alone = Alone::new();
     alone.turns(10, true);
     alone.now = alone.now + limits::RESEND;
@@ -114,7 +114,7 @@ fn a_report_that_changed_while_it_was_under_way_is_sent_again() {
     assert!(!up.is_empty());
     alone.log(up);
     assert_eq!(alone.say(), [], "the ledger holds it");
-    // Down: the report leaves, and before it is applied the plane is up again.
+    // The report "down" is sent, and the plane recovers before it is applied.
     alone.turns(5, false);
     alone.now = alone.now + limits::RESEND;
     alone.controller.cx.now = alone.now;
@@ -127,7 +127,7 @@ fn a_report_that_changed_while_it_was_under_way_is_sent_again() {
 }
 
 #[test]
-fn a_ballot_that_changed_while_it_was_under_way_is_sent_again() {
+fn vote_outdated_in_flight_is_resent() {
     let mut alone = Alone::new();
     alone.turns(10, true);
     let groups = [group("shop")].into();
@@ -152,7 +152,7 @@ fn a_ballot_that_changed_while_it_was_under_way_is_sent_again() {
 }
 
 #[test]
-fn a_question_that_closed_in_what_a_snapshot_skipped_is_answered_no_more() {
+fn round_closed_within_snapshot_gets_no_more_votes() {
     let mut alone = Alone::new();
     alone.turns(5, true);
     let groups = [group("shop")].into();
@@ -172,7 +172,7 @@ fn a_question_that_closed_in_what_a_snapshot_skipped_is_answered_no_more() {
 }
 
 #[test]
-fn lost_reports_and_ballots_are_sent_until_the_ledger_holds_them() {
+fn lost_reports_and_votes_are_resent_until_logged() {
     let mut trio = Trio::steady(Mode::Auto);
     let leader = trio.leader().expect("a leader");
     let others: Vec<MemberId> = trio.nodes.keys().copied().filter(|id| *id != leader).collect();
@@ -185,14 +185,14 @@ fn lost_reports_and_ballots_are_sent_until_the_ledger_holds_them() {
 }
 
 #[test]
-fn an_observer_that_was_always_wrong_does_not_slow_the_answer_to_a_real_outage() {
+fn backoff_from_faulty_observer_does_not_delay_real_failover() {
     let mut trio = Trio::steady(Mode::Auto);
     trio.blind.insert(MemberId(2));
-    // Its words earn the longest pause between two questions.
+    // The blind observer's reports drive the backoff between confirmation rounds to its maximum.
     trio.run(Duration::from_secs(240));
     assert!(trio.all_on("east"));
     for _ in 0..3 {
-        // Until no question is open.
+        // Wait until no confirmation round is open.
         trio.run_until("a pause", |t| {
             t.nodes.values().all(|n| n.controller.ledger().questions().values().all(|q| !q.open))
         });
@@ -206,7 +206,7 @@ fn an_observer_that_was_always_wrong_does_not_slow_the_answer_to_a_real_outage()
 }
 
 #[test]
-fn what_a_leader_must_not_forget_is_never_dropped() {
+fn full_outbox_still_accepts_leaders_own_commands() {
     let mut out = Sink::default();
     for _ in 0..=limits::OUTBOX {
         out.offer(Command::Tick {});
@@ -217,7 +217,7 @@ fn what_a_leader_must_not_forget_is_never_dropped() {
 }
 
 #[test]
-fn what_others_send_a_leader_is_bounded_in_services_too() {
+fn outbox_bounds_total_weight_of_offered_commands() {
     let report = |count: usize| {
         let name = |at: usize| ServiceName::new(&format!("s{at}")).expect("a good name");
         Command::Report {
@@ -241,7 +241,7 @@ fn what_others_send_a_leader_is_bounded_in_services_too() {
 }
 
 #[test]
-fn a_read_that_ran_out_of_time_leaves_nothing_behind() {
+fn timed_out_read_leaves_no_state_behind() {
     let mut trio = Trio::steady(Mode::Auto);
     trio.kill(MemberId(2));
     trio.kill(MemberId(3));
@@ -255,7 +255,7 @@ fn a_read_that_ran_out_of_time_leaves_nothing_behind() {
 }
 
 #[test]
-fn so_many_requests_are_under_way_and_one_more_is_not_taken() {
+fn request_beyond_pending_limit_is_refused() {
     let mut trio = Trio::steady(Mode::Auto);
     trio.kill(MemberId(2));
     trio.kill(MemberId(3));
@@ -277,7 +277,7 @@ fn so_many_requests_are_under_way_and_one_more_is_not_taken() {
 }
 
 #[test]
-fn so_many_gateways_are_remembered_and_one_more_is_not() {
+fn gateway_beyond_table_limit_is_not_stored() {
     let mut trio = Trio::steady(Mode::Auto);
     let now = trio.now;
     let controller = &mut trio.nodes.get_mut(&MemberId(1)).expect("a member").controller;

@@ -1,4 +1,4 @@
-//! Drills that begin by themselves: at their minute, once, whoever leads.
+//! Tests that scheduled drills start on time and exactly once, across changes of leader.
 
 use super::alarms::shift;
 use super::*;
@@ -12,7 +12,8 @@ const fn secs(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
 }
 
-/// The clocks of these tests begin on 2023-11-14 at 22:13:20 UTC: the next minute is forty seconds away.
+/// Returns a cluster with a drill scheduled `at`. The tests' clocks start on 2023-11-14 at 22:13:20
+/// UTC, forty seconds before the next minute.
 pub(crate) fn regular(at: &str, except: Vec<Window>) -> Cluster {
     let mut cluster = settings::cluster(Mode::Ask);
     let when = Written { at: at.to_owned(), zone: "UTC".to_owned(), only: Vec::new(), except };
@@ -22,7 +23,7 @@ pub(crate) fn regular(at: &str, except: Vec<Window>) -> Cluster {
     cluster
 }
 
-/// The drills that were begun: the time each was due at, and what came of it.
+/// Returns the scheduled time and verdict of each drill that was started.
 fn begun(trio: &Trio) -> Vec<(String, Option<Verdict>)> {
     let view = trio.views().max_by_key(|view| view.applied).expect("somebody lives");
     let drills = view.ledger.drills().kept.values();
@@ -38,7 +39,7 @@ fn skipped(trio: &Trio) -> Vec<String> {
 }
 
 #[test]
-fn a_drill_begins_at_its_minute_and_once_though_the_leader_dies_in_it() {
+fn scheduled_drill_starts_on_time_and_once_despite_leader_death() {
     let mut trio = Trio::of(regular("*/2 * * * *", Vec::new()));
     trio.run_until("the configuration", Trio::configured);
     let next = trio.view(1).status(trio.now).groups[0].next_drill.clone().expect("there is one");
@@ -49,7 +50,7 @@ fn a_drill_begins_at_its_minute_and_once_though_the_leader_dies_in_it() {
     assert!((secs(41)..secs(43)).contains(&trio.now.since(Moment::ZERO)), "{:?}", trio.now);
     trio.run_until("its end", |t| begun(t)[0].1.is_some());
     assert_eq!(begun(&trio), [("22:14:00".to_owned(), Some(Verdict::Succeeded))]);
-    // Two minutes later: whoever leads dies as soon as the drill stands in the log, or just before.
+    // Two minutes later, kill the leader as soon as the second drill is in the log.
     trio.run(secs(116));
     trio.run_until("the second", |t| begun(t).len() == 2);
     let leader = trio.leader().expect("a leader");
@@ -62,7 +63,7 @@ fn a_drill_begins_at_its_minute_and_once_though_the_leader_dies_in_it() {
 }
 
 #[test]
-fn what_was_due_while_nobody_led_is_made_up_for_soon_or_skipped_with_the_reason() {
+fn drill_due_without_leader_starts_late_or_is_skipped() {
     for (down, skips) in [(30, false), (150, true)] {
         let mut trio = Trio::of(regular("15 22 * * *", Vec::new()));
         trio.run_until("the configuration", Trio::configured);
@@ -89,9 +90,9 @@ fn what_was_due_while_nobody_led_is_made_up_for_soon_or_skipped_with_the_reason(
     }
 }
 
-/// What follows from the calendar is told by it alone: of each week the minutes around the drills are lived through.
+/// Only the minutes around each week's drills are simulated; the wall clock jumps over the rest.
 #[test]
-fn a_year_of_weekly_drills_of_twenty_groups_stands_in_the_history_and_keeps_every_licence() {
+fn year_of_weekly_drills_is_retained_and_meets_drill_requirement() {
     const GROUPS: usize = 20;
     const DAY: u64 = 24 * 3_600_000;
     let mut cluster = regular("0 3 * * tue", Vec::new());
@@ -99,7 +100,7 @@ fn a_year_of_weekly_drills_of_twenty_groups_stands_in_the_history_and_keeps_ever
     (shop.policy.mode, shop.policy.license) = (Mode::Auto, Some(secs(30 * 24 * 3_600)));
     let shop = shop.clone();
     let service = cluster.services.get_mut(&shop.services[0]).expect("it is there");
-    // A year has many probes.
+    // Check less often, to keep the test fast.
     service.checks.values_mut().for_each(|check| check.interval = secs(5));
     let service = service.clone();
     for n in 1..GROUPS {
@@ -109,7 +110,7 @@ fn a_year_of_weekly_drills_of_twenty_groups_stands_in_the_history_and_keeps_ever
         cluster.groups.insert(group(&format!("g{n}")), like_shop);
     }
     let mut trio = Trio::steady_of(cluster);
-    // Tuesday 2023-11-21, half a minute before three.
+    // Tuesday 2023-11-21, 02:59:30.
     let first = 1_700_535_570_000;
     for week in 0..52 {
         for id in [1, 2, 3].map(MemberId) {
@@ -144,7 +145,7 @@ fn a_year_of_weekly_drills_of_twenty_groups_stands_in_the_history_and_keeps_ever
 }
 
 #[test]
-fn nothing_begins_where_the_calendar_says_no_or_clocks_do_not_agree() {
+fn no_drill_starts_in_excluded_window_or_with_disagreeing_clocks() {
     let window = Window { from: "2023-11-14".to_owned(), to: "2023-11-14T22:15".to_owned() };
     let mut trio = Trio::of(regular("* * * * *", vec![window]));
     trio.run_until("the configuration", Trio::configured);
@@ -166,7 +167,7 @@ fn nothing_begins_where_the_calendar_says_no_or_clocks_do_not_agree() {
 }
 
 #[test]
-fn a_drill_by_the_calendar_that_could_not_begin_is_an_alarm_until_one_succeeds() {
+fn refused_scheduled_drill_raises_alarm_until_one_succeeds() {
     let mut trio = Trio::of(regular("*/2 * * * *", Vec::new()));
     trio.run_until("the configuration", Trio::configured);
     let overdue = |trio: &Trio| {
@@ -204,7 +205,7 @@ fn a_drill_by_the_calendar_that_could_not_begin_is_an_alarm_until_one_succeeds()
 }
 
 #[test]
-fn a_group_that_nobody_practises_with_is_told() {
+fn group_without_recent_drill_raises_alarm() {
     let mut cluster = settings::cluster(Mode::Ask);
     cluster.goals.drill = Some(secs(30 * 24 * 3_600));
     let mut trio = Trio::steady_of(cluster);
@@ -226,7 +227,7 @@ fn a_group_that_nobody_practises_with_is_told() {
 }
 
 #[test]
-fn groups_that_depend_on_each_other_are_drilled_one_after_the_other() {
+fn dependent_groups_are_drilled_one_after_another() {
     let mut cluster = regular("*/5 * * * *", Vec::new());
     let mut mail = cluster.groups[&group("shop")].clone();
     let service = cluster.services[&mail.services[0]].clone();

@@ -1,4 +1,4 @@
-//! The leader compares the planes of a shift by what gateways counted.
+//! Tests of the leader's comparison of the planes in a gradual shift, based on gateway counters.
 
 use super::*;
 use crate::kernel::domain::{Epoch, Verdict};
@@ -6,12 +6,12 @@ use crate::kernel::shift::{Shift, State, Tally, Traffic, Waits, limits as of_shi
 
 const BAKE: Duration = Duration::from_secs(10);
 
-/// `shop` is shifted: a tenth of its users, half, and all.
+/// Returns a trio in which `shop` is being shifted in steps of 10 %, 50 % and all.
 fn shifting() -> Trio {
     admitting(None)
 }
 
-/// The same, while west answers so many of a thousand connections well.
+/// Like `shifting`, with a minimum success rate for west, in thousandths.
 fn admitting(admit_permille: Option<u16>) -> Trio {
     let mut trio = Trio::steady(Mode::Ask);
     let shift = ShiftRequest {
@@ -43,12 +43,13 @@ impl Trio {
         view.routes[&group("shop")].epoch
     }
 
-    /// A gateway has counted so many answers of each plane since this epoch, and so many failures of west.
+    /// Reports from a gateway, for `epoch`, `answered` successes on each plane and `failed`
+    /// failures on west.
     pub(super) fn counts(&mut self, gateway: &str, epoch: Epoch, answered: u64, failed: u64) {
         self.counted(gateway, epoch, answered, [0, failed]);
     }
 
-    /// The same, and as many failures of east.
+    /// Like `counts`, with the same number of failures on east.
     fn counts_of_both(&mut self, gateway: &str, epoch: Epoch, (answered, failed): (u64, u64)) {
         self.counted(gateway, epoch, answered, [failed, failed]);
     }
@@ -73,7 +74,7 @@ impl Trio {
 }
 
 #[test]
-fn a_step_is_over_when_its_time_is_and_all_gateways_together_counted_enough_whoever_leads() {
+fn step_ends_after_bake_time_and_enough_samples_across_leaders() {
     let mut trio = shifting();
     let epoch = trio.epoch();
     trio.counts("edge-1", epoch, 500, 0);
@@ -87,7 +88,7 @@ fn a_step_is_over_when_its_time_is_and_all_gateways_together_counted_enough_whoe
     assert_eq!(shifted(&trio).share(), 10, "one too few");
     trio.counts("edge-2", epoch, 500, 0);
     trio.run_until("the next step", |t| shifted(t).share() == 50);
-    // What was counted before says nothing of this step.
+    // Counters from the previous step do not count for this one.
     let epoch = trio.epoch();
     trio.counts("edge-1", epoch, 1, 0);
     trio.run(BAKE + Duration::from_secs(2));
@@ -103,7 +104,7 @@ fn a_step_is_over_when_its_time_is_and_all_gateways_together_counted_enough_whoe
 }
 
 #[test]
-fn a_plane_that_fails_many_is_left_before_the_step_is_over() {
+fn shift_ends_early_if_target_fails_many_connections() {
     let mut trio = shifting();
     let epoch = trio.epoch();
     trio.counts("edge-1", epoch, 200, 40);
@@ -114,7 +115,7 @@ fn a_plane_that_fails_many_is_left_before_the_step_is_over() {
 }
 
 #[test]
-fn where_nobody_counts_or_too_little_is_answered_a_person_is_waited_for() {
+fn shift_pauses_with_no_or_too_few_samples() {
     let mut trio = shifting();
     trio.run_until("it waits", |t| shifted(t).state == State::Paused);
     let why = shifted(&trio).paused.expect("it says why");
@@ -130,11 +131,11 @@ fn where_nobody_counts_or_too_little_is_answered_a_person_is_waited_for() {
 }
 
 #[test]
-fn more_users_are_admitted_only_while_so_many_are_answered_well() {
+fn shift_advances_only_if_success_rate_is_met() {
     for (failed, goes) in [(201, false), (200, true)] {
         let mut trio = admitting(Some(980));
         let epoch = trio.epoch();
-        // Both planes fail as many: neither is worse.
+        // Both planes fail equally often, so neither is worse.
         trio.counts_of_both("edge-1", epoch, (10_000 - failed, failed));
         trio.run(BAKE * 2);
         assert_eq!(shifted(&trio).share() == 50, goes, "{failed}");

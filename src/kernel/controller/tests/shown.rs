@@ -1,4 +1,5 @@
-//! What people are shown at 3 a.m.: members that are not there, what waits for a person, what is old.
+//! Tests of what `status` and `explain` show in an incident: missing members, stuck switchovers and
+//! stale state.
 
 use super::*;
 use crate::kernel::domain::Epoch;
@@ -13,7 +14,7 @@ fn role(status: &Status, id: u64) -> &str {
 }
 
 #[test]
-fn a_member_that_was_never_there_is_lost_and_one_that_fell_silent_too() {
+fn never_seen_and_silent_members_are_shown_as_lost() {
     let mut trio = Trio::new(Mode::Auto);
     trio.kill(MemberId(3));
     trio.run_until("a leader with a configuration", |t| t.leader().is_some() && t.configured());
@@ -35,7 +36,7 @@ fn a_member_that_was_never_there_is_lost_and_one_that_fell_silent_too() {
 }
 
 #[test]
-fn without_a_quorum_a_node_tells_what_it_knows_for_how_long_and_who_is_lost() {
+fn node_without_quorum_shows_cut_off_time_and_lost_members() {
     let mut trio = Trio::steady(Mode::Auto);
     trio.run(Duration::from_secs(5));
     trio.kill(MemberId(1));
@@ -57,7 +58,7 @@ fn without_a_quorum_a_node_tells_what_it_knows_for_how_long_and_who_is_lost() {
 }
 
 #[test]
-fn what_is_stuck_is_shown_until_somebody_switches() {
+fn stuck_switchover_is_shown_until_next_switch() {
     let mut trio = Trio::steady(Mode::Ask);
     trio.deaf_dns = true;
     trio.set_plane("east", false);
@@ -80,7 +81,7 @@ fn what_is_stuck_is_shown_until_somebody_switches() {
 }
 
 #[test]
-fn a_switch_that_went_back_says_why() {
+fn undone_switch_records_reason() {
     let mut trio = Trio::steady(Mode::Ask);
     trio.deaf_dns = true;
     trio.ask(1, switch("shop", Some("west"), SwitchKind::Planned));
@@ -91,7 +92,7 @@ fn a_switch_that_went_back_says_why() {
 }
 
 #[test]
-fn of_a_plane_that_is_well_every_closed_guard_is_told() {
+fn explanation_of_healthy_group_lists_every_unmet_condition() {
     let mut trio = Trio::steady(Mode::Ask);
     let drain =
         Action::Drain { plane: plane("west"), on: true, reason: "works".to_owned(), for_ms: None };
@@ -112,7 +113,7 @@ fn of_a_plane_that_is_well_every_closed_guard_is_told() {
 }
 
 #[test]
-fn a_gateway_that_leaves_is_waited_for_by_nobody_and_twins_are_named() {
+fn duplicate_gateway_name_warns_and_departed_gateway_is_not_awaited() {
     let mut trio = Trio::steady(Mode::Ask);
     let old: Epoch = trio.view(1).routes[&group("shop")].epoch;
     trio.gateway_says(2, old);
@@ -131,7 +132,7 @@ fn a_gateway_that_leaves_is_waited_for_by_nobody_and_twins_are_named() {
 }
 
 #[test]
-fn a_process_that_starts_does_not_tell_its_history_as_news() {
+fn restart_does_not_repeat_old_events() {
     let mut trio = Trio::steady(Mode::Ask);
     trio.ask(1, switch("shop", Some("west"), SwitchKind::Planned));
     trio.run_until("done", |t| t.last_state() == "done");
@@ -150,7 +151,7 @@ fn a_process_that_starts_does_not_tell_its_history_as_news() {
 }
 
 #[test]
-fn in_a_quiet_cluster_too_what_is_published_tells_clocks_and_certificates() {
+fn idle_cluster_keeps_publishing_member_cards() {
     let mut trio = Trio::steady(Mode::Auto);
     trio.run(Duration::from_secs(5));
     let index = trio.view(1).ledger.index();

@@ -1,4 +1,4 @@
-//! The loss of a site is one message, and so is its return.
+//! Tests that the loss of a site causes one notification, and so does its return.
 
 use serde_json::Value;
 
@@ -10,7 +10,8 @@ use crate::kernel::ledger::{AlarmKind, Notify, NotifyKind};
 const AT_EAST: MemberId = MemberId(1);
 const SETTLED: Duration = Duration::from_secs(20);
 
-/// `shop` fails over by itself, and `api` asks. The controller at east leads, or does not.
+/// Returns a trio in which `shop` fails over automatically and `api` needs approval. `east_leads`
+/// says whether the controller at east is the leader.
 fn two_groups(east_leads: bool) -> Trio {
     let mut cluster = settings::cluster(Mode::Auto);
     let (service, mut api) =
@@ -46,7 +47,8 @@ fn lose_east(trio: &mut Trio) {
     trio.run(SETTLED);
 }
 
-/// The messages since the last call, except two kinds of tickets: failovers, and clocks, which a restart sets back here.
+/// Returns the messages since the last call, except failover notices and clock alarms. A restart in
+/// these tests sets the clock back.
 fn pages(trio: &Trio) -> Vec<Value> {
     let told = trio.pager.told.take();
     let all = told.iter().map(|body| serde_json::from_str::<Value>(body).unwrap());
@@ -58,7 +60,7 @@ fn heads(pages: &[Value]) -> Vec<String> {
 }
 
 #[test]
-fn a_lost_site_is_one_page_and_its_return_one_message() {
+fn site_loss_and_return_each_send_one_notification() {
     for east_leads in [false, true] {
         let mut trio = two_groups(east_leads);
         lose_east(&mut trio);
@@ -78,7 +80,7 @@ fn a_lost_site_is_one_page_and_its_return_one_message() {
         for kind in [AlarmKind::Ask, AlarmKind::MemberLost, AlarmKind::DnsBehind] {
             assert!(open.contains(&kind), "{kind:?} is still listed: {open:?}");
         }
-        // Past the minute after which a missing standby is an alarm.
+        // Wait past the delay after which a missing standby plane raises an alarm.
         trio.run(limits::STANDBY_AWAY);
         trio.restart(AT_EAST);
         trio.set_plane("east", true);
@@ -93,7 +95,7 @@ fn a_lost_site_is_one_page_and_its_return_one_message() {
 }
 
 #[test]
-fn what_stays_broken_when_a_site_returns_gets_its_own_message() {
+fn problem_remaining_after_site_returns_gets_own_notification() {
     let mut trio = two_groups(false);
     lose_east(&mut trio);
     pages(&trio);
@@ -106,7 +108,7 @@ fn what_stays_broken_when_a_site_returns_gets_its_own_message() {
 }
 
 #[test]
-fn the_alarm_of_a_lost_site_follows_an_approval_and_hides_no_later_failure() {
+fn site_alarm_updates_after_approval_and_hides_no_later_failure() {
     let mut trio = two_groups(false);
     lose_east(&mut trio);
     pages(&trio);
@@ -123,7 +125,7 @@ fn the_alarm_of_a_lost_site_follows_an_approval_and_hides_no_later_failure() {
 }
 
 #[test]
-fn a_controller_or_a_plane_alone_is_no_lost_site() {
+fn losing_only_controller_or_plane_is_not_site_loss() {
     let mut trio = two_groups(false);
     trio.kill(AT_EAST);
     trio.run(SETTLED);

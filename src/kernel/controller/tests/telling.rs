@@ -1,4 +1,4 @@
-//! Those who are told of alarms, and what they answer.
+//! Tests of alarm delivery, with receivers that accept, refuse or delay messages.
 
 use super::*;
 use crate::kernel::domain::NotifyName;
@@ -6,7 +6,8 @@ use crate::kernel::ledger::{AlarmKind, Format, Notify, NotifyKind};
 
 type Answer = Result<ReceiptOutcome, String>;
 
-/// A cluster that tells `pager`, which answers so.
+/// Returns a cluster that notifies the receiver `pager`, whose responses `answer` computes. `alive`
+/// is the heartbeat interval in seconds, or 0 for none.
 fn telling(format: Option<Format>, alive: u64, answer: fn(&str) -> Answer) -> Trio {
     let mut cluster = settings::cluster(Mode::Auto);
     let kind = NotifyKind::Webhook { url: "http://192.0.2.1/".to_owned() };
@@ -19,12 +20,12 @@ fn telling(format: Option<Format>, alive: u64, answer: fn(&str) -> Answer) -> Tr
     trio.run_until("both planes up", |t| {
         t.configured() && t.view(1).status(t.now).groups.iter().all(|g| g.decision == "stay")
     });
-    // Until every member knows the newest rules.
+    // Wait until the newest ruleset is active.
     trio.run(Duration::from_secs(10));
     trio
 }
 
-/// What the receiver took, one message a line.
+/// Returns the number of accepted messages that contain `words`.
 fn taken(trio: &Trio, words: &str) -> usize {
     trio.pager.told.borrow().iter().filter(|body| body.contains(words)).count()
 }
@@ -34,7 +35,7 @@ fn alarm(trio: &Trio, kind: AlarmKind) -> Option<String> {
     alarms.iter().find(|alarm| alarm.kind == kind).map(|alarm| alarm.text.clone())
 }
 
-/// Both planes are down: `held` is raised, and what else there is.
+/// Takes both planes down and waits for the `held` alarm.
 fn both_down(trio: &mut Trio) {
     trio.set_plane("west", false);
     trio.run(Duration::from_secs(5));
@@ -43,7 +44,7 @@ fn both_down(trio: &mut Trio) {
 }
 
 #[test]
-fn a_message_that_is_refused_for_good_keeps_nobody_from_hearing_the_next() {
+fn permanently_refused_message_does_not_block_later_ones() {
     let mut trio = telling(None, 1, |body| {
         if body.contains(r#""kind":"held""#) {
             return Ok(ReceiptOutcome::Refused("status 400: no such field".to_owned()));
@@ -55,7 +56,7 @@ fn a_message_that_is_refused_for_good_keeps_nobody_from_hearing_the_next() {
     let said = alarm(&trio, AlarmKind::Notify).expect("there is one");
     assert!(said.contains("held of shop: status 400: no such field"), "{said}");
     trio.run_until("the next one", |t| taken(t, r#""kind":"notify""#) == 1);
-    // It takes signs of life all the while, and that changes nothing.
+    // The receiver accepts heartbeats throughout, which does not clear the alarm.
     trio.run(limits::NOTIFY_REFUSED_STANDS / 2);
     assert!(alarm(&trio, AlarmKind::Notify).is_some());
     trio.run(limits::NOTIFY_REFUSED_STANDS / 2 + limits::ALARM_CLEARS * 2);
@@ -63,7 +64,7 @@ fn a_message_that_is_refused_for_good_keeps_nobody_from_hearing_the_next() {
 }
 
 #[test]
-fn a_receiver_that_refuses_everything_is_an_alarm_and_no_endless_news() {
+fn receiver_refusing_everything_alarms_without_notification_loop() {
     let mut trio =
         telling(None, 0, |_| Ok(ReceiptOutcome::Refused("status 404: no_team".to_owned())));
     both_down(&mut trio);
@@ -77,7 +78,7 @@ fn a_receiver_that_refuses_everything_is_an_alarm_and_no_endless_news() {
 }
 
 #[test]
-fn signs_of_life_do_not_hide_that_messages_fail() {
+fn accepted_heartbeats_do_not_hide_failing_notices() {
     let mut trio = telling(None, 1, |body| {
         if body.contains(r#""alive""#) {
             return Ok(ReceiptOutcome::Told);
@@ -93,7 +94,7 @@ fn signs_of_life_do_not_hide_that_messages_fail() {
 }
 
 #[test]
-fn a_receiver_is_told_again_when_it_says_and_no_later_than_the_limit() {
+fn retry_after_of_busy_receiver_is_honoured_up_to_limit() {
     for (wants, comes) in [(40, 40), (86_400, limits::NOTIFY_BUSY_MAX.as_secs())] {
         let answer: fn(&str) -> Answer = if wants == 40 {
             |_| Ok(ReceiptOutcome::Busy { why: "429".to_owned(), after_ms: Some(40_000) })
@@ -112,7 +113,7 @@ fn a_receiver_is_told_again_when_it_says_and_no_later_than_the_limit() {
 }
 
 #[test]
-fn a_message_that_is_answered_with_an_error_each_time_lets_the_next_one_go_first() {
+fn message_that_keeps_failing_lets_next_one_go_first() {
     let mut trio = telling(None, 0, |body| {
         if body.contains(r#""kind":"held""#) {
             return Ok(ReceiptOutcome::Busy { why: "status 500".to_owned(), after_ms: None });
@@ -129,7 +130,7 @@ fn a_message_that_is_answered_with_an_error_each_time_lets_the_next_one_go_first
 }
 
 #[test]
-fn a_failover_gives_two_notices_however_short_it_is() {
+fn even_short_failover_sends_start_and_end_notices() {
     let mut trio = telling(None, 0, |_| Ok(ReceiptOutcome::Told));
     trio.set_plane("east", false);
     trio.run_until("moved", |t| t.all_on("west") && t.last_state() == "done");
@@ -149,12 +150,12 @@ fn a_failover_gives_two_notices_however_short_it_is() {
 }
 
 #[test]
-fn alertmanager_hears_again_and_again_of_what_is_open_until_it_is_over() {
+fn open_alarms_are_repeated_to_alertmanager_until_cleared() {
     let format = Some(Format::Alertmanager);
     let mut trio = telling(format, 0, |_| Ok(ReceiptOutcome::Told));
     both_down(&mut trio);
     trio.run(Duration::from_secs(200));
-    // Once with an id, and three times without.
+    // Expect the notice with an id once, and about three repeats without one.
     let with_id = r#"[{"id":"#;
     let repeated = taken(&trio, r#""kind":"held""#) - taken(&trio, with_id).min(1);
     assert!((3..=4).contains(&repeated), "{repeated}");
@@ -167,7 +168,7 @@ fn alertmanager_hears_again_and_again_of_what_is_open_until_it_is_over() {
 }
 
 #[test]
-fn so_many_notices_go_together_and_the_others_follow() {
+fn notices_beyond_batch_limit_follow_in_next_message() {
     let mut trio = telling(Some(Format::Slack), 0, |_| Ok(ReceiptOutcome::Told));
     let epoch = trio.view(1).routes[&group("shop")].epoch;
     let most = limits::NOTICES_TOGETHER;
@@ -182,7 +183,7 @@ fn so_many_notices_go_together_and_the_others_follow() {
 }
 
 #[test]
-fn a_receiver_that_refuses_one_of_many_is_told_the_others_one_by_one() {
+fn refused_batch_is_resent_one_notice_at_a_time() {
     let mut trio = telling(Some(Format::Slack), 0, |body| {
         if body.contains("edge-3 ") {
             return Ok(ReceiptOutcome::Refused("status 400: bad".to_owned()));

@@ -1,4 +1,4 @@
-//! A ruleset is raised late: after a time, or by a person.
+//! Tests of delayed ruleset activation, after a set time or by an operator.
 
 use super::*;
 use crate::kernel::domain::MemberName;
@@ -23,7 +23,8 @@ fn warnings(trio: &Trio) -> String {
     trio.nodes[&MemberId(1)].controller.view().status(trio.now).warnings.join("; ")
 }
 
-/// Why it is refused; empty if it is done.
+/// Requests the end of the upgrade. Returns the reason for a refusal, or an empty string on
+/// success.
 fn finish(trio: &mut Trio, lost: &[u64]) -> String {
     let config = trio.view(1).cluster.expect("configured");
     let name = |id: &u64| config.name_of(MemberId(*id)).cloned();
@@ -38,7 +39,7 @@ fn finish(trio: &mut Trio, lost: &[u64]) -> String {
 }
 
 #[test]
-fn the_wait_begins_with_the_last_member_and_again_after_a_downgrade() {
+fn raise_delay_starts_with_last_upgrade_and_resets_on_downgrade() {
     let mut trio = Trio::steady(Mode::Auto);
     run_version(&mut trio, &[1, 2], NEXT, Raise::After(WAIT));
     assert!(warnings(&trio).contains("an upgrade is in progress"), "{}", warnings(&trio));
@@ -59,7 +60,7 @@ fn the_wait_begins_with_the_last_member_and_again_after_a_downgrade() {
 }
 
 #[test]
-fn a_person_finishes_an_upgrade_when_every_member_knows_the_ruleset_or_is_lost() {
+fn finishing_upgrade_requires_every_member_upgraded_or_lost() {
     let mut trio = Trio::steady(Mode::Auto);
     run_version(&mut trio, &[1, 2], NEXT, Raise::ByHand);
     trio.run(Duration::from_secs(5));
@@ -78,7 +79,7 @@ fn a_person_finishes_an_upgrade_when_every_member_knows_the_ruleset_or_is_lost()
 }
 
 #[test]
-fn a_new_cluster_does_not_wait_and_a_week_of_mixed_versions_is_an_alarm() {
+fn new_cluster_raises_at_once_and_lasting_mixed_versions_alarm() {
     use super::fixture::{Fixture, shared};
     use crate::kernel::controller::alarm::conditions::Conditions;
     use crate::kernel::controller::member::peers::Peers;

@@ -1,10 +1,11 @@
-//! Verification and prechecks when those who are asked are silent, old, or against it.
+//! Tests of verification and prechecks when DNS servers, gateways or observers are silent, outdated
+//! or disagree.
 
 use super::*;
 use crate::kernel::domain::{Epoch, GatewayName};
 use crate::kernel::ledger::AlarmKind;
 
-/// A trio in which a verification may take long.
+/// Returns a trio with a long `verify_timeout`.
 fn patient(mode: Mode) -> Trio {
     let mut cluster = settings::cluster(mode);
     cluster.timing.verify_timeout = Duration::from_secs(20);
@@ -24,7 +25,7 @@ fn go_west(trio: &mut Trio) {
 }
 
 #[test]
-fn witnesses_whose_receipts_are_lost_are_asked_again_and_keep_no_place() {
+fn dns_queries_with_lost_receipts_are_retried_and_free_slots() {
     let mut trio = patient(Mode::Ask);
     trio.lost_receipts = 3;
     go_west(&mut trio);
@@ -37,7 +38,7 @@ fn witnesses_whose_receipts_are_lost_are_asked_again_and_keep_no_place() {
 }
 
 #[test]
-fn a_route_that_nobody_shows_goes_back_where_that_is_up_and_is_stuck_where_it_is_not() {
+fn unconfirmed_route_is_undone_if_source_is_up_else_stuck() {
     for (east_up, end, there) in [(true, "undone", "east"), (false, "stuck", "west")] {
         let mut trio = patient(Mode::Ask);
         trio.deaf_dns = true;
@@ -46,7 +47,7 @@ fn a_route_that_nobody_shows_goes_back_where_that_is_up_and_is_stuck_where_it_is
         go_west(&mut trio);
         trio.run(Duration::from_secs(19));
         assert_eq!(trio.last_state(), "verifying", "not before its time");
-        // Of an undone one the way back is told to the world too.
+        // Allow time for an undone switchover to publish the old route again.
         trio.run(Duration::from_secs(25));
         assert_eq!(trio.last_state(), end);
         assert!(trio.all_on(there));
@@ -54,7 +55,7 @@ fn a_route_that_nobody_shows_goes_back_where_that_is_up_and_is_stuck_where_it_is
 }
 
 #[test]
-fn a_gateway_on_the_old_epoch_holds_up_done_until_it_has_been_silent_for_the_verify_timeout() {
+fn gateway_on_old_epoch_delays_done_until_following_or_silent() {
     let mut trio = patient(Mode::Ask);
     let old = epoch(&trio);
     trio.gateway_says(1, old);
@@ -81,8 +82,8 @@ fn a_gateway_on_the_old_epoch_holds_up_done_until_it_has_been_silent_for_the_ver
     assert_eq!(converging, ["gateway edge-1"]);
 }
 
-/// Moves `shop` while these gateways say each second that they follow the old epoch, and these that they follow the new
-/// one; what came of it, and not before its time.
+/// Moves `shop` while the gateways in `behind` report the old epoch every second and those in
+/// `follow` the new one. Asserts that verification does not end early, and returns the record.
 fn moved_while_some_stay(behind: &[&str], follow: &[&str]) -> (Trio, SwitchoverRecord) {
     let mut trio = patient(Mode::Ask);
     let old = epoch(&trio);
@@ -105,19 +106,19 @@ fn moved_while_some_stay(behind: &[&str], follow: &[&str]) -> (Trio, SwitchoverR
 }
 
 #[test]
-fn gateways_that_stay_behind_are_converging_where_another_follows() {
+fn lagging_gateways_are_recorded_as_converging_if_another_follows() {
     let (_, record) = moved_while_some_stay(&["edge-1"], &["edge-2"]);
     assert_eq!((record.state.as_str(), record.converging), ("done", vec!["gateway edge-1".into()]));
     let behind = "route changed, not verified: gateway edge-1 still follows epoch 1.1";
     assert!(record.outcome.starts_with(behind), "{}", record.outcome);
-    // Names cost nothing: however many are made up, one that follows proves that the route can be had.
+    // Gateway names can be invented at will, so one that follows outweighs any number that do not.
     let (_, record) = moved_while_some_stay(&["edge-1", "edge-3", "edge-4"], &["edge-2"]);
     assert_eq!((record.state.as_str(), record.converging.len()), ("done", 3));
     assert!(record.outcome.contains("gateway edge-4 still follows"), "{record:?}");
 }
 
 #[test]
-fn where_no_gateway_follows_a_person_is_told_and_nobody_is_moved_back() {
+fn switchover_is_stuck_not_undone_if_no_gateway_follows() {
     let (mut trio, record) = moved_while_some_stay(&["edge-1"], &[]);
     assert_eq!(record.state, "stuck");
     assert!(
@@ -134,7 +135,7 @@ fn where_no_gateway_follows_a_person_is_told_and_nobody_is_moved_back() {
     let mut expected = expected.map(|(kind, subject)| (kind, subject.to_owned()));
     expected.sort();
     assert_eq!(standing, expected);
-    // It holds nothing up: the next move takes its place.
+    // The stuck switchover blocks nothing: the next one replaces it.
     let new = epoch(&trio);
     trio.gateway_says(1, new);
     trio.run_until("nobody is behind", |t| alarms(t).len() == 1);
@@ -144,7 +145,7 @@ fn where_no_gateway_follows_a_person_is_told_and_nobody_is_moved_back() {
 }
 
 #[test]
-fn a_record_names_so_many_gateways_and_counts_the_rest() {
+fn record_names_bounded_number_of_gateways_and_counts_rest() {
     let names: Vec<GatewayName> = (0..=limits::CONVERGING_NAMED)
         .map(|number| GatewayName::new(&format!("edge-{number}")).expect("a good name"))
         .collect();
@@ -161,7 +162,7 @@ fn a_record_names_so_many_gateways_and_counts_the_rest() {
 }
 
 #[test]
-fn an_older_process_of_a_gateway_is_heard_only_when_the_newer_one_is_silent() {
+fn older_gateway_process_counts_only_when_newer_is_silent() {
     let mut trio = patient(Mode::Ask);
     let old = epoch(&trio);
     trio.gateway_says(2, old);
@@ -172,17 +173,18 @@ fn an_older_process_of_a_gateway_is_heard_only_when_the_newer_one_is_silent() {
     trio.gateway_says(1, new);
     trio.run(limits::GATEWAY_SILENCE - Duration::from_millis(100));
     assert_eq!(trio.last_state(), "verifying", "the newer one follows the old epoch");
-    // A wall clock stepped back, and the process was started again: it is the only one.
+    // Once the newer process is silent, the older incarnation counts, as after a restart with the
+    // wall clock stepped back.
     trio.run(Duration::from_millis(200));
     trio.gateway_says(1, new);
     trio.run_until("done", |t| t.last_state() == "done");
 }
 
 #[test]
-fn a_successor_whose_own_ballots_speak_against_the_target_undoes_the_switchover() {
+fn new_leader_undoes_switchover_if_fresh_votes_reject_target() {
     let mut trio = patient(Mode::Ask);
     let leader = trio.leader().expect("a leader");
-    // The others' ballots do not reach the first leader.
+    // Keep the other members' votes from reaching the first leader.
     trio.network.mute.extend((1..=3).map(MemberId).filter(|id| *id != leader));
     let reply = trio.ask(leader.0, switch("shop", Some("west"), SwitchKind::Planned));
     assert!(matches!(reply, Response::Accepted { .. }), "{reply:?}");

@@ -1,4 +1,5 @@
-//! Observers beside the members: three controllers and two of them, n = 5, m = 3.
+//! Tests of standalone observers. With three controllers and two observers, a majority is three of
+//! five.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -21,14 +22,15 @@ use crate::kernel::switchover::Kind;
 pub(super) const ONE: MemberId = MemberId(101);
 const TWO: MemberId = MemberId(102);
 
-/// The machines, and what is on its way to them.
+/// The standalone observers and their pending inputs.
 #[derive(Default)]
 pub(super) struct Visitors {
     machines: SortedMap<MemberId, (Observer, Moment)>,
     told: VecDeque<(MemberId, ObserverInput)>,
-    /// They do nothing, and nothing reaches them.
+    /// Observers that neither run nor receive anything.
     asleep: SortedSet<MemberId>,
-    /// Where set, frames to and from them are lost, doubled and overtaken by each other.
+    /// The random state for network faults. If set, frames to and from observers are lost,
+    /// duplicated and reordered.
     chaos: Option<u64>,
     left: Vec<String>,
 }
@@ -39,7 +41,7 @@ impl Visitors {
         awake.map(|(_, (_, wake))| *wake).min().unwrap_or(Moment::NEVER)
     }
 
-    /// Whether a frame is for one of them; then it is under way.
+    /// Queues a frame if it is for a standalone observer. Returns whether it was for one.
     pub(super) fn takes(&mut self, from: MemberId, to: MemberId, frame: &Bytes) -> bool {
         if !self.machines.contains_key(&to) {
             return to.0 > 100;
@@ -52,7 +54,7 @@ impl Visitors {
         true
     }
 
-    /// How often a frame arrives.
+    /// Returns how many copies of a frame arrive.
     fn copies(&mut self) -> usize {
         if self.chaos.is_none() {
             return 1;
@@ -64,7 +66,7 @@ impl Visitors {
         }
     }
 
-    /// In chaos any number below `end`; else the last.
+    /// Returns a random number below `end` if `chaos` is set, and otherwise `end - 1`.
     fn draw(&mut self, end: usize) -> usize {
         let Some(state) = &mut self.chaos else { return end - 1 };
         *state =
@@ -74,7 +76,7 @@ impl Visitors {
 }
 
 impl Trio {
-    /// Both planes up, and everybody says so.
+    /// Returns a trio with two standalone observers, once all five report both planes as up.
     pub(super) fn with_observers() -> Self {
         let mut settings = cluster(Mode::Auto);
         for (id, name) in [(ONE, "probe-1"), (TWO, "probe-2")] {
@@ -105,14 +107,14 @@ impl Trio {
         self.visitors.machines.insert(me, (machine, self.now));
     }
 
-    /// What the first node's ledger has of this observer's view of `web`.
+    /// Returns an observer's report of `web` on a plane, from the first node's ledger.
     fn says(&self, id: MemberId, plane: usize) -> HealthState {
         let web = ServiceName::new("web").expect("a good name");
         let node = self.nodes.values().next().expect("a node");
         node.controller.ledger().voice(id, &web, plane, Evidence::Reports)
     }
 
-    /// Lets every observer do what is due.
+    /// Delivers the observers' inputs and runs their due timers.
     pub(super) fn visit(&mut self) {
         while let Some((id, input)) = self.visitors.told.pop_front() {
             self.turn_of(id, input);
@@ -166,7 +168,7 @@ impl Trio {
 }
 
 #[test]
-fn two_of_five_that_are_blind_move_nobody_and_a_third_moves_all() {
+fn failover_needs_three_of_five_observers() {
     let mut trio = Trio::with_observers();
     trio.blind = [MemberId(2), ONE].into();
     trio.run(Duration::from_secs(10));
@@ -180,7 +182,7 @@ fn two_of_five_that_are_blind_move_nobody_and_a_third_moves_all() {
 }
 
 #[test]
-fn an_observer_beside_the_members_tells_its_samples_too() {
+fn explanation_includes_standalone_observers_samples() {
     let mut trio = Trio::with_observers();
     trio.visitors.asleep = [TWO].into();
     trio.run_until("one is lost", |t| t.role(TWO) == "lost");
@@ -197,7 +199,7 @@ fn an_observer_beside_the_members_tells_its_samples_too() {
 }
 
 #[test]
-fn without_the_observers_all_three_members_must_agree_and_when_they_are_back_they_count() {
+fn lost_observers_do_not_lower_majority_and_count_on_return() {
     let mut trio = Trio::with_observers();
     trio.visitors.asleep = [ONE, TWO].into();
     trio.run_until("both lost", |t| t.role(ONE) == "lost" && t.role(TWO) == "lost");
@@ -206,7 +208,7 @@ fn without_the_observers_all_three_members_must_agree_and_when_they_are_back_the
     assert!(trio.all_on("east"), "two of five are no majority");
     trio.visitors.asleep.clear();
     trio.run_until("both back", |t| t.role(ONE) == "observer" && t.says(ONE, 0) == HealthState::Up);
-    // One member dead, and the observers make the majority.
+    // With one member dead, the observers complete the majority.
     trio.blind.clear();
     trio.kill(MemberId(3));
     trio.set_plane("east", false);
@@ -214,7 +216,7 @@ fn without_the_observers_all_three_members_must_agree_and_when_they_are_back_the
 }
 
 #[test]
-fn a_leaders_death_costs_observers_nothing() {
+fn failover_with_standalone_observers_survives_leader_death() {
     let mut trio = Trio::with_observers();
     let leader = trio.leader().expect("one leads");
     trio.set_plane("east", false);
@@ -224,7 +226,7 @@ fn a_leaders_death_costs_observers_nothing() {
 }
 
 #[test]
-fn words_that_are_lost_doubled_or_overtaken_end_where_they_should() {
+fn observer_reports_converge_despite_loss_duplication_and_reordering() {
     for seed in 0..24 {
         let mut trio = Trio::with_observers();
         trio.visitors.chaos = Some(seed);
@@ -235,14 +237,14 @@ fn words_that_are_lost_doubled_or_overtaken_end_where_they_should() {
         trio.run_until("seen by both", |t| {
             [ONE, TWO].iter().all(|id| t.says(*id, 0) == HealthState::Up)
         });
-        // What was overtaken must not come back.
+        // A delayed older report must not overwrite the newer one.
         trio.run(Duration::from_secs(5));
         assert_eq!(trio.says(ONE, 0), HealthState::Up, "seed {seed}");
     }
 }
 
 #[test]
-fn an_observer_that_speaks_as_a_member_or_for_another_is_turned_away() {
+fn observer_impersonating_member_is_rejected() {
     let mut trio = Trio::with_observers();
     let leader = trio.leader().expect("one leads");
     let request = RequestKey::new(ONE, Incarnation(1), 1);
@@ -269,7 +271,7 @@ fn an_observer_that_speaks_as_a_member_or_for_another_is_turned_away() {
     let ahead = PeerMessage::Ahead { committed: 9_999, last: 1 };
     let forged = PeerMessage::forward(&[switch, report]);
     for (turn, message) in forged.into_iter().chain([raft, ahead]).enumerate() {
-        // A new process each: people are told once of each.
+        // Start a new process each time, because the warning is emitted once per process.
         trio.start_observer(ONE, 2 + turn as u64);
         trio.run(Duration::from_secs(2));
         let told = |t: &Trio| t.trace.iter().filter(|l| l.contains("was rejected")).count();
@@ -281,14 +283,14 @@ fn an_observer_that_speaks_as_a_member_or_for_another_is_turned_away() {
     assert!(trio.all_on("east") && trio.view(1).switchovers().next().is_none());
     assert_ne!(trio.says(MemberId(2), 0), HealthState::Unknown, "nobody spoke for member 2");
     assert!(trio.leader() == Some(leader));
-    // A number that the configuration does not have is nobody.
+    // A frame from an id that is not in the configuration is ignored.
     let frame = PeerMessage::Suspect(Vec::new()).encode();
     trio.inputs.push_back((leader, Input::Peer { from: MemberId(999), frame }));
     trio.run(Duration::from_secs(1));
 }
 
 #[test]
-fn an_older_incarnation_than_was_heard_leaves_and_says_what_to_do() {
+fn observer_with_outdated_incarnation_exits_with_explanation() {
     let mut trio = Trio::with_observers();
     trio.start_observer(ONE, 7);
     trio.run(Duration::from_secs(5));

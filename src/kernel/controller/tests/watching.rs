@@ -1,4 +1,4 @@
-//! Drills that end early because the group's table `abort` says so.
+//! Tests of drills that end early because of the group's `abort` table.
 
 use super::*;
 use crate::kernel::domain::{Endpoint, ProbeKind, ProbeTarget, Verdict};
@@ -8,7 +8,8 @@ const fn secs(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
 }
 
-/// A drill of `shop` for ten minutes, and this ends it.
+/// Starts a ten-minute drill of `shop` with this abort rule, and waits until the group is on the
+/// other plane.
 fn away(rule: AbortRule) -> Trio {
     let mut cluster = settings::cluster(Mode::Ask);
     cluster.groups.get_mut(&group("shop")).expect("it is there").abort = Some(rule);
@@ -33,7 +34,7 @@ fn drilled(trio: &Trio) -> Drill {
     newest.expect("it was begun").as_ref().clone()
 }
 
-/// It comes home, and has failed for this.
+/// Asserts that the drill fails for the reason `why` and the group returns to east.
 fn fails(mut trio: Trio, why: &str) {
     trio.run_until("it is over", |t| drilled(t).state == State::Ended);
     let drill = drilled(&trio);
@@ -43,12 +44,12 @@ fn fails(mut trio: Trio, why: &str) {
 }
 
 #[test]
-fn a_check_that_fails_so_often_in_a_row_brings_a_group_home_whoever_leads() {
+fn consecutive_check_failures_abort_drill_across_leader_change() {
     let endpoint = Endpoint { host: "prometheus".to_owned(), port: 9090 };
     let check = ProbeTarget { endpoint, kind: ProbeKind::Tcp, timeout: secs(1) };
     let mut trio = away(AbortRule { within: None, losses: None, failed: None, check: Some(check) });
     trio.run(secs(60));
-    // Once less, and it passes again.
+    // One failure fewer than the limit, followed by a success, does not abort.
     trio.checked = Err("errors is 7, not below 5".to_owned());
     trio.run(limits::ABORT_PAUSE * (limits::ABORT_FAILURES - 1));
     trio.checked = Ok(());
@@ -61,7 +62,7 @@ fn a_check_that_fails_so_often_in_a_row_brings_a_group_home_whoever_leads() {
 }
 
 #[test]
-fn so_many_connections_may_be_lost_and_no_more() {
+fn drill_aborts_when_lost_connections_exceed_limit() {
     let mut trio = away(AbortRule { within: None, losses: Some(5), failed: None, check: None });
     let epoch = trio.view(1).routes[&group("shop")].epoch;
     let lose = |trio: &mut Trio, so_far: u64| {
@@ -71,7 +72,7 @@ fn so_many_connections_may_be_lost_and_no_more() {
     lose(&mut trio, 0);
     lose(&mut trio, 5);
     assert_eq!(drilled(&trio).state, State::Away, "so many may be");
-    // Those of a while ago do not count with them.
+    // Losses older than the window do not count.
     trio.run(limits::LOSSES_BEFORE);
     lose(&mut trio, 10);
     assert_eq!(drilled(&trio).state, State::Away, "not within ten seconds");
@@ -80,7 +81,7 @@ fn so_many_connections_may_be_lost_and_no_more() {
 }
 
 #[test]
-fn so_many_of_a_hundred_connections_may_fail_there_and_no_more() {
+fn drill_aborts_when_failure_percentage_exceeds_limit() {
     for (may, answered, failed) in [((950, 50), 949, 51), ((4, 95), 4, 96)] {
         let rule = AbortRule { within: None, losses: None, failed: Some(5), check: None };
         let mut trio = away(rule);
@@ -88,7 +89,8 @@ fn so_many_of_a_hundred_connections_may_fail_there_and_no_more() {
         let route = routes.into_values().find(|route| route.group == group("shop"));
         assert!(route.is_none_or(|route| route.counted), "gateways are told to count");
         let epoch = trio.view(1).routes[&group("shop")].epoch;
-        // One connection less: of too few nobody says how many of a hundred fail.
+        // One connection less than below: either the limit is just met, or there are too few
+        // connections to judge.
         trio.counts("edge-1", epoch, may.0, may.1);
         trio.run(secs(2));
         assert_eq!(drilled(&trio).state, State::Away, "{failed} of {}", answered + failed);

@@ -1,8 +1,8 @@
-//! What a disk holds after a batch.
+//! The simulated disk of these tests.
 
 use crate::kernel::consensus::{PersistBatch, Recovered};
 
-/// What a disk does with a batch, in order.
+/// Applies a batch to the disk, in the order of a real write.
 pub(super) fn write(disk: &mut Recovered, batch: PersistBatch) {
     if let Some(snapshot) = batch.snapshot {
         disk.snapshot = Some(snapshot);

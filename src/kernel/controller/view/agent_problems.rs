@@ -1,5 +1,5 @@
-//! What is the matter with agents of exclusive groups, for people: whose check fails, who is silent, and who never said that it had
-//! stopped.
+//! Describes problems with the agents of exclusive groups: failing checks, silence, and stops that
+//! were never confirmed.
 
 use super::leases::{LeaseStatus, Trouble, UnreturnedStatus};
 use crate::kernel::controller::lease::heard::Listener;
@@ -8,7 +8,8 @@ use crate::kernel::lease::{GroupLease, RegisteredHolder, Registration, Registrat
 use crate::kernel::ledger::{Cluster, Ledger};
 
 impl Listener<'_> {
-    /// What is the matter with a live agent. Who has given up asks for nothing, and is silent for that.
+    /// Returns the problem of a registered agent, if any. An agent that has stopped its service
+    /// sends no renewals, so it is not reported as silent.
     pub(crate) fn trouble(
         &self,
         tenure: &GroupLease,
@@ -23,7 +24,7 @@ impl Listener<'_> {
         let unwell = known.unwell.as_ref().filter(|unwell| now(unwell.epoch));
         match unwell {
             Some(unwell) if unwell.stopped => Some(Trouble::Stopped),
-            // It is fenced, and asks for nothing either.
+            // A fenced agent sends no renewals either.
             _ if fenced.is_some() => None,
             _ => match self.silence(tenure, seat) {
                 Some(silent) => Some(Trouble::Silent(silent)),
@@ -32,7 +33,7 @@ impl Listener<'_> {
         }
     }
 
-    /// The lease of a group, for people.
+    /// Returns the status of a group's lease, or `None` if the group is not exclusive.
     pub(crate) fn lease_status(
         &self,
         ledger: &Ledger,
@@ -54,7 +55,7 @@ impl Listener<'_> {
         Some(status)
     }
 
-    /// What is the matter with an agent of the plane that may act, in words.
+    /// Describes the first problem of an agent on the active plane, if any.
     pub(crate) fn trouble_where_it_acts(
         &self,
         ledger: &Ledger,
@@ -71,8 +72,8 @@ impl Listener<'_> {
             .next()
     }
 
-    /// What a person should know before a group is moved: who may act on where nothing stops it, and that nobody would act on the
-    /// target.
+    /// Returns warnings for an operator who is about to move a group: silent agents whose service
+    /// may keep running, and a target without an agent.
     pub(crate) fn before_a_switch(
         &self,
         ledger: &Ledger,
@@ -90,7 +91,8 @@ impl Listener<'_> {
         warnings.iter().map(ToString::to_string).collect()
     }
 
-    /// What stands against agents: one thing for each, in words, with the first group that it concerns.
+    /// Returns the agent alarms by subject, each with the first group that it concerns and its
+    /// text.
     pub(crate) fn agents_in_trouble(
         &self,
         ledger: &Ledger,
@@ -128,7 +130,7 @@ impl Listener<'_> {
     }
 }
 
-/// That nobody would act on a plane, where agents run what acts.
+/// Returns a warning if the group is run by agents but has none on plane `to`.
 fn nobody_stands_by(tenure: &GroupLease, group: &GroupName, to: &PlaneName) -> Option<Reason> {
     let is_agent =
         |known: &Registration| !known.gateway && known.standing == (RegistrationState::Live {});

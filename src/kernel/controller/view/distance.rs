@@ -10,11 +10,12 @@ use crate::kernel::health::Check;
 use crate::kernel::ledger::{Cluster, Plane};
 use crate::kernel::schema::JsonSchema;
 
-/// Round trips between controllers that a lease must outlast when the leader is lost: the last renewal before, the election, the
-/// new leader's first entry, and the first renewal after.
+/// Number of round trips between controllers that a lease must outlast when the leader is lost: the
+/// last renewal before, the election, the new leader's first entry, and the first renewal after.
 const LEASE_ROUND_TRIPS: u32 = 7;
 
-/// By the controller that measured it, the round trip to each other controller and standalone observer, in milliseconds.
+/// The round-trip times in milliseconds, by measuring controller and then by other controller or
+/// standalone observer.
 pub type RoundTrips = SortedMap<MemberId, SortedMap<MemberId, u64>>;
 
 /// The round trip between two sites.
@@ -24,11 +25,12 @@ pub struct SiteRoundTrip {
     pub from: SiteName,
     /// The other site. Each pair is listed once.
     pub to: SiteName,
-    /// Milliseconds there and back, as last measured between the controllers and observers at these sites.
+    /// The round-trip time in milliseconds, as last measured between the controllers and observers
+    /// at these sites.
     pub round_trip_ms: u64,
 }
 
-/// Each pair of sites that was measured, in alphabetical order.
+/// Returns the round trip of each measured pair of sites, in alphabetical order.
 pub(crate) fn between_sites(config: &Cluster, table: &RoundTrips) -> Vec<SiteRoundTrip> {
     let site_of = |id: &MemberId| config.all_observers().find(|it| it.0 == *id).map(|it| it.2);
     let mut pairs: SortedMap<[&SiteName; 2], u64> = SortedMap::new();
@@ -54,7 +56,8 @@ impl SiteRoundTrip {
         Duration::from_millis(self.round_trip_ms)
     }
 
-    /// A warning if the setting `key` is below `needed`. `effect` says what goes wrong.
+    /// Returns a warning if the setting `key` is below `needed`. `effect` describes the
+    /// consequence.
     fn require(&self, key: &str, is: Duration, needed: Duration, effect: &str) -> Option<String> {
         let Self { from, to, round_trip_ms } = self;
         // Rounded up, so that the advice does not change with each measurement.
@@ -74,7 +77,8 @@ fn farthest<'a>(pairs: impl Iterator<Item = &'a SiteRoundTrip>) -> Option<&'a Si
     pairs.max_by_key(|pair| pair.round_trip_ms).filter(|pair| pair.time() >= RoundTrip::NEGLIGIBLE)
 }
 
-/// The farthest pair of sites that both have a controller. Any controller may lead or be needed for the quorum.
+/// Returns the farthest pair of sites that both have a controller. Any controller may lead or be
+/// needed for the quorum.
 fn between_controllers<'a>(
     config: &Cluster,
     pairs: &'a [SiteRoundTrip],
@@ -83,7 +87,8 @@ fn between_controllers<'a>(
     farthest(pairs.iter().filter(|pair| votes(&pair.from) && votes(&pair.to)))
 }
 
-/// Warnings about the keys of `[timing]`, except `question_window`, which depends on the checks.
+/// Returns warnings about the keys of `[timing]`, except `question_window`, which depends on the
+/// checks.
 pub(crate) fn short_timers(config: &Cluster, pairs: &[SiteRoundTrip]) -> Vec<String> {
     let (timing, mut warnings) = (&config.timing, Vec::new());
     if let Some(far) = between_controllers(config, pairs) {
@@ -110,7 +115,8 @@ pub(crate) fn short_timers(config: &Cluster, pairs: &[SiteRoundTrip]) -> Vec<Str
     warnings
 }
 
-/// Warnings about the timers of checks and leases: for each kind of timer the first, with the number of further ones.
+/// Returns warnings about the timers of checks and leases: the first of each kind, with a count of
+/// the rest.
 pub(crate) fn short_group_timers(config: &Cluster, pairs: &[SiteRoundTrip]) -> Vec<String> {
     let Some(far) = farthest(pairs.iter()) else { return Vec::new() };
     let to_plane = |plane: &Plane| {
@@ -145,12 +151,13 @@ pub(crate) fn short_group_timers(config: &Cluster, pairs: &[SiteRoundTrip]) -> V
     lists.into_iter().filter_map(first_of).chain(window).collect()
 }
 
-/// From the start of a confirmation round until the vote of an observer whose check takes `probe` is committed.
+/// Returns the time from the start of a confirmation round until the vote of an observer whose
+/// check takes `probe` is committed.
 fn time_to_vote(check: &Check, probe: Duration, round_trip: Duration) -> Duration {
     check.fast_interval + probe + round_trip * 3
 }
 
-/// A lease must outlast the loss of the leader.
+/// Returns warnings about leases that are too short to outlast the loss of the leader.
 fn short_leases(config: &Cluster, pairs: &[SiteRoundTrip]) -> Vec<String> {
     let Some(far) = between_controllers(config, pairs) else { return Vec::new() };
     let gap = config.timing.election_max + far.time() * LEASE_ROUND_TRIPS;

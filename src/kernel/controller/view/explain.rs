@@ -1,4 +1,5 @@
-//! The view as an explanation: why a group is where it is, and what would have to be true for another answer.
+//! Builds the explanation of a group: why it is on its plane, and what would have to change for a
+//! switchover.
 
 use super::guards::guard_words;
 use super::published::View;
@@ -13,13 +14,13 @@ use crate::kernel::policy::{Facts, Hold, holds};
 use crate::kernel::shift::Tried;
 use crate::kernel::switchover::{Guards, State};
 
-/// By service, plane and check, in words.
+/// Descriptions of check results, by service, plane and check.
 type ProbeWords = SortedMap<ServiceName, SortedMap<PlaneName, SortedMap<CheckName, String>>>;
-/// By service and plane.
+/// Health states, by service and plane.
 type States = SortedMap<ServiceName, SortedMap<PlaneName, HealthState>>;
 
 impl View {
-    /// `GET /v1/explain/{group}`; nothing for an unknown group.
+    /// Serves `GET /v1/explain/{group}`. Returns `None` for an unknown group.
     pub fn explain(&self, now: Moment, group: &GroupName) -> Option<Explanation> {
         let config = self.cluster.as_ref()?;
         let status = self.group_status(config, group, self.inspector(now).as_ref(), now)?;
@@ -40,7 +41,8 @@ impl View {
         })
     }
 
-    /// The guards, and what else a person wants to know before he moves the group.
+    /// Returns the conditions (guards), with additions that an operator should know before moving
+    /// the group.
     fn all_guards(&self, guards: &Guards, group: &GroupName) -> Vec<GuardStatus> {
         let mut all = guard_words(guards);
         let coming = next_freeze(&self.ledger, group);
@@ -64,7 +66,8 @@ impl View {
         all
     }
 
-    /// What real users met on the other plane when it was last tried: it bars nothing, and a person may want to know.
+    /// Returns the result of the last gradual shift to the other plane as a condition. It is
+    /// informational and blocks nothing.
     fn trial_words(&self, group: &GroupName) -> Option<GuardStatus> {
         let tried = self.ledger.groups().get(group)?.tried.as_ref()?;
         let Tried { shift, plane, at, well, why, .. } = tried.as_ref();
@@ -166,14 +169,14 @@ impl View {
     }
 }
 
-/// What would have to be true for a switch, as sentences; empty when nothing is missing. `barring`: rules that keep the group where it is
-/// though that is out.
+/// Returns what would have to be true for a switchover, as sentences; empty if nothing is missing.
+/// `barring` lists the rules that hold the group even in an outage.
 fn would_switch_if(facts: &Facts<'_>, barring: &SortedSet<&RuleName>) -> Vec<String> {
     let mut remedies: Vec<String> = Vec::new();
     if facts.source.good() {
         remedies.push("a critical service is down on the active plane".to_owned());
     }
-    // Of a plane that is well there are no words against it, and so none from two sites.
+    // A healthy plane has no votes against it, so holds about those votes are irrelevant.
     let moot = |hold: &Hold| match hold {
         Hold::NoData
         | Hold::Partial

@@ -1,4 +1,5 @@
-//! The guards of a group in words: of now for an explanation, of then for the record of a switchover.
+//! Describes a group's conditions (guards): the current ones for an explanation, and past ones for
+//! a switchover's record.
 
 use std::time::Duration;
 
@@ -7,9 +8,9 @@ use crate::kernel::domain::{Field, Reasons, reasons, span_words};
 use crate::kernel::policy::Hold;
 use crate::kernel::switchover::Guards;
 
-/// Each guard with its value, in the order of their importance.
+/// Returns each condition with its value, in order of importance.
 pub(crate) fn guard_words(guards: &Guards) -> Vec<GuardStatus> {
-    // What only bars Biplane from moving a group by itself does not bar a person who approved.
+    // Conditions that only block automatic failover do not block an approved one.
     let own = |name: &str, hold: Option<Hold>, otherwise: String| match hold {
         Some(hold) if guards.approved => GuardStatus {
             value: format!("{hold}; a person approved"),
@@ -78,7 +79,8 @@ fn budget_words(guards: &Guards) -> String {
     )
 }
 
-/// Nobody votes against a plane that is well: only when it is out does it matter where the votes come from.
+/// Returns the `sites` condition. A healthy plane has no votes against it, so their origin only
+/// matters in an outage.
 fn sites(guards: &Guards, own: impl Fn(&str, Option<Hold>, String) -> GuardStatus) -> GuardStatus {
     let hold = if guards.sites < 3 {
         Some(Hold::TooFewSites)
@@ -97,13 +99,13 @@ fn guard(name: &str, open: bool, value: String) -> GuardStatus {
     GuardStatus { guard: name.to_owned(), open, value, reasons: Reasons::default() }
 }
 
-/// A guard whose value is a reason.
+/// Returns a condition whose value is a `Reason`.
 fn guard_for(name: &str, open: bool, why: &dyn Field) -> GuardStatus {
     let why = why.reason();
     GuardStatus { reasons: Reasons::of("value", &why), ..guard(name, open, why.to_string()) }
 }
 
-/// A guard that is closed by `hold`, or open with the value `otherwise`.
+/// Returns a condition that is blocked by `hold`, or else met with the value `otherwise`.
 fn held_by(name: &str, hold: Option<Hold>, otherwise: &str) -> GuardStatus {
     hold.map_or_else(
         || guard(name, true, otherwise.to_owned()),

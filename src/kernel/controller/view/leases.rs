@@ -1,4 +1,5 @@
-//! Leases of exclusive groups, for people: who may act, and who is waited for.
+//! API types for the leases of exclusive groups: which plane may run the group, and which holders
+//! are being waited for.
 
 use std::time::Duration;
 
@@ -15,19 +16,19 @@ use crate::kernel::ledger::Cluster;
 use crate::kernel::schema::JsonSchema;
 use crate::kernel::switchover::Fencing;
 
-/// What a person has to know of an agent.
+/// A problem with an agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Trouble {
-    /// Its service was stopped, for its check failed.
+    /// The agent stopped its service because its check failed.
     Stopped,
-    /// Its check fails, and the service acts on.
+    /// The agent's check fails, but the service keeps running.
     Failing,
-    /// Nobody has heard it for so long.
+    /// No member has had contact with the agent for this long.
     Silent(Duration),
 }
 
 impl Trouble {
-    /// In a word.
+    /// Returns the name of the problem in the API.
     pub(crate) const fn word(&self) -> &'static str {
         match self {
             Self::Stopped => "stopped",
@@ -55,101 +56,105 @@ impl Trouble {
     }
 }
 
-/// The lease of an exclusive group: in `GET /v1/groups/{name}`.
+/// The lease of an exclusive group, in `GET /v1/groups/{name}`.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct LeaseStatus {
-    /// What keeps a plane from acting after its lease: `cooperative`, `bounded`, `strong`.
+    /// How a plane is kept from running the group after its lease ends: `cooperative`, `bounded` or
+    /// `strong`.
     pub enforcement: String,
-    /// What a holder does that hears nothing: `stop`, or `keep` on until it is fenced.
+    /// The behaviour of a holder that loses contact: `stop`, or `keep` running until it is fenced.
     pub on_loss: String,
-    /// The plane that may act; nobody may while a fence stands.
+    /// The plane that may run the group. Absent while a fence is in place.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub plane: Option<PlaneName>,
-    /// At which epoch; while a fence stands, the newest that was.
+    /// The epoch of the lease. While a fence is in place, the last epoch that was granted.
     pub epoch: Epoch,
-    /// The fence that stands.
+    /// The fence that is in place, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fence: Option<FenceStatus>,
-    /// Who may act there, or might still.
+    /// The holders that may run the group, or might still be running it.
     pub holders: Vec<HolderStatus>,
-    /// Agents that never said that they had stopped, though another plane was opened since: what they started may run on.
+    /// Agents that never confirmed their stop, although another plane has been opened since. Their
+    /// service may still be running.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unreturned: Vec<UnreturnedStatus>,
 }
 
-/// An agent that never said that it had stopped.
+/// An agent that never confirmed that it had stopped.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct UnreturnedStatus {
-    /// What it is called.
+    /// The agent's name.
     pub name: HolderName,
-    /// On which plane.
+    /// The agent's plane.
     pub plane: PlaneName,
-    /// On which host.
+    /// The agent's host.
     pub host: HostName,
 }
 
-/// A fence that stands.
+/// A fence that is in place.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct FenceStatus {
-    /// The plane that may act no more.
+    /// The plane that may not run the group any more.
     pub plane: PlaneName,
-    /// The entry of the log that fenced.
+    /// The index of the log entry that set the fence.
     pub index: u64,
-    /// How many are waited for.
+    /// The number of holders still being waited for.
     pub left: usize,
-    /// How long the end of every lease is waited for where these say nothing; absent where no time ends it.
+    /// How long Biplane waits for the leases to expire if their holders stay silent, in
+    /// milliseconds. Absent if leases never expire.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub wait_ms: Option<u64>,
 }
 
-/// A process with a seat.
+/// A process that is registered as a holder of the lease.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct HolderStatus {
-    /// What it is called.
+    /// The holder's name.
     pub name: HolderName,
-    /// On which plane.
+    /// The holder's plane.
     pub plane: PlaneName,
-    /// On which host.
+    /// The holder's host.
     pub host: HostName,
-    /// `live`, or `removed` and still waited for.
+    /// `live`, or `removed` and still being waited for.
     pub standing: String,
-    /// Whether it says that it acts at the epoch in force.
+    /// Whether the holder reports that it runs the group at the current epoch.
     pub acts: bool,
-    /// What is the matter with it: `stopped` (its check failed, and it has stopped the service), `failing` (its check fails, and the
-    /// service acts on) or `silent`; absent where nothing is.
+    /// The holder's problem, if any: `stopped` (its check failed and it has stopped the service),
+    /// `failing` (its check fails but the service keeps running) or `silent`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trouble: Option<String>,
-    /// For how long nobody has heard it, where it is silent.
+    /// For a silent holder, the milliseconds since the last contact.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub silent_ms: Option<u64>,
-    /// The fencing device that cuts off its host for this group; absent where none does.
+    /// The fencing device that cuts off the holder's host for this group. Absent if there is none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub device: Option<DeviceName>,
-    /// Whether a device is asked to, for the fence that stands, and has not said that it did.
+    /// Whether the device has been called for the current fence and has not yet confirmed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub device_asked: bool,
 }
 
-/// One attempt to make sure that nobody acts any more on a host of the plane that was fenced: in a switchover's record.
+/// One attempt to make sure that a host of the fenced plane has stopped running the group. Part of
+/// a switchover's record.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct FencingRecord {
-    /// Which host.
+    /// The host.
     pub host: HostName,
-    /// Whether it is sure.
+    /// Whether the host is confirmed to be cut off.
     pub done: bool,
-    /// The device that was asked; absent where people say so.
+    /// The device that was called. Absent if operators certified the fence.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub device: Option<DeviceName>,
-    /// Who certified it; absent where a device was asked.
+    /// The operator who certified the fence. Absent if a device was called.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub certified_by: Option<String>,
-    /// Who approved of that.
+    /// The operator who approved the certification.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approved_by: Option<String>,
-    /// What the device said, or the people gave as a reason.
+    /// The device's output, or the reason that the operators gave.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub said: String,
-    /// Wall clock of the leader that logged it.
+    /// The time of the log entry, by the leader's wall clock.
     pub at: WallTime,
     /// The structured form of the text fields.
     #[serde(default, skip_serializing_if = "Reasons::is_empty")]
@@ -169,8 +174,8 @@ impl From<&Fencing> for FencingRecord {
     }
 }
 
-/// Who is missing where the checks of the active plane pass, and what to do; nothing where an agent acts. Checks see what stands by,
-/// too: that a plane is up does not say that anybody acts there.
+/// Returns an explanation with advice if no agent runs the group, and `None` if one does. Health
+/// checks also pass on a standby, so a healthy plane does not imply a running service.
 pub(crate) fn who_is_missing(group: &GroupName, tenure: &GroupLease) -> Option<String> {
     let Some((plane, epoch)) = tenure.active() else {
         let plane = &tenure.fence_standing()?.plane;
@@ -195,7 +200,7 @@ pub(crate) fn who_is_missing(group: &GroupName, tenure: &GroupLease) -> Option<S
             "{group} may run on {plane}, but no agent there has reported it as started; the agents' logs show the output of \
              their hooks"
         )),
-        // That may be what is wanted, and it may be forgotten.
+        // This may be intended, or an oversight.
         _ if !agents => Some(format!(
             "the active plane is healthy, but only gateways hold its lease: no agent is registered there; if its service must \
              not run twice, {start}"
@@ -205,7 +210,7 @@ pub(crate) fn who_is_missing(group: &GroupName, tenure: &GroupLease) -> Option<S
 }
 
 impl LeaseStatus {
-    /// What the log says of it.
+    /// Builds the status from the ledger.
     pub(crate) fn new(
         config: &Cluster,
         group: &GroupName,
@@ -241,7 +246,8 @@ impl LeaseStatus {
         };
         Self {
             enforcement: settings.enforcement.as_str().to_owned(),
-            // Who was granted a lease without an end has it until the next fence, whatever the settings say by now.
+            // A lease that was granted without an end lasts until the next fence, even if the
+            // settings have changed since.
             on_loss: if settings.terms.keep || tenure.keeps() { "keep" } else { "stop" }.to_owned(),
             plane: active.map(|(plane, _)| plane.clone()),
             epoch: tenure.last(),
@@ -251,7 +257,7 @@ impl LeaseStatus {
         }
     }
 
-    /// In a few words, for a table.
+    /// Returns a short summary for a table.
     pub fn words(&self) -> String {
         let who = match (&self.fence, &self.plane) {
             (Some(fence), _) => {
@@ -263,7 +269,7 @@ impl LeaseStatus {
             (None, None) => "no plane is active".to_owned(),
         };
         let acting = self.holders.iter().filter(|holder| holder.acts).count();
-        // A gateway stands on both planes.
+        // A gateway is registered on both planes, so list only the active plane's holders.
         let here =
             |holder: &&HolderStatus| self.plane.as_ref().is_none_or(|plane| holder.plane == *plane);
         let names = self.holders.iter().filter(here).map(|holder| holder.name.as_str());

@@ -1,4 +1,4 @@
-//! The replacement of a controller, for people.
+//! API types for the replacement of a controller.
 
 use biplane_wire::{Decode, Encode};
 
@@ -10,12 +10,13 @@ use crate::kernel::domain::{
 use crate::kernel::ledger::{ReplacementStep, Retired};
 use crate::kernel::schema::JsonSchema;
 
-/// `GET /v1/members/changes`.
+/// The response of `GET /v1/members/changes`.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct MemberChanges {
     /// The id that the next new controller needs.
     pub next_id: MemberId,
-    /// The lineage that its birth token needs: 32 hexadecimal digits, all 0 in a cluster that was never restored.
+    /// The lineage that the new controller's birth token needs: 32 hexadecimal digits, all 0 in a
+    /// cluster that was never restored.
     #[schemars(with = "String")]
     pub lineage: Lineage,
     /// The addresses of the controllers in the log, by id.
@@ -34,33 +35,33 @@ pub struct ReplacementStatus {
     pub replaces: MemberId,
     /// The id of the new controller.
     pub id: MemberId,
-    /// Its name.
+    /// The name of the new controller.
     pub name: MemberName,
-    /// Its site.
+    /// The site of the new controller.
     pub site: SiteName,
-    /// Where the other controllers reach it.
+    /// The address at which the other controllers reach the new one.
     pub address: Address,
-    /// How far the replacement has come.
+    /// The current step of the replacement.
     pub step: ReplacementStep,
     /// Whether the new controller stays a learner until it is promoted.
     pub hold: bool,
-    /// Whether it has received the log up to its admission.
+    /// Whether the new controller has received the log up to its admission.
     pub has_log: bool,
-    /// By how many log entries it is behind; absent until it has reported.
+    /// The number of log entries that the new controller is behind. Absent until it has reported.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lag: Option<u64>,
-    /// What the next step waits for.
+    /// A description of what the next step is waiting for.
     pub waits_for: String,
-    /// Who asked for it.
+    /// The operator who requested the replacement.
     pub by: String,
-    /// Why.
+    /// The reason that the operator gave.
     pub reason: String,
-    /// When, by the wall clock of the leader.
+    /// The time of the request, by the leader's wall clock.
     pub at: WallTime,
 }
 
 impl View {
-    /// Replacements of controllers; nothing before the first configuration.
+    /// Returns the state of controller replacements, or `None` before the first configuration.
     pub fn member_changes(&self, now: Moment, lineage: Lineage) -> Option<MemberChanges> {
         let (config, members) = (self.cluster.as_ref()?, self.ledger.members());
         let addresses = config.members.values().map(|it| (it.id, it.member_address.clone()));

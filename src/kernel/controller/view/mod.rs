@@ -1,4 +1,4 @@
-//! The read model: what people and programs are shown, as pure renderings of the published state.
+//! The read model: pure renderings of the published state for operators and programs.
 
 pub(super) mod agent_problems;
 pub(super) mod distance;

@@ -1,4 +1,5 @@
-//! What the names of all zones follow, as one controller tells another: enough to answer DNS as the teller does.
+//! The table of routes behind all DNS names. One controller sends it to another, which can then
+//! give the same DNS answers.
 
 use biplane_wire::{Decode, Encode};
 
@@ -6,24 +7,26 @@ use super::published::View;
 use crate::kernel::domain::{GroupName, Route, SortedMap, SortedSet};
 use crate::kernel::schema::JsonSchema;
 
-/// The routes of all groups that have names, and the serials of the zones. The event `names` of `GET /v1/watch`.
+/// The routes of all groups that have names, and the serials of the zones. The event `names` of
+/// `GET /v1/watch`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct NameTable {
-    /// The log index of the last change of a route or the settings. The same number means the same table on every node.
+    /// The log index of the last change of a route or the configuration. The same number means the
+    /// same table on every node.
     pub revision: u64,
-    /// The number of the configuration in force: what the zones hold beside the routes.
+    /// The version of the active configuration, which determines the rest of the zones' content.
     pub config: u64,
     /// The serial of each zone, by its origin.
     pub serials: SortedMap<String, u32>,
     /// Routes by group.
     pub groups: SortedMap<GroupName, Route>,
-    /// Whether this is a change: groups that are not listed are as they were.
+    /// Whether this is a delta, in which groups that are not listed are unchanged.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub change: bool,
 }
 
 impl NameTable {
-    /// What has changed since another table; the whole table after a change of the settings.
+    /// Returns the delta from `old`, or the whole table if the configuration has changed.
     #[must_use]
     pub fn since(&self, old: &Self) -> Self {
         if self.config != old.config {
@@ -40,9 +43,10 @@ impl NameTable {
         }
     }
 
-    /// Takes a newer table, or a change that leads past this one. False when it is not newer.
+    /// Applies a newer table or delta. Returns false if `news` is not newer.
     ///
-    /// A change names each route that it changes as it is now. So one that began before this table leads to the same end.
+    /// A delta contains each changed route in full, so one that is based on an older table than
+    /// this gives the same result.
     pub fn take(&mut self, news: &Self) -> bool {
         if news.revision <= self.revision {
             return false;
@@ -61,7 +65,7 @@ impl NameTable {
 }
 
 impl View {
-    /// What the names of all zones follow.
+    /// Returns the table of routes behind all DNS names.
     pub fn names(&self) -> NameTable {
         let zones = self.cluster.iter().flat_map(|cluster| cluster.zones.values());
         let named: SortedSet<&GroupName> =

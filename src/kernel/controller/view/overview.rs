@@ -1,6 +1,7 @@
-//! `GET /v1/overview` as data: what needs attention, in a size that does not grow with the cluster.
+//! API types of `GET /v1/overview`: the items that need attention, in a size that does not grow
+//! with the cluster.
 //!
-//! Nothing in it counts time, so two overviews are equal unless something has happened.
+//! No field counts time, so two overviews are equal unless something has happened.
 
 use biplane_wire::{Decode, Encode};
 
@@ -21,13 +22,14 @@ use crate::kernel::schema::JsonSchema;
 pub struct Overview {
     /// The cluster's name.
     pub cluster: String,
-    /// The controller that answered.
+    /// The controller that served this response.
     pub node: MemberName,
-    /// Whether it is in touch with a quorum. If not, everything here may be out of date.
+    /// Whether that controller is in contact with a quorum. If not, everything here may be out of
+    /// date.
     pub quorum: bool,
-    /// The number of the active configuration.
+    /// The version of the active configuration.
     pub config_version: u64,
-    /// Its recovery goals.
+    /// The configured recovery goals.
     pub goals: GoalsShown,
     /// The warnings of `status`, except those that have a list here.
     pub warnings: Vec<String>,
@@ -37,11 +39,11 @@ pub struct Overview {
     pub members: Vec<MemberStatus>,
     /// The gateways: first those that are silent or behind.
     pub gateways: Vec<GatewayRow>,
-    /// How many there are of everything, listed or not.
+    /// The totals, including items that are not listed.
     pub counts: Counts,
     /// The open approval requests, oldest first.
     pub asks: Vec<OpenAsk>,
-    /// The open alarms: first those that nobody has acknowledged.
+    /// The open alarms, unacknowledged ones first.
     pub alarms: Vec<AlarmStatus>,
     /// The switchovers that are stuck or under way, then those that ended within ten minutes.
     pub switchovers: Vec<SwitchoverRecord>,
@@ -54,18 +56,18 @@ pub struct Overview {
 /// The `[goals]` of the configuration, in milliseconds from the start of a failure.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct GoalsShown {
-    /// Until the failure is detected.
+    /// The goal for detecting the failure.
     pub detect_ms: u64,
-    /// Until it is located.
+    /// The goal for locating the failure.
     pub locate_ms: u64,
-    /// Until users are served again.
+    /// The goal for serving users again.
     pub recover_ms: u64,
 }
 
 /// Totals of the whole cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Counts {
-    /// Groups.
+    /// All groups.
     pub groups: usize,
     /// Groups that match the search.
     pub matching: usize,
@@ -87,7 +89,7 @@ pub struct Counts {
     pub alarms: usize,
     /// Switchovers that are under way or stuck.
     pub moving: usize,
-    /// Gateways.
+    /// All gateways.
     pub gateways: usize,
 }
 
@@ -96,47 +98,49 @@ pub struct Counts {
 pub struct OpenAsk {
     /// The request, without `left_ms`.
     pub ask: AskStatus,
-    /// When it expires, to the second.
+    /// When the request expires, to the second.
     pub expires: WallTime,
-    /// Its group.
+    /// The group that the request concerns.
     pub group: GroupRow,
 }
 
 /// How a gateway follows the routes.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct GatewayRow {
-    /// Its name.
+    /// The gateway's name.
     pub name: GatewayName,
-    /// Whether it has stopped reporting.
+    /// Whether the gateway has stopped reporting.
     pub silent: bool,
-    /// The number of groups for which it follows an old epoch.
+    /// The number of groups for which the gateway follows an old epoch.
     pub behind: usize,
 }
 
-/// A group in one line. Fields that `GET /v1/groups/{name}` has too mean the same.
+/// A one-line summary of a group. Fields that also appear in `GET /v1/groups/{name}` have the same
+/// meaning.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct GroupRow {
-    /// Its name.
+    /// The group's name.
     pub name: GroupName,
     /// The active plane.
     pub plane: PlaneName,
-    /// The epoch of its route.
+    /// The epoch of the group's route.
     pub epoch: Epoch,
-    /// The percentage of its users that a gradual shift sends to the other plane.
+    /// The percentage of the group's users that a gradual shift sends to the other plane.
     pub share: u8,
-    /// Who decides.
+    /// The failover mode.
     pub mode: Mode,
-    /// Whether it runs on one plane at a time.
+    /// Whether the group runs on one plane at a time.
     pub exclusive: bool,
-    /// Whether its users may be without service: the active plane is not healthy, or nothing runs there.
+    /// Whether the group's users may be without service: the active plane is not healthy, or
+    /// nothing runs there.
     pub unhealthy: bool,
     /// `stay`, `hold`, `ask` or `switch`.
     pub decision: String,
-    /// Why, in words.
+    /// The reason for the decision.
     pub because: String,
-    /// Why it is frozen.
+    /// The reason for the freeze, if the group is frozen.
     pub frozen: Option<String>,
-    /// By whom, and until when.
+    /// The author and end of the freeze.
     pub frozen_by: Option<RestrictionAuthor>,
     /// The switchover that is under way or stuck.
     pub switchover: Option<String>,
@@ -146,16 +150,16 @@ pub struct GroupRow {
     pub shift: Option<ShiftId>,
     /// When a drill last succeeded.
     pub drilled: Option<WallTime>,
-    /// Whether that is too long ago.
+    /// Whether the last successful drill was too long ago.
     pub drill_overdue: bool,
     /// The next scheduled drill.
     pub next_drill: Option<NextDrill>,
-    /// Whether it could fail over now.
+    /// Whether the group could fail over now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub readiness: Option<ReadinessSummary>,
-    /// Its health on each plane.
+    /// The group's health on each plane.
     pub health: SortedMap<PlaneName, PlaneHealth>,
-    /// How its planes compare, if that is unusual.
+    /// The plane comparison, if its result is unusual.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub comparison: Option<ComparisonSummary>,
 }
@@ -165,37 +169,38 @@ pub struct GroupRow {
 pub struct PlaneHealth {
     /// The worst of their verdicts: `down`, `degraded`, `partial`, `no-data` or `up`.
     pub verdict: String,
-    /// Since when the plane has it, if that is known.
+    /// Since when the plane has had this verdict, if known.
     pub since: Option<WallTime>,
-    /// How many there are.
+    /// The number of critical services.
     pub services: usize,
-    /// How many are up.
+    /// The number of them that are up.
     pub up: usize,
-    /// The first with that verdict, unless all are up.
+    /// The first service with the worst verdict, unless all are up.
     pub worst: Option<ServiceName>,
-    /// How many observers report that service as down or degraded.
+    /// The number of observers that report that service as down or degraded.
     pub votes: usize,
 }
 
-/// Which groups an overview lists.
+/// Selects the groups that an overview lists.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Decode)]
 #[serde(default, deny_unknown_fields)]
 pub struct GroupPage {
-    /// Only those whose name contains this text, in any case. A group with exactly this name comes first.
+    /// A case-insensitive substring of the group names. A group with exactly this name comes first.
     pub search: String,
-    /// How many to leave out at the start.
+    /// The number of groups to skip.
     pub skip: usize,
-    /// In which order.
     pub order: GroupOrder,
 }
 
-/// An order of groups. Equal ones are sorted by name.
+/// The sort order of groups. Ties are sorted by name.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Decode)]
 #[serde(rename_all = "lowercase")]
 pub enum GroupOrder {
-    /// First those that wait for a person, then unhealthy ones, moving ones, those without a standby, and frozen ones.
+    /// Groups that wait for an operator first, then unhealthy ones, moving ones, those without a
+    /// standby, those with an unusual comparison, and frozen ones.
     #[default]
     Attention,
-    /// By the next scheduled drill; those without a schedule by their last successful drill, oldest first.
+    /// By the next scheduled drill; those without a schedule by their last successful drill, oldest
+    /// first.
     Drill,
 }

@@ -1,4 +1,4 @@
-//! What a controller shows of itself: cheap to clone, never changed after it was published.
+//! The state that a controller publishes. It is cheap to clone, and immutable once published.
 
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ use crate::kernel::zone::Zone;
 /// The published state of one node.
 #[derive(Clone, Debug)]
 pub struct View {
-    /// The node that shows it.
+    /// The node that published the view.
     pub member: MemberId,
     /// Raft index of the last applied entry.
     pub applied: u64,
@@ -33,12 +33,12 @@ pub struct View {
     pub term: u64,
     /// The leader, if one is known.
     pub leader: Option<MemberId>,
-    /// Whether this node was in touch with a quorum when it published, and its disk with it: for
-    /// [`crate::kernel::zone::CutOff`], and for those who follow it.
+    /// Whether this node was in contact with a quorum and its disk kept up when it published. Used
+    /// for [`crate::kernel::zone::CutOff`], and by clients that follow this node.
     pub in_quorum: bool,
-    /// Since when it was not, if it was not.
+    /// The time since which the node has been without a quorum, if `in_quorum` is false.
     pub cut_off_since: Moment,
-    /// When each other member was last heard by this process.
+    /// When this process last received a message from each other member.
     pub heard: SortedMap<MemberId, Moment>,
     /// When this process started.
     pub started: Moment,
@@ -46,75 +46,78 @@ pub struct View {
     pub made: Moment,
     /// This node's wall clock when the view was made.
     pub wall: WallTime,
-    /// What the members told of themselves.
+    /// Each member's clock offset and certificate expiry.
     pub cards: Arc<SortedMap<MemberId, MemberHealth>>,
     /// The round trips between sites.
     pub round_trips: Vec<SiteRoundTrip>,
-    /// The settings in force; absent until the first leader has logged them.
+    /// The active configuration. `None` until the first leader has logged it.
     pub cluster: Option<Arc<Cluster>>,
     /// Routes by group.
     pub routes: Arc<SortedMap<GroupName, Route>>,
     /// Zones by origin, ready to be served.
     pub zones: Arc<SortedMap<String, Arc<Zone>>>,
-    /// What the cluster has agreed.
+    /// The replicated state.
     pub ledger: Arc<Ledger>,
-    /// The gateways heard of: which epoch of each group they follow, and when they said so.
+    /// The known gateways, with the epoch that each follows per group and the time of its last
+    /// report.
     pub gateways: Arc<GatewaysShown>,
-    /// What gateways, drivers and controllers have reported about the paths of users.
+    /// The path reports of gateways, drivers and controllers.
     pub paths: Arc<PathReports>,
     /// The routes and addresses of each group.
     pub wiring: Arc<Wiring>,
-    /// When agents and gateways that hold leases were heard last, by any member.
+    /// The last contact of any member with each agent or gateway that holds a lease.
     pub holders: Arc<HoldersHeard>,
-    /// Only in the answer to a read.
+    /// Frequently changing details. Only present in the response to a read.
     pub details: Option<Arc<ReadDetails>>,
-    /// What each observer has seen of a group's services; only in the answer to who wants it explained.
+    /// Each observer's recent check results for one group. Only filled in the response to an
+    /// explain request.
     pub seen: SortedMap<MemberId, Arc<Seen>>,
-    /// The members that take no part in consensus though they run, as far as this node knows; itself, too.
+    /// The running members known to take no part in consensus, possibly including this node.
     pub apart: SortedSet<MemberId>,
-    /// The last entry that each other member said it had applied.
+    /// The applied index that each other member last reported.
     pub applied_by: SortedMap<MemberId, u64>,
-    /// What people should know of this node.
+    /// Warnings about this node, for operators.
     pub warnings: Vec<String>,
-    /// What it knows about the versions of the members.
+    /// This node's view of the members' versions.
     pub upgrade: UpgradeShown,
-    /// Whom verifications wait for, as the leader said last.
+    /// The leader's latest report of what each verification is waiting for.
     pub awaited: Arc<SortedMap<SwitchoverId, Vec<String>>>,
-    /// What this node has learned by comparing the planes.
+    /// This node's state of the plane comparison.
     pub learned: Arc<Learned>,
 }
 
-/// What changes too often to be published.
+/// State that changes too often to be published.
 #[derive(Clone, Debug, Encode)]
 pub struct ReadDetails {
-    /// This node's probes.
+    /// This node's health checks.
     pub prober: Prober,
-    /// What gateways have counted of each shift's last step.
+    /// The gateways' counters for each shift's current step.
     pub so_far: SortedMap<ShiftId, SoFar>,
 }
 
-/// What a member told of itself.
+/// A member's clock offset and certificate expiry, derived from its cards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct MemberHealth {
-    /// By how much its wall clock is ahead of that of the node that shows it, as it seemed last; its message may have been
-    /// late.
+    /// How far the member's wall clock is ahead of this node's, according to its last card, which
+    /// may have been delayed.
     pub clock_ms: i64,
-    /// The smallest of the last such differences, as many as it takes to be sure: what is judged.
+    /// The smallest of the recent offsets. Alarms are based on this value.
     pub clock_least_ms: i64,
-    /// Whether it was told often enough to be sure that this is no late message.
+    /// Whether there were enough cards to rule out a delayed message.
     pub clock_sure: bool,
-    /// Until when its certificate is good.
+    /// The expiry of the member's certificate.
     pub certificate_until: Option<WallTime>,
 }
 
-/// What gateways follow: `GET /v1/routes`, and each event of `GET /v1/watch`.
+/// The routes that gateways follow: `GET /v1/routes`, and each event of `GET /v1/watch`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct RouteTable {
-    /// Grows whenever the table changes; the same number means the same table on every node.
+    /// A number that grows whenever the table changes. The same number means the same table on
+    /// every node.
     pub revision: u64,
-    /// By the route's name.
+    /// The gateway routes, by name.
     pub routes: SortedMap<ServiceName, RouteEntry>,
-    /// What holders of exclusive groups follow, by group.
+    /// The leases that holders of exclusive groups follow, by group.
     #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
     pub leases: SortedMap<GroupName, LeaseEntry>,
 }
@@ -122,28 +125,29 @@ pub struct RouteTable {
 /// One route that gateways carry.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct RouteEntry {
-    /// The group it follows.
+    /// The group that the route follows.
     pub group: GroupName,
-    /// Where to now.
+    /// The active plane.
     pub plane: PlaneName,
-    /// As of this epoch.
+    /// The epoch of the route.
     pub epoch: Epoch,
-    /// What to do with connections to the old plane at the change that led to this epoch: a forced or
-    /// automatic switchover always says `cut`.
+    /// How to treat connections to the old plane at the change that led to this epoch. Always `cut`
+    /// for a forced or automatic switchover.
     pub on_switch: OnSwitch,
-    /// Upstream by plane.
+    /// The upstream on each plane.
     pub upstream: SortedMap<PlaneName, Endpoint>,
-    /// While the group is shifted: of a hundred users so many go to the other plane.
+    /// During a gradual shift, the percentage of users that go to the other plane.
     #[serde(default, skip_serializing_if = "is_none")]
     pub share: u8,
-    /// Whether gateways count what becomes of its connections, though it is not shifted: a drill ends when too many fail.
+    /// Whether gateways count the outcome of connections although there is no shift, because a
+    /// drill ends when too many fail.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub counted: bool,
-    /// Whether its group is exclusive: a gateway carries to a plane while it holds a lease for it, and never to the other one
-    /// because this one takes no connection.
+    /// Whether the group is exclusive. A gateway then forwards to a plane only while it holds a
+    /// lease for it, and never falls back to the other plane.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub exclusive: bool,
-    /// How gateways tell the upstream the client's address; they do not where it is absent.
+    /// How gateways pass the client's address to the upstream. If absent, they do not.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub proxy_protocol: Option<ProxyProtocol>,
 }
@@ -154,12 +158,13 @@ const fn is_none(share: &u8) -> bool {
 }
 
 impl RouteEntry {
-    /// Whether a shift or a drill depends on what gateways count of its connections.
+    /// Returns whether a shift or a drill depends on the gateways' connection counts.
     pub const fn counts(&self) -> bool {
         self.share > 0 || self.counted
     }
 
-    /// Whether users are sent to this plane now: to the route's own, and while the group is shifted to the other one, too.
+    /// Returns whether users are sent to this plane: the active one, or during a shift the other
+    /// one too.
     pub fn leads_to(&self, plane: &PlaneName) -> bool {
         self.plane == *plane || (self.share > 0 && self.upstream.contains_key(plane))
     }

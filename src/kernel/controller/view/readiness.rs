@@ -19,24 +19,24 @@ impl View {
         Some(Inspector::new(self.survey(now)?, agents, self.wall, self.in_quorum))
     }
 
-    /// Whether each group could fail over now.
+    /// Returns the readiness of every group.
     pub fn readiness(&self, now: Moment) -> Vec<Readiness> {
         let Some(inspector) = self.inspector(now) else { return Vec::new() };
         self.routes.keys().filter_map(|group| inspector.readiness(group)).collect()
     }
 
-    /// Whether one group could fail over now.
+    /// Returns the readiness of one group.
     pub fn group_readiness(&self, now: Moment, group: &GroupName) -> Option<Readiness> {
         self.inspector(now)?.readiness(group)
     }
 
-    /// Why a planned move would refuse this plane, if users cannot reach it.
+    /// Returns why a planned switchover would refuse this plane, if users cannot reach it.
     pub fn unreachable(&self, group: &GroupName, plane: &PlaneName) -> Option<String> {
         Some(self.survey(self.made)?.unreachable(group, plane)?.to_string())
     }
 
-    /// Where the gateways that have signed off used to listen. One that is started again with a wrong token or wrong controllers
-    /// serves its old routes there, and cannot report.
+    /// Returns the former listen addresses of gateways that have signed off. A gateway restarted
+    /// with a wrong token or wrong controllers serves its old routes there, and cannot report.
     pub fn departed_listeners(&self) -> Vec<(GatewayName, Endpoint)> {
         let is_loopback = |endpoint: &Endpoint| endpoint.ip().is_some_and(|ip| ip.is_loopback());
         let own = self.cluster.as_ref().and_then(|config| config.members.get(&self.member));
@@ -53,7 +53,8 @@ impl View {
             .collect()
     }
 
-    /// The checks that the sender of this report is to run. None until there is a configuration.
+    /// Returns the checks that the sender of this report must run, or `None` until there is a
+    /// configuration.
     pub fn carrier_checks(&self, report: &CarrierReport) -> Option<CarrierChecks> {
         let config = self.cluster.as_ref()?;
         let routes = report.routes.keys().take(limits::ROUTES_CHECKED);

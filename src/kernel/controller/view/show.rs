@@ -1,4 +1,4 @@
-//! The view as `status`, `explain` and records: pure renderings of what the ledger holds.
+//! Renders the view as `status` and as the route table.
 
 mod overview;
 mod records;
@@ -27,11 +27,11 @@ use crate::kernel::ledger::{
 use crate::kernel::policy::Decision;
 use crate::kernel::switchover::{State, Switchover};
 
-/// The kind and the role of an observer beside the members.
+/// The kind and role of a standalone observer.
 const OBSERVER: &str = "observer";
 
 impl View {
-    /// `GET /v1/status`, as of `now` on this node's clock.
+    /// Serves `GET /v1/status`, as of `now` on this node's clock.
     pub fn status(&self, now: Moment) -> Status {
         let mut status = Status { gateways: self.gateway_statuses(now), ..self.summary(now) };
         let Some(config) = &self.cluster else { return status };
@@ -52,7 +52,8 @@ impl View {
         status
     }
 
-    /// The status without groups and gateways, and with only the warnings about controllers.
+    /// Returns the status without groups and gateways, and with only the warnings about
+    /// controllers.
     fn summary(&self, now: Moment) -> Status {
         let ledger = &self.ledger;
         let name = |id: MemberId| self.member_name(id);
@@ -105,7 +106,8 @@ impl View {
         status
     }
 
-    /// An unfinished upgrade, and what suspends automatic failover, in words.
+    /// Returns warnings about an unfinished upgrade and about anything that suspends automatic
+    /// failover.
     fn obstacles(&self, now: Moment) -> Vec<String> {
         let mut warnings = Vec::from_iter(self.upgrading(now));
         if self.ledger.drained().len() > 1 {
@@ -116,7 +118,7 @@ impl View {
         warnings
     }
 
-    /// What both planes use and is down, and rules that are broken, in words.
+    /// Returns warnings about shared dependencies that are down and rules that are violated.
     fn forbidding(&self) -> Vec<String> {
         let shared = ledger::shared_down(&self.ledger).into_iter();
         let shared = shared.map(|(service, groups)| {
@@ -139,7 +141,7 @@ impl View {
         })
     }
 
-    /// What waits for a person, in words.
+    /// Returns a warning for each stuck switchover.
     fn stuck(&self) -> impl Iterator<Item = String> {
         let last = self.ledger.groups().values().filter_map(|state| state.switchover);
         let last = last.filter_map(|id| self.ledger.switchovers().get(&id));
@@ -147,7 +149,7 @@ impl View {
             .map(|s| format!("switchover {} of {} is stuck: {}", s.id, s.group, s.outcome))
     }
 
-    /// Whether a member is silent: this node has not heard it for too long, or never.
+    /// Returns whether this node has received nothing from a member for too long.
     pub(crate) fn silent(&self, config: &Cluster, id: MemberId, now: Moment) -> bool {
         let heard = self.heard.get(&id).copied().unwrap_or(self.started);
         id != self.member && now.since(heard) > config.timing.observer_silence
@@ -199,13 +201,14 @@ impl View {
         members
     }
 
-    /// The alarm that a member takes no part in consensus, which the leader alone can see of one that is heard.
+    /// Returns the text of the member's `member-apart` alarm. Only the leader can detect that a
+    /// member sends heartbeats but takes no part in consensus.
     fn told_apart(&self, name: &MemberName) -> Option<String> {
         let alarm = self.ledger.alarms_kept().about(AlarmKind::MemberApart, name.as_str())?;
         Some(alarm.condition.shown_text())
     }
 
-    /// What is wrong with a member, or an observer beside them, in words.
+    /// Returns a warning about a member or standalone observer, if it has a problem.
     fn member_warning(&self, config: &Cluster, id: MemberId, now: Moment) -> Option<String> {
         let state = self.ledger.observers().get(&id);
         let voter = config.members.contains_key(&id);
@@ -243,7 +246,8 @@ impl View {
             .collect()
     }
 
-    /// What counts now for a group: the ballots of an open question, else the live reports.
+    /// Returns the evidence that counts for a group: the votes of its open confirmation round if
+    /// there are any, or else the live reports.
     pub(crate) fn evidence(&self, group: &GroupName) -> Evidence {
         let question: Option<QuestionId> =
             self.ledger.groups().get(group).and_then(|state: &GroupState| state.question);
@@ -298,7 +302,8 @@ impl View {
         })
     }
 
-    /// A switchover is stuck because nobody acted on its target, and now somebody does.
+    /// Returns advice if a switchover got stuck because the service did not start on its target,
+    /// and it has started since.
     fn users_are_elsewhere(&self, group: &GroupName, tenure: &GroupLease) -> Option<String> {
         let last = self.ledger.groups().get(group)?.switchover?;
         let Switchover { id, state, to, from, .. } = &**self.ledger.switchovers().get(&last)?;
@@ -312,7 +317,7 @@ impl View {
         })
     }
 
-    /// The decision in words, with what a person can do where it waits for one.
+    /// Describes the decision, with the operator's next step if one is needed.
     fn because(&self, group: &GroupName, decision: &Decision, listener: &Listener<'_>) -> String {
         let asks = *decision == Decision::Ask;
         let tenure = self.ledger.tenure(group).filter(|_| *decision == Decision::Stay);
@@ -362,7 +367,8 @@ impl View {
         })
     }
 
-    /// Whether a drill has moved a group to this plane that ends when too many connections fail there.
+    /// Returns whether a drill has moved the group to this plane and aborts when too many
+    /// connections fail there.
     fn counted(&self, group: &GroupName, plane: &PlaneName) -> bool {
         let settings = self.cluster.as_ref().and_then(|config| config.groups.get(group));
         let wanted = settings.and_then(|settings| settings.abort.as_ref()?.failed).is_some();
@@ -373,7 +379,7 @@ impl View {
         wanted && by().and_then(drill).is_some_and(|drill| drill.to == *plane)
     }
 
-    /// What gateways follow.
+    /// Returns the route table that gateways follow.
     pub fn route_table(&self) -> RouteTable {
         let leases = ledger::lease_entries(&self.ledger);
         let revision = self.ledger.revision();
@@ -405,7 +411,8 @@ impl View {
     }
 }
 
-/// That no observer can tell how groups are where their users are: an outage would not be seen.
+/// Returns a warning if no observer can check some group on its active plane, so that an outage
+/// would go undetected.
 fn unseen(groups: &[GroupStatus]) -> Option<String> {
     let unseen = |group: &&GroupStatus| {
         group.services.iter().filter(|service| service.critical).any(|service| {
@@ -428,7 +435,7 @@ fn unseen(groups: &[GroupStatus]) -> Option<String> {
     ))
 }
 
-/// That a person said no, and what moves the group all the same.
+/// Describes a denied approval request, and how to move the group anyway.
 pub(crate) fn denied(ask: &ApprovalRequest, done: &Done) -> Reason {
     let ApprovalRequest { id, group, to, .. } = ask;
     reasons::move_denied(&done.by, &id, &group, &to)

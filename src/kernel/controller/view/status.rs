@@ -1,4 +1,5 @@
-//! `status` and `explain` as data: the API serves these as they are, the command line prints them.
+//! API types of `status` and `explain`. The API serves them as they are, and the command line
+//! prints them.
 
 use biplane_wire::{Decode, Encode};
 
@@ -18,63 +19,65 @@ use crate::kernel::schema::JsonSchema;
 use crate::kernel::shift::Tried;
 use crate::kernel::switchover::{Delay, Hook, KnownLag};
 
-/// `GET /v1/status`.
+/// The response of `GET /v1/status`.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Status {
     /// The cluster's name.
     pub cluster: String,
-    /// The node that answered.
+    /// The node that served this response.
     pub node: MemberName,
     /// The leader, if there is one.
     pub leader: Option<MemberName>,
-    /// Whether the node that answered is in touch with a quorum, and its disk keeps up: then something can be decided, and what it
-    /// shows is new.
+    /// Whether that node is in contact with a quorum and its disk keeps up. If so, decisions are
+    /// possible and this status is current.
     pub quorum: bool,
-    /// Milliseconds for which the node that answered has been without a quorum; absent while it has one.
+    /// The milliseconds for which that node has been without a quorum. Absent while it has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cut_off_ms: Option<u64>,
     /// Raft term.
     pub term: u64,
     /// Raft index of the last applied entry.
     pub applied: u64,
-    /// Ledger time.
+    /// The ledger time of the last applied entry.
     pub ledger_time: LedgerTime,
-    /// The rules by which the cluster decides: newer ones are in force when every member has told that it knows them.
+    /// The active ruleset. A newer one can be activated once every member has reported that it
+    /// supports it.
     #[serde(default)]
     pub ruleset: u32,
-    /// Number of the configuration in force.
+    /// The version of the active configuration.
     pub config_version: u64,
-    /// Things an operator should know, in words: two sites only, a file that differs, a lost observer.
+    /// Warnings for operators, for example about too few sites, a differing cluster file or a lost
+    /// observer.
     pub warnings: Vec<String>,
     /// The planes.
     pub planes: Vec<PlaneStatus>,
-    /// The members, and the observers beside them.
+    /// The controllers and standalone observers.
     pub members: Vec<MemberStatus>,
     /// The round trip between each pair of sites that have a controller or a standalone observer.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub round_trips: Vec<SiteRoundTrip>,
-    /// Open alarms by kind.
+    /// The number of open alarms, by kind.
     #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
     pub alarms: SortedMap<String, usize>,
-    /// Questions to the observers that are open.
+    /// The number of open confirmation rounds.
     #[serde(default)]
     pub open_questions: usize,
     /// The groups.
     pub groups: Vec<GroupStatus>,
-    /// The gateways heard of.
+    /// The known gateways.
     pub gateways: Vec<GatewayStatus>,
 }
 
 /// One plane.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct PlaneStatus {
-    /// Its name.
+    /// The plane's name.
     pub name: PlaneName,
-    /// Where it stands.
+    /// The plane's site.
     pub site: SiteName,
-    /// Why it is drained, if it is.
+    /// The reason why the plane is excluded as a target (drained), if it is.
     pub drained: Option<String>,
-    /// By whom, and until when.
+    /// The author and end of the exclusion.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drained_by: Option<RestrictionAuthor>,
     /// The structured form of the text fields.
@@ -82,37 +85,39 @@ pub struct PlaneStatus {
     pub reasons: Reasons,
 }
 
-/// One member, or one observer beside the members.
+/// One controller or standalone observer.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct MemberStatus {
     /// Raft id.
     pub id: MemberId,
-    /// Its name.
+    /// The member's name.
     pub name: MemberName,
-    /// Where it stands.
+    /// The member's site.
     pub site: SiteName,
-    /// `leader`, `follower`, `observer` (beside the members), `apart` (runs, and takes no part in consensus), or `lost` (fell silent, or was never
-    /// heard by the node that answered).
+    /// `leader`, `follower`, `observer` (standalone), `apart` (running, but taking no part in
+    /// consensus), or `lost` (silent, or never seen by the responding node).
     pub role: String,
-    /// What it is for: `controller` (votes, probes, serves DNS and the API), `witness` (votes and probes) or `observer`
-    /// (probes).
+    /// The configured function: `controller` (votes, checks, serves DNS and the API), `witness`
+    /// (votes and checks) or `observer` (checks).
     #[serde(default)]
     pub kind: String,
-    /// Whether it counts itself as isolated.
+    /// Whether the member considers itself isolated.
     pub isolated: bool,
-    /// By how many milliseconds its wall clock is ahead of that of the node that answered, without the travel time.
+    /// How many milliseconds the member's wall clock is ahead of the responding node's, corrected
+    /// for travel time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_ms: Option<i64>,
-    /// How many entries of the log it had not applied when it was last heard, of those that the node that answered has.
+    /// How many log entries the member was behind the responding node at its last heartbeat.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lag: Option<u64>,
-    /// For how many whole days its certificate is good; negative when it has ended.
+    /// The whole days until the member's certificate expires. Negative if it has expired.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub certificate_days: Option<i64>,
-    /// The address of its API and console, as `HOST:PORT`. Witnesses and observers have none.
+    /// The address of the member's API and console, as `HOST:PORT`. Witnesses and observers have
+    /// none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub api: Option<String>,
-    /// The address of its DNS server.
+    /// The address of the member's DNS server.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub dns: Option<String>,
 }
@@ -120,75 +125,77 @@ pub struct MemberStatus {
 /// One group.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct GroupStatus {
-    /// Its name.
+    /// The group's name.
     pub name: GroupName,
-    /// The plane that its users are sent to.
+    /// The active plane.
     pub plane: PlaneName,
-    /// As of this epoch.
+    /// The epoch of the group's route.
     pub epoch: Epoch,
-    /// Who decides now: `ask` where the policy says `auto` and the licence has run out.
+    /// The effective failover mode. It is `ask` if the policy says `auto` but the drill requirement
+    /// is not met.
     pub mode: Mode,
-    /// What policy says now: `stay`, `hold`, `ask`, `switch`.
+    /// The policy's current decision: `stay`, `hold`, `ask` or `switch`.
     pub decision: String,
-    /// Why, in words.
+    /// The reason for the decision.
     pub because: String,
-    /// Whether it is frozen, and why.
+    /// The reason for the freeze, if the group is frozen.
     pub frozen: Option<String>,
-    /// By whom, and until when.
+    /// The author and end of the freeze.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub frozen_by: Option<RestrictionAuthor>,
-    /// The ask that waits for an answer, or for ballots.
+    /// The approval request that is waiting for an operator or for health votes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ask: Option<AskId>,
     /// The switchover that is under way or stuck, if any.
     pub switchover: Option<String>,
-    /// When a drill of it last succeeded.
+    /// When a drill of the group last succeeded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drilled: Option<WallTime>,
-    /// Whether none succeeded within `[goals] drill`, or within 90 days where that is not set.
+    /// Whether no drill has succeeded within `[goals] drill`, or within 90 days if that is not set.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub drill_overdue: bool,
-    /// What the last trial of its other plane came to: real users were sent there.
+    /// The result of the last gradual shift that sent real users to the other plane.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tried: Option<Tried>,
-    /// The drill that goes on.
+    /// The running drill.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drill: Option<DrillId>,
-    /// The next one by its schedule.
+    /// The next scheduled drill.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next_drill: Option<NextDrill>,
-    /// That it goes back where it was before an outage.
+    /// The pending failback, if the group is due to return to the plane that it left in an outage.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub goes_home: Option<GoesHome>,
-    /// Of an exclusive group: who may act.
+    /// The lease, if the group is exclusive.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lease: Option<LeaseStatus>,
-    /// How far the plane that does not act is behind, as it was said last; absent where nobody has said it, or is asked.
+    /// The last measured replication lag of the standby plane. Absent if it has not been measured
+    /// or no hook measures it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lag: Option<LagStatus>,
-    /// How its planes compare; absent if the group is excluded from the comparison.
+    /// The plane comparison. Absent if the group is excluded from it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub comparison: Option<ComparisonSummary>,
-    /// Whether it could fail over now.
+    /// Whether the group could fail over now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub readiness: Option<ReadinessSummary>,
-    /// Its services.
+    /// The group's services.
     pub services: Vec<ServiceStatus>,
     /// The structured form of the text fields.
     #[serde(default, skip_serializing_if = "Reasons::is_empty")]
     pub reasons: Reasons,
 }
 
-/// How far a plane's data is behind that of the plane that acts.
+/// The replication lag: how far a plane's data is behind the active plane's.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct LagStatus {
     /// The plane that is behind.
     pub plane: PlaneName,
-    /// By so many milliseconds.
+    /// The lag in milliseconds.
     pub lag_ms: u64,
-    /// Ledger time.
+    /// The ledger time of the log entry.
     pub at: LedgerTime,
-    /// Wall clock of the leader that logged it.
+    /// The time of the log entry, by the leader's wall clock.
     pub wall: WallTime,
 }
 
@@ -202,62 +209,63 @@ impl From<&KnownLag> for LagStatus {
 /// One service.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct ServiceStatus {
-    /// Its name.
+    /// The service's name.
     pub name: ServiceName,
-    /// Whether its outage takes the group out.
+    /// Whether a failure of the service counts as a failure of its group.
     pub critical: bool,
-    /// By plane.
+    /// The service's health on each plane.
     pub planes: SortedMap<PlaneName, ServiceOnPlane>,
 }
 
 /// One service on one plane.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct ServiceOnPlane {
-    /// What the quorum says: `up`, `degraded`, `down`, `partial`, `no-data`.
+    /// The quorum's verdict: `up`, `degraded`, `down`, `partial` or `no-data`.
     pub verdict: String,
-    /// Since when, by the wall clock of the leader. Absent if the verdict is older than ruleset 10, or there never was one.
+    /// When the verdict began, by the leader's wall clock. Absent if it is older than ruleset 10,
+    /// or there never was one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub since: Option<WallTime>,
-    /// What each observer says.
+    /// Each observer's report.
     pub reports: SortedMap<MemberName, HealthState>,
 }
 
 /// One gateway.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct GatewayStatus {
-    /// Its name.
+    /// The gateway's name.
     pub name: GatewayName,
-    /// Milliseconds since it was last heard.
+    /// The milliseconds since the gateway's last report.
     pub silent_ms: u64,
-    /// Which epoch of each group it follows.
+    /// The epoch that the gateway follows, by group.
     pub groups: SortedMap<GroupName, Epoch>,
 }
 
-/// One switchover, whole: `GET /v1/switchovers/{id}`.
+/// The full record of one switchover: `GET /v1/switchovers/{id}`.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct SwitchoverRecord {
-    /// Its id.
+    /// The switchover's id.
     pub id: String,
-    /// The group.
+    /// The group that is moved.
     pub group: GroupName,
-    /// From this plane.
+    /// The source plane.
     pub from: PlaneName,
-    /// To this one.
+    /// The target plane.
     pub to: PlaneName,
     /// `planned`, `forced`, `automatic` or `approved`.
     pub kind: String,
-    /// `planned`, `prechecking`, `preparing`, `paused`, `fencing`, `activating`, `routing`, `verifying`, `done`, `undoing`, `undone`,
-    /// `stuck`, `overtaken`.
+    /// `planned`, `prechecking`, `preparing`, `paused`, `fencing`, `activating`, `routing`,
+    /// `verifying`, `done`, `undoing`, `undone`, `stuck`, `overtaken`.
     pub state: String,
-    /// The epoch it was based on.
+    /// The epoch of the route that the switchover was based on.
     pub base: Epoch,
     /// The epoch of the new route, once there is one.
     pub epoch: Option<Epoch>,
-    /// Who or what asked for it.
+    /// The operator or mechanism that started the switchover.
     pub by: String,
-    /// Why, in words.
+    /// The reason for the switchover.
     pub cause: String,
-    /// The ballots that decided it: observer → service → plane → state.
+    /// The health votes that decided the switchover: observer → service → plane → state.
     pub ballots: SortedMap<MemberName, SortedMap<ServiceName, SortedMap<PlaneName, HealthState>>>,
     /// The rules and conditions under which a switchover was decided.
     #[serde(flatten)]
@@ -265,34 +273,36 @@ pub struct SwitchoverRecord {
     /// How a switchover hands the service over: enforcement, hooks and replication lag.
     #[serde(flatten)]
     pub handover: HandoverRecord,
-    /// The drill that it belongs to.
+    /// The drill that the switchover belongs to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drill: Option<DrillId>,
-    /// The evacuation that it belongs to.
+    /// The evacuation that the switchover belongs to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub evacuation: Option<EvacuationId>,
-    /// The shift that it belongs to.
+    /// The gradual shift that the switchover belongs to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shift: Option<ShiftId>,
-    /// What a switchover cost its users.
+    /// The impact of a switchover on users.
     #[serde(flatten)]
     pub impact: ImpactRecord,
-    /// In which state it got stuck, while it is.
+    /// While the switchover is stuck, the state in which it got stuck.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stuck_in: Option<String>,
-    /// What was done to cut off hosts of the plane that was fenced.
+    /// The attempts to cut off hosts of the fenced plane.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub fencing: Vec<FencingRecord>,
-    /// Prechecks that a forced switchover skipped, and what an operator did not wait for.
+    /// The prechecks that a forced switchover skipped, and the waits that an operator skipped.
     pub skipped: Vec<String>,
-    /// What colleagues had put in place or begun, and this one passed over or ended: a freeze, a drill. One sentence each.
+    /// Measures of other operators that this switchover overrode or ended, such as a freeze or a
+    /// drill. One sentence each.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub passed_over: Vec<String>,
     /// When each step was taken.
     pub steps: Vec<StepRecord>,
-    /// Who had not shown the new epoch when it ended.
+    /// The DNS servers, gateways and public endpoints that did not follow the new epoch when the
+    /// switchover ended.
     pub converging: Vec<String>,
-    /// How it ended, or what a person has to do.
+    /// The outcome, or the action that an operator must take.
     pub outcome: String,
     /// The structured form of the text fields.
     #[serde(default, skip_serializing_if = "Reasons::is_empty")]
@@ -302,13 +312,15 @@ pub struct SwitchoverRecord {
 /// The rules and conditions under which a switchover was decided.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct DecisionRecord {
-    /// The rules by which it was decided; absent in records of rulesets below 3, like the two that follow.
+    /// The ruleset under which the switchover was decided. Absent in records of rulesets below 3,
+    /// like `config_version` and `guards`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ruleset: Option<u32>,
-    /// The number of the configuration that was in force.
+    /// The version of the configuration that was active.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub config_version: Option<u64>,
-    /// What each guard said when it was decided: what bars Biplane from moving a group by itself, and no operator.
+    /// The state of each condition at the time of the decision. Conditions block automatic
+    /// failover, not operators.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub guards: Vec<GuardStatus>,
 }
@@ -316,66 +328,72 @@ pub struct DecisionRecord {
 /// How a switchover hands the service over: enforcement, hooks and replication lag.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct HandoverRecord {
-    /// `cooperative`, `bounded` or `strong`: what keeps a plane of an exclusive group from acting after its lease, as the settings
-    /// said when it was decided; absent for a shared group.
+    /// How a plane of an exclusive group is kept from running after its lease ends, as configured
+    /// at the time of the decision: `cooperative`, `bounded` or `strong`. Absent for a shared
+    /// group.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub enforcement: Option<String>,
-    /// What came of the programs that it ran; of several runs of one the last.
+    /// The result of each hook's last run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub hooks: Vec<HookRecord>,
-    /// How far the target was behind, in milliseconds, when it was last asked before the source was fenced.
+    /// The target's replication lag, as last measured before the source was fenced.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub known_lag: Option<LagStatus>,
-    /// How much of what the source wrote somebody was ready to lose: a span of time like `12s`, or `any`.
+    /// The data loss that an operator accepted: a duration such as `12s`, or `any`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub accepted_loss: Option<String>,
-    /// While it is being verified: who does not show the new epoch yet. Empty at first, and below ruleset 10.
+    /// During verification, the parties that do not follow the new epoch yet. Empty at first, and
+    /// below ruleset 10.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub waiting_for: Vec<String>,
 }
 
-/// What a switchover cost its users.
+/// The impact of a switchover on users.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct ImpactRecord {
-    /// Connections that gateways lost for it, from 10 s before it began until 3 s after it ended; absent until then, and where no
-    /// gateway carries the group.
+    /// The connections that gateways lost from 10 s before the switchover began until 3 s after it
+    /// ended. Absent until then, and if no gateway carries the group.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub connections_lost: Option<u64>,
-    /// A fault of a critical service is told by an observer within so many milliseconds, by the configuration in force.
+    /// The milliseconds within which an observer reports a fault of a critical service, according
+    /// to the active configuration.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seen_within_ms: Option<u64>,
-    /// What kept Biplane from moving the group for longest while its plane was out, if that was a second or more.
+    /// The cause that delayed the failover longest while the active plane was down, if the delay
+    /// was a second or more.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub delayed: Option<Delay>,
-    /// Whether it could help the users, by what was known when it began; absent in records of rulesets below 3.
+    /// Whether the switchover could help users, judged by the facts when it began. Absent in
+    /// records of rulesets below 3.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub advice: Option<Advice>,
-    /// What the checks saw on the plane that failed; absent in records of rulesets below 12.
+    /// The failed checks on the source plane. Absent in records of rulesets below 12.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub failed_checks: Vec<crate::kernel::switchover::FailedCheck>,
-    /// Whether users reached the new plane; absent until that is judged, and in records of rulesets below 12.
+    /// Whether users reached the new plane; absent until that is judged, and in records of rulesets
+    /// below 12.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verification: Option<Verification>,
 }
 
-/// What came of a program of a switchover.
+/// The result of a switchover's hook.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct HookRecord {
     /// `before`, `replication` or `after`.
     pub hook: Hook,
-    /// Whether it ended well.
+    /// Whether the hook succeeded.
     pub passed: bool,
-    /// How it ended, or the first line of what it wrote.
+    /// The hook's error, or the first line of its output.
     pub text: String,
-    /// Of `replication`: how far the target was behind, in milliseconds; absent when that is not known.
+    /// For the `replication` hook, the target's lag in milliseconds. Absent if it is not known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lag_ms: Option<u64>,
-    /// Who went on without it.
+    /// The operator who skipped the hook.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub skipped_by: Option<String>,
-    /// Ledger time.
+    /// The ledger time of the log entry.
     pub at: LedgerTime,
-    /// Wall clock of the leader that logged it.
+    /// The time of the log entry, by the leader's wall clock.
     pub wall: WallTime,
     /// The structured form of the text fields.
     #[serde(default, skip_serializing_if = "Reasons::is_empty")]
@@ -385,63 +403,66 @@ pub struct HookRecord {
 /// One step of a switchover.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct StepRecord {
-    /// `detected`, `decided`, `routed`, … A switchover that is done ends with `verified`, `unverified`, `broken` or `accepted`.
+    /// `detected`, `decided`, `routed`, … A switchover that is done ends with `verified`,
+    /// `unverified`, `broken` or `accepted`.
     pub step: String,
-    /// Ledger time.
+    /// The ledger time of the step.
     pub at: LedgerTime,
-    /// Wall clock of the leader that logged it.
+    /// The time of the step, by the leader's wall clock.
     pub wall: WallTime,
 }
 
-/// `GET /v1/explain/{group}`: why the group is where it is, and what would have to be true for another answer.
+/// The response of `GET /v1/explain/{group}`: why the group is on its plane, and what would have to
+/// change for a switchover.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Explanation {
     /// The group, as in `status`.
     pub group: GroupStatus,
-    /// Each guard with its value: name, whether it holds, in words.
+    /// Each condition for a switchover, with its state.
     pub guards: Vec<GuardStatus>,
-    /// What would have to be true to switch.
+    /// The changes that would cause a switchover.
     pub would_switch_if: Vec<String>,
     /// The last switchover of the group.
     pub last: Option<SwitchoverRecord>,
-    /// The open question about the group, if there is one.
+    /// The group's open confirmation round, if there is one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub question: Option<QuestionStatus>,
-    /// The critical services of the group on each plane, summed up from verdicts.
+    /// A summary of the verdicts on the group's critical services, by plane.
     #[serde(default)]
     pub sums: SortedMap<PlaneName, String>,
-    /// What each observer says and has seen.
+    /// Each observer's reports, vote and check results.
     #[serde(default)]
     pub observers: SortedMap<MemberName, ObserverExplained>,
-    /// This node's own last probes: service → plane → check → in words.
+    /// Descriptions of this node's own latest checks: service → plane → check.
     pub probes: SortedMap<ServiceName, SortedMap<PlaneName, SortedMap<CheckName, String>>>,
-    /// How its planes compare, with the measurements.
+    /// The plane comparison, with its measurements.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub comparison: Option<GroupComparison>,
 }
 
-/// One guard.
+/// One condition (guard) for a switchover.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct GuardStatus {
-    /// `source`, `target`, `drain`, `flap`, `freeze`, `dwell`, `budget`, `in-flight`, `sites`, `mode`, `rules`, `trial`.
+    /// `source`, `target`, `drain`, `flap`, `freeze`, `dwell`, `budget`, `in-flight`, `sites`,
+    /// `mode`, `rules`, `trial`.
     pub guard: String,
-    /// Whether it lets a switch pass.
+    /// Whether the condition allows a switchover.
     pub open: bool,
-    /// Its value, in words.
+    /// A description of the condition's state.
     pub value: String,
     /// The structured form of the text fields.
     #[serde(default, skip_serializing_if = "Reasons::is_empty")]
     pub reasons: Reasons,
 }
 
-/// A question to the observers.
+/// A confirmation round, in which the observers check a group again.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct QuestionStatus {
-    /// Its id.
+    /// The round's id.
     pub id: String,
-    /// Why it was asked.
+    /// The reason for the round.
     pub why: String,
-    /// When, by the wall clock of the leader.
+    /// When the round began, by the leader's wall clock.
     pub asked: WallTime,
     /// The structured form of the text fields.
     #[serde(default, skip_serializing_if = "Reasons::is_empty")]
@@ -451,20 +472,21 @@ pub struct QuestionStatus {
 /// One observer, in an explanation.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct ObserverExplained {
-    /// Where it stands.
+    /// The observer's site.
     pub site: SiteName,
-    /// Whether its words count: it is neither silent nor isolated.
+    /// Whether the observer's reports and votes count: it is neither silent nor isolated.
     pub counts: bool,
-    /// Why they do not.
+    /// The reason, if they do not count.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
-    /// What it reports: service → plane.
+    /// The observer's reports: service → plane.
     pub reports: SortedMap<ServiceName, SortedMap<PlaneName, HealthState>>,
-    /// Its ballot for the open question: service → plane; absent while it has not voted.
+    /// The observer's health vote in the open round: service → plane. Absent until it has voted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ballot: Option<SortedMap<ServiceName, SortedMap<PlaneName, HealthState>>>,
-    /// Its checks with their thresholds and last samples: service → plane → check, of fifty of the group's services, first those that are not well;
-    /// absent when it did not answer in time, or was not asked: a stale read asks nobody.
+    /// The observer's checks with their thresholds and latest samples: service → plane → check.
+    /// Covers up to fifty services, unhealthy ones first. Absent if the observer did not respond in
+    /// time, or in a stale read, which queries no observer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub checks: Option<Seen>,
 }

@@ -1,4 +1,4 @@
-//! Where an upgrade stands.
+//! The progress of an upgrade.
 
 use std::time::Duration;
 
@@ -9,23 +9,25 @@ use crate::kernel::controller::versions::{Raise, UpgradeShown};
 use crate::kernel::domain::{MemberName, Moment, SortedMap, spoken_span, whole_ms};
 use crate::kernel::schema::JsonSchema;
 
-/// `GET /v1/upgrade`.
+/// The response of `GET /v1/upgrade`.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct UpgradeStatus {
-    /// The ruleset in force.
+    /// The active ruleset.
     pub ruleset: u32,
-    /// The newest ruleset of each controller; null if the node that answered has not heard it.
+    /// The newest ruleset that each controller supports. Null if the responding node does not know
+    /// it.
     pub known: SortedMap<MemberName, Option<u32>>,
-    /// A newer ruleset that every controller knows.
+    /// A newer ruleset that every controller supports.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ready: Option<u32>,
-    /// Milliseconds until the node that answered would raise it as the leader; absent if it waits for a person.
+    /// The milliseconds until the responding node would activate that ruleset, if it were the
+    /// leader. Absent if it waits for an operator.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub raise_in_ms: Option<u64>,
 }
 
 impl View {
-    /// `GET /v1/upgrade`, as of `now` on this node's clock.
+    /// Serves `GET /v1/upgrade`, as of `now` on this node's clock.
     pub fn upgrade_status(&self, now: Moment) -> UpgradeStatus {
         let UpgradeShown { known, raise, ready } = &self.upgrade;
         let ruleset = self.ledger.ruleset();
@@ -44,7 +46,7 @@ impl View {
         }
     }
 
-    /// What `status` says of an upgrade that is not finished.
+    /// Returns the warning in `status` about an unfinished upgrade.
     pub(super) fn upgrading(&self, now: Moment) -> Option<String> {
         let UpgradeStatus { ruleset, known, ready, raise_in_ms } = self.upgrade_status(now);
         if let Some(ready) = ready {

@@ -1,4 +1,4 @@
-//! The view as lists of what waits for a person.
+//! Renders the items that wait for an operator: approval requests and alarms.
 
 use biplane_wire::{Decode, Encode};
 
@@ -14,48 +14,52 @@ use crate::kernel::ledger::{
 };
 use crate::kernel::schema::JsonSchema;
 
-/// One ask: `GET /v1/asks`.
+/// One approval request: `GET /v1/asks`.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct AskStatus {
-    /// Its id.
+    /// The request's id.
     pub id: AskId,
-    /// May this group
+    /// The group that would be moved.
     pub group: GroupName,
-    /// be moved there?
+    /// The plane to which the group would move.
     pub to: PlaneName,
-    /// The epoch of the route that is asked about.
+    /// The epoch of the route that the request is based on.
     pub base: Epoch,
-    /// What speaks against the active plane.
+    /// The evidence against the active plane.
     pub cause: String,
-    /// What another person certifies, which counts when it is approved; else the question is whether the group may be moved.
+    /// The certification of a fence that needs approval. Absent if the request is about moving the
+    /// group.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub certifies: Option<CertifiesStatus>,
-    /// Who wants the group to be moved, where another person has to approve of it; else observers have the last word.
+    /// The author of a proposed switchover that another person must approve. If absent, the
+    /// observers' votes still decide after the approval.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub proposed_by: Option<String>,
-    /// What that person has asked for.
+    /// The options of the proposed switchover.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub proposal: Option<ProposalStatus>,
-    /// When it was asked.
+    /// When the request was opened.
     pub at: WallTime,
     /// `open`, `approved`, `denied`, `switched`, `certified`, `over`.
     pub state: String,
-    /// Milliseconds of ledger time that are left: to answer, or for ballots once approved.
+    /// The remaining ledger time in milliseconds: for an answer or, once approved, for the health
+    /// votes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub left_ms: Option<u64>,
-    /// Who answered.
+    /// The operator's answer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub answered: Option<Done>,
-    /// The switchover that carried it out.
+    /// The switchover that carried out the request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub switchover: Option<SwitchoverId>,
-    /// Why it is over without one.
+    /// The reason why the request ended without a switchover.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
-    /// Whether the switchover would help now; absent once the request has ended, and for a fencing confirmation.
+    /// Whether the switchover would help now; absent once the request has ended, and for a fencing
+    /// confirmation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub advice: Option<Advice>,
-    /// Why the target may not carry the load.
+    /// A warning that the target may not be able to carry the load.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub capacity_warning: Option<String>,
     /// The structured form of the text fields.
@@ -68,45 +72,45 @@ pub struct AskStatus {
 pub struct ProposalStatus {
     /// `planned` or `forced`.
     pub kind: String,
-    /// How much data may be lost.
+    /// The amount of data that may be lost.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub accept_loss: Option<String>,
-    /// The safety rules that it overrides.
+    /// The safety rules that the switchover overrides.
     #[serde(default, rename = "override", skip_serializing_if = "Vec::is_empty")]
     pub overrides: Vec<String>,
 }
 
-/// That nobody acts any more on any host of a plane that is fenced.
+/// An operator's statement that no host of a fenced plane runs the group any more.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct CertifiesStatus {
-    /// Who says so.
+    /// The certifying operator.
     pub by: String,
-    /// Which plane.
+    /// The fenced plane.
     pub plane: PlaneName,
-    /// The entry of the log that fenced it.
+    /// The index of the log entry that set the fence.
     pub fence: u64,
 }
 
 /// One open alarm: `GET /v1/alarms`.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct AlarmStatus {
-    /// Its id.
+    /// The alarm's id.
     pub id: AlarmId,
-    /// What kind of thing.
+    /// The kind of alarm.
     pub kind: AlarmKind,
-    /// Which one: a group, a member, a gateway.
+    /// The subject of the alarm, such as a group, a member or a gateway.
     pub subject: String,
-    /// The group that it concerns, if it is one.
+    /// The group that the alarm concerns, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub group: Option<GroupName>,
-    /// The plane that it concerns, if it is one.
+    /// The plane that the alarm concerns, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub plane: Option<PlaneName>,
-    /// A sentence.
+    /// A description of the problem.
     pub text: String,
-    /// When it was raised.
+    /// When the alarm was raised.
     pub at: WallTime,
-    /// By whom it was acknowledged.
+    /// The acknowledgement, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub acknowledged: Option<Done>,
     /// The structured form of the text fields.
@@ -115,12 +119,12 @@ pub struct AlarmStatus {
 }
 
 impl View {
-    /// Every ask that the ledger still holds, newest first.
+    /// Returns every approval request that the ledger retains, newest first.
     pub fn asks(&self) -> Vec<AskStatus> {
         self.ledger.asks().values().rev().map(|ask| self.advised(ask)).collect()
     }
 
-    /// One of them.
+    /// Returns one approval request.
     pub fn ask(&self, id: AskId) -> Option<AskStatus> {
         self.ledger.asks().get(&id).map(|ask| self.advised(ask))
     }
@@ -134,13 +138,13 @@ impl View {
         status
     }
 
-    /// Every open alarm, oldest first.
+    /// Returns every open alarm, oldest first.
     pub fn alarms(&self) -> Vec<AlarmStatus> {
         let open = &self.ledger.alarms_kept().open;
         open.values().map(|alarm| alarm_status(alarm)).collect()
     }
 
-    /// How many alarms of each kind are open.
+    /// Returns the number of open alarms of each kind.
     pub fn alarms_by_kind(&self) -> SortedMap<String, usize> {
         let mut counts = SortedMap::new();
         for alarm in self.ledger.alarms_kept().open.values() {
@@ -149,7 +153,7 @@ impl View {
         counts
     }
 
-    /// What waits for a person, in words.
+    /// Returns warnings that count the pending approval requests and unacknowledged alarms.
     pub(crate) fn waiting(&self) -> impl Iterator<Item = String> {
         let open = |ask: &&std::sync::Arc<ApprovalRequest>| ask.state == AskState::Open {};
         let asks = self.ledger.asks().values().filter(open).count();

@@ -1,4 +1,5 @@
-//! Fencing devices on three controllers: when they are asked, and which of their answers count.
+//! Tests of fencing devices with three controllers: when they are called, and which responses
+//! count.
 
 use super::*;
 use crate::kernel::domain::{AskId, DeviceName};
@@ -7,7 +8,7 @@ use crate::kernel::ledger::{AlarmKind, Device};
 const TIMEOUT: Duration = secs(4);
 
 impl Trio {
-    /// The oldest request to a device is answered.
+    /// Responds to the oldest pending device request.
     fn answer_device(&mut self, outcome: Result<&str, &str>) {
         let (member, _, id, host) = self.devices_asked.remove(0);
         let said = |said: &str| ReceiptOutcome::CutOff { host, said: said.to_owned() };
@@ -16,7 +17,8 @@ impl Trio {
     }
 }
 
-/// An exclusive group whose hosts a device cuts off, and whose holders go on until they are fenced, or do not.
+/// Returns an exclusive group with agents and a fencing device for east's host. With `keep`, leases
+/// never expire.
 fn with_device(mode: Mode, keep: bool) -> (Trio, Agent, Agent) {
     let terms = Terms { keep, ..terms() };
     let mut cluster = exclusive(mode, terms);
@@ -30,12 +32,12 @@ fn rack() -> DeviceName {
     DeviceName::new("rack").expect("a good name")
 }
 
-/// Grace of the holders: the time that they need to stop, and what the device's settings add.
+/// Returns the holders' grace period: their stop time plus the device's `after`.
 fn grace() -> Duration {
     terms().stop + ms(500)
 }
 
-/// The requests that a device was made and has not answered.
+/// Returns the number of unanswered device requests.
 fn asked(trio: &Trio) -> usize {
     trio.devices_asked.len()
 }
@@ -44,7 +46,8 @@ fn record(trio: &Trio) -> SwitchoverRecord {
     trio.view(1).switchovers().next().expect("there is one")
 }
 
-/// Forces the group away from a plane whose holder is silent, until the device is asked.
+/// Starts a switchover away from a silent holder. Returns the time from the fence to the first
+/// device request.
 fn until_asked(trio: &mut Trio, kind: SwitchKind) -> Duration {
     go(trio, "west", kind);
     trio.run_until("the fence", |t| took(t, "fencing"));
@@ -54,7 +57,7 @@ fn until_asked(trio: &mut Trio, kind: SwitchKind) -> Duration {
 }
 
 #[test]
-fn a_device_that_cuts_off_the_host_of_whoever_is_silent_opens_the_other_plane_before_its_lease_ends()
+fn cutting_off_silent_host_opens_target_before_lease_expires()
  {
     for keep in [false, true] {
         let (mut trio, _silent, mut west) = with_device(Mode::Ask, keep);
@@ -77,7 +80,7 @@ fn a_device_that_cuts_off_the_host_of_whoever_is_silent_opens_the_other_plane_be
 }
 
 #[test]
-fn nobody_is_cut_off_who_has_said_that_it_has_stopped() {
+fn holder_that_confirmed_stop_is_not_cut_off() {
     let (mut trio, mut east, mut west) = with_device(Mode::Ask, true);
     go(&mut trio, "west", SwitchKind::Forced);
     until(&mut trio, &mut [&mut east, &mut west], "verified");
@@ -85,12 +88,13 @@ fn nobody_is_cut_off_who_has_said_that_it_has_stopped() {
     assert_eq!(asked(&trio), 0);
 }
 
-/// What a person has planned has time: whoever is only slow is not cut off for it. Where no time ends the fence, it is in the end.
+/// A planned switchover is not urgent, so a merely slow holder is not cut off. The device is only
+/// used in the end if leases never expire.
 #[test]
-fn for_a_planned_switch_a_device_is_asked_when_every_lease_has_ended_and_no_sooner() {
+fn planned_switch_uses_device_only_after_lease_time() {
     let (mut trio, _silent, mut west) = with_device(Mode::Ask, true);
     let after = until_asked(&mut trio, SwitchKind::Planned);
-    // What the test sees is as old as the last step of its clock.
+    // Allow for the granularity of the test's clock steps.
     assert!(after + ms(50) >= terms().wait() && after < terms().wait() + ms(600), "{after:?}");
     trio.answer_device(Ok(""));
     until(&mut trio, &mut [&mut west], "verified");
@@ -101,9 +105,10 @@ fn for_a_planned_switch_a_device_is_asked_when_every_lease_has_ended_and_no_soon
     assert_eq!(asked(&trio), 0, "the lease has ended by itself");
 }
 
-/// Somebody has copied an agent's file. Who believes it would cut off the plane that is to act.
+/// An agent's file was copied, so it claims the wrong host. Trusting it could cut off the target
+/// plane.
 #[test]
-fn a_host_on_which_an_agent_of_the_target_runs_is_not_cut_off_and_people_are_told() {
+fn host_with_target_agent_is_not_cut_off_and_alarms() {
     let (mut trio, _silent, _west) = with_device(Mode::Ask, true);
     let copied = Agent::new("agent-copied", 9, "west");
     assert!(copied.register_on(&mut trio, HostName::new("host-1").expect("a good name")));
@@ -133,7 +138,7 @@ fn no_host_is_cut_off_while_the_target_is_down() {
 }
 
 #[test]
-fn a_device_that_fails_is_an_alarm_and_is_asked_again_ever_more_slowly() {
+fn failing_device_raises_alarm_and_is_retried_with_backoff() {
     let (mut trio, _silent, mut west) = with_device(Mode::Ask, true);
     until_asked(&mut trio, SwitchKind::Forced);
     let mut pauses = Vec::new();
@@ -163,7 +168,7 @@ fn a_device_that_fails_is_an_alarm_and_is_asked_again_ever_more_slowly() {
 }
 
 #[test]
-fn so_many_hosts_are_cut_off_at_once_and_one_more_waits() {
+fn device_requests_beyond_concurrency_limit_wait() {
     let host = |n: usize| HostName::new(&format!("host-{n}")).expect("a good name");
     let mut cluster = exclusive(Mode::Ask, Terms { keep: true, ..terms() });
     let hosts = (0..=limits::DEVICES_AT_ONCE).map(host).collect();
@@ -185,7 +190,7 @@ fn so_many_hosts_are_cut_off_at_once_and_one_more_waits() {
 }
 
 #[test]
-fn an_answer_after_the_deadline_counts_for_nothing() {
+fn device_response_after_deadline_does_not_count() {
     let (mut trio, _silent, mut west) = with_device(Mode::Ask, true);
     until_asked(&mut trio, SwitchKind::Forced);
     trio.run(TIMEOUT + ms(100));
@@ -194,7 +199,7 @@ fn an_answer_after_the_deadline_counts_for_nothing() {
     assert_eq!(trio.last_state(), "fencing");
     let said = record(&trio).fencing.pop().expect("it failed").said;
     assert!(said.contains("after its deadline"), "{said}");
-    // One that never comes is given up, and asked for again.
+    // A request without a response is abandoned and repeated.
     trio.run_until("another request", |t| asked(t) > 0);
     let first = trio.devices_asked.remove(0);
     trio.run_until("a third request", |t| asked(t) > 0);
@@ -208,13 +213,13 @@ fn an_answer_after_the_deadline_counts_for_nothing() {
 }
 
 #[test]
-fn what_a_leader_asked_before_it_was_deposed_counts_for_nothing() {
+fn device_response_to_deposed_leader_does_not_count() {
     let (mut trio, _silent, mut west) = with_device(Mode::Ask, true);
     until_asked(&mut trio, SwitchKind::Forced);
     let first = trio.leader().expect("a leader");
     let old = trio.devices_asked.remove(0);
     assert_eq!(old.0, first);
-    // It stands still, and others lead.
+    // Make the leader step down, so that another member takes over.
     trio.inputs.push_back((first, Input::Stopping));
     trio.run_until("another leader", |t| t.leader().is_some_and(|leader| leader != first));
     trio.run_until("its request", |t| asked(t) > 0);
@@ -228,7 +233,7 @@ fn what_a_leader_asked_before_it_was_deposed_counts_for_nothing() {
 }
 
 #[test]
-fn two_people_say_that_a_plane_is_fenced_and_one_does_not() {
+fn certifying_fence_requires_two_operators() {
     let (mut trio, _silent, mut west) = with_agents(Mode::Ask, Terms { keep: true, ..terms() });
     go(&mut trio, "west", SwitchKind::Forced);
     trio.run_until("the fence", |t| took(t, "fencing"));
@@ -277,7 +282,7 @@ fn two_people_say_that_a_plane_is_fenced_and_one_does_not() {
 }
 
 #[test]
-fn what_one_person_certifies_is_void_when_the_fence_has_ended() {
+fn pending_certification_is_void_once_fence_ends() {
     let (mut trio, mut east, mut west) = with_agents(Mode::Ask, Terms { keep: true, ..terms() });
     go(&mut trio, "west", SwitchKind::Forced);
     trio.run_until("the fence", |t| took(t, "fencing"));
@@ -293,9 +298,9 @@ fn what_one_person_certifies_is_void_when_the_fence_has_ended() {
     assert_eq!(trio.view(1).ask(ask).expect("it is kept").state, "over");
 }
 
-/// A fence that stands is taken over by the next switchover without an entry of its own.
+/// The next switchover adopts an existing fence without a log entry of its own.
 #[test]
-fn a_fence_that_another_switchover_takes_over_has_its_device_asked_again() {
+fn device_is_called_again_for_adopted_fence() {
     let (mut trio, _silent, mut west) = with_device(Mode::Ask, true);
     until_asked(&mut trio, SwitchKind::Forced);
     trio.answer_device(Err("no answer"));
@@ -306,9 +311,9 @@ fn a_fence_that_another_switchover_takes_over_has_its_device_asked_again() {
     until(&mut trio, &mut [&mut west], "verified");
 }
 
-/// On the way back, too, when no time would end it; and people are told meanwhile.
+/// Undoing also uses the device if leases never expire, and raises an alarm meanwhile.
 #[test]
-fn a_way_back_that_no_time_would_open_has_the_device_asked() {
+fn undo_uses_device_if_leases_never_expire() {
     let (mut trio, _silent, _west) = with_device(Mode::Ask, true);
     go(&mut trio, "west", SwitchKind::Planned);
     trio.run_until("the fence", |t| took(t, "fencing"));
@@ -325,7 +330,7 @@ fn a_way_back_that_no_time_would_open_has_the_device_asked() {
 }
 
 #[test]
-fn the_name_of_a_group_that_was_taken_out_is_free_when_two_people_say_that_its_lost_host_is_off() {
+fn removed_groups_name_is_freed_after_fence_is_certified() {
     let (mut trio, _lost, _west) = with_agents(Mode::Ask, Terms { keep: true, ..terms() });
     let mut without = exclusive(Mode::Ask, terms());
     without.groups.remove(&group("shop"));

@@ -1,10 +1,10 @@
-//! What a quorum is asked for the sake of renewals.
+//! Tests of the ReadIndex rounds that lease renewals need.
 
 use super::*;
 
-/// Renewals that come while a round is under way are all granted by the next one.
+/// Renewals that arrive while a round is in flight are all granted by the next one.
 #[test]
-fn one_round_serves_all_renewals_that_wait() {
+fn one_read_round_serves_all_waiting_renewals() {
     let (mut trio, mut east, _) = with_agents(Mode::Ask, terms());
     let epoch = trio.view(1).ledger.tenure(&group("shop")).expect("it is exclusive").last();
     for leads in [true, false] {

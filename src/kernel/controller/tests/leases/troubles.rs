@@ -1,10 +1,11 @@
-//! What people are told of agents that are not well, are silent, or never said that they had stopped.
+//! Tests of the alarms and status for agents that are unhealthy or silent, or never confirmed their
+//! stop.
 
 use super::*;
 use crate::kernel::lease::Unwell;
 use crate::kernel::ledger::AlarmKind;
 
-/// What the alarms of agents that stand say.
+/// Returns the texts of the open agent alarms.
 fn alarms(trio: &Trio) -> Vec<String> {
     let view = trio.view(1);
     let open = view.ledger.alarms_kept().open.values();
@@ -16,7 +17,7 @@ fn because(trio: &Trio) -> String {
     trio.view(1).status(trio.now).groups[0].because.clone()
 }
 
-/// They go on for so long.
+/// Runs the agents for this many seconds.
 fn live(trio: &mut Trio, agents: &mut [&mut Agent], seconds: u64) {
     for _ in 0..2 * seconds {
         trio.run(ms(500));
@@ -26,7 +27,8 @@ fn live(trio: &mut Trio, agents: &mut [&mut Agent], seconds: u64) {
     }
 }
 
-/// What a member is asked by who stands by: the agent of the test asks only for what it may have.
+/// Sends a renewal for a standby agent, as a real one would. The simulated agent only renews while
+/// its plane is active.
 fn stands_by(trio: &mut Trio, agent: &Agent) {
     let renewal = Renewal {
         holder: agent.holder.clone(),
@@ -51,7 +53,7 @@ fn says(trio: &mut Trio, agent: &Agent, stopped: bool) {
 }
 
 #[test]
-fn a_service_that_its_agent_has_stopped_is_not_said_to_act_and_is_an_alarm() {
+fn service_stopped_by_agent_shows_as_inactive_and_alarms() {
     let (mut trio, mut east, west) = with_agents(Mode::Ask, terms());
     assert_eq!(because(&trio), "the active plane is healthy");
     says(&mut trio, &east, false);
@@ -71,13 +73,14 @@ fn a_service_that_its_agent_has_stopped_is_not_said_to_act_and_is_an_alarm() {
     assert!(lease(&trio).words().contains("0 of agent-e running"));
     assert_eq!(lease(&trio).holders[0].trouble.as_deref(), Some("stopped"));
     trio.run_until("an alarm", |t| alarms(t).iter().any(|text| text.contains("has stopped shop")));
-    // It asks for nothing any more, and is not called silent for that; who stands by is heard.
+    // The stopped agent sends no more renewals, but is not reported as silent. The standby agent
+    // stays in contact.
     for _ in 0..10 {
         trio.run(secs(4));
         stands_by(&mut trio, &west);
     }
     assert_eq!(alarms(&trio).len(), 1, "{:?}", alarms(&trio));
-    // At another epoch it is well.
+    // The alarm ends with the next epoch.
     east.hold.leave();
     east.turn(&mut trio, 2);
     go(&mut trio, "west", SwitchKind::Planned);
@@ -85,7 +88,7 @@ fn a_service_that_its_agent_has_stopped_is_not_said_to_act_and_is_an_alarm() {
 }
 
 #[test]
-fn of_an_agent_that_dies_people_are_told_before_a_switch_and_after_it_until_it_is_there_again() {
+fn dead_agent_is_reported_until_it_returns_or_is_removed() {
     for removed in [false, true] {
         let (mut trio, mut east, mut west) = with_agents(Mode::Ask, terms());
         live(&mut trio, &mut [&mut east, &mut west], 10);
@@ -101,7 +104,7 @@ fn of_an_agent_that_dies_people_are_told_before_a_switch_and_after_it_until_it_i
             }
         };
         assert_eq!(plan(&mut trio).warnings, Vec::<String>::new());
-        // The east's agent is killed, and its service runs on.
+        // East's agent is killed, while its service keeps running.
         for _ in 0..5 {
             trio.run(secs(4));
             stands_by(&mut trio, &west);
@@ -142,28 +145,29 @@ fn of_an_agent_that_dies_people_are_told_before_a_switch_and_after_it_until_it_i
 }
 
 #[test]
-fn nobody_takes_the_name_of_an_agent_that_lives_elsewhere() {
+fn name_of_running_agent_cannot_be_taken() {
     let (mut trio, mut east, mut west) = with_agents(Mode::Ask, terms());
     live(&mut trio, &mut [&mut east, &mut west], 6);
     let host = |name: &str| HostName::new(name).expect("a good name");
     let copied = Agent::new("agent-e", 9, "west");
     let moved = Agent::new("agent-e", 10, "east");
-    // At another member than the one that it asks, too.
+    // Every member refuses, not only the one at which the agent renews.
     for member in [1, 2, 3] {
         assert!(!copied.register_at(&mut trio, (member, host("host-1"))), "{member}");
         assert!(!moved.register_at(&mut trio, (member, host("host-9"))), "{member}");
     }
     live(&mut trio, &mut [&mut east, &mut west], 6);
     assert!(east.acts(trio.now));
-    // Nor one that is started beside it, without its disk.
+    // A second agent on the same host, without the first one's disk, is refused too.
     let beside = Agent::new("agent-e", 11, "east");
     assert!(!beside.register(&mut trio, 1));
-    // When it has been silent for a while another host may take its place; what it had started may run on.
+    // After a period of silence another host may take over the name. The old service may still be
+    // running.
     trio.run(secs(13));
     assert!(moved.register_at(&mut trio, (3, host("host-9"))));
     let left = trio.view(3).ledger.unreturned().clone();
     assert!(left.contains_key(&host("host-1")), "{left:?}");
-    // A person who says that it is gone does not take the seat of the one that came.
+    // The first removal only clears the old agent's record and leaves the new one registered.
     let name = east.holder.name.clone();
     for (removed, seats) in [(false, 1), (true, 0)] {
         let reply =
@@ -181,7 +185,7 @@ fn nobody_takes_the_name_of_an_agent_that_lives_elsewhere() {
 }
 
 #[test]
-fn so_many_holders_are_remembered_and_no_more() {
+fn number_of_tracked_holders_is_bounded() {
     let (mut trio, ..) = with_agents(Mode::Ask, terms());
     let node = trio.nodes.values_mut().next().expect("a node");
     let holder = |n: usize| Holder {

@@ -1,9 +1,9 @@
-//! How long nobody acts: until the end of a lease, and hardly longer.
+//! Tests of the time for which no plane runs a group: until the lease expires, and hardly longer.
 
 use super::*;
 use crate::kernel::switchover::State;
 
-/// The shortest times that a cluster file may have.
+/// Returns a cluster with the shortest timers that a cluster file allows.
 fn fast(terms: Terms) -> Cluster {
     let mut cluster = exclusive(Mode::Auto, terms);
     let timing = &mut cluster.timing;
@@ -16,10 +16,10 @@ fn fast(terms: Terms) -> Cluster {
     cluster
 }
 
-/// Questions about the target close and are asked anew while the source is waited for: wherever among them the wait ends, the
-/// target is opened within 100 ms.
+/// Confirmation rounds for the target close and reopen during the wait for the source. Wherever in
+/// that cycle the wait ends, the target is opened within 100 ms.
 #[test]
-fn a_leader_that_dies_during_a_wait_delays_the_other_plane_by_nothing_that_is_seen() {
+fn leader_death_during_lease_wait_adds_no_noticeable_delay() {
     let terms = Terms { lease: secs(3), stop: ms(150), margin: ms(50), renew: ms(100), ..terms() };
     for step in 0..8 {
         let (mut trio, mut east, mut west) = with_agents_of(fast(terms), terms);
@@ -43,9 +43,10 @@ fn a_leader_that_dies_during_a_wait_delays_the_other_plane_by_nothing_that_is_se
     }
 }
 
-/// A switchover is stuck, and the next one to the same plane goes back: that ends the one, and not what it left.
+/// A switchover is stuck, and the next one to the same plane is undone. That ends the stuck one,
+/// but users remain on a plane that may not run the group.
 #[test]
-fn users_who_are_left_where_nobody_may_act_are_told_of() {
+fn users_routed_to_inactive_plane_raise_alarm() {
     let (mut trio, mut east, mut west) = with_agents(Mode::Ask, terms());
     west.able = false;
     go(&mut trio, "west", SwitchKind::Planned);
@@ -61,9 +62,10 @@ fn users_who_are_left_where_nobody_may_act_are_told_of() {
     });
 }
 
-/// The target may be well again, and whoever is waited for on the way back is the same.
+/// Forcing is allowed because the target may have recovered, and the same holders must be waited
+/// for either way.
 #[test]
-fn a_way_back_that_waits_for_holders_gives_way_to_force_alone() {
+fn undo_waiting_for_holders_yields_only_to_forced_switch() {
     let kept = Terms { keep: true, ..terms() };
     let (mut trio, mut east, mut west) = with_agents(Mode::Ask, kept);
     go(&mut trio, "west", SwitchKind::Planned);

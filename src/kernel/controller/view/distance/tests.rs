@@ -1,18 +1,19 @@
-//! Which round trips are shown, and which timers are warned of.
+//! Tests of the reported round trips and the warnings about short timers.
 
 use std::sync::Arc;
 
 use super::*;
 use crate::kernel::controller::tests::fixture::*;
 
-/// The controllers are 1 at east, 2 at west and 3 at third. Only east is far.
+/// Returns the round trips when only east is far, by `ms`. The controllers are 1 at east, 2 at west
+/// and 3 at third.
 fn east_at(config: &Cluster, ms: u64) -> Vec<SiteRoundTrip> {
     let row = |to: [(u64, u64); 2]| to.into_iter().map(|(id, ms)| (MemberId(id), ms)).collect();
     let table = [(MemberId(2), row([(1, ms), (3, 1)])), (MemberId(1), row([(2, ms - 1), (3, ms)]))];
     between_sites(config, &table.into_iter().collect())
 }
 
-/// An exclusive group with the default timers.
+/// Returns a cluster with an exclusive group and the default timers.
 fn defaults() -> Cluster {
     let mut config = exclusive();
     let timing = &mut config.timing;
@@ -47,7 +48,7 @@ fn each_pair_of_sites_is_shown_once() {
 }
 
 #[test]
-fn the_default_timers_suit_300_ms_but_not_every_distance() {
+fn default_timers_suit_300_ms_but_not_600_ms() {
     assert_eq!(warnings(&defaults(), 320), Vec::<String>::new());
     let far = warnings(&defaults(), 600);
     let expected = "timing.election_min = \"500ms\" is too short for the round trip of 600 ms between east and west: elections \
@@ -56,7 +57,7 @@ fn the_default_timers_suit_300_ms_but_not_every_distance() {
 }
 
 #[test]
-fn each_short_timer_is_named_only_where_sites_are_far() {
+fn short_timer_is_reported_only_if_sites_are_far() {
     type Shorten = fn(&mut Cluster);
     let cases: [(&str, Shorten); 9] = [
         ("timing.election_min", |it| it.timing.election_min = MS * 150),

@@ -1,4 +1,4 @@
-//! Makes the overview. Every group is ranked, and only those on the page are rendered.
+//! Builds the overview. Every group is ranked, but only those on the page are rendered.
 
 use std::cmp::Reverse;
 
@@ -16,12 +16,12 @@ use crate::kernel::ledger::{
 };
 use crate::kernel::switchover::{State, Switchover};
 
-/// From the worst to the best.
+/// All verdicts, from worst to best.
 const VERDICTS: [Verdict; 5] =
     [Verdict::Down, Verdict::Degraded, Verdict::Partial, Verdict::NoData, Verdict::Up];
 
 impl View {
-    /// `GET /v1/overview`, as of `now` on this node's clock.
+    /// Serves `GET /v1/overview`, as of `now` on this node's clock.
     pub fn overview(&self, now: Moment, page: &GroupPage) -> Overview {
         let status = self.summary(now);
         let mut overview = Overview {
@@ -64,7 +64,7 @@ impl View {
     }
 }
 
-/// A configured view at one moment.
+/// The inputs for building an overview: a configured view at one moment.
 struct Survey<'a> {
     view: &'a View,
     config: &'a Cluster,
@@ -97,7 +97,7 @@ impl Survey<'_> {
             let expires = WallTime(expires / 1_000 * 1_000);
             Some(OpenAsk { ask: status, expires, group: self.row(&ask.group)? })
         };
-        // Requests of proposers take only the places that others leave.
+        // Requests of proposers are listed only if the others leave room.
         let (others, proposed): (Vec<_>, Vec<_>) = open().partition(|ask| ask.proposer().is_none());
         others
             .into_iter()
@@ -127,7 +127,7 @@ impl Survey<'_> {
         open.chain(recent).take(limits::OVERVIEW_SWITCHOVERS).map(|s| self.view.record(s)).collect()
     }
 
-    /// Whether it is the last one of its group.
+    /// Returns whether this is the last switchover of its group.
     fn is_current(&self, switchover: &Switchover) -> bool {
         let state = self.view.ledger.groups().get(&switchover.group);
         state.is_some_and(|state| state.switchover == Some(switchover.id))
@@ -167,8 +167,9 @@ impl Survey<'_> {
         in_order.take(limits::OVERVIEW_GROUPS).filter_map(|Reverse((_, it))| self.row(it)).collect()
     }
 
-    /// Whether something is wrong that has no other place in the overview. In a large cluster only the alarm tells: the overview
-    /// is made several times a second.
+    /// Returns whether the group has a readiness fault that the overview does not show elsewhere.
+    /// In a large cluster only the alarm is consulted, because the overview is built several times
+    /// a second.
     fn is_not_ready(&self, name: &GroupName) -> bool {
         let ledger = &self.view.ledger;
         if ledger.groups().len() > limits::GROUPS_INSPECTED {
@@ -177,7 +178,7 @@ impl Survey<'_> {
         self.inspector.as_ref().is_some_and(|it| !it.faults(name).is_empty())
     }
 
-    /// Whether a group is unhealthy on its active plane, and on its standby plane.
+    /// Returns whether a group is unhealthy on its active plane, and whether on its standby plane.
     fn trouble(&self, name: &GroupName) -> Option<(bool, bool)> {
         let ledger = &self.view.ledger;
         let active = self.config.plane_index(&ledger.routes().get(name)?.plane)?;
@@ -199,7 +200,7 @@ impl Survey<'_> {
         Some(self.config.groups.get(group)?.services.iter().filter(critical))
     }
 
-    /// Lower ranks come first.
+    /// Returns the group's rank by need for attention. Lower ranks come first.
     fn rank(&self, name: &GroupName, state: &GroupState, unhealthy: bool, exposed: bool) -> u8 {
         let ledger = &self.view.ledger;
         let last = state.switchover.and_then(|id| ledger.switchovers().get(&id));

@@ -1,4 +1,4 @@
-//! Records of switchovers, for people and the API.
+//! Renders the records of switchovers for the API.
 
 use crate::kernel::controller::compare::advice;
 use crate::kernel::controller::view::guards::guard_words;
@@ -15,12 +15,12 @@ use crate::kernel::switchover::Delay;
 use crate::kernel::switchover::{Hook, HookNote, State, Switchover};
 
 impl View {
-    /// The switchovers that the ledger still holds, newest first.
+    /// Returns the switchovers that the ledger retains, newest first.
     pub fn switchovers(&self) -> impl Iterator<Item = SwitchoverRecord> {
         self.ledger.switchovers().values().rev().map(|s| self.record(s))
     }
 
-    /// One of them.
+    /// Returns one switchover, or `None` if `id` is malformed or unknown.
     pub fn switchover(&self, id: &str) -> Option<SwitchoverRecord> {
         let id: SwitchoverId = id.parse().ok()?;
         self.ledger.switchovers().get(&id).map(|s| self.record(s))
