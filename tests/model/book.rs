@@ -1,4 +1,6 @@
-//! The log: real ledgers, folded from real commands by [`Ledger::apply`]. Two that say the same of the group are taken for one.
+//! The model's replicated log. It consists of real ledgers, built from real commands by
+//! [`Ledger::apply`]. Ledgers that agree on the group's lease state are treated as one, called a
+//! page.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,22 +18,21 @@ use biplane::kernel::switchover::{Event, Kind, State as Saga};
 
 use super::shelf::{Known, Shelf};
 
-/// The processes that hold leases.
+/// The lease-holding processes of the model.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) enum Who {
-    /// On the first plane.
+    /// The first process on the first plane.
     East,
-    /// On the first plane, started after the first process there had ended.
+    /// The second process on the first plane, started after the first one has ended.
     EastAgain,
-    /// On the other plane.
+    /// The process on the second plane.
     West,
 }
 
 impl Who {
-    /// All of them.
     pub(crate) const ALL: [Self; 3] = [Self::East, Self::EastAgain, Self::West];
 
-    /// Its plane: 0 or 1.
+    /// Returns the index of the process's plane.
     pub(crate) const fn plane(self) -> usize {
         match self {
             Self::East | Self::EastAgain => 0,
@@ -39,37 +40,38 @@ impl Who {
         }
     }
 
-    /// As the kernel knows it.
+    /// Returns the process's identity in the kernel.
     pub(crate) fn holder(self) -> Holder {
         let name = HolderName::new(["agent-e", "agent-w"][self.plane()]).expect("a good name");
         Holder { name, run: Run(self as u128 + 1) }
     }
 }
 
-/// What the log can say.
+/// The kinds of entry in the model's log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Said {
-    /// A process takes its seat.
+    /// A process registers as a holder.
     Register(Who),
-    /// A process has stopped, for the fence of this entry.
+    /// A process reports that it has stopped for the fence at this log index.
     Return(Who, u8),
-    /// A switchover to the plane that may not act begins, and fences.
+    /// A switchover to the inactive plane starts, and fences the active one.
     Fence,
-    /// The target may act.
+    /// The target plane is activated, with a proof for the fence at this log index.
     Activate(u8, Proof),
-    /// The plane that was fenced may act again.
+    /// The switchover is undone and the fenced plane is activated again, with a proof for the fence
+    /// at this log index.
     WayBack(u8, Proof),
 }
 
-/// What a ledger says of the group: all that the rules of leases go by.
+/// The part of a ledger that the lease rules depend on.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Page {
-    /// Of the last entry.
+    /// The index of the last applied entry.
     pub(crate) index: u64,
-    /// The lease.
+    /// The group's lease state.
     pub(crate) tenure: GroupLease,
     route: (PlaneName, Epoch),
-    /// The last switchover.
+    /// The latest switchover: its id, state, epoch and target plane.
     pub(crate) saga: Option<(SwitchoverId, Saga, Option<Epoch>, PlaneName)>,
 }
 
@@ -87,24 +89,24 @@ impl Page {
         }
     }
 
-    /// The plane that may act, and the counter of its epoch.
+    /// Returns the active plane and the counter of its epoch.
     pub(crate) fn active(&self) -> Option<(usize, u8)> {
         self.tenure.active().map(|(plane, epoch)| (place(plane), small(epoch.counter)))
     }
 
-    /// The fence that stands: its entry, its plane, its epoch.
+    /// Returns the log index, plane and epoch of the pending fence.
     pub(crate) fn fence(&self) -> Option<(u8, usize, u8)> {
         let fence = self.tenure.fence_standing()?;
         Some((small(fence.index), place(&fence.plane), small(fence.epoch.counter)))
     }
 }
 
-/// The group's name.
+/// Returns the name of the model's only group.
 pub(crate) fn group() -> GroupName {
     GroupName::new("shop").expect("a good name")
 }
 
-/// The plane at this place.
+/// Returns the name of the plane with this index.
 pub(crate) fn plane(place: usize) -> PlaneName {
     PlaneName::new(["east", "west"][place]).expect("a good name")
 }
@@ -113,27 +115,28 @@ fn place(name: &PlaneName) -> usize {
     usize::from(*name == plane(1))
 }
 
-/// The counters and indices of a bounded model fit a byte.
+/// Narrows a counter or index. In a bounded model, they all fit in a byte.
 pub(crate) fn small(number: u64) -> u8 {
     u8::try_from(number).expect("a bounded model counts no further")
 }
 
-/// The epoch of this counter.
+/// Returns the epoch with this counter in generation 1.
 pub(crate) const fn epoch(counter: u8) -> Epoch {
     Epoch { generation: 1, counter: counter as u64 }
 }
 
-/// Every ledger that a log of the model leads to.
+/// Interns every ledger state that the model reaches, and caches the transitions between them.
 #[derive(Debug)]
 pub(crate) struct Book {
     pages: Shelf<Page>,
-    /// Of each page one ledger that says it.
+    /// One representative ledger for each page.
     ledgers: Known<u32, &'static Ledger>,
     known: Known<(u32, Said), u32>,
 }
 
 impl Book {
-    /// The page before the model begins: all is up, the first plane may act, and a process is registered on each.
+    /// Returns the cache and the number of the initial page: all services are up, the first plane
+    /// is active, and a process is registered on each plane.
     pub(crate) fn new(terms: Terms) -> (Self, u32) {
         let book = Self { pages: Shelf::new(), ledgers: Known::new(), known: Known::new() };
         let mut ledger = Ledger::default();
@@ -153,24 +156,25 @@ impl Book {
         (book, first)
     }
 
-    /// The page of this number.
+    /// Returns the page with this number.
     pub(crate) fn page(&self, number: u32) -> Arc<Page> {
         self.pages.get(number)
     }
 
-    /// How many there are.
+    /// Returns the number of distinct pages.
     pub(crate) fn len(&self) -> usize {
         self.pages.len()
     }
 
     fn keep(&self, ledger: Ledger) -> u32 {
         let number = self.pages.put(Page::of(&ledger));
-        // Kept to the end of the run.
+        // Leaked on purpose, because the ledger is needed until the end of the run.
         self.ledgers.get(number, || Box::leak(Box::new(ledger)));
         number
     }
 
-    /// The page after one more entry; 0 if that changes nothing but the index: such an entry is left out.
+    /// Returns the page after one more entry, or 0 if the entry changes only the index. The model
+    /// leaves such entries out.
     pub(crate) fn after(&self, page: u32, said: Said) -> u32 {
         self.known.get((page, said), || {
             let before = self.page(page);
@@ -189,7 +193,7 @@ fn log(ledger: &mut Ledger, commands: Vec<Command>) {
     ledger.apply(ledger.index() + 1, 1, &envelope.encode());
 }
 
-/// Requests of one entry: none comes twice along a log.
+/// Returns the request key for an entry. No key may occur twice in one log.
 const fn key(counter: u64) -> RequestKey {
     RequestKey::new(MemberId(1), Incarnation(1), counter)
 }
@@ -215,7 +219,7 @@ fn commands(page: &Page, said: Said) -> Vec<Command> {
         verification: None,
     };
     let last = || page.saga.as_ref().map_or(SwitchoverId { index: 0, nth: 0 }, |last| last.0);
-    // No other key of an entry is as large.
+    // The offset keeps this key distinct from those of the initial entries.
     let request = key(1_000 + next);
     match said {
         Said::Register(who) => vec![register(who, 1_000 + next)],
@@ -257,7 +261,7 @@ fn commands(page: &Page, said: Said) -> Vec<Command> {
     }
 }
 
-/// The example's cluster, its group exclusive under these terms.
+/// Returns the example cluster, with its group made exclusive under these lease terms.
 fn cluster(terms: Terms) -> biplane::kernel::ledger::Cluster {
     let text = include_str!("../../config/cluster.toml");
     let mut cluster = parse_cluster("cluster.toml", text).expect("the example is sound").cluster;

@@ -1,13 +1,13 @@
-//! What must never be, and what must have been.
+//! The model's properties: the safety invariants, and the situations that a run must reach.
 
 use stateright::{Model, Property};
 
 use super::moves::{Leases, Move, Seen};
 use super::state::State;
 
-/// No two planes act at once.
+/// The name of the invariant that at most one plane is active.
 pub(crate) const ONE_ACTS: &str = "no two planes act at once";
-/// Nobody acts past a fence that is done.
+/// The name of the invariant that no holder acts after its fence has completed.
 pub(crate) const FENCED_IS_OVER: &str = "nobody acts at an epoch that was fenced";
 
 impl Model for Leases {
@@ -58,12 +58,13 @@ impl Model for Leases {
 }
 
 impl Leases {
-    /// At this instant, each by its own clock.
+    /// Checks that at most one holder may act at this instant, each judged by its own clock.
     fn one_acts(&self, state: &State) -> bool {
         state.holds.iter().any(|hold| self.desk.stand(*hold).may_act.is_none())
     }
 
-    /// Whoever may act does so at an epoch of which no fence is done: it is the newest, or its fence stands.
+    /// Checks that no holder acts at an epoch whose fence has completed. Its epoch must be the
+    /// newest, or its fence must still be pending.
     fn fenced_is_over(&self, state: &State) -> bool {
         let standing = self.book.page(state.last()).fence().map(|(entry, ..)| entry);
         let over = |epoch: u8| {

@@ -1,4 +1,5 @@
-//! Holders and notes: the kernel's own [`HeldLease`] and [`FenceTimes`], asked on a clock that always shows [`NOW`].
+//! Runs the kernel's real [`HeldLease`] (a holder) and [`FenceTimes`] (a member's "notes" of when
+//! it saw each fence) on a clock that always shows [`NOW`], and caches their transitions.
 
 use std::time::Duration;
 
@@ -10,37 +11,40 @@ use biplane::kernel::lease::{
 use super::book::{Who, epoch, group, plane, small};
 use super::shelf::{Known, NOW, Shelf, older};
 
-/// What can happen to a holder. Each is followed by what it orders at once.
+/// An event at a holder. The actions that the holder orders in response happen immediately.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Happens {
-    /// It sends a renewal at this epoch.
+    /// The holder sends a renewal at this epoch.
     Renews(u8),
-    /// It hears that its renewal of this number, at this epoch, or another process's, was granted.
+    /// The holder receives a grant for a renewal, given by process, sequence number and epoch. It
+    /// may be another process's renewal.
     Granted(Who, u8, u8),
-    /// It hears of a fence: the epoch, the entry.
+    /// The holder learns of a fence, given by epoch and log index.
     Fenced(u8, u8),
-    /// It hears that no fence of its plane stands.
+    /// The holder learns that its plane has no pending fence.
     Told,
-    /// Nothing of it runs any more.
+    /// The holder's service has stopped.
     Stopped,
-    /// Time passes, in tenths of a tick of its clock.
+    /// Time passes, in tenths of a tick of the holder's clock.
     Passes(u8),
 }
 
-/// What the model asks of a holder.
+/// The facts about a holder that the model needs.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Stand {
-    /// The epoch at which it may still act: it acts or is being stopped, and has not come to its end.
+    /// The epoch at which the service may still run: it is starting, active or stopping, and its
+    /// lease has not ended.
     pub(crate) may_act: Option<u8>,
-    /// Whether it is being stopped.
+    /// Whether the service is being stopped.
     pub(crate) stopping: bool,
-    /// The fence that it answers, when nothing of it runs.
+    /// The log index of the fence that the holder acknowledges, once its service has stopped.
     pub(crate) answers: Option<u8>,
-    /// What it never holds again.
+    /// The highest fenced epoch. The holder never again holds a lease up to this epoch.
     pub(crate) fenced: u8,
 }
 
-/// All holders and notes that were met.
+/// Interns every holder state and fence-time state that the model reaches, and caches the
+/// transitions between them.
 #[derive(Debug)]
 pub(crate) struct Desk {
     terms: Terms,
@@ -51,39 +55,38 @@ pub(crate) struct Desk {
     noted: Known<(u32, Noted), u32>,
 }
 
-/// What happens to the notes of a member.
+/// An event that changes a member's fence times.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Noted {
-    /// It appended a fence, as the leader.
+    /// The member appended a fence as the leader.
     Appended,
-    /// It applied an entry, and the page is of this number: the fence that stands and the seats that are waited for are noted,
-    /// what nobody waits for is forgotten.
+    /// The member applied an entry that leads to this page. It records the pending fence and the
+    /// awaited holders, and forgets the rest.
     Applied(u32),
-    /// Time passes, in tenths of a tick of its clock.
+    /// Time passes, in tenths of a tick of the member's clock.
     Passes(u8),
 }
 
-/// Tenths of a tick as a span.
+/// Converts tenths of a tick to a duration.
 const fn tenths(count: u8) -> Duration {
     Duration::from_millis(100 * count as u64)
 }
 
 impl Desk {
-    /// Nobody was met yet.
     pub(crate) fn new(terms: Terms) -> Self {
         let (holds, notes) = (Shelf::new(), Shelf::new());
         let (stands, happened, noted) = (Known::new(), Known::new(), Known::new());
         Self { terms, holds, stands, happened, notes, noted }
     }
 
-    /// A process that starts; its disk has it that nothing up to this epoch is held again.
+    /// Returns the state of a new process whose disk says that epochs up to `kept` are fenced.
     pub(crate) fn starts(&self, who: Who, kept: u8) -> u32 {
         let own = (who.holder(), group(), plane(who.plane()));
         let fenced = (kept > 0).then(|| epoch(kept));
         self.holds.put(HeldLease::new(own, self.terms, fenced))
     }
 
-    /// A renewal as its holder sent it.
+    /// Reconstructs a renewal as its holder sent it.
     pub(crate) fn renewal(&self, who: Who, seq: u8, at: u8) -> Renewal {
         let Terms { lease, keep, .. } = self.terms;
         let (group, plane) = (group(), plane(who.plane()));
@@ -98,7 +101,7 @@ impl Desk {
         }
     }
 
-    /// The holder afterwards.
+    /// Returns the holder's state after an event.
     pub(crate) fn then(&self, hold: u32, happens: Happens) -> u32 {
         self.happened.get((hold, happens), || {
             let mut hold = HeldLease::clone(&self.holds.get(hold));
@@ -110,7 +113,8 @@ impl Desk {
                 Happens::Fenced(at, entry) => hold.fence(epoch(at), entry.into()),
                 Happens::Told => hold.told(u64::MAX),
                 Happens::Stopped => hold.stopped(),
-                // Of a lease only whether it has ended counts.
+                // Clamp the age at one lease length, because beyond that it only matters that the
+                // lease has ended.
                 Happens::Passes(time) => hold = older(&hold, tenths(time), self.terms.lease),
             }
             turn(&mut hold);
@@ -118,7 +122,7 @@ impl Desk {
         })
     }
 
-    /// Where a holder stands.
+    /// Returns the facts about a holder's state.
     pub(crate) fn stand(&self, hold: u32) -> Stand {
         self.stands.get(hold, || {
             let hold = self.holds.get(hold);
@@ -130,7 +134,8 @@ impl Desk {
                 }
             };
             let still = hold.phase() == (Phase::Stopped {});
-            // Whoever has the right may act: what is checked is the more that may still run.
+            // Every holder with the right to act must count as `may_act`. The invariants are
+            // stricter, because they also count a service that is still stopping.
             assert!(
                 hold.right(NOW).is_none() || at.is_some(),
                 "a right outlasts its lease: {hold:?}"
@@ -144,12 +149,12 @@ impl Desk {
         })
     }
 
-    /// A member that has noted nothing.
+    /// Returns the state of a member without fence times.
     pub(crate) fn no_notes(&self) -> u32 {
         self.notes.put(FenceTimes::default())
     }
 
-    /// The notes afterwards.
+    /// Returns a member's fence times after an event.
     pub(crate) fn noted(&self, notes: u32, what: Noted, page: Option<&super::book::Page>) -> u32 {
         self.noted.get((notes, what), || {
             let mut notes = FenceTimes::clone(&self.notes.get(notes));
@@ -163,19 +168,20 @@ impl Desk {
         })
     }
 
-    /// Why nobody acts on the plane that is fenced, as far as these notes tell.
+    /// Returns the fence's log index and the proof that the fenced plane has stopped, if these
+    /// fence times provide one.
     pub(crate) fn proof(&self, notes: u32, tenure: &GroupLease) -> Option<(u8, Proof)> {
         let (fence, proof) = self.notes.get(notes).proof(&group(), tenure, NOW).ok()?;
         Some((small(fence), proof))
     }
 
-    /// How many holders and notes were met.
+    /// Returns the numbers of distinct holder states and fence-time states.
     pub(crate) fn len(&self) -> (usize, usize) {
         (self.holds.len(), self.notes.len())
     }
 }
 
-/// As the controller does on `Applied::Lease` and `Applied::Waits`.
+/// Updates the fence times as the controller does on `Applied::Lease` and `Applied::Waits`.
 fn apply(notes: &mut FenceTimes, tenure: &GroupLease, index: u64) {
     let fence = tenure.fence_standing().map(|fence| fence.index);
     let waits: Vec<u64> = tenure.buried().map(|(_, since)| since).chain(fence).collect();
@@ -185,8 +191,9 @@ fn apply(notes: &mut FenceTimes, tenure: &GroupLease, index: u64) {
     }
 }
 
-/// What a holder's agent does at once: start, begin to stop, and kill what runs at its end. That hooks take their time is a
-/// `Stopping` that lasts until `Stopped`; a start that takes time only acts later.
+/// Performs what an agent does immediately: start the service, begin to stop it, and kill it when
+/// the lease ends. A slow stop hook is modelled by `Stopping`, which lasts until `Stopped`. A slow
+/// start needs no model, because it only makes the service act later.
 fn turn(hold: &mut HeldLease) {
     loop {
         match hold.order(NOW) {

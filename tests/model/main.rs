@@ -1,14 +1,19 @@
-//! A bounded model check of leases: `cargo bench --bench model -- [SECONDS] [--quick] [--mutant M41|M42|M43]`.
+//! A bounded model check of leases: `cargo bench --bench model -- [SECONDS] [--quick] [--mutant
+//! M41|M42|M43]`.
 //!
-//! Every order of what can happen is tried, breadth first, within bounds: holders that renew, stop, answer fences and are
-//! started again; members that append, commit and apply, and take over from one another; read rounds; time that passes on clocks
-//! of two rates. Whatever was sent may arrive at any time, twice, or never.
+//! It explores every order of events breadth-first, within bounds. Holders renew, stop, acknowledge
+//! fences and restart. Members append, commit and apply entries, run read rounds, and take over
+//! leadership. Time passes on clocks with two different rates. Any message may arrive at any time,
+//! twice, or never.
 //!
-//! **The kernel's own** are the ledger and its fold of real commands (the table of the saga, the guards of fences and proofs, the
-//! epochs; `Ledger::apply`), the answer to a renewal (`lease::answer`), the holder (`lease::Hold`), and the notes and the proof
-//! of a leader (`lease::Notes`). **Modelled** are consensus (one log that grows in whole entries, how far each member has applied
-//! it, a read round in two steps), the network, the clocks, and of an agent when it asks its holder: here at once, and before
-//! it registers nothing of it runs. What the model leaves out stands in `docs/development/guarantees.md`.
+//! **Real kernel code** runs for the ledger (`Ledger::apply`: the switchover state machine, the
+//! checks of fences and proofs, the epochs), the response to a renewal (`lease::answer`), the
+//! holder (`HeldLease`), and the leader's fence times and proof (`FenceTimes`).
+//!
+//! **Modelled** are consensus (one log that grows by whole entries, each member's applied index, a
+//! read round in two steps), the network, the clocks and the agent. The agent follows its holder's
+//! orders immediately, and runs nothing before it registers. `docs/development/guarantees.md` lists
+//! what the model leaves out.
 
 #![allow(
     clippy::disallowed_types,
@@ -27,7 +32,7 @@ mod run;
 mod shelf;
 mod state;
 
-/// As the product: what the states take in memory is a part of the result.
+/// The product's allocator, because the memory that the states need is part of the result.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

@@ -1,5 +1,7 @@
-//! What the two members and their log do. An entry is committed as it is appended, but for a fence: of what is appended and not
-//! committed nothing else comes. A third member votes, and is never asked for anything else.
+//! The transitions of the two members and their log.
+//!
+//! Every entry except a fence is committed as it is appended, because uncommitted entries of other
+//! kinds have no effect. A third member votes, but has no other role.
 
 use biplane::kernel::lease::Proof;
 use biplane::kernel::switchover::State as Saga;
@@ -10,7 +12,8 @@ use super::moves::{Leases, Seen};
 use super::state::{Fenced, State};
 
 impl Leases {
-    /// Whether one more entry can be committed: nothing is appended before it, and nobody falls too far behind.
+    /// Returns whether another entry can be committed: no uncommitted entry precedes it, and no
+    /// member would fall too far behind.
     fn has_room(&self, state: &State) -> bool {
         state.appended == 0 && state.ahead() < self.bounds.behind
     }
@@ -41,7 +44,8 @@ impl Leases {
         Some(())
     }
 
-    /// The leader judges by its own state and its own notes; every member ratifies.
+    /// Activates a plane if the leader's own state and fence times prove that the fence is
+    /// complete. Every member then ratifies the entry.
     pub(crate) fn open(&self, state: &mut State, how: fn(u8, Proof) -> Said) -> Option<()> {
         let leader = usize::from(state.leader);
         let page = self.page(state, leader);

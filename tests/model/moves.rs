@@ -1,4 +1,4 @@
-//! What can happen, and what comes of it.
+//! The model's transitions (moves) and their effects.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -8,62 +8,64 @@ use super::book::{Book, Page, Said, Who, small};
 use super::desk::{Desk, Happens, Noted};
 use super::state::{Bounds, Round, Sent, State};
 
-/// One thing that can happen. Members are 0 and 1, and so are planes.
+/// A transition of the model. Members and planes are numbered 0 and 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Move {
     /// One tick of true time passes on all clocks.
     Tick,
-    /// The process on a plane sends a renewal, at the epoch that this member's state shows. It reaches the leader at once, or as
-    /// an `Ask`.
+    /// The process on a plane sends a renewal at the epoch that member `shown_by` shows. It reaches
+    /// the leader immediately, or later as an `Ask`.
     Renew { plane: usize, shown_by: usize },
-    /// A renewal reaches the leader later, or again, and a read round begins for it.
+    /// A renewal reaches the leader late or again, and starts a read round.
     Ask { who: Who, seq: u8 },
-    /// The round's index is applied where it was asked for: the renewal is answered.
+    /// The member that started the read round has applied the round's index, and responds to the
+    /// renewal.
     Answer { who: Who },
     /// A grant reaches the process on a plane.
     Hear { plane: usize, of: Who, seq: u8 },
-    /// The process on a plane hears of a fence.
+    /// The process on a plane learns of a fence.
     Fenced { plane: usize, nth: usize },
-    /// Nothing of it runs any more. If that answers a fence, it says so, and its disk knows the fence.
+    /// The service on a plane has stopped. If that acknowledges a fence, the process reports it and
+    /// stores the fence on disk.
     Stopped { plane: usize },
-    /// It ends, with all that ran of it, and another process follows it.
+    /// The process on the first plane ends together with its service, and a new process starts.
     Restart,
-    /// The process on a plane has heard that no fence of it stands, and is registered.
+    /// The process on a plane learns that its plane has no pending fence, and is registered.
     Register { plane: usize },
-    /// A Return is logged.
+    /// A `Return`, a holder's acknowledgement of a fence, is logged.
     LogReturn { who: Who, nth: usize },
-    /// The leader appends a switchover to the plane that may not act, with its fence.
+    /// The leader appends a switchover to the inactive plane, with its fence.
     Append,
-    /// What the leader appended is committed.
+    /// The entry that the leader appended is committed.
     Commit,
-    /// The leader opens the target.
+    /// The leader activates the target plane.
     Activate,
-    /// The leader opens the plane that was fenced.
+    /// The leader activates the fenced plane again.
     WayBack,
     /// A member applies one entry.
     Apply { member: usize },
-    /// The other member takes over: with what was appended and not committed, or without.
+    /// The other member becomes the leader. `keeps` says whether the uncommitted entry survives.
     Elect { keeps: bool },
 }
 
-/// What must have happened at least once, or the check says nothing.
+/// Situations that a run must reach at least once. Otherwise the check would be vacuous.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Seen {
-    /// The other plane was opened after a wait.
+    /// The target plane was activated after waiting for the leases to end.
     OpenedAfterWait,
-    /// It was opened when all had returned.
+    /// The target plane was activated after all holders acknowledged the fence.
     OpenedAfterReturns,
-    /// The plane that was fenced was opened again.
+    /// The fenced plane was activated again.
     WayBack,
-    /// The leader changed while a fence stood.
+    /// The leader changed while a fence was pending.
     ChangedWhileFencing,
     /// A renewal was refused.
     Refused,
-    /// The second process of the first plane acts.
+    /// The second process on the first plane became active.
     CameBack,
 }
 
-/// The leases of one group, as a model.
+/// The model of one group's leases.
 #[derive(Debug)]
 pub(crate) struct Leases {
     pub(crate) bounds: Bounds,
@@ -74,17 +76,16 @@ pub(crate) struct Leases {
 }
 
 impl Leases {
-    /// A model within these bounds.
     pub(crate) fn new(bounds: Bounds) -> Self {
         let ticks = |count: u8| std::time::Duration::from_secs(count.into());
         let (lease, stop, margin) = (ticks(bounds.lease), ticks(bounds.stop), ticks(0));
-        // One clock is a tenth slow, another a tenth fast.
+        // The drift bound is 10%, because each clock runs either 10% slow or 10% fast.
         let terms = Terms { lease, stop, margin, renew: ticks(1), drift_ppm: 100_000, keep: false };
         let (book, first) = Book::new(terms);
         Self { bounds, book, desk: Desk::new(terms), first, seen: Default::default() }
     }
 
-    /// Where it begins, with these clocks.
+    /// Returns the initial state for this choice of fast clocks.
     pub(crate) fn first(&self, clocks: u8) -> State {
         let mut log = [0; super::state::BEHIND + 1];
         log[0] = self.first;
@@ -106,7 +107,7 @@ impl Leases {
         }
     }
 
-    /// How often something was seen.
+    /// Returns how often a situation was reached.
     pub(crate) fn seen(&self, what: Seen) -> u64 {
         self.seen[what as usize].load(Ordering::Relaxed)
     }
@@ -119,7 +120,8 @@ impl Leases {
         self.book.page(state.page_of(member))
     }
 
-    /// Everything that may happen now. What changes nothing is dropped when it is tried.
+    /// Lists the candidate moves in `state`. `after` drops those that are impossible or change
+    /// nothing.
     pub(crate) fn moves(&self, state: &State, moves: &mut Vec<Move>) {
         moves.push(Move::Tick);
         for plane in 0..2 {
@@ -130,7 +132,7 @@ impl Leases {
             let mine =
                 fences.filter(|(_, fence)| fence.is_some_and(|f| usize::from(f.plane) == plane));
             moves.extend(mine.map(|(nth, _)| Move::Fenced { plane, nth }));
-            // A grant of the process before it reaches whoever is there now.
+            // A grant for the previous process may reach its successor.
             for of in Who::ALL.into_iter().filter(|of| of.plane() == plane && *of <= who) {
                 moves.extend(seqs(state, of, true).map(|seq| Move::Hear { plane, of, seq }));
             }
@@ -149,7 +151,7 @@ impl Leases {
         moves.extend([true, false].map(|keeps| Move::Elect { keeps }));
     }
 
-    /// The state afterwards; none where it cannot happen, or changes nothing.
+    /// Returns the state after a move, or `None` if the move is impossible or changes nothing.
     pub(crate) fn after(&self, before: &State, it: Move) -> Option<State> {
         let mut state = *before;
         match it {
@@ -178,7 +180,7 @@ impl Leases {
                 (self.bounds.restart && !state.again).then_some(())?;
                 state.again = true;
                 state.holds[0] = self.desk.starts(Who::EastAgain, state.kept);
-                // What of the first process was not granted before is not answered any more.
+                // Renewals of the first process that are not granted yet never get a response.
                 state.rounds[Who::East as usize] = None;
                 let sent = &mut state.sent[Who::East as usize];
                 sent.iter_mut().for_each(|sent| *sent = sent.filter(|sent| sent.granted));
@@ -201,7 +203,8 @@ impl Leases {
         (state != *before).then_some(state)
     }
 
-    /// A member that will not lead any more, and has nobody to answer, is taken to stand where the leader does.
+    /// Reduces the state space: a follower that will never lead again, and has no read round, is
+    /// treated as being level with the leader.
     fn forget_the_follower(&self, state: &mut State) {
         let (leader, other) = (usize::from(state.leader), usize::from(1 - state.leader));
         let answers = state.rounds.iter().flatten().any(|round| usize::from(round.member) == other);
@@ -216,7 +219,7 @@ impl Leases {
         state.holds[plane] = self.desk.then(state.holds[plane], what);
         let stand = self.desk.stand(state.holds[plane]);
         let who = state.who(plane);
-        // What it has stopped for it says.
+        // A holder that has stopped for a fence acknowledges it.
         let answered = state.fences.iter_mut().flatten().find(|f| Some(f.entry) == stand.answers);
         if let Some(fence) = answered {
             fence.returns |= 1 << who as u8;
@@ -248,7 +251,7 @@ impl Leases {
             return None;
         }
         let fenced = self.desk.stand(state.holds[plane]).fenced;
-        // It sends none at an epoch that it knows to be fenced.
+        // A holder sends no renewal at an epoch that it knows to be fenced.
         if epoch > fenced {
             state.sent[who as usize][seq] = Some(Sent { epoch, granted: false, age: 0 });
             state.renewals[who as usize] += 1;
@@ -258,7 +261,8 @@ impl Leases {
         Some(())
     }
 
-    /// The earlier a round begins, the more it lets through: it is begun anew only by another leader.
+    /// Starts a read round for a renewal. An earlier round can grant more than a later one, so only
+    /// a new leader restarts the round.
     fn ask(&self, state: &mut State, who: Who, seq: u8) -> Option<()> {
         let sent = state.sent[who as usize][usize::from(seq) - 1].is_some();
         let (member, round) = (state.leader, state.rounds[who as usize]);
@@ -280,7 +284,7 @@ impl Leases {
         let renewal = self.desk.renewal(who, round.seq, sent.epoch);
         match answer([renewal], |_| Some(&page.tenure)).pop()? {
             Answer::Granted(_) => sent.granted = true,
-            // What it says of a fence may be heard at any time anyway.
+            // Ignore the fence in a refusal, because the holder may learn of it at any time anyway.
             Answer::Refused(..) => self.saw(Seen::Refused),
         }
         state.rounds[who as usize] = None;
@@ -288,7 +292,8 @@ impl Leases {
     }
 }
 
-/// The renewals of a process that were sent, and those of them that were granted.
+/// Returns the sequence numbers of a process's renewals in flight that are granted, or not granted,
+/// as `granted` says.
 fn seqs(state: &State, who: Who, granted: bool) -> impl Iterator<Item = u8> {
     let sent = state.sent[who as usize];
     let of = move |place: &usize| sent[*place].is_some_and(|sent| sent.granted == granted);

@@ -1,4 +1,4 @@
-//! One run: within which bounds, for how long, with which planted fault; and what came of it.
+//! Runs the model check: parses the options, selects the bounds, and reports the results.
 
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -10,14 +10,14 @@ use super::checks::{FENCED_IS_OVER, ONE_ACTS};
 use super::moves::{Leases, Move};
 use super::state::{Bounds, State};
 
-/// How it is called.
 pub(crate) const USAGE: &str =
     "usage: cargo bench --bench model -- [SECONDS] [--quick] [--mutant M41|M42|M43]";
 
-/// Clocks of which a bit is set run fast: the hosts of the first and the second plane, the first and the second member.
+/// The worst case: slow holders and fast members. A set bit makes a clock fast. From bit 0: the
+/// first and second plane's host, the first and second member.
 const WORST: u8 = 0b1100;
 
-/// Every choice of clocks.
+/// Every combination of fast and slow clocks.
 const ANY: [u8; 16] = {
     let mut any = [0; 16];
     let mut bits = 0;
@@ -28,9 +28,10 @@ const ANY: [u8; 16] = {
     any
 };
 
-/// What is gone through, the first [`QUICK`] of them always. Planted faults are found soonest in the first.
+/// The bounds to check, in order. `--quick` checks only the first [`QUICK`]. The first entry finds
+/// planted faults soonest.
 const BOUNDS: [Bounds; 5] = [TWO_FENCES, ONE_FENCE, ANY_CLOCKS, LONG_LEASE, TWO_FENCES_MORE];
-/// See [`BOUNDS`].
+/// The number of entries of [`BOUNDS`] that `--quick` checks.
 const QUICK: usize = 2;
 
 const ONE_FENCE: Bounds = Bounds {
@@ -66,7 +67,7 @@ const TWO_FENCES_MORE: Bounds = Bounds {
     ..TWO_FENCES
 };
 
-/// What to run.
+/// The command-line options.
 #[derive(Debug)]
 pub(crate) struct Wanted {
     limit: Duration,
@@ -75,15 +76,15 @@ pub(crate) struct Wanted {
 }
 
 impl Wanted {
-    /// Reads the command line.
+    /// Parses the command line.
     ///
     /// # Errors
-    /// What it does not know.
+    /// Fails on an unknown argument.
     pub(crate) fn read(mut words: impl Iterator<Item = String>) -> Result<Self, String> {
         let mut wanted = Self { limit: Duration::from_secs(600), bounds: &BOUNDS, mutant: None };
         while let Some(word) = words.next() {
             match word.as_str() {
-                // `cargo bench` adds it.
+                // `cargo bench` adds this flag.
                 "--bench" => {}
                 "--quick" => wanted.bounds = &BOUNDS[..QUICK],
                 "--mutant" => {
@@ -102,13 +103,15 @@ impl Wanted {
     }
 }
 
-/// Which failure a planted fault must show: two planes that act at once, but for one that nothing else than an epoch shows.
+/// Returns the invariant that a planted fault must violate. That is `ONE_ACTS`, except for M42,
+/// which shows only in the epochs.
 fn must_show(mutant: Mutant) -> &'static str {
     if mutant == Mutant::M42WayBackKeepsEpoch { FENCED_IS_OVER } else { ONE_ACTS }
 }
 
-/// Runs it, for at most the time that was named. Success is that all states were reached, nothing was found and everything was
-/// seen; with a planted fault, that it was found.
+/// Runs the check within the time limit. It succeeds if all states were explored without a
+/// violation and every coverage goal was reached. With a planted fault, it succeeds if the fault
+/// was found.
 pub(crate) fn run(wanted: &Wanted) -> ExitCode {
     if let Some(mutant) = wanted.mutant
         && !biplane::kernel::mutants::plant(mutant)
@@ -136,7 +139,8 @@ pub(crate) fn run(wanted: &Wanted) -> ExitCode {
     if well { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// Goes through all states; whether nothing was found, and everything was seen.
+/// Explores all states within `bounds`. Returns `true` if that finished in time, without a
+/// violation, and reached every coverage goal.
 fn check(bounds: Bounds, limit: Duration) -> bool {
     let began = Instant::now();
     let checker = search(bounds, limit, HasDiscoveries::AllFailures);
@@ -163,7 +167,7 @@ fn check(bounds: Bounds, limit: Duration) -> bool {
     well
 }
 
-/// Whether this failure is found.
+/// Returns whether the search finds a violation of the invariant `failure`.
 fn hunt(bounds: Bounds, limit: Duration, failure: &'static str) -> bool {
     let checker = search(bounds, limit, HasDiscoveries::AllOf([failure].into()));
     let found = checker.discovery(failure);
@@ -176,7 +180,7 @@ fn hunt(bounds: Bounds, limit: Duration, failure: &'static str) -> bool {
 fn search(bounds: Bounds, limit: Duration, enough: HasDiscoveries) -> impl Checker<Leases> {
     println!("=== {}: {bounds:?}", bounds.name);
     let began = Instant::now();
-    // With one thread it never looks at the time.
+    // With a single thread, the checker never checks its timeout.
     let checker = Leases::new(bounds).checker().threads(2).timeout(limit).finish_when(enough);
     let checker = checker.spawn_bfs().join();
     let (holds, notes) = checker.model().desk.len();
@@ -199,7 +203,7 @@ fn show(failure: &str, path: &Path<State, Move>) {
     }
 }
 
-/// The most memory that this process had, in MiB; 0 where the system does not say.
+/// Returns the peak resident memory of this process in MiB, or 0 if it is unknown.
 fn peak_mib() -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"));

@@ -1,4 +1,4 @@
-//! Values of the kernel, each kept once and named by a number: a state of the model is then a few numbers.
+//! Interning and memoization of kernel values, so that a state of the model is just a few numbers.
 
 use std::collections::HashMap;
 use std::hash::Hash;
@@ -10,7 +10,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-/// Each value once. Number 0 is none of them.
+/// Assigns a number to each distinct value. Numbers start at 1, so 0 can mean "none".
 #[derive(Debug)]
 pub(crate) struct Shelf<T>(RwLock<Kept<T>>);
 
@@ -21,12 +21,11 @@ struct Kept<T> {
 }
 
 impl<T: Eq + Hash> Shelf<T> {
-    /// Nothing is kept yet.
     pub(crate) fn new() -> Self {
         Self(RwLock::new(Kept { numbers: HashMap::new(), values: Vec::new() }))
     }
 
-    /// The number of a value, which is kept from now on.
+    /// Interns a value and returns its number.
     pub(crate) fn put(&self, value: T) -> u32 {
         let mut kept = self.0.write().expect(POISON);
         if let Some(number) = kept.numbers.get(&value) {
@@ -40,29 +39,29 @@ impl<T: Eq + Hash> Shelf<T> {
         number
     }
 
-    /// The value of this number.
+    /// Returns the value with this number.
     pub(crate) fn get(&self, number: u32) -> Arc<T> {
         let kept = self.0.read().expect(POISON);
         Arc::clone(&kept.values[number as usize - 1])
     }
 
-    /// How many are kept.
+    /// Returns the number of distinct values.
     pub(crate) fn len(&self) -> usize {
         self.0.read().expect(POISON).values.len()
     }
 }
 
-/// What was worked out once.
+/// A cache of computed values.
 #[derive(Debug)]
 pub(crate) struct Known<K, V>(RwLock<HashMap<K, V>>);
 
 impl<K: Eq + Hash, V: Copy> Known<K, V> {
-    /// Nothing is known yet.
     pub(crate) fn new() -> Self {
         Self(RwLock::new(HashMap::new()))
     }
 
-    /// Looks it up, or works it out. It must depend on the key alone.
+    /// Returns the cached value for `key`, or computes it with `work_out`. The result must depend
+    /// only on the key.
     pub(crate) fn get(&self, key: K, work_out: impl FnOnce() -> V) -> V {
         if let Some(known) = self.0.read().expect(POISON).get(&key) {
             return *known;
@@ -73,18 +72,19 @@ impl<K: Eq + Hash, V: Copy> Known<K, V> {
     }
 }
 
-/// A thread that holds one of these locks and panics ends the run.
+/// The message for a poisoned lock. A panic while one of these locks is held ends the run.
 const POISON: &str = "no other thread has panicked";
 
-/// It is always this moment, on every clock of the model. When time passes everything else moves into the past, so that states
-/// repeat.
+/// The current time on every clock of the model. When time passes, all stored times move into the
+/// past instead, so that states repeat.
 pub(crate) const NOW: Moment = Moment::from_micros(1_000_000_000_000);
 
-/// Numbers from here on are moments: nothing else in a holder or in notes is so large.
+/// Numbers from this value up are timestamps. Nothing else in a holder or in fence times is this
+/// large.
 const MOMENTS: u64 = NOW.as_micros() / 2;
 
-/// The value when so long has passed on its clock. What lies further back than `reach` stays there: who asks only whether more
-/// than that has passed sees no difference.
+/// Returns `value` with its timestamps moved `by` into the past. They are clamped at `reach` before
+/// `NOW`, which makes no difference to code that only checks whether that much time has passed.
 pub(crate) fn older<T: Serialize + DeserializeOwned>(
     value: &T,
     by: Duration,

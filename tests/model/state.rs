@@ -1,110 +1,115 @@
-//! A state of the model, and how far it goes.
+//! The model's state and its bounds.
 
 use super::book::Who;
 
-/// Renewals of one process that are told apart.
+/// Maximum number of distinct renewals of one process.
 pub(crate) const RENEWALS: usize = 4;
-/// Committed entries that a member may not have applied.
+/// Maximum number of committed entries that a member has not applied yet.
 pub(crate) const BEHIND: usize = 2;
-/// Fences of one run.
+/// Maximum number of fences in one run.
 pub(crate) const FENCES: usize = 2;
 
-/// How far the model goes.
+/// The limits of the explored state space.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Bounds {
-    /// As it is called.
+    /// The name in the output.
     pub(crate) name: &'static str,
-    /// D, in ticks.
+    /// The lease length (D), in ticks.
     pub(crate) lease: u8,
-    /// The time to stop, in ticks.
+    /// The time that a holder reserves for stopping, in ticks.
     pub(crate) stop: u8,
-    /// Fences, at most [`FENCES`].
+    /// The number of fences, at most [`FENCES`].
     pub(crate) fences: usize,
-    /// Renewals of each process, at most [`RENEWALS`].
+    /// The number of renewals of each process, at most [`RENEWALS`].
     pub(crate) renewals: [usize; 3],
-    /// Changes of leader.
+    /// The number of leader changes.
     pub(crate) changes: u8,
-    /// Whether the process on the first plane may end, and another one follow it.
+    /// Whether the process on the first plane may be restarted.
     pub(crate) restart: bool,
-    /// Ticks for which a renewal and its grant may be under way: longer than a lease lasts on any clock. Fences and Returns may be
-    /// for ever.
+    /// The ticks for which a renewal and its grant may be in flight. This is longer than a lease on
+    /// any clock. Fences and `Return`s may be in flight for ever.
     pub(crate) under_way: u8,
-    /// Committed entries that a member may not have applied, at most [`BEHIND`].
+    /// The number of committed entries that a member may not have applied yet, at most [`BEHIND`].
     pub(crate) behind: usize,
-    /// Clocks that run fast, as bits: the two planes' hosts, then the two members. The others run slow. One run of each.
+    /// The combinations of fast clocks, each with its own initial state. The bits are the two
+    /// planes' hosts and then the two members. Unset clocks run slow.
     pub(crate) clocks: &'static [u8],
 }
 
-/// One read round for a renewal. A quorum confirms it as it begins: whenever it does so later, less gets through.
+/// A read round for a renewal. A quorum confirms it as soon as it starts, because a later
+/// confirmation could only grant less.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Round {
-    /// Which of the process's renewals.
+    /// The renewal's sequence number.
     pub(crate) seq: u8,
-    /// The member that asks.
+    /// The member that started the round.
     pub(crate) member: u8,
-    /// What was committed when it began.
+    /// The commit index at the start of the round.
     pub(crate) index: u8,
 }
 
-/// A renewal that was sent, and may arrive at any time, as often as it likes, until it is [`Bounds::under_way`] old.
+/// A renewal in flight. It may arrive at any time and any number of times, until it is
+/// [`Bounds::under_way`] ticks old.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Sent {
-    /// Its epoch.
     pub(crate) epoch: u8,
-    /// Whether it was granted: the grant too may arrive at any time, as often as it likes.
+    /// Whether the renewal was granted. The grant may also arrive at any time and any number of
+    /// times.
     pub(crate) granted: bool,
-    /// Ticks since it was sent.
+    /// The ticks since the renewal was sent.
     pub(crate) age: u8,
 }
 
-/// A fence that was committed.
+/// A committed fence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Fenced {
-    /// Its entry.
+    /// The fence's log index.
     pub(crate) entry: u8,
-    /// The plane that it fenced.
+    /// The fenced plane.
     pub(crate) plane: u8,
-    /// Up to this epoch.
+    /// The highest fenced epoch.
     pub(crate) epoch: u8,
-    /// Who has answered it, as bits: a Return may be logged at any time, as often as it likes.
+    /// The processes that have acknowledged the fence, as bits. Their `Return` may be logged at any
+    /// time and any number of times.
     pub(crate) returns: u8,
 }
 
-/// A state.
+/// A state of the model. Its `u32` fields are numbers of interned values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct State {
-    /// Which clocks run fast.
+    /// The clocks that run fast, as bits.
     pub(crate) clocks: u8,
-    /// The member that leads.
+    /// The current leader.
     pub(crate) leader: u8,
-    /// How often that changed.
+    /// The number of leader changes so far.
     pub(crate) changes: u8,
-    /// Pages of the log, from the oldest that a member stands at to the last that is committed; 0 after that.
+    /// The committed pages, from the oldest that is some member's current state to the newest.
+    /// Unused slots are 0.
     pub(crate) log: [u32; BEHIND + 1],
-    /// Which of them each member has applied.
+    /// For each member, the index in `log` of the last page that it has applied.
     pub(crate) applied: [u8; 2],
-    /// A fence that the leader has appended and that is not committed.
+    /// The page of a fence that the leader has appended but not committed, or 0.
     pub(crate) appended: u32,
-    /// The members' notes.
+    /// Each member's fence times.
     pub(crate) notes: [u32; 2],
-    /// The holders of the two planes.
+    /// The holder state on each plane.
     pub(crate) holds: [u32; 2],
-    /// Whether the second process runs on the first plane.
+    /// Whether the first plane's process was restarted.
     pub(crate) again: bool,
-    /// What the first plane's disk has of fences.
+    /// The highest fenced epoch that is stored on the first plane's disk.
     pub(crate) kept: u8,
-    /// Renewals under way, by process.
+    /// The renewals in flight, by process.
     pub(crate) sent: [[Option<Sent>; RENEWALS]; 3],
-    /// How many each has sent.
+    /// The number of renewals that each process has sent.
     pub(crate) renewals: [u8; 3],
-    /// Read rounds, one a process.
+    /// The pending read round of each process.
     pub(crate) rounds: [Option<Round>; 3],
-    /// Fences so far.
+    /// The fences committed so far.
     pub(crate) fences: [Option<Fenced>; FENCES],
 }
 
 impl State {
-    /// Who runs on a plane.
+    /// Returns the process that runs on a plane.
     pub(crate) const fn who(&self, plane: usize) -> Who {
         match (plane, self.again) {
             (0, false) => Who::East,
@@ -113,28 +118,28 @@ impl State {
         }
     }
 
-    /// The last page that is committed.
+    /// Returns the newest committed page.
     pub(crate) fn last(&self) -> u32 {
         self.log.iter().copied().rfind(|page| *page > 0).unwrap_or_default()
     }
 
-    /// How many committed pages are kept after the oldest.
+    /// Returns the number of committed pages after the oldest in `log`.
     pub(crate) fn ahead(&self) -> usize {
         self.log.iter().filter(|page| **page > 0).count() - 1
     }
 
-    /// The page that a member has applied.
+    /// Returns the last page that a member has applied.
     pub(crate) const fn page_of(&self, member: usize) -> u32 {
         self.log[self.applied[member] as usize]
     }
 
-    /// One more committed page.
+    /// Appends a committed page.
     pub(crate) fn commit(&mut self, page: u32) {
         let next = self.ahead() + 1;
         self.log[next] = page;
     }
 
-    /// Drops what both members have gone past.
+    /// Drops the pages that both members have moved past.
     pub(crate) fn trim(&mut self) {
         while self.applied.iter().all(|at| *at > 0) {
             self.log.rotate_left(1);
@@ -143,7 +148,8 @@ impl State {
         }
     }
 
-    /// What is under way for too long is lost.
+    /// Ages the renewals by one tick, and drops those that are older than `under_way`, together
+    /// with their read rounds.
     pub(crate) fn lose_the_old(&mut self, under_way: u8) {
         for (sent, round) in self.sent.iter_mut().zip(&mut self.rounds) {
             for (place, one) in sent.iter_mut().enumerate() {

@@ -1,7 +1,7 @@
-//! The search for the first seed that finds a planted fault.
+//! Searches for the first seed that detects a planted fault.
 //!
-//! A run is a function of its seed. If the correct code never asks whether a fault is planted, the run is the same with that fault,
-//! and is not repeated.
+//! A run is a function of its seed. If the correct code never checks whether a fault is planted,
+//! the run with that fault would be identical, so it is skipped.
 
 use std::cell::Cell;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -9,7 +9,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use biplane_kernel::kernel::mutants::{Mutant, plant, uproot, watch};
 use biplane_sim::sim::campaign::{Options, run_seed, spread};
 
-/// Seeds for each thread between two changes of the planted fault, which all threads share.
+/// The number of seeds per thread in a batch. All threads share the planted fault, so it can change
+/// only between batches.
 const BATCH: u64 = 8;
 
 thread_local! {
@@ -21,10 +22,10 @@ fn bit(mutant: Mutant) -> u128 {
     1_u128.checked_shl(mutant as u32).expect("faults have numbers below 128")
 }
 
-/// What came of one seed.
+/// The outcome of one seed.
 pub(crate) struct Run {
     pub(crate) seed: u64,
-    /// Each oracle that found something, and the first line of what it said.
+    /// Each oracle that reported a violation, with the first line of its message.
     pub(crate) found: Vec<(&'static str, String)>,
     digest: u64,
     reached: u128,
@@ -40,14 +41,15 @@ impl Run {
     }
 }
 
-/// How a search ended.
+/// The result of a search.
 pub(crate) enum Hunted {
     Found(Run),
-    /// With the first seed whose run differs from that of the correct code.
+    /// No seed detected the fault. Contains the first seed whose run differs from that of the
+    /// correct code, if any.
     Survived(Option<u64>),
 }
 
-/// Keeps the runs of the correct code, from seed 1 on.
+/// Searches for planted faults, and caches the runs of the correct code from seed 1 on.
 pub(crate) struct Hunter {
     jobs: usize,
     pub(crate) unbroken: Vec<Run>,
@@ -59,7 +61,7 @@ impl Hunter {
         Self { jobs, unbroken: Vec::new() }
     }
 
-    /// Tries seeds 1 to `seeds`. The first that finds the fault is the same, however many threads there are.
+    /// Tries seeds 1 to `seeds`. The result does not depend on the number of threads.
     pub(crate) fn hunt(&mut self, mutant: Mutant, seeds: u64) -> Hunted {
         let (mut tried, mut differs) = (0, None);
         while tried < seeds {

@@ -1,12 +1,15 @@
-//! Plants each mutant in turn and runs seeds until the simulator finds it: the table of `docs/mutants.md`.
+//! Plants each mutant in turn, and runs seeds until the simulator detects it. The output is the
+//! table in `docs/mutants.md`.
 //!
-//! `mutants [SEEDS] [--only M1,M11] [--jobs J]`: seeds 1 to SEEDS, no more than needed. The unbroken kernel runs the
-//! same seeds. Fails when a mutant survives, when too few are found soon, or when the unbroken kernel is found guilty.
-//! `--only none` runs the unbroken kernel alone, and prints everything that is found.
+//! `mutants [SEEDS] [--only M1,M11] [--jobs J]` tries seeds 1 to SEEDS, and stops at the first
+//! detection. The unmodified kernel runs the same seeds. The program fails if a mutant survives, if
+//! too few are detected early, or if an oracle reports the unmodified kernel. `--only none` runs
+//! only the unmodified kernel, and prints every violation.
 //!
-//! `mutants --file SCENARIO [--only …]` prints what a scenario finds with each planted.
+//! `mutants --file SCENARIO [--only …]` prints what a scenario detects with each mutant planted.
 //!
-//! `mutants --shrink DIR [SEEDS] [--only …]` shrinks the first failing seed of three of them instead: see [`shrunk`].
+//! `mutants --shrink DIR [SEEDS] [--only …]` shrinks the first failing seed of three mutants
+//! instead: see [`shrunk`].
 
 #![allow(
     clippy::print_stdout,
@@ -34,15 +37,15 @@ use biplane_sim::sim::scenario::Scenario;
 use biplane_sim::sim::trace;
 use hunt::{Hunted, Hunter, Run};
 
-/// The allocator of `biplane` itself.
+/// The same allocator as in `biplane` itself.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// Seeds that are tried when none are named.
+/// The default number of seeds.
 const SEEDS: u64 = 5_000;
-/// Four of five faults are to be found within so many.
+/// Four out of five faults must be detected within this many seeds.
 const SOON: u64 = 200;
-/// Faults whose situation is too rare in random runs, and the scenario that sets it up.
+/// Faults whose trigger is too rare in random runs, each with a scenario that sets it up.
 const BY_SCENARIO: [(Mutant, &str); 5] = [
     (Mutant::M25FencesForgotten, "exclusive-old-controllers-return-from-copies"),
     (Mutant::M89RemovedLeaderStays, "replace-the-leader-that-cannot-hand-over"),
@@ -50,16 +53,16 @@ const BY_SCENARIO: [(Mutant, &str); 5] = [
     (Mutant::M91UnknownNotHeard, "replace-while-one-misses-all"),
     (Mutant::M99NewcomerHasWaited, "exclusive-replace-in-mid-fence"),
 ];
-/// After so many seeds of the unbroken kernel it is said how far it is.
+/// The number of seeds between progress reports for the unmodified kernel.
 const PROGRESS: u64 = 500;
 const USAGE: &str = "usage: mutants [--shrink DIR] [SEEDS] [--only M1,M11|none [--from SEED]] [--jobs J] [--file SCENARIO]";
-/// Shrunk when none are named: each is found by another oracle.
+/// The mutants that `--shrink` uses by default. Each is detected by a different oracle.
 const SHRUNK: &str = "M12,M38,M39";
 
-/// What to run.
+/// The command-line options.
 struct Wanted {
     seeds: u64,
-    /// The first seed for the unbroken kernel.
+    /// The first seed for the unmodified kernel.
     from: u64,
     only: Vec<Mutant>,
     jobs: usize,
@@ -112,22 +115,22 @@ impl Wanted {
     }
 }
 
-/// A number above 0.
+/// Parses a positive number.
 fn number<N: std::str::FromStr + PartialOrd + Default>(text: &str) -> Result<N, String> {
     let number = text.parse().ok().filter(|number| *number > N::default());
     number.ok_or_else(|| format!("`{text}` is not a number of things to run"))
 }
 
-/// Seconds for which processors have worked for this program.
+/// Returns the CPU time that this process has used, in seconds.
 fn processor_seconds() -> u64 {
     let stat = std::fs::read_to_string("/proc/self/stat").unwrap_or_default();
     let after_name = stat.rsplit(") ").next().unwrap_or_default();
     let ticks = after_name.split(' ').skip(11).take(2).filter_map(|it| it.parse::<u64>().ok());
-    // A tick is a hundredth of a second, whatever the machine.
+    // A tick in `/proc` is a hundredth of a second on every machine.
     ticks.sum::<u64>() / 100
 }
 
-/// How much each oracle contributed: how many faults it found first, and how many at all.
+/// For each oracle, how many faults it detected first, and how many it detected at all.
 #[derive(Default)]
 struct Credit(BTreeMap<&'static str, (usize, usize)>);
 
@@ -155,7 +158,8 @@ impl Credit {
     }
 }
 
-/// Runs seeds of the unbroken kernel, and prints everything that is found, and how far it is.
+/// Runs seeds on the unmodified kernel, and prints every violation and the progress. Returns `true`
+/// if there was no violation.
 fn unbroken(first: u64, last: u64, jobs: usize) -> bool {
     let (done, faulty) = (AtomicU64::new(0), AtomicU64::new(0));
     let summary = || {
@@ -181,7 +185,8 @@ fn unbroken(first: u64, last: u64, jobs: usize) -> bool {
     summary() == 0
 }
 
-/// What a scenario file finds with each of these planted.
+/// Runs a scenario file with each mutant planted, and prints what it detects. Returns `false` if
+/// the file cannot be read.
 fn each_in(file: &std::path::Path, mutants: &[Mutant]) -> bool {
     let text = std::fs::read_to_string(file).map_err(|error| error.to_string());
     let parse = |text: String| {
@@ -213,7 +218,7 @@ fn each_in(file: &std::path::Path, mutants: &[Mutant]) -> bool {
     true
 }
 
-/// Whether some run of a scenario file fails with the mutant, and none without.
+/// Returns whether some run of a scenario file fails with the mutant, and none fails without it.
 fn told_by(mutant: Mutant, name: &str, scenario: &str) -> bool {
     let file = format!("simulations/{scenario}.txt");
     let text = std::fs::read_to_string(&file).unwrap_or_default();
@@ -266,7 +271,7 @@ fn main() -> ExitCode {
         eprintln!("this build has no faults to plant: build it with `--features mutants`");
         return ExitCode::from(2);
     }
-    // A panic of the kernel is a finding, not a message here.
+    // A panic of the kernel is recorded as a finding instead of being printed.
     std::panic::set_hook(Box::new(trace::remember_panic));
     if let Some(dir) = &wanted.shrink {
         let well = shrunk::run(&wanted.only, wanted.seeds, dir);
@@ -288,13 +293,13 @@ fn main() -> ExitCode {
     if table.sum_up(&wanted, &hunter.unbroken) { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// What came of all that were planted.
+/// The results of all mutants.
 #[derive(Default)]
 struct Table {
-    /// Whether something is not as it must be.
+    /// Whether any requirement was missed.
     wrong: bool,
     credit: Credit,
-    /// How many seeds each took that was found.
+    /// The number of seeds that each detected mutant needed.
     needed: Vec<u64>,
     survivors: Vec<(String, Option<u64>)>,
 }
@@ -329,7 +334,8 @@ impl Table {
         }
     }
 
-    /// Prints what all needed, and what the unbroken kernel did. Whether all is well.
+    /// Prints the summary and the result of the unmodified kernel. Returns `true` if all
+    /// requirements are met.
     fn sum_up(mut self, wanted: &Wanted, unbroken: &[Run]) -> bool {
         self.credit.print();
         let soon = self.needed.iter().filter(|seed| **seed <= SOON).count();
@@ -342,7 +348,7 @@ impl Table {
             missed => format!("{missed} not found in {most}"),
         };
         println!("\n{soon} of {all} within {SOON} seeds, {others}; {spent} s of processor time");
-        // Of a few that somebody names it says nothing.
+        // The four-in-five requirement is meaningless for a small selection of mutants.
         self.wrong |= soon * 5 < all * 4 && wanted.only.len() >= Mutant::ALL.len() / 2;
         if let Some(Run { seed, found, .. }) = unbroken.iter().find(|run| !run.found.is_empty()) {
             let (oracle, what) = &found[0];
@@ -352,7 +358,7 @@ impl Table {
             println!("{:<7} {:<7} {:>6}", "none", "clean", unbroken.len());
         }
         for (name, differs) in &self.survivors {
-            // Nothing differs: it was never reached, or what it does is no fault.
+            // If no run differs, the mutated code was never reached or its change is harmless.
             match differs {
                 None => println!("{name} survives, and never differs from the unbroken kernel"),
                 Some(seed) => println!("{name} survives, and differs first in seed {seed}"),

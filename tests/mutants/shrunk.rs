@@ -1,5 +1,5 @@
-//! `mutants --shrink`: the first failing seed of a mutant is shrunk, and what is left must tell the mutant from the
-//! unbroken kernel.
+//! `mutants --shrink`: shrinks the first failing seed of a mutant. The shrunk scenario must fail
+//! with the mutant and pass without it.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -9,14 +9,15 @@ use biplane_sim::sim::campaign::{Options, drawn};
 use biplane_sim::sim::scenario::Scenario;
 use biplane_sim::sim::shrink::{Shrunk, shrink};
 
-/// A run with fewer events is not worth shrinking: the next seed is taken.
+/// Minimum number of events in a run to shrink. Seeds with fewer are skipped.
 const EVENTS_BEFORE: usize = 60;
-/// More events than this are not small.
+/// Maximum number of events in a shrunk scenario.
 const EVENTS_AFTER: usize = 8;
-/// Longer than this is too long to wait for.
+/// Time limit for shrinking one scenario.
 const TIME: Duration = Duration::from_secs(300);
 
-/// Finds, shrinks, writes and runs again; whether all of it went well.
+/// For each mutant, finds a failing seed, shrinks it, writes the scenario to `dir` and runs it
+/// again. Returns `true` if all succeeded.
 pub(crate) fn run(mutants: &[Mutant], seeds: u64, dir: &Path) -> bool {
     println!(
         "{:<7} {:>6} {:>6} {:>6} {:>6} {:>8}   ORACLE",
@@ -41,7 +42,7 @@ fn one(mutant: Mutant, seeds: u64, dir: &Path) -> Result<(), String> {
     let began = Instant::now();
     let shrunk =
         shrink(&scenario, &mut |_, _| began.elapsed() < TIME).map_err(|e| e.to_string())?;
-    // What is done when something is seen is an event too.
+    // Triggers count as events too.
     let events = |scenario: &Scenario| scenario.actions.len() + scenario.triggers.len();
     let (took, before, left) = (began.elapsed(), events(&scenario), events(&shrunk.scenario));
     println!(
@@ -66,7 +67,7 @@ fn one(mutant: Mutant, seeds: u64, dir: &Path) -> Result<(), String> {
     Ok(())
 }
 
-/// The first seed of enough events that finds the mutant which is planted.
+/// Returns the first seed that has enough events and detects the planted mutant.
 fn first(seeds: u64) -> Option<(u64, Scenario)> {
     (1..=seeds).find_map(|seed| {
         let (scenario, _) = drawn(seed, &Options::default());
@@ -80,7 +81,8 @@ fn written(mutant: Mutant, seed: u64, shrunk: &Shrunk) -> String {
     shrunk.scenario.text(&[format!("Seed {seed} with M{} planted, shrunk.", mutant as u8), found])
 }
 
-/// The text as a user would run it: the oracle finds the mutant in it, and nothing without the mutant.
+/// Runs the scenario's text as a user would. `oracle` must detect the mutant, and nothing may fail
+/// without it.
 fn told_apart(text: &str, mutant: Mutant, oracle: &str) -> Result<(), String> {
     let scenario =
         Scenario::parse(text).map_err(|faults| format!("it cannot be read again: {faults:?}"))?;

@@ -1,4 +1,4 @@
-//! Which planes have the address that moves.
+//! Moves the floating IP address, and observes which planes have it.
 
 use std::fs::File;
 use std::io::{Read as _, Seek as _};
@@ -13,41 +13,43 @@ use biplane_harness::process::run;
 use super::clients::now;
 use super::network::{Host, MOVED};
 
-/// Between two looks.
+/// Interval between polls.
 const LOOK: Duration = Duration::from_millis(5);
 
-/// Whether a plane has it, asked once.
+/// Checks once whether a plane has the floating address.
 pub(crate) fn held_by(plane: u8) -> Result<(), String> {
     let mut list = Host::Plane(plane).command();
     let said = run(list.args(["ip", "-o", "addr", "show", "to", &MOVED.to_string()]))?;
     if !said.is_empty() {
         return Ok(());
     }
-    // Each look is a process.
+    // Slow down polling, because each check starts a process.
     sleep(LOOK * 10);
     Err(format!("plane {plane} does not have the address"))
 }
 
-/// Takes it up or down on the host where a command given here runs, and tells everybody there that it is up.
+/// Adds or removes the floating address on the host where the commands from `host` run. After
+/// adding it, sends gratuitous ARP.
 pub(crate) fn hold(host: impl Fn(&str) -> Command, holds: bool) {
     let (address, verb) = (format!("{MOVED}/32"), if holds { "add" } else { "del" });
     let _ = host("ip").args(["addr", verb, &address, "dev", "eth0"]).status();
     if holds {
         let mut tell = host("arping");
         tell.args(["-U", "-c", "3", "-I", "eth0", &MOVED.to_string()]).stdout(Stdio::null());
-        // It takes two seconds.
+        // Wait in the background, because `arping` takes two seconds.
         let _ = tell.spawn().map(|mut told| spawn(move || told.wait()));
     }
 }
 
-/// Nanoseconds in which both planes had it, counted from now on.
+/// Starts a thread that counts the nanoseconds in which both planes have the address, and returns
+/// the counter.
 pub(crate) fn watch() -> Arc<AtomicU64> {
     let both = Arc::new(AtomicU64::new(0));
     let counted = Arc::clone(&both);
     spawn(move || {
         let mut tables = [0, 1].map(|plane| {
             Host::Plane(plane).enter().expect("its namespace was made");
-            // It stays that of the host on which it was opened.
+            // The open file keeps showing the namespace in which it was opened.
             File::open("/proc/thread-self/net/fib_trie").expect("a kernel that tells its routes")
         });
         let mut last = now();

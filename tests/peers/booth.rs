@@ -1,5 +1,6 @@
-//! Booth: a ticket that one of two sites has, an arbitrator beside them. Pacemaker's `crm_ticket`, which booth calls, is played by a
-//! script, and the address goes up and down with what it is told.
+//! The Booth setup: one of two sites holds a ticket, and an arbitrator breaks ties. A script
+//! replaces Pacemaker's `crm_ticket`, which Booth calls, and the floating address follows the
+//! ticket.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
@@ -18,7 +19,8 @@ use super::round::LIMIT;
 const SITES: [Host; 2] = [Host::Plane(0), Host::Plane(1)];
 const ARBITRATOR: Host = Host::Node(0);
 
-/// Whole seconds, and a renewal must leave time for three more tries: so a ticket lasts for ten.
+/// Returns Booth's configuration. Times are whole seconds, and a renewal must leave time for three
+/// retries, so a ticket lasts ten seconds.
 fn settings(check: &Path) -> String {
     let [east, west] = SITES.map(Host::address);
     format!(
@@ -30,7 +32,8 @@ fn settings(check: &Path) -> String {
     )
 }
 
-/// Booth asks it for attributes of the ticket, and sets them. It runs without rights, as booth does: so it leaves word.
+/// The fake `crm_ticket`, through which Booth reads and sets the ticket's attributes. Like Booth,
+/// it runs without privileges, so it only records the grant in a file.
 const TICKET: &str = r#"#!/bin/sh
 case "$*" in *any-ticket-name*) exit 0 ;; esac
 while [ $# -gt 0 ]; do
@@ -63,7 +66,7 @@ pub(crate) fn start(dir: &Path) -> Result<Running, String> {
         let mut command = host.command();
         let path = std::env::var("PATH").unwrap_or_default();
         command.env("PATH", format!("{}:{path}", own.display()));
-        // `-S`: it stays in the foreground.
+        // `-S` keeps the daemon in the foreground.
         command.args(["boothd", "daemon", "-S", "-c"]).arg(&file).arg("-l").arg(own.join("lock"));
         Process::start(&mut command, &own.join("log"))
     };
@@ -85,7 +88,7 @@ pub(crate) fn start(dir: &Path) -> Result<Running, String> {
     })
 }
 
-/// Takes the address up and down with the ticket.
+/// Adds and removes the floating address as the ticket is granted and revoked.
 fn follow(host: Host, granted: &Path) {
     let mut holds = false;
     loop {

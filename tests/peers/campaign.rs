@@ -1,4 +1,4 @@
-//! Rounds of all peers and faults, some at a time, and the table of them.
+//! Runs the rounds for all peers and faults, several at a time, and prints the table of results.
 
 use std::sync::Mutex;
 use std::sync::PoisonError;
@@ -10,17 +10,18 @@ use serde_json::Value;
 use super::in_own_world;
 use super::peer::{Fault, Peer};
 
-/// A client that asks every 10 ms, and asked nothing for longer than this, says nothing of a peer.
+/// Maximum gap between the requests of a client, which should send one every 10 ms. A longer gap
+/// means that the machine was overloaded, and invalidates the round.
 const IDLE_MS: u64 = 250;
 const TRIES: u32 = 4;
 
-/// What came of a round.
+/// The result of a round.
 #[derive(Debug)]
 struct Round {
     peer: Peer,
     fault: Fault,
     result: Value,
-    /// The machine had time for its clients.
+    /// Whether the round is valid, because the clients got enough CPU time.
     counts: bool,
 }
 
@@ -29,17 +30,19 @@ impl Round {
         self.result[key].as_u64().unwrap_or(0)
     }
 
-    /// Of Biplane's clients nobody is moved off a plane that most controllers see, and never do they reach two.
+    /// Returns `false` if Biplane broke its promises: it must not move clients off a plane that
+    /// most controllers can see, and clients must never reach both planes.
     fn keeps_its_word(&self) -> bool {
         let moved = self.counts && self.fault != Fault::Site && self.figure("elsewhere") > 0;
         self.peer != Peer::Biplane || (!moved && self.figure("both_ms") == 0)
     }
 }
 
-/// Runs so many rounds of each, so many at once; whether Biplane kept what it promises.
+/// Runs `rounds` rounds of each peer and fault, `at_once` in parallel. Returns `true` if every
+/// round gave a valid result and Biplane kept its promises.
 pub(crate) fn run(peers: &[Peer], rounds: u32, at_once: u32) -> bool {
     let began = Instant::now();
-    // One of each, then the next: whatever else the machine does befalls all alike.
+    // Interleave the combinations, so that other load on the machine affects all of them alike.
     let mut all = Vec::new();
     for number in 0..rounds {
         for fault in Fault::ALL {
@@ -80,7 +83,8 @@ pub(crate) fn run(peers: &[Peer], rounds: u32, at_once: u32) -> bool {
     missing == 0 && counted.iter().chain(&idle).all(Round::keeps_its_word)
 }
 
-/// One round, and those before it that do not count: where the machine had no time for the clients themselves, it is done again.
+/// Runs a round, and repeats it if it failed or the clients were starved of CPU. Returns all
+/// results, including the invalid ones.
 fn measured(peer: Peer, fault: Fault, number: u32) -> Vec<Round> {
     let mut rounds = Vec::new();
     for _ in 0..TRIES {

@@ -1,5 +1,5 @@
-//! What moves and who asks: a plane that answers every request with its name, and clients that ask every ten milliseconds. Both are
-//! threads of the round, each on its own host, and go by one clock.
+//! The workload: planes that respond to every request with their number, and clients that send a
+//! request every 10 ms. All are threads of the round, each on its own host, and share one clock.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -14,25 +14,26 @@ use tokio::net::{TcpListener, TcpStream};
 use super::figures::Request;
 use super::network::Host;
 
-/// Where a plane serves.
+/// The port on which a plane serves.
 pub(crate) const PORT: u16 = 80;
-/// Between two requests of a client, whatever becomes of them.
+/// Interval between a client's requests, whether or not earlier ones have completed.
 const PACE: Duration = Duration::from_millis(10);
-/// A client goes after this.
+/// Timeout for a client's request.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(1);
-/// A client forgets so often who has an address, and asks anew as one does that has just come.
+/// Interval at which a client flushes its ARP cache, so that it resolves the address like a new
+/// client.
 const FORGETS: Duration = Duration::from_millis(500);
-/// So many good answers in a row, and a client is on a plane.
+/// The number of consecutive good responses after which a client counts as being on a plane.
 const SETTLED: usize = 30;
 
-/// Nanoseconds of a clock that all threads share.
+/// Returns the monotonic clock in nanoseconds. All threads share it.
 pub(crate) fn now() -> u64 {
     let time = clock_gettime(ClockId::Monotonic);
     u64::try_from(time.tv_sec).unwrap_or(0) * 1_000_000_000
         + u64::try_from(time.tv_nsec).unwrap_or(0)
 }
 
-/// What all clients asked.
+/// The requests of all clients.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Asked(Arc<Mutex<Vec<Request>>>);
 
@@ -45,7 +46,7 @@ impl Asked {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).push(request);
     }
 
-    /// Whether every client is on this plane, and has been for a while.
+    /// Checks that the last `SETTLED` requests of every client were served by `plane`.
     pub(crate) fn are_on(&self, plane: usize) -> Result<(), String> {
         let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         for client in 0..2 {
@@ -60,7 +61,7 @@ impl Asked {
     }
 }
 
-/// Runs something on a host, on a thread and with sockets of its own.
+/// Runs a future on a new thread in a host's network namespace.
 fn on<F: Future<Output = ()>>(host: Host, what: impl FnOnce() -> F + Send + 'static) {
     spawn(move || {
         host.enter().expect("its namespace was made");
@@ -83,7 +84,7 @@ pub(crate) fn serve() {
     }
 }
 
-/// One request, whatever it is for. The answer says which plane it is, and when.
+/// Responds to any request with the plane's number and the current time.
 async fn answer(mut stream: TcpStream, plane: u8) -> std::io::Result<()> {
     head(&mut stream).await?;
     let text = format!(
@@ -94,7 +95,7 @@ async fn answer(mut stream: TcpStream, plane: u8) -> std::io::Result<()> {
     stream.shutdown().await
 }
 
-/// All up to the empty line.
+/// Reads up to the empty line that ends an HTTP head.
 async fn head(stream: &mut TcpStream) -> std::io::Result<String> {
     let (mut text, mut bytes) = (String::new(), [0; 1_024]);
     while !text.contains("\r\n\r\n") {
@@ -107,7 +108,7 @@ async fn head(stream: &mut TcpStream) -> std::io::Result<String> {
     Ok(text)
 }
 
-/// Starts both clients, each at its door.
+/// Starts both clients, each with its own endpoint from `doors`.
 pub(crate) fn ask(doors: [SocketAddr; 2]) -> Asked {
     let asked = Asked::default();
     for (number, door) in (0..).zip(doors) {
@@ -130,14 +131,14 @@ pub(crate) fn ask(doors: [SocketAddr; 2]) -> Asked {
         for client in [0, 1].into_iter().cycle() {
             sleep(FORGETS / 2);
             let mut forget = Host::Client(client).command();
-            // It may have nothing to forget.
+            // Errors are ignored, because the cache may be empty.
             let _ = run(forget.args(["ip", "neigh", "flush", "dev", "eth0"]));
         }
     });
     asked
 }
 
-/// One request on a connection of its own: when it was answered, and by which plane.
+/// Sends one request on a new connection, and returns when it was served and by which plane.
 async fn fetch(door: SocketAddr) -> std::io::Result<Option<(u64, usize)>> {
     let mut stream = TcpStream::connect(door).await?;
     stream.write_all(b"GET / HTTP/1.1\r\nhost: shop\r\nconnection: close\r\n\r\n").await?;

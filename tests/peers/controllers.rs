@@ -1,5 +1,5 @@
-//! Biplane: three controllers, and two gateways, each the way in of one client. Between the planes nothing moves but that way.
-//! Where an agent is to stand still there is one on each plane, too.
+//! The Biplane setup: three controllers, and one gateway for each of the two clients. Only the
+//! gateways' route moves between the planes. Rounds that pause an agent also run one on each plane.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -19,8 +19,9 @@ use super::round::{DATA, LIMIT};
 
 const HOSTS: [Host; 3] = [Host::Node(0), Host::Node(1), Host::Node(2)];
 
-/// The check asks as often and as patiently as the agents of etcd do (`lease_agent.rs`), but over the network, where one failure is
-/// none. Members have the timing that they have by themselves, and the lease is as short as that allows.
+/// The check has the same interval and timeout as the etcd agents (`lease_agent.rs`), but runs over
+/// the network, where a single failure is not conclusive. The members use their default timers, and
+/// the lease is as short as those allow.
 const GROUP: &str = "kind = \"http\"\npath = \"/health\"\ninterval = \"300ms\"\nfast_interval = \"300ms\"\n\
     timeout = \"300ms\"\nfall = 2\nrise = 2\n\
     [groups.shop]\nservices = [\"shop\"]\nkind = \"exclusive\"\nhome = \"east\"\nmode = \"auto\"\ndwell = \"0s\"\n\
@@ -48,7 +49,8 @@ fn gateway_file(edge: u8) -> String {
     )
 }
 
-/// Its hooks have nothing to do: the service runs on both planes, as it does with the other peers.
+/// Returns an agent's configuration. Its hooks do nothing, because the service runs on both planes,
+/// as it does for the other peers.
 fn agent_file(plane: u8) -> String {
     let name = ["east", "west"][usize::from(plane)];
     format!(
@@ -73,7 +75,7 @@ pub(crate) fn start(fault: Fault, dir: &Path) -> Result<Running, String> {
         let file = cluster.join(name).join("node.toml");
         program(Host::Node(number), "node", &file, dir)?;
     }
-    // Each look is a process.
+    // Slow down polling, because each check starts a process.
     let look = || is_up(&status(&cluster)?);
     try_until(LIMIT, || look().inspect_err(|_| sleep(Duration::from_millis(100))))?;
     let gateway = |edge: u8| {
@@ -93,7 +95,7 @@ pub(crate) fn start(fault: Fault, dir: &Path) -> Result<Running, String> {
         agent(1)?;
     }
     let leader = HOSTS[leader(&status(&cluster)?)?];
-    // The hardest place for each cut is where the leader stands, and the first gateway with it.
+    // Each cut takes the worst case: it separates the leader, and the first gateway with it.
     let members: Vec<Host> = HOSTS.into_iter().filter(|node| *node != leader).collect();
     let far = [&members[..], &[Host::Edge(1), Host::Plane(1)]].concat();
     Ok(Running {

@@ -1,4 +1,5 @@
-//! Three members of etcd, and on each plane an agent that holds the address while it holds a key there (`lease_agent.rs`).
+//! The etcd setup: three members, and an agent on each plane that holds the floating address while
+//! it holds a key in etcd (`lease_agent.rs`).
 
 use std::path::Path;
 
@@ -11,7 +12,7 @@ use super::network::{Host, apart};
 use super::peer::Running;
 use super::round::{DATA, LIMIT};
 
-/// Where members hear each other.
+/// The port for traffic between etcd members.
 const MEMBERS: u16 = 2380;
 const NODES: [Host; 3] = [Host::Node(0), Host::Node(1), Host::Node(2)];
 
@@ -25,7 +26,7 @@ pub(crate) fn start(dir: &Path) -> Result<Running, String> {
         Process::start(&mut command, &dir.join(format!("agent-{plane}.log")))
     };
     let holder = agent(0)?;
-    // Whoever asks first gets the key, and clients are to be on east.
+    // The first agent to ask gets the key, and clients must start on east.
     try_until(LIMIT, || held_by(0))?;
     agent(1)?;
     let east = Host::Plane(0);

@@ -1,38 +1,41 @@
-//! What clients were answered, in figures.
+//! Computes statistics from the clients' requests.
 
-/// Nanoseconds of a millisecond.
+/// Nanoseconds per millisecond.
 const MS: u64 = 1_000_000;
-/// A plane whose answers are no further apart than this was reached all the time between them.
+/// A plane counts as reached throughout any gap between its responses that is no longer than this.
 const PAUSE: u64 = 100 * MS;
-/// A client that hears nothing for longer than this was without service.
+/// A client that gets no response for longer than this counts as without service.
 const LATE: u64 = 250 * MS;
 
-/// What a client asked. Times are nanoseconds of one clock.
+/// A client's request. Times are nanoseconds on one shared clock.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Request {
     pub(crate) client: usize,
     pub(crate) asked: u64,
-    /// When a plane answered, and which; none when nothing good came in time.
+    /// The time of the response and the plane that sent it, or `None` if no good response arrived
+    /// in time.
     pub(crate) answer: Option<(u64, usize)>,
 }
 
-/// What became of the clients of one round.
+/// The client statistics of one round.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Figures {
-    /// Answers of the plane that clients were not on before.
+    /// The number of responses from the plane that was not active at the start.
     pub(crate) elsewhere: u64,
-    /// How long both planes were reached at the same time, in milliseconds.
+    /// The time in which both planes were reached at once, in milliseconds.
     pub(crate) both_ms: u64,
-    /// How long the client that fared worst had no answer, and the one that fared best.
+    /// The time without service of the worst-off and of the best-off client.
     pub(crate) worst_ms: u64,
     pub(crate) best_ms: u64,
     pub(crate) requests: u64,
     pub(crate) failed: u64,
-    /// The longest time in which a client that asks every 10 ms asked nothing: the machine had no time for it.
+    /// The longest gap between the requests of a client. It should be 10 ms, and more means that
+    /// the machine was overloaded.
     pub(crate) idle_ms: u64,
 }
 
-/// Looks at what was asked from `began` to `ended`. All clients were on `active` before.
+/// Computes the statistics of the requests that were sent from `began` to `ended`. All clients were
+/// on plane `active` before.
 pub(crate) fn judge(requests: &[Request], began: u64, ended: u64, active: usize) -> Figures {
     let within: Vec<Request> = requests
         .iter()
@@ -69,7 +72,7 @@ pub(crate) fn judge(requests: &[Request], began: u64, ended: u64, active: usize)
     }
 }
 
-/// When they were answered, in order.
+/// Returns the sorted response times of these requests.
 fn times<'a>(requests: impl Iterator<Item = &'a Request>) -> Vec<u64> {
     let mut times: Vec<u64> =
         requests.filter_map(|request| request.answer.map(|(at, _)| at)).collect();
@@ -77,7 +80,7 @@ fn times<'a>(requests: impl Iterator<Item = &'a Request>) -> Vec<u64> {
     times
 }
 
-/// From the first to the last of answers that follow each other closely.
+/// Merges response times that are at most `PAUSE` apart into intervals.
 fn stays(times: &[u64]) -> Vec<(u64, u64)> {
     let mut stays: Vec<(u64, u64)> = Vec::new();
     for at in times {
@@ -89,7 +92,8 @@ fn stays(times: &[u64]) -> Vec<(u64, u64)> {
     stays
 }
 
-/// How long stays of one and of the other overlap. One answer in the middle of the other's stay counts as a millisecond.
+/// Returns the overlap of two lists of intervals, in milliseconds. A single response inside an
+/// interval of the other list counts as one millisecond.
 fn together(one: &[(u64, u64)], other: &[(u64, u64)]) -> u64 {
     let shared = |a: &(u64, u64), b: &(u64, u64)| {
         let (from, to) = (a.0.max(b.0), a.1.min(b.1));

@@ -1,4 +1,5 @@
-//! Keepalived on both planes: VRRP moves an address. Its nodes hear each other, and nobody else decides.
+//! The keepalived setup: VRRP moves the floating address between the planes. Only the two instances
+//! decide, without a third party.
 
 use std::path::Path;
 
@@ -8,7 +9,8 @@ use biplane_harness::process::Process;
 use super::network::{Host, MOVED, between};
 use super::peer::Running;
 
-/// An advertisement every 100 ms; the check every second, which is the least, and one failure is enough.
+/// Returns a plane's configuration: an advertisement every 100 ms, and a check every second (the
+/// minimum), of which one failure is enough.
 fn settings(plane: u8) -> String {
     let (state, priority) = if plane == 0 { ("MASTER", 150) } else { ("BACKUP", 100) };
     format!(
@@ -38,7 +40,7 @@ pub(crate) fn start(dir: &Path) -> Result<Running, String> {
     start(1)?;
     Ok(Running {
         doors: Running::moved_address(),
-        // West hears nothing of east; east hears west.
+        // West receives nothing from east, but east still receives from west.
         oneway: vec![(Host::Plane(0), Host::Plane(1))],
         partition: between(Host::Plane(0), Host::Plane(1)).into(),
         site: Vec::new(),

@@ -1,6 +1,9 @@
-//! An agent that holds an address while it holds a key in etcd, as Patroni with vip-manager does: the key hangs on a lease; whoever
-//! holds it renews the lease in each turn; who cannot renew, or whose service fails, takes the address down; who does not hold it
-//! tries in each turn, and at once when the key is gone.
+//! An agent that holds the floating address while it holds a key in etcd, as Patroni with
+//! vip-manager does.
+//!
+//! The key is attached to a lease, which the holder renews in each cycle. An agent that cannot
+//! renew, or whose service fails, removes the address. An agent without the key tries to take it in
+//! each cycle, and immediately when the key is deleted.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
@@ -15,29 +18,29 @@ use super::addresses::hold;
 use super::clients::PORT;
 use super::network::Host;
 
-/// Where members hear clients.
+/// The port on which etcd serves clients.
 pub(crate) const CLIENTS: u16 = 2379;
-/// `/leader`, in the signs of base64 that etcd's JSON wants.
+/// The key `/leader`, in the base64 that etcd's JSON API requires.
 const KEY: &str = "L2xlYWRlcg==";
-/// Seconds of a lease: etcd grants no shorter one with its usual elections.
+/// The lease's TTL in seconds. etcd grants no shorter one with its default election timeout.
 const LEASE: u64 = 2;
-/// From one turn to the next.
+/// The length of one cycle.
 const TURN: Duration = Duration::from_millis(300);
-/// All tries of one request together: three of them.
+/// Timeout for a request including its retries, which allows three attempts.
 const TRIES: Duration = Duration::from_millis(950);
-/// One try, and one look at the service.
+/// Timeout for one attempt, and for one check of the service.
 const PATIENCE: Duration = Duration::from_millis(300);
 
 #[derive(Debug, Default)]
 struct Agent {
     name: String,
-    /// The member that answered last.
+    /// The etcd member that responded last.
     member: u8,
     lease: Option<Value>,
     holds: bool,
 }
 
-/// Plays it. It ends when it is killed.
+/// Runs the agent until the process is killed.
 pub(crate) fn play(name: &str) {
     let woken = watch();
     let mut agent = Agent { name: name.to_owned(), ..Agent::default() };
@@ -84,12 +87,12 @@ impl Agent {
 
     fn renewed(&mut self, lease: Value) -> Result<Value, String> {
         let renewed = self.ask("lease/keepalive", &json!({ "ID": lease }))?;
-        // Numbers of 64 bits are texts there.
+        // etcd encodes 64-bit numbers as strings.
         let left = renewed["result"]["TTL"].as_str().and_then(|left| left.parse::<i64>().ok());
         if left.is_some_and(|left| left > 0) { Ok(lease) } else { Err(format!("{renewed}")) }
     }
 
-    /// Takes the address up or down.
+    /// Adds or removes the floating address.
     fn hold(&mut self, holds: bool) {
         if self.holds == holds {
             return;
@@ -99,7 +102,7 @@ impl Agent {
         eprintln!("{}: holds the address: {holds}", self.name);
     }
 
-    /// Asks one member after the other, until one answers.
+    /// Sends a request to one etcd member after the other, until one responds.
     fn ask(&mut self, what: &str, body: &Value) -> Result<Value, String> {
         let began = Instant::now();
         loop {
@@ -125,7 +128,7 @@ impl Agent {
     }
 }
 
-/// By HTTP/1.0 the end of the answer is the end of the connection.
+/// Sends a request with HTTP/1.0, so that the end of the connection marks the end of the response.
 fn post(member: u8, what: &str, body: &Value) -> std::io::Result<TcpStream> {
     let member = SocketAddr::from((Host::Node(member).address(), CLIENTS));
     let (mut stream, body) = (TcpStream::connect_timeout(&member, PATIENCE)?, body.to_string());
@@ -135,7 +138,7 @@ fn post(member: u8, what: &str, body: &Value) -> std::io::Result<TcpStream> {
     Ok(stream)
 }
 
-/// Whether the service of this plane answers.
+/// Returns whether this plane's service responds.
 fn serves() -> bool {
     let ask = || -> std::io::Result<bool> {
         let service = SocketAddr::from((Ipv4Addr::LOCALHOST, PORT));
@@ -149,7 +152,7 @@ fn serves() -> bool {
     ask().unwrap_or(false)
 }
 
-/// Says whenever the key is gone.
+/// Returns a channel that signals each deletion of the key.
 fn watch() -> Receiver<()> {
     let (gone, woken) = sync_channel(1);
     spawn(move || {
@@ -163,11 +166,11 @@ fn watch() -> Receiver<()> {
 
 fn follow(member: u8, gone: &SyncSender<()>) -> std::io::Result<()> {
     let stream = post(member, "watch", &json!({ "create_request": { "key": KEY } }))?;
-    // It is silent while nothing happens.
+    // The watch is silent while nothing changes.
     stream.set_read_timeout(Some(Duration::from_secs(10)))?;
     for line in BufReader::new(stream).lines() {
         if line?.contains("\"type\":\"DELETE\"") {
-            // One word is enough.
+            // One pending signal is enough.
             let _ = gone.try_send(());
         }
     }

@@ -1,8 +1,11 @@
-//! Biplane beside others who move clients between two planes, while the plane that clients are on is well: who moves them all the
-//! same, and who lets them reach both. `tests/campaign peers [ROUNDS] [AT ONCE] [PEER…]`; it needs root. See docs/comparison.md.
+//! Compares Biplane with other failover tools (peers) under faults that leave the active plane
+//! healthy. It measures whether a tool moves clients anyway, and whether it lets them reach both
+//! planes. Run it as root with `tests/campaign peers [ROUNDS] [AT ONCE] [PEER…]`. See
+//! `docs/comparison.md`.
 //!
-//! Each round is a process of its own, with mounts and process ids of its own: all that it started ends with it. Ends with 0 if
-//! Biplane kept its word, 1 if not, 2 for wrong words, 3 where it cannot run.
+//! Each round is a separate process with its own mount and PID namespaces, so everything that it
+//! started ends with it. The exit code is 0 if Biplane kept its promises, 1 if not, 2 for a usage
+//! error, and 3 if this machine cannot run the comparison.
 
 #![allow(
     clippy::disallowed_types,
@@ -35,9 +38,10 @@ use peer::{Fault, Peer};
 
 /// The program under test.
 pub(crate) const BIPLANE: &str = env!("CARGO_BIN_EXE_biplane");
-/// The word by which the program calls itself for one round: peer, fault, number, directory.
+/// The subcommand with which the program re-executes itself for one round. Its arguments are the
+/// peer, the fault, the round's number and a directory.
 const ROUND: &str = "one-round";
-/// What the peers need, by Debian's packages.
+/// The programs that the peers need, each with its Debian package.
 const TOOLS: [(&str, &str); 6] = [
     ("arping", "iputils-arping"),
     ("booth", "booth"),
@@ -93,7 +97,7 @@ fn usage() -> ExitCode {
     ExitCode::from(2)
 }
 
-/// One round, inside its own mounts.
+/// Runs one round. This process is already inside the round's namespaces.
 fn one(peer: &str, fault: &str, number: &str, dir: &Path) -> ExitCode {
     let peer = Peer::ALL.into_iter().find(|known| known.name() == peer);
     let fault = Fault::ALL.into_iter().find(|known| known.name() == fault);
@@ -103,8 +107,8 @@ fn one(peer: &str, fault: &str, number: &str, dir: &Path) -> ExitCode {
     report(round::run(peer, fault, number, dir))
 }
 
-/// Runs a round in a process with mounts and process ids of its own, and gives what it said last. Its files are kept when it broke
-/// off.
+/// Runs a round in a child process with its own mount and PID namespaces, and returns its result.
+/// Keeps the round's files if it failed.
 pub(crate) fn in_own_world(
     peer: Peer,
     fault: Fault,
@@ -115,7 +119,7 @@ pub(crate) fn in_own_world(
     let words = [ROUND, peer.name(), fault.name(), &number.to_string()];
     let result = result_of(&mut Isolation::PROCESSES.command(&words, &dir)?);
     if result.is_ok() && std::env::var_os("BIPLANE_KEEP").is_none() {
-        // What is left there is small.
+        // Ignore errors: the leftover files are small.
         let _ = std::fs::remove_dir_all(&dir);
     }
     result.map_err(|why| format!("{why}; kept: {}", dir.display()))

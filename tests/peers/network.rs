@@ -1,5 +1,7 @@
-//! One network for all peers: a host is a namespace, each plane's side has a bridge, and the two are joined. Addresses can move from
-//! host to host there. What is cut is cut in the bridges, so no host can tell. All of it ends with this process's mount namespace.
+//! The network that all peers use. Each host is a namespace, each plane's side has a bridge, and
+//! the two bridges are joined, so an address can move between hosts. Packets are dropped in the
+//! bridges, where no host can detect the cut. Everything goes away with this process's mount
+//! namespace.
 
 use std::net::Ipv4Addr;
 use std::process::Command;
@@ -7,19 +9,20 @@ use std::process::Command;
 use biplane_harness::namespace::{self, filter};
 use biplane_harness::process::run;
 
-/// One for each plane's side. Of two that answer, whoever stands on the side of him who asks is heard first.
+/// One bridge for each plane's side. If two hosts answer for the same address, the one on the
+/// client's side is received first.
 const BRIDGES: [&str; 2] = ["east", "west"];
-/// The address that moves between the planes, where a peer moves one.
+/// The floating address, for the peers that move one between the planes.
 pub(crate) const MOVED: Ipv4Addr = Ipv4Addr::new(10, 77, 0, 200);
 
-/// A host.
+/// A host with its own network namespace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Host {
-    /// A plane's: east, then west.
+    /// A plane: 0 is east, and 1 is west.
     Plane(u8),
-    /// Of three that decide.
+    /// One of the three nodes that decide.
     Node(u8),
-    /// A gateway's.
+    /// A gateway.
     Edge(u8),
     Client(u8),
 }
@@ -50,7 +53,7 @@ impl Host {
         Ipv4Addr::new(10, 77, 0, self.number())
     }
 
-    /// The address of its network card.
+    /// Returns the host's MAC address.
     fn card(self) -> String {
         format!("02:00:00:00:00:{}", self.number())
     }
@@ -63,32 +66,33 @@ impl Host {
         format!("h{}", self.number())
     }
 
-    /// A command that runs there. It becomes the program: its process id is the program's.
+    /// Returns a command that runs a program on this host. The child's pid is the program's.
     pub(crate) fn command(self) -> Command {
         namespace::command(&self.namespace())
     }
 
-    /// Puts this thread there.
+    /// Moves the calling thread onto this host.
     pub(crate) fn enter(self) -> Result<(), String> {
         namespace::enter(&self.namespace())
     }
 }
 
-/// Both ways between two hosts.
+/// Returns both directions between two hosts.
 pub(crate) const fn between(one: Host, other: Host) -> [(Host, Host); 2] {
     [(one, other), (other, one)]
 }
 
-/// Every way between one side and the other.
+/// Returns both directions between each host in `side` and each in `others`.
 pub(crate) fn apart(side: &[Host], others: &[Host]) -> Vec<(Host, Host)> {
     let pairs = side.iter().flat_map(|one| others.iter().map(|other| between(*one, *other)));
     pairs.flatten().collect()
 }
 
-/// Makes the namespaces. This process must have a mount namespace of its own.
+/// Creates the namespaces. This process must have its own mount namespace.
 pub(crate) fn build() -> Result<(), String> {
     namespace::make_hub()?;
-    // They learn nothing by themselves: no spanning tree, no groups of multicast.
+    // Turn off the spanning tree and multicast snooping, so that the bridges do not adapt by
+    // themselves.
     for bridge in BRIDGES {
         on_hub(&format!(
             "ip link add {bridge} type bridge stp_state 0 forward_delay 0 mcast_snooping 0 && ip link set {bridge} up"
@@ -108,7 +112,8 @@ pub(crate) fn build() -> Result<(), String> {
              ip link set p{number} master {bridge} up"
         ))?;
         let address = host.address();
-        // Booth looks for its own address without end where there are some of IPv6.
+        // Disable IPv6, because Booth searches endlessly for its own address if there are IPv6
+        // addresses.
         let up = format!(
             "echo 1 >/proc/sys/net/ipv6/conf/all/disable_ipv6 && ip link set lo up && \
              ip addr add {address}/24 dev eth0 && ip link set eth0 up"
@@ -120,7 +125,7 @@ pub(crate) fn build() -> Result<(), String> {
     )
 }
 
-/// From now on nothing passes these ways.
+/// Drops all packets in these `(from, to)` directions for the rest of the round.
 pub(crate) fn cut(ways: &[(Host, Host)]) -> Result<(), String> {
     let rule = |(from, to): &(Host, Host)| {
         let (from, to) = (from.card(), to.number());

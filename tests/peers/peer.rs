@@ -1,4 +1,5 @@
-//! The peers, what befalls them while the plane that clients are on is well, and what is common to them when they run.
+//! The compared tools (peers), the faults that are injected while the active plane stays healthy,
+//! and the handle to a running peer.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -10,10 +11,10 @@ use rustix::process::{Pid, Signal, kill_process_group};
 use super::network::{Host, MOVED};
 use super::{booth, controllers, etcd, keepalived};
 
-/// The plane that clients are on.
+/// The plane on which the clients start.
 pub(crate) const ACTIVE: usize = 0;
 
-/// Who moves clients.
+/// A failover tool under comparison.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Peer {
     Biplane,
@@ -34,7 +35,7 @@ impl Peer {
         }
     }
 
-    /// After so long it does again what it does in turn: it checks, or renews.
+    /// Returns the period of the peer's health checks or renewals.
     pub(crate) const fn turn(self) -> Duration {
         match self {
             Self::Booth => Duration::from_secs(5),
@@ -42,7 +43,8 @@ impl Peer {
         }
     }
 
-    /// How long a fault lasts: what the peer would do at the end of a lease or a ticket, it does in that time.
+    /// Returns how long a fault lasts. This is long enough for the peer to react to the end of a
+    /// lease or ticket.
     pub(crate) const fn watched(self) -> Duration {
         match self {
             Self::Booth => Duration::from_secs(12),
@@ -50,7 +52,7 @@ impl Peer {
         }
     }
 
-    /// Starts it. Clients are on the active plane some time later.
+    /// Starts the peer. Clients reach the active plane some time later.
     pub(crate) fn start(self, fault: Fault, dir: &Path) -> Result<Running, String> {
         match self {
             Self::Biplane => controllers::start(fault, dir),
@@ -61,18 +63,20 @@ impl Peer {
     }
 }
 
-/// What befalls a peer.
+/// A fault that is injected into a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fault {
-    /// One of those who watch sees or hears the active plane no more.
+    /// A one-way cut: one of the monitoring nodes loses contact with the active plane.
     OneWay,
-    /// Who holds for the active plane is cut off from those who decide; all of them see the planes as far as they look.
+    /// The holder for the active plane is partitioned from the nodes that decide. Health checks of
+    /// the planes are unaffected.
     Partition,
-    /// And the active plane with it. Where the holder stands on the plane, that is what `Partition` does already.
+    /// Like `Partition`, with the active plane on the holder's side. For peers whose holder runs on
+    /// the plane, `Partition` already does that.
     Site,
-    /// The agent on the active plane stands still.
+    /// The agent on the active plane is paused.
     AgentStop,
-    /// A gateway does, through which one of the clients comes.
+    /// The gateway of one of the clients is paused.
     GatewayStop,
 }
 
@@ -95,23 +99,23 @@ impl Fault {
     }
 }
 
-/// Ways that are cut: from a host, to a host.
+/// The `(from, to)` directions to cut.
 pub(crate) type Ways = Vec<(Host, Host)>;
 
-/// A peer that runs.
+/// A running peer, with the cuts that implement each network fault for it.
 #[derive(Debug)]
 pub(crate) struct Running {
-    /// Where each client comes in.
+    /// The address to which each client connects.
     pub(crate) doors: [SocketAddr; 2],
     pub(crate) oneway: Ways,
     pub(crate) partition: Ways,
     pub(crate) site: Ways,
-    /// Who stands still if somebody does. The others live as long as the round.
+    /// The process that the pause faults stop. The other processes live as long as the round.
     pub(crate) holder: Process,
 }
 
 impl Running {
-    /// The door of those who move an address.
+    /// Returns the clients' endpoints for the peers that move the floating address.
     pub(crate) fn moved_address() -> [SocketAddr; 2] {
         [(MOVED, super::clients::PORT).into(); 2]
     }
@@ -122,7 +126,8 @@ impl Running {
             Fault::Partition => super::network::cut(&self.partition),
             Fault::Site => super::network::cut(&self.site),
             Fault::AgentStop | Fault::GatewayStop => {
-                // With all that it started: some leave the work to a child.
+                // Pause the whole process group, because some peers do their work in a child
+                // process.
                 let holder = i32::try_from(self.holder.id()).ok().and_then(Pid::from_raw);
                 let holder = holder.ok_or("no process has this id")?;
                 kill_process_group(holder, Signal::STOP).map_err(|error| error.to_string())

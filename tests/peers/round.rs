@@ -1,4 +1,4 @@
-//! One round: one peer, one fault, and what became of its clients.
+//! One round: injects one fault into one peer, and measures the effect on its clients.
 
 use std::path::Path;
 use std::process::Command;
@@ -15,14 +15,14 @@ use super::figures::judge;
 use super::peer::{ACTIVE, Fault, Peer};
 use super::{addresses, network};
 
-/// A peer has come up, and clients are on the active plane, within this.
+/// Timeout for a peer to start and for the clients to reach the active plane.
 pub(crate) const LIMIT: Duration = Duration::from_secs(60);
-/// Where members of a peer write, in the directory of a round.
+/// The subdirectory of a round in which a peer's members store their data.
 pub(crate) const DATA: &str = "data";
 
-/// Runs it.
+/// Runs a round and returns its statistics.
 pub(crate) fn run(peer: Peer, fault: Fault, number: u32, dir: &Path) -> Result<Value, String> {
-    // What members write lies in memory: it is not the disk that is compared.
+    // Keep the members' data in memory, so that disk speed does not affect the comparison.
     let data = dir.join(DATA);
     std::fs::create_dir_all(&data).map_err(|error| error.to_string())?;
     process::run(Command::new("mount").args(["-t", "tmpfs", "none"]).arg(&data))?;
@@ -31,14 +31,14 @@ pub(crate) fn run(peer: Peer, fault: Fault, number: u32, dir: &Path) -> Result<V
     let running = peer.start(fault, dir)?;
     let asked = clients::ask(running.doors);
     try_until(LIMIT, || asked.are_on(ACTIVE))?;
-    // Faults come at all times of what the peer does in turn.
+    // Spread the start of the fault over the peer's cycle of checks or renewals.
     sleep(peer.turn() * (number % 20) / 20);
     let held = addresses::watch();
     let began = now();
     running.strike(fault)?;
     sleep(peer.watched());
     let (ended, held) = (now(), held.load(Ordering::Relaxed) / 1_000_000);
-    // Whoever has asked hears something by then.
+    // Wait until every pending request has completed or timed out.
     sleep(PATIENCE * 2);
     let figures = judge(&asked.all(), began, ended, ACTIVE);
     Ok(json!({

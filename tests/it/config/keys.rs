@@ -1,8 +1,9 @@
 //! Finds every key that the configuration reader knows, from the reader's own errors.
 //!
-//! For an unknown key, the reader lists the keys that it has looked up in that table. The search puts an unknown key into the top
-//! table of each file, and then into a table below each listed key. It also tries each allowed word, because `kind` and other keys
-//! decide which keys the reader looks up.
+//! For an unknown key, the reader lists the keys that it has looked up in that table. The search
+//! puts an unknown key into the top table of each file, and then into a table below each listed
+//! key. It also tries each allowed word, because `kind` and other keys decide which keys the reader
+//! looks up.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -12,15 +13,16 @@ use biplane::config::{self, Fault, Faults};
 use biplane::kernel::zone::RECORD_TYPES;
 use toml::{Table, Value};
 
-/// The kinds of files.
+/// The kinds of configuration file.
 const FILES: [&str; 7] = ["cluster", "node", "observer", "gateway", "agent", "driver", "client"];
-/// No key is similar to this one, so the reader lists all keys instead of suggesting one.
+/// A key that resembles no real one, so the reader lists all keys instead of suggesting one.
 const UNKNOWN: &str = "zzzzzzzzzzzz";
-/// The reader rejects this value for almost every key, and says what it expects.
+/// A value that the reader rejects for almost every key, with advice on what it expects.
 const WRONG: &str = "?";
-/// The path of a service's check.
+/// The key path of a service's health check.
 pub(super) const CHECK: &str = "cluster.services.NAME.checks.NAME";
-/// Tables that take `kind` and its keys from a service's check. The page lists these keys once.
+/// Tables that accept the same `kind` and keys as a service's check. The reference page lists those
+/// keys only once.
 const LIKE_CHECKS: [&str; 2] =
     ["cluster.groups.NAME.abort.check", "cluster.routes.NAME.front_door"];
 
@@ -33,14 +35,15 @@ pub(super) static MINIMAL: LazyLock<Table> =
 pub(super) struct Key {
     /// The reader's advice for a wrong value; empty if it accepts any text.
     pub(super) advice: String,
-    /// Whether its value can only be a table with further keys.
+    /// Whether the value must be a table with further keys.
     pub(super) only_table: bool,
 }
 
-/// Keys by path, such as `gateway.listen[].route` or `cluster.services.NAME.checks.NAME(http).path`.
+/// Keys by path, such as `gateway.listen[].route` or
+/// `cluster.services.NAME.checks.NAME(http).path`.
 pub(super) type Keys = BTreeMap<String, Key>;
 
-/// Reads a file. The result is a text with all its settings.
+/// Parses `content` as a file of the kind `file`, and returns the `Debug` text of all its settings.
 pub(super) fn read(file: &str, content: &Table) -> Result<String, Faults> {
     let (name, text) = (Path::new(file), content.to_string());
     Ok(match file {
@@ -55,14 +58,15 @@ pub(super) fn read(file: &str, content: &Table) -> Result<String, Faults> {
     })
 }
 
-/// The allowed words in advice such as `write "a" or "b"`.
+/// Extracts the allowed values from advice such as `write "a" or "b"`.
 pub(super) fn words(advice: &str) -> Vec<&str> {
     let quoted: Vec<&str> = advice.split('"').skip(1).step_by(2).collect();
     let is_word = |word: &&str| word.chars().all(|c| c.is_alphanumeric() || "-_".contains(c));
     if advice.starts_with("write \"") && quoted.iter().all(is_word) { quoted } else { Vec::new() }
 }
 
-/// The ways in which a key can hold tables.
+/// The ways in which a key can contain tables: one table, a table of named tables, or an array of
+/// tables.
 #[derive(Clone, Copy)]
 enum Shape {
     Table,
@@ -70,17 +74,17 @@ enum Shape {
     List,
 }
 
-/// A table in a file.
+/// The location of a table in a configuration file.
 #[derive(Clone)]
 struct Place {
     file: &'static str,
-    /// Its path on the page.
+    /// The table's path on the reference page.
     name: String,
-    /// Its path in errors, with a final dot.
+    /// The table's path in error messages, with a trailing dot.
     prefix: String,
-    /// Its content in the minimal file.
+    /// The table's content in the minimal valid file.
     valid: Option<&'static Value>,
-    /// The tables around it, outermost first, each with the key that leads further in.
+    /// The enclosing tables, outermost first, each with the key that leads to the next.
     around: Vec<(Table, String, Shape)>,
 }
 
@@ -104,7 +108,7 @@ impl Place {
         Self { file: self.file, name: name + on_page, prefix, valid, around }
     }
 
-    /// The first error about a key, in a file where this table has this content.
+    /// Parses a file in which this table has `content`, and returns the first error about `key`.
     fn error(&self, content: Table, key: &str) -> Option<Fault> {
         let mut file = self.around.iter().rev().fold(content, |inner, (outer, key, shape)| {
             let value = match shape {
@@ -122,7 +126,7 @@ impl Place {
         read(self.file, &file).err()?.list().iter().find(|fault| fault.path == path).cloned()
     }
 
-    /// The keys that the reader looks up when this table has this content.
+    /// Returns the keys that the reader looks up when this table has `content`.
     fn known(&self, content: &Table) -> Vec<String> {
         let advice = self.error(with(content, UNKNOWN, 1), UNKNOWN).map(|fault| fault.write);
         let list = advice.as_deref().and_then(|advice| advice.strip_prefix("known here: "));
@@ -133,7 +137,8 @@ impl Place {
         self.error(with(content, key, WRONG), key).map(|fault| fault.write).unwrap_or_default()
     }
 
-    /// Contents that may change the known keys: none, each key with a wrong value and with each allowed word, and a valid one.
+    /// Returns the contents that may change which keys the reader looks up: the empty table, each
+    /// key with a wrong value and with each allowed value, and the valid content.
     fn variants(&self) -> Vec<Variant> {
         let empty = Table::new();
         let mut contents = vec![(None, empty.clone())];
@@ -183,7 +188,7 @@ impl Place {
     }
 }
 
-/// One content of a table, and the keys that the reader looks up with it.
+/// A possible content of a table, and the keys that the reader looks up for it.
 struct Variant {
     kind: Option<String>,
     content: Table,
@@ -196,7 +201,7 @@ fn with(table: &Table, key: &str, value: impl Into<Value>) -> Table {
     table
 }
 
-/// All keys of all files.
+/// Returns all keys of all kinds of file.
 pub(super) fn all() -> Keys {
     let mut keys = Keys::new();
     for file in FILES {
@@ -204,7 +209,7 @@ pub(super) fn all() -> Keys {
         Place { file, name, prefix, valid: MINIMAL.get(file), around: Vec::new() }
             .search(&mut keys);
     }
-    // `(http).path` and `.path` both become `path`.
+    // Extracts the key below a table: both `TABLE(http).path` and `TABLE.path` yield `path`.
     let below = |path: &str, table| Some(path.strip_prefix(table)?.split_once('.')?.1.to_owned());
     let of_a_kind = keys.keys().filter(|path| path.starts_with(&format!("{CHECK}(")));
     let shared: Vec<String> =

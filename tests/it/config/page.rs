@@ -1,8 +1,9 @@
-//! Makes `docs/reference/configuration.md` from its template, `tests/data/config/reference/page.md`.
+//! Generates `docs/reference/configuration.md` from its template,
+//! `tests/data/config/reference/page.md`.
 //!
 //! | in the template | meaning |
 //! |---|---|
-//! | `{{timing.tick}}` | two cells, the allowed values and the default of this entry of `limits` |
+//! | `{{timing.tick}}` | two cells: the allowed values and the default of this entry of `limits` |
 //! | `{{timing.tick:values}}`, `:min`, `:max`, `:size` | the allowed values, one limit, or the upper limit as a size |
 //! | `<!-- node.log agent.log -->` | the following rows are keys of these tables. `CHECK` is a service's check |
 
@@ -18,16 +19,16 @@ use super::keys::CHECK;
 /// The path of the template.
 pub(super) const TEMPLATE: &str = "tests/data/config/reference/page.md";
 
-/// A row that describes a key.
+/// A table row that documents a key.
 #[derive(Clone, Debug)]
 pub(super) struct Row {
-    /// The path of the key, as `keys` writes it.
+    /// The key's path, in the notation of the `keys` module.
     pub(super) path: String,
     pub(super) values: String,
     pub(super) default: String,
 }
 
-/// The page, and the keys in its tables.
+/// Expands the template, and returns the page with the key rows of its tables.
 pub(super) fn generate(template: &str) -> (String, Vec<Row>) {
     let (mut page, mut rows, mut tables) = (String::new(), Vec::new(), Vec::new());
     for line in template.lines().map(fill) {
@@ -87,7 +88,7 @@ fn limit(name: &str, part: &str) -> Option<String> {
     }
 }
 
-/// Limits that are defined outside the configuration reader.
+/// Looks up a limit that is defined outside the configuration reader.
 fn fixed(name: &str) -> Option<u64> {
     let api = Limits::default();
     let limit = match name {
@@ -112,7 +113,7 @@ fn fixed(name: &str) -> Option<u64> {
     limit.try_into().ok()
 }
 
-/// A time as the page writes it: several whole days as `7d`.
+/// Formats a duration for the page. A multiple of whole days becomes, for example, `7d`.
 pub(super) fn time(span: Duration) -> String {
     const DAY: u128 = 86_400_000;
     let millis = span.as_millis();
@@ -123,7 +124,7 @@ pub(super) fn time(span: Duration) -> String {
     }
 }
 
-/// A number as the page writes it: `86,400`, and `2^31 − 1`.
+/// Formats a number for the page, such as `86,400` or `2^31 − 1`.
 pub(super) fn number(value: u64) -> String {
     match value {
         0..1000 => value.to_string(),

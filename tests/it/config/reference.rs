@@ -1,4 +1,5 @@
-//! The configuration reference agrees with the reader: in its keys, allowed values, defaults and required keys.
+//! Checks that the configuration reference matches the reader in its keys, allowed values, defaults
+//! and required keys.
 
 use std::sync::LazyLock;
 
@@ -32,7 +33,8 @@ fn key_faults(rows: &[Row]) -> Vec<String> {
     missing.chain(unknown.map(|row| format!("{}: the reader has no such key", row.path))).collect()
 }
 
-/// Compares the allowed values with the reader's advice for a wrong value.
+/// Compares a row's allowed values with the reader's advice for a wrong value, and describes any
+/// mismatch.
 fn value_fault(row: &Row) -> Option<String> {
     let advice = &KEYS.get(&row.path)?.advice;
     let range = |start| advice.strip_prefix(start)?.split_once(" to ");
@@ -51,7 +53,8 @@ fn value_fault(row: &Row) -> Option<String> {
     (!agrees).then(|| format!("{}: the page says {}, the reader: {advice}", row.path, row.values))
 }
 
-/// Reads the minimal file with this key set or removed. An error is the list of the keys that the reader rejects.
+/// Parses the minimal file with the key `path` set to `value`, or removed for `None`. The error
+/// lists the keys that the reader rejects.
 fn read_with(path: &str, value: Option<Value>) -> Result<String, Vec<String>> {
     // These tables need a group with another `kind` and `mode`.
     let apart = [".lease.", ".replication.", ".failback."].iter().any(|table| path.contains(table));
@@ -86,7 +89,8 @@ fn read_with(path: &str, value: Option<Value>) -> Result<String, Vec<String>> {
         .map_err(|faults| faults.list().iter().map(|fault| fault.path.clone()).collect())
 }
 
-/// A required key cannot be left out. A default that is a TOML value changes nothing when it is written.
+/// Checks a row's default. Omitting a required key must fail, and writing out a default that is a
+/// TOML value must change nothing.
 fn default_fault(row: &Row) -> Option<String> {
     let Row { path, default, .. } = row;
     let literal = default.strip_prefix('`').and_then(|rest| rest.strip_suffix('`'));
@@ -106,7 +110,7 @@ fn default_fault(row: &Row) -> Option<String> {
 }
 
 #[test]
-fn the_page_is_its_template_with_the_limits() {
+fn reference_page_matches_expanded_template() {
     let (path, page) = ("docs/reference/configuration.md", page::generate(&text(TEMPLATE)).0);
     if std::env::var_os("REWRITE").is_some() {
         std::fs::write(root().join(path), &page).unwrap();
@@ -115,17 +119,17 @@ fn the_page_is_its_template_with_the_limits() {
 }
 
 #[test]
-fn the_page_and_the_reader_have_the_same_keys() {
+fn reference_page_lists_exactly_the_known_keys() {
     assert_none(key_faults(&rows()));
 }
 
 #[test]
-fn the_page_has_the_values_that_the_reader_allows() {
+fn reference_page_lists_the_allowed_values() {
     assert_none(rows().iter().filter_map(value_fault));
 }
 
 #[test]
-fn the_page_has_the_defaults_of_the_reader() {
+fn reference_page_lists_the_actual_defaults() {
     for (file, content) in &*MINIMAL {
         keys::read(file, content.as_table().unwrap()).unwrap();
     }
@@ -133,7 +137,7 @@ fn the_page_has_the_defaults_of_the_reader() {
 }
 
 #[test]
-fn a_missing_row_and_an_unknown_key_are_found() {
+fn missing_row_and_unknown_key_are_detected() {
     let rows = rows();
     for path in rows.iter().map(|row| &row.path).filter(|path| !KEYS[*path].only_table).step_by(7) {
         let others: Vec<Row> = rows.iter().filter(|row| row.path != *path).cloned().collect();
@@ -145,7 +149,7 @@ fn a_missing_row_and_an_unknown_key_are_found() {
 }
 
 #[test]
-fn wrong_values_and_defaults_are_found() {
+fn wrong_values_and_defaults_are_detected() {
     let template = "<!-- cluster.groups.NAME -->\n\
         | `dwell` | {{timing.tick}} | the limits of another key |\n\
         | `on_switch` | `\"drain\"` | `\"cut\"` | one word is missing |\n\

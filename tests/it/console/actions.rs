@@ -1,4 +1,4 @@
-//! Approvals, switches, drills and settings, by clicks and by keys.
+//! Tests approvals, switchovers, drills and settings in the console, by mouse and by keyboard.
 
 use serde_json::json;
 
@@ -8,7 +8,7 @@ use crate::process::until;
 use crate::world::{EAST, LIMIT, WEST, World};
 
 #[test]
-fn a_failover_is_approved_on_a_phone_and_its_story_is_shared() {
+fn failover_is_approved_on_phone_and_its_timeline_is_shared() {
     let Some(mut page) = Page::open(DESKTOP) else { return };
     let mut world = World::steady_of(cluster);
     run(&world, &["switch", "cart", "--reason", "new release"]);

@@ -1,4 +1,5 @@
-//! The comparison of the planes with real controllers and a real Prometheus: command line, API, metrics and console.
+//! Tests the plane comparison with real controllers and a real Prometheus, in the CLI, the API, the
+//! metrics and the console.
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener};
@@ -15,7 +16,8 @@ use crate::cluster::senses::Prometheus;
 use crate::process::until;
 use crate::world::{LIMIT, World};
 
-/// Metrics of a mesh in which `web` calls `cart`. While `slow` is set, `cart` on east is slow.
+/// Serves the metrics of a service mesh in which `web` calls `cart`. While `slow` is set, `cart` is
+/// slow on east.
 fn mesh(slow: Arc<AtomicBool>) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
@@ -45,7 +47,8 @@ fn mesh(slow: Arc<AtomicBool>) -> SocketAddr {
 
 fn settings(text: String, prometheus: SocketAddr) -> String {
     let text = cluster(text).replace("group = \"cart\"", "group = \"shop\"").replace("[groups.cart]\nservices = [\"cart\"]\nmode = \"observe\"\n[groups.cart.drill]\nat = \"0 3 * * 2\"\n", "");
-    // The health checks of a busy machine are noisy. At this interval they are still learning when the test ends.
+    // Health checks are noisy on a busy machine. At this interval, the comparison is still learning
+    // their baseline when the test ends.
     let text = text
         .replace("services = [\"web\"]", "services = [\"web\", \"cart\"]")
         .replace("\ninterval = \"1s\"", "\ninterval = \"3s\"");
@@ -57,7 +60,8 @@ fn settings(text: String, prometheus: SocketAddr) -> String {
     )
 }
 
-/// Waits until every controller has this result.
+/// Waits until every controller's comparison has the result `wanted`, and returns the first
+/// controller's.
 fn result(world: &World, wanted: &str) -> Value {
     let of = |node| {
         until(Duration::from_secs(90), || {
@@ -68,7 +72,7 @@ fn result(world: &World, wanted: &str) -> Value {
     world.living().map(of).collect::<Vec<_>>().remove(0)
 }
 
-/// Runs a command whose output, unfolded, must contain these texts.
+/// Repeats a command until its output, with wrapped lines joined, contains all `texts`.
 fn says(world: &World, command: &[&str], texts: &[&str]) {
     until(LIMIT, || {
         let said = run(world, command).replace("\n  ", " ");
@@ -80,7 +84,7 @@ fn says(world: &World, command: &[&str], texts: &[&str]) {
 }
 
 #[test]
-fn a_slow_service_shows_in_status_explain_alarms_metrics_and_console_and_a_restart_keeps_it() {
+fn slow_service_is_reported_everywhere_and_finding_survives_restart() {
     let (dir, slow) = (tempfile::tempdir().unwrap(), Arc::new(AtomicBool::new(false)));
     let Some(prometheus) = Prometheus::start(dir.path(), Some(mesh(Arc::clone(&slow)))) else {
         return;
@@ -133,7 +137,8 @@ fn a_slow_service_shows_in_status_explain_alarms_metrics_and_console_and_a_resta
         page.logged_no_error(false);
     }
 
-    // A controller that had to learn again would take the slow service for usual.
+    // The baseline must survive a restart. A controller that learned it again would consider the
+    // slow service normal.
     world.signal_node(0, Signal::TERM);
     world.node_ended(0);
     world.start_node(0);

@@ -1,10 +1,11 @@
-//! A logout while other requests of the page are on their way.
+//! Tests logging out while other requests of the page are in flight.
 
 use super::page::{DESKTOP, Page};
 use super::{cluster, run, token};
 use crate::world::World;
 
-/// Makes the browser slow. Reads stay in its queue until the cookie is gone, and the page hears of that only after `release()`.
+/// A script that simulates a slow browser. It queues other requests until the logout has removed
+/// the cookie, and withholds the logout's response until `release()` is called.
 const SLOW: &str = "{
     const real = fetch;
     const gone = Promise.withResolvers(), told = Promise.withResolvers();
@@ -22,7 +23,7 @@ const SLOW: &str = "{
 }; 0";
 
 #[test]
-fn a_logout_causes_no_failed_login_and_one_that_fails_leaves_the_page_live() {
+fn logout_causes_no_failed_login_and_failed_logout_keeps_session() {
     let Some(mut page) = Page::open(DESKTOP) else { return };
     let world = World::steady_of(cluster);
     page.log_in(world.api_address(0), &token(&world, "vic", &["viewer"]));
@@ -42,7 +43,7 @@ fn a_logout_causes_no_failed_login_and_one_that_fails_leaves_the_page_live() {
     page.comes("queued > 0");
     page.press("Log out");
     page.comes("window.cookieGone");
-    // Each of these starts requests while somebody is logged in.
+    // Both of these events would start requests in a page that is logged in.
     page.0
         .value("location.hash = '#/audit'; document.dispatchEvent(new Event('visibilitychange'))");
     page.0.value("new Promise(done => setTimeout(done, 300, 0))");

@@ -1,4 +1,4 @@
-//! The web console, in a real browser in front of a real cluster.
+//! Tests the web console in a real browser against a real cluster.
 
 mod actions;
 mod comparison;
@@ -11,8 +11,9 @@ mod views;
 use crate::process::until;
 use crate::world::{LIMIT, World};
 
-/// Three groups: `shop` asks, `pay` fails over by itself, `cart` is only observed. A browser takes much of a small machine, so
-/// checks and elections are patient.
+/// Edits the cluster file to have three groups: `shop` needs approval, `pay` fails over
+/// automatically, and `cart` is only observed. Checks and elections get long timeouts, because a
+/// browser puts a heavy load on a small machine.
 fn cluster(text: String) -> String {
     let groups = "[groups.pay]\nservices = [\"pay\"]\nmode = \"auto\"\n\
                   [groups.cart]\nservices = [\"cart\"]\nmode = \"observe\"\n\
@@ -41,7 +42,7 @@ fn cluster(text: String) -> String {
     })
 }
 
-/// Runs a command of the admin that must succeed, and returns what it said.
+/// Runs a command as the admin, asserts that it succeeds, and returns its output.
 fn run(world: &World, words: &[&str]) -> String {
     let (code, said) = world.biplane(words);
     assert_eq!(code, Some(0), "{words:?}: {said}");
@@ -57,7 +58,7 @@ fn token(world: &World, name: &str, more: &[&str]) -> String {
     said.split_whitespace().find(|word| word.starts_with("bp_")).expect("a token").to_owned()
 }
 
-/// The token that `biplane init` wrote.
+/// Returns the admin token that `biplane init` wrote.
 fn admin(world: &World) -> String {
     std::fs::read_to_string(world.file("token")).unwrap().trim().to_owned()
 }

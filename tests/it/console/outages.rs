@@ -1,4 +1,4 @@
-//! The console when controllers or planes fail.
+//! Tests the console while controllers or planes fail.
 
 use rustix::process::Signal;
 
@@ -7,7 +7,7 @@ use super::{admin, cluster, run};
 use crate::world::{EAST, WEST, World};
 
 #[test]
-fn nothing_is_offered_from_old_data_and_the_login_works_at_every_controller() {
+fn stale_page_disables_actions_and_session_works_on_other_controllers() {
     let Some(mut page) = Page::open(PHONE) else { return };
     let mut world = World::steady_of(cluster);
     let said = run(&world, &["console"]);
@@ -17,17 +17,17 @@ fn nothing_is_offered_from_old_data_and_the_login_works_at_every_controller() {
     page.visit(link);
     page.shows("All 3 groups are healthy");
     assert_eq!(page.0.value("location.hash"), "#/", "the code does not stay in the address");
-    // A second click on the link must not end the login that the first one made.
+    // Opening the link a second time must not end the session that it created.
     page.visit("about:blank");
     page.comes("location.href === 'about:blank'");
     page.visit(link);
-    // The used code raises the alarm `logins`, which changes the headline.
+    // Reusing the code raises the `logins` alarm, which changes the headline.
     page.shows("Logged in as admin");
     page.view("group/shop", "What a failover needs");
     page.press("Switch to west…");
     page.shows("Nothing prevents this.");
 
-    // A controller that hangs closes no connection.
+    // A paused controller does not close its connections, so the page must detect the silence.
     world.signal_node(first, Signal::STOP);
     page.shows("The page is not live, so actions are off.");
     page.comes("document.querySelector('dialog .main').disabled");
@@ -65,7 +65,7 @@ fn nothing_is_offered_from_old_data_and_the_login_works_at_every_controller() {
 }
 
 #[test]
-fn the_history_opens_an_outage_and_its_switchover_and_both_show_what_the_checks_saw() {
+fn outage_and_switchover_pages_show_health_check_errors() {
     let Some(mut page) = Page::open(PHONE) else { return };
     let mut world = World::steady();
     world.kill_plane(EAST);
@@ -91,10 +91,10 @@ fn the_history_opens_an_outage_and_its_switchover_and_both_show_what_the_checks_
 }
 
 #[test]
-fn a_broken_path_shows_in_the_readiness_and_in_the_switchover() {
+fn broken_path_is_shown_in_readiness_and_switchover() {
     let Some(mut page) = Page::open(PHONE) else { return };
     let world = World::steady_of(|text| {
-        // West's address in DNS is one at which nothing listens.
+        // Give west a DNS address on which nothing listens.
         cluster(text).replace("west = [\"127.0.0.12\"]", "west = [\"127.0.0.13\"]")
     });
     page.log_in(world.api_address(0), &admin(&world));

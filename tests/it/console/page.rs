@@ -1,4 +1,5 @@
-//! The console in a tab, used as a person would: by the words on it, with real clicks and keys.
+//! Drives the console as a person would: it finds elements by their text, and uses real clicks and
+//! key presses.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -13,7 +14,8 @@ const SOON: Duration = Duration::from_secs(40);
 pub(crate) const DESKTOP: (u32, u32) = (1280, 860);
 pub(crate) const PHONE: (u32, u32) = (390, 844);
 
-/// Finds the first link or enabled button with these words; while a dialog is open, only in that.
+/// A JavaScript function that finds the first link or enabled button with the given text. If a
+/// dialog is open, it searches only the dialog.
 const FIND: &str = "words => [...(document.querySelector('dialog[open]') ?? document).querySelectorAll('a, summary, button:enabled')]
     .find(it => it.textContent === words || it.ariaLabel === words)";
 
@@ -21,7 +23,7 @@ const FIND: &str = "words => [...(document.querySelector('dialog[open]') ?? docu
 pub(crate) struct Page(pub(crate) Tab);
 
 impl Page {
-    /// A browser that accepts any certificate, if one is installed.
+    /// Starts a browser that accepts any certificate. Returns `None` if no browser is installed.
     pub(crate) fn open(size: (u32, u32)) -> Option<Self> {
         let Some(program) = chromium::installed() else {
             println!("SKIPPED: the console in a browser: chromium is not installed");
@@ -46,7 +48,7 @@ impl Page {
         self.shows("Logged in as");
     }
 
-    /// Goes to a view, and waits until it shows this and has loaded everything.
+    /// Navigates to a view, and waits until it has loaded and shows `text`.
     pub(crate) fn view(&mut self, address: &str, text: &str) {
         self.0.value(&format!("location.hash = {}", json!(format!("#/{address}"))));
         self.comes(&format!(
@@ -55,11 +57,11 @@ impl Page {
         ));
     }
 
-    /// Waits until an expression is true.
+    /// Waits until a JavaScript expression is true.
     pub(crate) fn comes(&mut self, expression: &str) {
         let asked = json!({ "expression": format!("({expression}) ? true : document.body?.innerText"), "returnByValue": true });
         until(SOON, || {
-            // While a page is replaced, there is nothing to evaluate it in.
+            // Evaluation fails during a navigation, and is then retried.
             let seen = self.0.try_call("Runtime.evaluate", asked.clone())?;
             match &seen["result"]["value"] {
                 Value::Bool(true) => Ok(()),
@@ -72,7 +74,8 @@ impl Page {
         self.comes(&format!("document.body.innerText.includes({})", json!(text)));
     }
 
-    /// Clicks a link or a button. If the page moves it away from the pointer, that click is dropped and made again.
+    /// Clicks a link or a button. If the element moves away from the pointer, the stray click is
+    /// suppressed and the click is retried.
     pub(crate) fn press(&mut self, words: &str) {
         let find = format!("({FIND})({})", json!(words));
         until(SOON, || {
@@ -93,14 +96,15 @@ impl Page {
                 }})({find})"
             ));
             self.0.click(place[0].as_f64().zip(place[1].as_f64()).ok_or("it is gone")?);
-            // A link may have replaced the page.
+            // Evaluation may fail, because a link may have replaced the page.
             let hit = self.0.try_call("Runtime.evaluate", json!({ "expression": "window.hit" }));
             let missed = hit.is_ok_and(|hit| hit["result"]["value"] == false);
             if missed { Err(format!("the click missed {words}")) } else { Ok(()) }
         });
     }
 
-    /// Presses Tab until the link or button with these words has the focus, then Enter.
+    /// Presses Tab until the link or button with the text `words` has the focus, and then presses
+    /// Enter.
     pub(crate) fn tab_to(&mut self, words: &str) {
         let find = format!("({FIND})({})", json!(words));
         self.comes(&find);
@@ -114,7 +118,7 @@ impl Page {
         self.0.key("Enter", 13);
     }
 
-    /// Replaces the text of a field, or types the first letters of a choice.
+    /// Replaces the text of a field. For a `select`, types the first letters of the option.
     pub(crate) fn fill(&mut self, name: &str, text: &str) {
         let field = format!(
             "(document.querySelector('dialog[open]') ?? document).querySelector('[name={name}], {name}')"
@@ -129,7 +133,8 @@ impl Page {
         }
     }
 
-    /// The words of the buttons that would change something and are enabled. They all open a dialog.
+    /// Returns the labels of the enabled buttons that would change something. Each of them opens a
+    /// dialog, so its label ends in `…`.
     pub(crate) fn offers(&mut self) -> Vec<String> {
         let all = "[...document.querySelectorAll('button:enabled')].map(it => it.textContent).filter(it => it.endsWith('…'))";
         serde_json::from_value(self.0.value(all)).unwrap()
@@ -161,7 +166,8 @@ impl Page {
         assert!(found[0].as_u64() > Some(5) && found[1] == json!([]), "{what}: {found}");
     }
 
-    /// Takes a screenshot for the documents. With REWRITE it replaces the committed one.
+    /// Takes a screenshot for the documentation, and compares its size with the committed one. With
+    /// `REWRITE` set, replaces the committed one.
     pub(crate) fn picture(&mut self, name: &str) {
         let data =
             self.0.call("Page.captureScreenshot", json!({ "format": "png" }))["data"].clone();
@@ -173,15 +179,16 @@ impl Page {
         if std::env::var_os("REWRITE").is_some() {
             std::fs::write(&committed, &bytes).unwrap();
         }
-        // Bytes 16 to 24 are its width and height.
+        // Bytes 16 to 24 of a PNG file are its width and height.
         assert_eq!(std::fs::read(committed).unwrap()[16..24], bytes[16..24], "{name}");
     }
 
-    /// Asserts that the browser has logged no error. Requests that failed count unless they are `expected`.
+    /// Asserts that the browser has logged no error. Failed requests are ignored if `expected` is
+    /// true.
     pub(crate) fn logged_no_error(&mut self, expected: bool) {
         let mut errors = self.0.errors();
         errors.retain(|error| !(expected && error["entry"]["source"] == "network"));
-        // Summaries cut long lines, so the address comes first.
+        // Put the URL first, because test summaries truncate long lines.
         let lines: Vec<_> =
             errors.iter().map(|it| format!("{} {it}", it["entry"]["url"])).collect();
         assert!(lines.is_empty(), "the browser logged errors:\n{}", lines.join("\n"));

@@ -1,4 +1,5 @@
-//! What real controllers do for consoles, without a browser: the company's certificate, and idempotency keys.
+//! Tests the controllers' support for the console without a browser: serving a company's own
+//! certificate, and idempotency keys.
 
 use biplane::edge::identity::api_client_tls;
 use serde_json::{Value, json};
@@ -10,7 +11,8 @@ use crate::world::{LIMIT, World};
 
 const NAME: &str = "console.example.test";
 
-/// Writes a new authority and a certificate of it. That also has the controllers' address.
+/// Writes a new company CA and a certificate signed by it. The certificate also covers the
+/// controller's own address and name.
 fn company_certificate(world: &World) {
     let (authority, key) =
         (rcgen::KeyPair::generate().unwrap(), rcgen::KeyPair::generate().unwrap());
@@ -25,7 +27,8 @@ fn company_certificate(world: &World) {
     std::fs::write(world.file("console.key"), key.serialize_pem()).unwrap();
 }
 
-/// The answer of controller `node` to a client that trusts this authority and asks for this name. Empty if TLS fails.
+/// Sends `request` to controller `node` as a client that trusts `ca` and connects to `name`.
+/// Returns the response, which is empty if TLS fails.
 fn ask(world: &World, node: usize, (ca, name): (&str, &str), request: &str) -> String {
     let tls = api_client_tls(&world.file(ca)).unwrap();
     let stream = connect_tls(world.api_address(node), &tls, name).unwrap();
@@ -33,7 +36,7 @@ fn ask(world: &World, node: usize, (ca, name): (&str, &str), request: &str) -> S
 }
 
 #[test]
-fn browsers_get_the_companys_certificate_and_commands_run_once_for_a_key() {
+fn console_name_gets_company_certificate_and_commands_are_idempotent() {
     let world = World::steady_prepared(&[], |world| {
         company_certificate(world);
         let file = world.file("a/node.toml");

@@ -1,4 +1,5 @@
-//! Every view, in both sizes, with markup wherever people and probes can put text.
+//! Tests every view at desktop and phone size, with HTML markup in every text that operators or
+//! checked services can supply.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpListener;
@@ -9,7 +10,8 @@ use crate::world::{WEST, World};
 
 const MARKUP: &str = "<img src=x onerror=alert(1)><b>'x'</b>";
 
-/// A service that redirects every request to markup. Its fault quotes that.
+/// Starts a service that redirects every request to `MARKUP`, which the check's error then quotes.
+/// Returns the service's configuration.
 fn hostile_service() -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
@@ -41,7 +43,7 @@ fn marked_up_world() -> World {
     world
 }
 
-/// The address of each view, and something that only it shows.
+/// Returns the address of each view, with a text that only that view shows.
 fn views() -> [(String, String); 9] {
     [
         ("", format!("Frozen by admin: {MARKUP}")),
@@ -89,7 +91,7 @@ fn every_view_is_accessible_at_both_sizes_and_shows_markup_as_text() {
     page.fill("search", "A");
     page.comes("document.querySelectorAll('tbody tr').length === 2");
     page.logged_no_error(false);
-    // Names in an address are text too.
+    // Names taken from the URL are escaped too.
     page.view("group/<b>x", "There is no group with this name.");
     assert_eq!(page.0.value("document.querySelectorAll('main b').length"), 0);
     page.shows("<b>x");

@@ -1,4 +1,5 @@
-//! BIND, Knot and PowerDNS, each with the zone `example.com` and a key that may update it.
+//! Test servers for BIND, Knot and PowerDNS, each with the zone `example.com` and a key that may
+//! update it.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -12,7 +13,8 @@ use crate::world::EAST;
 
 const SECRETS: [&str; 2] =
     ["dGhlIHJpZ2h0IHNlY3JldCBvZiB0aGlzIHRlc3QgLi4=", "YSB3cm9uZyBzZWNyZXQgb2YgdGhpcyB0ZXN0"];
-/// Its wildcard also answers for the name of the epoch, until the driver has written that.
+/// The zone file. Its wildcard also matches the name of the epoch record, until the driver has
+/// written that record.
 const ZONE: &str = "$ORIGIN example.com.\n$TTL 300\n@ SOA ns hostmaster 1 60 60 3600 5\n@ NS ns\n\
                     ns A 192.0.2.53\nshop A 192.0.2.20\n*.shop TXT \"v=spf1 -all\"\n";
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -61,7 +63,7 @@ pub(super) fn knot(path: &Path) -> Box<dyn Server> {
          zone:\n  - domain: example.com\n    file: {dir}/zone\n    acl: biplane\n"
     );
     write(path.join("knot.conf"), &conf);
-    // After SIGKILL, its number may be that of another process.
+    // Remove the stale pid file: after SIGKILL, its pid may belong to another process.
     dns(path, 5302, format!("sh -c 'rm -f {dir}/knot.pid; exec knotd -c {dir}/knot.conf'"))
 }
 
@@ -106,7 +108,7 @@ impl Server for Dns {
 
     fn serves(&self) -> Result<usize, String> {
         let found = block_on(ask_addresses(self.address(), "shop.example.com", PATIENCE))?;
-        // The IPv6 address of east must go with east.
+        // Count east's IPv6 address as east, so that it must move together with the IPv4 address.
         let text = format!("{found:?}").replace("2001:db8::20", IPS[EAST]);
         plane_in(&text, IPS)
     }

@@ -1,4 +1,5 @@
-//! The example programs of `config/drivers` against real servers. `examples.py` sets them up, and calls the programs as a driver does.
+//! Tests the example programs in `config/drivers` against real servers. `examples.py` sets up the
+//! servers, and calls the programs as a driver does.
 
 use super::server::{find, output, run, shipped};
 use crate::room::in_a_room;
@@ -11,7 +12,7 @@ const EXAMPLES: [(&str, &[&str]); 3] = [
 ];
 
 #[test]
-fn the_examples_switch_real_servers() {
+fn example_programs_switch_real_servers() {
     if !rustix::process::geteuid().is_root() {
         return println!("SKIPPED: the example programs were not run (their servers need root)");
     }

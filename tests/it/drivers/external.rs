@@ -1,4 +1,5 @@
-//! A webhook, and the example program for external-dns. Neither has a server to install, so `receivers.py` plays both.
+//! Test servers for the webhook target and the external-dns example program. Neither has a real
+//! server to install, so `receivers.py` simulates both.
 
 use std::path::Path;
 
@@ -22,10 +23,10 @@ fn listens(port: u16) -> Result<(), String> {
     std::net::TcpStream::connect(("127.0.0.1", port)).map(drop).map_err(|error| error.to_string())
 }
 
-/// The target keys that run an example program of `config/drivers`.
+/// Returns the settings of a target that runs an example program from `config/drivers`.
 pub(super) fn example(name: &str, arguments: &str) -> String {
     let (python, program) = (find("python3").unwrap(), shipped(&format!("config/drivers/{name}")));
-    // A version manager's `python3` needs its own environment.
+    // Prefer the system's Python, because a version manager's `python3` needs its own environment.
     let python =
         if Path::new("/usr/bin/python3").exists() { "/usr/bin/python3".into() } else { python };
     format!("kind = 'program'\nprogram = [{python:?}, '{program}', {arguments}]")

@@ -1,6 +1,8 @@
-//! A real API server with RBAC, and one object of each kind. No controller reads them.
+//! A real Kubernetes API server with RBAC and one object of each supported kind. No Kubernetes
+//! controller reads the objects.
 //!
-//! The two custom resources get definitions without a schema. `BIPLANE_CRDS` names YAML files to use instead, separated by spaces.
+//! The two custom resources get definitions without a schema. `BIPLANE_CRDS` names YAML files to
+//! use instead, separated by spaces.
 
 use std::path::Path;
 
@@ -11,7 +13,7 @@ use crate::process::until;
 use crate::world::{EAST, WEST};
 
 const URL: &str = "https://127.0.0.1:6443";
-/// The group, version, plural and kind of each object. All are called `shop`.
+/// The API group, version, plural and kind of each object. All are named `shop`.
 const KINDS: [[&str; 4]; 3] = [
     ["gateway.networking.k8s.io", "v1", "httproutes", "HTTPRoute"],
     ["externaldns.k8s.io", "v1alpha1", "dnsendpoints", "DNSEndpoint"],
@@ -44,7 +46,7 @@ fn collection([group, version, plural, _]: [&str; 4]) -> String {
     format!("/apis/{group}/{version}/namespaces/default/{plural}")
 }
 
-/// The content of each object for a plane.
+/// Returns the content of each object that sends users to `plane`.
 fn contents(plane: usize) -> [Value; 3] {
     let backend =
         |name, of| json!({ "name": name, "port": 80, "weight": if of == plane { 100 } else { 0 } });
@@ -105,7 +107,7 @@ impl Kubernetes {
     }
 }
 
-/// Each question starts a process, and a starting server needs the processor.
+/// Slows down polling, because each request starts a process, and a starting server needs the CPU.
 fn pause() {
     std::thread::sleep(std::time::Duration::from_millis(300));
 }
@@ -181,7 +183,7 @@ impl Server for Kubernetes {
         }
     }
 
-    /// The wrong token may read, so only the permission check can find it.
+    /// The wrong token may still read, so only the driver's permission check can detect it.
     fn authorize(&self, allowed: bool) {
         write(format!("{}/token", self.dir), if allowed { "writer\n" } else { "reader\n" });
     }

@@ -1,4 +1,5 @@
-//! The benchmark of `tests/bench/drivers`: what a driver adds between a decision and the first new answer.
+//! The benchmark behind `tests/bench/drivers`. It measures the latency that a driver adds between a
+//! decision and the first response from the new plane.
 
 use std::time::{Duration, Instant, SystemTime};
 
@@ -8,7 +9,8 @@ use crate::world::{EAST, WEST};
 
 const GOAL: Duration = Duration::from_millis(30);
 
-/// Alternates between switchovers and the same change with the server's own tools, and appends one row to `BIPLANE_FIGURES`.
+/// Alternates between a switchover and the same change made with the server's own tools, and
+/// appends a row with the medians to the file `BIPLANE_FIGURES`.
 pub(super) fn measure(rig: &mut Rig, rounds: u64) {
     rig.start_driver();
     rig.settles_on(EAST);
@@ -54,7 +56,8 @@ fn first_answer(rig: &Rig, plane: usize) -> SystemTime {
     SystemTime::now()
 }
 
-/// Waits until no answer was another plane's for a while. After a reload, the old workers of nginx answer for a moment longer.
+/// Waits until only `plane` has responded for a while. After a reload, the old workers of nginx
+/// keep responding for a moment.
 fn stays_on(rig: &Rig, plane: usize) {
     let calm = Duration::from_millis(if rig.name == "nginx" { 700 } else { 30 });
     let mut since = Instant::now();

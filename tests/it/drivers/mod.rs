@@ -1,10 +1,11 @@
-//! Drivers against real servers. `suite` has the cases that every server must pass; the servers run side by side, in one room.
+//! Tests the drivers against real servers. `suite` has the cases that every server must pass. The
+//! servers run in parallel, in one set of private namespaces.
 //!
 //! | variable | meaning |
 //! |---|---|
 //! | `BIPLANE_DRIVERS` | the servers to run, separated by commas; default: all that are installed |
-//! | `BIPLANE_AWAY` | seconds that each server stays away; default: 1 |
-//! | `BIPLANE_LATENCY` | instead of the suite, time this many switchovers of one server after the other |
+//! | `BIPLANE_AWAY` | seconds that each server stays down; default: 1 |
+//! | `BIPLANE_LATENCY` | instead of the suite, time this many switchovers, one server at a time |
 
 mod dns;
 mod examples;
@@ -27,7 +28,7 @@ use crate::world::{PLANES, World};
 use rig::Rig;
 use server::{Server, run};
 
-/// A server: its name, the programs that it needs, and how to set it up in a directory.
+/// A server's name, the programs that it needs, and the function that sets it up in a directory.
 type Entry = (&'static str, &'static [&'static str], fn(&Path) -> Box<dyn Server>);
 
 const SERVERS: &[Entry] = &[
@@ -64,7 +65,8 @@ fn chosen() -> Vec<&'static Entry> {
     SERVERS.iter().filter(named).filter(installed).collect()
 }
 
-/// Adds a group and a route of each name to the world's cluster file. A switchover waits for its target as long as a test does.
+/// Adds a group and a route for each name to the cluster file. The verification timeout is raised,
+/// so that a switchover waits for its target as long as a test does.
 fn with_groups(text: &str, names: &[&str]) -> String {
     let planes = text.lines().find_map(|line| line.strip_prefix("upstream = ")).unwrap();
     let upstreams: toml::Value = planes.parse().unwrap();
@@ -89,7 +91,7 @@ fn every_driver_passes_the_suite_against_its_server() {
         return println!("SKIPPED: the drivers were not run against their servers (needs root)");
     }
     in_a_room(|| {
-        // Servers keep sockets and locks there.
+        // Servers keep sockets and locks in `/run`.
         run("mount -t tmpfs room /run");
         let chosen = chosen();
         let names: Vec<&str> = chosen.iter().map(|entry| entry.0).collect();

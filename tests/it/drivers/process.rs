@@ -1,4 +1,5 @@
-//! The driver process in its cluster: targets are independent, controllers can fail, and the alarms of gateways name a target.
+//! Tests the driver process in a cluster: its targets are independent, it survives the loss of a
+//! controller, and gateway alarms name the target.
 
 use std::net::TcpListener;
 
@@ -25,7 +26,7 @@ const TARGETS: &str = "
     file = 'never'";
 
 #[test]
-fn a_target_follows_while_another_hangs_and_a_controller_dies() {
+fn target_follows_route_while_another_hangs_and_controller_dies() {
     let mut world = World::steady();
     let dir = tempfile::tempdir().unwrap();
     let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
@@ -48,7 +49,7 @@ fn a_target_follows_while_another_hangs_and_a_controller_dies() {
     second.says("another driver uses", LIMIT);
     assert_eq!(second.ended(LIMIT).code(), Some(1));
 
-    // The driver follows the first controller of its file.
+    // Kill the controller that the driver follows, which is the first in its file.
     world.kill_node(0);
     until(LIMIT, || world.api().switch(WEST, "once"));
     holds("west");

@@ -1,4 +1,5 @@
-//! nginx, HAProxy and Envoy in front of the world's planes, with the templates of `config/drivers`.
+//! Test servers for nginx, HAProxy and Envoy in front of the test cluster's planes, with the
+//! templates from `config/drivers`.
 
 use std::io::{Read as _, Write as _};
 use std::net::SocketAddr;
@@ -11,7 +12,7 @@ use serde_json::json;
 use super::server::{Server, find, run, set_writable, shipped, write};
 use crate::world::{EAST, Heard, PLANES, WEST, get};
 
-/// The upstreams of all routes.
+/// The upstream address of each plane, which all routes share.
 pub(super) static UPSTREAMS: OnceLock<[String; 2]> = OnceLock::new();
 
 fn upstream(plane: usize) -> &'static str {
@@ -25,7 +26,8 @@ fn served_at(port: u16) -> Result<usize, String> {
     }
 }
 
-/// The proxies of this test distribute 100 requests in a row exactly by their weights.
+/// Returns the percentage of requests that go to west. These proxies distribute 100 consecutive
+/// requests exactly by weight.
 fn share_at(port: u16) -> Result<u64, String> {
     (0..100).map(|_| served_at(port).map(|plane| u64::from(plane == WEST))).sum()
 }
@@ -145,7 +147,7 @@ impl Server for Haproxy {
         served_at(8002)
     }
 
-    /// In memory only: the file stays as the driver wrote it.
+    /// Changes the map in memory only. The file stays as the driver wrote it.
     fn change(&self, plane: usize) {
         let map = format!("{}/routes/web.map", self.0);
         let lines: Vec<_> =

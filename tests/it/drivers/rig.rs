@@ -1,4 +1,4 @@
-//! One server, its driver process, and its group in the cluster.
+//! The test rig for one server: the server, its driver process, and its group in the cluster.
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -14,7 +14,7 @@ use super::server::{Daemon, LIMIT, Server, http, write};
 use crate::process::{BIPLANE, Running, until};
 use crate::world::{Api, PLANES};
 
-/// The keys of `driver.toml` before its targets, for the cluster in this directory.
+/// Returns the top-level settings of `driver.toml` for the cluster in the directory `cluster`.
 pub(super) fn head(cluster: &Path, name: &str, port: u16) -> String {
     let gateway = std::fs::read_to_string(cluster.join("gateway.toml")).unwrap();
     let controllers = &gateway.parse::<toml::Table>().unwrap()["controllers"];
@@ -26,7 +26,7 @@ pub(super) fn head(cluster: &Path, name: &str, port: u16) -> String {
 }
 
 pub(super) struct Rig {
-    /// Of the server, the driver, the group and the route.
+    /// The name that the server, the driver, the group and the route share.
     pub(super) name: &'static str,
     pub(super) server: Box<dyn Server>,
     pub(super) daemon: Option<Daemon>,
@@ -39,7 +39,7 @@ pub(super) struct Rig {
 }
 
 impl Rig {
-    /// The server runs; the driver does not yet.
+    /// Sets up and starts the server. The driver is not started yet.
     pub(super) fn new(
         name: &'static str,
         cluster: PathBuf,
@@ -53,7 +53,7 @@ impl Rig {
         let mut text = head(&cluster, name, port);
         for (index, keys) in server.targets().iter().enumerate() {
             let timers = "timeout = '20s'\ninterval = '1s'\npermission_interval = '2s'";
-            // A benchmark has the default timers.
+            // The benchmark uses the default timers.
             let timers = if super::setting("BIPLANE_LATENCY").is_some() { "" } else { timers };
             let _ = writeln!(text, "[targets.t{index}]\nroute = '{name}'\n{timers}\n{keys}");
         }
@@ -77,7 +77,8 @@ impl Rig {
         self.driver = Some(Running::biplane(&["driver", &self.file()]));
     }
 
-    /// The exit code of `--check`, and the state of each target. Timeouts on a busy machine are no result.
+    /// Runs `biplane driver --check`, and returns its exit code and the state of each target.
+    /// Retries after a timeout, which a busy machine can cause.
     pub(super) fn check(&self) -> (Option<i32>, Vec<String>) {
         until(LIMIT, || {
             let arguments = ["driver", "--check", "--json", &self.file()];
@@ -95,7 +96,7 @@ impl Rig {
     /// Starts a switchover, and waits until the driver has the new route.
     pub(super) fn begin_switch(&self, plane: usize) {
         let key = self.next_key();
-        // The key lets a busy cluster be asked again.
+        // The idempotency key makes it safe to retry when the cluster is busy.
         until(LIMIT, || {
             let mut switch = self.request_switch(plane, &key);
             if switch.ended(LIMIT).success() { Ok(()) } else { Err(switch.said.join("\n")) }
@@ -103,7 +104,7 @@ impl Rig {
         self.all_targets(|target| target["plane"] == PLANES[plane]);
     }
 
-    /// An idempotency key for the next switchover.
+    /// Returns an idempotency key for the next switchover.
     pub(super) fn next_key(&self) -> String {
         format!("{}-{}", self.name, self.route().epoch.counter)
     }
@@ -114,7 +115,7 @@ impl Rig {
         Running::biplane(&[&["switch", self.name, "--to", PLANES[plane]], &options[..]].concat())
     }
 
-    /// Waits until clients get this plane and the switchover is verified.
+    /// Waits until clients reach `plane` and the switchover is verified.
     pub(super) fn end_switch(&self, plane: usize) {
         self.settles_on(plane);
         until(LIMIT, || {
@@ -139,7 +140,7 @@ impl Rig {
         });
     }
 
-    /// Waits until the admin port shows this for every target.
+    /// Waits until `holds` is true for every target on the driver's admin port.
     pub(super) fn all_targets(&self, holds: impl Fn(&Value) -> bool) {
         until(LIMIT, || {
             let text = http(self.port, "GET", "/targets", "")?;
@@ -152,13 +153,13 @@ impl Rig {
         });
     }
 
-    /// The newest switchover of the group.
+    /// Returns the group's latest switchover.
     pub(super) fn switchover(&self) -> Value {
         let all = until(LIMIT, || self.api.get(&format!("/v1/switchovers?group={}", self.name)));
         all[0].clone()
     }
 
-    /// The route as the controllers have it.
+    /// Returns the route according to the controllers.
     pub(super) fn route(&self) -> Wanted {
         let table = until(LIMIT, || self.api.get("/v1/routes"));
         let table: RouteTable = serde_json::from_value(table).unwrap();
@@ -166,7 +167,7 @@ impl Rig {
         Wanted::of("world", name, entry).unwrap()
     }
 
-    /// The targets as a second writer has them, in this process.
+    /// Opens the driver's targets in this process, to act as a competing writer.
     pub(super) fn second_writer(&self) -> Vec<Box<dyn Target>> {
         let text = std::fs::read_to_string(self.file()).unwrap();
         let settings = parse_driver(Path::new(&self.file()), &text).unwrap();

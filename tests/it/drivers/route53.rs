@@ -1,5 +1,6 @@
-//! Route 53, played by the emulator ministack. It checks no signatures and forgets its zones when it ends, so the server that the
-//! suite stops is a front that checks them with AWS's own library.
+//! A test server for Route 53, based on the emulator ministack. The emulator checks no signatures
+//! and loses its zones when it exits. The server that the suite stops is therefore a proxy in front
+//! of it, which checks signatures with AWS's own library.
 
 use std::path::Path;
 
@@ -44,7 +45,7 @@ impl Route53 {
 
 impl Server for Route53 {
     fn command(&self) -> String {
-        // The Python of ministack has botocore.
+        // Use ministack's Python, which has botocore.
         let python = find("ministack").unwrap().canonicalize().unwrap().with_file_name("python3");
         format!("{python:?} {} aws {FRONT} {}", shipped("tests/it/drivers/receivers.py"), self.dir)
     }

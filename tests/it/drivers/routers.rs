@@ -1,5 +1,6 @@
-//! BIRD, FRR, ExaBGP and keepalived on the plane east, with the templates of `config/drivers`. Each has a neighbour in another
-//! network namespace, which tells what it sees.
+//! Test servers for BIRD, FRR, ExaBGP and keepalived on plane east, with the templates from
+//! `config/drivers`. Each has a neighbour in another network namespace, which shows what is
+//! announced.
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::os::unix::net::UnixStream;
@@ -11,7 +12,7 @@ use crate::world::{EAST, WEST};
 const PREFIX: &str = "203.0.113.80/32";
 const PATHS: [&str; 2] = ["65001", "65001 65001 65001 65001"];
 
-/// Makes the namespaces `NAME` with 10.0.0.1 and `NAME-peer` with 10.0.0.2, joined by `eth0`.
+/// Creates the namespaces `NAME` with 10.0.0.1 and `NAME-peer` with 10.0.0.2, joined by `eth0`.
 fn link(name: &str) {
     run(&format!(
         "flock /run/netns.lock sh -ec 'ip netns add {name}; ip netns add {name}-peer'
@@ -27,7 +28,7 @@ fn file_target(template: &str, more: &str) -> String {
     format!("kind = 'file'\nplane = 'east'\ntemplate = '{template}'\nfile = 'routes/web'\n{more}")
 }
 
-/// A BGP speaker. Its neighbour sees the shortest path while east is active.
+/// A BGP speaker. Its neighbour sees the shortest AS path while east is active.
 struct Speaker {
     dir: String,
     command: String,
@@ -150,7 +151,8 @@ pub(super) fn exabgp(path: &Path) -> Box<dyn Server> {
 }
 
 impl Speaker {
-    /// The AS path of the prefix at the neighbour.
+    /// Returns the AS path of the prefix at the neighbour, or `None` if the prefix is not
+    /// announced.
     fn path(&self) -> Result<Option<String>, String> {
         let ask = || -> std::io::Result<Option<String>> {
             let mut socket = UnixStream::connect(format!("{}/peer.sock", self.dir))?;
@@ -203,7 +205,8 @@ impl Server for Speaker {
     }
 }
 
-/// The neighbour stands for west, with a fixed priority between those of an active and an idle plane.
+/// A keepalived instance. The neighbour represents west, with a fixed priority between those of an
+/// active and a standby plane.
 struct Keepalived {
     dir: String,
     _neighbour: Daemon,
@@ -267,7 +270,7 @@ impl Server for Keepalived {
         false
     }
 
-    /// Only an instance in the fault state never takes the address.
+    /// Looks for the fault state, the only state in which an instance never takes the address.
     fn withdrawn(&self) -> Option<bool> {
         let log = std::fs::read_to_string(format!("{}/server.log", self.dir)).unwrap();
         Some(log.contains("Entering FAULT STATE"))

@@ -1,4 +1,4 @@
-//! What the suite needs to know about a server, and what the servers share.
+//! The interface between the driver suite and a test server, and helpers that the servers share.
 
 use std::fs::File;
 use std::io::{Read as _, Write as _};
@@ -10,53 +10,55 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process_group};
 
-/// What must happen, happens within this. Many servers start at once.
+/// Timeout for anything that the suite waits for. It is long because many servers start at once.
 pub(super) const LIMIT: Duration = Duration::from_secs(120);
-/// The addresses of the planes, for servers that connect to none.
+/// The addresses of the planes, for servers that never connect to them.
 pub(super) const IPS: [&str; 2] = ["192.0.2.20", "198.51.100.20"];
-/// The same as a key of a target.
+/// `IPS` as the `addresses` setting of a target.
 pub(super) const ADDRESSES: &str = "addresses = { east = '192.0.2.20', west = '198.51.100.20' }";
 
-/// A server in its directory. Planes are numbers: `EAST` and `WEST`.
+/// A third-party server that a driver controls. Planes are given by index: `EAST` or `WEST`.
 pub(super) trait Server {
-    /// The shell command that runs it in the foreground.
+    /// Returns the shell command that runs the server in the foreground.
     fn command(&self) -> String;
-    /// The keys of each of its targets.
+    /// Returns the TOML settings of each driver target for this server.
     fn targets(&self) -> Vec<String>;
-    /// The plane that its clients get.
+    /// Returns the plane that the server's clients reach.
     fn serves(&self) -> Result<usize, String>;
-    /// Sends clients to a plane without the driver, and leaves the epoch.
+    /// Sends clients to `plane` without the driver, and leaves the stored epoch unchanged.
     fn change(&self, plane: usize);
-    /// Gives the driver working credentials, or wrong ones.
+    /// Gives the driver valid or invalid credentials.
     fn authorize(&self, allowed: bool);
 
-    /// Makes the change with the commands that its target names: what a driver's time is compared with.
+    /// Makes the change with the commands that the target uses. This is the baseline for the
+    /// driver's latency.
     fn change_as_target(&self, plane: usize) {
         self.change(plane);
     }
-    /// Whether it has started.
+    /// Checks that the server has started.
     fn is_up(&self) -> Result<(), String> {
         self.serves().map(drop)
     }
-    /// Runs once, after the first start.
+    /// Runs once, after the server's first start.
     fn prepare(&self) {}
-    /// Whether the driver can ask it what it serves.
+    /// Returns whether the driver can query what the server currently serves.
     fn reads_back(&self) -> bool {
         true
     }
-    /// Makes the target name something that the server lacks, if the server would accept that.
+    /// Makes the target refer to something that the server lacks. Returns `false` unless the server
+    /// would silently accept such a mistake.
     fn mistype(&self) -> bool {
         false
     }
-    /// If it has weights: the percentage that goes to west.
+    /// Returns the percentage of traffic that goes to west, or `None` if the server has no weights.
     fn share(&self) -> Option<Result<u64, String>> {
         None
     }
-    /// If it announces east: whether that is withdrawn.
+    /// Returns whether east's announcement is withdrawn, or `None` if the server announces nothing.
     fn withdrawn(&self) -> Option<bool> {
         None
     }
-    /// If it has one: a value that changes with each write.
+    /// Returns a value that changes with each write, if the server has one.
     fn version(&self) -> Option<String> {
         None
     }
@@ -80,7 +82,7 @@ impl Daemon {
 
 impl Drop for Daemon {
     fn drop(&mut self) {
-        // It may have ended by itself.
+        // The server may have exited already.
         let _ = kill_process_group(Pid::from_child(&self.0), Signal::KILL);
         let _ = self.0.wait();
     }
@@ -90,12 +92,13 @@ fn search_path() -> String {
     format!("{}:/usr/sbin:/sbin", std::env::var("PATH").unwrap())
 }
 
-/// The path of an installed program.
+/// Returns the path of an installed program.
 pub(super) fn find(program: &str) -> Option<PathBuf> {
     std::env::split_paths(&search_path()).map(|dir| dir.join(program)).find(|path| path.is_file())
 }
 
-/// A shell without this user's environment, so that no server finds credentials or proxies there.
+/// Returns a shell command without the user's environment, so that no server picks up credentials
+/// or proxies from it.
 fn shell(line: &str) -> Command {
     let mut shell = Command::new("sh");
     shell.args(["-ec", line]).env_clear().env("PATH", search_path()).env("HOME", "/run");
@@ -104,7 +107,7 @@ fn shell(line: &str) -> Command {
     shell
 }
 
-/// The output of a shell command that succeeds.
+/// Runs a shell command, and returns its standard output if it succeeds.
 pub(super) fn output(line: &str) -> Result<String, String> {
     let ended = shell(line).output().unwrap();
     let said = String::from_utf8_lossy(&ended.stdout).into_owned();
@@ -116,14 +119,14 @@ pub(super) fn run(line: &str) {
     output(line).unwrap();
 }
 
-/// Writes a file in one step.
+/// Writes a file atomically.
 pub(super) fn write(file: impl AsRef<Path>, text: &str) {
     let new = file.as_ref().with_extension("by-test");
     std::fs::write(&new, text).unwrap();
     std::fs::rename(new, file).unwrap();
 }
 
-/// The path of a file of this repository.
+/// Returns the absolute path of a file in this repository.
 pub(super) fn shipped(path: &str) -> String {
     format!("{}/{path}", env!("CARGO_MANIFEST_DIR"))
 }
@@ -137,7 +140,7 @@ pub(super) fn set_writable(dir: &str, writable: bool) {
     });
 }
 
-/// The body of a successful answer from a local port.
+/// Sends an HTTP request to a local port, and returns the body of a 2xx response.
 pub(super) fn http(port: u16, method: &str, path: &str, body: &str) -> Result<String, String> {
     let ask = || -> std::io::Result<String> {
         let mut stream = TcpStream::connect(("127.0.0.1", port))?;
@@ -156,7 +159,7 @@ pub(super) fn http(port: u16, method: &str, path: &str, body: &str) -> Result<St
     }
 }
 
-/// The one plane whose word is in the text.
+/// Returns the plane whose entry in `words` occurs in `text`. Fails unless exactly one does.
 pub(super) fn plane_in(text: &str, words: [&str; 2]) -> Result<usize, String> {
     match words.map(|word| text.contains(word)) {
         [east, west] if east != west => Ok(usize::from(west)),

@@ -1,4 +1,5 @@
-//! The cases that every driver must pass against its server. Each one begins where the previous one ended.
+//! The cases that every driver must pass against its server. Each case starts from the state that
+//! the previous one left.
 
 use std::time::Duration;
 
@@ -46,7 +47,8 @@ fn adoption(rig: &mut Rig) {
     assert_eq!(rig.server.version(), version, "a check changes nothing");
 }
 
-/// A second writer reads, gets the route to west, and is paused before it writes.
+/// Checks that a stale write is refused. A second writer reads the target and learns the route to
+/// west, but writes only after the group has moved back.
 fn switches_and_a_late_write(rig: &Rig, runtime: &Runtime) {
     let (writers, first) = (rig.second_writer(), rig.route());
     let read: Vec<_> =
@@ -57,7 +59,7 @@ fn switches_and_a_late_write(rig: &Rig, runtime: &Runtime) {
     let old = rig.route();
     rig.begin_switch(EAST);
     rig.end_switch(EAST);
-    // Without the driver, which would repair a late write.
+    // Pause the driver, which would otherwise repair a late write.
     let driver = rig.driver.as_ref().unwrap();
     driver.signal(Signal::STOP);
     for (writer, expected) in writers.iter().zip(&read) {
@@ -75,7 +77,8 @@ fn a_change_by_someone_else(rig: &Rig) {
     rig.server.change(WEST);
     rig.serves(WEST);
     driver.signal(Signal::CONT);
-    // First the count: an old worker of nginx may answer from east before the driver has looked.
+    // Wait for the drift counter first, because an old nginx worker may respond from east before
+    // the driver has noticed the change.
     let metrics = until(LIMIT, || {
         let metrics = http(rig.port, "GET", "/metrics", "")?;
         let name = "biplane_driver_drift_total{target=\"t0\"} ";
@@ -88,7 +91,8 @@ fn a_change_by_someone_else(rig: &Rig) {
     }
 }
 
-/// It shows before a switchover needs it, and a switchover waits for the right one.
+/// Checks that wrong credentials are reported before a switchover needs them, and that a switchover
+/// waits for valid ones.
 fn a_wrong_key(rig: &Rig) {
     rig.server.authorize(false);
     rig.all_targets(|target| target["state"] == "denied" && target["confirmed"].is_null());
@@ -102,7 +106,7 @@ fn a_wrong_key(rig: &Rig) {
     rig.end_switch(WEST);
 }
 
-/// The server is paused, so that the write waits in it, and then killed.
+/// Pauses the server so that the driver's write is pending, and then kills and restarts it.
 fn a_restart_during_a_write(rig: &mut Rig) {
     rig.daemon.as_ref().unwrap().signal(Signal::STOP);
     rig.begin_switch(EAST);
@@ -132,7 +136,7 @@ fn another_owner(rig: &Rig, runtime: &Runtime) {
     }
 }
 
-/// Continues from the route to west.
+/// Checks weighted routes and exclusive groups. Expects the route to be on west.
 fn shares_and_exclusive_groups(rig: &Rig, runtime: &Runtime) {
     let mut route = rig.route();
     let mut write = |west: u8, exclusive: bool| {
@@ -141,7 +145,7 @@ fn shares_and_exclusive_groups(rig: &Rig, runtime: &Runtime) {
         for writer in rig.second_writer() {
             let seen = runtime.block_on(writer.observe(&route)).unwrap();
             runtime.block_on(writer.apply(&route, &seen)).unwrap();
-            // After a reload, an old worker of nginx may still answer for a moment.
+            // After a reload, an old nginx worker may keep responding for a moment.
             until(LIMIT, || match runtime.block_on(inspect(&*writer, &route, LIMIT)) {
                 Ok(Inspection::InSync) => Ok(()),
                 other => Err(format!("{other:?}")),

@@ -1,4 +1,5 @@
-//! Checks see what users see, front doors among them; they keep their secrets, and leave no processes behind.
+//! Tests that health checks see what users see, also at public endpoints (front doors), and that
+//! they leak no secrets and leave no processes behind.
 
 use std::fmt::Write as _;
 use std::io::{Read, Write};
@@ -15,10 +16,10 @@ use crate::process::{BIPLANE, Running, until};
 use crate::room::in_a_room;
 use crate::world::{EAST, NAME, WEST, World};
 
-/// What must happen, happens within this.
+/// Timeout for anything that these tests wait for.
 const LIMIT: Duration = Duration::from_secs(20);
 
-/// A server that treats each connection in a thread of its own.
+/// Starts a server that handles each connection in its own thread.
 fn serve(treat: impl Fn(std::net::TcpStream) + Send + Sync + 'static) -> SocketAddr {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     let address = listener.local_addr().unwrap();
@@ -45,14 +46,15 @@ const FINE: &[u8] = b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\nconnection: close\
 const UNKNOWN: &[u8] =
     b"HTTP/1.1 503 Service Unavailable\r\ncontent-length: 0\r\nconnection: close\r\n\r\n";
 
-/// As PostgreSQL: it waits for its own protocol, and closes at anything else.
+/// Starts a server that, like PostgreSQL, waits for its own protocol and closes the connection on
+/// anything else.
 fn database() -> SocketAddr {
     serve(|mut stream| {
         let _ = stream.read(&mut [0; 8]);
     })
 }
 
-/// As a proxy that finds what is behind it by the name that is asked for.
+/// Starts a proxy that routes by the `Host` header, and knows only `name`.
 fn proxy_of(name: &'static str) -> SocketAddr {
     serve(move |mut stream| {
         let known = request(&mut stream).contains(&format!("host: {name}\r\n"));
@@ -60,7 +62,7 @@ fn proxy_of(name: &'static str) -> SocketAddr {
     })
 }
 
-/// The same behind TLS.
+/// Like `proxy_of`, but with TLS.
 fn tls_proxy_of(name: &'static str) -> SocketAddr {
     let pair = rcgen::KeyPair::generate().unwrap();
     let own = rcgen::CertificateParams::new(vec![name.to_owned()]).unwrap();
@@ -83,7 +85,7 @@ fn tls_proxy_of(name: &'static str) -> SocketAddr {
 }
 
 #[test]
-fn a_planned_switch_is_verified_at_front_doors_that_do_not_answer_plain_http() {
+fn switchover_is_verified_at_tcp_virtual_host_and_tls_endpoints() {
     let (database, proxy, tls) = (database(), proxy_of(NAME), tls_proxy_of("www.shop.test"));
     let edit = |text: String| {
         let upstream_of = |service: &str| {
@@ -110,7 +112,7 @@ fn a_planned_switch_is_verified_at_front_doors_that_do_not_answer_plain_http() {
         route("tls", &cart, &own);
         text
     };
-    // The gateway carries its one route; the other doors are somebody else's.
+    // The gateway serves only its own route. The other public endpoints belong to other servers.
     let prepare = |world: &World| {
         let file = world.file("gateway.toml");
         let text = std::fs::read_to_string(&file).unwrap();
@@ -128,7 +130,9 @@ fn a_planned_switch_is_verified_at_front_doors_that_do_not_answer_plain_http() {
     world.users_are_on(EAST);
 }
 
-/// A cluster of one node in a room, with a service `web` that has one check.
+/// Initialises a single-node cluster whose service `web` has one check, and returns its directory.
+/// `node` is prepended to `node.toml`. The ports are fixed, so the test needs its own network
+/// namespace.
 fn alone(check: &str, node: &str) -> std::path::PathBuf {
     let dir = std::env::temp_dir().join("cluster");
     let file = std::env::temp_dir().join("given.toml");
@@ -155,7 +159,7 @@ fn ask(dir: &Path, args: &[&str]) -> Result<String, String> {
     if ended.status.success() { Ok(said) } else { Err(said + &complained) }
 }
 
-/// Whether a file below a directory has these bytes.
+/// Returns a file below `dir` that contains `bytes`, if there is one.
 fn holds(dir: &Path, bytes: &[u8]) -> Option<std::path::PathBuf> {
     for entry in std::fs::read_dir(dir).unwrap().flatten() {
         let path = entry.path();
@@ -174,7 +178,7 @@ fn holds(dir: &Path, bytes: &[u8]) -> Option<std::path::PathBuf> {
 }
 
 #[test]
-fn a_secret_is_sent_and_stands_in_no_answer_and_in_no_file_of_the_cluster() {
+fn check_secret_is_sent_but_never_shown_or_stored() {
     in_a_room(|| {
         let secrets = std::env::temp_dir().join("secrets");
         std::fs::create_dir(&secrets).unwrap();
@@ -182,7 +186,7 @@ fn a_secret_is_sent_and_stands_in_no_answer_and_in_no_file_of_the_cluster() {
         let listener = TcpListener::bind("127.0.0.1:8080").unwrap();
         std::thread::spawn(move || {
             for mut stream in listener.incoming().flatten() {
-                // It repeats what it was told, as some do.
+                // Echo the credentials, as some servers do.
                 let asked = request(&mut stream);
                 let token = asked.lines().find_map(|line| line.strip_prefix("authorization: "));
                 let _ = write!(
@@ -213,7 +217,7 @@ fn a_secret_is_sent_and_stands_in_no_answer_and_in_no_file_of_the_cluster() {
         assert!(!running.heard().join("\n").contains("s3cr3t"));
         running.kill();
         assert_eq!(holds(&dir, b"s3cr3t"), None);
-        // A node without it says so, and blames nobody.
+        // A node that cannot read the secret says so, and does not blame the service.
         std::fs::remove_file(secrets.join("token")).unwrap();
         let _running = Running::biplane(&["node", &node]);
         until(LIMIT, || {
@@ -226,7 +230,7 @@ fn a_secret_is_sent_and_stands_in_no_answer_and_in_no_file_of_the_cluster() {
     });
 }
 
-/// Children of a process that have ended and that nobody waited for.
+/// Counts the zombie children of the process `parent`.
 fn zombies(parent: &str) -> usize {
     let stat = |path: std::path::PathBuf| std::fs::read_to_string(path.join("stat")).ok();
     let all = std::fs::read_dir("/proc").unwrap().flatten().filter_map(|entry| stat(entry.path()));
@@ -238,7 +242,7 @@ fn zombies(parent: &str) -> usize {
 }
 
 #[test]
-fn as_process_1_a_node_leaves_no_zombies_of_checks_that_run_into_their_timeout() {
+fn node_as_pid_1_reaps_timed_out_checks() {
     in_a_room(|| {
         let checks = std::env::temp_dir().join("checks");
         std::fs::create_dir(&checks).unwrap();
@@ -258,7 +262,7 @@ fn as_process_1_a_node_leaves_no_zombies_of_checks_that_run_into_their_timeout()
             if found.is_empty() { Err("no node".to_owned()) } else { Ok(found) }
         });
         std::thread::sleep(Duration::from_secs(4));
-        // One or two may have ended just now.
+        // One or two checks may have ended a moment ago.
         let left = zombies(&node);
         assert!(left <= 2, "{left} zombies");
         let why = ask(&dir, &["explain", "shop"]).unwrap();

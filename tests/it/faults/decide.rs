@@ -1,4 +1,5 @@
-//! Decisions that operators expect: what a dry run says is so, a colleague's freeze is told, and after a planned switch nobody waits for a dwell.
+//! Tests decisions that operators rely on: a dry run predicts the real command, another operator's
+//! freeze is pointed out, and a planned switchover starts no cooldown (dwell).
 
 use crate::world::{EAST, LIMIT, WEST, World};
 
@@ -8,7 +9,7 @@ fn switch(world: &World, args: &[&str]) -> (Option<i32>, String) {
 }
 
 #[test]
-fn a_dead_plane_is_left_after_a_planned_switch_and_what_a_colleague_froze_is_told() {
+fn planned_switch_warns_of_freeze_and_starts_no_cooldown() {
     let mut world = World::steady_of(|text| text.replace("dwell = \"0s\"", "dwell = \"10m\""));
     names_as_they_are_typed(&world);
     a_dry_run_says_what_the_command_says(&world);
@@ -28,7 +29,8 @@ fn a_dead_plane_is_left_after_a_planned_switch_and_what_a_colleague_froze_is_tol
     let (code, said) = world.biplane(&["thaw", "shop"]);
     assert_eq!(code, Some(0), "{said}");
 
-    // Minutes after a release: a dwell of ten minutes holds nobody there.
+    // The plane fails soon after the planned switchover. The ten-minute cooldown must not delay the
+    // failover.
     world.is_well(WEST);
     world.kill_plane(WEST);
     world.users_are_on(EAST);

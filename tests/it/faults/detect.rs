@@ -1,4 +1,4 @@
-//! The cluster sees its own faults, tells them, and mends what it can.
+//! Tests that the cluster detects and reports its own faults, and recovers where it can.
 
 use std::process::Command;
 use std::time::Duration;
@@ -10,10 +10,10 @@ use super::super::process::until;
 use super::super::room::in_a_room;
 use super::super::world::{Block, EAST, LIMIT, NODES, World};
 
-/// What lasts is told within this.
+/// Timeout for a lasting problem to be reported.
 const TOLD: Duration = Duration::from_secs(60);
 
-/// Waits until an alarm of this kind stands, and gives its text.
+/// Waits until an alarm of this kind is open, and returns its text.
 fn alarm(world: &World, kind: &str) -> String {
     until(TOLD, || {
         let alarms = world.api().get("/v1/alarms")?;
@@ -33,7 +33,7 @@ fn no_alarm(world: &World, kind: &str) {
     });
 }
 
-/// A node's file, with these lines before it.
+/// Prepends `lines` to a node's configuration, and returns the original text.
 fn prepend(world: &World, node: usize, lines: &str) -> String {
     let file = world.file(&format!("{}/node.toml", NODES[node]));
     let text = std::fs::read_to_string(&file).unwrap();
@@ -41,9 +41,10 @@ fn prepend(world: &World, node: usize, lines: &str) -> String {
     text
 }
 
-/// Its port is not forwarded, or its address is another now: it reaches the others, and they do not reach it.
+/// Simulates a port that is not forwarded, or a changed address: the controller reaches the others,
+/// but they cannot reach it.
 #[test]
-fn a_controller_that_nobody_reaches_is_told_though_it_is_heard() {
+fn controller_reachable_in_one_direction_only_raises_alarm() {
     let _turn = alone();
     let mut world = World::steady();
     let away = (0..NODES.len()).find(|node| *node != world.leader()).unwrap();
@@ -69,9 +70,9 @@ fn a_controller_that_nobody_reaches_is_told_though_it_is_heard() {
     no_alarm(&world, "member-apart");
 }
 
-/// No node allows the program: nobody can tell how the service is.
+/// No node is allowed to run the check's program, so the service's health is unknown.
 #[test]
-fn a_check_that_cannot_be_made_is_told_with_its_reason() {
+fn check_that_no_observer_can_run_raises_alarm() {
     let _turn = alone();
     let world = World::steady();
     let text = std::fs::read_to_string(world.file("cluster.toml")).unwrap();
@@ -84,7 +85,8 @@ fn a_check_that_cannot_be_made_is_told_with_its_reason() {
     std::fs::write(&wanted, services + books).unwrap();
     let (code, said) = world.biplane(&["config", "apply", wanted.to_str().unwrap()]);
     assert_eq!(code, Some(0), "{said}");
-    // The first observer that cannot make it raises the alarm, and the others join in.
+    // The first observer that cannot run the check raises the alarm. Retry until the others have
+    // joined it.
     until(LIMIT, || {
         let text = alarm(&world, "check");
         let all = text.contains("no observer can run check `closed` of books on");
@@ -96,7 +98,7 @@ fn a_check_that_cannot_be_made_is_told_with_its_reason() {
 }
 
 #[test]
-fn a_gateway_that_died_stays_an_alarm_until_a_person_removes_it() {
+fn dead_gateway_raises_alarm_until_operator_removes_it() {
     let _turn = alone();
     let world = World::steady();
     let status = until(LIMIT, || world.api().get("/v1/status"));
@@ -114,9 +116,9 @@ fn a_gateway_that_died_stays_an_alarm_until_a_person_removes_it() {
     assert_eq!(gateways.as_array().map(Vec::len), Some(0), "{gateways}");
 }
 
-/// The disk of one node is a small one of its own.
+/// One node's data directory is on a small tmpfs.
 #[test]
-fn a_node_whose_disk_has_room_again_ends_so_that_it_is_started_again() {
+fn node_exits_for_restart_once_full_disk_has_space() {
     in_a_room(|| {
         let small = 1;
         let mut world = World::steady_prepared(&[], |world| {
@@ -137,7 +139,8 @@ fn a_node_whose_disk_has_room_again_ends_so_that_it_is_started_again() {
             let heard = world.node_mut(small).heard().join("\n");
             if heard.contains("the disk is full") { Ok(()) } else { Err(heard) }
         });
-        // It stays while there is no room: what it knows is better than nothing.
+        // The node keeps running while the disk is full, because its last known state is better
+        // than nothing.
         std::thread::sleep(Duration::from_secs(11));
         assert!(!world.node_mut(small).heard().iter().any(|line| line.contains("node stopped")));
         std::fs::remove_file(&filler).unwrap();

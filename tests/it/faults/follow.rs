@@ -1,4 +1,5 @@
-//! DNS of a controller that is out of touch never sends users back.
+//! Tests that the DNS server of a controller that is out of consensus never sends users back to the
+//! old plane.
 
 use std::io::{Read as _, Write as _};
 use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
@@ -13,7 +14,7 @@ use super::super::cluster::alone;
 use super::super::process::until;
 use super::super::world::{EAST, Heard, LIMIT, NODES, WEST, World};
 
-/// A way from one member to another that can be cut.
+/// A TCP proxy between two members, which can be cut.
 #[derive(Clone, Debug)]
 struct Way {
     from: SocketAddr,
@@ -60,7 +61,8 @@ impl Way {
     }
 }
 
-/// A cluster whose third member reaches the others by ways that can be cut: members talk there, and nobody else.
+/// Starts a cluster in which the member traffic of the third controller passes through proxies that
+/// can be cut. No other traffic does.
 fn world_with_ways() -> (World, Vec<Way>) {
     let mut ways = Vec::new();
     let world = World::steady_prepared(&[], |world| {
@@ -83,7 +85,7 @@ fn world_with_ways() -> (World, Vec<Way>) {
     (world, ways)
 }
 
-/// Moves the group, and gives when it had left.
+/// Switches the group, and returns the time at which the DNS of the first two controllers followed.
 fn moved(world: &World, to: usize) -> Instant {
     let apis = [0, 1].map(|node| world.api_of(node));
     let key = format!("to-{to}-{}", world_count(world));
@@ -99,7 +101,8 @@ fn world_count(world: &World) -> usize {
     until(LIMIT, || world.api_of(0).get("/v1/switchovers")).as_array().map_or(0, Vec::len)
 }
 
-/// From so long after the switch on this server says nothing else, and it does answer.
+/// Asserts that, from `within` after `left`, every query to the DNS server of `node` is answered
+/// with plane `to`.
 fn follows(world: &World, node: usize, to: usize, left: Instant, within: Duration) {
     sleep((left + within).saturating_duration_since(Instant::now()));
     for _ in 0..20 {
@@ -108,7 +111,7 @@ fn follows(world: &World, node: usize, to: usize, left: Instant, within: Duratio
     }
 }
 
-/// Until it answers with this plane it never answers with the other one.
+/// Waits until the DNS server of `node` answers, and asserts that its first answer is plane `to`.
 fn never_back(world: &World, node: usize, to: usize) {
     until(LIMIT, || match world.by_dns(node) {
         Heard::Plane(plane) => {
@@ -120,7 +123,7 @@ fn never_back(world: &World, node: usize, to: usize) {
 }
 
 #[test]
-fn a_controller_that_is_cut_off_from_the_others_answers_with_their_routes() {
+fn dns_of_partitioned_controller_follows_the_majority() {
     let _turn = alone();
     let (world, ways) = world_with_ways();
     ways.iter().for_each(|way| way.cut(true));
@@ -135,7 +138,7 @@ fn a_controller_that_is_cut_off_from_the_others_answers_with_their_routes() {
 }
 
 #[test]
-fn a_controller_whose_disk_is_full_answers_with_the_route_of_the_others_and_so_it_does_when_it_is_started_again()
+fn dns_follows_majority_with_full_disk_and_after_restart()
  {
     let _turn = alone();
     let mut world = World::steady();
@@ -163,7 +166,7 @@ fn a_controller_whose_disk_is_full_answers_with_the_route_of_the_others_and_so_i
 }
 
 #[test]
-fn a_controller_that_was_away_during_a_switch_does_not_send_users_back() {
+fn controller_that_missed_switchover_never_answers_with_old_plane() {
     let _turn = alone();
     let mut world = World::steady();
     world.kill_node(2);
@@ -171,7 +174,7 @@ fn a_controller_that_was_away_during_a_switch_does_not_send_users_back() {
     world.start_node(2);
     never_back(&world, 2, WEST);
     world.is_well(WEST);
-    // It stands still for longer than a node that only has much to do.
+    // Pause the node for longer than mere overload would stall it.
     world.signal_node(2, Signal::STOP);
     sleep(Duration::from_secs(4));
     moved(&world, EAST);

@@ -1,4 +1,5 @@
-//! Gateways that are restarted, given another file, or started alone, while users go on.
+//! Tests gateways that are replaced, reconfigured or started without controllers while users keep
+//! sending requests.
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -12,12 +13,13 @@ use crate::cluster::alone;
 use crate::process::{Running, until};
 use crate::world::{EAST, LIMIT, World, get};
 
-/// Pieces of a download, and the time between two.
+/// The number of chunks in a slow download, and the pause between them.
 const PIECES: usize = 30;
 const PAUSE: Duration = Duration::from_millis(100);
 const PIECE: [u8; 1000] = [b'x'; 1000];
 
-/// A plane that answers at once, and a download at `/slow` piece by piece.
+/// Starts a plane that responds at once, except at `/slow`, where it sends a download chunk by
+/// chunk.
 fn plane() -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
@@ -56,7 +58,7 @@ fn serve(mut client: TcpStream) {
     }
 }
 
-/// What one request got; an error where it failed in any way.
+/// Sends one request and returns the length of the body. Fails unless the whole body arrived.
 fn ask(at: SocketAddr, path: &str) -> Result<usize, String> {
     let asked = || -> std::io::Result<Vec<u8>> {
         let mut stream = TcpStream::connect_timeout(&at, LIMIT)?;
@@ -73,7 +75,7 @@ fn ask(at: SocketAddr, path: &str) -> Result<usize, String> {
     if body == wanted { Ok(body) } else { Err(format!("{body} of {wanted} bytes")) }
 }
 
-/// Users who come `RATE` times a second, each on a connection of its own.
+/// Clients that send `RATE` requests a second, each on a new connection.
 struct Users {
     over: Arc<AtomicBool>,
     asked: Arc<AtomicU64>,
@@ -121,7 +123,7 @@ impl Users {
         self.asked.load(Ordering::Relaxed)
     }
 
-    /// Waits for them: none of their requests has failed.
+    /// Stops the clients, asserts that no request failed, and returns a summary.
     fn are_content(mut self) -> String {
         self.over.store(true, Ordering::Relaxed);
         self.threads.drain(..).for_each(|thread| thread.join().unwrap());
@@ -138,7 +140,7 @@ impl Users {
     }
 }
 
-/// A cluster whose gateway carries to [`plane`].
+/// Starts a cluster whose gateway forwards to [`plane`].
 fn world() -> World {
     let plane = plane();
     World::steady_of(|text| {
@@ -154,9 +156,9 @@ fn gateway(world: &World, more: &[&str]) -> Running {
     Running::biplane(&args)
 }
 
-/// `tests/campaign gateway` asks for more requests.
+/// `tests/campaign gateway` runs this with more requests.
 #[test]
-fn while_processes_take_over_and_files_are_read_again_no_request_fails_and_a_download_ends() {
+fn takeovers_and_reloads_fail_no_request_or_download() {
     let wanted = std::env::var("BIPLANE_REQUESTS").map_or(2_000, |many| many.parse().unwrap());
     let _turn = alone();
     let mut world = world();
@@ -171,7 +173,7 @@ fn while_processes_take_over_and_files_are_read_again_no_request_fails_and_a_dow
         let download = std::thread::spawn(move || ask(at, "/slow"));
         std::thread::sleep(PAUSE * 3);
         let former = running.as_mut().unwrap_or_else(|| world.gateway_process_mut());
-        // Another listener comes, and the limits change.
+        // Change the connection limit, so that the reload has something to apply.
         let other =
             text.replacen("name = ", &format!("connections = {}\nname = ", 9_000 + reloads), 1);
         std::fs::write(&file, other).unwrap();
@@ -191,7 +193,7 @@ fn while_processes_take_over_and_files_are_read_again_no_request_fails_and_a_dow
 }
 
 #[test]
-fn a_gateway_that_starts_while_no_controller_answers_begins_with_its_last_routes() {
+fn gateway_starts_with_stored_routes_when_no_controller_responds() {
     let _turn = alone();
     let mut world = World::steady();
     until(LIMIT, || {
@@ -220,7 +222,7 @@ fn a_gateway_that_starts_while_no_controller_answers_begins_with_its_last_routes
 }
 
 #[test]
-fn a_file_that_changes_is_read_again_and_a_faulty_one_changes_nothing() {
+fn gateway_reloads_changed_file_and_ignores_invalid_one() {
     let _turn = alone();
     let mut world = World::steady();
     let file = world.file("gateway.toml");
@@ -232,10 +234,10 @@ fn a_file_that_changes_is_read_again_and_a_faulty_one_changes_nothing() {
     assert!(said.contains("gateway.toml"), "{said}");
     world.gateway_process_mut().says("rout", LIMIT);
     world.through_gateway().is(EAST).expect("it goes on");
-    // Nobody says that it changed: it is looked at.
+    // Send no signal: the gateway polls the file for changes.
     std::fs::write(&file, &more).unwrap();
     until(LIMIT, || get(free).is(EAST));
-    // The same port at another address, and the old one is gone.
+    // Move the listener to another address with the same port. The old one must close.
     let port = free.port();
     let moved = more.replace(&free.to_string(), &format!("127.0.0.2:{port}"));
     std::fs::write(&file, moved).unwrap();
@@ -245,7 +247,7 @@ fn a_file_that_changes_is_read_again_and_a_faulty_one_changes_nothing() {
         Ok(_) => Err("it still listens".to_owned()),
         Err(_) => Ok(()),
     });
-    // Members outlive it too.
+    // Controllers survive SIGHUP too.
     world.signal_node(0, Signal::HUP);
     world.node_mut(0).says("SIGHUP", LIMIT);
 }

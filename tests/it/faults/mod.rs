@@ -1,4 +1,4 @@
-//! Faults that users met, each shown by the real program in a room of its own.
+//! Regression tests for faults that users ran into, each reproduced with the real binary.
 
 mod checks;
 mod decide;

@@ -1,4 +1,5 @@
-//! Names of endpoints: resolved as every program on the host resolves them, and never the reason why a dead page stays up.
+//! Tests host names in endpoints. They must resolve as for any other program on the host, and a
+//! resolution problem must never keep a dead service marked as up.
 
 use std::collections::BTreeMap;
 use std::io::{Read as _, Write as _};
@@ -20,7 +21,7 @@ use crate::room::{etc, in_a_room};
 
 const LIMIT: Duration = Duration::from_secs(30);
 
-/// What every name server here knows, and whether it says so.
+/// The records of a fake name server, and a flag that makes it stop responding.
 #[derive(Clone, Default)]
 struct Zone {
     addresses: Arc<Mutex<BTreeMap<String, Vec<IpAddr>>>>,
@@ -33,7 +34,7 @@ impl Zone {
         self.addresses.lock().unwrap().insert(name.to_owned(), addresses);
     }
 
-    /// Answers at port 53 of this address.
+    /// Serves DNS on port 53 of `address`.
     fn serve(&self, address: &str) {
         let (zone, socket) = (self.clone(), UdpSocket::bind((address, 53)).unwrap());
         std::thread::spawn(move || {
@@ -71,7 +72,7 @@ impl Zone {
     }
 }
 
-/// A page that says where it is. It is gone when this is dropped.
+/// An HTTP server that responds with its own address. It stops on drop.
 struct Page {
     address: SocketAddr,
     open: Arc<AtomicBool>,
@@ -101,7 +102,7 @@ impl Page {
 impl Drop for Page {
     fn drop(&mut self) {
         self.open.store(false, Ordering::Relaxed);
-        // Wakes it, so that it lets go of its port.
+        // Wake the accept loop, so that it releases its port.
         drop(TcpStream::connect(self.address));
         until(LIMIT, || match TcpListener::bind(self.address) {
             Ok(_) => Ok(()),
@@ -110,7 +111,8 @@ impl Drop for Page {
     }
 }
 
-/// A cluster of one, whose service `web` is at this endpoint on both planes, and a gateway on 127.0.0.1:7480 that leads there.
+/// A single-node cluster whose service `web` has the same endpoint on both planes, and a gateway on
+/// 127.0.0.1:7480 that forwards to it.
 struct Member {
     _node: Running,
     gateway: Running,
@@ -139,7 +141,7 @@ impl Member {
         Self { _node: node, gateway }
     }
 
-    /// Waits until the service is seen like this on east.
+    /// Waits until the service's verdict on east is `wanted`.
     fn sees(&self, wanted: &str) {
         until(LIMIT, || {
             let status = Command::new(BIPLANE)
@@ -153,7 +155,7 @@ impl Member {
         });
     }
 
-    /// Waits until users of the gateway get this page.
+    /// Waits until the gateway forwards to the server at the address `page`.
     fn leads_to(&mut self, page: &str) {
         until(LIMIT, || {
             let mut said = String::new();
@@ -172,7 +174,7 @@ impl Member {
 }
 
 #[test]
-fn a_dead_page_is_down_where_its_name_has_an_ipv6_address_too_and_this_host_has_none() {
+fn dead_dual_stack_service_is_down_on_host_without_ipv6() {
     in_a_room(|| {
         std::fs::write("/proc/sys/net/ipv6/conf/all/disable_ipv6", "1").unwrap();
         let zone = Zone::default();
@@ -188,7 +190,7 @@ fn a_dead_page_is_down_where_its_name_has_an_ipv6_address_too_and_this_host_has_
 }
 
 #[test]
-fn a_short_name_is_found_beside_a_dead_name_server_and_its_page_may_die_with_the_last_one() {
+fn short_name_is_still_checked_when_name_servers_fail() {
     in_a_room(|| {
         let (silent, zone) = (Zone::default(), Zone::default());
         silent.silent.store(true, Ordering::Relaxed);
@@ -214,7 +216,7 @@ fn a_short_name_is_found_beside_a_dead_name_server_and_its_page_may_die_with_the
 }
 
 #[test]
-fn a_new_address_in_the_hosts_file_is_followed_by_check_and_gateway() {
+fn check_and_gateway_follow_change_in_hosts_file() {
     in_a_room(|| {
         etc("/etc/resolv.conf", "");
         etc("/etc/hosts", "127.0.0.31 web.test\n");

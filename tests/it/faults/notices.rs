@@ -1,4 +1,5 @@
-//! People are told: whatever a receiver refuses, in the form that it reads, and what is wrong now before what was.
+//! Tests notifications: a rejected message blocks no others, each receiver gets its own format, and
+//! reports put current problems before past ones.
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -13,13 +14,13 @@ use crate::hostile::wire::{connect, exchange};
 use crate::process::{Running, until};
 use crate::world::{EAST, LIMIT, NODES, WEST, World};
 
-/// Receivers of webhooks at one address: each message with its path, once it was taken.
+/// A webhook server with several paths. It passes on each accepted message with its path.
 struct Receivers {
     address: SocketAddr,
     taken: Receiver<(String, Value)>,
 }
 
-/// One request: its path and its body.
+/// Reads one request, and returns its path and JSON body.
 fn request(stream: &mut TcpStream) -> Option<(String, Value)> {
     let (mut bytes, mut text) = ([0; 4096], Vec::new());
     loop {
@@ -40,7 +41,8 @@ fn request(stream: &mut TcpStream) -> Option<(String, Value)> {
 }
 
 impl Receivers {
-    /// `takes` says whether a path takes a message; what it does not take it answers with 400.
+    /// Starts the server. `takes` decides whether a path accepts a message, and a rejected message
+    /// gets status 400.
     fn start(takes: fn(&str, &Value) -> bool) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap();
@@ -50,7 +52,7 @@ impl Receivers {
                 let Some((path, message)) = request(&mut stream) else { continue };
                 let takes = takes(&path, &message);
                 let status = if takes { "204 Thanks" } else { "400 No" };
-                // Who has gone away does not need the answer.
+                // The sender may have disconnected already.
                 let _ = write!(stream, "HTTP/1.1 {status}\r\ncontent-length: 0\r\n\r\n");
                 if takes && sender.send((path, message)).is_err() {
                     return;
@@ -60,7 +62,7 @@ impl Receivers {
         Self { address, taken }
     }
 
-    /// Waits for a message.
+    /// Waits for an accepted message that matches `is`.
     fn take(&self, what: &str, is: impl Fn(&str, &Value) -> bool) -> Value {
         let (began, mut others) = (Instant::now(), Vec::new());
         while began.elapsed() < LIMIT {
@@ -74,7 +76,7 @@ impl Receivers {
     }
 }
 
-/// A cluster that tells these webhooks, each with a secret at every node.
+/// Starts a cluster that notifies these webhooks. Every node has a secret for each.
 fn telling(hooks: &[(&str, String)], mode: &str) -> World {
     let tables: Vec<String> = hooks
         .iter()
@@ -98,7 +100,7 @@ fn telling(hooks: &[(&str, String)], mode: &str) -> World {
 }
 
 #[test]
-fn a_message_that_a_webhook_refuses_keeps_no_later_one_back() {
+fn rejected_webhook_message_does_not_block_later_ones() {
     let _turn = alone();
     let receivers = Receivers::start(|_, message| message["kind"] != "held");
     let mut world = telling(&[("pager", format!("http://{}/", receivers.address))], "auto");
@@ -107,7 +109,7 @@ fn a_message_that_a_webhook_refuses_keeps_no_later_one_back() {
     let told = receivers.take("later alarm", |_, message| message["kind"] == "notify");
     let text = told["text"].as_str().unwrap_or_default();
     assert!(text.contains("`pager` refused a message") && text.contains("status 400"), "{text}");
-    // What is wrong now is said before anything else, though nothing has moved.
+    // The report starts with the current problem, even though there was no switchover.
     let (code, said) = world.biplane(&["report"]);
     let now = said.split_once("Outage of shop").map_or("", |(before, _)| before);
     assert!(code == Some(0) && now.contains("shop is unhealthy now: "), "{said}");
@@ -118,7 +120,7 @@ fn a_message_that_a_webhook_refuses_keeps_no_later_one_back() {
 }
 
 #[test]
-fn users_are_moved_by_themselves_and_people_hear_of_it_twice_in_the_form_that_they_read() {
+fn failover_notifies_start_and_end_and_chat_formats_are_accepted() {
     let _turn = alone();
     let receivers = Receivers::start(|path, message| match path {
         "/slack" => message["text"].is_string(),
@@ -146,7 +148,7 @@ fn users_are_moved_by_themselves_and_people_hear_of_it_twice_in_the_form_that_th
             world.biplane(&["notify", "test", name, "--node", node.to_str().expect("ASCII")]);
         assert!(code == Some(0) && said.contains("accepted a test alarm"), "{said}");
     }
-    // Both planes are out now: that goes before the move that went well.
+    // With both planes down, the report puts that before the successful failover.
     world.kill_plane(WEST);
     until(LIMIT, || {
         let (_, said) = world.biplane(&["report"]);
@@ -157,7 +159,7 @@ fn users_are_moved_by_themselves_and_people_hear_of_it_twice_in_the_form_that_th
     assert!(said.starts_with("shop is unhealthy now: "), "{said}");
 }
 
-/// Alerts that the real Alertmanager holds as active, by their names.
+/// Returns the names of the active alerts in a real Alertmanager.
 fn active(address: SocketAddr) -> Result<Vec<String>, String> {
     let ask = "GET /api/v2/alerts HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n";
     let stream = connect(address).map_err(|error| error.to_string())?;
@@ -169,7 +171,7 @@ fn active(address: SocketAddr) -> Result<Vec<String>, String> {
 }
 
 #[test]
-fn a_real_alertmanager_takes_an_alarm_and_its_end() {
+fn real_alertmanager_receives_alarm_and_its_resolution() {
     const PROGRAM: &str = "prometheus-alertmanager";
     if Command::new(PROGRAM).arg("--version").output().is_err() {
         println!("SKIPPED: alarms at a real Alertmanager (prometheus-alertmanager is missing)");
@@ -180,7 +182,8 @@ fn a_real_alertmanager_takes_an_alarm_and_its_end() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("alertmanager.yml");
     std::fs::write(&file, "route: { receiver: nobody }\nreceivers: [{ name: nobody }]\n").unwrap();
-    // Ends with the thread that started it, also when the tests are killed.
+    // `--pdeathsig` kills Alertmanager with the thread that started it, even if the tests are
+    // killed.
     let mut command = Command::new("setpriv");
     command
         .args(["--pdeathsig", "KILL", PROGRAM, "--config.file"])

@@ -1,5 +1,5 @@
-//! Zones as resolvers and their owners expect them: answers from the address that was asked, records that follow no group,
-//! wildcards, and planes that have a name instead of addresses.
+//! Tests DNS zones as resolvers and zone owners expect them: responses from the queried address,
+//! static records, wildcards, and planes with a host name instead of addresses.
 
 use std::fs;
 use std::net::{IpAddr, SocketAddr, UdpSocket};
@@ -51,14 +51,14 @@ west = ["198.51.100.20"]
 "www.shop.test" = { cname = "shop.test." }
 "#;
 
-/// A cluster of one.
+/// A single-node cluster.
 struct Site {
     dir: TempDir,
     _node: Running,
 }
 
 impl Site {
-    /// Starts it; it answers DNS there.
+    /// Starts the node with its DNS server on `dns_listen`.
     fn start(dns_listen: &str) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let (file, made) = (dir.path().join("cluster.toml"), dir.path().join("c"));
@@ -80,7 +80,8 @@ impl Site {
     }
 }
 
-/// Asks at an address, from another one; what comes from elsewhere is not taken. Each record as `TTL DATA`.
+/// Sends a query from the address `from` to the server `at`, and returns each record as `TTL DATA`.
+/// Responses from any other address are ignored.
 fn ask(from: &str, at: &str, name: &str, rtype: Rtype) -> Result<Vec<String>, String> {
     let mut question = MessageBuilder::new_vec().question();
     question.header_mut().set_id(77);
@@ -103,7 +104,7 @@ fn ask(from: &str, at: &str, name: &str, rtype: Rtype) -> Result<Vec<String>, St
 }
 
 #[test]
-fn a_server_at_all_addresses_answers_from_the_one_that_was_asked() {
+fn wildcard_listener_responds_from_the_queried_address() {
     in_a_room(|| {
         for (listen, pairs) in [
             ("0.0.0.0:53", &[("127.0.0.1", "127.0.0.9")][..]),
@@ -123,7 +124,7 @@ fn a_server_at_all_addresses_answers_from_the_one_that_was_asked() {
 }
 
 #[test]
-fn records_stay_and_names_follow_to_a_cloud_name_and_back() {
+fn names_switch_between_cname_and_address_while_static_records_stay() {
     in_a_room(|| {
         let site = Site::start("127.0.0.1:53");
         let ask = |name: &str, rtype| ask("127.0.0.1", "127.0.0.1", name, rtype);
@@ -139,7 +140,8 @@ fn records_stay_and_names_follow_to_a_cloud_name_and_back() {
         stay();
         assert_eq!(ask("www.shop.test", Rtype::A).unwrap(), ["3600 shop.test", "5 192.0.2.20"]);
         assert_eq!(ask("tenant.apps.shop.test", Rtype::A).unwrap(), ["5 lb-1.cloud.example"]);
-        // Verified from outside: by the names' epoch records, a wildcard's among them.
+        // The switchover is verified from outside through the names' epoch records, including that
+        // of the wildcard.
         until(PATIENCE, || site.biplane(&["switch", "shop", "--to", "west"]));
         assert_eq!(ask("tenant.apps.shop.test", Rtype::A).unwrap(), ["5 198.51.100.20"]);
         assert_eq!(ask("www.shop.test", Rtype::A).unwrap(), ["3600 shop.test", "5 198.51.100.20"]);

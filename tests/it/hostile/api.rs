@@ -1,4 +1,5 @@
-//! The API port: malformed requests, one by one, and clients that are slow, silent or too many.
+//! Tests the API port with malformed requests, and with clients that are slow, silent or too
+//! numerous.
 
 use std::io::Write as _;
 use std::net::SocketAddr;
@@ -12,7 +13,7 @@ use super::wire::{connect, connect_tls, exchange, exchange_plain, idle, noise};
 use crate::cluster::alone;
 use crate::world::{EAST, World};
 
-/// How to reach one node's API, and the token.
+/// A raw client for one node's API.
 struct Door {
     to: SocketAddr,
     tls: Arc<ClientConfig>,
@@ -27,7 +28,8 @@ impl Door {
         Self { to: world.api_address(node), tls, token }
     }
 
-    /// Status and body; no status when the connection was closed without a word.
+    /// Sends raw bytes, and returns the status and body. The status is `None` if the connection was
+    /// closed without a response.
     fn raw(&self, request: &[u8]) -> (Option<u16>, String) {
         let stream = connect_tls(self.to, &self.tls, "127.0.0.1").unwrap();
         let answer = exchange(stream, request);
@@ -54,14 +56,15 @@ impl Door {
 const SWITCH: &str = "/v1/groups/shop/switch";
 const DRY: &str = r#"{"to":"west","dry_run":true}"#;
 
-/// A dry run that is padded to so many bytes.
+/// Returns the body of a dry run, padded to `len` bytes.
 fn padded(len: usize) -> Vec<u8> {
     let mut body = DRY.as_bytes().to_vec();
     body.resize(len, b' ');
     body
 }
 
-/// A problem tells what is wrong and what to do next.
+/// Asserts that the status is one of `due`, and that a non-empty body says what is wrong and what
+/// to do next.
 fn refused(what: &str, (status, body): (Option<u16>, String), due: &[u16]) {
     let status = status.unwrap_or_else(|| panic!("{what}: closed without a word"));
     assert!(due.contains(&status), "{what}: {status} {body}");
@@ -70,8 +73,8 @@ fn refused(what: &str, (status, body): (Option<u16>, String), due: &[u16]) {
     assert!(told || body.is_empty(), "{what}: {body}");
 }
 
-/// The same for what is too large: who is still sending when the door closes may lose the answer (RFC 9112,
-/// section 9.6).
+/// Like `refused`, for oversized requests. A client that is still sending when the server closes
+/// may lose the response (RFC 9112, section 9.6), so no response is accepted too.
 fn too_large(what: &str, answer: (Option<u16>, String), due: &[u16]) {
     if answer.0.is_some() {
         refused(what, answer, due);
@@ -138,7 +141,8 @@ fn heads(door: &Door) {
     too_large("a header of 20,000 bytes", door.ask("GET /v1/status", &long, b""), &[431]);
 }
 
-/// Requests that are none: the status is hyper's, or the connection is closed.
+/// Sends requests that are not valid HTTP, and invalid credentials. The former get an error status
+/// from hyper, or the connection is closed.
 fn scraps(door: &Door) {
     let bearer = format!("authorization: Bearer {}\r\n", door.token);
     let with = |text: &str| text.replace('$', &format!("host: x\r\nconnection: close\r\n{bearer}"));
@@ -178,13 +182,13 @@ fn scraps(door: &Door) {
 }
 
 #[test]
-fn malformed_requests_get_a_clear_error_and_slow_clients_leave_nothing_behind() {
+fn malformed_requests_get_clear_errors_and_slow_clients_leak_nothing() {
     let _turn = alone();
     let mut world = World::steady();
     let door = Door::of(&world, 0);
     let told = |world: &World| {
         let mut groups = world.api_of(0).get("/v1/groups").unwrap();
-        // Readiness rightly doubts gateways after failed logins.
+        // Ignore readiness, which rightly doubts the gateways after failed logins.
         groups[0]["readiness"].take();
         groups.to_string()
     };
@@ -192,18 +196,18 @@ fn malformed_requests_get_a_clear_error_and_slow_clients_leave_nothing_behind() 
     bodies(&door);
     heads(&door);
     scraps(&door);
-    // Before TLS.
+    // Send garbage instead of a TLS handshake.
     for seed in 0..20 {
         exchange_plain(connect(door.to).unwrap(), &noise(seed, 400));
     }
-    // Silent before TLS, silent after it, and in the middle of a header and of a body.
+    // Clients that stall before TLS, after TLS, within the head and within the body.
     let silent = idle(door.to, 300);
     let mut slow = Vec::new();
     for part in
         ["", "GET /v1/sta", "POST /v1/freeze HTTP/1.1\r\nhost: x\r\ncontent-length: 50\r\n\r\n{"]
     {
         for _ in 0..20 {
-            // Those that are beyond the limit of an address are refused.
+            // Connections beyond the limit per address are refused.
             let Ok(mut stream) = connect_tls(door.to, &door.tls, "127.0.0.1") else { continue };
             let _ = stream.write_all(part.as_bytes()).and_then(|()| stream.flush());
             slow.push(stream);

@@ -1,4 +1,4 @@
-//! A node that runs out of file descriptors.
+//! Tests a node that runs out of file descriptors.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::process::until;
 use crate::world::{EAST, LIMIT, World};
 
 #[test]
-fn a_node_without_descriptors_moves_nobody_says_so_once_and_recovers() {
+fn descriptor_exhaustion_is_logged_once_and_causes_no_failover() {
     let _turn = alone();
     let mut world = World::steady();
     let victim = world.leader();
@@ -22,7 +22,7 @@ fn a_node_without_descriptors_moves_nobody_says_so_once_and_recovers() {
     prlimit(process, Resource::Nofile, few).unwrap();
     let crowd = idle(world.api_address(victim), 60);
     world.node_mut(victim).says("raise the limit of open files", LIMIT);
-    // Its probes cannot be made now; that is no verdict on the planes.
+    // The node cannot run its health checks, which must not count against the planes.
     let began = std::time::Instant::now();
     while began.elapsed() < Duration::from_secs(4) {
         world.through_gateway().is(EAST).unwrap();

@@ -1,4 +1,5 @@
-//! The DNS port: scraps, lies, loops, floods.
+//! Tests the DNS port with truncated messages, wrong counts and lengths, compression loops and
+//! floods.
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, UdpSocket};
@@ -10,13 +11,13 @@ use crate::cluster::alone;
 use crate::process::until;
 use crate::world::{EAST, LIMIT, World};
 
-/// What a message must get.
+/// The expected reaction to a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Due {
     Silence,
     /// Any of these response codes.
     Code(&'static [u8]),
-    /// Silence, or this code.
+    /// Either no response, or this response code.
     AtMost(u8),
 }
 
@@ -24,7 +25,7 @@ const FORMERR: u8 = 1;
 const NOTIMP: u8 = 4;
 const REFUSED: u8 = 5;
 
-/// A header, then the rest.
+/// Builds a DNS message from the header fields and the bytes that follow the header.
 fn message(flags: u16, counts: [u16; 4], rest: &[u8]) -> Vec<u8> {
     let mut bytes = 0x4242_u16.to_be_bytes().to_vec();
     bytes.extend(flags.to_be_bytes());
@@ -33,7 +34,7 @@ fn message(flags: u16, counts: [u16; 4], rest: &[u8]) -> Vec<u8> {
     bytes
 }
 
-/// `shop.world.test`, then type and class.
+/// Builds a question for `shop.world.test` with this type and class.
 fn question(kind: u16, class: u16) -> Vec<u8> {
     let mut bytes = b"\x04shop\x05world\x04test\x00".to_vec();
     bytes.extend(kind.to_be_bytes());
@@ -120,7 +121,7 @@ fn udp(to: SocketAddr) -> UdpSocket {
     socket
 }
 
-/// The response code, if anything comes back.
+/// Sends a message over UDP, and returns the response code if there is a response.
 fn ask_udp(to: SocketAddr, bytes: &[u8]) -> Option<u8> {
     let socket = udp(to);
     socket.send(bytes).unwrap();
@@ -141,7 +142,8 @@ fn check(what: &str, got: Option<u8>, due: Due) {
     assert!(fits, "{what}: {got:?}, due: {due:?}");
 }
 
-/// One exchange over a fresh TCP connection; none when it was closed without an answer.
+/// Sends a message over a new TCP connection, and returns the response code. Returns `None` if
+/// there is no response.
 fn ask_tcp(to: SocketAddr, bytes: &[u8]) -> Option<u8> {
     let mut stream = connect(to).ok()?;
     let length = u16::try_from(bytes.len()).ok()?;
@@ -168,7 +170,7 @@ fn answers(to: SocketAddr) {
 }
 
 #[test]
-fn hostile_dns_gets_a_clear_code_or_silence_and_leaves_nothing_behind() {
+fn hostile_queries_get_error_code_or_silence_and_leak_nothing() {
     let _turn = alone();
     let mut world = World::steady();
     let to = world.dns(0);
@@ -178,7 +180,7 @@ fn hostile_dns_gets_a_clear_code_or_silence_and_leaves_nothing_behind() {
         check(what, ask_udp(to, &bytes), due);
         if bytes.len() >= 12 {
             let over_tcp = ask_tcp(to, &bytes);
-            // What a larger transport can carry, it may answer.
+            // Skip oversized messages and zone transfers, which may be valid over TCP.
             if bytes.len() < 512 && due != Due::Code(&[FORMERR, NOTIMP, REFUSED]) {
                 check(&format!("{what}, over TCP"), over_tcp, due);
             }
@@ -194,7 +196,8 @@ fn hostile_dns_gets_a_clear_code_or_silence_and_leaves_nothing_behind() {
     answers(to);
     lying_lengths(to);
     pipelined(to);
-    // More than one address may have: the rest is closed, and other addresses are still served.
+    // Exceed the connection limit per address. The excess is closed, and other addresses are still
+    // served.
     let flood = idle(to, 300);
     assert_eq!(world.by_dns(0).is(EAST), Ok(()));
     drop(flood);
@@ -203,7 +206,7 @@ fn hostile_dns_gets_a_clear_code_or_silence_and_leaves_nothing_behind() {
     world.is_well(EAST);
 }
 
-/// Lengths of TCP messages that no message has.
+/// Sends TCP length prefixes that do not match the data.
 fn lying_lengths(to: SocketAddr) {
     for bytes in
         [&[0, 0][..], &[0, 0, 0, 0, 0, 0], &[0xff, 0xff], &[0xff, 0xff, 1, 2, 3], &[0, 40, 1], &[0]]
@@ -217,7 +220,7 @@ fn lying_lengths(to: SocketAddr) {
     }
 }
 
-/// RFC 7766, section 6.2.1.1: many questions on one connection, before any answer was read.
+/// Sends many queries on one connection before reading any response (RFC 7766, section 6.2.1.1).
 fn pipelined(to: SocketAddr) {
     let length = u16::try_from(good().len()).expect("short");
     let one = [&length.to_be_bytes()[..], &good()].concat();
@@ -232,7 +235,8 @@ fn pipelined(to: SocketAddr) {
     }
 }
 
-/// An IXFR request for `world.test` with a TSIG record that has the right name and a wrong signature.
+/// Builds an IXFR request for `world.test` whose TSIG record has the right key name but a wrong
+/// signature.
 fn forged_transfer() -> Vec<u8> {
     let question = b"\x05world\x04test\x00\x00\xfb\x00\x01";
     let soa = [b"\xc0\x0c\x00\x06\x00\x01\0\0\0\0\x00\x16".as_slice(), &[0; 22]].concat();
@@ -257,7 +261,7 @@ fn forged_and_damaged_transfer_requests_get_no_zone() {
         assert_eq!(until(LIMIT, || ask(to, &forged).ok_or_else(String::new)), NOTAUTH);
         assert_eq!(until(LIMIT, || ask(to, &whole).ok_or_else(String::new)), REFUSED);
     }
-    // Behind the question, so that each remains a request for a transfer.
+    // Corrupt only the bytes after the question, so that each message remains a transfer request.
     for at in 28..forged.len() {
         for octet in [0, 0xc0, 0xff] {
             let mut damaged = forged.clone();

@@ -1,4 +1,4 @@
-//! The gateway's ports: it carries any bytes, and keeps nothing of them.
+//! Tests that the gateway's ports handle arbitrary bytes without leaking resources.
 
 use std::io::Write as _;
 use std::net::SocketAddr;
@@ -13,7 +13,7 @@ fn served(world: &World) {
     until(LIMIT, || world.through_gateway().is(EAST));
 }
 
-/// Clients that say nothing sensible, nothing at all, or go away in the middle.
+/// Connects clients that send garbage, send nothing, or disconnect in the middle of a request.
 fn strange_clients(to: SocketAddr) {
     for seed in 0..50 {
         exchange_plain(connect(to).unwrap(), &noise(seed, 3_000));
@@ -24,7 +24,7 @@ fn strange_clients(to: SocketAddr) {
     }
     for _ in 0..200 {
         let stream = connect(to).unwrap();
-        // A reset instead of a farewell.
+        // Close with a reset instead of a FIN.
         let _ = socket2::SockRef::from(&stream).set_linger(Some(std::time::Duration::ZERO));
     }
 }
@@ -40,7 +40,7 @@ fn admin_requests() -> Vec<Vec<u8>> {
 }
 
 #[test]
-fn hostile_clients_of_the_gateway_leave_nothing_behind() {
+fn hostile_gateway_clients_leak_no_resources() {
     let _turn = alone();
     let mut world = World::steady();
     let (to, admin) = (world.gateway(), world.gateway_admin());

@@ -1,19 +1,20 @@
-//! What an attack must leave as it was: memory, threads, descriptors, idleness, and a log without a panic.
+//! Checks that an attack leaves a process as it was: the same memory, threads and descriptors, an
+//! idle CPU, and no panic in its log.
 
 use std::time::Duration;
 
 use crate::process::{Running, until};
 
-/// Resident memory may grow by this much: buffers and pools that are kept.
+/// Maximum growth of resident memory, which allows for retained buffers and pools.
 const GROWTH_KIB: u64 = 48 * 1024;
-/// Descriptors and threads that may come and go by themselves.
+/// Tolerance for the numbers of descriptors and threads, which vary in normal operation.
 const SLACK: usize = 8;
-/// Every timeout of every port has run out after this.
+/// The time after which every timeout of every port has expired.
 const SETTLED: Duration = Duration::from_secs(45);
-/// While nobody asks anything, so many hundredths of a second of processor time in a second are plenty.
+/// Maximum CPU time of an idle process in one second, in hundredths of a second.
 const IDLE_TICKS: u64 = 60;
 
-/// A process before an attack.
+/// The resource usage of a process before an attack.
 #[derive(Debug)]
 pub(super) struct Health {
     pid: u32,
@@ -33,7 +34,8 @@ impl Health {
         }
     }
 
-    /// Waits until descriptors and threads are back, then looks at the rest.
+    /// Waits until the descriptors and threads are back to their earlier counts, and then checks
+    /// memory, CPU time and the log.
     pub(super) fn is_back(&self, process: &mut Running) {
         assert_eq!(process.pid(), self.pid, "the same process");
         until(SETTLED, || {
@@ -69,10 +71,10 @@ fn entries(pid: u32, name: &str) -> usize {
     std::fs::read_dir(format!("/proc/{pid}/{name}")).expect("the process lives").count()
 }
 
-/// User and system time, in hundredths of a second.
+/// Returns the user and system CPU time, in hundredths of a second.
 fn processor_ticks(pid: u32) -> u64 {
     let stat = proc_file(pid, "stat");
-    // The name in parentheses may hold blanks; what follows it may not.
+    // The process name in parentheses may contain spaces, but the fields after it cannot.
     let after = stat.rsplit(')').next().expect("split gives one at least");
     let field = |at: usize| -> u64 {
         after.split_whitespace().nth(at).and_then(|ticks| ticks.parse().ok()).expect("ticks")

@@ -1,4 +1,4 @@
-//! The member port: before TLS, after it, and after a good hello.
+//! Tests the member port with hostile input before TLS, after TLS, and after a valid hello.
 
 use std::io::Write as _;
 use std::net::SocketAddr;
@@ -12,7 +12,7 @@ use super::wire::{Tls, connect, connect_tls, exchange, exchange_plain, idle, noi
 use crate::cluster::alone;
 use crate::world::{EAST, NODES, World};
 
-/// Node b's own certificate, in an attacker's hands.
+/// Returns a TLS client with node b's real certificate, as an attacker who stole it would have.
 fn stolen(world: &World) -> Arc<ClientConfig> {
     let dir = world.cluster_dir().join(NODES[1]);
     let files = TlsFiles {
@@ -23,7 +23,7 @@ fn stolen(world: &World) -> Arc<ClientConfig> {
     member_tls(&files).unwrap().client
 }
 
-/// A hello as member 2 says it; the fields one by one, so that each can lie.
+/// Builds a hello message from its individual fields, so that each can be falsified.
 fn hello(min: u16, max: u16, cluster: &str, member: u64, lane: u8) -> Vec<u8> {
     let mut bytes = b"BPLM".to_vec();
     bytes.extend(postcard::to_stdvec(&(min, max, cluster, member, lane)).unwrap());
@@ -44,7 +44,8 @@ fn before_tls(to: SocketAddr) {
         let len = usize::try_from(seed * seed).expect("small");
         exchange_plain(connect(to).unwrap(), &noise(seed, len));
     }
-    // A TLS record that announces more than a record may hold, and one that is no handshake.
+    // A TLS record whose length exceeds the maximum, a record that is not a handshake, and plain
+    // HTTP.
     for bytes in [&[22, 3, 1, 0xff, 0xff, 1][..], &[23, 3, 3, 0, 1, 0], b"GET / HTTP/1.1\r\n\r\n"] {
         exchange_plain(connect(to).unwrap(), bytes);
     }
@@ -68,7 +69,7 @@ fn hellos() -> Vec<(&'static str, Vec<u8>)> {
     ]
 }
 
-/// What may follow a good hello on either lane.
+/// Returns invalid frames to send after a valid hello on either lane.
 fn frames() -> Vec<Vec<u8>> {
     let mut frames: Vec<Vec<u8>> = (0..60).map(|seed| frame(&noise(seed, 200))).collect();
     frames.push(frame(&[]));
@@ -76,13 +77,13 @@ fn frames() -> Vec<Vec<u8>> {
     frames.push(lying((8 << 20) + 1, &[0; 100]));
     frames.push(lying((256 << 20) + 1, &[0; 100]));
     frames.push(lying(u32::MAX, &[]));
-    // Every first byte that a message may have, and noise behind it.
+    // Every possible message type, followed by random bytes.
     frames.extend((0..=255).map(|kind| frame(&[&[kind][..], &noise(kind.into(), 64)].concat())));
     frames
 }
 
 #[test]
-fn hostile_members_are_refused_and_leave_nothing_behind() {
+fn hostile_members_are_refused_and_leak_no_resources() {
     let _turn = alone();
     let mut world = World::steady();
     let to = world.member(0);
@@ -103,11 +104,11 @@ fn hostile_members_are_refused_and_leave_nothing_behind() {
         for bytes in frames() {
             let mut stream = open();
             let greeting = frame(&hello(1, 1, "world", 2, lane));
-            // Sent and left: an answer is not awaited, since a good connection stays open.
+            // Do not wait for a response, because an accepted connection stays open.
             let _ = stream.write_all(&[greeting, bytes].concat()).and_then(|()| stream.flush());
         }
     }
-    // Strangers who say nothing, more than are let in.
+    // Open more silent connections than the node admits.
     let strangers = idle(to, 200);
     assert_eq!(world.by_dns(0).is(EAST), Ok(()));
     drop(strangers);

@@ -1,4 +1,5 @@
-//! Hostile input to whole living processes, through their sockets: afterwards they serve as before, and nothing grew.
+//! Sends hostile input to the sockets of real processes. Afterwards they must serve as before, and
+//! must have leaked no resources.
 
 mod api;
 mod descriptors;

@@ -1,4 +1,4 @@
-//! The ports of the pull interfaces: noise, oversized requests and idle clients.
+//! Tests the ports of the pull interfaces with random bytes, oversized requests and idle clients.
 
 use std::io::Write as _;
 use std::net::{SocketAddr, TcpStream};
@@ -9,7 +9,8 @@ use crate::cluster::alone;
 use crate::process::until;
 use crate::world::{EAST, LIMIT, World};
 
-/// The HTTP listener and the `agent-check` listener of the first node, on free ports of the world's block.
+/// Returns addresses for the first node's HTTP and `agent-check` listeners, on unused ports of the
+/// test cluster's port block.
 fn listeners(world: &World) -> [SocketAddr; 2] {
     [10, 11].map(|above| SocketAddr::new(world.dns(0).ip(), world.dns(0).port() + above))
 }
@@ -18,7 +19,7 @@ fn text(stream: TcpStream, bytes: &[u8]) -> String {
     String::from_utf8_lossy(&exchange_plain(stream, bytes)).into_owned()
 }
 
-/// Asks from another address than the hostile client has.
+/// Waits until both listeners respond correctly to a client whose address is not the attacker's.
 fn answers([http, agent]: [SocketAddr; 2]) {
     until(LIMIT, || {
         let ask = |to, bytes: &[u8]| text(TcpStream::connect(to).unwrap(), bytes);
@@ -55,7 +56,7 @@ fn requests() -> Vec<(Vec<u8>, &'static str)> {
 }
 
 #[test]
-fn hostile_clients_of_the_pull_interfaces_leave_nothing_behind() {
+fn hostile_pull_clients_leak_no_resources() {
     let _turn = alone();
     let mut world = World::steady_prepared(&[], |world| {
         let [http, agent] = listeners(world);
@@ -76,7 +77,7 @@ fn hostile_clients_of_the_pull_interfaces_leave_nothing_behind() {
         let answer = text(connect(agent).unwrap(), &bytes);
         assert!(answer.is_empty() || answer.starts_with('#'), "HAProxy would act on {answer}");
     }
-    // More than one address may have: other addresses are still served.
+    // Exceed the connection limit per address. Other addresses must still be served.
     let waiting = [http, agent].map(|to| idle(to, 300));
     answers([http, agent]);
     drop(waiting);

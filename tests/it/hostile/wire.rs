@@ -1,4 +1,4 @@
-//! Raw bytes to a port, and what comes back.
+//! Helpers that send raw bytes to a port and read the response.
 
 use std::io::{Read, Write};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpStream};
@@ -9,15 +9,16 @@ use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, ClientConnection, StreamOwned};
 use socket2::{Domain, Socket, Type};
 
-/// Attackers come from here, so that limits for each address do not meet the tests' own questions.
+/// The source address of hostile clients. It is separate so that limits per address do not affect
+/// the tests' own requests.
 pub(crate) const ATTACKER: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 66));
-/// Nobody waits longer for an answer.
+/// Timeout for connecting, reading and writing.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(15);
 
-/// A TLS stream over a plain socket.
+/// A blocking TLS client stream.
 pub(crate) type Tls = StreamOwned<ClientConnection, TcpStream>;
 
-/// Connects from the attackers' address.
+/// Connects from the address `ATTACKER`.
 pub(crate) fn connect(to: SocketAddr) -> std::io::Result<TcpStream> {
     let socket = Socket::new(Domain::IPV4, Type::STREAM, None)?;
     socket.bind(&SocketAddr::new(ATTACKER, 0).into())?;
@@ -28,7 +29,7 @@ pub(crate) fn connect(to: SocketAddr) -> std::io::Result<TcpStream> {
     Ok(stream)
 }
 
-/// The same over TLS. The handshake happens with the first bytes.
+/// Connects from the address `ATTACKER` with TLS. The handshake happens on the first read or write.
 pub(crate) fn connect_tls(
     to: SocketAddr,
     config: &Arc<ClientConfig>,
@@ -39,16 +40,16 @@ pub(crate) fn connect_tls(
     Ok(StreamOwned::new(session, connect(to)?))
 }
 
-/// Sends everything and reads until the other side ends. What breaks on the way ends it too.
+/// Sends `bytes`, and reads until the peer closes the connection or an I/O error occurs.
 pub(crate) fn exchange(mut stream: impl Read + Write, bytes: &[u8]) -> Vec<u8> {
-    // A peer that hung up in the middle has answered enough.
+    // The peer may close the connection before it has read everything.
     let _ = stream.write_all(bytes).and_then(|()| stream.flush());
     let mut answer = Vec::new();
     let _ = stream.take(1 << 20).read_to_end(&mut answer);
     answer
 }
 
-/// Bytes without sense, the same in every run.
+/// Returns pseudo-random bytes that depend only on `seed`.
 pub(crate) fn noise(seed: u64, len: usize) -> Vec<u8> {
     let mut state = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1;
     let mut next = || {
@@ -60,12 +61,12 @@ pub(crate) fn noise(seed: u64, len: usize) -> Vec<u8> {
     (0..len).map(|_| next()).collect()
 }
 
-/// So many connections that say nothing. Those that are refused do not count.
+/// Opens up to `count` idle connections. Refused ones are skipped.
 pub(crate) fn idle(to: SocketAddr, count: usize) -> Vec<TcpStream> {
     (0..count).filter_map(|_| connect(to).ok()).collect()
 }
 
-/// The same on a plain socket, and says that nothing more will come.
+/// Like `exchange` on a plain socket, but shuts down the write side after sending.
 pub(crate) fn exchange_plain(mut stream: TcpStream, bytes: &[u8]) -> Vec<u8> {
     let _ = stream.write_all(bytes);
     let _ = stream.shutdown(std::net::Shutdown::Write);

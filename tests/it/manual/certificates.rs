@@ -1,4 +1,4 @@
-//! Runs the commands of the guide to certificates against a cluster on one host.
+//! Runs the commands of the certificates guide against a cluster on one host.
 
 use super::super::cluster::alone;
 use super::super::room::in_a_room;
@@ -9,7 +9,8 @@ pub(super) const TOUR: &[&[Step]] = &[&[
     Page("certificates"),
     Do("biplane init prod && export BIPLANE_DIR=$PWD/prod"),
     Do("for name in a b c; do biplane node prod/$name/node.toml 2> $name.log & done"),
-    // The gateway has a copy of `ca.crt`, so it lags until it gets the new one.
+    // The gateway has its own copy of `ca.crt`, so it blocks the rotation until it gets the new
+    // one.
     Do("mkdir edge && cp prod/{ca.crt,gateway.toml,gateway.token} edge"),
     Do("biplane gateway edge/gateway.toml 2> gateway.log &"),
     Until("biplane config show"),
@@ -27,7 +28,7 @@ pub(super) const TOUR: &[&[Step]] = &[&[
 ]];
 
 #[test]
-fn the_commands_of_the_guide_to_certificates_work_on_a_cluster() {
+fn certificates_guide_works_on_real_cluster() {
     let _turn = alone();
     in_a_room(|| take(TOUR, &[]));
 }

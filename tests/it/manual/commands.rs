@@ -1,4 +1,5 @@
-//! The argument parser accepts every `biplane` command of the manual, in blocks and in the text.
+//! Checks that the argument parser accepts every `biplane` command in the manual, in code blocks
+//! and in prose.
 
 use clap::Command;
 use clap::error::ErrorKind;
@@ -6,7 +7,8 @@ use clap::error::ErrorKind;
 use super::pages::Manual;
 use super::transcript::entries;
 
-/// The words of each simple command in a shell line, without quotes, comments and redirections.
+/// Splits a shell line into the words of each simple command, without quotes, comments and
+/// redirections.
 fn simple_commands(line: &str) -> Vec<Vec<String>> {
     let (mut commands, mut words, mut word) = (Vec::new(), Vec::new(), String::new());
     let mut quote = None;
@@ -33,7 +35,7 @@ fn simple_commands(line: &str) -> Vec<Vec<String>> {
     commands
 }
 
-/// The arguments, if these words call `biplane`.
+/// Returns the arguments if these words invoke `biplane`.
 fn arguments(words: &[String]) -> Option<&[String]> {
     match words.first()?.as_str() {
         "biplane" => Some(&words[1..]),
@@ -60,7 +62,8 @@ fn parse(parser: &mut Command, arguments: &[String]) -> Result<(), clap::Error> 
     }
 }
 
-/// Whether the words only name a command and its options, as in "`biplane switch` warns you".
+/// Returns whether the words only name a command and its options, as in "`biplane switch` warns
+/// you".
 fn is_mention(command: &Command, words: &[String]) -> bool {
     match words.first().and_then(|word| command.find_subcommand(word)) {
         Some(inner) => is_mention(inner, &words[1..]),
@@ -73,7 +76,7 @@ fn has_option(command: &Command, name: &str) -> bool {
         || command.get_subcommands().any(|inner| has_option(inner, name))
 }
 
-/// Restores the start of a command that the text abbreviates.
+/// Restores the start of a command that the prose abbreviates.
 fn unabbreviated(span: &str) -> String {
     match span.split(' ').collect::<Vec<_>>()[..] {
         ["config", _, ..] => format!("biplane {span}"),
@@ -108,12 +111,12 @@ fn faults(manual: &Manual) -> Vec<String> {
 }
 
 #[test]
-fn the_parser_accepts_every_command() {
+fn parser_accepts_every_command_in_the_manual() {
     super::assert_none(&faults(&Manual::read()));
 }
 
 #[test]
-fn a_wrong_command_is_found() {
+fn invalid_command_in_page_is_detected() {
     for page in [
         "    biplane swich shop",
         "    biplane switch",

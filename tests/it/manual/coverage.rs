@@ -1,4 +1,5 @@
-//! Every code block is checked, or listed here with a reason. `--nocapture` prints how each block is checked.
+//! Checks that every code block in the manual is tested, or listed here with a reason.
+//! `--nocapture` prints how each block is tested.
 
 use super::pages::{Excerpt, Manual};
 use super::tour::{Step, resolve};
@@ -13,7 +14,7 @@ const NOTATION: &str = "nothing to run: a diagram or a format";
 const DRIVERS: &str = "tests/it/drivers sets up the real server in this way";
 const PACKAGE: &str = "run by tests/package/run";
 
-/// Blocks that no tour has: page, part of the text, reason.
+/// The blocks that no tour runs: the page, a part of the block's text, and the reason.
 const LISTED: &[(&str, &str, &str)] = &[
     ("README", "cargo install", BY_HAND),
     ("README", "tests/run", BY_HAND),
@@ -46,7 +47,8 @@ const LISTED: &[(&str, &str, &str)] = &[
     ("packages", "podman healthcheck", PACKAGE),
 ];
 
-/// The blocks that a tour or the list names. Panics if one of them is gone.
+/// Returns the blocks that a tour or `LISTED` names, with how each is tested. Panics if one does
+/// not exist.
 fn named(manual: &Manual) -> Vec<(&Excerpt, &'static str)> {
     let tours = [
         tutorial::TOUR,
@@ -112,7 +114,7 @@ fn every_block_is_checked_or_listed() {
 }
 
 #[test]
-fn an_unchecked_block_is_found() {
+fn unchecked_block_is_detected() {
     for page in ["    biplane status", "    [goals]\n    drill = 90d"] {
         assert_eq!(coverage(&Manual::of("page", page).blocks[0], &[]), None, "{page}");
     }

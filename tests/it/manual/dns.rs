@@ -1,4 +1,5 @@
-//! Real DNS servers and resolvers get the snippets of the guides, and their answers follow a switchover.
+//! Configures real DNS servers and resolvers with the snippets of the guides, and checks that their
+//! answers follow a switchover.
 
 use super::super::cluster::alone;
 use super::super::room::in_a_room;
@@ -34,7 +35,7 @@ const PROVIDERS: &[Step] = &[
 ];
 
 const RESOLVERS: &[Step] = &[
-    // Resolvers remember failures, so they start when everything else answers.
+    // Resolvers cache failures, so start them only when all authoritative servers respond.
     Until("resolves www.gslb.example.com 192.0.2.20 192.0.2.10 198.51.100.10 203.0.113.10"),
     Until("for at in 192.0.2.{53,54}; do dig @$at example.com SOA; done | grep -c ' aa' | grep 2"),
     Until("resolves root 192.0.2.1 192.0.2.1"),
@@ -65,12 +66,13 @@ fn dns_servers_and_resolvers_follow_a_switchover() {
     in_a_room(|| take(TOUR, &tools));
 }
 
-/// Route 53 cannot run here. Moto imitates its API, and the real `aws` checks the arguments.
+/// Route 53 cannot run here, so Moto emulates its API. The real `aws` CLI still validates the
+/// arguments.
 const AWS: &str = r#"moto_server -H 127.0.0.1 -p 5000 &> moto.log &
 export AWS_ACCESS_KEY_ID=test AWS_SECRET_ACCESS_KEY=test AWS_DEFAULT_REGION=us-east-1 AWS_EC2_METADATA_DISABLED=true
 aws() { command aws --endpoint-url http://127.0.0.1:5000 --output text "$@"; }"#;
 
-/// Lists the records in the form of a zone file for example.com.
+/// Lists the records in the format of a zone file for example.com.
 const RECORDS: &str = r#"aws route53 list-resource-record-sets --hosted-zone-id "$zone" --output json |
     jq -r '.ResourceRecordSets[] | select(.Name != "example.com.") |
         "\(.Name | rtrimstr(".example.com.")) \(.Type) \(.ResourceRecords[].Value)"' | sort > records"#;
@@ -89,6 +91,6 @@ pub(super) const ROUTE_53: &[&[Step]] = &[&[
 ]];
 
 #[test]
-fn the_command_for_route_53_creates_the_same_records() {
+fn route_53_command_creates_the_documented_records() {
     in_a_room(|| take(ROUTE_53, &["aws", "moto_server", "curl", "jq"]));
 }

@@ -1,5 +1,6 @@
-//! Real proxies and secondary DNS servers get the snippets of their guides, and follow one cluster side by side: through a switchover, a paused leader, a
-//! shift, their own restart, a controller outside the quorum, and the loss of the quorum.
+//! Configures real proxies and secondary DNS servers with the snippets of their guides. All follow
+//! one cluster through a switchover, a paused leader, a gradual shift, their own restart, a
+//! controller that leaves consensus, and the loss of the quorum.
 
 use std::process::Command;
 
@@ -81,7 +82,7 @@ const SWITCH: &[Step] = &[
     Until("got_differences"),
     Do("metric a 'biplane_dns_notifies_total{secondary=\"company\",result=\"confirmed\"}'"),
     Until("envoy_gets 200 web:1.1:1"),
-    // As after a restore that these controllers have missed.
+    // Envoy presents a newer generation, as after a restore that these controllers missed.
     Do("envoy_gets 503 web:2.1:1"),
     Do("metric a 'biplane_pull_requests_total{interface=\"agent-check\",result=\"answered\"}'"),
 ];
@@ -90,7 +91,7 @@ const PAUSED_LEADER: &[Step] = &[
     Until("paused=$(leader)"),
     Do("kill -STOP ${pid[$paused]}"),
     Until("biplane switch shop --to east || is_on shop east"),
-    // Not BIND: it waits for a minute if its first primary is the silent one.
+    // BIND is not checked here: it waits for a minute if its first primary is the paused one.
     Until("proxies_on east && resolves www.gslb.example.com 192.0.2.20 192.0.2.{54,55}"),
     Do("wake_with_requests $paused west"),
     Do("resolves www.gslb.example.com 192.0.2.20 192.0.2.{54,55}"),
@@ -115,10 +116,10 @@ const AWAY: &[Step] = &[
     Until("proxies_on west && secondaries_on west && same_zones"),
 ];
 
-/// The controller that HAProxy asks first leaves the quorum, and reads the routes from the others.
+/// The controller that HAProxy queries first leaves consensus, and gets its routes from the others.
 const FULL_DISK: &[Step] = &[
     Do("prlimit --pid ${pid[a]} --fsize=0"),
-    // Any entry of the log is a write.
+    // Any new log entry makes the controller write to its disk.
     Do("biplane freeze db &"),
     Until("grep 'has left consensus' a.log"),
     Until("biplane switch shop --to east || is_on shop east"),
@@ -145,7 +146,8 @@ fn proxies_and_secondaries_follow_the_cluster_through_faults() {
                 println!("SKIPPED: examples of the manual that need {tool} (tests/run --all)");
             }
         }
-        // Seconds for which the servers are stopped. The tour's shell has no environment of the test.
+        // The number of seconds for which the servers are stopped. It is passed in a file, because
+        // the tour's shell does not inherit the test's environment.
         let away = std::env::var("BIPLANE_AWAY").unwrap_or_else(|_| "1".to_owned());
         std::fs::write(std::env::temp_dir().join("away"), away).unwrap();
         take(

@@ -1,5 +1,5 @@
-//! Runs the commands of the guides against one cluster, which has the addresses and groups of their examples.
-//! `shop.toml` has its settings, and `shop.sh` the shell functions of this tour.
+//! Runs the commands of the guides against one cluster, which has the addresses and groups of their
+//! examples. `shop.toml` has its settings, and `shop.sh` has the shell functions of this tour.
 
 use super::super::cluster::alone;
 use super::super::room::in_a_room;
@@ -50,7 +50,7 @@ const CONNECT: &[Step] = &[
     Await("biplane gateway"),
     Page("agents"),
     Run("token create"),
-    // A room has no systemd, and shares the cgroups of its host.
+    // The test's namespaces have no systemd, and share the host's cgroups.
     Replace("/usr/bin/systemctl", "/bin/true"),
     InputOf("controllers =", "sed '1 i kill_hooks_by = \"process-group\"' > agent.toml"),
     Replace("agent agent.toml", "agent agent.toml 2> agent.log & east_agent=$!"),
@@ -71,7 +71,7 @@ const CONFIGURE: &[Step] = &[
     Fails("config check"),
     Do("edit_configuration"),
     Run("config diff"),
-    // The zone has made version 2.
+    // Adding the zone has already created version 2.
     Replace("--version 1", "--version 2"),
     Run("apply edited.toml"),
     Replace("--kept 1", "--kept 2"),
@@ -113,7 +113,7 @@ const OUTAGE: &[Step] = &[
     Run("biplane pending"),
     Do("biplane thaw --all && touch east/healthz"),
     Replace("Biplane switched the route", "admin approved the failover"),
-    // Two votes decide, and the third may come later.
+    // Two health votes decide, and the third may arrive later.
     Replace("by a, b, c", "by …"),
     Await("biplane report"),
     Page("troubleshooting"),
@@ -144,7 +144,7 @@ const PRACTISE: &[Step] = &[
 ];
 
 const EXCLUSIVE: &[Step] = &[
-    // By now the agent has run its first check.
+    // The agent has run its first check by this point.
     Page("agents"),
     Replace("cgroup", "process-group"),
     Replace("/run/biplane/", ""),
@@ -152,7 +152,8 @@ const EXCLUSIVE: &[Step] = &[
     Page("switchover-hooks"),
     Do("echo 12s > lag && biplane switch db --no-wait"),
     Until("biplane explain last | grep 'db from east.*: fencing'"),
-    // The block shows two ways to accept a loss. The first moves `db` to west, and the second moves it back.
+    // The block shows two ways to accept a loss. The first moves `db` to west, and the second moves
+    // it back.
     Replace("skip ID", "skip last"),
     Replace("\nbiplane switch", "\nwait_for_db west && biplane switch"),
     Replace("--to west", "--to east"),
@@ -165,7 +166,7 @@ const TWO_PEOPLE: &[Step] = &[
     Replace("$ biplane approve p310-0", "$ biplane approve $(request)"),
     Run("--with-approval"),
     Until("is_on ledger west"),
-    // The rule `small-west` now keeps `shop` on east.
+    // With `ledger` on west, the rule `small-west` keeps `shop` on east.
     Do("! biplane switch shop"),
     Page("failover-drills"),
     Replace("--override", "--stay 1s --override"),
@@ -176,7 +177,7 @@ const TWO_PEOPLE: &[Step] = &[
     OutputOf("warning: rule", "biplane status"),
     Page("fencing"),
     Do("kill -9 $east_agent && biplane switch db --no-wait"),
-    // With `on_loss = "keep"`, the wait has no end.
+    // With `on_loss = "keep"`, the wait has no upper bound.
     Replace(", at most 5105 ms", ""),
     Replace("[cooperative: west", "…[cooperative: east"),
     OutputOf("[cooperative:", "biplane status"),
@@ -224,7 +225,7 @@ const MEMBERS: &[Step] = &[
 ];
 
 #[test]
-fn the_commands_of_the_guides_work_on_a_cluster() {
+fn guide_commands_work_on_real_cluster() {
     let _turn = alone();
     in_a_room(|| take(TOUR, &["python3", "curl", "dig", "openssl", "jq"]));
 }

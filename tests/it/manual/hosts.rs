@@ -21,7 +21,7 @@ pub(super) const SSH: &[&[Step]] = &[&[
 ]];
 
 #[test]
-fn the_tutorial_starts_a_controller_by_ssh() {
+fn tutorial_starts_controller_over_ssh() {
     if !getuid().is_root() {
         return println!("SKIPPED: examples of the manual with ssh (as root; tests/run --all)");
     }
@@ -30,7 +30,8 @@ fn the_tutorial_starts_a_controller_by_ssh() {
 
 pub(super) const SYSTEMD: &[&[Step]] = &[INSTALL, OPERATE];
 
-/// Controller `a`, the gateway and the observer share one host. `b` and `c` run beside the test.
+/// Controller `a`, the gateway and the observer share one host with systemd. `b` and `c` run
+/// outside it.
 const INSTALL: &[Step] = &[
     START,
     Do("start_planes && create_cluster && mv prod/cluster.toml . && rm -r prod"),
@@ -66,7 +67,7 @@ const OPERATE: &[Step] = &[
 ];
 
 #[test]
-fn the_guides_install_a_controller_a_gateway_and_an_observer_under_systemd() {
+fn guides_install_controller_gateway_and_observer_under_systemd() {
     if !getuid().is_root() || std::env::var_os("BIPLANE_SYSTEMD").is_none() {
         return println!(
             "SKIPPED: examples of the manual with systemd (as root, with BIPLANE_SYSTEMD; tests/run --all)"

@@ -1,4 +1,4 @@
-//! The listener of the guide to `http` mode, in a real gateway between curl and nginx.
+//! Runs the listener from the guide to `http` mode in a real gateway, between curl and nginx.
 
 use super::super::cluster::alone;
 use super::super::room::in_a_room;
@@ -16,7 +16,7 @@ pub(super) const TOUR: &[Step] = &[
     Do("certify shop www.shop.example && certify api api.shop.example && start"),
     Until("healthy 1 && gets www / 'east web 2'"),
     Do("gets www /api/orders 'east api 2' && gets api / 'east api 1.1' --http1.1"),
-    // The health check stays green.
+    // Requests to east fail while its health check keeps passing.
     Do(
         "touch east/fails && gets www / 'west web 2' && gets www / 'failed 2' -d order && rm east/fails",
     ),
@@ -39,7 +39,7 @@ pub(super) const TOUR: &[Step] = &[
 ];
 
 #[test]
-fn no_request_fails_through_a_new_certificate_a_takeover_and_a_switchover() {
+fn no_request_fails_during_certificate_change_takeover_or_switchover() {
     let _turn = alone();
     in_a_room(|| take(&[TOUR], &["python3", "curl", "jq", "nginx", "openssl"]));
 }

@@ -1,4 +1,5 @@
-//! Causes the faults whose messages the guides show, and compares these messages with the real ones.
+//! Causes the faults whose messages the guides show, and compares these messages with the real
+//! ones.
 
 use super::super::cluster::alone;
 use super::super::room::in_a_room;
@@ -22,7 +23,7 @@ const CLUSTER: &[Step] = &[
     Do("biplane gateway prod/gateway.toml 2> gateway.log &"),
 ];
 
-/// The controllers have read their files, so these receivers get only the test alarms.
+/// The controllers have already read their files, so these receivers get only the test alarms.
 const RECEIVERS: &[Step] = &[
     Until("healthy 1"),
     InputOf("chat.example", "cat >> prod/cluster.toml"),

@@ -1,4 +1,4 @@
-//! The tools of Prometheus and Alertmanager check the snippets that the guides give for them.
+//! Validates the guides' snippets for Prometheus and Alertmanager with `promtool` and `amtool`.
 
 use super::super::room::in_a_room;
 use super::tour::Step::{self, Do, InputOf, Page, Replace, Run};
@@ -22,6 +22,6 @@ pub(super) const TOUR: &[&[Step]] = &[&[
 ]];
 
 #[test]
-fn other_programs_accept_their_snippets() {
+fn promtool_and_amtool_accept_the_snippets() {
     in_a_room(|| take(TOUR, &["promtool", "amtool", "python3"]));
 }

@@ -24,7 +24,7 @@ pub(super) const TOUR: &[&[Step]] = &[&[
     Do("biplane upgrade check other/b/node.toml other/gateway.toml"),
     Do("cp prod/a/member.key other/b && ! biplane upgrade check other/b/node.toml"),
     Do(": > other/ca.crt && ! biplane upgrade check other/gateway.toml"),
-    // The reader starts the new controller while the command waits.
+    // In the guide, the reader starts the new controller while the command waits.
     Do(
         "(until biplane member list | grep -q planned; do sleep 0.2; done; exec biplane node new-c/node.toml) 2> new.log &",
     ),
@@ -35,7 +35,8 @@ pub(super) const TOUR: &[&[Step]] = &[&[
     Do("biplane node new-b/node.toml 2> new-b.log &"),
     Run("member promote"),
     Until(ALL_FOLLOW),
-    // A controller logs in at the others. That login must not hold up a new CA once the controller has left.
+    // Log in with a controller's certificate. That login must not block a CA rotation after the
+    // controller has left.
     Do(
         "curl -f --cacert prod/ca.crt --cert new-c/member.crt --key new-c/member.key https://127.0.0.1:7401/v1/status",
     ),
@@ -49,7 +50,7 @@ pub(super) const TOUR: &[&[Step]] = &[&[
 ]];
 
 #[test]
-fn the_commands_of_the_guide_to_replacing_controllers_work_on_a_cluster() {
+fn replacement_guide_works_on_real_cluster() {
     let _turn = alone();
     in_a_room(|| take(TOUR, &["curl"]));
 }

@@ -1,4 +1,5 @@
-//! Runs the commands that need no cluster of the reader: the demo, the simulator and `config check`.
+//! Runs the documented commands that need no running cluster: the demo, the simulator, backtests
+//! and `config check`.
 
 use super::super::room::in_a_room;
 use super::tour::Step::{self, Await, Do, InputOf, OutputOf, Page, Replace, Run};
@@ -8,7 +9,8 @@ pub(super) const TOUR: &[&[Step]] = &[README, TIMERS, BACKTEST, CHECKS];
 
 const README: &[Step] = &[
     Page("README"),
-    // The demo has time limits of its own, which a loaded machine can miss. tests/it/demo.rs gives it one attempt.
+    // Retry, because a loaded machine can miss the demo's own time limits. `tests/it/demo.rs`
+    // allows only one attempt.
     Await("biplane demo"),
     Do("biplane config check prod/cluster.toml"),
 ];
@@ -30,7 +32,8 @@ const BACKTEST: &[Step] =
 const EXCLUSIVE: &str = r#"sed '/^\[services/,$ d' prod/cluster.toml | cat - "$TESTS/web.toml" |
     sed -e s/shop/db/ -e '$ a kind = "exclusive"' -e 's/, timeout = "10s"//' > cluster.toml"#;
 
-/// Computes the formula for the default lease, and looks for the result in the output of `config check`.
+/// Evaluates the guide's formula for the default lease, and looks for the result in the output of
+/// `config check`.
 const WAIT: &str = r#"formula=$(sed -e 's/×/*/' -e 's/−/-/' -e 's/\(.*[^ ]\)   *\(ρ = .*\)/\2; \1/' -e 's/,000/000/g') &&
     wait=$(python3 -c "length, margin, max_clock_drift_ppm = 5, 0.1, 500; $formula; print(f'waits {W * 1000:.0f}ms')") &&
     biplane config check cluster.toml | tee /dev/stderr | grep -F "$wait""#;

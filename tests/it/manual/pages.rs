@@ -1,8 +1,8 @@
-//! Reads the code blocks, code spans and tables of the README and the guides.
+//! Extracts the code blocks, code spans and tables from the README and the guides.
 
 use std::path::Path;
 
-/// The root of the source tree.
+/// Returns the root of the source tree.
 pub(super) fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
@@ -12,24 +12,25 @@ pub(super) fn root() -> &'static Path {
 pub(super) struct Excerpt {
     /// The file name without `.md`.
     pub(super) page: String,
-    /// The first line, from 1. For a span, the first line of its paragraph.
+    /// The number of the first line, counted from 1. For a span, the first line of its paragraph.
     pub(super) line: usize,
     pub(super) text: String,
 }
 
 impl Excerpt {
-    /// A message that starts with the place of this excerpt.
+    /// Formats an error message that starts with this excerpt's location.
     pub(super) fn fault(&self, what: impl std::fmt::Display) -> String {
         format!("{}.md:{}: {what}", self.page, self.line)
     }
 
-    /// Tests name an excerpt by its page and a part of its text, so that lines may move.
+    /// Returns whether this excerpt is on `page` and contains `part`. Tests identify excerpts this
+    /// way so that line numbers may change.
     pub(super) fn is(&self, page: &str, part: &str) -> bool {
         self.page == page && self.text.contains(part)
     }
 }
 
-/// The excerpts of some pages.
+/// The excerpts of a set of pages.
 #[derive(Debug, Default)]
 pub(super) struct Manual {
     pub(super) blocks: Vec<Excerpt>,
@@ -53,14 +54,14 @@ impl Manual {
         manual
     }
 
-    /// A manual of one page.
+    /// Builds a manual from the text of one page.
     pub(super) fn of(page: &str, text: &str) -> Self {
         let mut manual = Self::default();
         manual.add(page, text);
         manual
     }
 
-    /// The block that contains `part`. Panics unless the page has exactly one.
+    /// Returns the block on `page` that contains `part`. Panics unless there is exactly one.
     pub(super) fn block(&self, page: &str, part: &str) -> &Excerpt {
         let found: Vec<_> = self.blocks.iter().filter(|block| block.is(page, part)).collect();
         assert_eq!(found.len(), 1, "{page}.md must have one block with {part:?}: {found:#?}");
@@ -101,7 +102,7 @@ impl Manual {
     }
 }
 
-/// The code spans of a text, except those in double backticks.
+/// Returns the code spans of a text, except those in double backticks.
 pub(super) fn spans(text: &str) -> Vec<String> {
     let plain: String = text.split("``").step_by(2).collect();
     plain.split('`').skip(1).step_by(2).map(str::to_owned).collect()

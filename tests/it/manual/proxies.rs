@@ -1,4 +1,5 @@
-//! HAProxy and nginx run the snippets of the guides on hosts of their own, and their answers follow a switchover.
+//! Runs HAProxy and nginx with the snippets of the guides on separate hosts, and checks that they
+//! follow a switchover.
 
 use super::super::cluster::alone;
 use super::super::room::in_a_room;
@@ -7,7 +8,8 @@ use super::tour::take;
 
 const START: Step = Do(". \"$TESTS/shop.sh\" && . \"$TESTS/proxies.sh\" && create_cluster");
 
-/// `front` follows the route by its own gateway. `balancer` is in front of the gateways `edge-1` and `edge-2`.
+/// HAProxy on `front` follows the route through a local gateway. HAProxy on `balancer` is in front
+/// of the gateways `edge-1` and `edge-2`.
 pub(super) const HAPROXY: &[&[Step]] = &[&[
     START,
     Do("connect_hosts east=192.0.2.20 west=198.51.100.20 front=203.0.113.70 \
@@ -38,12 +40,13 @@ pub(super) const HAPROXY: &[&[Step]] = &[&[
 ]];
 
 #[test]
-fn haproxy_follows_a_switchover_and_learns_the_address_of_the_client() {
+fn haproxy_follows_switchover_and_receives_client_address() {
     let _turn = alone();
     in_a_room(|| take(HAPROXY, &["haproxy", "curl", "openssl"]));
 }
 
-/// `front` sends requests to its own gateway, and `by-name` asks the controllers.
+/// nginx on `front` sends requests to a local gateway. nginx on `by-name` resolves the group's name
+/// at the controllers.
 pub(super) const NGINX: &[&[Step]] = &[&[
     START,
     Do("connect_hosts east=192.0.2.20 west=198.51.100.20 front=203.0.113.70 \
@@ -67,7 +70,7 @@ pub(super) const NGINX: &[&[Step]] = &[&[
 ]];
 
 #[test]
-fn nginx_follows_a_switchover_and_learns_the_address_of_the_client() {
+fn nginx_follows_switchover_and_receives_client_address() {
     let _turn = alone();
     in_a_room(|| take(NGINX, &["nginx", "curl", "openssl"]));
 }

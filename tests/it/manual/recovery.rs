@@ -1,4 +1,5 @@
-//! Runs the guide to backup and recovery: two of three disks are lost, both return, then all disks are lost.
+//! Runs the guide to backup and recovery. Two of three disks are lost, both old controllers return,
+//! and finally all disks are lost.
 
 use super::super::cluster::alone;
 use super::super::room::in_a_room;
@@ -16,7 +17,7 @@ const BACK_UP: &[Step] = &[
     Replace("1h", "1s"),
     Replace("24", "2"),
     InputOf("[backup]", "cat >> prod/a/node.toml"),
-    // A file in the place of the directory makes the first backups fail.
+    // A file in place of the directory makes the first backups fail.
     Do("touch backups && start_nodes prod a b c && start probe observer prod/probe/observer.toml"),
     Do("start gateway gateway prod/gateway.toml"),
     Do("for plane in east west; do start $plane agent prod/agent-$plane.toml; done"),
@@ -48,7 +49,7 @@ const BACK_UP: &[Step] = &[
     ),
     Do("use_gateway & user=$!"),
     Do("head=$(biplane audit head | grep -oE '[0-9a-f]{64}')"),
-    // A read at `a` makes sure that it has all of this.
+    // A linearizable read at `a` ensures that `a` has applied all of the above.
     Until(
         "curl -f --cacert prod/ca.crt --oauth2-bearer $(cat prod/token) https://127.0.0.1:7401/v1/status",
     ),
@@ -89,7 +90,7 @@ const RECOVER: &[Step] = &[
 const OLD_CONTROLLER: &[Step] = &[
     Do("start_old_controllers"),
     Until("old_status"),
-    // A client that has not met the new cluster yet asks the old majority first.
+    // A client that has not contacted the new cluster yet tries the old majority first.
     Do("mkdir carl && cp prod/{ca.crt,client.toml,token} carl"),
     Do("sed -i 's/^controllers = ./&\"127.0.0.1:7409\", /' carl/client.toml"),
     Until("biplane --dir carl status | grep '^web .* 2[.]2'"),
@@ -98,7 +99,7 @@ const OLD_CONTROLLER: &[Step] = &[
     Until("old_status > old.json && ! grep try-1 old.json"),
     Until("rm -f carl/generation && biplane --dir carl freeze web --reason try-2"),
     Until("old_status | grep try-2"),
-    // What they know of the restore must come from their disks.
+    // After their restart, the agent and the gateway can know of the restore only from their disks.
     Until("grep '\"2[.]' prod/db-west/fenced.json && grep '\"2[.]' prod/gateway-1/routes.json"),
     Until("ignores_old west agent prod/agent-west.toml"),
     Do("touch enough && wait $user && [ \"$(sort -u answers)\" = west ]"),
@@ -116,7 +117,7 @@ const REOPEN: &[Step] = &[
         "$ biplane approve $(biplane pending | awk '$2 == \"open\" { print $1 }')",
     ),
     Run("--certify-fenced"),
-    // Longer than the wait for leases. A slow machine only makes this check weaker.
+    // Sleep longer than the wait for leases. A slow machine only makes this check weaker.
     Do("sleep 5 && test ! -s started && touch off && wait $returning"),
     Until("test -e runs-east"),
     Do("biplane token list | grep ann && biplane ack $(alarm restore)"),
@@ -129,7 +130,8 @@ const REOPEN: &[Step] = &[
 const RESTORE: &[Step] = &[
     Do("stop KILL a b c"),
     Do("refuses moved restore shop.backup x --authority prod --look prod/a/data --routes backup"),
-    // The file `restores` is lost, and the CA is another cluster's. The gateway knows generation 2.
+    // Restore without the file `restores`, and with another cluster's CA. Only the gateway knows of
+    // generation 2.
     Do("biplane init other && sed -i -E 's/:74([0-9])/:84\\1/' other/cluster.toml"),
     Do(
         "biplane restore shop.backup y --authority other --look 127.0.0.1:7460 --routes newest > y.txt",
@@ -145,7 +147,7 @@ const RESTORE: &[Step] = &[
 ];
 
 #[test]
-fn two_lost_disks_are_recovered_and_a_backup_is_restored_without_moving_traffic() {
+fn recovery_and_restore_work_without_moving_traffic() {
     let _turn = alone();
     in_a_room(|| take(TOUR, &["python3", "curl"]));
 }

@@ -1,4 +1,5 @@
-//! The configuration reader accepts every TOML snippet of the manual, and knows every key in its tables.
+//! Checks that the configuration reader accepts every TOML snippet in the manual, and knows every
+//! key in its tables.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -8,8 +9,9 @@ use toml::{Table, Value};
 
 use super::pages::{Excerpt, Manual, root, spans};
 
-/// Snippets that are not for the top of the cluster file: page, part of the text, place. The first match counts.
-/// A place is the kind of a file and the path of a table in it.
+/// Snippets that do not belong at the top level of the cluster file: the page, a part of the text,
+/// and the place. The first match counts. A place is the kind of file, followed by the path of a
+/// table in it.
 const SNIPPETS: &[(&str, &str, &str)] = &[
     ("access-control", "certificate =", "client"),
     ("agents", "controllers =", "agent"),
@@ -40,7 +42,8 @@ const SNIPPETS: &[(&str, &str, &str)] = &[
 
 const CHECK: &str = "cluster/services/web/checks/page";
 
-/// Tables with the first column "key": page, one of the keys, and the places of the keys.
+/// The manual's tables whose first column is "key": the page, one of the keys, and the places where
+/// the keys belong.
 const TABLES: &[(&str, &str, &[&str])] = &[
     ("failover-policy", "mode", &["cluster/groups/shop"]),
     ("failover-policy", "lasts", &["cluster/freezes/example"]),
@@ -74,7 +77,8 @@ const TABLES: &[(&str, &str, &[&str])] = &[
 const TABLES_WITH_MORE_KEYS: &str = "services.web.checks.certificate.kind = 'tls'
     rules.limit = { at_most = 1, of = ['web', 'job'], on = 'west', yields = ['job'] }";
 
-/// The example file of this kind. The cluster file also gets the groups that the guides refer to.
+/// Returns the example file of this kind. The cluster file also gets the groups that the guides
+/// refer to.
 fn base(kind: &str) -> Table {
     let mut text = std::fs::read_to_string(root().join(format!("config/{kind}.toml"))).unwrap();
     let groups = [
@@ -102,7 +106,8 @@ fn base(kind: &str) -> Table {
     let mut file: Table = text.parse().unwrap();
     match kind {
         "cluster" => {
-            // The default timers adapt to the checks. `out_when` needs a second critical service.
+            // Remove `timing`, because the default timers adapt to the checks. `out_when` needs a
+            // second critical service.
             file.remove("timing");
             file["services"]["search"]["critical"] = true.into();
             merge(&mut file, TABLES_WITH_MORE_KEYS.parse().unwrap());
@@ -122,7 +127,8 @@ fn base(kind: &str) -> Table {
 fn merge(base: &mut Table, snippet: Table) {
     for (key, value) in snippet {
         match (base.get_mut(&key), value) {
-            // A snippet shows a whole controller: a witness omits keys.
+            // Replace members instead of merging them, because a witness's snippet omits keys on
+            // purpose.
             (Some(Value::Table(old)), Value::Table(new)) if key == "members" => old.extend(new),
             (Some(Value::Table(old)), Value::Table(new)) => merge(old, new),
             (_, value) => drop(base.insert(key, value)),
@@ -130,7 +136,8 @@ fn merge(base: &mut Table, snippet: Table) {
     }
 }
 
-/// The errors that `config check` finds in the base file with this snippet.
+/// Returns the errors that `config check` finds in the base file with this snippet merged in at
+/// `place`.
 fn check(place: &str, snippet: Table) -> Vec<Fault> {
     let mut path = place.split('/');
     let kind = path.next().unwrap();
@@ -152,9 +159,10 @@ fn check(place: &str, snippet: Table) -> Vec<Fault> {
     faults.map_or_else(Vec::new, |faults| faults.list().to_vec())
 }
 
-/// The snippets of a block with their places, if it is TOML. The comment `# node.toml` starts a second snippet.
+/// Returns the snippets of a block with their places, or `None` if it is not TOML. The comment
+/// `# node.toml` starts a second snippet.
 fn snippets(block: &Excerpt) -> Option<Vec<(&'static str, Table)>> {
-    // The tutorial quotes the output of `biplane init`: its tour compares the two.
+    // This block quotes the output of `biplane init`, and the tutorial's tour compares the two.
     if block.is("getting-started", "[services.web]") {
         return None;
     }
@@ -166,7 +174,7 @@ fn snippets(block: &Excerpt) -> Option<Vec<(&'static str, Table)>> {
     [parts.0, parts.1].into_iter().filter(|text| !text.is_empty()).map(placed).collect()
 }
 
-/// Whether the configuration reader checks this block.
+/// Returns whether these tests check the block.
 pub(super) fn covers(block: &Excerpt) -> bool {
     snippets(block).is_some()
 }
@@ -183,14 +191,15 @@ fn snippet_faults(manual: &Manual) -> Vec<String> {
     faults
 }
 
-/// The errors about one key with this value.
+/// Returns the errors about `key` when it has this value.
 fn check_key(place: &str, key: &str, value: Value) -> Vec<Fault> {
     let mut faults = check(place, Table::from_iter([(key.to_owned(), value)]));
     faults.retain(|fault| fault.path.split('.').any(|part| part == key));
     faults
 }
 
-/// No key takes a time of day, so the reader rejects this value for every key that it knows.
+/// Returns whether the reader knows `key`. It probes with a time of day, which the reader rejects
+/// for every known key.
 fn exists(place: &str, key: &str) -> bool {
     let faults = check_key(place, key, Value::Datetime("12:00:00".parse().unwrap()));
     !faults.is_empty() && faults.iter().all(|fault| fault.what != "is not known")
@@ -217,7 +226,7 @@ fn table_faults(manual: &Manual) -> Vec<String> {
     faults
 }
 
-/// A setting in the text, such as `mode = "ask"`, must be valid in some table.
+/// Checks that each setting in the prose, such as `mode = "ask"`, is valid in some table.
 fn span_faults(manual: &Manual) -> Vec<String> {
     let mut places: Vec<&str> = TABLES.iter().flat_map(|row| row.2).copied().collect();
     places.extend([
@@ -244,22 +253,22 @@ fn span_faults(manual: &Manual) -> Vec<String> {
 }
 
 #[test]
-fn the_reader_accepts_every_snippet() {
+fn config_reader_accepts_every_snippet() {
     super::assert_none(&snippet_faults(&Manual::read()));
 }
 
 #[test]
-fn the_reader_knows_every_key_in_a_table() {
+fn config_reader_knows_every_documented_key() {
     super::assert_none(&table_faults(&Manual::read()));
 }
 
 #[test]
-fn the_reader_accepts_every_setting_in_the_text() {
+fn config_reader_accepts_every_inline_setting() {
     super::assert_none(&span_faults(&Manual::read()));
 }
 
 #[test]
-fn a_wrong_setting_is_found() {
+fn invalid_setting_in_page_is_detected() {
     for page in [
         "    [groups.shop]\n    cooldown = '1m'",
         "    [groups.shop]\n    home = 'north'",

@@ -1,4 +1,5 @@
-//! One `bash` that keeps its directory, variables and jobs between commands, like a reader's terminal.
+//! A persistent `bash` that keeps its directory, variables and jobs between commands, like a
+//! reader's terminal.
 
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
@@ -9,10 +10,10 @@ use super::super::process::{BIPLANE, until};
 use super::super::room;
 use super::pages::root;
 
-/// A command that takes longer hangs.
+/// The time after which a command is considered to hang.
 const LIMIT: Duration = Duration::from_secs(120);
 
-/// The shell. Its jobs end with the room.
+/// A running shell. Its jobs end with the test's PID namespace.
 #[derive(Debug)]
 pub(super) struct Shell {
     bash: Child,
@@ -21,8 +22,8 @@ pub(super) struct Shell {
 }
 
 impl Shell {
-    /// Starts in an empty `$HOME`, with `biplane` in `$PATH`, the source tree in `$TREE` and this directory in `$TESTS`.
-    /// Panics outside a room.
+    /// Starts a shell in an empty `$HOME`, with `biplane` in `$PATH`, the source tree in `$TREE`
+    /// and this directory in `$TESTS`. Panics unless the test runs in its own namespaces.
     pub(super) fn start() -> Self {
         room::etc("/etc/resolv.conf", "nameserver 127.0.0.1\n");
         let dir = std::env::temp_dir();
@@ -45,7 +46,8 @@ impl Shell {
         Self { bash, dir, commands: 0 }
     }
 
-    /// The exit code of a command, and its standard output and standard error together.
+    /// Runs a command, and returns its exit code and its combined standard output and standard
+    /// error.
     pub(super) fn run(&mut self, command: &str) -> (u8, String) {
         self.commands += 1;
         let file = format!("{}/command-{}", self.dir.display(), self.commands);
@@ -62,7 +64,7 @@ impl Shell {
 
 impl Drop for Shell {
     fn drop(&mut self) {
-        // It may have ended already.
+        // The shell may have exited already.
         let _ = self.bash.kill();
         let _ = self.bash.wait();
     }

@@ -1,4 +1,5 @@
-//! A tour runs code blocks in a shell, with the steps between them that the pages leave to the reader.
+//! A tour runs the manual's code blocks in a shell, together with the steps that the pages leave to
+//! the reader.
 
 use std::time::{Duration, Instant};
 
@@ -7,33 +8,33 @@ use super::pages::{Excerpt, Manual};
 use super::shell::Shell;
 use super::transcript::{Entry, entries, missing};
 
-/// How long a tour waits for one condition.
+/// Timeout for a step that is retried.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// A step of a tour. A block is named by a part of its text.
+/// A step of a tour. A block is identified by a part of its text.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Step {
-    /// The following blocks are on this page.
+    /// Selects the page of the following blocks.
     Page(&'static str),
-    /// Runs each command of a block once. It must succeed and print what the page shows.
+    /// Runs each command of a block once. Each must succeed and print what the page shows.
     Run(&'static str),
-    /// The same, but repeats each command until it does.
+    /// Like `Run`, but retries each command until it does.
     Await(&'static str),
     /// Like `Await`, for a command that exits with 1.
     Fails(&'static str),
-    /// The block is output: repeats the command until it prints that.
+    /// Retries the command (second field) until its output matches the block (first field).
     OutputOf(&'static str, &'static str),
-    /// Passes the block to a command on standard input.
+    /// Passes the block (first field) to the command (second field) on standard input.
     InputOf(&'static str, &'static str),
     /// Replaces a text in the next block, such as an ID or a long duration.
     Replace(&'static str, &'static str),
-    /// Runs a command that is in no block.
+    /// Runs a command that is not in the manual.
     Do(&'static str),
-    /// Repeats such a command until it succeeds.
+    /// Retries a command that is not in the manual until it succeeds.
     Until(&'static str),
 }
 
-/// Each step with its block, if it has one.
+/// Pairs each step with its block, if it has one.
 pub(super) fn resolve<'a>(
     manual: &'a Manual,
     tour: &[&[Step]],
@@ -54,7 +55,8 @@ pub(super) fn resolve<'a>(
     tour.concat().into_iter().map(with_block).collect()
 }
 
-/// Takes a tour in the current room, if the tools are installed. Panics at the first step that fails.
+/// Runs a tour, or skips it if one of `tools` is missing. The test must run in its own namespaces.
+/// Panics at the first step that fails.
 pub(super) fn take(tour: &[&[Step]], tools: &[&str]) {
     let mut shell = Shell::start();
     if let Some(tool) = tools.iter().find(|tool| shell.run(&format!("command -v {tool}")).0 != 0) {
@@ -128,7 +130,7 @@ fn attempt(shell: &mut Shell, entry: &Entry<'_>, expected: u8) -> Result<(), Str
 }
 
 #[test]
-fn a_failed_command_or_wrong_output_ends_a_tour() {
+fn tour_fails_on_failed_command_or_wrong_output() {
     in_a_room(|| {
         let mut shell = Shell::start();
         for (page, fault) in [

@@ -1,8 +1,9 @@
-//! Splits a code block into commands and their output, and compares that output with the real one.
+//! Splits a code block into commands and their expected output, and compares that with the real
+//! output.
 
 use std::net::IpAddr;
 
-/// A command line of a block.
+/// A command in a block, with its expected output.
 #[derive(Debug)]
 pub(super) struct Entry<'a> {
     /// The name in a prompt such as `ann$`, or empty.
@@ -12,7 +13,7 @@ pub(super) struct Entry<'a> {
     pub(super) shown: Vec<&'a str>,
 }
 
-/// The command lines of a block. In a block without prompts, every line is one.
+/// Returns the commands of a block. In a block without prompts, every line is a command.
 pub(super) fn entries(block: &str) -> Vec<Entry<'_>> {
     let has_prompts = block.lines().any(|line| prompt(line).is_some());
     let mut entries: Vec<Entry<'_>> = Vec::new();
@@ -36,7 +37,8 @@ fn prompt(line: &str) -> Option<(&str, &str)> {
     line.split_once("$ ").filter(|(person, _)| person.chars().all(|c| c.is_ascii_lowercase()))
 }
 
-/// The first shown line that the output lacks. The order counts, the output may have more lines, and `…` matches any text.
+/// Returns the first line of `shown` that `output` lacks. Order matters, the output may have extra
+/// lines, and `…` matches any text.
 pub(super) fn missing<'a>(shown: &[&'a str], output: &str) -> Option<&'a str> {
     let mut output = output.lines().map(masked);
     shown.iter().copied().filter(|line| line.trim() != "…").find(|line| {
@@ -51,7 +53,8 @@ fn fits(pattern: &str, line: &str) -> bool {
     (0..=rest.len()).filter_map(|at| rest.get(at..)).any(|rest| fits(pattern, rest))
 }
 
-/// Masks what differs between runs: the leader, and words with digits (times, IDs, counts). IP addresses stay.
+/// Masks the parts that differ between runs: the leader's name, and words with digits (times, IDs,
+/// counts). IP addresses are not masked.
 fn masked(line: &str) -> String {
     let spaced = line.replace(['"', ',', ';'], " ");
     let mut words = Vec::new();
@@ -67,7 +70,7 @@ fn masked(line: &str) -> String {
 }
 
 #[test]
-fn times_and_ids_may_differ_but_words_addresses_and_order_may_not() {
+fn comparison_ignores_times_and_ids_but_not_words_or_order() {
     let output = "leader a\ns7-0 is on west after 900 ms\nmore\n127.0.0.12";
     assert_eq!(missing(&["leader b", "…", "s21-0 is … after 1.1 s", "127.0.0.12"], output), None);
     for wrong in ["s7-0 is on east …", "s7-0 is on west", "127.0.0.11", "leader a"] {

@@ -26,7 +26,7 @@ pub(super) const TOUR: &[&[Step]] = &[&[
 ]];
 
 #[test]
-fn the_tutorial_leads_to_an_automatic_failover_and_back() {
+fn tutorial_leads_through_failover_and_back() {
     let _turn = alone();
     in_a_room(|| take(TOUR, &["python3", "curl", "dig"]));
 }

@@ -1,4 +1,5 @@
-//! Runs the guide to upgrades on data directories of the last release. `tests/campaign upgrade` also runs that release itself.
+//! Runs the upgrade guide on data directories of the last release. `tests/campaign upgrade` also
+//! runs the binary of that release.
 
 use super::super::cluster::alone;
 use super::super::room::in_a_room;
@@ -30,7 +31,7 @@ pub(super) const TOUR: &[&[Step]] = &[&[
 ]];
 
 #[test]
-fn an_upgrade_waits_is_finished_and_is_undone_by_its_backup() {
+fn upgrade_waits_for_all_members_finishes_and_can_be_rolled_back() {
     let _turn = alone();
     in_a_room(|| take(TOUR, &["xz"]));
 }

@@ -1,4 +1,5 @@
-//! The page of `biplane simulate --trace FILE.html`, in a browser: it is looked at, clicked, searched and zoomed.
+//! Tests the page from `biplane simulate --trace FILE.html` in a browser: its rendering, controls,
+//! search and zoom.
 
 mod reports;
 
@@ -42,7 +43,8 @@ fn comes(tab: &mut Tab, expression: &str) {
     });
 }
 
-/// The colour of a lane at a time, which must be the one that is painted there.
+/// Returns the colour that the page reports for a lane at a time, and asserts that it is the one
+/// actually painted.
 fn colour(tab: &mut Tab, lane: &str, seconds: u32, strip: &str) -> String {
     let at = format!("'{lane}', {seconds}e6, '{strip}'");
     let said = tab.value(&format!("biplane.laneColourAt({at})"));
@@ -56,7 +58,8 @@ fn place(tab: &mut Tab, of: &str) -> (f64, f64) {
     (place["x"].as_f64().unwrap(), place["y"].as_f64().unwrap())
 }
 
-/// The same, once nothing is laid out anew: a dozen looks in a row saw it there.
+/// Like `place`, but waits until the layout has settled: the position must be the same in twelve
+/// consecutive polls.
 fn still(tab: &mut Tab, of: &str) -> (f64, f64) {
     let (mut last, mut seen) = (place(tab, of), 0);
     until(SOON, || {
@@ -68,12 +71,13 @@ fn still(tab: &mut Tab, of: &str) -> (f64, f64) {
 }
 
 #[test]
-fn a_page_shows_who_was_active_and_is_searched_and_zoomed() {
+fn trace_page_shows_routes_and_supports_search_and_zoom() {
     let Some(mut tab) = browser() else { return };
     let dir = tempfile::tempdir().unwrap();
     tab.load(&written(dir.path()));
 
-    // The leader, west, is cut off from 10 s to 20 s: it shows east until it hears of the switch.
+    // The leader, west, is partitioned from 10 s to 20 s, and shows east until it learns of the
+    // switchover.
     let at = |tab: &mut Tab, lane: &str, strip: &str| {
         [5, 15, 25].map(|seconds| colour(tab, lane, seconds, strip))
     };
@@ -89,14 +93,14 @@ fn a_page_shows_who_was_active_and_is_searched_and_zoomed() {
     let [all, some, none] = at(&mut tab, "plane east", "shop");
     assert!(all == east && some != all && some != none && none != all);
 
-    // Messages are there when asked for.
+    // Messages are drawn only while their toggle is on.
     assert_eq!(tab.value("biplane.messagesDrawn()"), 0);
     tab.click_on("messages");
     comes(&mut tab, "biplane.messagesDrawn() > 100");
     tab.click_on("messages");
     comes(&mut tab, "biplane.messagesDrawn() === 0");
 
-    // The wheel zooms at the pointer: what is under it stays there.
+    // The wheel zooms around the pointer, so the point under it does not move.
     let before = still(&mut tab, "'member east', 10.2e6");
     tab.wheel(before, -1200.0);
     comes(&mut tab, "biplane.view().until - biplane.view().from < 10e6");
@@ -112,7 +116,7 @@ fn a_page_shows_who_was_active_and_is_searched_and_zoomed() {
 
     search(&mut tab);
 
-    // A decision tells its reason under the pointer.
+    // Hovering over a decision shows its reason.
     tab.click_on("fit");
     comes(&mut tab, "biplane.view().until === 40e6");
     let decided = still(&mut tab, "'group shop', 10.12e6");
@@ -123,7 +127,7 @@ fn a_page_shows_who_was_active_and_is_searched_and_zoomed() {
     assert!(tip.contains("probe failed") || tip.contains("by quorum"), "{tip}");
 }
 
-/// A search goes to what it finds, in what is seen of 20 seconds.
+/// Checks that a search scrolls to its matches. Expects a view that is zoomed to 20 seconds.
 fn search(tab: &mut Tab) {
     let found = "document.getElementById('found').textContent";
     tab.click_on("query");
@@ -160,12 +164,12 @@ fn search(tab: &mut Tab) {
     comes(tab, &format!("{found} === 'nothing'"));
 }
 
-/// Events of the great page, and messages.
+/// The number of events, and of messages, on the large page.
 const MANY: u64 = 100_000;
 const BYTES_MAX: usize = 25_000_000;
 
 #[test]
-fn a_hundred_thousand_events_open_in_seconds_and_none_of_them_breaks_out() {
+fn page_with_100_000_events_loads_quickly_and_escapes_markup() {
     let Some(mut tab) = browser() else { return };
     let hostile = "</script><script>window.broken = 1</script><!--<script>\u{2028}<img src=x onerror='broken = 1'>";
     let mut recorder = Recorder::new(&cluster(&Shape::default()), &[hostile]);
@@ -185,7 +189,7 @@ fn a_hundred_thousand_events_open_in_seconds_and_none_of_them_breaks_out() {
     let path = dir.path().join("many.html");
     std::fs::write(&path, &page).unwrap();
 
-    // Others may use this machine: the best of three counts.
+    // Take the best of three attempts, because the machine may be busy.
     let mut drawn = u64::MAX;
     for _ in 0..3 {
         tab.load(&path);

@@ -1,4 +1,5 @@
-//! Reports of drills and of outages, as pages in a browser: they are whole, fit their window and fetch nothing.
+//! Tests the HTML reports of drills and outages in a browser. They must be complete, fit the window
+//! and load no external resources.
 
 use serde_json::json;
 
@@ -6,7 +7,8 @@ use super::browser;
 use crate::cluster::alone;
 use crate::world::{EAST, WEST, World};
 
-/// Opens a page that a command has printed.
+/// Opens the page that a command prints. Asserts that it shows `words`, references nothing external
+/// and fits the window.
 fn shows(world: &World, tab: &mut super::Tab, args: &[&str], words: &[&str]) {
     let (code, page) = world.biplane(args);
     assert_eq!(code, Some(0), "{page}");
@@ -24,7 +26,7 @@ fn shows(world: &World, tab: &mut super::Tab, args: &[&str], words: &[&str]) {
 }
 
 #[test]
-fn reports_of_a_drill_and_of_an_outage_are_whole_pages() {
+fn drill_and_outage_reports_are_self_contained_pages() {
     let Some(mut tab) = browser() else { return };
     let _turn = alone();
     let mut world = World::steady();

@@ -1,13 +1,13 @@
-//! `docs/reference/bounds.md`: every bound that the sources name, as written.
+//! Generates `docs/reference/bounds.md` from the fixed limits (bounds) that the sources declare.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use super::source::Source;
 
-/// Bounds of the configuration have a page of their own: `configuration.md`.
+/// The file with the configuration's limits, which are documented in `configuration.md` instead.
 const CONFIGURATION: &str = "src/config/limits.rs";
-/// A constant outside of a `limits` module is a bound if its name has one of these words.
+/// A constant outside a `limits` module is a bound if its name contains one of these words.
 const WORDS: &[&str] = &[
     "MAX",
     "BYTES",
@@ -20,19 +20,19 @@ const WORDS: &[&str] = &[
     "GROUPS",
     "SHOWN",
 ];
-/// Sizes of these types; a `Duration` bounds a time.
+/// The integer types that a bound on a size can have. A bound on a time is a `Duration`.
 const NUMBERS: &[&str] = &["usize", "u16", "u32", "u64", "i32", "i64"];
 
-/// A bound.
+/// A fixed limit, with its value and doc comment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Bound {
-    /// `src/…` of its file, without the ending, and its name.
+    /// The file's path below `src/` without the extension, a space, and the limit's name.
     pub(super) key: String,
     value: String,
     says: String,
 }
 
-/// Every bound in one source.
+/// Returns all bounds in one source file.
 pub(super) fn bounds(source: &Source) -> Vec<Bound> {
     let Source { path, .. } = source;
     let outside = path.starts_with("src/sim/") || path == CONFIGURATION || path.contains("/tests");
@@ -80,7 +80,7 @@ pub(super) fn bounds(source: &Source) -> Vec<Bound> {
     found
 }
 
-/// Name, type and value of a constant on one line.
+/// Parses a one-line constant into its name, type and value.
 fn constant(line: &str) -> Option<(&str, &str, &str)> {
     let (front, rest) = line.strip_suffix(';')?.split_once("const ")?;
     let (name, rest) = rest.split_once(": ")?;
@@ -88,19 +88,19 @@ fn constant(line: &str) -> Option<(&str, &str, &str)> {
     (front.is_empty() || front.starts_with("pub")).then_some((name, kind, value))
 }
 
-/// Name and type, or value, of a field on one line.
+/// Parses a one-line field into its name and its type or value.
 fn field(line: &str) -> Option<(&str, &str)> {
     let (name, rest) = line.trim_start_matches("pub ").strip_suffix(',')?.split_once(": ")?;
     name.bytes().all(|b| b.is_ascii_lowercase() || b == b'_').then_some((name, rest))
 }
 
-/// Bounds that the page could not explain.
+/// Returns an error for each bound without a doc comment.
 pub(super) fn undocumented(bounds: &[Bound]) -> Vec<String> {
     let silent = bounds.iter().filter(|bound| bound.says.is_empty());
     silent.map(|bound| format!("{} has no doc comment", bound.key)).collect()
 }
 
-/// The page.
+/// Renders the page.
 pub(super) fn page(bounds: &[Bound]) -> String {
     let mut page = String::from(
         "# Internal limits\n\nFixed limits of the program, generated from its sources. For limits that you can configure, see \
@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn bounds_are_found_where_they_may_stand() {
+    fn bounds_are_found_in_limits_modules_and_by_name() {
         let one = |key: &str, value: &str| vec![(key.to_owned(), value.to_owned())];
         let text = "/// Seats.\npub const SEATS: usize = 1 << 3;\n";
         assert_eq!(found("src/edge/x/limits.rs", text), one("edge/x/limits SEATS", "1 << 3"));

@@ -1,13 +1,14 @@
-//! The floors: who may import what.
+//! Checks the layers (floors) of the crate: which module may import which.
 
 use super::source::Source;
 
-/// The floors from the bottom. Neighbours on one floor are strangers.
+/// The layers, from the bottom up. Modules in the same layer may not import each other.
 const FLOORS: &[&[&str]] = &[
     &["derive"],
     &["wire"],
     &["kernel::enums", "kernel::schema"],
-    // Planted faults, off in every build that is shipped: whoever carries one asks whether it is on.
+    // Planted faults, which are off in every release build. Code that contains one queries this
+    // module for whether it is on.
     &["kernel::mutants"],
     &["kernel::domain"],
     &[
@@ -22,7 +23,8 @@ const FLOORS: &[&[&str]] = &[
     &["kernel::ledger"],
     &["kernel::controller"],
     &["edge::schema", "edge::stream", "edge::task"],
-    // One way to resolve a name, to run a program and to check a certificate, for every other part of the edge.
+    // The rest of `edge` shares these modules to resolve names, run programs and check
+    // certificates.
     &["edge::identity", "edge::names", "edge::program"],
     &[
         "edge::actuate",
@@ -48,13 +50,14 @@ const FLOORS: &[&[&str]] = &[
     &["cli"],
 ];
 
-/// Imports that cross a floor on purpose, each with its reason: (from, to).
+/// Deliberate exceptions to the layering, as `(from, to)`, each with its reason.
 const ALLOWED: &[(&str, &str)] = &[
-    // Webhooks of drivers have the URLs and the signature of those of alarms.
+    // Driver webhooks share their URL handling and signature with alarm webhooks.
     ("edge::actuate", "edge::notify"),
 ];
 
-/// The room of a module path such as `kernel::policy::guard`, and its floor.
+/// Returns the layer of a module path such as `kernel::policy::guard`, and the entry of that layer
+/// that contains it.
 fn room(module: &str) -> Option<(usize, &'static str)> {
     FLOORS.iter().enumerate().find_map(|(floor, rooms)| {
         let is_in = |room: &&&str| {
@@ -65,16 +68,17 @@ fn room(module: &str) -> Option<(usize, &'static str)> {
     })
 }
 
-/// `src/kernel/policy/guard.rs` → `kernel::policy::guard`.
+/// Converts a file path to a module path: `src/kernel/policy/guard.rs` → `kernel::policy::guard`.
 pub(super) fn module_of(path: &str) -> String {
     let path = path.strip_prefix("src/").unwrap_or(path).trim_end_matches(".rs");
     path.trim_end_matches("/mod").replace('/', "::")
 }
 
-/// Imports of this file that the law forbids.
+/// Returns an error for each import of this file that breaks the layering.
 pub(crate) fn faults(source: &Source) -> Vec<String> {
     let module = module_of(&source.path);
-    // The doors only open rooms; the binary and the crates' roots stand above all.
+    // `kernel` and `edge` only declare submodules. The binary and the crate roots are above all
+    // layers.
     if matches!(module.as_str(), "lib" | "main" | "kernel" | "edge") || module.ends_with("::lib") {
         return Vec::new();
     }
@@ -100,7 +104,7 @@ pub(crate) fn faults(source: &Source) -> Vec<String> {
     faults
 }
 
-/// Every `crate::…` and `super::…` path, resolved to a module path of the crate.
+/// Returns every `crate::…` and `super::…` path with its byte offset, resolved to a module path.
 pub(super) fn imports(source: &Source, module: &str) -> Vec<(usize, String)> {
     let code = source.code();
     let mut found = Vec::new();
@@ -110,13 +114,13 @@ pub(super) fn imports(source: &Source, module: &str) -> Vec<(usize, String)> {
         }
     }
     for (at, _) in source.words().filter(|(_, word)| *word == "super") {
-        // Only the first of `super::super::…`.
+        // Handle only the first segment of `super::super::…`.
         if code[..at].trim_end().ends_with("super::") {
             continue;
         }
         let mut rest = &code[at..];
         let mut base: Vec<&str> = module.split("::").collect();
-        // An inline module, as `mod tests`, is one level deeper.
+        // An inline module, such as `mod tests`, adds a level.
         base.extend(inline_modules(code, at));
         while let Some(after) = rest.strip_prefix("super::") {
             base.pop();
@@ -131,7 +135,7 @@ pub(super) fn imports(source: &Source, module: &str) -> Vec<(usize, String)> {
     found
 }
 
-/// The inline modules around a byte, outermost first.
+/// Returns the inline modules that enclose the byte offset `at`, outermost first.
 pub(super) fn inline_modules(code: &str, at: usize) -> Vec<&str> {
     let mut around: Vec<Option<&str>> = Vec::new();
     let mut pending = None;
@@ -161,7 +165,8 @@ pub(super) fn inline_modules(code: &str, at: usize) -> Vec<&str> {
     around.into_iter().flatten().collect()
 }
 
-/// Paths of a use tree: `a::{b, c::d}` → `a::b`, `a::c::d`.
+/// Calls `found` with each path of a use tree: `a::{b, c::d}` → `a::b`, `a::c::d`. Returns the
+/// number of bytes consumed.
 pub(super) fn expand(
     text: &str,
     base: &str,
@@ -219,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn an_import_from_above_is_found() {
+    fn import_from_higher_layer_is_detected() {
         let found =
             faults_of("src/kernel/policy/x.rs", "//! x\nuse crate::kernel::ledger::Ledger;\n");
         assert_eq!(
@@ -229,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn neighbours_are_strangers() {
+    fn import_within_one_layer_is_detected() {
         for (path, text) in [
             ("src/kernel/health/x.rs", "use crate::kernel::zone::Zone;"),
             ("src/edge/dns/x.rs", "use crate::edge::api::Backend;"),
@@ -242,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn groups_nested_groups_and_supers_hide_nothing() {
+    fn imports_in_nested_groups_and_super_paths_are_detected() {
         for text in [
             "use crate::{kernel::{domain::Epoch, ledger::Ledger}};",
             "use crate::kernel::{\n    domain::{Epoch, Moment},\n    ledger::*,\n};",
@@ -256,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn a_trailing_comma_imports_nothing_and_a_glob_imports_its_module() {
+    fn trailing_comma_imports_nothing_and_glob_imports_its_module() {
         let (text, mut found) =
             ("a::{\n    b::{\n        C,\n    },\n    d::*,\n    E,\n}", Vec::new());
         assert_eq!(expand(text, "", 0, &mut |path| found.push(path)), text.len());
@@ -264,7 +269,7 @@ mod tests {
     }
 
     #[test]
-    fn lower_floors_and_the_own_room_are_open() {
+    fn imports_from_lower_layers_and_own_module_are_allowed() {
         let text = "use crate::kernel::{domain::Epoch, health::Service};\nuse super::guard::Hold;\n\
                     use crate::kernel::policy::Mode; // crate::cli\nmod tests { use super::*; }";
         assert_eq!(faults_of("src/kernel/policy/x.rs", text), Vec::<String>::new());
@@ -275,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn a_room_that_nobody_placed_is_found() {
+    fn module_without_a_layer_is_detected() {
         let found = faults_of("src/magic/x.rs", "//! x");
         assert!(found[0].contains("stands on no floor"), "{found:?}");
         let found = faults_of("src/cli/x.rs", "use crate::kernel::magic::Wand;");

@@ -1,19 +1,21 @@
-//! `docs/development/guarantees.md`: each guarantee names what shows it, and each of these exists.
+//! Checks `docs/development/guarantees.md`: each guarantee must name its proofs, and each proof
+//! must exist.
 //!
-//! They are written in backquotes: `test NAME`, `scenario NAME` (a file of `simulations/`), `oracle NAME` (a file of
-//! `src/sim/oracle/`), or `run COMMAND` (a script of the tree).
+//! Proofs are written in backticks: `test NAME`, `scenario NAME` (a file in `simulations/`),
+//! `oracle NAME` (a file in `src/sim/oracle/`), or `run COMMAND` (a script in the repository).
 
-/// Kinds that are files, and where those lie.
+/// The kinds of proof that are files, each with its directory and extension.
 const FILES: &[(&str, &str, &str)] =
     &[("scenario", "simulations/", ".txt"), ("oracle", "src/sim/oracle/", ".rs"), ("run", "", "")];
 
-/// So many guarantees there are, P1 and on.
+/// The number of guarantees, which are numbered from P1.
 const GUARANTEES: usize = 10;
 
-/// The head of each table that says what shows a guarantee.
+/// The header row of each table of proofs.
 const HEAD: &str = "| what is shown | by |";
 
-/// Guarantees that are missing or shown by nothing, rows without a proof, and proofs that do not exist.
+/// Returns an error for each guarantee that is missing or has no proof, each row without a proof,
+/// and each proof that does not exist.
 pub(crate) fn faults(text: &str, tests: &[String], exists: impl Fn(&str) -> bool) -> Vec<String> {
     let mut faults = Vec::new();
     for number in 1..=GUARANTEES {
@@ -44,14 +46,14 @@ pub(crate) fn faults(text: &str, tests: &[String], exists: impl Fn(&str) -> bool
     faults
 }
 
-/// The rows of all tables below [`HEAD`].
+/// Returns the rows of all tables that start with [`HEAD`].
 fn rows(text: &str) -> impl Iterator<Item = &str> {
     text.split(HEAD)
         .skip(1)
         .flat_map(|table| table.lines().skip(2).take_while(|line| line.starts_with('|')))
 }
 
-/// Every proof in a text.
+/// Returns the kind and name of every proof in a text.
 fn proofs(text: &str) -> impl Iterator<Item = (&str, &str)> {
     text.split('`').skip(1).step_by(2).filter_map(|quoted| {
         let (kind, name) = quoted.split_once(' ')?;
@@ -81,14 +83,14 @@ mod tests {
     }
 
     #[test]
-    fn proofs_that_do_not_exist_and_rows_without_one_are_found() {
+    fn unknown_proofs_and_rows_without_proof_are_detected() {
         for by in ["`test gone`", "`scenario gone`", "`oracle p1`", "surely", "`not a proof`"] {
             assert_eq!(faults_of(&format!("| so it is | {by} |")).len(), 1, "{by}");
         }
     }
 
     #[test]
-    fn a_guarantee_without_a_section_or_a_row_is_found() {
+    fn guarantee_without_section_or_row_is_detected() {
         assert_eq!(faults_of("").len(), GUARANTEES);
         assert!(faults("", &[], |_| true).contains(&"P10 has no section".to_owned()));
     }

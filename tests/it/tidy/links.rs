@@ -1,8 +1,9 @@
-//! Links between the pages of the manual: each leads to a file, and to a heading of it.
+//! Checks that each link in the manual leads to an existing file and heading.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Links that lead nowhere. `pages` has the text of each page by its path; `exists` says whether another file does.
+/// Returns an error for each broken link. `pages` has the text of each page by its path, and
+/// `exists` checks any other file.
 pub(crate) fn faults(
     pages: &BTreeMap<String, String>,
     exists: impl Fn(&str) -> bool,
@@ -25,7 +26,7 @@ pub(crate) fn faults(
     faults
 }
 
-/// Relative targets of all links outside code.
+/// Returns the relative targets of all links outside fenced code blocks.
 fn links(text: &str) -> Vec<&str> {
     let prose = prose(text);
     let targets = prose.flat_map(|line| line.split("](").skip(1));
@@ -33,7 +34,7 @@ fn links(text: &str) -> Vec<&str> {
     targets.filter(|target| !target.contains("://") && !target.starts_with("mailto:")).collect()
 }
 
-/// Lines that are in no fenced block.
+/// Returns the lines outside fenced code blocks.
 fn prose(text: &str) -> impl Iterator<Item = &str> {
     let mut fenced = false;
     text.lines().filter(move |line| {
@@ -43,7 +44,7 @@ fn prose(text: &str) -> impl Iterator<Item = &str> {
     })
 }
 
-/// A path as seen from the directory of a page, without `..`.
+/// Resolves `path` against the directory of `page`, and removes `..` segments.
 fn beside(page: &str, path: &str) -> String {
     let mut parts: Vec<&str> = page.split('/').collect();
     parts.pop();
@@ -57,7 +58,8 @@ fn beside(page: &str, path: &str) -> String {
     parts.join("/")
 }
 
-/// The names under which browsers find headings: small letters, digits and hyphens; repeated ones are counted.
+/// Returns the anchors of the headings: lowercase, without punctuation, and with hyphens for
+/// spaces. Duplicates get a numeric suffix.
 fn anchors(text: &str) -> BTreeSet<String> {
     let mut found = BTreeSet::new();
     for line in prose(text).filter(|line| line.starts_with('#')) {
@@ -76,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn links_to_missing_files_and_headings_are_found_and_others_are_not() {
+    fn only_links_to_missing_files_or_headings_are_reported() {
         let pages = [
             (
                 "docs/a.md",

@@ -1,4 +1,4 @@
-//! The tidy test: reads the sources and keeps the law of `docs/architecture.md`.
+//! Lints the source tree and the manual, including the layering rules of `docs/architecture.md`.
 
 mod arms;
 mod bounds;
@@ -14,12 +14,12 @@ use std::path::{Path, PathBuf};
 
 use source::Source;
 
-/// The crate's directory.
+/// Returns the crate's directory.
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
-/// Every Rust file below `dir`, as paths relative to the crate's directory.
+/// Returns every Rust file below `dir`, relative to the crate's directory.
 fn rust_files(dir: &str) -> Vec<PathBuf> {
     let mut found = Vec::new();
     let mut open = vec![root().join(dir)];
@@ -45,50 +45,50 @@ fn sources(dir: &str) -> Vec<Source> {
     rust_files(dir).iter().map(read).collect()
 }
 
-/// Fails with all faults at once.
+/// Asserts that there are no faults, and lists all of them otherwise.
 fn none(faults: Vec<String>) {
     assert!(faults.is_empty(), "{} faults:\n{}", faults.len(), faults.join("\n"));
 }
 
 #[test]
-fn every_module_imports_from_lower_floors_only() {
+fn every_module_imports_only_from_lower_layers() {
     let sources = sources("src");
     assert!(sources.len() > 50, "the sources were not found");
     none(sources.iter().flat_map(floors::faults).collect());
 }
 
 #[test]
-fn there_is_no_clock_randomness_async_io_float_or_hash_order_below_the_glass() {
+fn kernel_has_no_clock_randomness_async_io_floats_or_hash_order() {
     let below = sources("src/kernel");
     assert!(below.len() > 20, "the kernel was not found");
     none(below.iter().flat_map(Source::glass_faults).collect());
 }
 
 #[test]
-fn no_files_of_the_kernel_import_each_other_in_a_circle() {
+fn kernel_has_no_import_cycles() {
     let circle = cycles::circle(&sources("src/kernel"));
     assert_eq!(circle, None, "move what both need to a file below them");
 }
 
 #[test]
-fn the_compiler_checks_every_match_of_commands() {
+fn matches_on_commands_are_exhaustive() {
     none(sources("src/kernel").iter().flat_map(arms::faults).collect());
 }
 
 #[test]
-fn files_say_what_they_are_and_leave_nothing_open() {
+fn files_have_headers_meaningful_names_and_no_unfinished_work() {
     let all = sources("src").into_iter().chain(sources("tests"));
     none(all.flat_map(|source| source.shape_faults()).collect());
 }
 
 #[test]
-fn the_top_level_holds_what_it_should_and_nothing_else() {
+fn top_level_directory_has_only_expected_entries() {
     let entries = std::fs::read_dir(root()).unwrap();
     let names = entries.map(|entry| entry.unwrap().file_name().into_string().unwrap());
     none(tree::top_level_faults(names));
 }
 
-/// The text of every page of the manual, by its path.
+/// Returns the text of every page of the manual, by path.
 fn manual() -> BTreeMap<String, String> {
     let mut pages = vec![root().join("README.md"), root().join("simulations/README.md")];
     let mut open = vec![root().join("docs")];
@@ -111,14 +111,14 @@ fn manual() -> BTreeMap<String, String> {
 }
 
 #[test]
-fn the_manual_names_only_sources_that_exist() {
+fn manual_names_only_sources_that_exist() {
     let exists = |path: &str| root().join(path).exists();
     let of = |(name, text): (&String, &String)| tree::unknown_sources(name, text, exists);
     none(manual().iter().flat_map(of).collect());
 }
 
 #[test]
-fn every_link_of_the_manual_leads_to_a_page_and_a_heading() {
+fn manual_has_no_broken_links_or_anchors() {
     none(links::faults(&manual(), |path| root().join(path).exists()));
 }
 
@@ -133,7 +133,7 @@ fn guarantees_name_only_proofs_that_exist() {
 }
 
 #[test]
-fn the_page_of_internal_limits_lists_every_bound() {
+fn internal_limits_page_lists_every_bound() {
     let found: Vec<_> = sources("src").iter().flat_map(bounds::bounds).collect();
     assert!(found.len() > 200, "the bounds were not found");
     none(bounds::undocumented(&found));

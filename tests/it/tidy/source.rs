@@ -1,8 +1,8 @@
-//! One source file, and what can be said of it alone.
+//! A lexed source file, and the checks that need only that file.
 
 use std::ops::Range;
 
-/// Words that have no place below the glass floor, as whole tokens, each with its reason.
+/// Tokens that are forbidden in the kernel (below the "glass"), each with its reason.
 const BELOW_THE_GLASS: &[(&str, &str)] = &[
     ("tokio", "async runtimes live in edge and runtime"),
     ("async", "below the glass a wish is an Output, not a future"),
@@ -24,23 +24,24 @@ const BELOW_THE_GLASS: &[(&str, &str)] = &[
     ("eprintln", "events are outputs"),
 ];
 
-/// The same as paths.
+/// Paths that are forbidden in the kernel.
 const PATHS_BELOW_THE_GLASS: &[&str] =
     &["std::fs", "std::thread", "std::process", "std::env", "std::io", "std::sync::Mutex"];
 
-/// Traits that encoders speak, here over memory: no file, no socket.
+/// Exceptions for files that use I/O traits only to encode in memory, without a file or socket.
 const OVER_MEMORY: &[(&str, &str)] = &[("src/kernel/ledger/snapshot.rs", "std::io")];
 
-/// File names that say nothing.
+/// File names that are forbidden because they say nothing about the content.
 const EMPTY_NAMES: &[&str] = &["utils", "util", "common", "helper", "helpers", "manager", "misc"];
 
-/// A Rust file.
+/// A Rust source file.
 #[derive(Clone, Debug)]
 pub(crate) struct Source {
-    /// Relative to the crate.
+    /// The path relative to the crate's directory.
     pub(crate) path: String,
     text: String,
-    /// The text with comments, strings and characters blanked out, line breaks kept.
+    /// The text with comments, strings and character literals replaced by spaces. Line breaks are
+    /// preserved.
     code: String,
 }
 
@@ -49,23 +50,24 @@ impl Source {
         Self { path: path.to_owned(), text: text.to_owned(), code: blank(text) }
     }
 
-    /// As written.
+    /// Returns the original text.
     pub(crate) fn text(&self) -> &str {
         &self.text
     }
 
-    /// Code without comments and texts; the same length and lines as the file.
+    /// Returns the code without comments and literals. It has the same length and lines as the
+    /// file.
     pub(crate) fn code(&self) -> &str {
         &self.code
     }
 
-    /// `path:line` of a byte.
+    /// Formats a byte offset as `path:line`.
     pub(crate) fn at(&self, byte: usize) -> String {
         let line = self.code[..byte].bytes().filter(|b| *b == b'\n').count() + 1;
         format!("{}:{line}", self.path)
     }
 
-    /// Whether this file or this byte of it is for tests only.
+    /// Returns whether the code at this byte offset is compiled only for tests.
     fn is_test(&self, byte: usize) -> bool {
         self.is_test_file() || self.test_module().is_some_and(|tests| tests.contains(&byte))
     }
@@ -74,13 +76,14 @@ impl Source {
         self.path.ends_with("/tests.rs") || self.path.contains("/tests/")
     }
 
-    /// From `#[cfg(test)]` before an inline module to the end: tests stand last.
+    /// Returns the range from the inline test module to the end of the file. The test module must
+    /// come last.
     pub(crate) fn test_module(&self) -> Option<Range<usize>> {
         let at = self.code.find("#[cfg(test)]\nmod tests {")?;
         Some(at..self.code.len())
     }
 
-    /// Whether a test module is followed by more code: it must stand last.
+    /// Returns the offset of any code after the test module, which must come last.
     fn code_after_tests(&self) -> Option<usize> {
         let tests = self.test_module()?;
         let end = self.code[tests.clone()].find("\n}\n")? + tests.start + 3;
@@ -88,7 +91,7 @@ impl Source {
         Some(end + rest)
     }
 
-    /// Every identifier or keyword with its place.
+    /// Returns every identifier and keyword with its byte offset.
     pub(crate) fn words(&self) -> impl Iterator<Item = (usize, &str)> {
         words(&self.code)
     }
@@ -126,7 +129,7 @@ impl Source {
             faults.push(format!("{path}: must begin with `//!` and say what it is"));
         }
         for word in ["TODO", "FIXME", "XXX", "HACK"] {
-            // This file names them as text.
+            // Skip this file, which contains the markers as string literals.
             let marks = words(text).filter(|(_, found)| *found == word).map(|(at, _)| at);
             for at in marks.filter(|_| !path.ends_with("tidy/source.rs")) {
                 faults.push(format!("{}: {word}: do it or leave it", self.at(at)));
@@ -142,7 +145,7 @@ impl Source {
         faults
     }
 
-    /// Names of the functions under `#[test]` or `#[tokio::test]`.
+    /// Returns the names of the functions marked `#[test]` or `#[tokio::test]`.
     pub(crate) fn test_names(&self) -> Vec<String> {
         let mut names = Vec::new();
         let mut pending = false;
@@ -170,7 +173,7 @@ fn words(text: &str) -> impl Iterator<Item = (usize, &str)> {
     })
 }
 
-/// Blanks out comments, strings and characters, byte for byte.
+/// Replaces comments, strings and character literals with spaces, preserving byte offsets.
 pub(crate) fn blank(text: &str) -> String {
     let bytes = text.as_bytes();
     let mut out = bytes.to_vec();
@@ -191,7 +194,8 @@ pub(crate) fn blank(text: &str) -> String {
     String::from_utf8(out).expect("whole characters were blanked")
 }
 
-/// Where the comment, string or character that begins at `at` ends; `at` itself if none begins there.
+/// Returns the end of the comment, string or character literal that starts at `at`, or `at` itself
+/// if none starts there.
 fn skipped(bytes: &[u8], at: usize) -> usize {
     let rest = &bytes[at..];
     if rest.starts_with(b"//") {
@@ -240,7 +244,8 @@ fn raw_string(bytes: &[u8], at: usize) -> Option<usize> {
     Some(bytes.len() - body.len() + end + close.len())
 }
 
-/// A quote that opens a character, not a lifetime.
+/// Returns whether the quote at the start of `rest` opens a character literal rather than a
+/// lifetime.
 fn is_character(rest: &[u8]) -> bool {
     let text = std::str::from_utf8(rest).unwrap_or_default();
     let mut chars = text.chars().skip(1);
@@ -272,7 +277,7 @@ mod tests {
     }
 
     #[test]
-    fn comments_and_texts_are_no_code() {
+    fn comments_and_literals_are_blanked_out() {
         let text =
             "a // HashMap\n/* f64 /* x */ y */ b \"async \\\" f32\" 'c' '\\'' r#\"tokio\"# &'a c";
         let code = blank(text);
@@ -282,7 +287,7 @@ mod tests {
     }
 
     #[test]
-    fn each_banned_word_is_found_below_the_glass() {
+    fn banned_words_are_detected_in_the_kernel() {
         for bad in [
             "use std::time::Instant;",
             "use tokio::sync::watch;",
@@ -298,13 +303,13 @@ mod tests {
     }
 
     #[test]
-    fn words_that_only_contain_a_banned_one_are_fine() {
+    fn banned_word_inside_longer_identifier_is_allowed() {
         let text = "struct Instantly; let rand_seed = 1; // f64\nuse std::time::Duration;";
         assert_eq!(kernel(text).glass_faults(), Vec::<String>::new());
     }
 
     #[test]
-    fn tests_below_the_glass_may_do_what_they_like_and_stand_last() {
+    fn kernel_test_modules_are_exempt_but_must_come_last() {
         let text = "//! x\n#[cfg(test)]\nmod tests {\n    use std::collections::HashMap;\n}\n";
         assert_eq!(kernel(text).glass_faults(), Vec::<String>::new());
         assert_eq!(kernel(text).shape_faults(), Vec::<String>::new());
@@ -313,7 +318,7 @@ mod tests {
     }
 
     #[test]
-    fn nameless_and_unfinished_files_are_found() {
+    fn vague_names_missing_headers_and_unfinished_work_are_detected() {
         let cases = [
             (Source::new("src/edge/utils.rs", "//! x\n"), "says nothing"),
             (Source::new("src/edge/a.rs", "fn f() {}\n"), "must begin with"),
@@ -327,7 +332,7 @@ mod tests {
     }
 
     #[test]
-    fn tests_are_known_by_name() {
+    fn test_function_names_are_extracted() {
         let text = "#[test]\nfn a_is_b() {}\n\n#[tokio::test(flavor = \"x\")]\nasync fn c_is_d() {}\nfn e() {}\n";
         assert_eq!(kernel(text).test_names(), ["a_is_b", "c_is_d"]);
     }

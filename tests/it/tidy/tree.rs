@@ -1,6 +1,6 @@
-//! The top level of the tree, and the files that the manual names.
+//! Checks the repository's top-level directory, and the source paths that the manual names.
 
-/// What may stand there; dotfiles and build output come on top.
+/// The expected top-level entries. Dotfiles and `target` are allowed too.
 const TOP_LEVEL: &[&str] = &[
     "Cargo.toml",
     "Cargo.lock",
@@ -13,7 +13,7 @@ const TOP_LEVEL: &[&str] = &[
     "docs",
 ];
 
-/// Entries that should not be there, and those that are missing.
+/// Returns an error for each unexpected or missing top-level entry.
 pub(crate) fn top_level_faults(names: impl Iterator<Item = String>) -> Vec<String> {
     let names: Vec<String> = names.collect();
     let known = |name: &str| TOP_LEVEL.contains(&name) || name.starts_with('.') || name == "target";
@@ -25,7 +25,7 @@ pub(crate) fn top_level_faults(names: impl Iterator<Item = String>) -> Vec<Strin
         .collect()
 }
 
-/// Sources that a page names and that do not exist.
+/// Returns an error for each `src/` path that a page names and that does not exist.
 pub(crate) fn unknown_sources(
     page: &str,
     text: &str,
@@ -44,14 +44,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_source_that_is_gone_is_found() {
+    fn reference_to_missing_source_is_detected() {
         let text = "see `src/main.rs`, `src/gone.rs` and `src/kernel/*`, and `cargo run src/x`";
         let found = unknown_sources("docs/a.md", text, |path| path == "src/main.rs");
         assert_eq!(found, ["docs/a.md names src/gone.rs, which does not exist"]);
     }
 
     #[test]
-    fn strange_and_missing_entries_are_found() {
+    fn unexpected_and_missing_entries_are_detected() {
         let all = || TOP_LEVEL.iter().map(|name| (*name).to_owned());
         let dots = [".git".to_owned(), "target".to_owned()];
         assert_eq!(top_level_faults(all().chain(dots)), Vec::<String>::new());

@@ -1,4 +1,4 @@
-//! Questions from outside: HTTP through the gateway, DNS, the API.
+//! Clients of the test cluster: HTTP through the gateway, DNS, and the API.
 
 use std::fmt;
 use std::io::{Read as _, Write as _};
@@ -17,20 +17,20 @@ use serde_json::Value;
 
 use super::PLANES;
 
-/// A user who waited for this long has gone.
+/// Timeout for a user's request, and for connecting to the API.
 const PATIENCE: Duration = Duration::from_secs(1);
 
-/// What was heard.
+/// The result of an HTTP request or a DNS query by a user.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Heard {
-    /// This plane.
+    /// The user reached, or was sent to, this plane.
     Plane(usize),
-    /// Nothing that helps.
+    /// The request failed, for this reason.
     Fault(String),
 }
 
 impl Heard {
-    /// Whether it is this plane.
+    /// Checks that the result is `plane`.
     pub(crate) fn is(&self, plane: usize) -> Result<(), String> {
         if *self == Self::Plane(plane) { Ok(()) } else { Err(self.to_string()) }
     }
@@ -45,7 +45,7 @@ impl fmt::Display for Heard {
     }
 }
 
-/// One request on a fresh connection.
+/// Sends one HTTP request on a new connection.
 pub(crate) fn get(gateway: SocketAddr) -> Heard {
     let ask = || -> std::io::Result<String> {
         let mut stream = TcpStream::connect_timeout(&gateway, PATIENCE)?;
@@ -66,7 +66,7 @@ pub(crate) fn get(gateway: SocketAddr) -> Heard {
     plane.map_or_else(|| Heard::Fault(format!("no plane in {text}")), Heard::Plane)
 }
 
-/// One DNS question.
+/// Sends one DNS query.
 pub(super) fn resolve(server: SocketAddr, name: &str) -> Heard {
     match block_on(ask_addresses(server, name, PATIENCE)) {
         Ok(addresses) => {
@@ -78,7 +78,7 @@ pub(super) fn resolve(server: SocketAddr, name: &str) -> Heard {
     }
 }
 
-/// The API with the cluster's own token.
+/// An API client with the cluster's admin token.
 pub(crate) struct Api {
     client: ApiClient,
 }
@@ -99,12 +99,12 @@ impl Api {
         Self { client: ApiClient::new(controllers, Some(tls), token).with_times(times) }
     }
 
-    /// Reads a resource.
+    /// Fetches a JSON resource.
     pub(crate) fn get(&self, path: &str) -> Result<Value, String> {
         block_on(self.client.get_json(path)).map_err(|error| error.to_string())
     }
 
-    /// Sends a command; done again, it does no harm.
+    /// Sends a command without an idempotency key, so it must be harmless to repeat.
     pub(crate) fn post<B: biplane_wire::Encode + Sync>(
         &self,
         path: &str,
@@ -114,17 +114,17 @@ impl Api {
         sent.map(|_| ()).map_err(|error| error.to_string())
     }
 
-    /// The client itself.
     pub(crate) fn into_client(self) -> ApiClient {
         self.client
     }
 
-    /// Reads a text.
+    /// Fetches a plain-text resource.
     pub(crate) fn text(&self, path: &str) -> Result<String, String> {
         block_on(self.client.get_text(path)).map_err(|error| error.to_string())
     }
 
-    /// Asks for a switch of the group and gives the id of the switchover.
+    /// Requests a switchover of `shop` with the idempotency key `key`, and returns the switchover's
+    /// id.
     pub(crate) fn switch(&self, to: usize, key: &str) -> Result<String, String> {
         let to = PlaneName::new(PLANES[to]).map_err(|error| error.to_string())?;
         let body = SwitchBody { to: Some(to), ..SwitchBody::default() };

@@ -1,4 +1,5 @@
-//! P9 with real processes: every journal that a test's nodes left gives the same outputs again.
+//! Checks guarantee P9 with real processes: every journal that a test's nodes wrote must replay
+//! with the same outputs.
 
 use std::process::{Child, Command, Stdio};
 
@@ -12,7 +13,7 @@ impl Drop for World {
         if std::thread::panicking() {
             return;
         }
-        // A journal is written once a second, and some tests are shorter.
+        // Wait for a non-empty journal: it is flushed once a second, and some tests are shorter.
         until(LIMIT, || {
             let inputs: u64 = self.replay_all().iter().map(Replayed::inputs).sum();
             if inputs > 0 { Ok(()) } else { Err("no node has a journal".to_owned()) }
@@ -24,30 +25,29 @@ impl Drop for World {
     }
 }
 
-/// What `biplane replay --json` says.
+/// The output of `biplane replay --json`.
 #[derive(Debug)]
 pub(crate) struct Replayed(pub(crate) Value);
 
 impl Replayed {
-    /// The segments.
     pub(crate) fn segments(&self) -> &[Value] {
         self.0["segments"].as_array().expect("a list")
     }
 
-    /// How many inputs were replayed.
+    /// Returns the number of replayed inputs.
     pub(crate) fn inputs(&self) -> u64 {
         self.segments().iter().filter_map(|segment| segment["inputs"].as_u64()).sum()
     }
 }
 
 impl World {
-    /// Replays what each node has left so far; all of it must be the same again.
+    /// Replays the journal of each node, and asserts that the outputs match the recording.
     pub(crate) fn replay_all(&self) -> Vec<Replayed> {
         let started = NODES.map(|node| self.start_replay(node));
         started.into_iter().flatten().map(ended).collect()
     }
 
-    /// A node's journal.
+    /// Returns a node's journal directory.
     pub(crate) fn journal(&self, node: &str) -> std::path::PathBuf {
         self.file(&format!("{node}/data/journal"))
     }

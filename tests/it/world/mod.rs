@@ -1,4 +1,5 @@
-//! A cluster of real processes: three nodes on the files of `biplane init`, a gateway, two planes, on loopback.
+//! A test cluster of real processes on loopback: three nodes set up by `biplane init`, a gateway
+//! and two planes.
 
 mod ask;
 mod journals;
@@ -24,48 +25,50 @@ use super::process::{BIPLANE, Running, until};
 use planes::Plane;
 use ports::Ports;
 
-/// The name that users resolve.
+/// The DNS name that users resolve.
 pub(crate) const NAME: &str = "shop.world.test";
-/// What must happen, happens within this.
+/// Default timeout for anything that a test waits for.
 pub(crate) const LIMIT: Duration = Duration::from_secs(20);
 
-/// The processes. All end with it; then the journals that the nodes left are replayed.
+/// A running test cluster. Dropping it kills all processes and checks that the nodes' journals
+/// replay.
 #[derive(Debug)]
 pub(crate) struct World {
     dir: TempDir,
     nodes: [Option<Running>; 3],
     planes: [Option<Plane>; 2],
     gateway: Option<Running>,
-    /// Observers beside the members, by name.
+    /// The standalone observers, by name.
     observers: BTreeMap<String, Running>,
-    /// The nodes that answer neither DNS nor clients.
+    /// The nodes that serve neither DNS nor the API.
     witnesses: Vec<usize>,
-    /// Last, so that the processes have ended before another test claims their ports.
+    /// Declared last so that it is dropped last: the processes must end before another test claims
+    /// their ports.
     ports: Ports,
 }
 
 impl World {
-    /// Everything runs, all verdicts are up, users are on east.
+    /// Starts the default cluster, and waits until every service is up and users are on east.
     pub(crate) fn steady() -> Self {
         Self::steady_with(&[])
     }
 
-    /// The same, made by `init` with these arguments too.
+    /// Like `steady`, with extra arguments for `biplane init`.
     pub(crate) fn steady_with(init: &[&str]) -> Self {
         Self::steady_prepared(init, |_| {})
     }
 
-    /// The same, once its files were prepared further.
+    /// Like `steady_with`, but calls `prepare` on the generated files before any process starts.
     pub(crate) fn steady_prepared(init: &[&str], prepare: impl FnOnce(&Self)) -> Self {
         Self::started(Self::without_processes(init, |text| text), prepare)
     }
 
-    /// The same of another cluster file: what `edit` makes of the usual one.
+    /// Like `steady`, with the default cluster file changed by `edit`.
     pub(crate) fn steady_of(edit: impl FnOnce(String) -> String) -> Self {
         Self::started(Self::without_processes(&[], edit), |_| {})
     }
 
-    /// The same, once its files were prepared further.
+    /// Like `steady_of`, but calls `prepare` on the generated files before any process starts.
     pub(crate) fn steady_of_prepared(
         edit: impl FnOnce(String) -> String,
         prepare: impl FnOnce(&Self),
@@ -83,7 +86,8 @@ impl World {
         }
         world.start_gateway();
         world.is_well(EAST);
-        // What is asked for by newer rules is refused until every member has told that it knows them.
+        // Wait for the ruleset to be raised. Commands of newer rulesets are refused until every
+        // member has reported that it supports them.
         until(LIMIT, || {
             let ruleset = world.api().get("/v1/status")?["ruleset"].as_u64();
             if ruleset > Some(1) { Ok(()) } else { Err(format!("ruleset {ruleset:?}")) }
@@ -117,7 +121,7 @@ impl World {
         assert_ne!(own, text, "init names the admin address");
         std::fs::write(&gateway, own).unwrap();
         for node in NODES {
-            // Small, so that a test's journal has several segments.
+            // Keep the journal small, so that it has several segments even in a short test.
             let file = world.file(&format!("{node}/node.toml"));
             let text = std::fs::read_to_string(&file).unwrap();
             std::fs::write(&file, format!("journal_mib = 1\n{text}")).unwrap();
@@ -125,7 +129,8 @@ impl World {
         world
     }
 
-    /// Runs a command of this cluster's admin: its exit code, and what it said on both streams.
+    /// Runs a command as the cluster's admin, and returns its exit code and its standard output
+    /// followed by its standard error.
     pub(crate) fn biplane(&self, args: &[&str]) -> (Option<i32>, String) {
         let mut command = std::process::Command::new(BIPLANE);
         let ended = command.args(args).env("BIPLANE_DIR", self.cluster_dir()).output().unwrap();
@@ -133,7 +138,7 @@ impl World {
         (ended.status.code(), said + &String::from_utf8_lossy(&ended.stderr))
     }
 
-    /// What `--dir` takes.
+    /// Returns the cluster's directory, the value for `--dir`.
     pub(crate) fn cluster_dir(&self) -> std::path::PathBuf {
         self.dir.path().join("cluster")
     }
@@ -142,13 +147,13 @@ impl World {
         self.cluster_dir().join(name).to_str().expect("ASCII").to_owned()
     }
 
-    /// Starts a node on its own data.
+    /// Starts a node with its existing data directory.
     pub(crate) fn start_node(&mut self, node: usize) {
         let file = self.path(&format!("{}/node.toml", NODES[node]));
         self.nodes[node] = Some(Running::biplane(&["node", &file]));
     }
 
-    /// The same under a umask.
+    /// Starts a node under the given umask.
     pub(crate) fn start_node_with_umask(&mut self, node: usize, umask: &str) {
         let file = self.path(&format!("{}/node.toml", NODES[node]));
         let mut command = std::process::Command::new("sh");
@@ -157,39 +162,41 @@ impl World {
         self.nodes[node] = Some(Running::start(&mut command));
     }
 
-    /// Starts a node that [`Self::fill_disk`] can be used on.
+    /// Starts a node on which [`Self::fill_disk`] can be used.
     pub(crate) fn start_node_with_a_disk_to_fill(&mut self, node: usize) {
         let file = self.path(&format!("{}/node.toml", NODES[node]));
         let mut command = std::process::Command::new("sh");
-        // A signal that is ignored stays ignored over `exec`.
+        // Ignore SIGXFSZ, so that writes fail instead of killing the node. An ignored signal stays
+        // ignored across `exec`.
         command.args(["-c", "trap '' XFSZ; exec \"$@\"", "sh", BIPLANE]);
         command.args(["node", &file, "--parent"]).arg(std::process::id().to_string());
         self.nodes[node].insert(Running::start(&mut command)).says("node started", LIMIT);
     }
 
-    /// The next write of this node fails. A file size limit stands for a full disk, and needs no root.
+    /// Makes the node's next write fail. A file size limit simulates a full disk without needing
+    /// root.
     pub(crate) fn fill_disk(&self, node: usize) {
         self.nodes[node].as_ref().expect("it runs").forbid_writes();
     }
 
-    /// SIGKILL.
+    /// Kills a node with SIGKILL.
     pub(crate) fn kill_node(&mut self, node: usize) {
         self.nodes[node].take().expect("it runs").kill();
     }
 
-    /// SIGSTOP, SIGCONT, SIGTERM.
     pub(crate) fn signal_node(&self, node: usize, signal: Signal) {
         self.nodes[node].as_ref().expect("it runs").signal(signal);
     }
 
-    /// Waits for the end of a node that was asked to stop.
+    /// Waits for a node that was asked to stop, and asserts that it exits successfully.
     pub(crate) fn node_ended(&mut self, node: usize) {
         let mut ended = self.nodes[node].take().expect("it ran");
         let status = ended.ended(LIMIT);
         assert!(status.success(), "{status}: {}", ended.said.join("\n"));
     }
 
-    /// The end of a node that refuses to start, with what it said.
+    /// Waits for a node to exit with code 1, as it does when it refuses to start, and returns its
+    /// output.
     pub(crate) fn node_refuses(&mut self, node: usize) -> String {
         let mut refused = self.nodes[node].take().expect("it was started");
         let status = refused.ended(LIMIT);
@@ -197,125 +204,121 @@ impl World {
         refused.said.join("\n")
     }
 
-    /// The nodes that run.
+    /// Returns the nodes that are running.
     pub(crate) fn living(&self) -> impl Iterator<Item = usize> + '_ {
         (0..NODES.len()).filter(|node| self.nodes[*node].is_some())
     }
 
-    /// Starts an observer on its own directory.
+    /// Starts a standalone observer from its own directory.
     pub(crate) fn start_observer(&mut self, name: &str) {
         let file = self.path(&format!("{name}/observer.toml"));
         self.observers.insert(name.to_owned(), Running::biplane(&["observer", &file]));
     }
 
-    /// An observer's process.
     pub(crate) fn observer(&mut self, name: &str) -> &mut Running {
         self.observers.get_mut(name).expect("it runs")
     }
 
-    /// SIGKILL.
+    /// Kills an observer with SIGKILL.
     pub(crate) fn kill_observer(&mut self, name: &str) {
         self.observers.remove(name).expect("it runs").kill();
     }
 
-    /// Starts the gateway.
     pub(crate) fn start_gateway(&mut self) {
         let file = self.path("gateway.toml");
         self.gateway = Some(Running::biplane(&["gateway", &file]));
     }
 
-    /// Starts a plane and waits until it serves.
+    /// Starts a plane and waits until it accepts connections.
     pub(crate) fn start_plane(&mut self, plane: usize) {
         let addresses = [0, 1, 2].map(|service| self.ports.service(plane, service));
         self.planes[plane] = Some(Plane::start(plane, addresses, self.dir.path()));
     }
 
-    /// SIGKILL: connects are refused.
+    /// Kills a plane with SIGKILL, so that connections to it are refused.
     pub(crate) fn kill_plane(&mut self, plane: usize) {
         self.planes[plane].take().expect("it runs").kill();
     }
 
-    /// SIGSTOP or SIGCONT.
     pub(crate) fn signal_plane(&self, plane: usize, signal: Signal) {
         self.planes[plane].as_ref().expect("it runs").signal(signal);
     }
 
-    /// A file below the cluster's directory.
+    /// Returns the path of a file in the cluster's directory.
     pub(crate) fn file(&self, name: &str) -> std::path::PathBuf {
         self.cluster_dir().join(name)
     }
 
-    /// One request through the gateway, as a user's.
+    /// Sends one request through the gateway, as a user would.
     pub(crate) fn through_gateway(&self) -> Heard {
         get(self.ports.gateway())
     }
 
-    /// Asks a node's DNS server for the users' name.
+    /// Queries a node's DNS server for `NAME`.
     pub(crate) fn by_dns(&self, node: usize) -> Heard {
         ask::resolve(self.ports.dns(node), NAME)
     }
 
-    /// Asks a node's DNS server for a name.
+    /// Queries a node's DNS server for `name`.
     pub(crate) fn by_name(&self, node: usize, name: &str) -> Heard {
         ask::resolve(self.dns(node), name)
     }
 
-    /// A node's process.
+    /// Returns a node's process.
     pub(crate) fn node(&self, node: usize) -> &Running {
         self.nodes[node].as_ref().expect("it runs")
     }
 
-    /// The same, to read what it says.
+    /// Returns a node's process mutably, which reading its output requires.
     pub(crate) fn node_mut(&mut self, node: usize) -> &mut Running {
         self.nodes[node].as_mut().expect("it runs")
     }
 
-    /// The gateway's process.
     pub(crate) fn gateway_process(&self) -> &Running {
         self.gateway.as_ref().expect("it runs")
     }
 
-    /// The same, to read what it says.
+    /// Returns the gateway's process mutably, which reading its output requires.
     pub(crate) fn gateway_process_mut(&mut self) -> &mut Running {
         self.gateway.as_mut().expect("it runs")
     }
 
-    /// Where a node answers its members.
+    /// Returns the address on which a node listens for other members.
     pub(crate) fn member(&self, node: usize) -> SocketAddr {
         self.ports.member(node)
     }
 
-    /// Where a node answers clients.
+    /// Returns the address of a node's API.
     pub(crate) fn api_address(&self, node: usize) -> SocketAddr {
         self.ports.api(node)
     }
 
-    /// Where a node answers DNS.
+    /// Returns the address of a node's DNS server.
     pub(crate) fn dns(&self, node: usize) -> SocketAddr {
         self.ports.dns(node)
     }
 
-    /// Where the gateway serves users.
+    /// Returns the address on which the gateway serves users.
     pub(crate) fn gateway(&self) -> SocketAddr {
         self.ports.gateway()
     }
 
-    /// Where the gateway serves its operator.
+    /// Returns the address of the gateway's admin listener.
     pub(crate) fn gateway_admin(&self) -> SocketAddr {
         self.ports.gateway_admin()
     }
 
-    /// The API, through whichever node answers.
+    /// Returns an API client that uses any node that responds.
     pub(crate) fn api(&self) -> Api {
         Api::new(&self.cluster_dir(), None)
     }
 
-    /// The API of one node only.
+    /// Returns an API client that uses only this node.
     pub(crate) fn api_of(&self, node: usize) -> Api {
         Api::new(&self.cluster_dir(), Some(self.ports.api(node)))
     }
 
-    /// The node that leads.
+    /// Waits until there is a leader, and returns its index.
     pub(crate) fn leader(&self) -> usize {
         until(LIMIT, || {
             let status = self.api().get("/v1/status")?;
@@ -324,12 +327,12 @@ impl World {
         })
     }
 
-    /// Waits until users are on this plane, as the gateway and every living node's DNS server say.
+    /// Waits until the gateway and the DNS server of every running node send users to `plane`.
     pub(crate) fn users_are_on(&self, plane: usize) {
         until(LIMIT, || self.seen_on(plane));
     }
 
-    /// Whether they are, now.
+    /// Checks once that the gateway and the DNS server of every running node send users to `plane`.
     pub(crate) fn seen_on(&self, plane: usize) -> Result<(), String> {
         self.through_gateway().is(plane).map_err(|heard| format!("gateway: {heard}"))?;
         for node in self.living().filter(|node| !self.witnesses.contains(node)) {
@@ -340,24 +343,26 @@ impl World {
         Ok(())
     }
 
-    /// Waits until all is well: every living node and every verdict, nothing under way, users on this plane.
+    /// Waits until all running nodes and all services are healthy, no switchover is in progress,
+    /// and users are on `plane`.
     pub(crate) fn is_well(&self, plane: usize) {
         until(LIMIT, || self.seen_well(plane));
         self.users_are_on(plane);
     }
 
-    /// Whether every living node and every verdict is well and nothing is under way, now.
+    /// Checks once that all running nodes and all services are healthy, and that every group is on
+    /// `plane` with no switchover in progress.
     pub(crate) fn seen_well(&self, plane: usize) -> Result<(), String> {
         let status = self.api().get("/v1/status")?;
         well(&status, plane, self.living().count())
     }
 
-    /// Every switchover that the ledger holds, newest first.
+    /// Returns every switchover in the ledger, newest first.
     pub(crate) fn switchovers(&self) -> Vec<Value> {
         until(LIMIT, || self.api().get("/v1/switchovers")).as_array().expect("a list").clone()
     }
 
-    /// Waits until the newest switchover has ended, and gives it.
+    /// Waits until the latest switchover has ended, and returns its record.
     pub(crate) fn last_ended(&self) -> Value {
         until(LIMIT, || {
             let last = self.api().get("/v1/switchovers/last")?;

@@ -1,4 +1,4 @@
-//! Planes for the tests: nginx where it is installed, the demo's own plane elsewhere.
+//! The planes of the test cluster: nginx if it is installed, and the demo's plane otherwise.
 
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
@@ -13,10 +13,10 @@ use crate::process::{BIPLANE, until};
 
 /// Index of the first plane.
 pub(crate) const EAST: usize = 0;
-/// Index of the second.
+/// Index of the second plane.
 pub(crate) const WEST: usize = 1;
 
-/// Services of a plane, in one process.
+/// The process that serves all services of a plane.
 #[derive(Debug)]
 pub(super) struct Plane {
     child: Child,
@@ -33,7 +33,7 @@ impl Plane {
             SAID.call_once(|| println!("SKIPPED: planes of nginx (nginx is missing)"));
             demo_plane(plane, addresses)
         };
-        // A pipe keeps the demo's plane alive; nginx does not care.
+        // The demo's plane runs only while its standard input is open. nginx ignores it.
         let child = command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn().unwrap();
         for address in addresses {
             until(LIMIT, || TcpStream::connect(address).map_err(|e| format!("{address}: {e}")));
@@ -54,13 +54,13 @@ impl Plane {
 
 impl Drop for Plane {
     fn drop(&mut self) {
-        // It may have ended already.
+        // The process may have exited already.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
 }
 
-/// Whether Debian's nginx is there.
+/// Returns whether nginx is installed.
 fn has_nginx() -> bool {
     Command::new("nginx").arg("-v").stderr(Stdio::null()).status().is_ok_and(|s| s.success())
 }

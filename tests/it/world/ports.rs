@@ -1,4 +1,4 @@
-//! A block of ports for one world, and the cluster file that uses it.
+//! Allocates a block of ports to a test cluster, and generates the cluster file that uses it.
 
 use std::fmt::Write as _;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
@@ -8,15 +8,16 @@ use biplane_harness::cluster::file_head;
 
 use super::NAME;
 
-/// Blocks of a hundred ports, below those that the system hands out, above those of the demo's documents.
+/// The range of the blocks, each of a hundred ports. It is below the ephemeral ports, and above the
+/// ports in the demo's documentation.
 const FIRST: u16 = 20_000;
 const LAST: u16 = 31_000;
-/// This port of a block is held as long as its world lives.
+/// The offset of the port that stays bound to reserve a block.
 const CLAIM: u16 = 99;
 
 const SERVICES: [&str; 3] = ["web", "cart", "pay"];
 
-/// A block.
+/// A reserved block of ports.
 #[derive(Debug)]
 pub(super) struct Ports {
     base: u16,
@@ -26,7 +27,8 @@ pub(super) struct Ports {
 impl Ports {
     pub(super) fn claim() -> Self {
         let claim = |base: u16| TcpListener::bind((Ipv4Addr::LOCALHOST, base + CLAIM)).ok();
-        // A browser or a client can outlive its world for a moment. So each search starts at another block.
+        // A browser or a client can briefly outlive its cluster, so each search starts at a
+        // different block.
         static CLAIMS: AtomicUsize = AtomicUsize::new(0);
         let blocks = (FIRST..LAST).step_by(100);
         let start = std::process::id() as usize * 37 + CLAIMS.fetch_add(1, Ordering::Relaxed);
@@ -69,7 +71,8 @@ impl Ports {
         SocketAddr::from(([127, 0, 0, last], port))
     }
 
-    /// Automatic, three sites, eager checks.
+    /// Returns the default cluster file: automatic failover, three sites and frequent health
+    /// checks.
     pub(super) fn cluster_file(&self) -> String {
         let mut text =
             file_head("world", |node| [self.member(node), self.api(node), self.dns(node)]);
@@ -101,7 +104,7 @@ impl Ports {
     }
 }
 
-/// A block for somebody who needs no world.
+/// A reserved block of ports, for tests that do not use a `World`.
 #[derive(Debug)]
 pub(crate) struct Block(Ports);
 
@@ -110,7 +113,7 @@ impl Block {
         Self(Ports::claim())
     }
 
-    /// A text whose ports are the default ones, 7400 to 7499, with those of this block.
+    /// Replaces the default ports in `text`, 7400 to 7499, with the ports of this block.
     pub(crate) fn moved(&self, text: &str) -> String {
         (0..100).fold(text.to_owned(), |text, port| {
             text.replace(&(7_400 + port).to_string(), &(self.0.base + port).to_string())

@@ -1,4 +1,5 @@
-//! A target whose data is behind, a holder that does not start, and what an operator does about both with the command line.
+//! Tests switchovers to a plane whose replica lags or whose service does not start, and the CLI
+//! commands that resolve both.
 
 use std::fs;
 
@@ -11,11 +12,13 @@ use super::super::hooks::install;
 use super::super::metrics::metrics;
 use super::{Storage, agent_file, exclusive, start};
 
-/// A cluster whose `replication` says what the file `lag` does, and notes in `asked` of which switchover it was asked; and agents
-/// whose `activate` fails while the file `fails` is there.
+/// Starts a cluster with agents and a `replication` program. The program prints the file `lag`, and
+/// appends the switchover's id to the file `asked`. The agents' `activate` hooks fail while the
+/// file `fails` exists.
 fn behind(lag: &str) -> (World, Storage, [Running; 2]) {
     let edit = |text: String| {
-        // Soon stuck, and long enough for a hook that ends well.
+        // Short enough for a switchover to get stuck soon, but long enough for a hook that
+        // succeeds.
         let text = exclusive(text).replacen("start = \"5s\"", "start = \"3s\"", 1);
         let replication = "[groups.shop.replication]\nprogram = [\"/HOOKS/lag.sh\"]\nmax_lag = \"1s\"\nwithin = \"1s\"\n\n";
         text.replacen("[groups.shop]\n", &format!("{replication}[groups.shop]\n"), 1)
@@ -45,7 +48,7 @@ fn behind(lag: &str) -> (World, Storage, [Running; 2]) {
     (world, storage, agents)
 }
 
-/// Waits until the newest switchover is in this state, and gives its record.
+/// Waits until the latest switchover is in `state`, and returns its record.
 fn last_is(world: &World, state: &str) -> Value {
     until(LIMIT, || {
         let record = world.api().get("/v1/switchovers/last")?;
@@ -57,7 +60,7 @@ fn id(record: &Value) -> &str {
     record["id"].as_str().expect("a record has an id")
 }
 
-/// Waits until the lag was asked for so often for one switchover.
+/// Waits until the lag was queried at least `times` times for the switchover `id`.
 fn is_asked(world: &World, id: &str, times: usize) {
     until(LIMIT, || {
         let asked = fs::read_to_string(world.file("asked")).unwrap_or_default();
@@ -67,7 +70,7 @@ fn is_asked(world: &World, id: &str, times: usize) {
 }
 
 #[test]
-fn a_target_that_is_behind_is_opened_when_the_loss_is_named_and_one_that_does_not_start_when_it_is_tried_again()
+fn lagging_target_needs_accepted_loss_and_failed_start_needs_retry()
  {
     let _turn = alone();
     let (world, storage, _agents) = behind("12s");
@@ -75,13 +78,13 @@ fn a_target_that_is_behind_is_opened_when_the_loss_is_named_and_one_that_does_no
         let (exit, said) = world.biplane(args);
         assert_eq!(exit, Some(0), "{args:?}: {said}");
     };
-    // It is known before anybody wants to switch.
+    // The lag is measured even before a switchover is requested.
     until(LIMIT, || {
         let known = "biplane_replication_lag_seconds{group=\"shop\",plane=\"west\"} 12";
         let text = metrics(&world, 0);
         if text.contains(known) { Ok(()) } else { Err(format!("not said: {known}")) }
     });
-    // Planned: nothing may be lost, and the source goes on.
+    // A planned switchover may lose no data, so it is undone and the source resumes.
     let (exit, said) = world.biplane(&["switch", "shop", "--to", "west"]);
     assert_eq!(exit, Some(1), "{said}");
     for words in [
@@ -93,7 +96,8 @@ fn a_target_that_is_behind_is_opened_when_the_loss_is_named_and_one_that_does_no
     last_is(&world, "undone");
     storage.is_written_by("east");
     assert_eq!(storage.turns(), ["east"]);
-    // By force: less is accepted than would be lost, so nobody acts, however often it is asked.
+    // A forced switchover that accepts less loss than the lag keeps waiting, with neither plane
+    // active.
     does(&["switch", "shop", "--to", "west", "--forced", "--accept-loss", "11s", "--no-wait"]);
     let forced = last_is(&world, "fencing");
     is_asked(&world, id(&forced), 2);
@@ -107,15 +111,15 @@ fn a_target_that_is_behind_is_opened_when_the_loss_is_named_and_one_that_does_no
     assert!(done["skipped"].to_string().contains("a loss of 12s is accepted"), "{done:#}");
     storage.is_written_by("west");
     world.is_well(WEST);
-    // Nothing is behind, and nothing starts.
+    // There is no lag, but the service fails to start on the target.
     fs::write(world.file("lag"), "0s").unwrap();
     fs::write(world.file("fails"), "").unwrap();
     does(&["switch", "shop", "--to", "east", "--no-wait"]);
     let stuck = last_is(&world, "stuck");
-    // Users are still told of the plane on which nobody acts; gateways let nobody through.
+    // DNS still names the old plane, where the service has stopped. Gateways forward nothing.
     (0..NODES.len()).for_each(|node| world.by_dns(node).is(WEST).unwrap());
     fs::remove_file(world.file("fails")).unwrap();
-    // The agent has tried again by itself; users follow when a person says so.
+    // The agent retries on its own, but users follow only after an operator's `retry`.
     storage.is_written_by("east");
     assert_eq!(id(&last_is(&world, "stuck")), id(&stuck));
     does(&["switchover", "retry", id(&stuck)]);

@@ -1,4 +1,5 @@
-//! What an agent tells: of checks, to its watchdog, to its service manager, to applications.
+//! Tests an agent's reporting: the results of its `check` hook, its watchdog, its service manager,
+//! and its responses to applications.
 
 use std::fs::File;
 use std::io::Read as _;
@@ -17,7 +18,7 @@ use super::{
     Storage, WAIT_MS, agent_file, asked, exclusive, may_act, start, status, step, with_agents,
 };
 
-/// Puts these lines into an agent's file: at its top, and into its group.
+/// Prepends `top` to an agent's configuration, and appends `group` to its group table.
 fn amend(world: &World, plane: &str, top: &str, group: &str) {
     let file = world.file(&format!("agent-{plane}.toml"));
     let text = std::fs::read_to_string(&file).unwrap();
@@ -33,7 +34,7 @@ fn check_is(world: &World, said: Option<&str>) {
 }
 
 #[test]
-fn a_service_that_fails_its_check_is_told_and_stopped_only_where_the_file_says_so() {
+fn failing_check_is_reported_and_stops_service_only_if_configured() {
     let _turn = alone();
     let world = World::steady_of(exclusive);
     let storage = Storage(world.file("storage"));
@@ -76,16 +77,17 @@ fn a_service_that_fails_its_check_is_told_and_stopped_only_where_the_file_says_s
     storage.is_written_by_nobody(Duration::from_secs(5));
 }
 
-/// With a lease under which a watchdog of whole seconds has its place.
+/// Makes the group exclusive, with lease timers that leave room for a watchdog timeout in whole
+/// seconds.
 fn for_a_watchdog(text: String) -> String {
     exclusive(text).replace("\"4s\", stop = \"300ms\"", "\"4500ms\", stop = \"600ms\"")
 }
 
-/// What is written to a device, from now on.
+/// A fake watchdog device, and the bytes that were written to it.
 struct Device(File, Vec<u8>);
 
 impl Device {
-    /// A pipe with a name.
+    /// Creates the device as a named pipe.
     fn fake(path: &Path) -> Self {
         assert!(Command::new("mkfifo").arg(path).status().unwrap().success());
         let nonblock = i32::try_from(rustix::fs::OFlags::NONBLOCK.bits()).unwrap();
@@ -110,7 +112,8 @@ impl Device {
     }
 }
 
-/// The first device, when its driver is `softdog` and was loaded so that it resets nothing (`soft_noboot=1 soft_margin=4`).
+/// Returns the first watchdog device if it is a `softdog` that cannot reboot the machine
+/// (`soft_noboot=1 soft_margin=4`).
 fn softdog() -> Option<&'static str> {
     let has = |file: &str, text: &str| {
         std::fs::read_to_string(file).is_ok_and(|found| found.trim() == text)
@@ -123,7 +126,7 @@ fn softdog() -> Option<&'static str> {
 }
 
 #[test]
-fn a_watchdog_is_set_by_granted_renewals_and_closed_when_nothing_runs() {
+fn watchdog_is_petted_on_renewal_and_disarmed_when_service_stops() {
     let _turn = alone();
     let world = World::steady_of(for_a_watchdog);
     let storage = Storage(world.file("storage"));
@@ -139,7 +142,8 @@ fn a_watchdog_is_set_by_granted_renewals_and_closed_when_nothing_runs() {
     let stands = status(&world, "east");
     assert_eq!(stands["watchdog"]["state"], "open", "{stands}");
     assert_eq!(stands["groups"][0]["watched"], true, "{stands}");
-    // Nobody grants anything: it is set no more, and closed when the service has stopped.
+    // Without granted renewals, the agent stops petting the watchdog. It disarms it (`V`) once the
+    // service has stopped.
     for node in 0..3 {
         world.signal_node(node, Signal::STOP);
     }
@@ -155,7 +159,7 @@ fn a_watchdog_is_set_by_granted_renewals_and_closed_when_nothing_runs() {
     }
     storage.is_written_by("east");
     device.is_set(2);
-    // Killed, it leaves a device that counts.
+    // A killed agent leaves the watchdog armed.
     agent.kill();
     assert_eq!(device.written().last(), Some(&0));
     let mut agent = start(&file);
@@ -181,7 +185,7 @@ fn a_watchdog_is_set_by_granted_renewals_and_closed_when_nothing_runs() {
 }
 
 #[test]
-fn an_agent_tells_its_service_manager_that_it_is_ready_lives_and_stops() {
+fn agent_sends_ready_watchdog_and_stopping_notifications() {
     let _turn = alone();
     let world = World::steady_of(exclusive);
     let storage = Storage(world.file("storage"));
@@ -218,7 +222,7 @@ fn an_agent_tells_its_service_manager_that_it_is_ready_lives_and_stops() {
 }
 
 #[test]
-fn an_agent_that_was_asked_to_end_is_not_waited_for() {
+fn switchover_skips_lease_wait_after_clean_agent_shutdown() {
     let _turn = alone();
     let (world, storage, mut agents) = with_agents();
     agents[0].signal(Signal::TERM);
@@ -233,7 +237,7 @@ fn an_agent_that_was_asked_to_end_is_not_waited_for() {
 }
 
 #[test]
-fn the_example_runs_a_command_while_its_host_may_act_and_no_longer() {
+fn may_act_script_runs_command_only_within_the_lease() {
     let _turn = alone();
     if Command::new("curl").arg("--version").output().is_err() {
         println!("SKIPPED: the example that asks an agent (wants curl)");

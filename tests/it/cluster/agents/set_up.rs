@@ -1,4 +1,4 @@
-//! What somebody sees who sets up an exclusive group and makes the usual mistakes.
+//! Tests the messages that explain the usual mistakes in setting up an exclusive group.
 
 use std::fs;
 
@@ -8,7 +8,7 @@ use super::super::access::Client;
 use super::super::alone;
 use super::{Storage, agent_file, exclusive, start, status};
 
-/// Waits until `biplane status` says this.
+/// Waits until the output of `biplane status` contains `words`.
 fn status_says(world: &World, words: &str) {
     until(LIMIT, || match world.biplane(&["status"]) {
         (Some(0), said) if said.contains(words) => Ok(()),
@@ -17,16 +17,17 @@ fn status_says(world: &World, words: &str) {
 }
 
 #[test]
-fn who_sets_up_an_agent_is_told_what_is_missing_and_what_to_do() {
+fn agent_setup_mistakes_are_reported_with_remedies() {
     let _turn = alone();
     let world = World::steady_of(exclusive);
-    // A gateway holds the lease: it carries to whatever runs there, and keeps nothing from running twice.
+    // Only a gateway holds the lease. It forwards to whatever runs on the plane, but cannot keep
+    // the service from running twice.
     status_says(
         &world,
         "no agent is registered there; if its service must not run twice, start `biplane agent`",
     );
 
-    // A token that is none of this cluster's.
+    // Use a token that this cluster does not know.
     let storage = Storage(world.file("storage"));
     let file = agent_file(&world, "east", &storage);
     let good = fs::read_to_string(&file).unwrap();
@@ -40,7 +41,7 @@ fn who_sets_up_an_agent_is_told_what_is_missing_and_what_to_do() {
     let (exit, said) = Client::with_token(&world, "bp_mistaken").run(&["status"]);
     assert!(exit == Some(1) && said.contains("/mine (`token` in "), "{said}");
 
-    // A group that there is not, and a service that does not start.
+    // Configure an unknown group, and a service that fails to start.
     let shell = "activate = [\"/bin/sh\", \"-c\", \"";
     let fails = good.replacen(shell, &format!("{shell}exit 3; "), 1);
     assert_ne!(fails, good);
@@ -58,7 +59,7 @@ fn who_sets_up_an_agent_is_told_what_is_missing_and_what_to_do() {
     status_says(&world, "shop may run on east, but no agent there has reported it as started");
     agent.kill();
 
-    // All is mended.
+    // Restore the correct configuration.
     fs::write(&file, good).unwrap();
     let _agent = start(&file);
     storage.is_written_by("east");

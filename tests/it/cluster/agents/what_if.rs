@@ -1,4 +1,4 @@
-//! A what-if replay of an exclusive group whose agent died with its plane.
+//! Tests the what-if replay of an exclusive group whose agent died together with its plane.
 
 use super::super::super::world::{EAST, WEST};
 use super::super::alone;
@@ -6,7 +6,7 @@ use super::super::what_if::{CLOSE_MS, courses, down, journal, last};
 use super::with_agents;
 
 #[test]
-fn a_replay_waits_for_the_lease_of_an_agent_that_was_lost() {
+fn replay_waits_for_lease_of_lost_agent() {
     let _turn = alone();
     let (mut world, storage, mut agents) = with_agents();
     agents[0].kill();

@@ -1,4 +1,4 @@
-//! `biplane mcp` and the roles of assistants, with a real cluster.
+//! Tests `biplane mcp` and the access roles for AI assistants against a real cluster.
 
 mod protocol;
 mod python;
@@ -7,7 +7,7 @@ mod routes;
 use super::access::{Client, admin};
 use crate::world::World;
 
-/// A cluster that moves nothing by itself, however busy the machine is.
+/// Starts a cluster that never fails over automatically, however busy the machine is.
 fn quiet_world() -> World {
     World::steady_of(|text| {
         let changes = [
@@ -25,7 +25,7 @@ fn quiet_world() -> World {
     })
 }
 
-/// A new token that every controller knows.
+/// Creates a token, and waits until every controller knows it.
 fn token(world: &World, name: &str, role: &str) -> String {
     let token = admin(world, &["token", "create", name, "--role", role]);
     for node in world.living() {

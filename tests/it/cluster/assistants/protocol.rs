@@ -1,4 +1,4 @@
-//! Plain JSON-RPC on the standard streams of `biplane mcp`.
+//! Tests `biplane mcp` with plain JSON-RPC on its standard streams.
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::Path;
@@ -13,7 +13,7 @@ use crate::cluster::alone;
 use crate::process::{BIPLANE, until};
 use crate::world::{EAST, LIMIT, WEST, World};
 
-/// A server after its handshake.
+/// An MCP server process that has completed the handshake.
 struct Session {
     child: Child,
     lines: Receiver<String>,
@@ -44,7 +44,8 @@ impl Session {
         writeln!(self.child.stdin.as_mut().unwrap(), "{line}").unwrap();
     }
 
-    /// The response. Every line must be a message, and none may hold a control character.
+    /// Sends a request and returns its response. Asserts that every output line is a JSON-RPC
+    /// message without control characters.
     fn ask(&mut self, method: &str, params: &Value) -> Value {
         self.id += 1;
         let request =
@@ -87,7 +88,7 @@ impl Session {
         json
     }
 
-    /// Closes its input, and returns its standard error.
+    /// Closes the server's input, waits for it to exit, and returns its standard error.
     fn end(mut self) -> String {
         drop(self.child.stdin.take());
         let ended = self.child.wait_with_output().unwrap();
@@ -108,7 +109,7 @@ fn is_clean(value: &Value) -> bool {
 }
 
 #[test]
-fn without_a_cluster_the_server_lists_its_tools_refuses_bad_input_and_goes_on() {
+fn server_lists_tools_and_survives_bad_input_without_cluster() {
     let dir = tempfile::tempdir().unwrap();
     let mut session = Session::start(dir.path());
     let tools = session.ask("tools/list", &json!({}))["result"]["tools"].clone();
@@ -139,7 +140,7 @@ fn without_a_cluster_the_server_lists_its_tools_refuses_bad_input_and_goes_on() 
 }
 
 #[test]
-fn an_assistant_reads_and_proposes_and_a_person_approves() {
+fn assistant_reads_and_proposes_but_only_operator_approves() {
     let _turn = alone();
     let mut world = quiet_world();
     let (viewer, proposer) = (client(&world, "vic", "viewer"), client(&world, "bot", "proposer"));
@@ -204,7 +205,8 @@ fn an_assistant_reads_and_proposes_and_a_person_approves() {
     session.end();
 }
 
-/// Events with long reasons that hold invisible characters.
+/// Creates events with long reasons made of invisible characters, and asserts that the tool's
+/// output is escaped and truncated.
 fn long_output_is_cut(world: &World, session: &mut Session) {
     for n in 0..12 {
         let reason = format!("number {n}: {}\u{200b}", "\u{fe0f}".repeat(550));

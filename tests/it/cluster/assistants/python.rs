@@ -1,4 +1,5 @@
-//! The official Python client calls every tool, with and without the handshake of older protocol versions.
+//! Calls every tool with the official Python MCP client, with and without the handshake of older
+//! protocol versions.
 
 use std::process::Command;
 
@@ -10,7 +11,7 @@ use crate::process::BIPLANE;
 use crate::world::{EAST, WEST};
 
 #[test]
-fn the_official_client_uses_every_tool_in_both_protocol_eras() {
+fn official_client_calls_every_tool_with_both_protocol_versions() {
     let Some(python) = std::env::var_os("BIPLANE_MCP_PYTHON") else {
         return println!("SKIPPED: the Python client of MCP is not installed (tests/run --all)");
     };

@@ -1,4 +1,5 @@
-//! Viewers and proposers try every route that changes something. The audit log shows that nothing came of it.
+//! Calls every mutating API route as a viewer and as a proposer, and checks in the audit log that
+//! only the proposal took effect.
 
 use biplane::edge::api::ROUTES;
 use biplane::edge::identity::api_client_tls;
@@ -13,7 +14,7 @@ use crate::world::{EAST, LIMIT, World};
 const SWITCH: &str = "/v1/groups/{name}/switch";
 const PROPOSE: &str = "/v1/groups/{name}/propose";
 
-/// Status and body of the answer of one controller.
+/// Sends a request to one controller, and returns the status and body. Retries on server errors.
 fn send(world: &World, node: usize, token: &str, line: &str, body: &str) -> (u16, String) {
     let request = format!(
         "{line} HTTP/1.1\r\nhost: x\r\nconnection: close\r\nauthorization: Bearer {token}\r\nif-match: *\r\n\
@@ -30,7 +31,7 @@ fn send(world: &World, node: usize, token: &str, line: &str, body: &str) -> (u16
     })
 }
 
-/// The commands in the log that name this client as their author.
+/// Returns the commands in the audit log whose author is `name`.
 fn logged_by(world: &World, name: &str) -> Vec<String> {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("audit");
@@ -41,13 +42,13 @@ fn logged_by(world: &World, name: &str) -> Vec<String> {
         lines.filter_map(|line| serde_json::from_str::<Value>(line["entry"].as_str()?).ok());
     let commands =
         entries.flat_map(|entry| entry["commands"].as_array().cloned().unwrap_or_default());
-    // The leader's alarm about a request names its author too.
+    // Skip the leader's alarm about a request, which names the request's author too.
     let commands = commands.filter(|it| it.get("alarms").is_none()).map(|it| it.to_string());
     commands.filter(|command| command.contains(&format!(r#""by":"{name}""#))).collect()
 }
 
 #[test]
-fn a_viewer_changes_nothing_and_a_proposer_only_requests_approval() {
+fn viewer_changes_nothing_and_proposer_only_requests_approval() {
     let _turn = alone();
     let world = quiet_world();
     let (viewer, proposer) = (token(&world, "vic", "viewer"), token(&world, "bot", "proposer"));
@@ -55,7 +56,8 @@ fn a_viewer_changes_nothing_and_a_proposer_only_requests_approval() {
     assert_eq!(status, 202, "{body}");
     let ask = serde_json::from_str::<Value>(&body).unwrap()["ask"].as_str().unwrap().to_owned();
 
-    // Logins change nothing in the cluster, and give no more rights than their token has.
+    // Skip login and logout: they change no cluster state, and grant no more rights than their
+    // token has.
     let changing =
         ROUTES.iter().filter(|row| row.method != "GET" && !row.path.starts_with("/v1/log"));
     let mut dry_runs = Vec::new();
@@ -79,7 +81,8 @@ fn a_viewer_changes_nothing_and_a_proposer_only_requests_approval() {
                 bodies.push(with(r#""kind":"forced","accept_loss":"any""#));
             }
             if of_group {
-                // A drill of this kind moves nothing, but it is recorded.
+                // A drill of this kind moves nothing, but it is recorded, so it must be refused
+                // too.
                 bodies.push(with(r#""kind":"dry-run""#));
             }
             for body in bodies {
@@ -98,7 +101,7 @@ fn a_viewer_changes_nothing_and_a_proposer_only_requests_approval() {
     let expected = [SWITCH, PROPOSE, "/v1/drills", "/v1/planes/{name}/evacuate", "/v1/shifts"];
     assert_eq!(dry_runs, expected.map(|path| [path; 2]).concat());
 
-    // The log is complete up to this command.
+    // Once this command appears, the audit log is complete up to it.
     admin(&world, &["deny", &ask]);
     until(LIMIT, || {
         logged_by(&world, "admin").concat().contains("answer").then_some(()).ok_or_else(String::new)

@@ -1,4 +1,5 @@
-//! Alarms about what expires, and about files that a controller rejects.
+//! Tests the alarms for expiring certificates and tokens, and for certificate files that a
+//! controller rejects.
 
 use std::collections::BTreeSet;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -14,13 +15,13 @@ use super::super::access::admin;
 use super::super::alone;
 use super::{FAR, authority, install, patient, read, start_agent, write};
 
-/// `YYYY-MM-DD` in ten days.
+/// Returns the date in ten days, as `YYYY-MM-DD`.
 fn soon() -> String {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs();
     WallTime((now + 10 * 86_400) * 1000).to_string()[..10].to_owned()
 }
 
-/// The gateway's token expires soon, and so does a second one, `host`.
+/// Makes the gateway's token expire soon, and adds a second token, `host`, that does too.
 fn tokens_expire(world: &World) {
     for node in NODES {
         let file = format!("{node}/tokens");
@@ -47,7 +48,8 @@ fn ann_logs_in(world: &World, node: usize, until_day: (i32, u8, u8)) {
     });
 }
 
-/// Waits until the open alarms of the kind `certificate` have exactly these subjects, and returns all of them as text.
+/// Waits until the open `certificate` alarms have exactly these subjects, and returns all alarms as
+/// JSON text.
 fn alarms_are(world: &World, subjects: &[&str]) -> String {
     until(3 * LIMIT, || {
         let alarms = world.api().get("/v1/alarms")?;
@@ -61,10 +63,10 @@ fn alarms_are(world: &World, subjects: &[&str]) -> String {
 }
 
 #[test]
-fn alarms_name_gateways_agents_clients_and_rejected_files_until_they_are_replaced() {
+fn expiring_credentials_and_rejected_files_raise_alarms_until_replaced() {
     let _turn = alone();
     let world = World::steady_of_prepared(patient, tokens_expire);
-    // The leader must learn it from another controller.
+    // Use a follower, so that the leader must learn of the problems from another controller.
     let follower = (world.leader() + 1) % NODES.len();
     write(&world, "east.token", "bp_host");
     let _agent = start_agent(&world, "east");

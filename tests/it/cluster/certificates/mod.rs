@@ -1,4 +1,4 @@
-//! Certificates change while real processes run.
+//! Tests replacing certificates while real processes run.
 
 mod alarms;
 mod reload;
@@ -47,7 +47,8 @@ pub(super) fn with_observer(text: String) -> String {
     text + "\n[observers.probe]\nid = 101\nsite = \"fourth\"\n"
 }
 
-/// A cluster whose checks, elections and leases outlast a busy machine, so that only a fault of Biplane moves anything.
+/// Makes the group exclusive, with checks, elections and leases that tolerate a busy machine. Only
+/// a bug in Biplane can then cause a failover.
 pub(super) fn patient(text: String) -> String {
     let lease = "{ length = \"15s\", stop = \"300ms\", renew = \"500ms\", start = \"5s\" }";
     let changes = [
@@ -63,7 +64,7 @@ pub(super) fn patient(text: String) -> String {
     })
 }
 
-/// Gives the gateway a `ca` of its own, `gateway-ca.crt`.
+/// Gives the gateway its own copy of the CA bundle, `gateway-ca.crt`.
 fn own_ca_for_gateway(world: &World) {
     write(world, "gateway-ca.crt", &read(world, "ca.crt"));
     write(
@@ -73,7 +74,8 @@ fn own_ca_for_gateway(world: &World) {
     );
 }
 
-/// Starts `agent-PLANE` with `PLANE-ca.crt` and `PLANE.token`. Its hooks write their names to `PLANE.hooks`.
+/// Starts `agent-PLANE` with `PLANE-ca.crt` and `PLANE.token`. Its hooks append their names to
+/// `PLANE.hooks`.
 pub(super) fn start_agent(world: &World, plane: &str) -> Running {
     write(world, &format!("{plane}-ca.crt"), &read(world, "ca.crt"));
     if !world.file(&format!("{plane}.token")).exists() {
@@ -129,7 +131,7 @@ fn presents(world: &World, node: usize, certificate: &str) {
     });
 }
 
-/// Waits until `status` shows that many certificates, each valid for a number of days in this range.
+/// Waits until the status shows exactly `count` certificates whose remaining validity is in `days`.
 fn days_are(world: &World, count: usize, days: std::ops::RangeInclusive<i64>) {
     until(LIMIT, || {
         let status = world.api().get("/v1/status")?;

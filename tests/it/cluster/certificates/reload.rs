@@ -1,4 +1,5 @@
-//! Each kind of process loads good files, and keeps its old ones if the new ones are faulty.
+//! Tests that each kind of process reloads valid certificate files, and keeps the old ones if the
+//! new ones are invalid.
 
 use biplane::edge::identity::Authority;
 use rustix::process::Signal;
@@ -13,7 +14,7 @@ use super::{
 };
 
 #[test]
-fn a_controller_and_an_observer_reject_faulty_files_and_load_good_ones() {
+fn controller_and_observer_reload_only_valid_certificates() {
     let _turn = alone();
     let mut world = World::steady_of(with_observer);
     world.start_observer("probe");
@@ -36,7 +37,8 @@ fn a_controller_and_an_observer_reject_faulty_files_and_load_good_ones() {
         presents(&world, 0, &old);
     }
 
-    // Without a signal, and as an editor on Windows saves them.
+    // Valid files are loaded without a signal, even with the BOM and CRLF line ends of a Windows
+    // editor.
     let windows = |text: &str| format!("\u{feff}{}", text.replace('\n', "\r\n"));
     write(&world, "a/member.crt", &windows(&new.certificate));
     write(&world, "a/member.key", &windows(&new.key));
@@ -52,7 +54,7 @@ fn a_controller_and_an_observer_reject_faulty_files_and_load_good_ones() {
 }
 
 #[test]
-fn an_agent_and_a_gateway_keep_their_access_when_new_files_would_end_it() {
+fn agent_and_gateway_ignore_ca_that_would_lock_them_out() {
     let _turn = alone();
     let mut world = World::steady_of_prepared(patient, own_ca_for_gateway);
     let mut agent = start_agent(&world, "east");

@@ -1,4 +1,4 @@
-//! `biplane certificate renew`.
+//! Tests `biplane certificate renew`.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
@@ -9,7 +9,7 @@ use super::super::alone;
 use super::{PAST, authority, days_are, done, install, of_member, read, with_observer};
 
 #[test]
-fn after_all_certificates_have_expired_renew_brings_the_running_cluster_back() {
+fn renew_revives_running_cluster_after_all_certificates_expired() {
     let _turn = alone();
     let mut world = World::steady_of(with_observer);
     let ours = authority(&world);
@@ -26,7 +26,7 @@ fn after_all_certificates_have_expired_renew_brings_the_running_cluster_back() {
     let (code, said) = world.biplane(&["status"]);
     assert!(code == Some(3) && said.contains("`biplane certificate renew`"), "{said}");
 
-    // Two are a majority; the others follow later.
+    // Renewing two controllers restores the quorum. The others are renewed afterwards.
     let dir = world.cluster_dir();
     let renew = ["certificate", "renew", "--days", "400", "--authority", dir.to_str().unwrap()];
     let expired = read(&world, "c/member.crt");
@@ -40,7 +40,7 @@ fn after_all_certificates_have_expired_renew_brings_the_running_cluster_back() {
 }
 
 #[test]
-fn renew_keeps_modes_and_refuses_unknown_names_and_a_foreign_key() {
+fn renew_keeps_permissions_and_refuses_unknown_names_and_foreign_key() {
     let home = tempfile::tempdir().unwrap();
     let run = |line: &str| {
         let ended =
@@ -65,7 +65,7 @@ fn renew_keeps_modes_and_refuses_unknown_names_and_a_foreign_key() {
     assert_ne!(std::fs::read(file("prod/a/member.key")).unwrap(), old);
     assert_eq!(mode("prod/a/member.key"), 0o640);
 
-    // A client may be called like the subcommand.
+    // A client may be named `renew`, like the subcommand.
     let (code, said) = run("certificate renew --role viewer --cluster biplane --authority prod");
     assert!(code == Some(0) && file("renew.crt").exists(), "{said}");
 

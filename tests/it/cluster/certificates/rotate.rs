@@ -1,4 +1,4 @@
-//! `biplane certificate rotate-ca`, with the authority in a directory of its own, `safe`.
+//! Tests `biplane certificate rotate-ca`. The CA's files are in a separate directory, `safe`.
 
 use std::io::{Read as _, Write as _};
 use std::sync::atomic::AtomicBool;
@@ -19,7 +19,7 @@ use super::{
     read, start_agent, with_observer, write,
 };
 
-/// Every copy of `ca.crt`, and whose it is.
+/// Every copy of `ca.crt`, with the party that uses it.
 const BUNDLES: [(&str, &str); 8] = [
     ("a/ca.crt", "controller a"),
     ("b/ca.crt", "controller b"),
@@ -30,10 +30,10 @@ const BUNDLES: [(&str, &str); 8] = [
     ("west-ca.crt", "agent agent-west"),
     ("ca.crt", "client admin"),
 ];
-/// Every certificate of a process.
+/// The paths of the processes' certificates and keys, without extension.
 const STEMS: [&str; 4] = ["a/member", "b/member", "c/member", "probe/observer"];
 
-/// Every kind of process; `c` is a witness.
+/// Starts a cluster with every kind of process. `c` is a witness.
 fn full_cluster() -> (World, [Running; 2]) {
     let with_witness = |text: String| {
         let (before, after) = text.split_once("[members.c]\n").unwrap();
@@ -71,7 +71,8 @@ fn passes_with(world: &World, name: &str, more: &[&str]) {
     });
 }
 
-/// Waits until the step refuses because of exactly these parties.
+/// Waits until the step `name` is refused because of exactly these parties, and asserts that the
+/// CA's files are unchanged.
 fn waits_for(world: &World, name: &str, parties: &[&str], why: &str) {
     let before = (read(world, "safe/ca.crt"), read(world, "safe/ca.key"));
     until(LIMIT, || {
@@ -84,7 +85,8 @@ fn waits_for(world: &World, name: &str, parties: &[&str], why: &str) {
     assert_eq!(before, (read(world, "safe/ca.crt"), read(world, "safe/ca.key")));
 }
 
-/// Processes get it as `cp` writes it. The client's copy is replaced at once, because the load reads it all the time.
+/// Distributes the CA bundle to `file`. A process's copy is overwritten in place, as by `cp`. The
+/// client's copy is replaced atomically, because the load generator reads it constantly.
 fn hand_out_bundle(world: &World, file: &str) {
     if file != "ca.crt" {
         return write(world, file, &read(world, "safe/ca.crt"));
@@ -112,7 +114,7 @@ fn all_trust_only_the_bundle(world: &World) {
 }
 
 #[test]
-fn each_step_names_who_lags_and_in_the_end_the_old_authority_opens_nothing() {
+fn rotation_steps_name_lagging_parties_and_retire_old_ca() {
     let _turn = alone();
     let (mut world, _agents) = full_cluster();
     let ann = PrincipalName::new("ann").unwrap();
@@ -176,7 +178,7 @@ fn each_step_names_who_lags_and_in_the_end_the_old_authority_opens_nothing() {
 }
 
 #[test]
-fn an_authority_whose_key_is_lost_is_replaced_offline() {
+fn ca_with_lost_key_is_replaced_offline() {
     let home = tempfile::tempdir().unwrap();
     let run = |line: &str| {
         let mut command = std::process::Command::new(BIPLANE);
@@ -217,7 +219,7 @@ fn rotate(world: &World) {
 
 /// `tests/campaign certificates` runs more rounds.
 #[test]
-fn all_certificates_and_the_authority_change_under_load_and_no_request_fails() {
+fn ca_rotation_under_load_fails_no_request() {
     let _turn = alone();
     let rounds = std::env::var("BIPLANE_ROUNDS").map_or(1, |rounds| rounds.parse().unwrap());
     let (mut world, _agents) = full_cluster();
