@@ -1,4 +1,5 @@
-//! The twin (F8): a journal replayed in a kernel beside the real one, or under another policy.
+//! Replays a controller's journal in a second kernel (its "twin"), under the recorded policy or
+//! another one. Layer F8.
 
 #![allow(
     clippy::disallowed_types,

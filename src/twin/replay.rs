@@ -1,4 +1,5 @@
-//! A whole journal: every segment by itself, and whether one follows from the other.
+//! Replays a whole journal: it checks each segment, and that each one continues from the one
+//! before.
 
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -14,7 +15,7 @@ use crate::edge::journal::{
 use crate::kernel::domain::bits::hex;
 use crate::kernel::domain::{Incarnation, MemberId, WallTime};
 
-/// The kernel at the end of a segment: what the next one must start with.
+/// The state at the end of a segment, with which the next one must start.
 struct Last {
     member: MemberId,
     incarnation: Incarnation,
@@ -23,16 +24,16 @@ struct Last {
     kernel: Option<[u8; 32]>,
 }
 
-/// Gives every segment of a journal to a kernel again. `dir` is a node's data directory or its journal; the node may
-/// be running. `tell` hears what the kernel tells on the way.
+/// Replays every segment of a journal. `dir` is a node's data directory or its journal directory,
+/// and the node may be running. `tell` receives the events that the kernel emits.
 ///
 /// # Errors
-/// The directory cannot be read.
+/// Fails if the directory cannot be read.
 pub fn replay(dir: &Path, tell: &mut dyn FnMut(Told<'_>)) -> io::Result<Report> {
     replay_to(dir, &mut Events(tell))
 }
 
-/// Listens to events only.
+/// A listener that forwards only events.
 struct Events<'a>(&'a mut dyn FnMut(Told<'_>));
 
 impl Listener for Events<'_> {
@@ -98,7 +99,7 @@ impl SegmentReport {
         });
         match trouble {
             Trouble::Gone => self.outcome = Outcome::Gone,
-            // It was being written.
+            // The header was still being written.
             Trouble::Torn if self.member.is_none() => self.outcome = Outcome::Gone,
             Trouble::Torn => {}
             Trouble::Damaged { .. } | Trouble::Newer(_) | Trouble::Io(_) => {
@@ -113,8 +114,8 @@ impl SegmentReport {
     }
 }
 
-/// Whether the reader complains of what an intact block holds. Its complaints of a block's length, checksum, kind and
-/// packing all begin with the same words.
+/// Returns whether a reader's error is about the contents of an intact block. Errors about a
+/// block's length, checksum, kind or compression all begin with "a block".
 fn is_of_content(complaint: &str) -> bool {
     !complaint.starts_with("a block")
 }
@@ -181,7 +182,7 @@ fn one(
     })
 }
 
-/// Reads on to the end; what the kernel does then is compared on the way.
+/// Replays the rest of a segment, and stops at the first difference.
 fn run_on(
     run: &mut Run<'_>,
     rest: &mut SegmentReader,
@@ -200,7 +201,8 @@ fn run_on(
     }
 }
 
-/// A kernel that panicked then must panic now, at the same input: the last one.
+/// Handles a panic during replay. It matches the recording only if the recorded kernel panicked at
+/// the same input, the last one.
 fn panicked(run: &Run<'_>, rest: &mut SegmentReader, report: &mut SegmentReport, what: String) {
     if run.left == 0
         && let Ok(Some(Part::End(end))) = rest.next_part()
@@ -223,7 +225,8 @@ fn sum(kernel: &Beginning) -> Option<[u8; 32]> {
     write_kernel(kernel).ok().map(|bytes| Sha256::digest(bytes).into())
 }
 
-/// What is missing between two segments, when the later one does not know of it.
+/// Returns the gap between two consecutive segments, computed from their input counts. The later
+/// header may not record it.
 fn missing(header: &Header, before: Option<&Last>) -> Option<Gap> {
     let last = before.filter(|last| {
         last.member == header.member
@@ -235,7 +238,8 @@ fn missing(header: &Header, before: Option<&Last>) -> Option<Gap> {
     Some(Gap { inputs, why: why.to_owned() })
 }
 
-/// Where a segment goes on from the one before it, it must start with the kernel at that one's end.
+/// Checks that a segment which continues the previous one starts with that one's final kernel
+/// state.
 fn follows(header: &Header, beginning: &Beginning, before: Option<&Last>) -> Option<Difference> {
     let last = before.filter(|last| {
         last.member == header.member

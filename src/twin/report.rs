@@ -1,4 +1,4 @@
-//! What a replay found.
+//! The result of a replay.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -9,93 +9,92 @@ use crate::edge::journal::{End, Gap};
 use crate::kernel::controller::{Event, OutputKind};
 use crate::kernel::domain::{Incarnation, MemberId, WallTime};
 
-/// What came of one segment.
+/// The result of replaying one segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Outcome {
-    /// Every input gave the outputs that it gave then.
+    /// Every input produced the recorded outputs.
     Same,
-    /// One did not.
+    /// An input produced different outputs.
     Differs,
-    /// It cannot be read, or not to its end: bytes of it are not what was written, or have the layout of another build.
+    /// The segment cannot be read to its end: it is corrupted, or has the layout of another build.
     Unreadable,
-    /// It went while it was looked at, or nothing of it is written yet.
+    /// The segment was deleted during the replay, or nothing has been written to it yet.
     Gone,
 }
 
-/// A replayed journal.
+/// The result of replaying a journal.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Report {
-    /// Where it is.
+    /// The journal's directory.
     pub dir: PathBuf,
-    /// The program that replayed it.
+    /// The build that replayed it.
     pub build: String,
-    /// Its segments, oldest first.
+    /// The segments, oldest first.
     pub segments: Vec<SegmentReport>,
 }
 
-/// One segment.
+/// The report on one segment.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct SegmentReport {
-    /// Its file's name.
+    /// The file name.
     pub file: String,
-    /// What came of it.
     pub outcome: Outcome,
-    /// The member; absent, with all that follows, where not even that could be read.
+    /// The member that wrote the segment. If even the header is unreadable, this is `None` and the
+    /// other header fields are empty.
     pub member: Option<MemberId>,
-    /// Of the process.
+    /// The incarnation of the process that wrote the segment.
     pub incarnation: Incarnation,
-    /// Counts the segments of the process.
+    /// The number of the segment within that process.
     pub segment: u64,
-    /// Whether it starts with the process, not with a kernel in mid-life.
+    /// Whether the segment begins at the start of the process, and not from a checkpoint.
     pub from_start: bool,
-    /// The program that wrote it, if it is not this one.
+    /// The build that wrote the segment, if it is not this one.
     pub other_build: Option<String>,
-    /// When it begins, as far as its node's wall clock was known; 0 where it never was.
+    /// The start time on the node's wall clock, or 0 if that was never known.
     pub from: WallTime,
-    /// When its last input was handled.
+    /// When the last input was handled.
     pub to: WallTime,
-    /// Inputs of the process before it.
+    /// The number of inputs that the process handled before this segment.
     pub inputs_before: u64,
-    /// Inputs in it.
+    /// The number of inputs in this segment.
     pub inputs: u64,
-    /// What is missing before it.
+    /// The inputs that are missing before this segment.
     pub gap: Option<Gap>,
-    /// How it ends; absent where it is still written, or its writer was killed.
+    /// How the segment ends, or `None` if it is still being written or its writer was killed.
     pub end: Option<End>,
-    /// Why no more could be read, if it does not simply end.
+    /// The error that stopped the reading, if there was one.
     pub trouble: Option<String>,
-    /// Where it differs first.
+    /// The first difference from the recording.
     pub difference: Option<Difference>,
 }
 
-/// Where a replay differs from what happened.
+/// The point at which a replay differs from the recording.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Difference {
-    /// Which input of the process, from 1.
+    /// The number of the input within its process, starting at 1.
     pub input: u64,
-    /// Its kind.
+    /// The kind of the input.
     pub kind: &'static str,
-    /// When it was handled.
+    /// When the input was handled.
     pub at: WallTime,
-    /// Which of its outputs, from 1; absent where it is not one of them.
+    /// The number of the differing output, starting at 1, or `None` if the difference is not in a
+    /// single output.
     pub output: Option<usize>,
-    /// What came then.
+    /// The recorded value.
     pub then: String,
-    /// What comes now.
+    /// The replayed value.
     pub now: String,
 }
 
-/// Something that the kernel told while it was replayed.
+/// An event that the kernel emitted during a replay.
 #[derive(Debug)]
 pub struct Told<'a> {
-    /// The member.
     pub member: MemberId,
-    /// When, by its wall clock.
+    /// The time on the member's wall clock.
     pub at: WallTime,
-    /// By which input of its process.
+    /// The number of the input that caused the event, within its process.
     pub input: u64,
-    /// What.
     pub event: &'a Event,
 }
 
@@ -111,14 +110,14 @@ impl fmt::Display for Difference {
 }
 
 impl Report {
-    /// Whether everything that there is can be read and is the same.
+    /// Returns whether every existing segment is readable and matches its recording.
     pub fn is_good(&self) -> bool {
         let bad = |s: &SegmentReport| matches!(s.outcome, Outcome::Differs | Outcome::Unreadable);
         !self.segments.iter().any(bad)
     }
 }
 
-/// An output as a journal knows it.
+/// Formats an output as the journal stores it: its kind and its digest.
 pub(super) fn name_of(output: Option<&(u8, u16)>) -> String {
     const KINDS: [(OutputKind, &str); 8] = [
         (OutputKind::Persist, "persist"),

@@ -1,4 +1,4 @@
-//! One kernel, given its inputs again.
+//! Feeds recorded inputs to one kernel, and compares its outputs.
 
 use crate::edge::journal::{Beginning, Header, Turn, Turns};
 use crate::kernel::controller::{Controller, Input, Output, OutputDigest};
@@ -6,39 +6,39 @@ use crate::kernel::domain::{Moment, WallTime, whole_ms};
 
 use super::report::{Difference, Told, name_of};
 
-/// Follows a replay.
+/// Observes a replay.
 pub(super) trait Listener {
-    /// A segment begins with this kernel.
+    /// Called when a segment begins with this kernel.
     fn begins(&mut self, _header: &Header, _kernel: &Controller) {}
 
-    /// The kernel is about to handle an input.
+    /// Called before the kernel handles an input.
     fn takes(&mut self, _now: Moment, _input: &Input) {}
 
-    /// It gave an output.
+    /// Called for each output.
     fn gives(&mut self, _output: &Output) {}
 
-    /// It logged an event.
+    /// Called for each event that the kernel logs.
     fn tells(&mut self, _told: Told<'_>) {}
 
-    /// Its turn has ended, with the recorded outputs.
+    /// Called after a turn whose outputs matched the recording.
     fn turned(&mut self, _kernel: &Controller) {}
 }
 
-/// A kernel in the middle of its replay.
+/// A kernel that is being replayed.
 pub(super) struct Run<'a> {
     kernel: Controller,
     header: Header,
     now: Moment,
-    /// The wall clock and when it was told.
+    /// The last wall clock reading, and the monotonic time at which it arrived.
     wall: (WallTime, Moment),
-    /// The first that was known.
+    /// The first known wall clock reading.
     pub(super) first_wall: WallTime,
     digest: OutputDigest,
-    /// Inputs so far.
+    /// The number of inputs replayed so far.
     pub(super) inputs: u64,
-    /// Inputs of the block that are still to come.
+    /// The number of inputs that remain in the current block.
     pub(super) left: usize,
-    /// The input that is being handled.
+    /// The kind of the input that is being handled.
     handling: &'static str,
     listener: &'a mut dyn Listener,
 }
@@ -77,7 +77,7 @@ impl<'a> Run<'a> {
         WallTime(wall.0.saturating_add(since))
     }
 
-    /// Gives a block of inputs; the first difference ends it.
+    /// Replays a block of inputs, and stops at the first difference.
     pub(super) fn take(&mut self, turns: Turns) -> Result<(), Difference> {
         self.left = turns.turns.len();
         for turn in turns.turns {
@@ -136,12 +136,12 @@ impl<'a> Run<'a> {
         Difference { input, kind: self.handling, at: self.wall(), output, then, now }
     }
 
-    /// The kernel panicked in the input that it was given last.
+    /// Returns the difference that describes a panic at the latest input.
     pub(super) fn panicked(&self, what: String) -> Difference {
         self.difference(None, "no panic".to_owned(), format!("a panic: {what}"))
     }
 
-    /// The kernel as it is now, as a segment would start with it.
+    /// Returns the current kernel as a checkpoint with which a segment could start.
     pub(super) fn kernel(&self) -> Option<Beginning> {
         self.kernel.copy().map(|kernel| Beginning::Kernel(Box::new(kernel)))
     }

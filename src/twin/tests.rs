@@ -1,4 +1,4 @@
-//! Journals of a kernel that really ran, replayed: whole, damaged, cut off, with gaps.
+//! Tests that replay the journals of a real kernel: intact, damaged, truncated and with gaps.
 
 use std::collections::VecDeque;
 use std::fs;
@@ -23,7 +23,7 @@ use crate::sim::cluster::{Shape, cluster};
 const LIMIT: u64 = 512 << 10;
 const PATIENCE: Duration = Duration::from_secs(20);
 
-/// A kernel with a journal, whose disk is quick and whose peers are mad.
+/// A kernel with a journal. Its writes complete at once, and its peers send garbage.
 struct Life {
     kernel: Controller,
     scribe: JournalRecorder,
@@ -78,7 +78,7 @@ impl Life {
         self.scribe.turned(self.now, || self.kernel.copy());
     }
 
-    /// So many inputs, most of them frames that nobody can read and that do not get smaller when packed.
+    /// Feeds the kernel this many inputs, most of them unreadable and incompressible frames.
     fn live(&mut self, inputs: u64) {
         for _ in 0..inputs {
             let input = match self.receipts.pop_front() {
@@ -111,7 +111,8 @@ fn segments(dir: &Path) -> Vec<PathBuf> {
     find(dir).unwrap().segments
 }
 
-/// Bytes of all segments at one moment: whoever is removed while the next one grows does not count with it.
+/// Returns the total size of the segments. It retries if the list changes, so that a deleted
+/// segment is not counted together with its grown successor.
 fn size(dir: &Path) -> u64 {
     loop {
         let all = segments(dir);
@@ -132,7 +133,7 @@ fn until(mut done: impl FnMut() -> bool) {
 }
 
 #[test]
-fn a_journal_of_several_segments_gives_the_same_again_and_tells_what_the_kernel_told() {
+fn journal_of_several_segments_replays_identically_and_reports_events() {
     let dir = tempfile::tempdir().unwrap();
     let mut life = Life::start(dir.path(), 1);
     for _ in 0..3 {
@@ -162,11 +163,11 @@ fn a_journal_of_several_segments_gives_the_same_again_and_tells_what_the_kernel_
 }
 
 #[test]
-fn the_ring_is_never_larger_than_its_limit_and_what_is_left_can_be_replayed() {
+fn ring_stays_within_its_limit_and_remains_replayable() {
     let dir = tempfile::tempdir().unwrap();
     let mut life = Life::start(dir.path(), 1);
     let first = segments(dir.path());
-    // Each input is half a KiB, so these are several times what the ring takes.
+    // Each input is half a KiB, so these fill the ring several times.
     for _ in 0..40 {
         life.live(100);
         std::thread::sleep(Duration::from_millis(2));
@@ -183,7 +184,7 @@ fn the_ring_is_never_larger_than_its_limit_and_what_is_left_can_be_replayed() {
     let report = replayed(dir.path());
     assert!(report.is_good(), "{report:#?}");
     assert!(report.segments.iter().map(|s| s.inputs).sum::<u64>() < inputs);
-    // The next process finds the ring as it is, and keeps within it.
+    // The next process takes over the existing ring, and stays within the limit.
     let mut next = Life::start(dir.path(), 2);
     next.live(50);
     next.stop();
@@ -194,7 +195,7 @@ fn the_ring_is_never_larger_than_its_limit_and_what_is_left_can_be_replayed() {
 }
 
 #[test]
-fn damage_is_named_wherever_it_is_and_a_torn_tail_is_none() {
+fn corruption_is_reported_anywhere_but_torn_tail_is_accepted() {
     let dir = tempfile::tempdir().unwrap();
     let mut life = Life::start(dir.path(), 1);
     life.live(60);
@@ -228,7 +229,7 @@ fn damage_is_named_wherever_it_is_and_a_torn_tail_is_none() {
     }
 }
 
-/// Writes the segments of a journal anew, each changed.
+/// Rewrites the segments of a journal, applying `change` to each header and input.
 fn rewrite(dir: &Path, change: impl Fn(&mut Header, u64, &mut Input)) {
     let ring = tempfile::tempdir().unwrap();
     let mut to = Ring::open(ring.path(), 1 << 30).unwrap();
@@ -256,7 +257,7 @@ fn rewrite(dir: &Path, change: impl Fn(&mut Header, u64, &mut Input)) {
 }
 
 #[test]
-fn another_input_is_found_where_it_stands_and_another_build_is_said_to_be_one() {
+fn reports_position_of_changed_input_and_other_build() {
     let dir = tempfile::tempdir().unwrap();
     let mut life = Life::start(dir.path(), 1);
     life.live(60);
@@ -280,7 +281,7 @@ fn another_input_is_found_where_it_stands_and_another_build_is_said_to_be_one() 
 }
 
 #[test]
-fn a_checkpoint_of_another_build_is_called_damaged_only_if_its_bytes_changed() {
+fn checkpoint_of_another_build_is_damaged_only_if_its_bytes_changed() {
     let trouble = |build: &str, flip: u8| {
         let dir = tempfile::tempdir().unwrap();
         let header = Header::of(build.to_owned(), MemberId(1), Incarnation(1));
@@ -301,7 +302,7 @@ fn a_checkpoint_of_another_build_is_called_damaged_only_if_its_bytes_changed() {
 }
 
 #[test]
-fn what_a_kernel_panicked_at_stands_in_its_journal() {
+fn journal_records_the_input_that_caused_a_panic() {
     let dir = tempfile::tempdir().unwrap();
     let mut life = Life::start(dir.path(), 1);
     life.live(30);
@@ -322,9 +323,9 @@ fn what_a_kernel_panicked_at_stands_in_its_journal() {
     assert!(trouble.contains("as it did then") && trouble.contains("never ordered"), "{trouble}");
 }
 
-/// The limit of a file's size stands for a full disk: writes beyond it fail in the middle.
+/// A file size limit simulates a full disk: writes beyond it fail midway.
 #[test]
-fn a_disk_that_takes_no_more_costs_a_gap_and_never_the_kernel() {
+fn full_disk_causes_a_gap_but_does_not_stop_the_kernel() {
     const CHILD: &str = "BIPLANE_TEST_JOURNAL_DIR";
     if let Some(dir) = std::env::var_os(CHILD) {
         let mut life = Life::start(Path::new(&dir), 1);
@@ -339,7 +340,7 @@ fn a_disk_that_takes_no_more_costs_a_gap_and_never_the_kernel() {
     let dir = tempfile::tempdir().unwrap();
     let name = std::thread::current().name().unwrap().to_owned();
     let mut command = std::process::Command::new("sh");
-    // The shell counts in blocks of 512 bytes; a signal that is ignored stays ignored over `exec`.
+    // `ulimit -f` counts blocks of 512 bytes. An ignored signal stays ignored across `exec`.
     command.args(["-c", "trap '' XFSZ; ulimit -f 64; exec \"$@\"", "sh"]);
     command.arg(std::env::current_exe().unwrap()).args(["--exact", &name]).arg0("sh");
     command.env(CHILD, dir.path()).stdout(std::process::Stdio::null());
@@ -355,11 +356,12 @@ fn a_disk_that_takes_no_more_costs_a_gap_and_never_the_kernel() {
 }
 
 #[test]
-fn a_journal_that_falls_behind_has_a_gap_and_goes_on() {
+fn journal_that_falls_behind_records_a_gap_and_continues() {
     let dir = tempfile::tempdir().unwrap();
     let mut life = Life::within(16 << 20, dir.path(), 1);
     life.live(20);
-    // Two of them are more than the queue takes, and packing one takes longer than handing the next one over.
+    // Two of these exceed the queue's capacity, and compressing one takes longer than submitting
+    // the next.
     let large = Bytes::from(vec![0; 48 << 20]);
     for _ in 0..3 {
         life.give(Input::Peer { from: MemberId(2), frame: large.clone() });
@@ -380,7 +382,7 @@ fn a_journal_that_falls_behind_has_a_gap_and_goes_on() {
 }
 
 #[test]
-fn a_directory_without_a_journal_is_an_empty_report_and_one_that_is_not_there_an_error() {
+fn empty_directory_gives_empty_report_and_missing_one_fails() {
     let dir = tempfile::tempdir().unwrap();
     assert_eq!(replayed(dir.path()).segments, []);
     assert!(replay(&dir.path().join("nowhere"), &mut |_| {}).is_err());

@@ -1,5 +1,5 @@
-//! A cluster of real processes for measurements: three nodes on the files of `biplane init`, and two planes that
-//! take connections on loopback.
+//! A cluster of real processes for benchmarks: three nodes set up by `biplane init`, and two planes
+//! that accept connections on loopback.
 
 use std::fmt::Write as _;
 use std::fs::File;
@@ -18,56 +18,55 @@ use tempfile::TempDir;
 
 use super::BIPLANE;
 
-/// The zone of all names.
+/// The DNS zone of all groups' names.
 pub(crate) const ZONE: &str = "bench.test";
-/// What must happen, happens within this.
+/// Timeout for any condition that a benchmark waits for.
 pub(crate) const LIMIT: Duration = Duration::from_secs(120);
 
-/// Ports that one cluster takes: nodes in the first hundred, endpoints in the second.
+/// Number of ports per cluster. Nodes use the first hundred, and endpoints the second.
 const BLOCK: usize = 200;
 const FIRST: u16 = 8_400;
 const LAST: u16 = 9_800;
-/// This port of a block is held as long as its cluster lives.
+/// Offset of the port that a cluster keeps bound to reserve its block.
 const CLAIM: u16 = 99;
-/// The name of the measurement's own process when it plays a plane.
+/// The argument that makes the benchmark binary act as a plane.
 pub(crate) const PLAY_PLANE: &str = "play-plane";
 
-/// What a cluster is made of.
+/// The dimensions and settings of a cluster.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Size {
-    /// Groups, each of one service with one `tcp` check and one name.
+    /// The number of groups. Each has one service with one `tcp` check, and one DNS name.
     pub(crate) groups: usize,
-    /// Endpoints on each plane that they share.
+    /// The number of endpoints on each plane, which the groups share.
     pub(crate) endpoints: u16,
-    /// Lines of every check.
+    /// The TOML lines of every check.
     pub(crate) check: &'static str,
-    /// Lines of a group's policy: groups take them in turn.
+    /// The TOML lines of group policies, assigned to the groups round-robin.
     pub(crate) policies: &'static [&'static str],
 }
 
-/// Moves by itself, at once, as often as it must.
+/// A policy that fails over automatically, without a cooldown or an effective budget.
 pub(crate) const ALWAYS_MOVES: &str = "mode = \"auto\"\ndwell = \"0s\"\n\
      budget = { switches = 1000, window = \"1s\" }\nflap_limit = { downs = 100, window = \"1s\" }";
 
-/// A process that dies with this.
+/// A child process that is killed on drop.
 #[derive(Debug)]
 pub(crate) struct Process(Child);
 
 impl Process {
-    /// Its output goes to a file.
+    /// Spawns the command, with its output redirected to a file.
     pub(crate) fn start(command: &mut Command, output: &Path) -> Self {
         let output = File::create(output).unwrap();
         command.stdin(Stdio::null()).stdout(output.try_clone().unwrap()).stderr(output);
         Self(command.spawn().unwrap())
     }
 
-    /// Its number.
     pub(crate) fn id(&self) -> u32 {
         self.0.id()
     }
 
     fn kill(&mut self) {
-        // It may have ended already.
+        // The process may have exited already.
         let _ = self.0.kill();
         let _ = self.0.wait();
     }
@@ -79,7 +78,7 @@ impl Drop for Process {
     }
 }
 
-/// The processes. All end with it.
+/// The processes of a cluster, which are killed on drop.
 #[derive(Debug)]
 pub(crate) struct Cluster {
     base: u16,
@@ -91,7 +90,8 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// Starts everything and waits until every observer calls every service up on both planes.
+    /// Starts all processes, and waits until every observer reports every service up on both
+    /// planes.
     pub(crate) fn steady(size: Size) -> Self {
         let mut cluster = Self::laid_out(size);
         for plane in 0..PLANES.len() {
@@ -104,7 +104,7 @@ impl Cluster {
         cluster
     }
 
-    /// Waits until every observer calls every service up on both planes.
+    /// Waits until every observer reports every service up on both planes.
     pub(crate) fn wait_until_up(&self) {
         until(LIMIT, || {
             std::thread::sleep(Duration::from_millis(200));
@@ -112,7 +112,7 @@ impl Cluster {
         });
     }
 
-    /// Its files, and no process yet.
+    /// Writes the cluster's files without starting any process.
     pub(crate) fn laid_out(size: Size) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let claim = |base: u16| TcpListener::bind((Ipv4Addr::LOCALHOST, base + CLAIM)).ok();
@@ -135,27 +135,27 @@ impl Cluster {
         self.nodes[node] = Some(Process::start(&mut command, &log));
     }
 
-    /// SIGKILL.
+    /// Kills a node with SIGKILL.
     pub(crate) fn kill_node(&mut self, node: usize) {
         self.nodes[node].take().expect("it runs").kill();
     }
 
-    /// A node's settings.
+    /// Returns the path of a node's settings file.
     pub(crate) fn node_file(&self, node: usize) -> PathBuf {
         self.path().join(NODES[node]).join("node.toml")
     }
 
-    /// Where a node's API is.
+    /// Returns the address of a node's API.
     pub(crate) fn api(&self, node: usize) -> SocketAddr {
         self.of_node(0, node)
     }
 
-    /// The process of a plane.
+    /// Returns the process id of a plane, if it is running.
     pub(crate) fn plane_pid(&self, plane: usize) -> Option<u32> {
         Some(self.planes[plane].as_ref()?.0.id())
     }
 
-    /// The process of a node.
+    /// Returns the process id of a node.
     pub(crate) fn pid(&self, node: usize) -> u32 {
         self.nodes[node].as_ref().expect("it runs").0.id()
     }
@@ -168,7 +168,7 @@ impl Cluster {
         }
     }
 
-    /// Where `biplane init` wrote.
+    /// Returns the directory that `biplane init` wrote.
     pub(crate) fn path(&self) -> PathBuf {
         self.dir.path().join("cluster")
     }
@@ -178,17 +178,17 @@ impl Cluster {
         SocketAddr::from((Ipv4Addr::LOCALHOST, port))
     }
 
-    /// Where a node's DNS server is asked.
+    /// Returns the address of a node's DNS server.
     pub(crate) fn dns(&self, node: usize) -> SocketAddr {
         self.of_node(20, node)
     }
 
-    /// The name of a group's users.
+    /// Returns the DNS name of a group.
     pub(crate) fn name(group: usize) -> String {
         format!("n{group}.{ZONE}")
     }
 
-    /// What is answered for every name while its group is on this plane.
+    /// Returns the address in DNS answers while a group is on this plane.
     pub(crate) fn address(plane: usize) -> Ipv4Addr {
         Ipv4Addr::new(127, 0, 0, 21 + u8::try_from(plane).expect("small"))
     }
@@ -206,7 +206,7 @@ impl Cluster {
         text
     }
 
-    /// The lines of a group, its service and its name.
+    /// Returns the TOML lines of a group, its service and its DNS name.
     pub(crate) fn group_lines(&self, group: usize) -> String {
         let Size { endpoints, check, policies, .. } = self.size;
         let offset = u16::try_from(group % usize::from(endpoints)).expect("small");
@@ -225,12 +225,12 @@ impl Cluster {
         )
     }
 
-    /// The first port of the endpoints on each plane.
+    /// Returns the first port of the endpoints on each plane.
     pub(crate) const fn first_endpoint(&self) -> u16 {
         self.base + 100
     }
 
-    /// Starts a plane: a process that takes connections at every endpoint.
+    /// Starts a plane: a process that accepts connections at every endpoint.
     pub(crate) fn start_plane(&mut self, plane: usize) {
         let (first, count) = (self.first_endpoint(), self.size.endpoints);
         let mut command = Command::new(std::env::current_exe().unwrap());
@@ -239,12 +239,12 @@ impl Cluster {
         self.planes[plane] = Some(Process::start(&mut command, &log));
     }
 
-    /// SIGKILL.
+    /// Kills a plane with SIGKILL.
     pub(crate) fn kill_plane(&mut self, plane: usize) {
         self.planes[plane].take().expect("it runs").kill();
     }
 
-    /// Reads a resource of one node's API.
+    /// Fetches a JSON resource from one node's API.
     pub(crate) fn get(&self, node: usize, path: &str) -> Result<Value, String> {
         block_on(self.client(node).get_json(path)).map_err(|error| error.to_string())
     }
@@ -254,12 +254,12 @@ impl Cluster {
         until(LIMIT, || self.text(node, "/metrics"))
     }
 
-    /// Reads a text of one node's API.
+    /// Fetches a text resource from one node's API.
     pub(crate) fn text(&self, node: usize, path: &str) -> Result<String, String> {
         block_on(self.client(node).get_text(path)).map_err(|error| error.to_string())
     }
 
-    /// The CA and the token of people.
+    /// Returns the paths of the CA certificate and the operators' token.
     pub(crate) fn credentials(&self) -> (PathBuf, PathBuf) {
         let file = self.path().join("client.toml");
         let settings = parse_client(&file, &std::fs::read_to_string(&file).unwrap()).unwrap();
@@ -275,7 +275,8 @@ impl Cluster {
         ApiClient::new(vec![self.of_node(0, node)], Some(tls), token).with_times(times)
     }
 
-    /// Whether all observers call every service up on both planes, and nothing is under way.
+    /// Succeeds if all observers report every service up on both planes, and no switchover is in
+    /// progress.
     pub(crate) fn all_up(&self, node: usize) -> Result<(), String> {
         let status = self.get(node, "/v1/status")?;
         if status["leader"].is_null() {
@@ -300,7 +301,8 @@ impl Cluster {
         Ok(())
     }
 
-    /// A line of `/proc/PID/status` of a node, in KiB: `VmRSS` is its memory, `VmHWM` the most it ever had.
+    /// Returns a value from a node's `/proc/PID/status` in KiB, such as `VmRSS` (resident memory)
+    /// or `VmHWM` (its peak).
     pub(crate) fn memory(&self, node: usize, line: &str) -> u64 {
         let pid = self.pid(node);
         let status = std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap();
@@ -309,18 +311,18 @@ impl Cluster {
         words.and_then(|word| word.parse().ok()).expect("a number of KiB")
     }
 
-    /// Where the nodes' data stands.
+    /// Returns the directory that holds the nodes' data.
     pub(crate) fn disk(&self) -> &Path {
         self.dir.path()
     }
 }
 
-/// Where a plane's endpoints are.
+/// Returns the host of a plane's endpoints.
 pub(crate) fn plane_host(plane: usize) -> String {
     format!("127.0.0.{}", 21 + plane)
 }
 
-/// This process as a plane: takes connections and closes them, until it is killed.
+/// Acts as a plane: accepts connections and closes them, until the process is killed.
 pub(crate) fn play_plane(host: &str, first: u16, count: u16) {
     let parent = rustix::process::getppid();
     rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::KILL)).unwrap();

@@ -1,7 +1,7 @@
-//! What the comparison of the planes costs a controller with 1,000 services.
+//! Measures what the plane comparison costs a controller with 1,000 services.
 //!
-//! One controller's kernel runs on virtual time, with and without the comparison. Its wall clock jumps a day for each window, so
-//! that the ranges of 28 days fill up.
+//! One controller's kernel runs on virtual time, with and without the comparison. Its wall clock
+//! jumps by a day for each window, so that the 28-day ranges fill up.
 
 use std::collections::VecDeque;
 use std::fmt::Write as _;
@@ -21,10 +21,10 @@ use rustix::time::{ClockId, clock_gettime};
 const SERVICES: usize = 1_000;
 const WINDOWS: u32 = 34;
 const WINDOW: Duration = Duration::from_secs(10);
-/// Copies of the learned state that are held at once, so that pages of memory can measure one.
+/// Number of copies of the learned state that are held at once, so that the size of one can be
+/// measured in whole pages.
 const COPIES: usize = 40;
 
-/// Measures.
 pub(crate) fn run(rounds: usize) {
     let mut kept = Vec::new();
     for size in [10, 1] {
@@ -37,7 +37,8 @@ pub(crate) fn run(rounds: usize) {
             (with, learned) = (with.min(spent), view.learned.to_json());
         }
         let percent = |spent: Duration| 100.0 * spent.div_duration_f64(WINDOW * WINDOWS);
-        // Memory that is used again would not show. So the first copies fill what the controllers have freed, and none is dropped.
+        // Reused memory would not show in the measurement. The first copies therefore fill what the
+        // controllers have freed, and no copy is dropped.
         let mut keep =
             |copies| kept.extend((0..copies).map(|_| Learned::from_json(&learned).unwrap()));
         keep(4 * COPIES);
@@ -54,7 +55,7 @@ pub(crate) fn run(rounds: usize) {
     }
 }
 
-/// Bytes of this process in memory.
+/// Returns the resident anonymous memory of this process, in bytes.
 fn resident() -> usize {
     let status = std::fs::read_to_string("/proc/self/status").unwrap();
     let line = status.lines().find_map(|line| line.strip_prefix("RssAnon:")).unwrap();
@@ -85,7 +86,8 @@ fn cluster_file(size: usize, compared: bool) -> String {
     text + &format!("[comparison]\nexclude = {excluded:?}\n")
 }
 
-/// The processor time of a controller's life, and the controller. Nothing is sent: probes are answered here.
+/// Runs a controller through all windows, and returns its CPU time and the controller. Probes are
+/// answered here, without a network.
 fn live(size: usize, compared: bool) -> (Duration, Controller) {
     let boot = Boot {
         me: MemberId(1),
@@ -103,7 +105,7 @@ fn live(size: usize, compared: bool) -> (Duration, Controller) {
     let used = || Duration::try_from(clock_gettime(ClockId::ThreadCPUTime)).unwrap();
     let (began, mut now) = (used(), Moment::ZERO);
     let mut controller = Controller::start(now, boot).unwrap();
-    // The shell holds the last view, so the kernel must copy what it changes.
+    // Hold the last view as the runtime does, so that the kernel must copy what it changes.
     let mut _view = None;
     for day in 0..WINDOWS {
         let mut inputs =

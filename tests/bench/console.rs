@@ -1,4 +1,5 @@
-//! The console: how soon it shows a failover, how soon it opens with many groups, and what open consoles cost.
+//! Measures the console: how soon it shows a failover, how fast it opens with many groups, and what
+//! open consoles cost a controller.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -23,8 +24,8 @@ const SMALL: Size = Size {
     policies: &[ALWAYS_MOVES],
 };
 
-/// Notes when the page first has its groups, and whenever all of them are drawn on another plane. A frame counts when the
-/// next one begins.
+/// A script that records when the page first shows its groups, and each time all of them are drawn
+/// on another plane. A frame counts as drawn when the next one begins.
 const OBSERVER: &str = "window.seen = {};
     new MutationObserver(() => {
         const tags = [...document.querySelectorAll('.groups .tag')].map(tag => tag.parentNode.dataset.label);
@@ -33,7 +34,7 @@ const OBSERVER: &str = "window.seen = {};
         requestAnimationFrame(() => setTimeout(() => (seen = { plane, wall: Date.now(), ms: Math.ceil(performance.now()) })));
     }).observe(document, { childList: true, subtree: true });";
 
-/// Measures. The large cluster has 1,000 groups for each round, and at most 10,000.
+/// Runs the benchmark. The large cluster has 1,000 groups per round, up to 10,000.
 pub(crate) fn run(rounds: usize) {
     decisions(rounds);
     let program = chromium::installed().expect("chromium is needed");
@@ -64,7 +65,8 @@ fn log_in(tab: &mut Tab, cluster: &Cluster) {
     open(tab, cluster, &link[link.find('#').expect("a link")..]);
 }
 
-/// The time from the start of the navigation until the groups are drawn.
+/// Opens the console, and returns the time from the start of the navigation until the groups are
+/// drawn.
 fn open(tab: &mut Tab, cluster: &Cluster, fragment: &str) -> Duration {
     tab.call("Page.navigate", json!({ "url": "about:blank" }));
     let url = format!("https://{}/{}", cluster.api(0), fragment.trim());
@@ -90,7 +92,8 @@ fn leader(cluster: &Cluster) -> usize {
     })
 }
 
-/// One decision as the bench `decision` measures it, in turns without and with many open consoles. No browser runs yet.
+/// Measures decisions as the `decision` benchmark does, alternating between no open consoles and
+/// many. No browser runs yet.
 fn decisions(rounds: usize) {
     let check =
         "interval = \"500ms\"\nfast_interval = \"100ms\"\ntimeout = \"500ms\"\nfall = 2\nrise = 2";
@@ -108,7 +111,8 @@ fn decisions(rounds: usize) {
     figure::spans("the same beside 200 consoles at the leader", &spans[1], None);
 }
 
-/// Kills the active plane, in turns without and with many open consoles.
+/// Measures failovers after the active plane is killed, alternating between no open consoles and
+/// many.
 fn failovers(tab: &mut Tab, rounds: usize) {
     let mut cluster = Cluster::steady(SMALL);
     log_in(tab, &cluster);
@@ -116,7 +120,8 @@ fn failovers(tab: &mut Tab, rounds: usize) {
     for round in 0..2 * rounds {
         // Each kind of round gets both directions.
         let (from, crowded) = (round % 2, (round + round / 2) % 2);
-        // Opening them takes time. Both kinds of round must begin equally long after the last recovery.
+        // Opening the consoles takes time, and both kinds of round must begin equally long after
+        // the last recovery.
         let begins = Instant::now() + Duration::from_millis(1_500);
         let consoles = Consoles::open(&cluster, leader(&cluster), crowded * CONSOLES);
         std::thread::sleep(begins.saturating_duration_since(Instant::now()));
@@ -145,23 +150,24 @@ fn failovers(tab: &mut Tab, rounds: usize) {
     cost(&cluster, SMALL.groups, rounds);
 }
 
-/// When a switchover took a step, by the wall clock.
+/// Returns the wall clock time of a switchover's step.
 fn step(record: &Value, name: &str) -> u64 {
     let mut steps = record["steps"].as_array().into_iter().flatten();
-    // Where ballots came before the reports, the decision has located the failure.
+    // If the health votes arrived before the reports, there is no `located` step, and `decided`
+    // takes its place.
     let found =
         steps.find(|it| it["step"] == name || (name == "located" && it["step"] == "decided"));
     found.and_then(|step| step["wall"].as_u64()).expect("a step")
 }
 
-/// The processor time of a controller, with and without consoles.
+/// Measures a controller's CPU time with and without consoles.
 fn cost(cluster: &Cluster, groups: usize, rounds: usize) {
     let span = Duration::from_secs(rounds.clamp(2, 10) as u64);
     let [without, with] = [0, CONSOLES].map(|count| {
         let consoles = Consoles::open(cluster, 0, count);
         let (began, before) = (Instant::now(), ticks(cluster.pid(0)));
         std::thread::sleep(span);
-        // A tick is a hundredth of a second, so ticks a second are percent of a core.
+        // A tick is 10 ms, so ticks per second equal percent of a core.
         let percent = (ticks(cluster.pid(0)) - before) as f64 / began.elapsed().as_secs_f64();
         consoles.close();
         percent
@@ -172,7 +178,7 @@ fn cost(cluster: &Cluster, groups: usize, rounds: usize) {
     );
 }
 
-/// User and system time of a process: fields 14 and 15 of proc_pid_stat(5).
+/// Returns the user and system time of a process in ticks: fields 14 and 15 of proc_pid_stat(5).
 fn ticks(pid: u32) -> u64 {
     let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap();
     let fields = stat.rsplit_once(") ").expect("a name").1.split(' ');
@@ -199,9 +205,9 @@ impl Consoles {
             stream.read_exact(&mut status).unwrap();
             assert_eq!(&status, b"HTTP/1.1 200");
             let read = move || {
-                // Real browsers run on other machines, and take no processor from the controllers.
+                // Real browsers run on other machines, and take no CPU time from the controllers.
                 rustix::process::nice(19).unwrap();
-                // It ends with an error when its socket is shut.
+                // The copy ends with an error when the socket is shut down.
                 drop(std::io::copy(&mut stream, &mut std::io::sink()));
             };
             (socket, std::thread::spawn(read))

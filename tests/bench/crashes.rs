@@ -1,18 +1,20 @@
-//! A switchover with a crash in the middle, at every place where there can be one: the leader, or an agent, dies after its first output,
-//! after its second, and so on until the switchover is done before it dies. In the simulator, with all oracles.
+//! Simulates a switchover with a crash at every possible point, under all oracles. The leader or an
+//! agent dies after its first output, then after its second, and so on, until the switchover
+//! finishes before the crash.
 
 use biplane::sim::counts::Class;
 use biplane::sim::scenario::{Scenario, Unmet};
 
-/// More outputs than any switchover has.
+/// An upper bound on the number of outputs in a switchover.
 const MOST: usize = 20_000;
 
-/// Who dies.
+/// The processes that crash, each as a label and a scenario action.
 const LEADER: (&str, &str) = ("the leader", "doom leader after $n outputs for 3s");
 const SOURCE: (&str, &str) = ("the agent that acts", "agent 1 dies after $n outputs for 3s");
 const TARGET: (&str, &str) = ("the agent that is to act", "agent 2 dies after $n outputs for 3s");
 
-/// A group, what a run needs for it, and what is gone through.
+/// A kind of group, the scenario lines that it needs, and the kinds of switchover and the victims
+/// to try.
 struct Case {
     group: &'static str,
     needs: &'static str,
@@ -40,7 +42,7 @@ const CASES: [Case; 5] = [
         kinds: &["planned", "forced"],
         victims: &[LEADER, SOURCE, TARGET],
     },
-    // Holders that go on until they are fenced, and that nobody reaches.
+    // These holders are unreachable, and keep running until a device fences them.
     Case {
         group: "exclusive, its hosts cut off by a device",
         needs: "cluster exclusive 2s\ncluster on_loss keep\ncluster devices\n\
@@ -50,18 +52,18 @@ const CASES: [Case; 5] = [
     },
 ];
 
-/// What came of the runs of one kind.
+/// The results of the runs of one combination.
 #[derive(Debug, Default)]
 struct Tally {
     places: usize,
     done: usize,
     undone: usize,
     not_begun: usize,
-    /// A program of the switchover ran a second time.
+    /// The number of runs in which a hook ran twice.
     again: usize,
 }
 
-/// Enumerates; of every so many places one.
+/// Tries every `step`-th crash point of each case.
 pub(crate) fn run(step: usize) {
     let mut places = 0;
     for Case { group, needs, kinds, victims } in CASES {
@@ -91,11 +93,12 @@ fn enumerate(needs: &str, kind: &str, dies: &str, step: usize) -> Tally {
         let done = told("the switchover of shop is done");
         let right = report.violation.is_none() && is_home(&report.unmet, done.is_some(), needs);
         assert!(right, "{text}{:?}\n{:#?}\n{:#?}", report.violation, report.unmet, report.story);
-        // A device cuts agents off, too.
+        // A fencing device also kills agents, so look only for the intended victim.
         let victim = |line: &&String| line.contains("agent-") == dies.starts_with("agent");
         let mut deaths = report.story.iter().filter(victim).filter(|line| line.ends_with(" dies"));
         let died = deaths.next().and_then(|line| report.story.iter().position(|it| it == line));
-        // Whoever takes over does not know whether the one that ran when the leader died had ended: it runs again, and no other does.
+        // A new leader cannot know whether the hook that was running at the crash has finished.
+        // That hook runs again, and no other does.
         let again = report.counts.of(Class::ProgramAgain);
         assert!(again <= 1, "{text}programs ran {again} times more than once\n{:#?}", report.story);
         tally.again += usize::from(again == 1);
@@ -110,8 +113,10 @@ fn enumerate(needs: &str, kind: &str, dies: &str, step: usize) -> Tally {
     panic!("a switchover has more than {MOST} outputs")
 }
 
-/// Whether it ended where it should: on the target if the switchover was done, and else where it began; of an exclusive group
-/// something acts there and nowhere else. Both are demanded, and what is not met is that of the other plane.
+/// Returns whether the group ended on the right plane: the target if the switchover finished, and
+/// the source otherwise. An exclusive group must also run only there.
+///
+/// The scenario expects both planes, so exactly the expectations about the wrong one must be unmet.
 fn is_home(unmet: &[Unmet], done: bool, needs: &str) -> bool {
     let away = if done { "on east" } else { "on west" };
     let demands = 1 + usize::from(needs.contains("exclusive"));

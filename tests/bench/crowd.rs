@@ -1,5 +1,5 @@
-//! This process as a crowd of API clients: many that only hold a connection, and some that ask for the status over and
-//! over. They come from many addresses, as a crowd does.
+//! Acts as a crowd of API clients from many addresses. Most only hold a connection, and some
+//! request the status in a loop.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
@@ -19,28 +19,28 @@ use tokio::net::{TcpSocket, TcpStream};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
-/// The name of the measurement's own process when it plays the crowd.
+/// The argument that makes the benchmark binary act as the crowd.
 pub(crate) const PLAY_CROWD: &str = "play-crowd";
 
-/// Addresses that the crowd comes from, 127.0.1.1 and on: fewer than 256 connections from each.
+/// Number of source addresses, from 127.0.1.1 on. Each opens fewer than 256 connections.
 const ADDRESSES: usize = 40;
-/// Who was turned away comes again after this long.
+/// Delay before a refused client connects again.
 const AGAIN: Duration = Duration::from_secs(2);
-/// They come one after the other.
+/// Interval between the starts of two clients.
 const APART: Duration = Duration::from_millis(2);
 
-/// What the crowd saw.
+/// The counters of the whole crowd.
 #[derive(Debug, Default)]
 struct Seen {
-    /// Connections open now, after their handshake.
+    /// The connections that are currently open and past their handshake.
     idle: AtomicU64,
     busy: AtomicU64,
-    /// Turned away before the handshake was over.
+    /// The connections that were refused before the handshake finished.
     refused: AtomicU64,
-    /// Closed by the node while idle.
+    /// The idle connections that the node closed.
     closed: AtomicU64,
     answers: AtomicU64,
-    /// Answers of 503: too many requests at once.
+    /// The responses other than 200, typically 503 for too many concurrent requests.
     too_many: AtomicU64,
 }
 
@@ -52,7 +52,8 @@ struct Door {
     seen: Arc<Seen>,
 }
 
-/// `ADDRESS CA TOKEN IDLE BUSY`: comes, and stays until it is killed. Each second it prints what it saw.
+/// Runs the crowd with the arguments `ADDRESS CA TOKEN IDLE BUSY` until it is killed. Prints its
+/// counters every second.
 pub(crate) fn play(given: &[String]) {
     let [address, ca, token, idle, busy] = given else { panic!("five words: {given:?}") };
     let (idle, busy): (usize, usize) = (idle.parse().unwrap(), busy.parse().unwrap());
@@ -105,7 +106,7 @@ impl Door {
         opened.ok()
     }
 
-    /// Holds a connection; when the node closes it, another one.
+    /// Holds an idle connection, and reconnects when the node closes it.
     async fn idle(self, from: Ipv4Addr) {
         loop {
             let Some(mut stream) = self.open(from).await else { continue };
@@ -116,7 +117,7 @@ impl Door {
         }
     }
 
-    /// Asks over and over.
+    /// Requests the status in a loop.
     async fn ask(self, from: Ipv4Addr) {
         loop {
             let Some(stream) = self.open(from).await else { continue };

@@ -1,5 +1,6 @@
-//! One decision: from the ballot that completes the quorum, as the leader applies it (`decided` in the record), to
-//! the new route in the DNS answers of all three nodes. In between lie two commits: the decision, and the route.
+//! Measures one decision: from the leader applying the health vote that completes the quorum
+//! (`decided` in the record) to the new route in the DNS answers of all three nodes. That takes two
+//! commits, for the decision and the route.
 
 use std::fs::File;
 use std::io::Write as _;
@@ -21,7 +22,6 @@ const SIZE: Size = Size {
     policies: &[ALWAYS_MOVES],
 };
 
-/// Measures.
 pub(crate) fn run(rounds: usize) {
     let mut cluster = Cluster::steady(SIZE);
     figure::spans("fdatasync of 4 KiB on this disk", &fdatasyncs(cluster.disk()), None);
@@ -34,7 +34,8 @@ pub(crate) fn run(rounds: usize) {
     figure::spans("the route published on all nodes after the deciding ballot", &spans, Some(GOAL));
 }
 
-/// Kills the active plane; this node is asked when it was decided.
+/// Kills the active plane, and returns the time from the decision until all DNS servers follow. The
+/// time of the decision is read from `node`.
 pub(crate) fn one(cluster: &mut Cluster, active: usize, node: usize) -> Duration {
     let pause = Duration::from_micros(200);
     let watches = [0, 1, 2].map(|node| Watch::start(cluster.dns(node), pause));
@@ -55,7 +56,8 @@ pub(crate) fn one(cluster: &mut Cluster, active: usize, node: usize) -> Duration
     published.duration_since(decided(&record)).unwrap_or_default()
 }
 
-/// What it takes to make a small write durable: the floor under every commit.
+/// Measures how long a small write takes to become durable, which is a lower bound for every
+/// commit.
 fn fdatasyncs(dir: &Path) -> Vec<Duration> {
     let mut file = File::create(dir.join("fdatasync")).unwrap();
     let once = |_| {

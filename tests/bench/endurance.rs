@@ -1,5 +1,6 @@
-//! A day of flapping in virtual time, with real memory and real files: three kernels of production in this process,
-//! each on its own store, audit trail and journal; afterwards real nodes are started on what the day left.
+//! Measures memory and file sizes over a day of flapping in virtual time. Three production kernels
+//! run in this process, each with its own store, audit log and journal on real files. Afterwards,
+//! real nodes are started on those files.
 
 mod life;
 mod node;
@@ -30,30 +31,30 @@ const SIZE: Size = Size {
     check: "interval = \"5s\"\nfast_interval = \"1s\"\ntimeout = \"1s\"\nfall = 2\nrise = 2",
     policies: &[ALWAYS_MOVES, "mode = \"ask\"\ndwell = \"0s\"", "mode = \"auto\"\ndwell = \"10s\""],
 };
-/// Changes in a simulated hour, unless told otherwise: 100,000 a day.
+/// Default number of changes per simulated hour, which makes 100,000 a day.
 const CHANGES_PER_HOUR: u64 = 4_167;
-/// Samples of a run: twelve in each quarter.
+/// Number of samples in a run, twelve per quarter.
 const SAMPLES: usize = 48;
-/// In the last quarter no file may be larger than in the second by more than this, in percent, nor memory in the middle of
-/// its values. Snapshots and logs grow and shrink with what is under way when they are taken; whatever grew with each
-/// change would be twice as large after twice as many.
+/// Allowed growth of each file and of the median memory from the second quarter to the last, in
+/// percent. Snapshots and logs vary with the work in progress, but anything that grew with each
+/// change would double.
 const SLACK: u64 = 10;
-/// The same for the highest value of memory: what is in passing (a copy of the kernel for the journal, a snapshot of each
-/// of three nodes) may or may not coincide.
+/// Allowed growth of the peak memory, in percent. Temporary allocations, such as a kernel copy for
+/// the journal or the snapshots of three nodes, may or may not coincide.
 const SLACK_OF_PEAKS: u64 = 25;
-/// From so many changes on everything that is bounded has reached its bound in the first quarter: the largest is the
-/// number of outcomes that are kept.
+/// Minimum number of changes with which every bounded collection fills up in the first quarter. The
+/// largest is that of the stored outcomes.
 const ENOUGH: u64 = 4 * biplane::kernel::ledger::limits::OUTCOMES_KEPT as u64;
 const RESTART_GOAL: Duration = Duration::from_secs(2);
 
-/// What was seen in a 48th of the time.
+/// The measurements of one 48th of the run.
 struct Sample {
-    /// KiB, each simulated minute.
+    /// The memory in KiB, once per simulated minute.
     memory: Vec<u64>,
     sizes: Sizes,
 }
 
-/// Lives for so many simulated hours.
+/// Runs the benchmark for this many simulated hours.
 pub(crate) fn run(hours: usize) {
     let hours = u64::try_from(hours).expect("small");
     let given = std::env::var("BIPLANE_CHANGES").ok().map(|text| text.parse().expect("a number"));
@@ -63,7 +64,7 @@ pub(crate) fn run(hours: usize) {
     let mut trio = trio(&cluster, &scratch, hours);
     let mut life = Life::new(configs(&cluster), GROUPS, cluster.first_endpoint(), trio.now);
     let samples = live(&mut trio, &mut life, hours, changes);
-    // What is under way ends.
+    // Let the work in progress finish.
     life.live(&mut trio, Duration::from_secs(30), changes.saturating_sub(life.done.changes()));
     tell(&trio, &life);
     assert!(life.done.changes() >= changes, "only {} of {changes} changes", life.done.changes());
@@ -83,7 +84,8 @@ pub(crate) fn run(hours: usize) {
     }
 }
 
-/// In memory where that is possible: what is measured is sizes, and a day has a million writes.
+/// Returns a scratch directory, in memory if possible: only sizes are measured, and a day has a
+/// million writes.
 fn scratch() -> TempDir {
     let memory = Path::new("/dev/shm");
     if memory.is_dir() { tempfile::tempdir_in(memory) } else { tempfile::tempdir() }.unwrap()
@@ -106,7 +108,8 @@ fn trio(cluster: &Cluster, scratch: &TempDir, hours: u64) -> Trio {
     Trio::new(nodes.collect(), u64::try_from(wall).unwrap() - hours * 3_600_000)
 }
 
-/// Configurations that follow each other: other times, other answers, two groups that come and go.
+/// Returns a series of configurations that differ in their check intervals, and in up to two extra
+/// groups.
 fn configs(cluster: &Cluster) -> Vec<Arc<ConfigRequest>> {
     let text = std::fs::read_to_string(cluster.path().join("cluster.toml")).unwrap();
     let config = |turn: usize| {
@@ -167,7 +170,8 @@ fn middle(values: &[u64]) -> u64 {
 fn tell(trio: &Trio, life: &Life) {
     let kernel = trio.nodes[0].controller().expect("it lives");
     let ledger = kernel.ledger();
-    // A group that comes again has an epoch that it never had, far above the number of its moves.
+    // Count only the permanent groups. A re-added group gets a fresh epoch far above its number of
+    // moves.
     let stood = |group: usize| {
         let group = GroupName::new(&format!("g{group}")).expect("a good name");
         ledger.routes().get(&group).map_or(0, |route| route.epoch.counter - 1)
@@ -188,7 +192,7 @@ fn tell(trio: &Trio, life: &Life) {
     );
 }
 
-/// The bounds that have names.
+/// Checks the sizes that have an explicit limit.
 fn bounds(samples: &[Sample]) {
     let most = samples.iter().fold(Sizes::default(), |most, sample| most.or(sample.sizes));
     let entries = biplane::kernel::controller::limits::LOG_ENTRIES
@@ -205,10 +209,10 @@ fn bounds(samples: &[Sample]) {
     }
 }
 
-/// One of the sizes.
+/// Selects one of the sizes.
 type SizeOf = fn(&Sizes) -> u64;
 
-/// The last quarter beside the second one.
+/// Checks that nothing has grown from the second quarter to the last.
 fn flat(samples: &[Sample]) {
     let quarter = samples.len() / 4;
     let (second, last) = (&samples[quarter..2 * quarter], &samples[3 * quarter..]);
@@ -246,7 +250,8 @@ fn flat(samples: &[Sample]) {
     assert!(grown.is_empty(), "grown: {grown:?}");
 }
 
-/// Real nodes on what the day left, on a real disk: each is killed and started again while the others run.
+/// Starts real nodes on a disk with the files that the run left, and then kills and restarts each
+/// while the others run.
 fn restarts(cluster: &mut Cluster, scratch: &TempDir) {
     for (node, name) in NODES.iter().enumerate() {
         let dir = data_dir(cluster, node);

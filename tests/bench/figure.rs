@@ -1,8 +1,8 @@
-//! How figures are told: the median and the worst, beside the goal.
+//! Prints benchmark results: the median and the worst value, next to the goal.
 
 use std::time::Duration;
 
-/// A median with its goal, and the worst. `spans` must not be empty.
+/// Prints the median and the worst duration, and the goal. `spans` must not be empty.
 pub(crate) fn spans(what: &str, spans: &[Duration], goal: Option<Duration>) {
     let mut sorted = spans.to_vec();
     sorted.sort();
@@ -16,14 +16,14 @@ pub(crate) fn spans(what: &str, spans: &[Duration], goal: Option<Duration>) {
     println!("    {what}: median {median:.1} ms, worst {worst:.1} ms of {}{goal}", sorted.len());
 }
 
-/// A size in MiB with its goal.
+/// Prints a size in MiB, and its goal.
 pub(crate) fn mebibytes(what: &str, kibibytes: u64, goal: u64) {
     let size = kibibytes.div_ceil(1024);
     let word = if size <= goal { "met" } else { "MISSED" };
     println!("    {what}: {size} MiB, goal {goal} MiB {word}");
 }
 
-/// A median of counts with its goal, and the worst. `counts` must not be empty.
+/// Prints the median and the worst count, and the goal. `counts` must not be empty.
 pub(crate) fn counts(what: &str, counts: &[u64], goal: Option<u64>) {
     let mut sorted = counts.to_vec();
     sorted.sort_unstable();

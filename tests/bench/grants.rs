@@ -1,5 +1,5 @@
-//! One round of grants: four holders ask to go on with a thousand exclusive groups each, at once. The processor time that the
-//! leader's kernel thread spends on that, beside what it spends while nobody asks.
+//! Measures one round of lease grants, in which four holders renew a thousand exclusive groups each
+//! at once. The result is the CPU time of the leader's kernel thread, minus its idle load.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -27,10 +27,9 @@ const SIZE: Size = Size {
     check: "interval = \"5s\"\nfast_interval = \"1s\"\ntimeout = \"500ms\"\nfall = 3\nrise = 2",
     policies: &["kind = \"exclusive\"\nmode = \"ask\"\nlease = { length = \"30s\" }"],
 };
-/// How long nothing is asked, to know what that costs.
+/// Duration of the measurement of the idle load.
 const QUIET: Duration = Duration::from_secs(3);
 
-/// Measures so many rounds.
 pub(crate) fn run(rounds: usize) {
     let cluster = Cluster::steady(SIZE);
     let leader = until(LIMIT, || leader(&cluster));
@@ -60,7 +59,8 @@ fn leader(cluster: &Cluster) -> Result<usize, String> {
     NODES.iter().position(|node| *node == name).ok_or_else(|| name.to_owned())
 }
 
-/// Seconds of a processor that a node's kernel thread has had: the first word of its `schedstat` is nanoseconds.
+/// Returns the CPU time of a node's kernel thread in seconds. The first field of its `schedstat` is
+/// in nanoseconds.
 fn spent(cluster: &Cluster, node: usize) -> f64 {
     let tasks = format!("/proc/{}/task", cluster.pid(node));
     let tasks = std::fs::read_dir(tasks).expect("the node runs");
@@ -74,7 +74,7 @@ fn spent(cluster: &Cluster, node: usize) -> f64 {
     Duration::from_nanos(nanos.expect("its first word is a number")).as_secs_f64()
 }
 
-/// Whoever asks.
+/// The lease holders, and their API client.
 struct Asks {
     client: ApiClient,
     holders: Vec<Holder>,
@@ -121,7 +121,8 @@ impl Asks {
         }
     }
 
-    /// All at once: one round of reads serves them. Each of their renewals must be granted.
+    /// Renews all leases concurrently, so that one read round serves them. Every renewal must be
+    /// granted.
     fn renew(&self, seq: u64) {
         let one = async |holder: &Holder| {
             let renewal = |group: &GroupName| Renewal {

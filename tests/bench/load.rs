@@ -1,13 +1,14 @@
-//! A node at its limit: `dnsperf` against its DNS server, then a crowd of API clients, against the leader and against a
-//! follower. Nobody may be elected, no probe may be missed, no verdict may change, and a decision may take at most twice as
-//! long as without load.
+//! Measures a node at its limit, first under `dnsperf` and then under a crowd of API clients, as
+//! leader and as follower. There must be no election, missed probe or changed verdict, and a
+//! decision may take at most twice as long as without load.
 //!
-//! Load comes from other machines in the world. Here the node that bears it has one processor for itself, and whatever
-//! makes the load shares the others with the rest of the cluster, after it: with a third of its weight (nice 5).
+//! In production, load comes from other machines. Here the loaded node has one CPU to itself. The
+//! load generators share the other CPUs with the rest of the cluster, at a third of its weight
+//! (nice 5).
 //!
-//! A machine that stands still for as long as a probe may take looks like an outage to everybody on it, and so does a disk. Threads
-//! that do nothing but sleep, or write a few bytes, notice; what was seen meanwhile counts for nothing, and is watched again. What
-//! is usual is found without load: there every window that saw trouble is watched again.
+//! A machine or disk that stalls for as long as a probe's timeout looks like an outage. Threads
+//! that only sleep or write a few bytes detect such stalls, and the affected window is measured
+//! again. The baseline is measured without load, and there every window with trouble is repeated.
 
 use std::collections::BTreeMap;
 use std::io::Write as _;
@@ -34,31 +35,32 @@ const SIZE: Size = Size {
 };
 const IDLE: usize = 5_000;
 const BUSY: usize = 500;
-/// Load comes up for this long.
+/// Time for the load to ramp up.
 const WARM_UP: Duration = Duration::from_secs(4);
 const CROWD_COMES: Duration = Duration::from_secs(14);
-/// Then everything is watched for this long.
+/// Duration of one observation window.
 const WATCHED: Duration = Duration::from_secs(6);
-/// Probes that may be missing in that time, in a hundred, and two more for the ends.
+/// Percentage of probes that may be missing in a window. Two more are allowed for its edges.
 const TOLERANCE: f64 = 10.0;
-/// A machine that keeps whoever sleeps, or writes, waiting for this much longer stood still: half of a probe's timeout.
+/// A sleep or a write that is delayed by this much means that the machine stalled. It is half of a
+/// probe's timeout.
 const STOOD_STILL: Duration = Duration::from_millis(150);
-/// What load does to a cluster it does each time; once, it may have been anything else on the machine.
+/// Number of failed windows that are blamed on the load. An effect of load is repeatable, but a
+/// single failure may have another cause on the machine.
 const SURE: usize = 3;
-/// So often a machine may stand still before nothing can be said on it.
+/// Maximum number of attempts at a window before the machine is considered too noisy.
 const LOOKS: usize = 10;
-/// With fewer rounds than this no decision is measured, and only the leader bears load: whether somebody is elected, a probe
-/// is missed or a verdict changes is seen all the same.
+/// Minimum number of rounds for measuring decisions and for loading a follower too. Elections,
+/// missed probes and changed verdicts are checked with fewer as well.
 const ROUNDS_TO_JUDGE: usize = 5;
 
-/// What bears down on a node.
+/// The kind of load on a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Load {
     Dns,
     Api,
 }
 
-/// Measures.
 pub(crate) fn run(rounds: usize) {
     let dnsperf = Command::new("dnsperf").arg("-h").output();
     assert!(dnsperf.is_ok(), "dnsperf is needed: apt-get install dnsperf");
@@ -130,7 +132,7 @@ fn leader(cluster: &Cluster) -> usize {
     NODES.iter().position(|node| *node == name).unwrap_or_else(|| panic!("who is {name}?"))
 }
 
-/// The loaded node gets one processor, everything else the others.
+/// Pins the loaded node to one CPU, and all other processes to the rest.
 fn place(cluster: &Cluster, loaded: usize) {
     let processors = std::thread::available_parallelism().map_or(1, usize::from);
     let everyone: Vec<usize> = (0..processors.max(2)).collect();
@@ -146,7 +148,7 @@ fn place(cluster: &Cluster, loaded: usize) {
     pin(std::process::id(), rest);
 }
 
-/// All threads of a process; where there is one processor only, nothing happens.
+/// Pins all threads of a process to these CPUs. This has no effect on a machine with one CPU.
 fn pin(process: u32, processors: &[usize]) {
     let mut set = CpuSet::new();
     processors.iter().for_each(|processor| set.set(*processor));
@@ -161,7 +163,7 @@ fn threads(process: u32) -> Vec<i32> {
     tasks.filter_map(|task| task.ok()?.file_name().to_str()?.parse().ok()).collect()
 }
 
-/// What makes the load. It ends with this.
+/// The load generators, which are killed on drop.
 struct Bearing {
     _processes: Vec<Process>,
     output: PathBuf,
@@ -169,7 +171,7 @@ struct Bearing {
 }
 
 impl Bearing {
-    /// What it saw, in words.
+    /// Describes what the load generators observed.
     fn saw(&self) -> String {
         if self.load == Load::Dns {
             return "dnsperf".to_owned();
@@ -191,7 +193,7 @@ fn bear(cluster: &Cluster, load: Load, node: usize) -> Bearing {
     let processes = match load {
         Load::Dns => {
             let first = start("5", &dnsperf(cluster, node), &output);
-            // What the node leaves of its own processor asks it, too: nothing of it is ever idle.
+            // A second `dnsperf` uses up the idle time on the node's own CPU.
             let second = start("19", &dnsperf(cluster, node), &output.with_extension("own"));
             pin(second.id(), &[0]);
             vec![first, second]
@@ -210,7 +212,7 @@ fn bear(cluster: &Cluster, load: Load, node: usize) -> Bearing {
     Bearing { _processes: processes, output, load }
 }
 
-/// Starts a program behind all others.
+/// Starts a program with a lower priority.
 fn start(nice: &str, words: &[String], output: &Path) -> Process {
     Process::start(Command::new("nice").args(["-n", nice]).args(words), output)
 }
@@ -232,14 +234,14 @@ fn write_queries(file: &Path) {
     writeln!(file, "{} A\n{ZONE} SOA\nnobody.{ZONE} AAAA", Cluster::name(0)).unwrap();
 }
 
-/// What was seen in a window of time.
+/// The measurements of one observation window.
 struct Window {
-    /// Probes that ended, by node and by result.
+    /// The number of finished probes, by node and result.
     probes: Vec<BTreeMap<String, u64>>,
     length: Duration,
 }
 
-/// How long whoever sleeps, on whichever processor, or writes to this disk was kept waiting at most while this was done.
+/// Runs `work`, and also returns the longest stall of any CPU or of this disk in the meantime.
 fn longest_wait<T>(disk: &Path, work: impl FnOnce() -> T) -> (T, Duration) {
     let over = AtomicBool::new(false);
     let processors = std::thread::available_parallelism().map_or(1, usize::from);
@@ -258,7 +260,7 @@ fn longest_wait<T>(disk: &Path, work: impl FnOnce() -> T) -> (T, Duration) {
 fn sleep_on(processor: usize, over: &AtomicBool) -> Duration {
     let mut set = CpuSet::new();
     set.set(processor);
-    // Where it may not choose, it sleeps wherever it is.
+    // If pinning is not allowed, sleep on any CPU.
     let _ = sched_setaffinity(None, &set);
     let nap = Duration::from_millis(5);
     let mut longest = Duration::ZERO;
@@ -270,7 +272,7 @@ fn sleep_on(processor: usize, over: &AtomicBool) -> Duration {
     longest
 }
 
-/// Writes a few bytes now and then, and waits until the disk has them.
+/// Writes and syncs a few bytes periodically, and returns the longest such write.
 fn write_to(disk: &Path, over: &AtomicBool) -> Duration {
     let mut file = std::fs::File::create(disk.join("written")).unwrap();
     let mut longest = Duration::ZERO;
@@ -284,7 +286,8 @@ fn write_to(disk: &Path, over: &AtomicBool) -> Duration {
     longest
 }
 
-/// Does this until it succeeds, or has failed so often under load on a machine that did not stand still meanwhile.
+/// Repeats `work` until it succeeds. Panics after `FAILURES_TO_BLAME_LOAD` failures under load on a
+/// machine that did not stall, or after `MAX_WINDOW_ATTEMPTS` attempts.
 fn undisturbed<T>(disk: &Path, under_load: bool, mut work: impl FnMut() -> Result<T, String>) -> T {
     let mut failed = 0;
     for _ in 0..LOOKS {
@@ -306,12 +309,13 @@ fn watch_undisturbed(cluster: &Cluster, loaded: usize, other: usize) -> Window {
     undisturbed(cluster.disk(), false, || watch(cluster, loaded, other))
 }
 
-/// What is to be told of a node that bears load.
+/// Observes the cluster under load, compares that with the baseline, and returns the lines to
+/// print.
 fn judged(usual: &Window, cluster: &Cluster, loaded: usize, other: usize) -> Vec<String> {
     undisturbed(cluster.disk(), true, || judge(usual, &watch(cluster, loaded, other)?))
 }
 
-/// Watches for a while; in the meantime no verdict may change.
+/// Observes one window. Fails if a verdict or a term changes.
 fn watch(cluster: &Cluster, loaded: usize, other: usize) -> Result<Window, String> {
     until(LIMIT, || verdicts_up(cluster, other));
     let before: Vec<_> = (0..NODES.len()).map(|node| probes(&cluster.metrics(node))).collect();
@@ -342,7 +346,7 @@ fn watch(cluster: &Cluster, loaded: usize, other: usize) -> Result<Window, Strin
     Ok(Window { probes, length })
 }
 
-/// Whether every service is up on both planes, as the quorum says.
+/// Succeeds if the quorum's verdict is "up" for every service on both planes.
 fn verdicts_up(cluster: &Cluster, node: usize) -> Result<(), String> {
     let text = cluster.metrics(node);
     let mut verdicts = text.lines().filter(|line| line.starts_with("biplane_verdict{"));
@@ -357,7 +361,7 @@ fn judge(usual: &Window, under_load: &Window) -> Result<Vec<String>, String> {
             (all, all / window.length.as_secs_f64())
         };
         let ((_, usual), (all, rate)) = (rate(usual), rate(under_load));
-        // More of them is no harm: whoever is asked about a group probes it at once.
+        // Extra probes are harmless: an observer probes at once in a confirmation round.
         let missing = usual * under_load.length.as_secs_f64() - all;
         if missing > 2.0 + all * TOLERANCE / 100.0 {
             return Err(format!("{name} made {rate:.1} probes in a second, usually {usual:.1}"));
@@ -387,7 +391,7 @@ fn probes(text: &str) -> BTreeMap<String, u64> {
     probes
 }
 
-/// Questions that were answered since the node's start.
+/// Returns the number of queries or requests that the node has answered since it started.
 fn asked(cluster: &Cluster, node: usize, load: Load) -> u64 {
     let text = cluster.metrics(node);
     match load {
@@ -403,7 +407,7 @@ fn sum(text: &str, start: &str, which: fn(&str) -> bool) -> u64 {
     lines.filter_map(|line| line.rsplit(' ').next()?.parse::<u64>().ok()).sum()
 }
 
-/// Hundredths of seconds that the threads of a process ran, by name.
+/// Returns the CPU time of a process's threads by name, in hundredths of a second.
 fn processor(process: u32) -> BTreeMap<String, u64> {
     let mut times = BTreeMap::new();
     for thread in threads(process) {

@@ -1,7 +1,8 @@
-//! Measurements with real processes, real disk and real sockets, on loopback: `cargo bench --bench bench -- NAME [ROUNDS]`.
+//! Benchmarks with real processes, disks and loopback sockets:
+//! `cargo bench --bench bench -- NAME [ROUNDS]`.
 //!
-//! Each prints its figures, its goal and the command that measures it again. A missed goal is printed as missed,
-//! not a failure: what a machine is busy with is not the code's fault. What went wrong, though, ends the run.
+//! Each prints its figures, its goal and the command that repeats it. A missed goal is reported but
+//! is not a failure, because the machine may be busy. Incorrect behaviour does abort the run.
 
 #![allow(
     clippy::disallowed_types,
@@ -30,10 +31,10 @@ mod scale;
 /// The program under test.
 const BIPLANE: &str = env!("CARGO_BIN_EXE_biplane");
 
-/// A measurement: its name, what it measures, its usual rounds, and the way to take it.
+/// A benchmark: its name, description, default number of rounds, and entry point.
 type Bench = (&'static str, &'static str, usize, fn(usize));
 
-/// As the product: what it keeps of freed memory is part of what is measured.
+/// The production allocator, since the freed memory that it retains is part of the measurement.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

@@ -1,8 +1,10 @@
-//! What users see of an outage: `biplane demo` again and again, each time from its client's own log.
+//! Measures what users see of an outage, by running `biplane demo` repeatedly and reading its
+//! client's figures.
 //!
-//! Each round is a whole story on fresh files: three nodes, a gateway, two planes, a client that sends 100 requests a
-//! second through the gateway and asks every node's DNS server every ten milliseconds. It has two outages: the active
-//! plane alone, and the active plane together with the leader.
+//! Each round starts on fresh files with three nodes, a gateway, two planes and a client. The
+//! client sends 100 requests a second through the gateway, and queries every node's DNS server
+//! every 10 ms. A round has two outages: the active plane alone, and the active plane together with
+//! the leader.
 
 use std::process::Command;
 use std::time::Duration;
@@ -12,13 +14,14 @@ use serde_json::Value;
 use crate::BIPLANE;
 use crate::figure;
 
-/// Of a killed plane, with the profile `fast`; the client sends 100 a second.
+/// Goal for the requests lost to a killed plane, with the profile `fast`. The client sends 100 a
+/// second.
 const LOST_GOAL: u64 = 2;
-/// Goals, with the profile `fast`, for a killed plane.
+/// Goals for the outage time of a killed plane, with the profile `fast`.
 const DNS_GOAL: Duration = Duration::from_millis(400);
 const LEADER_GOAL: Duration = Duration::from_secs(1);
 
-/// One story's figures.
+/// The figures of one demo run.
 struct Story {
     lost: u64,
     lost_with_leader: u64,
@@ -28,7 +31,7 @@ struct Story {
     dns_with_leader: Duration,
 }
 
-/// Kill and hang, in both profiles.
+/// Measures a killed and a hanging plane, with both profiles.
 pub(crate) fn run(rounds: usize) {
     for profile in ["default", "fast"] {
         for fault in ["kill", "hang"] {
@@ -54,7 +57,8 @@ fn tell(profile: &str, fault: &str, stories: &[Story]) {
     figure::spans("plane and leader out, by DNS", &each(|s| s.dns_with_leader), goal(LEADER_GOAL));
 }
 
-/// Runs the demo once. A story that was not seen whole ends the measurement: its figures would mean nothing.
+/// Runs the demo once. Panics if the demo does not complete, since its figures would be
+/// meaningless.
 fn story(profile: &str, fault: &str) -> Story {
     let args = ["--json", "demo", "--once", "--profile", profile, "--fault", fault];
     let ended = Command::new(BIPLANE).args(args).output().expect("the binary was just built");

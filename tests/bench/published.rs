@@ -1,5 +1,5 @@
-//! When a node's DNS server showed a change: the zone's serial, asked again and again. It grows by one when the
-//! zone's records change, and equal serials mean equal records on every node.
+//! Detects when a node's DNS server publishes a change, by polling the zone's serial. The serial
+//! grows by one when the zone's records change, and equal serials mean equal records on every node.
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -12,10 +12,10 @@ use biplane_harness::wait::block_on;
 
 use super::cluster::ZONE;
 
-/// Serials of one node's zone, each with the moment when it was first answered.
+/// The serials of one node's zone, each with the time at which it was first seen.
 type Seen = Vec<(SystemTime, u32)>;
 
-/// Asks one node until it is dropped.
+/// Polls one node until dropped.
 #[derive(Debug)]
 pub(crate) struct Watch {
     seen: Arc<Mutex<Seen>>,
@@ -24,7 +24,7 @@ pub(crate) struct Watch {
 }
 
 impl Watch {
-    /// Asks `server` every `pause`.
+    /// Starts polling `server`, waiting for `pause` between queries.
     pub(crate) fn start(server: SocketAddr, pause: Duration) -> Self {
         let (seen, stop) = (Arc::new(Mutex::new(Seen::new())), Arc::new(AtomicBool::new(false)));
         let (its_seen, its_stop) = (Arc::clone(&seen), Arc::clone(&stop));
@@ -43,7 +43,7 @@ impl Watch {
         Self { seen, stop, thread: Some(thread) }
     }
 
-    /// The newest serial and when it was first answered.
+    /// Returns the newest serial, and when it was first seen.
     pub(crate) fn newest(&self) -> Option<(SystemTime, u32)> {
         self.seen.lock().unwrap().last().copied()
     }
@@ -52,7 +52,7 @@ impl Watch {
 impl Drop for Watch {
     fn drop(&mut self) {
         self.stop.store(true, Ordering::Relaxed);
-        // It only asks and notes; what went wrong there is seen in what it noted.
+        // The thread only polls and records, so any failure shows in its records.
         let _ = self.thread.take().map(JoinHandle::join);
     }
 }

@@ -1,7 +1,8 @@
-//! Ten thousand groups over fifty endpoints, moved together when their plane dies. Pace and budget are off.
+//! Measures the failover of 10,000 groups on 50 endpoints when their plane dies, without pacing or
+//! a budget.
 //!
-//! From the first verdict (the earliest `decided` in the switchovers' records) to the last route in the DNS
-//! answers of the slowest node.
+//! The time runs from the first verdict (the earliest `decided` in the switchovers' records) to the
+//! last route in the DNS answers of the slowest node.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -26,7 +27,6 @@ const SIZE: Size = Size {
     policies: &[ALWAYS_MOVES],
 };
 
-/// Measures.
 pub(crate) fn run(rounds: usize) {
     let given = std::env::var("BIPLANE_GROUPS").ok().map(|text| text.parse().expect("a number"));
     let groups = given.unwrap_or(GROUPS);
@@ -36,7 +36,8 @@ pub(crate) fn run(rounds: usize) {
         let began = Instant::now();
         let mut cluster = Cluster::steady(Size { groups, ..SIZE });
         println!("    steady after {:.1?}", began.elapsed());
-        // What starting took goes back to the system only bit by bit; both are told.
+        // Memory from the startup returns to the system only gradually, so report both the steady
+        // value and the peak.
         memory = memory.max(highest(&cluster, "VmRSS"));
         spans.push(one(&mut cluster, groups));
         most = most.max(highest(&cluster, "VmHWM"));
@@ -63,7 +64,8 @@ fn highest(cluster: &Cluster, line: &str) -> u64 {
     (0..NODES.len()).map(|node| cluster.memory(node, line)).max().expect("there are nodes")
 }
 
-/// Kills the plane that all groups are on.
+/// Kills the plane that all groups are on, and returns the time from the first verdict until all
+/// nodes publish the new routes.
 fn one(cluster: &mut Cluster, groups: usize) -> Duration {
     let pause = Duration::from_millis(5);
     let watches = [0, 1, 2].map(|node| Watch::start(cluster.dns(node), pause));
@@ -102,7 +104,7 @@ fn all_moved(cluster: &Cluster, node: usize, groups: usize) {
     }
 }
 
-/// When the slowest node first answered with the zone that all have.
+/// Returns when the slowest node first served the zone that all nodes have.
 fn one_zone(watches: &[Watch]) -> Result<SystemTime, String> {
     let last = watches.iter().map(Watch::newest).collect::<Option<Vec<_>>>();
     let last = last.ok_or("a node has not answered")?;
@@ -113,9 +115,10 @@ fn one_zone(watches: &[Watch]) -> Result<SystemTime, String> {
     Ok(last.iter().map(|(at, _)| *at).max().expect("there are nodes"))
 }
 
-/// When each switchover since then was decided, by the clock of the leader, in order.
+/// Returns the sorted decision times of the switchovers since `since`, by the leader's clock.
 ///
-/// A machine that stands still for longer than a probe may wait looks like an outage: groups that moved for that are told.
+/// A machine that stalls for longer than a probe's timeout looks like an outage. Groups that moved
+/// for that reason are reported.
 fn verdicts(cluster: &Cluster, since: SystemTime, groups: usize) -> Vec<SystemTime> {
     let records = until(LIMIT, || cluster.get(0, "/v1/switchovers"));
     let records = records.as_array().expect("a list");
@@ -137,7 +140,7 @@ fn verdicts(cluster: &Cluster, since: SystemTime, groups: usize) -> Vec<SystemTi
     times
 }
 
-/// When a switchover was decided.
+/// Returns when a switchover was decided.
 pub(crate) fn decided(record: &Value) -> SystemTime {
     let steps = record["steps"].as_array().into_iter().flatten();
     let wall =
@@ -145,7 +148,8 @@ pub(crate) fn decided(record: &Value) -> SystemTime {
     UNIX_EPOCH + Duration::from_millis(wall.expect("a decided switchover says when"))
 }
 
-/// The longest turn of each node's kernel: the lowest bound in its histogram that no turn exceeded.
+/// Prints the longest turn of each node's kernel, as the lowest histogram bound that no turn
+/// exceeded.
 fn slowest_turns(cluster: &Cluster) {
     for (node, name) in NODES.iter().enumerate() {
         let text = cluster.metrics(node);

@@ -1,53 +1,55 @@
-//! What the admin API promises of one group and of one plane, for the checker.
+//! Sequential models of the admin API for one group and one plane, used by the linearizability
+//! checker.
 //!
-//! A group is a route that changes by compare-and-set on its epoch, and a register that says whether it is frozen. The
-//! cluster switches by itself at any time; what it did is known afterwards from its records, and each epoch has one value.
+//! A group is a route that changes by compare-and-set on its epoch, and a register that holds its
+//! freeze. The cluster may also fail over at any time. Its records show those moves afterwards, and
+//! each epoch has one plane.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::linear::{Model, Timed, check};
 
-/// One accepted switchover, as its record tells it in the end.
+/// An accepted switchover, according to its final record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Fate {
-    /// The epoch it was based on.
+    /// The epoch that it was based on.
     pub(crate) base: u64,
-    /// To this plane.
+    /// The target plane.
     pub(crate) to: String,
-    /// The epoch that it made, if it made one.
+    /// The epoch that it created, if any.
     pub(crate) made: Option<u64>,
 }
 
-/// What became of a group, from its records.
+/// The history of a group, according to the cluster's records.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Truth {
     /// The plane of each epoch.
     pub(crate) planes: BTreeMap<u64, String>,
-    /// Every switchover of the group, those of the quorum too.
+    /// All switchovers of the group, including automatic ones.
     pub(crate) switchovers: BTreeMap<String, Fate>,
 }
 
-/// What was asked of a group, and how it was answered.
+/// A request about a group, together with its response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum GroupOp {
-    /// `GET`: epoch, plane, the reason of its freeze.
+    /// A `GET` that returned the epoch, the plane and the reason of the freeze.
     Read { epoch: u64, plane: String, frozen: Option<String> },
-    /// A switch that was accepted under this id.
+    /// A switchover that was accepted under this id.
     Switched { base: u64, to: String, id: String },
-    /// A switch that was refused: the epoch is another one.
+    /// A switchover that was refused because the epoch had changed.
     Stale { base: u64 },
-    /// A switch that was refused: it is there already.
+    /// A switchover that was refused because the group was already on the target.
     There { base: u64, to: String },
-    /// Frozen for this reason, or thawed.
+    /// A freeze with this reason, or a thaw for `None`.
     Freeze { reason: Option<String> },
 }
 
 /// The state of a group.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Group {
-    /// The epoch of its route.
+    /// The epoch of the group's route.
     pub(crate) epoch: u64,
-    /// Why it is frozen.
+    /// The reason of its freeze, if it is frozen.
     pub(crate) frozen: Option<String>,
     /// A client's switchover that was accepted and has not moved the route yet.
     pub(crate) pending: Option<String>,
@@ -55,7 +57,7 @@ pub(crate) struct Group {
 
 struct GroupModel<'a> {
     truth: &'a Truth,
-    /// Switchovers that clients were told of: they cannot move a route before they were asked for.
+    /// The switchovers that clients requested. These cannot change a route before their request.
     asked: BTreeSet<&'a str>,
 }
 
@@ -103,7 +105,8 @@ impl Model for GroupModel<'_> {
     }
 }
 
-/// Whether a group's history has an order, and its records know what was acknowledged.
+/// Checks that a group's history is linearizable, and that the records hold every acknowledged
+/// switchover.
 pub(crate) fn check_group(
     truth: &Truth,
     first: &Group,
@@ -140,7 +143,7 @@ pub(crate) fn check_group(
     check(&GroupModel { truth, asked }, first.clone(), history)
 }
 
-/// A value that is set and read: whether a plane is drained, and why.
+/// An operation on a register that holds the reason why a plane is drained, if it is.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum DrainOp {
     Read(Option<String>),
@@ -165,7 +168,7 @@ impl Model for DrainModel {
     }
 }
 
-/// Whether a plane's history has an order.
+/// Checks that a plane's history is linearizable.
 pub(crate) fn check_drain(history: &[Timed<DrainOp>]) -> Result<(), String> {
     check(&DrainModel, None, history)
 }

@@ -1,4 +1,4 @@
-//! Three people who work at once, each against nodes drawn anew for every request.
+//! Three concurrent operators, who send each request to a random node.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -13,10 +13,10 @@ use super::api::{Api, Tls};
 use super::files::GROUPS;
 use super::history::{Ask, History, Operation, Told};
 
-/// How many they are.
+/// Number of concurrent operators.
 pub(crate) const ADMINS: usize = 3;
 
-/// One of them.
+/// One simulated operator.
 struct Admin {
     number: usize,
     apis: Vec<Api>,
@@ -24,11 +24,11 @@ struct Admin {
     rng: Rng,
     stop: Arc<AtomicBool>,
     asked: usize,
-    /// What each group showed last: epoch and plane.
+    /// The last epoch and plane that it read for each group.
     known: [(u64, usize); 2],
 }
 
-/// Starts them. They work until they are told to stop.
+/// Starts the operators' threads, which run until `stop` is set.
 pub(crate) fn start(
     seed: u64,
     tls: &Tls,
@@ -65,7 +65,7 @@ impl Admin {
             }
             60..84 => self.switch(group),
             84..94 => {
-                // Frozen for a moment only: what is frozen does not move by itself.
+                // Freeze only briefly, because a frozen group does not fail over.
                 self.turn(|on, reason| Ask::Freeze { group, on, reason });
             }
             _ => {
@@ -101,7 +101,7 @@ impl Admin {
         }
     }
 
-    /// Mostly from the epoch that it has just seen, sometimes from an old one.
+    /// Requests a switchover, usually based on a freshly read epoch and sometimes on an old one.
     fn switch(&mut self, group: usize) {
         if self.rng.chance(700) {
             self.look(group);
@@ -115,7 +115,8 @@ impl Admin {
         let reason = self.reason();
         self.ask(make(true, reason));
         self.rest(50, 400);
-        // Until it is known to be over: what stays on would hold everything after it.
+        // Retry until the end is acknowledged, because a lasting freeze or drain would block
+        // everything after it.
         for _ in 0..10 {
             let reason = self.reason();
             if matches!(self.ask(make(false, reason)), Told::Done)

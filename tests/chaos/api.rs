@@ -1,4 +1,4 @@
-//! The admin API as a client has it: one node, one token, one thread.
+//! A blocking client of the admin API, for one node and one token.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -17,15 +17,15 @@ use super::files::GROUPS;
 use super::history::{Ask, Told};
 use super::world::api;
 
-/// TLS of the cluster's clients.
+/// The TLS configuration of the cluster's clients.
 pub(crate) type Tls = Arc<rustls::ClientConfig>;
 
-/// Reads the cluster's authority.
+/// Builds the TLS configuration from the cluster's CA certificate.
 pub(crate) fn tls(cluster: &Path) -> Result<Tls, String> {
     api_client_tls(&cluster.join("ca.crt")).map_err(|error| error.to_string())
 }
 
-/// One node's API.
+/// A client of one node's API.
 #[derive(Debug)]
 pub(crate) struct Api {
     client: ApiClient,
@@ -42,12 +42,12 @@ impl Api {
         Self { client: client.with_times(times) }
     }
 
-    /// Reads a resource.
+    /// Fetches a JSON resource.
     pub(crate) fn get(&self, path: &str) -> Result<Value, ApiError> {
         block_on(self.client.get_json(path))
     }
 
-    /// Makes a token of this name.
+    /// Creates a token with this name, and returns its secret.
     pub(crate) fn make_token(&self, name: &str, role: AccessRole) -> Result<String, ApiError> {
         let (token, hash) = new_token(biplane::runtime::clock::Clock.entropy());
         let name = PrincipalName::new(name).expect("a short word");
@@ -55,12 +55,12 @@ impl Api {
         block_on(self.client.post_json::<_, ()>("/v1/tokens", &body, None)).map(|_| token)
     }
 
-    /// Revokes it.
+    /// Revokes the token with this name.
     pub(crate) fn revoke_token(&self, name: &str) -> Result<(), ApiError> {
         block_on(self.client.delete(&format!("/v1/tokens/{name}")))
     }
 
-    /// Puts a configuration in the place of the one with this number. Gives its own.
+    /// Replaces the configuration with version `over`, and returns the new version.
     pub(crate) fn configure(&self, over: u64, text: String, reason: &str) -> Result<u64, ApiError> {
         let wish = ConfigWish { text, reason: reason.to_owned(), dry_run: false };
         let tag = over.to_string();
@@ -68,7 +68,7 @@ impl Api {
         block_on(sent).map(|answer| answer.body.version)
     }
 
-    /// Asks, and gives what was told.
+    /// Sends a request, and returns its outcome.
     pub(crate) fn ask(&self, ask: &Ask) -> Told {
         self.tried(ask).unwrap_or_else(|error| match error {
             ApiError::Problem(problem) => Told::Refused(problem.status, problem.to_string()),
@@ -124,7 +124,7 @@ impl Api {
     }
 }
 
-/// What a group's resource says.
+/// Parses a group's resource.
 pub(crate) fn told_group(shown: &Value) -> Told {
     Told::Group {
         epoch: counter(&shown["epoch"]).unwrap_or(0),
@@ -133,7 +133,7 @@ pub(crate) fn told_group(shown: &Value) -> Told {
     }
 }
 
-/// The counter of an epoch; the ledger's generation is one in all runs.
+/// Parses the counter of an epoch. The generation is 1 in all runs.
 pub(crate) fn counter(epoch: &Value) -> Option<u64> {
     epoch.as_str()?.strip_prefix("1.")?.parse().ok()
 }

@@ -1,6 +1,6 @@
-//! Whether an automatic switchover had a cause: was its source in fact in trouble, by the plan of the run?
+//! Decides whether an automatic switchover had a cause among the faults that the run injected.
 
-/// From when to when, in milliseconds of the run; the end is open while it lasts.
+/// The interval of a fault, in milliseconds of the run. `to` is `None` while the fault lasts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Spell {
     from: u64,
@@ -13,13 +13,13 @@ impl Spell {
     }
 }
 
-/// A question, its ballots and their way through the log take no longer than this after the outage was seen; what was
-/// first seen by a watcher happened no longer before.
+/// Maximum time in milliseconds from a fault until a watcher sees the switchover. It covers the
+/// confirmation round, the health votes and their commits.
 const DECIDED_WITHIN: u64 = 5_000;
-/// What a node saw of a plane it can reach again is its report for this long.
+/// Milliseconds for which a node may still report a plane as down after it can reach it again.
 const REPORTED_FOR: u64 = 1_500;
 
-/// What was done to planes, and to the ways of nodes to planes.
+/// The injected faults of planes, and of the paths from nodes to planes.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Harm {
     planes: [Vec<Spell>; 2],
@@ -27,27 +27,27 @@ pub(crate) struct Harm {
 }
 
 impl Harm {
-    /// A plane goes out.
+    /// Records that a plane fails.
     pub(crate) fn plane_out(&mut self, plane: usize, at: u64) {
         self.planes[plane].push(Spell { from: at, to: None });
     }
 
-    /// It is back.
+    /// Records that a plane recovers.
     pub(crate) fn plane_back(&mut self, plane: usize, at: u64) {
         close(&mut self.planes[plane], at);
     }
 
-    /// A node cannot reach a plane any more. Cuts may overlap: each has its end.
+    /// Records that a node's path to a plane is cut. Cuts may overlap, and each has its own end.
     pub(crate) fn way_cut(&mut self, node: usize, plane: usize, at: u64) {
         self.ways[node][plane].push(Spell { from: at, to: None });
     }
 
-    /// One of the cuts is over.
+    /// Records the end of one such cut.
     pub(crate) fn way_free(&mut self, node: usize, plane: usize, at: u64) {
         close(&mut self.ways[node][plane], at);
     }
 
-    /// Whether a switch away from this plane, begun when a watcher saw it or shortly before, had a cause.
+    /// Returns whether a fault justifies a failover from this plane that a watcher saw at `seen`.
     pub(crate) fn excuses(&self, plane: usize, seen: u64) -> bool {
         let from = seen.saturating_sub(DECIDED_WITHIN);
         if self.planes[plane].iter().any(|spell| spell.meets(from, seen)) {

@@ -1,5 +1,5 @@
-//! From what clients were told, and what the cluster's records say in the end, to findings: nothing acknowledged is lost,
-//! nothing refused was done, and there is one order of everything.
+//! Checks the clients' history against the cluster's final records: nothing acknowledged is lost,
+//! nothing refused took effect, and the history is linearizable.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,16 +17,16 @@ use super::witness::Claim;
 /// The cluster's records at the end of a run.
 #[derive(Debug)]
 pub(crate) struct Records {
-    /// `GET /v1/switchovers`.
+    /// The result of `GET /v1/switchovers`.
     pub(crate) switchovers: Vec<Value>,
-    /// `GET /v1/events`, all of them.
+    /// All events from `GET /v1/events`.
     pub(crate) events: Vec<Value>,
-    /// Epoch and plane of each group before the first operation.
+    /// The epoch and plane of each group before the first operation.
     pub(crate) first: [(u64, String); 2],
 }
 
 impl Records {
-    /// What became of a group.
+    /// Reconstructs the epochs and switchovers of a group.
     pub(crate) fn truth(&self, group: usize) -> Result<Truth, String> {
         let name = GROUPS[group].0;
         let mut truth = Truth::default();
@@ -57,7 +57,7 @@ impl Records {
         Ok(truth)
     }
 
-    /// The switchovers that claim that users arrive.
+    /// Returns the verified switchovers, which claim that users reach the new plane.
     pub(crate) fn claims(&self) -> Vec<Claim> {
         let verified =
             self.switchovers.iter().filter(|record| record["verification"]["result"] == "verified");
@@ -76,7 +76,7 @@ impl Records {
         self.events.iter().filter(move |event| event["kind"] == kind)
     }
 
-    /// The switchover that was asked for with this reason.
+    /// Returns the id of the switchover that was requested with this reason.
     fn switchover(&self, reason: &str) -> Option<&str> {
         let found = self
             .switchovers
@@ -85,14 +85,14 @@ impl Records {
         found?["id"].as_str()
     }
 
-    /// Whether a freeze or a drain with this reason was carried out.
+    /// Returns whether a freeze or a drain with this reason took effect.
     fn carried_out(&self, reason: &str) -> bool {
         let mut both = self.of("freeze").chain(self.of("drain"));
         both.any(|event| event["text"].as_str().is_some_and(|text| text.contains(reason)))
     }
 }
 
-/// Everything that is wrong.
+/// Returns all findings in the history.
 pub(crate) fn audit(operations: &[Operation], records: &Records) -> Vec<String> {
     let mut findings: Vec<String> =
         operations.iter().filter_map(|operation| kept(operation, records)).collect();
@@ -113,7 +113,8 @@ pub(crate) fn audit(operations: &[Operation], records: &Records) -> Vec<String> 
     findings
 }
 
-/// What is wrong with one operation: acknowledged and not in the records, or refused and in them.
+/// Returns a finding if an operation was acknowledged but is not in the records, or was refused but
+/// is in them.
 fn kept(operation: &Operation, records: &Records) -> Option<String> {
     let (reason, found) = match &operation.ask {
         Ask::Switch { reason, .. } => (reason, records.switchover(reason).is_some()),
@@ -133,7 +134,7 @@ fn kept(operation: &Operation, records: &Records) -> Option<String> {
     }
 }
 
-/// The operations that concern one object, with their times.
+/// Returns the operations that concern one object, with their times.
 fn timed<O>(
     operations: &[Operation],
     of: impl Fn(&Operation) -> Option<(O, bool)>,
@@ -146,7 +147,8 @@ fn timed<O>(
     operations.iter().filter_map(one).collect()
 }
 
-/// What an operation says of a group, and whether it was answered. What came to nothing says nothing.
+/// Maps an operation to the group's model, with a flag for whether it was answered. Returns `None`
+/// if it reveals nothing about the group.
 fn group_op(operation: &Operation, group: usize, records: &Records) -> Option<(GroupOp, bool)> {
     match (&operation.ask, &operation.told) {
         (Ask::Group { group: of }, Told::Group { epoch, plane, frozen }) if *of == group => {
@@ -157,7 +159,7 @@ fn group_op(operation: &Operation, group: usize, records: &Records) -> Option<(G
             let (base, to) = (*base, PLANES[*to].to_owned());
             match told {
                 Told::Accepted(id) => Some((GroupOp::Switched { base, to, id: id.clone() }, true)),
-                // The records tell what became of it; when, they do not.
+                // The records show that the request took effect, but not when.
                 Told::Unknown(_) => {
                     let id = records.switchover(reason)?.to_owned();
                     Some((GroupOp::Switched { base, to, id }, false))
@@ -195,7 +197,8 @@ fn set<O>(op: O, told: &Told, reason: &str, records: &Records) -> Option<(O, boo
     }
 }
 
-/// What DNS servers and the gateway showed and no epoch ever was.
+/// Returns a finding for each route that a DNS server or the gateway served, but that is not in the
+/// records.
 pub(crate) fn shown(all: &[Shown], records: &Records) -> Vec<String> {
     let truths: Vec<Truth> =
         (0..GROUPS.len()).filter_map(|group| records.truth(group).ok()).collect();
@@ -211,7 +214,7 @@ pub(crate) fn shown(all: &[Shown], records: &Records) -> Vec<String> {
     told.into_iter().collect()
 }
 
-/// How operations ended: ok, refused, unknown.
+/// Counts the operations by outcome: `ok`, `refused`, `unreached` or `unknown`.
 pub(crate) fn tally(operations: &[Operation]) -> BTreeMap<&'static str, u64> {
     let mut counts = BTreeMap::new();
     for operation in operations {

@@ -1,5 +1,5 @@
-//! Bulk for the disks: configurations with long comments, applied one after the other. What is in the log takes room
-//! at every node, so a full disk is felt.
+//! Fills the disks by applying configurations with long comments. The log takes space on every
+//! node, so a full disk has an effect.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -11,15 +11,17 @@ use serde_json::Value;
 
 use super::api::{Api, Tls};
 
-/// Bytes of a comment.
+/// Size of the comment in bytes.
 const COMMENT: usize = 300_000;
-/// So many at most: fewer than are kept, so that none of them is forgotten before the end of a run.
+/// Maximum number of configurations. It is below the number that the cluster retains, so that none
+/// is pruned during a run.
 const MOST: usize = 8;
 
-/// A configuration that was acknowledged: its number and its reason.
+/// The version and the reason of an acknowledged configuration.
 pub(crate) type Configured = (u64, String);
 
-/// Applies configurations until it is told to stop.
+/// Applies configurations until `stop` is set or the maximum is reached. Returns the acknowledged
+/// ones.
 pub(crate) fn run(
     number: usize,
     tls: &Tls,
@@ -48,7 +50,8 @@ fn apply(api: &Api, reason: &str) -> Option<u64> {
     api.configure(version, text, reason).ok()
 }
 
-/// Acknowledged ones that are not in the list of those that are kept, though younger ones are.
+/// Returns a finding for each acknowledged configuration that is missing from the retained list,
+/// unless it is older than all entries there.
 pub(crate) fn missing(acknowledged: &[Configured], shown: &Value) -> Vec<String> {
     let Some(kept) = shown["kept"].as_object() else { return vec![format!("no list: {shown}")] };
     let oldest = kept.keys().filter_map(|number| number.parse::<u64>().ok()).min().unwrap_or(0);

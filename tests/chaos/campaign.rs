@@ -1,4 +1,4 @@
-//! Many runs, one after the other, each in a process of its own; and what they have in sum.
+//! Runs many chaos runs in sequence, each in its own process, and sums up their results.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -12,16 +12,17 @@ use serde_json::Value;
 use super::schedule::Kind;
 use super::{ROUND, Wish};
 
-/// Directories of runs are named so, with the process that made them and the seed.
+/// The prefix of a run's directory. The campaign's process id and the seed follow it.
 const NAME: &str = "biplane-chaos";
-/// A file in those that are kept for somebody to read.
+/// The name of the file that marks a run's directory as retained for inspection.
 const KEPT: &str = "findings";
-/// So many runs begin every kind.
+/// Minimum number of runs in which every kind of fault must be injected.
 const ENOUGH: u64 = 4;
-/// A kind that was begun so often was seen: one time alone may fall together with what hides it.
+/// A kind of fault that was injected this often must have had a visible effect. A single injection
+/// may be masked by another fault.
 const SEEN_ONCE_IN: u64 = 3;
 
-/// Whether this machine lets us.
+/// Checks that this machine has the required isolation and tools.
 pub(crate) fn can_run() -> Result<(), String> {
     Isolation::MOUNTS.can_run(&[
         ("nginx", "nginx-light"),
@@ -32,7 +33,7 @@ pub(crate) fn can_run() -> Result<(), String> {
     faketime().map(drop)
 }
 
-/// Sums over runs.
+/// The totals of all runs.
 #[derive(Debug, Default)]
 struct Sums {
     kinds: BTreeMap<String, (u64, u64)>,
@@ -44,7 +45,7 @@ struct Sums {
     failed: Vec<u64>,
 }
 
-/// Runs all; whether nothing was found.
+/// Runs the campaign, and returns whether it passed.
 pub(crate) fn run(wish: &Wish) -> bool {
     sweep();
     let began = Instant::now();
@@ -68,7 +69,7 @@ pub(crate) fn run(wish: &Wish) -> bool {
             continue;
         }
         if findings.is_empty() {
-            // What is left there is told by the next sweep.
+            // The next sweep removes anything that is left.
             let _ = std::fs::remove_dir_all(&dir);
             continue;
         }
@@ -82,13 +83,13 @@ pub(crate) fn run(wish: &Wish) -> bool {
     sums.tell(wish, began.elapsed().as_secs())
 }
 
-/// One run, in a process with mounts of its own.
+/// Executes one run in a process with its own mounts.
 fn one(wish: &Wish, seed: u64, dir: &Path) -> Result<Value, String> {
     let words = [ROUND, &seed.to_string(), &wish.seconds.to_string()];
     result_of(Isolation::MOUNTS.command(&words, dir)?.arg(&wish.biplane))
 }
 
-/// Removes what runs left whose campaign is dead.
+/// Removes the run directories of campaigns that are not running any more.
 fn sweep() {
     let Ok(entries) = std::fs::read_dir(std::env::temp_dir()) else { return };
     for entry in entries.flatten() {
@@ -96,7 +97,7 @@ fn sweep() {
         let Some(rest) = name.strip_prefix(&format!("{NAME}-")) else { continue };
         let pid = rest.split('-').next().and_then(|pid| pid.parse().ok()).and_then(Pid::from_raw);
         let dead = pid.is_some_and(|pid| test_kill_process(pid).is_err());
-        // What was kept for somebody to read stays.
+        // Leave directories that were retained for inspection.
         if dead && !entry.path().join(KEPT).exists() {
             let _ = std::fs::remove_dir_all(entry.path());
         }
@@ -104,7 +105,7 @@ fn sweep() {
 }
 
 impl Sums {
-    /// Adds a run, prints its line, and gives its findings.
+    /// Adds a run to the totals, prints its line, and returns its findings.
     fn add(&mut self, seed: u64, result: &Value) -> Vec<String> {
         let mut kinds = Vec::new();
         for (kind, counts) in result["kinds"].as_object().into_iter().flatten() {
@@ -165,7 +166,7 @@ impl Sums {
         } else {
             println!("{} journals replayed", self.replayed);
         }
-        // One run alone is for looking at it.
+        // A few runs serve for debugging, and need not cover every kind of fault.
         let enough = wish.rounds < ENOUGH || never.is_empty();
         if !enough {
             println!("never begun, or begun and never seen: {}", never.join(", "));

@@ -1,4 +1,4 @@
-//! Actions are carried out on the world.
+//! Applies the actions of a scenario to the world.
 
 use super::World;
 use super::certificates::{act_on_certificates, shake_hands};
@@ -13,11 +13,11 @@ use crate::sim::paths::PathState;
 use crate::sim::queue::{MS, Micros};
 use crate::sim::trace::Note;
 
-/// A process that was asked to stop ends after so long.
+/// Time from a clean stop request until the process exits.
 const STOPS_WITHIN: Micros = 300 * MS;
 
 impl World {
-    /// Does it now.
+    /// Applies an action immediately.
     pub fn act(&mut self, action: Action) {
         self.env.note(Note::Fault(format!("{action:?}")));
         draw_action(&mut self.env, &self.processes, &self.planes, &action);
@@ -159,7 +159,7 @@ impl World {
         }
     }
 
-    /// A process is asked to stop: a leader hands over, and all end a little later.
+    /// Stops a process cleanly: a leader hands over, and the process exits shortly after.
     fn retire(&mut self, node: usize, down: Micros) {
         if self.processes.nodes[node].lives() && self.processes.nodes[node].pause.is_none() {
             self.env.see(Class::CleanStop);
@@ -168,7 +168,8 @@ impl World {
         }
     }
 
-    /// Faults end where they are not part of the world's state.
+    /// Ends the transient faults of the network, paths, disks, hooks and agents. Cut links and
+    /// failed planes remain.
     fn calm(&mut self) {
         self.env.network.weather = Weather::FAIR;
         self.env.network.spare_kinds();

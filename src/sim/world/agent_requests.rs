@@ -16,7 +16,7 @@ use crate::sim::counts::Class;
 use crate::sim::holders::{gateway_of, host_name};
 use crate::sim::queue::{MS, Micros};
 
-/// What an agent said in a request, as far as its answer needs it.
+/// An agent's outstanding request, with the details needed to deliver its response.
 #[derive(Debug)]
 pub(super) struct Said {
     which: usize,
@@ -27,12 +27,12 @@ pub(super) struct Said {
 }
 
 impl Holders {
-    /// From outside of nodes it reaches them so.
+    /// Returns the kind of outside link over which this holder reaches nodes.
     fn way(which: usize) -> Outsider {
         if gateway_of(which).is_some() { Outsider::Gateway } else { Outsider::Agents }
     }
 
-    /// A request to a node: to the one that it follows, or now and then to another.
+    /// Sends an agent's request to the node that it follows, or occasionally to a random one.
     pub(super) fn say_to_node(&mut self, env: &mut Env, which: usize, what: AgentOutput) {
         let node = if env.streams.workload.chance(200) {
             env.streams.workload.place(env.cluster.members.len())
@@ -93,12 +93,13 @@ impl Holders {
         }
     }
 
-    /// Who has sent a request that is not answered yet, and by which way.
+    /// Returns the sender of an outstanding request, and the kind of link that it used.
     pub(super) fn asker(&self, id: RequestId) -> Option<(usize, Outsider)> {
         self.said.get(&id).map(|said| (said.which, Self::way(said.which)))
     }
 
-    /// The word of a controller with this log index reaches a process, which ignores it if it knows of a later restore.
+    /// Notes that a controller's message with this log index has reached a holder's process.
+    /// Returns false if the holder knows of a later restore, and so ignores the message.
     pub(super) fn believes(&mut self, env: &Env, which: usize, life: u32, index: u64) -> bool {
         let host = &mut self.hosts[which];
         if host.life == life && !host.sleeps(env.now) {
@@ -107,7 +108,8 @@ impl Holders {
         !is_before_restore(index, host.newest)
     }
 
-    /// A request of an agent arrives at a node. Returns the node's input, unless the request is lost.
+    /// Handles an agent's request as it arrives at a node. Returns the node's input, unless the
+    /// request is lost.
     pub(super) fn agent_asks(
         &mut self,
         env: &Env,
@@ -126,7 +128,8 @@ impl Holders {
         Some(Input::Request(request))
     }
 
-    /// A controller with this log index answers an agent. Whether it was an agent that had asked.
+    /// Sends an agent the response of a controller that is at log index `index`. Returns false if
+    /// the request was not an agent's.
     pub(super) fn answer_agent(
         &mut self,
         env: &mut Env,
@@ -137,7 +140,7 @@ impl Holders {
         let Some(Said { which, life, node, sent, what }) = self.said.remove(&id) else {
             return false;
         };
-        // What an old controller grants is a lease only for an agent that may believe it.
+        // A grant from a controller that predates a restore counts only if the agent can accept it.
         let host = &self.hosts[which];
         let is_void = is_before_restore(index, env.book.last())
             && (host.life != life || is_before_restore(index, host.newest));
@@ -190,7 +193,7 @@ impl Holders {
         true
     }
 
-    /// Every so often, and when a node shows something new: its table sets out for the agents that follow it.
+    /// Sends a node's newly published lease table to the agents that follow it.
     pub(super) fn show_leases(
         &mut self,
         env: &mut Env,
@@ -220,7 +223,7 @@ impl Holders {
         self.send_table(env, which, view, passage.late);
     }
 
-    /// A controller's table sets out for an agent, and is so much later than on a smooth way.
+    /// Sends a controller's lease table to an agent, with the extra delay `late`.
     pub(super) fn send_table(&mut self, env: &mut Env, which: usize, view: &View, late: Micros) {
         let input = Box::new(AgentInput::Followed(ledger::lease_entries(&view.ledger)));
         if self.hosts[which].cut_until > env.now {
@@ -233,7 +236,8 @@ impl Holders {
         env.queue.put(at, Event::Holder(HolderEvent::AgentTold { which, life, index, input }));
     }
 
-    /// It takes what it missed, and goes to another node if this one is silent or out of touch.
+    /// Runs an agent's periodic poll. It fetches the lease table, or moves to the next node if its
+    /// own is unreachable or has no quorum.
     pub(super) fn agent_looks(&mut self, env: &mut Env, processes: &Processes, which: usize) {
         env.queue.put(env.now + LOOKS, Event::Holder(HolderEvent::AgentLooks { which }));
         if !self.hosts[which].is_awake() {

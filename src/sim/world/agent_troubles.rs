@@ -1,4 +1,4 @@
-//! What befalls agents of exclusive groups, gateways that hold their leases, and their hosts.
+//! Injects faults into the agents of exclusive groups, gateways that hold leases, and their hosts.
 
 use super::agents::Holders;
 use super::env::Env;
@@ -12,7 +12,7 @@ use crate::sim::holders::{gateway_at, gateway_of, one_process};
 use crate::sim::queue::{Micros, SECOND};
 
 impl Holders {
-    /// The process dies; what it started runs on.
+    /// Kills a holder's process. A service that it started keeps running.
     fn kill_agent(&mut self, env: &mut Env, gateways: &mut Gateways, which: usize) {
         let host = &mut self.hosts[which];
         if !host.lives() {
@@ -23,7 +23,7 @@ impl Holders {
         host.pause = None;
         host.life += 1;
         if let Some(gateway) = gateway_of(which) {
-            // No disk knows what it held, and its connections end with it.
+            // A gateway stores no lease state on disk, and its connections end with it.
             host.kept.clear();
             host.hooks.clear();
             gateways.all[gateway].up = false;
@@ -32,7 +32,7 @@ impl Holders {
         env.see(Class::AgentCrash);
     }
 
-    /// The process of a gateway ends, or is started, with all that it holds by.
+    /// Starts or kills the lease holders inside a gateway's process.
     pub(super) fn gateway_holds(
         &mut self,
         env: &mut Env,
@@ -51,7 +51,7 @@ impl Holders {
         }
     }
 
-    /// Something happens to a process that holds leases, or to its host.
+    /// Injects a fault into a process that holds leases, or into its host.
     pub(super) fn trouble_agent(
         &mut self,
         env: &mut Env,
@@ -67,7 +67,7 @@ impl Holders {
         for which in process.clone() {
             self.befall(env, gateways, which, trouble, span);
         }
-        // They read one clock, whatever becomes of it.
+        // The holders of one process share one clock, so keep their copies equal.
         let clock = self.hosts[process.start].clock.clone();
         self.hosts[process].iter_mut().for_each(|host| host.clock = clock.clone());
     }
@@ -119,7 +119,7 @@ impl Holders {
         env.queue.put(now + span, Event::Holder(HolderEvent::AgentBack { which, life }));
     }
 
-    /// Between two outputs it may die.
+    /// Counts down a pending crash (`doom`) after an output, and kills the process when it is due.
     pub(super) fn meet_doom(&mut self, env: &mut Env, gateways: &mut Gateways, which: usize) {
         match &mut self.hosts[which].doom {
             None => {}
@@ -136,7 +136,7 @@ impl Holders {
         }
     }
 
-    /// What befalls its hooks and what it says and hears, and ends by itself.
+    /// Injects a fault of the agent's hooks or messages that expires by itself.
     fn trouble_talk(&mut self, env: &mut Env, which: usize, trouble: AgentTrouble, span: Micros) {
         let (now, host) = (env.now, &mut self.hosts[which]);
         match trouble {
@@ -157,7 +157,8 @@ impl Holders {
         }
     }
 
-    /// Its clock is slow for a while; or its wall clock is set back, at which an agent does not look.
+    /// Slows the host's clock for a while, or sets its wall clock back, which a correct agent does
+    /// not read.
     fn trouble_clock(
         &mut self,
         env: &mut Env,
@@ -169,7 +170,8 @@ impl Holders {
         let host = &mut self.hosts[which];
         match trouble {
             AgentTrouble::SlowClock => host.slow_until = until,
-            // What goes by it, and never back, stands still until it has caught up.
+            // Under this mutant, the lease clock follows the wall clock. It never goes back, so it
+            // stops until the wall clock has caught up.
             _ if mutants::active(Mutant::M22LeaseOnWallClock) => host.stands_until = until,
             _ => return,
         }
@@ -177,7 +179,7 @@ impl Holders {
         env.queue.put(until, Event::Holder(HolderEvent::AgentClock { which }));
     }
 
-    /// The host sleeps, with all that runs there.
+    /// Suspends the host and everything on it.
     fn send_to_sleep(&mut self, env: &mut Env, which: usize, until: Micros) {
         let host = &mut self.hosts[which];
         host.asleep = host.asleep.max(Some(until));
@@ -194,20 +196,20 @@ impl Holders {
         env.queue.put(until, Event::Holder(HolderEvent::AgentBack { which, life }));
     }
 
-    /// Its clock runs as it should from now on.
+    /// Applies the clock rate that is due on the host from this instant.
     pub(super) fn agent_clock(&mut self, env: &mut Env, gateways: &mut Gateways, which: usize) {
         self.hosts[which].set_clock(env.now);
         self.look_at_clock(env, gateways, which);
     }
 
-    /// What it waits for comes at another time.
+    /// Gives the agent a turn so that it reschedules its timer after a change of the clock.
     fn look_at_clock(&mut self, env: &mut Env, gateways: &mut Gateways, which: usize) {
         if self.hosts[which].is_awake() {
             self.turn_agent(env, gateways, which, AgentInput::TimePassed);
         }
     }
 
-    /// It is started again, or goes on.
+    /// Restarts or resumes an agent when its fault ends.
     pub(super) fn agent_back(
         &mut self,
         env: &mut Env,
@@ -234,7 +236,7 @@ impl Holders {
         self.turn_agent(env, gateways, which, AgentInput::TimePassed);
     }
 
-    /// Faults have ended: every agent runs.
+    /// Ends all faults of agents and fencing devices, so that every agent runs.
     pub(super) fn mend_agents(&mut self, env: &mut Env, gateways: &mut Gateways) {
         for which in 0..self.hosts.len() {
             self.hosts[which].mend();

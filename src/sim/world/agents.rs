@@ -1,4 +1,5 @@
-//! Holders of exclusive groups, agents on the planes' hosts and gateways: their processes and hooks.
+//! Simulates the holders of exclusive groups, which are agents and gateways, with their processes
+//! and hooks.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -21,25 +22,25 @@ use crate::sim::queue::{MS, Micros};
 use crate::sim::store::Written;
 use crate::sim::trace;
 
-/// How often an agent looks whether the node that it follows still shows it anything.
+/// Interval at which an agent polls the node that it follows.
 pub(super) const LOOKS: Micros = 300 * MS;
-/// Between two looks of an agent at what it started.
+/// Interval between an agent's health checks of its service.
 const CHECKED: std::time::Duration = std::time::Duration::from_secs(3);
-/// What runs is not well for so long, in every fourth such span.
+/// Length of a period in which a service is unhealthy. Every fourth period is one.
 const SICK: Micros = 7_000 * MS;
-/// What an agent waits for its first fence.
+/// Timeout for an agent's first fence hook.
 const PATIENCE: std::time::Duration = std::time::Duration::from_secs(2);
 
-/// The lease holders, their hosts and what their applications write.
+/// The lease holders, their hosts and the writes of their applications.
 #[derive(Debug, Default)]
 pub(super) struct Holders {
-    /// Empty unless a group is exclusive.
+    /// The holders' hosts. Empty unless a group is exclusive.
     pub(super) hosts: Vec<Host>,
     pub(super) device_troubles: DeviceTroubles,
     /// Requests that no node has answered yet.
     pub(super) said: SortedMap<RequestId, Said>,
     pub(super) written: Written,
-    /// Who may act for a group, as their applications heard last.
+    /// The (holder, group) pairs that had a valid lease when their application last checked.
     pub(super) held: SortedSet<(usize, GroupName)>,
 }
 
@@ -74,7 +75,8 @@ impl Holders {
         }
     }
 
-    /// Hosts of a cluster, if a group is exclusive: of agents on each plane, and of gateways that hold for both.
+    /// Creates the hosts if a group is exclusive: agents on each plane, and gateways that hold the
+    /// leases of both planes.
     pub(super) fn make_hosts(&mut self, env: &mut Env, gateways: &mut Gateways) {
         if exclusive(env).is_empty() {
             return;
@@ -98,11 +100,12 @@ impl Holders {
         env.cluster.planes[self.hosts[which].plane].name.clone()
     }
 
-    /// The process of an agent, as the log may know it.
+    /// Returns the identity under which this process appears in the log.
     pub(super) fn holder(&self, env: &Env, which: usize) -> Holder {
         let process = one_process(which).start;
         let run = Run(u128::from(self.hosts[which].life) << 8 | process as u128);
-        // The file of the first agent was copied to the third one's host, which stands on the same plane.
+        // With `twins`, the third agent has a copy of the first one's file. Both are on the same
+        // plane.
         let named = if env.params.shape.twins && which == 2 { 0 } else { which };
         Holder { name: holder_name(named), run }
     }
@@ -122,7 +125,7 @@ impl Holders {
         let fenced =
             groups.into_iter().map(|group| (group.clone(), host.kept.get(&group).copied()));
         let agent = Agent::new(&holder, &plane, fenced.collect(), PATIENCE, host.clock.read(now));
-        // What is not well acts on: that it is stopped is a matter of the agent alone.
+        // An unhealthy service keeps running here, because stopping it involves only the agent.
         let rule = CheckRule { every: CHECKED, stops: false };
         let agents = agent.groups().filter(|_| gateway_of(which).is_none());
         let checks = agents.map(|group| (group.clone(), rule)).collect();
@@ -135,7 +138,7 @@ impl Holders {
         self.poll_agent(env, gateways, which);
     }
 
-    /// Something reaches a process of an agent, if it is that one still.
+    /// Delivers an input to an agent, unless its process has restarted since `life`.
     pub(super) fn tell_agent(
         &mut self,
         env: &mut Env,
@@ -236,8 +239,8 @@ impl Holders {
                     _ => takes,
                 };
                 let takes = takes.max(host.hang_until.saturating_sub(env.now));
-                // What is started runs from some time in its hook on: from its beginning, to be sure.
-                // What a gateway lets through ends with it.
+                // Assume the worst case: the service runs from the start of its activation hook. A
+                // gateway starts no service, since its connections end with it.
                 let acts = epoch.filter(|_| gateway_of(which).is_none());
                 if let (HookKind::Activate, Some(epoch)) = (hook, acts) {
                     host.runs.insert(group.clone(), epoch);
@@ -309,7 +312,7 @@ impl Holders {
         );
     }
 
-    /// A hook ends. A fence that was not killed has stopped what ran; one that was has not.
+    /// Finishes a hook. A hook that stops the service has done so, unless it was killed.
     fn hook_ends(&mut self, env: &mut Env, gateways: &mut Gateways, end: HookEnd) {
         let HookEnd { which, life, group, number, killed } = end;
         let host = &mut self.hosts[which];
@@ -343,7 +346,7 @@ impl Holders {
         }
         let well = !killed;
         if well && matches!(hook, HookKind::Deactivate | HookKind::Fence) {
-            // It writes to the last.
+            // The service writes until the last instant.
             self.app_writes_for(env, which, &group);
             self.hosts[which].runs.remove(&group);
         }
@@ -354,13 +357,14 @@ impl Holders {
         self.tell_agent(env, gateways, which, life, AgentInput::HookEnded { group, hook, well });
     }
 
-    /// Whether each of them follows one of these nodes.
+    /// Returns whether every holder follows one of these nodes.
     pub(super) fn agents_follow(&self, nodes: &[usize]) -> bool {
         self.hosts.iter().all(|host| nodes.contains(&host.follows))
     }
 }
 
-/// The groups that agents hold: those that are exclusive, and one that a configuration may bring.
+/// Returns the groups that agents hold: the exclusive ones, and `extra`, which a later
+/// configuration may add.
 pub(super) fn exclusive(env: &Env) -> Vec<GroupName> {
     let groups = env.cluster.groups.iter();
     let groups = groups.filter(|(_, group)| group.exclusive.is_some());
@@ -372,7 +376,7 @@ pub(super) fn exclusive(env: &Env) -> Vec<GroupName> {
     groups
 }
 
-/// What runs on a host is not well for a while, and then is again.
+/// Returns whether the service on a host is in one of its recurring unhealthy periods.
 const fn is_sick(env: &Env, which: usize) -> bool {
     (env.now / SICK + which as u64).is_multiple_of(4)
 }

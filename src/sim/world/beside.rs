@@ -1,4 +1,5 @@
-//! Observers beside the members: processes with clocks of their own, and on disk a number that each start raises.
+//! Simulates standalone observers, which run beside the members. Each has its own clock, and an
+//! incarnation number on disk that every start raises.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -20,11 +21,11 @@ use crate::sim::queue::{Micros, SECOND};
 use crate::sim::rng::Rng;
 use crate::sim::trace::{self, Note};
 
-/// One of them.
+/// A standalone observer.
 #[derive(Debug)]
 pub(super) struct Beside {
     pub(super) id: MemberId,
-    /// Boxed: it is taken out and put back each turn.
+    /// Boxed, because each turn moves it out and back.
     machine: Option<Box<Observer>>,
     pub(super) life: u32,
     pub(super) clock: Clock,
@@ -90,7 +91,7 @@ impl Processes {
         }
     }
 
-    /// Kills an observer's process and has it started again later.
+    /// Kills an observer's process, and schedules its restart.
     pub(super) fn crash_beside_for(&mut self, env: &mut Env, nth: usize, down: Micros) {
         if self.beside[nth].lives() {
             self.crash_beside(env, nth);
@@ -99,7 +100,7 @@ impl Processes {
         }
     }
 
-    /// The queued event came: wake the process, or wait on.
+    /// Handles a wake-up event: runs the observer if its timer is due, or queues a later event.
     pub(super) fn woken_beside(
         &mut self,
         env: &mut Env,
@@ -128,7 +129,7 @@ impl Processes {
         }
     }
 
-    /// The shell tells the wall clock every second.
+    /// Passes the wall clock to the observer once a second, as the runtime does.
     pub(super) fn tell_wall_beside(
         &mut self,
         env: &mut Env,
@@ -142,7 +143,7 @@ impl Processes {
         env.queue.put(env.now + SECOND, Event::WallClock { node, life });
     }
 
-    /// A frame arrives at an observer.
+    /// Delivers a frame to an observer.
     pub(super) fn told_beside(
         &mut self,
         env: &mut Env,
@@ -155,7 +156,7 @@ impl Processes {
         self.turn_beside(env, planes, idle, nth, ObserverInput::Told { from, frame });
     }
 
-    /// One turn of an observer, its outputs carried out in order.
+    /// Runs one turn of an observer, and carries out its outputs in order.
     pub(super) fn turn_beside(
         &mut self,
         env: &mut Env,
@@ -203,7 +204,7 @@ impl Processes {
                 env.trace.digest.bytes(&frame);
                 send_frame(env, self, idle, place, to, frame);
             }
-            // Frames find a member by its id.
+            // The simulator routes frames by member id, so it needs no addresses.
             ObserverOutput::Members(_) => {}
             ObserverOutput::Probe(order) => begin_probe(env, self, planes, place, order),
             ObserverOutput::Event(event) => {
@@ -212,7 +213,8 @@ impl Processes {
                     env.note(Note::Observer(nth, what));
                 }
             }
-            // Its number on disk never goes back, and nobody else has its name.
+            // This must not happen: its incarnation never decreases, and no other observer has its
+            // name.
             ObserverOutput::Leave(why) => {
                 env.report("observer_left", format!("observer {}: {why}", nth + 1));
             }

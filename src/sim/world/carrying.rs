@@ -1,4 +1,4 @@
-//! What a node wants is done to the world.
+//! Carries out a controller's outputs in the simulated world.
 
 use std::sync::Arc;
 
@@ -95,7 +95,7 @@ impl World {
         }
     }
 
-    /// A write completed, or failed.
+    /// Handles a disk write that has completed or failed.
     pub(super) fn stored(&mut self, place: usize) {
         match self.processes.nodes[place].disk.complete() {
             Ok(None) => {}
@@ -115,7 +115,7 @@ impl World {
         }
     }
 
-    /// A frame arrives, if its link is open and somebody is there.
+    /// Delivers a frame if its link is open and the receiver is running.
     pub(super) fn deliver(
         &mut self,
         from: usize,
@@ -146,12 +146,12 @@ impl World {
             && self.processes.nth_beside(from).is_none()
             && !self.env.network.is_cut(to, from)
         {
-            // The connection is refused, and the sender's shell knows.
+            // The connection is refused, which the sender's runtime reports.
             self.processes.local(&mut self.env, from, MS / 2, Input::PeerUnreachable(receiver));
         }
     }
 
-    /// Asks a DNS server over the network, or knocks at the front door.
+    /// Performs an external effect, such as a DNS query, a hook or a check of the public endpoint.
     fn perform(&mut self, place: usize, order: EffectOrder) {
         let Self { env, processes, .. } = self;
         let EffectOrder { id, effect, timeout } = order;
@@ -188,7 +188,7 @@ impl World {
                 };
                 processes.local(env, place, after, Input::Receipt(Receipt { id, outcome }));
             }
-            // No cluster of a run has such checks.
+            // No simulated cluster configures such checks.
             Effect::Check(_) => {
                 let outcome = Ok(ReceiptOutcome::Passed);
                 processes.local(env, place, MS, Input::Receipt(Receipt { id, outcome }));
@@ -296,7 +296,8 @@ fn send(
     }
 }
 
-/// Puts a frame on its way. To which place, and when it arrives, if it is not lost.
+/// Sends a frame. Returns the receiver's index, and the delay unless the frame is lost. Returns
+/// `None` for an unknown receiver.
 pub(super) fn send_frame(
     env: &mut Env,
     processes: &Processes,
@@ -344,7 +345,7 @@ pub(super) fn send_frame(
     Some((to, fate.first))
 }
 
-/// What a knock at the front door meets, and when.
+/// Returns the duration and the result of a check of the public endpoint (front door).
 fn knock(
     env: &mut Env,
     gateways: &Gateways,

@@ -1,5 +1,6 @@
-//! What controllers report about certificates: their own files, what their peers present, and the last request of each
-//! gateway and agent. `rotate-ca` knows no more than this.
+//! Builds what controllers report about certificates: their own files, those that their peers
+//! present, and those in the last request of each gateway and agent. This is all that `rotate-ca`
+//! knows.
 
 use super::World;
 use super::certificates::place_of;
@@ -12,7 +13,7 @@ use crate::sim::certificates::Files;
 use crate::sim::holders::AGENTS;
 use crate::sim::queue::{MS, Micros};
 
-/// A request that a controller remembers until it restarts.
+/// The last request of a gateway or agent, which a controller remembers until it restarts.
 #[derive(Clone, Debug)]
 pub(super) struct Visit {
     life: u32,
@@ -28,7 +29,7 @@ pub(super) fn fingerprints(bundle: &SortedSet<u32>) -> Vec<Fingerprint> {
     bundle.iter().copied().map(fingerprint).collect()
 }
 
-/// Each controller notes the gateways and agents that follow it.
+/// Records at each controller the gateways and agents that follow it.
 pub(super) fn note_visits(world: &mut World) {
     let (at, gateways) = (world.env.now, world.certificates.gateways);
     let carriers = world.gateways.all.iter().filter(|gateway| gateway.up);
@@ -45,7 +46,7 @@ pub(super) fn note_visits(world: &mut World) {
     }
 }
 
-/// Asks each controller, as a client with these files. Nothing if none answers.
+/// Queries each controller as a client with these files. Returns `None` if none responds.
 pub(super) fn take(world: &World, client: &Files) -> Option<Census> {
     let (certificates, now) = (&world.certificates, world.env.now);
     let answers = |node: &usize| {
@@ -62,7 +63,7 @@ pub(super) fn take(world: &World, client: &Files) -> Option<Census> {
     census
 }
 
-/// What the controller at `node` says about a party.
+/// Returns the report of the controller at `node` about a party.
 fn report(world: &World, node: usize, party: usize) -> Party {
     let (certificates, processes) = (&world.certificates, &world.processes);
     let kind = match party.checked_sub(certificates.gateways) {

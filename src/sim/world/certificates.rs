@@ -1,6 +1,8 @@
-//! The certificate files of all parties, and the person who renews them and replaces their authority.
+//! Simulates the certificate files of all parties, and the operator who renews them and rotates
+//! their CA.
 //!
-//! A link is cut while one end does not accept the certificate of the other. Real connections outlast an expiry; these do not.
+//! A link is cut while one end does not accept the other's certificate. Unlike real connections,
+//! simulated ones do not outlast an expiry.
 
 use super::World;
 use super::census::{self, Visit};
@@ -15,31 +17,33 @@ use crate::sim::certificates::{Certificate, CertificateAction, Files, Hosts, Par
 use crate::sim::counts::Class;
 use crate::sim::queue::{MS, Micros};
 
-/// Between two looks at files and links.
+/// Interval at which files and links are checked.
 const LOOK: Micros = 250 * MS;
-/// A process reads its files at every fourth look.
+/// A process reloads its files at one in this many checks.
 const RELOAD: u64 = 4;
-/// The number of the cut that stands for failed handshakes.
+/// The id of the cut that represents failed handshakes.
 const HANDSHAKES: u64 = u64::MAX;
-/// The certificates that a cluster begins with.
+/// The certificate that all members start with.
 const FIRST: Certificate = Certificate { signer: 1, until: Micros::MAX };
 
-/// The files of a run. It is empty until a person touches one.
+/// The certificate files of a run. Empty until the first action on certificates.
 #[derive(Debug, Default)]
 pub(super) struct Certificates {
-    /// Controllers, observers, then the gateways, and the agents if there are any.
+    /// The controllers, the observers, one party for all gateways, and one for all agents if there
+    /// are any.
     pub(super) parties: Vec<Party>,
-    /// Which of them is that of the gateways.
+    /// The index of the gateways' party.
     pub(super) gateways: usize,
-    /// The process of each controller and observer that has loaded its files.
+    /// For each controller and observer, the process (`life`) that has loaded its files.
     lives: SortedMap<usize, u32>,
-    /// What each controller last heard from the gateways and the agents: by place and party.
+    /// The last request of the gateways and of the agents at each controller, by node and party.
     pub(super) visits: SortedMap<(usize, usize), Visit>,
-    /// The authority's directory, with the certificates that were made last. The person's client uses it too.
+    /// The CA's directory, with the most recently issued certificate. The operator's client uses it
+    /// too.
     pub(super) authority: Option<Files>,
-    /// How many steps of `rotate-ca` are done.
+    /// The number of completed steps of `rotate-ca`.
     steps: usize,
-    /// Whether a handshake failed at the last look.
+    /// Whether a handshake failed at the last check.
     failing: bool,
 }
 
@@ -55,14 +59,15 @@ impl Certificates {
     }
 }
 
-/// The party whose files the process at a place has. The spare machine has those of the controller that it was.
+/// Returns the party whose files the process at `place` uses. The spare machine has those of the
+/// controller whose disk it holds.
 pub(super) fn party_at(world: &World, place: usize) -> usize {
     let processes = &world.processes;
     let observer = processes.nth_beside(place).map(|nth| processes.seats + nth);
     observer.unwrap_or_else(|| processes.nodes[place].seat)
 }
 
-/// The place of a controller or an observer.
+/// Returns the process index of a controller's or an observer's party.
 pub(super) const fn place_of(world: &World, party: usize) -> usize {
     let processes = &world.processes;
     if party < processes.seats { party } else { party - processes.seats + processes.nodes.len() }
@@ -116,7 +121,8 @@ pub(super) fn act_on_certificates(world: &mut World, action: CertificateAction) 
     world.env.ask_oracles(|oracle, _| oracle.trusts(parties));
 }
 
-/// Takes the next step, if the product's gate finds no straggler in what the controllers report.
+/// Runs the next step of `rotate-ca`, unless the production check finds a lagging party in the
+/// controllers' reports.
 fn rotate(world: &mut World, authority: &mut Files) -> Result<(), &'static str> {
     let step = Step::ALL[world.certificates.steps % Step::ALL.len()];
     let newest = *authority.bundle.last().expect("a bundle is never empty");
@@ -142,7 +148,8 @@ fn rotate(world: &mut World, authority: &mut Files) -> Result<(), &'static str> 
     Ok(())
 }
 
-/// A new process takes its files as they are. One that runs takes them only if it would accept its own certificate.
+/// Reloads the certificate files. A new process takes them as they are, and a running one only if
+/// it would accept its own certificate.
 pub(super) fn look(world: &mut World) {
     let now = world.env.now;
     world.env.queue.put(now + LOOK, Event::CertificatesLook);
@@ -164,7 +171,8 @@ pub(super) fn look(world: &mut World) {
     census::note_visits(world);
 }
 
-/// Cuts the links whose handshake fails, and opens the others. `heal` mends no certificate, so this follows every action.
+/// Cuts the links whose handshake fails, and opens the others. It runs after every action, because
+/// `heal` must not open a link with a bad certificate.
 pub(super) fn shake_hands(world: &mut World) {
     let Some(authority) = &world.certificates.authority else { return };
     let (now, parties) = (world.env.now, &world.certificates.parties);

@@ -1,4 +1,4 @@
-//! The oracles of a run and their findings.
+//! Runs the oracles, and collects their findings.
 
 use std::sync::Arc;
 
@@ -7,26 +7,27 @@ use crate::kernel::ledger::Cluster;
 use crate::sim::oracle::{self, Finding, Oracle};
 use crate::sim::queue::Micros;
 
-/// What an oracle found, or a panic of the kernel.
+/// A broken guarantee that an oracle found, or a panic of the kernel.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
     /// The oracle's name, or `panic`.
     pub oracle: &'static str,
-    /// What is wrong.
+    /// A description of the violation.
     pub what: String,
-    /// True time.
+    /// The true time at which it was found.
     pub at: Micros,
 }
 
-/// Whole states are compared at every index in one of sixteen runs, and at every sixteenth in the others.
+/// Returns the interval, in log entries, at which whole states are compared: 1 for one seed in 16,
+/// and 16 for the others.
 const fn compared(seed: u64) -> u64 {
     if seed.is_multiple_of(16) { 1 } else { 16 }
 }
 
-/// Asks the oracles and keeps the first finding of each.
+/// Calls the oracles, and stores the first finding of each.
 #[derive(Debug)]
 pub(super) struct Checker {
-    /// `None` once an oracle has found something: it is not asked again.
+    /// An oracle becomes `None` after its first finding, and is not called again.
     oracles: Vec<Option<Box<dyn Oracle>>>,
     /// The indexes of the oracles that check every turn.
     hear_turns: Vec<usize>,
@@ -48,13 +49,13 @@ impl Checker {
         }
     }
 
-    /// Asks no oracle from now on. A panic still ends the run.
+    /// Disables all oracles. A panic still ends the run.
     pub(super) fn dismiss(&mut self) {
         self.oracles.clear();
         self.hear_turns.clear();
     }
 
-    /// Another log begins.
+    /// Resets the oracles for the new log after a restore.
     pub(super) fn begin_again(&mut self, cluster: &Arc<Cluster>, params: &Params) {
         let fresh = oracle::all(cluster, compared(params.seed));
         for (oracle, fresh) in self.oracles.iter_mut().zip(fresh) {
@@ -66,7 +67,7 @@ impl Checker {
         &self.findings
     }
 
-    /// Whether a finding has ended the run.
+    /// Returns whether a finding has ended the run.
     pub(super) const fn is_over(&self) -> bool {
         self.over
     }
@@ -77,7 +78,7 @@ impl Checker {
         self.over = true;
     }
 
-    /// Asks every oracle. Returns the new findings.
+    /// Calls every oracle, and returns the new findings.
     pub(super) fn ask_all(
         &mut self,
         at: Micros,
@@ -90,7 +91,7 @@ impl Checker {
         &self.findings[known..]
     }
 
-    /// Asks the oracles that check every turn. Returns the new findings.
+    /// Calls the oracles that check every turn, and returns the new findings.
     pub(super) fn ask_of_turn(
         &mut self,
         at: Micros,

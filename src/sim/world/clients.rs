@@ -1,4 +1,4 @@
-//! API clients: they send requests, hear responses and retry.
+//! Simulates API clients, which send requests, receive responses and retry.
 
 use super::drawing::{draw_answer, draw_request};
 use super::env::Env;
@@ -14,7 +14,7 @@ use crate::sim::counts::Class;
 use crate::sim::queue::{MS, Micros, SECOND};
 use crate::sim::trace::Note;
 
-/// A client asks another node after this long without an answer.
+/// Timeout after which a client retries at a random node.
 const CLIENT_PATIENCE: Micros = 4 * SECOND;
 
 /// The API clients and their operations.
@@ -26,7 +26,7 @@ pub(super) struct Clients {
 }
 
 impl Clients {
-    /// A reply leaves the node; it may still be lost on its way to the client.
+    /// Sends a node's response, which may still be lost on its way to the client.
     pub(super) fn answer(
         &mut self,
         env: &mut Env,
@@ -46,7 +46,7 @@ impl Clients {
         env.queue.put(env.now + after, heard);
     }
 
-    /// Which op a wish becomes; it is asked at once.
+    /// Records a new operation for a request (`wish`), and sends it at once.
     pub(super) fn wish(&mut self, env: &mut Env, node: usize, wish: Wish) {
         let serial = self.history.len() as u64;
         let asked = env.now;
@@ -62,7 +62,7 @@ impl Clients {
         self.ask(env, self.history.len() - 1, node);
     }
 
-    /// Sends a request on its way.
+    /// Sends one attempt of an operation.
     fn ask(&mut self, env: &mut Env, op: usize, node: usize) {
         let after = 100 + env.streams.workload.small(2 * MS);
         self.history[op].tries += 1;
@@ -71,7 +71,8 @@ impl Clients {
         if let Some(passage) = passage {
             env.queue.put(env.now + after + passage.late, Event::ClientAsks { op, node });
         }
-        // What has no key is done twice when it comes twice: connections carry each request once.
+        // Duplicate only requests with an idempotency key. Others would run twice, and a real
+        // connection carries each request once.
         let again = passage.and_then(|passage| passage.again);
         if let Some(late) = again.filter(|_| self.history[op].has_key()) {
             env.see(Class::DoubledFromOutside);
@@ -81,7 +82,8 @@ impl Clients {
         env.queue.put(env.now + CLIENT_PATIENCE, Event::ClientGivesUp { op, tries });
     }
 
-    /// A request arrives at a node. Returns the node's input, unless the request is lost.
+    /// Handles a request as it arrives at a node. Returns the node's input, unless the request is
+    /// lost.
     pub(super) fn arrives(
         &mut self,
         env: &mut Env,
@@ -113,7 +115,7 @@ impl Clients {
         Some(Input::Request(request))
     }
 
-    /// An answer arrives at the client.
+    /// Records a response that arrives at the client.
     pub(super) fn hears(&mut self, env: &mut Env, op: usize, heard: Heard) {
         let history = &mut self.history[op];
         if history.settled() {
@@ -132,7 +134,7 @@ impl Clients {
         draw_answer(env, &self.history[op]);
     }
 
-    /// The client waited long enough: it asks another node where that is safe.
+    /// Handles a client's timeout: retries at a random node if the request is safe to repeat.
     pub(super) fn gives_up(&mut self, env: &mut Env, op: usize, tries: u32) {
         let history = &self.history[op];
         let waits = matches!(history.heard, None | Some(Heard::Unknown));

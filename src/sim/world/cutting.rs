@@ -1,4 +1,5 @@
-//! Ways are cut, and open again: each cut has a number, and ends by itself, by a word, or with all others.
+//! Cuts and restores links. Each cut has an id, and ends after its duration, by an action that
+//! opens its link, or by `heal`.
 
 use super::drawing::draw_truth;
 use super::env::Env;
@@ -11,7 +12,7 @@ use crate::sim::counts::Class;
 use crate::sim::plane::Planes;
 use crate::sim::queue::Micros;
 
-/// Cuts links and numbers the cuts.
+/// Cuts links, and assigns the ids of cuts.
 #[derive(Debug, Default)]
 pub(super) struct Cutter {
     next_cut: u64,
@@ -44,7 +45,7 @@ impl Cutter {
         note_truth(env, planes);
     }
 
-    /// The number of a new cut.
+    /// Returns the id of a new cut, and schedules its end if it has a duration.
     fn new_cut(&mut self, env: &mut Env, span: Option<Micros>) -> u64 {
         self.next_cut += 1;
         if let Some(span) = span {
@@ -135,7 +136,7 @@ impl Cutter {
     }
 }
 
-/// A cut that ends by itself, no longer than it lasted.
+/// Ends one cut. A link stays cut while another cut covers it.
 pub(super) fn lift(env: &mut Env, planes: &mut Planes, gateways: &Gateways, cut: u64) {
     env.network.lift(cut);
     planes.lift(cut);

@@ -1,5 +1,5 @@
-//! A fencing device of the hosts with agents: it cuts one off when it is asked, and says so; or fails, hangs, is late, stops halfway,
-//! or lies.
+//! Simulates the fencing device of the agents' hosts. It cuts a host off on request and reports
+//! that, unless it is set to fail, hang, respond late, stop halfway or lie.
 
 use super::agents::Holders;
 use super::env::Env;
@@ -13,11 +13,11 @@ use crate::sim::counts::Class;
 use crate::sim::holders::host_name;
 use crate::sim::queue::{MS, Micros, SECOND};
 
-/// What is wrong with it, by host, and until when.
+/// The device's fault for each host, and when it ends.
 pub(super) type DeviceTroubles = SortedMap<usize, (DeviceTrouble, Micros)>;
 
 impl Holders {
-    /// Something is wrong with the device, as far as it sees to this host.
+    /// Injects a fault into the device of one host.
     pub(super) fn trouble_device(
         &mut self,
         env: &Env,
@@ -28,7 +28,7 @@ impl Holders {
         self.device_troubles.insert(which, (trouble, env.now + span));
     }
 
-    /// A node asks the device to cut off a host.
+    /// Handles a node's request to cut off a host.
     pub(super) fn device_asked(
         &self,
         env: &mut Env,
@@ -53,7 +53,8 @@ impl Holders {
             Some((DeviceTrouble::Fails, _)) => (false, acts, Err("power is on".to_owned())),
             Some((DeviceTrouble::Hangs, _)) => (false, timeout, Err("killed".to_owned())),
             Some((DeviceTrouble::Halfway, _)) => (true, timeout, Err("killed".to_owned())),
-            // What it says was so when it was asked, and may be so no more.
+            // The late report was true at the time of the request, but the host may be back by
+            // then.
             Some((DeviceTrouble::Late, until)) => {
                 (true, (until - env.now).max(timeout + MS), done())
             }
@@ -68,7 +69,7 @@ impl Holders {
         processes.local(env, place, after, Input::Receipt(Receipt { id, outcome }));
     }
 
-    /// The host is off, with all that runs there, and comes back after a while.
+    /// Powers the host off with everything on it. It returns after `back`.
     pub(super) fn device_acts(
         &mut self,
         env: &mut Env,

@@ -1,4 +1,5 @@
-//! What the world tells a picture. Nothing of it changes a run; with no picture it costs a look.
+//! Feeds the timeline (picture) of a run. This never affects the run, and costs only one check if
+//! no timeline is recorded.
 
 use super::env::Env;
 use super::gateways::Gateways;
@@ -11,13 +12,13 @@ use crate::sim::picture::{Class, Fate};
 use crate::sim::plane::{Planes, Target};
 use crate::sim::queue::Micros;
 
-/// The beginning: what the network is like.
+/// Records the initial quality of the network.
 pub(super) fn draw_beginning(env: &mut Env) {
     let (weather, probe_loss) = (env.network.weather, env.params.probe_loss);
     env.draw(|picture, at| picture.weather(at, &weather, probe_loss));
 }
 
-/// Before something is done.
+/// Records an action before it is applied.
 pub(super) fn draw_action(env: &mut Env, processes: &Processes, planes: &Planes, action: &Action) {
     if env.picture.is_none() {
         return;
@@ -27,7 +28,7 @@ pub(super) fn draw_action(env: &mut Env, processes: &Processes, planes: &Planes,
     env.draw(|picture, at| picture.done(at, action, &struck, &services));
 }
 
-/// After something was done.
+/// Records the state of all faults after an action.
 pub(super) fn draw_truth(env: &mut Env, planes: &Planes, gateways: &Gateways, calm: bool) {
     let (weather, probe_loss) = (env.network.weather, env.params.probe_loss);
     let Some(picture) = &mut env.picture else { return };

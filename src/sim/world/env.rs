@@ -1,4 +1,4 @@
-//! The environment in which every part of the world runs.
+//! The environment that all parts of the world share.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use crate::sim::rng::{Rng, Stream};
 use crate::sim::trace::{Note, Trace};
 use crate::sim::ways::{Passage, Ways};
 
-/// The streams of randomness that a running world draws from.
+/// The random number streams of a running world.
 #[derive(Debug)]
 pub(super) struct Streams {
     pub(super) network: Rng,
@@ -52,7 +52,7 @@ pub(super) struct Env {
     pub(super) queue: Queue<Event>,
     pub(super) streams: Streams,
     pub(super) network: Network,
-    /// From outside to the API and the DNS server of each node.
+    /// The links from outsiders to each node's API and DNS server.
     pub(super) ways: Ways,
     pub(super) checker: Checker,
     pub(super) book: Book,
@@ -60,7 +60,7 @@ pub(super) struct Env {
     pub(super) counts: Counts,
     pub(super) trace: Trace,
     pub(super) picture: Option<Box<Recorder>>,
-    /// The place from which the disk in the spare machine came. Both stand at one site.
+    /// The index of the member whose old disk is in the spare machine. Both are at the same site.
     pub(super) spare_seat: usize,
     last_number: u64,
 }
@@ -104,17 +104,18 @@ impl Env {
         }
     }
 
-    /// The log that ended with `lost` is gone, and another one begins with `restored`.
+    /// Resets the records after a restore: the log that ended with `lost` is gone, and a new one
+    /// begins with `restored`.
     pub(super) fn begin_again(&mut self, lost: &Ledger, restored: &Ledger) {
         self.book.begin_again(restored);
         self.checker.begin_again(&self.cluster, &self.params);
         self.watch.begin_again(restored);
-        // The number of the restored configuration may have been that of another one.
+        // The restored configuration may reuse the version number of a different one.
         self.in_force.0 = 0;
         self.ask_oracles(|oracle, _| oracle.restored(lost, restored));
     }
 
-    /// A new number for a request or a hook.
+    /// Returns a new id for a request or a hook.
     pub(super) const fn next_number(&mut self) -> u64 {
         self.last_number += 1;
         self.last_number
@@ -126,38 +127,39 @@ impl Env {
         self.checker.abort(Violation { oracle, what, at: self.now });
     }
 
-    /// Asks every oracle.
+    /// Calls every oracle.
     pub(super) fn ask_oracles(&mut self, ask: impl Fn(&mut dyn Oracle, &Book) -> Finding) {
         let found = self.checker.ask_all(self.now, |oracle| ask(oracle, &self.book));
         record_findings(&mut self.trace, self.picture.as_deref_mut(), found);
     }
 
-    /// Asks the oracles that check every turn.
+    /// Calls the oracles that check every turn.
     pub(super) fn ask_of_turn(&mut self, ask: impl Fn(&mut dyn Oracle, &Book) -> Finding) {
         let found = self.checker.ask_of_turn(self.now, |oracle| ask(oracle, &self.book));
         record_findings(&mut self.trace, self.picture.as_deref_mut(), found);
     }
 
-    /// When an outsider that a node turns to has answered; nothing when that is later than the node waits.
+    /// Returns how long a node's call to an outsider takes, or `None` if it is lost or exceeds
+    /// `timeout`.
     pub(super) fn reach(&mut self, place: usize, to: Outsider, timeout: Micros) -> Option<Micros> {
         let shut = self.ways.is_shut(place, to);
         let passage = if shut { None } else { self.passes(place, to) };
         passage.map(|passage| MS + passage.late).filter(|after| *after < timeout)
     }
 
-    /// Tells the picture, if there is one.
+    /// Updates the timeline, if one is recorded.
     pub(super) fn draw(&mut self, draw: impl FnOnce(&mut Recorder, Micros)) {
         if let Some(picture) = &mut self.picture {
             draw(picture, self.now);
         }
     }
 
-    /// Whether two hosts hear each other.
+    /// Returns whether the link between two hosts is open in both directions.
     pub(super) fn hear_each_other(&self, one: usize, other: usize) -> bool {
         !self.network.is_cut(one, other) && !self.network.is_cut(other, one)
     }
 
-    /// Adds an event to the trace and the picture.
+    /// Adds an event to the trace and the timeline.
     pub(super) fn note(&mut self, note: Note) {
         self.draw(|picture, at| picture.note(at, &note));
         self.trace.note(self.now, note);
@@ -168,7 +170,7 @@ impl Env {
         self.counts.see(class);
     }
 
-    /// Something is to pass between a node and outsiders: when it arrives; nothing when it is lost.
+    /// Draws the delay of a message between a node and outsiders, or `None` if it is lost.
     pub(super) fn passes(&mut self, node: usize, from: Outsider) -> Option<Passage> {
         if self.ways.is_rough(node, from) {
             self.see(Class::RoughWay);

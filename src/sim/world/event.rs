@@ -1,4 +1,4 @@
-//! What will happen in a world.
+//! The events in the world's queue.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use crate::sim::client::Heard;
 use crate::sim::plane::Target;
 use crate::sim::queue::Micros;
 
-/// What will happen.
+/// A scheduled event. `life` identifies a process, so that events for an earlier one are dropped.
 #[derive(Debug)]
 pub(super) enum Event {
     Wake {
@@ -22,7 +22,8 @@ pub(super) enum Event {
     Deliver {
         from: usize,
         to: usize,
-        /// Of the sender and the receiver: a machine may have another disk by now.
+        /// The ids of the sender and the receiver. A machine may have another disk by the time of
+        /// arrival.
         ids: (MemberId, MemberId),
         frame: Bytes,
     },
@@ -86,27 +87,27 @@ pub(super) enum Event {
         id: RequestId,
         asked: Box<Asked>,
     },
-    /// DNS servers whose nodes may be behind look at the others.
+    /// DNS servers whose nodes may lag poll the other nodes.
     DesksLook,
-    /// The person who replaces controllers looks at the cluster.
+    /// The operator who replaces controllers checks the cluster.
     MembersLook,
-    /// Processes read their certificate files, and shake hands.
+    /// Processes reload their certificate files, and handshakes are checked again.
     CertificatesLook,
     OldControllersTurn,
     Holder(HolderEvent),
     Act(Action),
-    /// A cut ends by itself.
+    /// The cut with this id ends.
     Lift(u64),
 }
 
 #[derive(Debug)]
 pub(super) struct ProbeUnderWay {
     pub(super) order: ProbeOrder,
-    /// Who is asked.
+    /// The probed endpoint, if it exists in the world.
     pub(super) target: Option<Target>,
-    /// On the node's clock, and in true time.
+    /// The start time, on the node's clock and in true time.
     pub(super) began: (Moment, Micros),
-    /// What is known already; nothing while an answer is on its way.
+    /// The result if it is already certain, or `None` while a response is in flight.
     pub(super) outcome: Option<Result<(), ProbeFault>>,
 }
 
@@ -130,7 +131,7 @@ pub(super) struct DnsQuery {
     pub(super) name: String,
 }
 
-/// What will happen to a lease holder or its host.
+/// A scheduled event of a lease holder or its host.
 #[derive(Debug)]
 pub(super) enum HolderEvent {
     AgentWakes { which: usize },

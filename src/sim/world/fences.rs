@@ -1,4 +1,4 @@
-//! What agents are told of fences, and what they make of it.
+//! Tells the oracles how agents react to fences, and which leases they request and receive.
 
 use super::agents::Holders;
 use super::env::Env;
@@ -6,14 +6,16 @@ use crate::kernel::domain::{Epoch, GroupName, Moment};
 use crate::kernel::lease::{Agent, AgentInput, Answer, Refusal, Renewal};
 use crate::sim::queue::Micros;
 
-/// A right that an agent has, and the epoch of an older fence that it is told of.
+/// A group, the epoch of the agent's lease, and the older epoch of a fence that the agent learns
+/// of.
 pub(super) type Outlasts = (GroupName, Epoch, Epoch);
 
-/// The rights that no word of this input ends: it tells of fences, they are of older epochs, and there is time left.
+/// Returns the leases that must survive this input: it reports a fence of an older epoch, and the
+/// lease has time left.
 pub(super) fn outlasting(agent: &Agent, moment: Moment, input: &AgentInput) -> Vec<Outlasts> {
     let outlasts = |group: &GroupName, fenced: Epoch, stop| {
         let right = agent.right(group, moment)?;
-        // Terms that come with the table may call for more time to stop.
+        // The table may bring new terms that require more time to stop.
         let lasts = right.epoch > fenced && moment + stop < right.until;
         lasts.then(|| (group.clone(), right.epoch, fenced))
     };
@@ -38,7 +40,8 @@ pub(super) fn outlasting(agent: &Agent, moment: Moment, input: &AgentInput) -> V
 }
 
 impl Holders {
-    /// An agent has been told of older fences than what it may do: it goes on.
+    /// Reports to the oracles whether an agent kept its leases after learning of fences of older
+    /// epochs.
     pub(super) fn told_of_fences(
         &self,
         env: &mut Env,
@@ -54,7 +57,7 @@ impl Holders {
         }
     }
 
-    /// An agent asks to go on, or to begin.
+    /// Reports to the oracles an agent's requests to acquire or renew leases.
     pub(super) fn renews(&self, env: &mut Env, which: usize, renewals: &[Renewal]) {
         for Renewal { group, epoch, .. } in renewals {
             let Some(kept) = self.hosts[which].kept.get(group).copied() else { continue };
@@ -63,7 +66,7 @@ impl Holders {
     }
 }
 
-/// A controller answers renewals that were sent at this true time.
+/// Reports to the oracles the grants for renewals that were sent at the true time `sent`.
 pub(super) fn renewed(env: &mut Env, sent: Micros, answers: &[Answer]) {
     for answer in answers {
         if let Answer::Granted(renewal) = answer {

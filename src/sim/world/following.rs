@@ -1,5 +1,6 @@
-//! DNS servers whose nodes may be behind: each follows the other controllers and the gateways that it reaches, and defers to a
-//! server that knows better. The shell of `Following`, in virtual time.
+//! Simulates the nodes' DNS servers, as the runtime of `Following` in virtual time. A server whose
+//! node may lag follows the other controllers and the gateways that it reaches, and defers to a
+//! server with newer data.
 
 use super::env::Env;
 use super::event::{DnsQuery, Event};
@@ -15,19 +16,19 @@ use crate::sim::picture::Fate;
 use crate::sim::queue::{MS, Micros, SECOND};
 use crate::sim::users::epoch;
 
-/// Between two looks of each server at the others, while its node may be behind.
+/// Interval at which a server polls the others while its node may lag.
 const LOOK: Micros = 250 * MS;
-/// Between two rounds of questions.
+/// Interval between rounds of queries for the other servers' zone serials.
 const ASK: Micros = SECOND;
-/// A process that stood still for so long may have missed a switch.
+/// A process that was stalled for this long may have missed a switchover.
 const STOOD_STILL: Micros = 3 * SECOND / 2;
 
-/// One node's DNS server. It ends with the node's process.
+/// One node's DNS server, which ends with the node's process.
 #[derive(Debug)]
 struct Desk {
     following: Following,
     served: Served,
-    /// When its process began.
+    /// When its process started.
     born: Micros,
     looked: Micros,
     asked: Option<Micros>,
@@ -40,27 +41,28 @@ impl Desk {
     }
 }
 
-/// The nodes' DNS servers.
+/// The DNS servers of all nodes.
 #[derive(Debug)]
 pub(super) struct DnsServers {
-    /// By node; `None` while its process is dead.
+    /// The server of each node, or `None` while its process is dead.
     desks: Vec<Option<Desk>>,
-    /// By server and group.
+    /// The missed epochs, by server and group.
     late: SortedMap<(usize, GroupName), Missed>,
-    /// Which servers live and can be asked by resolvers, and since when that has been so.
+    /// The servers that are running and answering, and the time since which that list is unchanged.
     pub(super) asked: (Vec<Option<Asked>>, Micros),
 }
 
-/// A server that resolvers can ask.
+/// A running DNS server, as resolvers see it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Asked {
-    /// When its process began: one that died and came back between two looks is another one.
+    /// When its process started, which reveals a restart between two polls.
     born: Micros,
-    /// Nothing on the way to it is lost or late.
+    /// Whether the resolvers' link to it is open, without loss or delay.
     pub(super) smooth: bool,
 }
 
-/// The epochs that a server does not show yet, each with the time from which it could have known it.
+/// The epochs that a server does not serve yet, each with the time from which it could have known
+/// it.
 #[derive(Debug, Default)]
 struct Missed(SortedMap<Epoch, Micros>);
 
@@ -76,7 +78,7 @@ impl Missed {
 }
 
 impl DnsServers {
-    /// Since when a server could have known a newer epoch of a group than it shows.
+    /// Returns since when a server could have known a newer epoch of a group than it serves.
     pub(super) fn late_since(&self, server: usize, group: &GroupName) -> Option<Micros> {
         self.late.get(&(server, group.clone()))?.since()
     }
@@ -99,12 +101,12 @@ impl DnsServers {
         self.desks[place] = None;
     }
 
-    /// What a node's server answers from, if it runs.
+    /// Returns the data that a node's server answers from, if it is running.
     pub(super) fn served(&self, place: usize) -> Option<&Served> {
         self.desks[place].as_ref().map(|desk| &desk.served)
     }
 
-    /// A node shows something new: its server, too, unless it knows better.
+    /// Passes a node's new view to its server, which serves it unless it has newer data.
     pub(super) fn published(
         &mut self,
         env: &mut Env,
@@ -148,7 +150,7 @@ impl DnsServers {
         epoch(&self.desks[place].as_ref()?.served, group)
     }
 
-    /// Every server looks at the others, if it is in doubt.
+    /// Lets each server whose node may lag poll the others.
     pub(super) fn look(&mut self, env: &mut Env, processes: &Processes, gateways: &Gateways) {
         env.queue.put(env.now + LOOK, Event::DesksLook);
         for place in 0..processes.nodes.len() {
@@ -208,7 +210,7 @@ impl DnsServers {
         self.serve(env, processes, place);
     }
 
-    /// One round: who is reached answers at once.
+    /// Runs one round of queries for zone serials. Reachable servers respond at once.
     fn ask_serials(&mut self, env: &Env, processes: &Processes, place: usize) {
         let Some(desk) = &self.desks[place] else { return };
         let serials: Vec<(String, u32)> = desk
@@ -230,7 +232,7 @@ impl DnsServers {
         }
     }
 
-    /// What each server could have known: as the network is, whatever the kernel thinks.
+    /// Records the epochs that each server could have known, from the true state of the network.
     fn note_reach(&mut self, env: &Env, processes: &Processes, gateways: &Gateways) {
         let groups: Vec<GroupName> = env.in_force.1.groups.keys().cloned().collect();
         for place in 0..processes.nodes.len() {
@@ -257,7 +259,7 @@ impl DnsServers {
         self.note_asked(env, processes);
     }
 
-    /// Who can be asked, and since when that has been so.
+    /// Records which servers resolvers can query, and since when.
     pub(super) fn note_asked(&mut self, env: &Env, processes: &Processes) {
         let asked: Vec<Option<Asked>> = (0..processes.nodes.len())
             .map(|place| {
@@ -274,7 +276,7 @@ impl DnsServers {
         }
     }
 
-    /// A DNS question arrives: it is answered from what the node last published, if it lives.
+    /// Answers a node's DNS query from the data that the target server serves, if it is running.
     pub(super) fn answer(&self, env: &mut Env, processes: &Processes, query: DnsQuery) {
         let DnsQuery { from, life, to, effect: id, name } = query;
         let cut = env.network.is_cut(from, to) || env.network.is_cut(to, from);
@@ -310,7 +312,7 @@ impl DnsServers {
     }
 }
 
-/// The controllers that this one reaches and that are in touch.
+/// Returns the other controllers that this one reaches and that have a quorum.
 fn in_touch(env: &Env, processes: &Processes, place: usize) -> Vec<usize> {
     let shows =
         |other: &usize| processes.nodes[*other].view.as_ref().is_some_and(|view| view.in_quorum);
@@ -320,7 +322,7 @@ fn in_touch(env: &Env, processes: &Processes, place: usize) -> Vec<usize> {
         .collect()
 }
 
-/// The gateways that reach this controller and follow one that is in touch.
+/// Returns the gateways that reach this controller and follow one that has a quorum.
 fn relays(env: &Env, processes: &Processes, gateways: &Gateways, place: usize) -> Vec<usize> {
     let open = |node| !env.ways.is_shut(node, Outsider::Gateway);
     let follows = |which: &usize| {
@@ -337,7 +339,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_server_is_late_since_the_oldest_route_that_it_still_misses() {
+    fn server_is_late_since_its_oldest_missed_epoch() {
         let epoch = |counter| Epoch { generation: 1, counter };
         let mut missed = Missed::default();
         missed.note(10, epoch(2), epoch(1));

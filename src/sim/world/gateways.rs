@@ -1,4 +1,4 @@
-//! Gateways follow the routes that nodes show them, and say what they follow.
+//! Simulates gateways, which follow the routes that nodes publish and report what they follow.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use crate::sim::paths::Via;
 use crate::sim::plane::Planes;
 use crate::sim::queue::{MS, Micros, SECOND};
 
-/// How often a gateway says what it follows.
+/// Interval between a gateway's reports.
 const REPORTS: Micros = SECOND;
 
 /// The gateways of the cluster.
@@ -39,7 +39,7 @@ impl Gateways {
         }
     }
 
-    /// Sends a node's new table to the gateways that follow it.
+    /// Sends a node's new route table to the gateways that follow it.
     pub(super) fn show_tables(&mut self, env: &mut Env, processes: &Processes, place: usize) {
         for which in 0..self.all.len() {
             if self.all[which].follows == place {
@@ -49,7 +49,7 @@ impl Gateways {
         }
     }
 
-    /// A node's table sets out for a gateway that follows it, to arrive after a lag.
+    /// Sends a node's route table to one gateway, to arrive after `lag`.
     fn show_table(
         &mut self,
         env: &mut Env,
@@ -64,18 +64,18 @@ impl Gateways {
         let Some(view) = processes.nodes[from].view.clone() else { return };
         let Some(passage) = env.passes(from, Outsider::Gateway) else { return };
         if let Some(late) = passage.again {
-            // Overtaken by newer ones, perhaps: what is older must do nothing.
+            // The duplicate may arrive after newer tables, and must then have no effect.
             env.see(Class::DoubledFromOutside);
             let view = Arc::clone(&view);
             env.queue.put(env.now + lag + late, Event::GatewayTake { which, from, view });
         }
-        // What one node shows comes in order.
+        // Tables from one node arrive in order.
         let shown = &mut self.all[which].shown;
         *shown = (*shown).max(env.now + lag + passage.late);
         env.queue.put(*shown, Event::GatewayTake { which, from, view });
     }
 
-    /// A table arrives at a gateway. Returns whether it changed a route.
+    /// Applies a route table that arrives at a gateway. Returns whether it changed a route.
     pub(super) fn take(
         &mut self,
         env: &mut Env,
@@ -111,7 +111,7 @@ impl Gateways {
         true
     }
 
-    /// Traffic goes where the gateways send it, and a plane may not be able to carry it.
+    /// Updates each plane's load from the gateways' routes, which may overload it.
     pub(super) fn carry_traffic(&self, env: &mut Env, planes: &mut Planes) {
         let mut load = [0; 2];
         let mut apart = false;
@@ -147,7 +147,8 @@ impl Gateways {
         processes.local(env, node, MS + passage.late, Input::Gateway(report));
     }
 
-    /// Every second: report, take what was missed, go to another node if this one is silent.
+    /// Runs once a second: the gateway moves to the next node if its own is unavailable, fetches
+    /// the route table, and sends a report.
     pub(super) fn tick(
         &mut self,
         env: &mut Env,
@@ -176,7 +177,8 @@ impl Gateways {
         self.tell_gateway(env, processes, which, follows);
     }
 
-    /// A gateway is shown a table; told before it takes it.
+    /// Counts a route table with an older epoch than the gateway has. Must be called before the
+    /// gateway applies the table.
     pub(super) fn count_old_table(&self, env: &mut Env, which: usize, view: &View) {
         let known = self.all[which].epochs();
         let older = |group, epoch| known.get(group).is_some_and(|known| epoch < *known);

@@ -1,4 +1,5 @@
-//! What a campaign must reach now and then, or its oracles were never tried: told by what the world truly saw.
+//! Detects, from the true state of the world, rare situations that a campaign must reach. Without
+//! them, some oracles would never be exercised.
 
 use super::env::Env;
 use super::processes::Processes;
@@ -12,46 +13,46 @@ use crate::sim::counts::{Class, Counts};
 use crate::sim::oracle::Committed;
 use crate::sim::queue::Micros;
 
-/// A request that a process has.
+/// A client request that a node has received.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Taken {
-    /// Which op.
+    /// The index of the operation in the clients' history.
     pub(super) op: usize,
-    /// At which node.
     pub(super) node: usize,
-    /// When.
+    /// When the request arrived.
     pub(super) at: Micros,
-    /// Whether the node led then, and was cut off from every quorum or deposed without knowing it.
+    /// Whether the node acted as leader then, although it had no quorum or had been deposed.
     hopeless: bool,
 }
 
-/// An entry that wants something done, written by a leader that could not have it done.
+/// A log entry with an effect, written by a leader that was in no position to commit it.
 #[derive(Clone, Copy, Debug)]
 struct Tried {
     term: u64,
-    /// It moves a group, and its leader reached no quorum when it wrote.
+    /// The entry moves a group, and its leader reached no quorum when it wrote it.
     alone: bool,
-    /// Another node led a later term already.
+    /// Another node had already led a later term.
     deposed: bool,
 }
 
-/// What is kept for that.
+/// The state needed to detect these situations.
 #[derive(Debug)]
 pub(super) struct Goals {
-    /// Since when each node runs without reaching a quorum.
+    /// Since when each node has been running without reaching a quorum.
     alone_since: Vec<Option<Micros>>,
-    /// By index.
+    /// The entries that are unlikely to commit, by log index.
     tried: SortedMap<u64, Vec<Tried>>,
-    /// Where each operator's switch stands in the log, by its reason, which names the request.
+    /// The log index of each manual switchover, keyed by the reason text that identifies its
+    /// request.
     switches: SortedMap<String, u64>,
-    /// Switches that came again: the index of the first, and of this one.
+    /// The switchover requests that were logged twice, as (first index, repeated index).
     again: SortedSet<(u64, u64)>,
-    /// The newest configuration that anybody showed, and exclusive groups that it does not have, and whose fences stood then.
+    /// The newest published configuration version, and the exclusive groups that were removed while
+    /// their fence was still in force.
     gone: (u64, SortedSet<GroupName>),
 }
 
 impl Goals {
-    /// Of a cluster of so many members.
     pub(super) fn new(members: usize) -> Self {
         Self {
             alone_since: vec![None; members],
@@ -66,12 +67,12 @@ impl Goals {
         self.alone_since[node].is_some()
     }
 
-    /// Whether a node was without a quorum all the time since then.
+    /// Returns whether a node has been without a quorum ever since `since`.
     fn alone_all_the_time(&self, node: usize, since: Micros) -> bool {
         self.alone_since[node].is_some_and(|from| from <= since)
     }
 
-    /// A leader of this term writes; `led` is the highest term that any node led.
+    /// Records a write of the leader of `term`. `led` is the highest term that any node has led.
     fn wrote(&mut self, node: usize, term: u64, led: u64, batch: &PersistBatch) {
         let (alone, deposed) = (self.is_alone(node), led > term);
         if !alone && !deposed {
@@ -87,10 +88,10 @@ impl Goals {
         }
     }
 
-    /// An entry was shown as applied for the first time: what others wrote in its place never will be.
+    /// Counts the entries of other terms that this committed entry has displaced for good.
     pub(super) fn committed(&mut self, entry: &Committed, counts: &mut Counts) {
         for tried in self.tried.remove(&entry.index).unwrap_or_default() {
-            // Of an entry that no log shows any more nobody knows whose it is.
+            // The term of an entry that every log has compacted is unknown.
             if entry.term == 0 || entry.term == tried.term {
                 continue;
             }
@@ -110,7 +111,7 @@ impl Goals {
         }
     }
 
-    /// A node shows what became of switches that came again, and of groups that were taken out.
+    /// Counts the suppressed duplicate switchovers and the re-added groups in a published view.
     pub(super) fn published(&mut self, view: &View, counts: &mut Counts) {
         let (configured, gone) = &mut self.gone;
         if view.ledger.config_version() > *configured {
@@ -133,7 +134,7 @@ impl Goals {
     }
 }
 
-/// Whether a command decides to move a group, or changes its route.
+/// Returns whether a command decides to move a group, or changes its route.
 const fn moves(command: &Command) -> bool {
     matches!(
         command,
@@ -143,14 +144,14 @@ const fn moves(command: &Command) -> bool {
     )
 }
 
-/// Whether it moves a group, or is what a person wants.
+/// Returns whether a command moves a group, or is an operator's request.
 const fn acts(command: &Command) -> bool {
     let wanted = matches!(command, Command::Freeze { .. } | Command::Drain { .. });
     wanted || moves(command) || matches!(command, Command::Answer { .. } | Command::Reconfigure(_))
 }
 
 impl Goals {
-    /// After what may give a node its quorum back, or take it.
+    /// Updates which nodes reach a quorum. Called after each event that may change that.
     pub(super) fn note_quorums(&mut self, env: &Env, processes: &Processes) {
         for node in 0..processes.nodes.len() {
             let alone = processes.nodes[node].lives() && !processes.reaches_quorum(env, node);
@@ -159,7 +160,7 @@ impl Goals {
         }
     }
 
-    /// A request arrives at a node.
+    /// Returns the record of a request that arrives at a node.
     pub(super) fn taken(&self, env: &Env, processes: &Processes, op: usize, node: usize) -> Taken {
         let leads = processes.nodes[node].controller.as_ref().filter(|c| c.is_leader());
         let led = env.watch.highest_term();
@@ -167,7 +168,7 @@ impl Goals {
         Taken { op, node, at: env.now, hopeless }
     }
 
-    /// A node answers a request.
+    /// Counts a refusal by a node that had no quorum or had been deposed.
     pub(super) fn answered(&self, env: &mut Env, taken: Taken, wish: &Wish, response: &Response) {
         if !matches!(response, Response::Refused(_)) {
             return;
@@ -180,7 +181,7 @@ impl Goals {
         }
     }
 
-    /// A node orders a write.
+    /// Records a write that a node starts, if the node is a leader.
     pub(super) fn ordered(
         &mut self,
         env: &Env,

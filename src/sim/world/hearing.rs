@@ -1,11 +1,13 @@
-//! Whether everybody hears at once what gateways say: then nobody can call a switchover done that none of them follows.
+//! Tracks whether all controllers receive the gateways' reports promptly. While they do, a
+//! switchover must not be declared done unless a gateway follows it.
 
 use super::env::Env;
 use super::gateways::Gateways;
 use super::processes::Processes;
 use crate::sim::action::Outsider;
 
-/// After whatever may keep a gateway's word from somebody, or end that.
+/// Updates `calm_since` and `heard_since` after an event that may block or unblock the gateways'
+/// reports.
 pub(super) fn note_hearing(env: &mut Env, processes: &Processes, gateways: &Gateways) {
     let nodes = || 0..processes.seats;
     let weather = env.network.weather;

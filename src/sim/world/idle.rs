@@ -1,4 +1,4 @@
-//! What was done and struck nobody: whoever wrote it meant something else.
+//! Detects actions without effect, which usually are mistakes in a scenario.
 
 use super::env::Env;
 use super::gateways::Gateways;
@@ -10,16 +10,16 @@ use crate::sim::plane::Planes;
 /// Collects the actions that had no effect.
 #[derive(Debug, Default)]
 pub(super) struct IdleActions {
-    /// Actions aimed at kinds of frame.
+    /// The actions that target kinds of frame.
     frame_faults: Vec<Action>,
     /// The kinds of frame that such an action hit.
     pub(super) frames_struck: SortedSet<Frames>,
-    /// Each with the reason.
+    /// The actions without effect, each with the reason.
     pub(super) in_vain: Vec<(Action, &'static str)>,
 }
 
 impl IdleActions {
-    /// Records an action that is about to be done, if it changes nothing.
+    /// Records an action that is about to be applied, if it will change nothing.
     pub(super) fn check(
         &mut self,
         env: &Env,
@@ -39,7 +39,7 @@ impl IdleActions {
         }
     }
 
-    /// Nobody is doomed any more: whoever still was has outlived it.
+    /// Cancels all pending crashes (`doom`), and records them as without effect.
     pub(super) fn spare(&mut self, processes: &mut Processes) {
         for place in 0..processes.nodes.len() {
             if let Some((doom, down)) = processes.nodes[place].doom.take() {
@@ -49,7 +49,8 @@ impl IdleActions {
         }
     }
 
-    /// The run is over: moments that never came, and kinds of frame that never travelled.
+    /// At the end of a run, records crashes that never triggered and frame faults that hit no
+    /// frame.
     pub(super) fn finish(&mut self, processes: &mut Processes) {
         self.spare(processes);
         let asked = std::mem::take(&mut self.frame_faults);
@@ -64,7 +65,8 @@ impl IdleActions {
     }
 }
 
-/// Why an action that is about to be done changes nothing; nothing when it does change something.
+/// Returns why an action that is about to be applied changes nothing, or `None` if it has an
+/// effect.
 fn idles(
     env: &Env,
     processes: &Processes,

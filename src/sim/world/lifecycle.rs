@@ -1,6 +1,7 @@
-//! The person who backs up, restores and upgrades the cluster.
+//! Simulates the operator who backs up, restores and upgrades the cluster.
 //!
-//! A restore ends all old controllers, which may return. Gateways, agents and resolvers live on with what they learned after the backup.
+//! A restore stops all old controllers, though they may return. Gateways, agents and resolvers keep
+//! running with what they learned after the backup.
 
 use std::sync::Arc;
 
@@ -20,25 +21,28 @@ use crate::sim::counts::Class;
 use crate::sim::lifecycle::{LifecycleAction, OLD_RULESET};
 use crate::sim::queue::{MS, Micros, SECOND};
 
-/// A controller is down for this time while its version changes.
+/// Downtime of a controller while its version changes.
 const RESTART: Micros = 200 * MS;
-/// Nobody finishes an upgrade so soon after a downgrade: the others may not have noticed it.
+/// Minimum time from a downgrade until an upgrade is finished, so that the other controllers have
+/// noticed the downgrade.
 const SECOND_THOUGHTS: Micros = 8 * SECOND;
 
-/// The incarnation of a controller that starts on a copy: above any that the copy has seen.
+/// The incarnation of a controller that starts on a backup copy. It exceeds any that the copy has
+/// seen.
 const LATE_START: Incarnation = Incarnation(1_000);
 
-/// What the person keeps and remembers.
+/// The operator's backup and memory of earlier steps.
 #[derive(Debug, Default)]
 pub(super) struct Lifecycle {
     backup: Option<Arc<Ledger>>,
-    /// How many requests were made before the last restore. The log may have lost them.
+    /// The number of requests made before the last restore. The log may have lost them.
     pub(super) requests_before: usize,
-    /// Leases may be longer than the backup knows. As the guide says, the person then confirms nothing before this time.
+    /// Set if leases may be longer than the backup records. As the guide requires, the operator
+    /// then certifies nothing before this time.
     pub(super) longer_leases: Option<Micros>,
     /// When a controller last went back to the old version.
     downgraded: Option<Micros>,
-    /// Whether the person has asked for the new ruleset.
+    /// Whether the operator has requested the new ruleset.
     finishing: bool,
 }
 
@@ -68,7 +72,8 @@ fn back_up(world: &mut World) -> Done {
     Ok(())
 }
 
-/// What `biplane restore` is told by a person who knows the last generation, and where the users are.
+/// Builds the input of `biplane restore` for an operator who knows the last generation and the
+/// current routes.
 fn restore_of(world: &World, backup: &Ledger, lost: &Ledger) -> Option<Restore> {
     let (config, generation) = (backup.config()?, lost.generation() + 1);
     let ids = (first_member_id(backup, generation).0..).map(MemberId);
@@ -120,17 +125,18 @@ fn restore(world: &mut World) -> Done {
     Ok(())
 }
 
-/// When all leases have ended, if the backup has shorter ones than the first configuration. No configuration has longer ones.
+/// Returns when all leases will have ended, if the backup's leases are shorter than those of the
+/// first configuration, which has the longest.
 fn longer_leases_end(world: &World, backup: &Ledger) -> Option<Micros> {
     let first = world.env.cluster.groups.values().filter_map(|group| group.exclusive.as_ref());
     let longest = first.map(|exclusive| exclusive.terms.lease).max()?;
     let is_shorter = backup.tenures().values().any(|tenure| tenure.terms().lease < longest);
-    // A tenth more, for slow clocks.
+    // Add a tenth for slow clocks.
     let wait = Micros::try_from((longest + longest / 10).as_micros()).ok()?;
     is_shorter.then_some(world.env.now + wait)
 }
 
-/// What a store holds that has this state and no log.
+/// Returns the contents of a store that has this state and no log.
 fn store_with(ledger: &Ledger) -> (SnapshotRecord, HardState) {
     let config = ledger.config().expect("a backup has a configuration");
     let (index, term) = (ledger.index(), ledger.term());
@@ -138,7 +144,7 @@ fn store_with(ledger: &Ledger) -> (SnapshotRecord, HardState) {
     (SnapshotRecord { index, term, membership, data }, HardState { term, vote: 0, commit: index })
 }
 
-/// The data directories of all controllers, as they were at the time of the backup.
+/// Returns the data directories of all controllers as of the backup.
 fn copies_of(world: &World, backup: &Ledger) -> Stores {
     let config = backup.config().expect("a backup has a configuration");
     let (snapshot, hard_state) = store_with(backup);
@@ -200,7 +206,7 @@ fn change_version(world: &mut World, who: Who, ruleset: u32) -> Done {
     Ok(())
 }
 
-/// Whether all have the new version is for the cluster to find out.
+/// Requests the new ruleset. The cluster itself must check that all members have the new version.
 fn finish_upgrade(world: &mut World) -> Done {
     if world.lifecycle.downgraded.is_some_and(|at| world.env.now < at + SECOND_THOUGHTS) {
         return Err("a controller had just been downgraded");

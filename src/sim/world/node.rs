@@ -1,4 +1,5 @@
-//! One node: a process that may be dead, paused or doomed, on a machine with a clock and a disk that stay.
+//! A simulated node: a controller process that can crash or pause, on a machine whose clock and
+//! disk outlive it.
 
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -21,54 +22,57 @@ use crate::sim::oracle::Recorder;
 use crate::sim::queue::{MS, Micros, SECOND};
 use crate::sim::trace::{self, Note};
 
-/// A process that does not run for a while.
+/// The state of a paused process.
 #[derive(Debug)]
 pub(super) struct Pause {
     pub(super) until: Micros,
-    /// The clock is read for the next input, which is then held.
+    /// Whether the process reads its clock for the next input before it stalls. That input is then
+    /// `held`.
     pub(super) after_read: bool,
-    /// The rate that the clock goes on with, if it stands still meanwhile.
+    /// If the clock is stopped during the pause, the rate at which it resumes.
     pub(super) rate: Option<i64>,
     pub(super) held: Option<(Moment, Input)>,
     pub(super) waiting: VecDeque<Input>,
 }
 
-/// One node.
+/// A machine, and the controller process on it.
 #[derive(Debug)]
 pub(super) struct Node {
-    /// The id that belongs to its disk.
+    /// The member id that belongs to its disk.
     pub(super) id: MemberId,
-    /// Who voted when that disk was made; nobody if it joined later.
+    /// The voters when its disk was created, or none if it joined later.
     pub(super) founders: Vec<MemberId>,
-    /// Its cluster file.
+    /// The cluster file that the process starts with.
     pub(super) file: Arc<Cluster>,
-    /// The place of the member whose name it has: its own, except on the spare machine.
+    /// The index of the member whose name it has. This is its own index, except on the spare
+    /// machine.
     pub(super) seat: usize,
-    /// The newest ruleset that its version knows.
+    /// The newest ruleset that its version supports.
     pub(super) ruleset: u32,
-    /// It has no disk, so nothing starts.
+    /// Whether the machine has no disk, so that no process can start.
     pub(super) blank: bool,
-    /// Boxed: it is taken out and put back each turn.
+    /// Boxed, because each turn moves it out and back.
     pub(super) controller: Option<Box<Controller>>,
-    /// Counts its processes: events for an earlier one come to nothing.
+    /// Incremented at each start and crash, so that events for an earlier process are dropped.
     pub(super) life: u32,
     pub(super) clock: Clock,
     pub(super) disk: Disk,
-    /// What its process shows.
+    /// The view that its process published last.
     pub(super) view: Option<Arc<View>>,
-    /// When its process wants to be woken, and when an event for that stands in the queue.
+    /// When the process wants to be woken, and when the queued wake-up event is due.
     pub(super) wake: Micros,
     pub(super) wake_queued: Micros,
     pub(super) pause: Option<Pause>,
     pub(super) doom: Option<(Doom, Micros)>,
-    /// It told a vote in this turn.
+    /// Whether the process sent a Raft vote in this turn.
     pub(super) voted: bool,
     pub(super) incarnation: crate::kernel::domain::Incarnation,
     pub(super) recorder: Option<Recorder>,
     pub(super) disk_failed: bool,
-    /// A bit of its disk has changed: its store may refuse to open, and the node is gone for good.
+    /// Whether bits on its disk were corrupted. The store may then refuse to open, and the node
+    /// stays down.
     pub(super) rotten: bool,
-    /// The entry at which the sizes of its ledger were looked at last.
+    /// The log index at which the sizes of its ledger were last checked.
     pub(super) sized: u64,
 }
 
@@ -104,7 +108,7 @@ impl Node {
         }
     }
 
-    /// What its process starts with.
+    /// Returns the boot parameters of its process.
     pub(super) fn boot(&self, env: &Env, recovered: Recovered) -> Boot {
         Boot {
             me: self.id,
@@ -121,7 +125,7 @@ impl Node {
         }
     }
 
-    /// The clock runs at another rate, at once or when its machine wakes.
+    /// Changes the clock's rate, at once or when the suspended machine resumes.
     pub(super) fn set_rate(&mut self, now: Micros, ppm: i64) {
         match self.pause.as_mut().and_then(|pause| pause.rate.as_mut()) {
             Some(later) => *later = ppm,
@@ -143,7 +147,7 @@ impl Processes {
         }
         let until = now + span;
         if after_read {
-            // What it does when it goes on it does by a clock that was read before.
+            // On resuming, the process acts on a stale clock reading.
             env.book.sleeps.push((now, until));
         }
         let waiting = VecDeque::new();
@@ -154,7 +158,7 @@ impl Processes {
         env.queue.put(until, Event::Resume { node, life });
     }
 
-    /// A machine sleeps: its process stands still, and the clock that the process reads does too.
+    /// Suspends a machine: its process and its monotonic clock both stop.
     pub(super) fn suspend(&mut self, env: &mut Env, node: usize, span: Micros) {
         if self.nodes[node].lives() && self.nodes[node].pause.is_none() {
             self.pause(env, node, span, false);
@@ -168,20 +172,20 @@ impl Processes {
         }
     }
 
-    /// This process ends after a time, if it is there then, and its machine starts another one later.
+    /// Schedules the exit of the current process after `after`, and a restart `down` later.
     pub(super) fn ends(&self, env: &mut Env, node: usize, after: Micros, down: Micros) {
         let life = self.nodes[node].life;
         env.queue.put(env.now + after, Event::Ends { node, life, down });
     }
 
-    /// Something that only this process waits for.
+    /// Schedules an input for the current process. It is dropped if the process restarts first.
     pub(super) fn local(&self, env: &mut Env, place: usize, after: Micros, input: Input) {
         let life = self.nodes[place].life;
         let event = Event::Local { node: place, life, input: Box::new(input) };
         env.queue.put(env.now + after, event);
     }
 
-    /// Starts a node's process from what its disk holds.
+    /// Starts a node's process from the contents of its disk.
     pub(super) fn start(&mut self, env: &mut Env, dns: &mut DnsServers, place: usize) {
         let now = env.now;
         let count = env.cluster.members.len() as u64;
@@ -193,7 +197,7 @@ impl Processes {
         node.clock.reboot(now, env.streams.clock.below(1_000 * SECOND));
         let recovered = match node.disk.open() {
             Ok(recovered) => recovered,
-            // What is damaged must be noticed; a person puts it right.
+            // Refusing a corrupted store is correct. An operator would repair it.
             Err(OpenError::Refused(why)) if node.rotten => {
                 env.see(Class::RotNoticed);
                 return env.note(Note::Said(place, "store", why));
@@ -229,7 +233,7 @@ impl Processes {
         env.queue.put(now, Event::WallClock { node: place, life });
     }
 
-    /// Kills a node's process; its disk keeps what it keeps.
+    /// Kills a node's process. Writes in flight may be lost.
     pub(super) fn crash(&mut self, env: &mut Env, dns: &mut DnsServers, place: usize) {
         if !self.nodes[place].lives() {
             return;
@@ -262,7 +266,7 @@ impl Processes {
         env.note(Note::Node(place, trace::DIES));
     }
 
-    /// Kills a node's process and has it started again later.
+    /// Kills a node's process, and schedules its restart.
     pub(super) fn crash_for(
         &mut self,
         env: &mut Env,
@@ -277,7 +281,8 @@ impl Processes {
         }
     }
 
-    /// Aimed: a node dies right after it told a vote, its own for itself too.
+    /// Crashes a node that is set to die after a vote, if it has just sent one. A vote for itself
+    /// counts.
     pub(super) fn die_after_vote(&mut self, env: &mut Env, dns: &mut DnsServers, place: usize) {
         if !std::mem::take(&mut self.nodes[place].voted) {
             return;
@@ -288,7 +293,7 @@ impl Processes {
         }
     }
 
-    /// Sees to it that an event wakes the process when it wants; at most one in the queue counts.
+    /// Queues an event for the process's next timer. Only the earliest queued event counts.
     pub(super) fn queue_wake(&mut self, env: &mut Env, place: usize) {
         let node = &mut self.nodes[place];
         if node.lives() && node.wake < node.wake_queued {
@@ -298,7 +303,7 @@ impl Processes {
         }
     }
 
-    /// The kernel unwound: a finding.
+    /// Reports a panic of the kernel as a violation.
     pub(super) fn panicked(
         &mut self,
         env: &mut Env,
@@ -309,7 +314,7 @@ impl Processes {
         env.report("panic", format!("node {}: {}", place + 1, trace::panic_words(panic)));
     }
 
-    /// Runs a recorded process again.
+    /// Replays a recorded process, and reports any difference.
     pub(super) fn replay(&mut self, env: &mut Env, place: usize) {
         let Some(recorder) = self.nodes[place].recorder.take() else { return };
         let again = catch_unwind(AssertUnwindSafe(|| recorder.replay()));

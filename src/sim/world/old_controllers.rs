@@ -1,9 +1,10 @@
-//! Controllers from before the last restore, which run beside the restored cluster. They elect a leader and grant leases. They check
-//! no plane, and nothing fails among them.
+//! Simulates controllers from before the last restore, which run beside the restored cluster. They
+//! elect a leader and grant leases. They check no plane, and have no faults of their own.
 //!
-//! Two people confirm that they are off before an exclusive group opens. The simulator assumes no more than the product does: until
-//! that entry they serve every agent, and afterwards those that have met the restored cluster and must ignore them. If
-//! leases were made longer after the backup, they serve only the latter.
+//! Before an exclusive group opens, two operators confirm that the old controllers are off. The
+//! simulator assumes no more than the product does: until that entry they serve every agent, and
+//! afterwards only agents that have met the restored cluster and must ignore them. If leases were
+//! made longer after the backup, they only ever serve the latter.
 
 use std::sync::Arc;
 
@@ -24,17 +25,17 @@ use crate::sim::lifecycle::Return;
 use crate::sim::oracle::digest_output;
 use crate::sim::queue::{MS, Micros};
 
-/// Between two turns. A message or a write takes as long.
+/// Interval between turns. A message or a write takes one turn.
 const TURN: Micros = 10 * MS;
 
-/// Stores that a restore has left behind, each with the seat of its controller.
+/// The stores that a restore has left behind, each with the index of its member.
 #[derive(Debug, Default)]
 pub(super) struct Stores {
     pub(super) lineage: Lineage,
     pub(super) boots: Vec<(usize, Boot)>,
 }
 
-/// One that runs.
+/// A running controller from before the restore.
 #[derive(Debug)]
 struct Old {
     seat: usize,
@@ -42,9 +43,9 @@ struct Old {
     controller: Box<Controller>,
     view: Option<Arc<View>>,
     inbox: Vec<Input>,
-    /// When it tries again to connect to the others' addresses.
+    /// When it next tries to connect to its peers' addresses.
     dials: Micros,
-    /// Since when a restored controller has been in its reach.
+    /// Since when it has been able to reach a restored controller.
     in_reach: Option<Micros>,
 }
 
@@ -53,27 +54,29 @@ struct Old {
 pub(super) struct OldControllers {
     /// The disks as they were at the restore.
     disks: Stores,
-    /// Copies of them from the time of the backup.
+    /// Copies of the disks from the time of the backup.
     copies: Stores,
     running: Vec<Old>,
     lineage: Lineage,
-    /// Whether they reach the restored controllers.
+    /// Whether the old controllers can reach the restored ones.
     near: bool,
     until: Micros,
-    /// When each restored controller last heard one of them.
+    /// When each restored controller was last contacted by an old one.
     heard: SortedMap<usize, Micros>,
     /// Whether a turn is queued.
     turning: bool,
 }
 
 impl OldControllers {
-    /// A restore leaves these behind. Controllers of earlier generations are off for good.
+    /// Stores the disks and copies that a restore leaves behind. Controllers of earlier generations
+    /// never return.
     pub(super) fn leave_behind(&mut self, disks: Stores, copies: Stores) {
         *self = Self { disks, copies, turning: self.turning, ..Self::default() };
     }
 }
 
-/// Starts them. Nothing that they write is kept, so they return once for each restore.
+/// Starts the old controllers. Their writes are not stored, so they can return only once per
+/// restore.
 pub(super) fn start(world: &mut World, how: Return, span: Micros) -> Result<(), &'static str> {
     let (old, now) = (&mut world.old, world.env.now);
     let (disks, copies) = (std::mem::take(&mut old.disks), std::mem::take(&mut old.copies));
@@ -141,7 +144,8 @@ pub(super) fn turn(world: &mut World) {
     }
 }
 
-/// It connects to the addresses of its peers, where restored controllers listen. Both ends apply the product's rule.
+/// Connects an old controller to its peers' addresses, where restored controllers listen, and
+/// applies the production rule at both ends. Returns false if the old controller stops.
 fn survives_hellos(world: &mut World, old: &mut Old) -> bool {
     let (now, seat) = (world.env.now, old.seat);
     let linked = |place: &usize| {
@@ -192,7 +196,8 @@ fn carry_out(world: &mut World, old: &mut Old, output: Output, mail: &mut Vec<(M
     }
 }
 
-/// Whether an old controller that shows `view` answers this agent: see the top of this file.
+/// Returns whether an old controller with this `view` serves this agent. See the module
+/// documentation.
 fn serves(world: &World, view: &View, which: usize) -> bool {
     let restored = world.replacements.newest();
     let is_closed = |group| restored.tenure(group).is_some_and(GroupLease::awaits_certificate);
@@ -200,8 +205,8 @@ fn serves(world: &World, view: &View, which: usize) -> bool {
         || (world.lifecycle.longer_leases.is_none() && view.ledger.tenures().keys().all(is_closed))
 }
 
-/// An agent's request goes to the old controller at the site of `node`: every second one, and all if the way to `node` is shut.
-/// Returns the request if it does not.
+/// Diverts an agent's request to the old controller at the site of `node`: half of the requests, or
+/// all if the link to `node` is cut. Returns the request if it is not diverted.
 pub(super) fn intercept(
     world: &mut World,
     node: usize,

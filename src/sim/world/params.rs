@@ -12,51 +12,53 @@ use crate::sim::network::Weather;
 use crate::sim::queue::{MS, Micros};
 use crate::sim::rng::{Rng, Stream};
 
-/// Everything that is drawn or given before a run.
+/// The parameters that are fixed before a run starts.
 #[derive(Clone, Debug)]
 pub struct Params {
-    /// The seed of every stream.
+    /// The seed of all random number streams.
     pub seed: u64,
     /// The settings of the built-in cluster.
     pub shape: Shape,
-    /// Another cluster in place of the built-in one: [`crate::sim::adopt`] made it of somebody's file.
+    /// A user's cluster, converted by [`crate::sim::adopt`], that replaces the built-in one.
     pub cluster: Option<Arc<Cluster>>,
-    /// The network between members.
+    /// The delays and losses of the network between members.
     pub weather: Weather,
-    /// How far apart the sites are.
+    /// The round-trip times between sites.
     pub distance: Distance,
-    /// The disks.
+    /// The latency of disk writes.
     pub pace: Pace,
-    /// Probes in a thousand whose packets are lost.
+    /// Lost probes per thousand.
     pub probe_loss: u32,
-    /// Round trips to planes take mostly less than this longer than the shortest.
+    /// The random delay added to a probe's round trip is mostly below this.
     pub probe_spread: Micros,
-    /// Largest error of a clock's rate, in millionths.
+    /// Maximum clock drift, in parts per million.
     pub drift_ppm: i64,
-    /// Whether one process's inputs are kept and replayed.
+    /// Whether one process's inputs are recorded and replayed.
     pub replay: bool,
-    /// Whether every event is kept for a trace.
+    /// Whether the trace retains every event.
     pub trace: bool,
-    /// Whether a picture is drawn.
+    /// Whether a timeline is recorded.
     pub picture: bool,
-    /// Whether disks carry the store of production; the model log otherwise.
+    /// Whether disks use the production store instead of the in-memory model.
     pub redb: bool,
-    /// Entries above which a log is compacted.
+    /// The number of entries above which a log is compacted.
     pub log_entries: usize,
-    /// How many gateways there are: one or two.
+    /// The number of gateways: one or two.
     pub gateways: usize,
-    /// How far wall clocks are ahead of where they usually begin: a minute begins so much sooner.
+    /// An offset added to all wall clocks, so that the next scheduled minute comes sooner.
     pub ahead: Micros,
-    /// Whether there is a spare machine for the old disk of a controller that is replaced.
+    /// Whether there is a spare machine for the old disk of a replaced controller.
     pub spare: bool,
-    /// Whether the controllers begin with the old version. The ruleset then rises only when a person asks for it.
+    /// Whether the controllers start with the old version. The ruleset then rises only on an
+    /// operator's request.
     pub old_version: bool,
-    /// Whether the run ends with the first finding. Else it goes on, and every oracle has its say.
+    /// Whether the first finding ends the run. Otherwise the run continues, so that every oracle
+    /// can report.
     pub first_only: bool,
 }
 
 impl Params {
-    /// Nothing goes wrong by itself.
+    /// Returns parameters without background faults.
     pub fn fair(seed: u64) -> Self {
         Self {
             seed,
@@ -81,12 +83,13 @@ impl Params {
         }
     }
 
-    /// The cluster under test.
+    /// Returns the cluster under test.
     pub fn cluster(&self) -> Arc<Cluster> {
         self.cluster.clone().unwrap_or_else(|| Arc::new(self.built_in()))
     }
 
-    /// Its checks have a short timeout, except between distant sites: there the default timeout is under test.
+    /// Builds the built-in cluster. Its checks have a short timeout, except with distant sites,
+    /// where the default timeout is under test.
     fn built_in(&self) -> Cluster {
         let mut cluster = cluster::cluster(&self.shape);
         if let Some(timeout) = TIMEOUT.default.filter(|_| self.distance.round_trip > 0) {
@@ -98,7 +101,8 @@ impl Params {
         cluster
     }
 
-    /// The cluster with the spare machine as one more member: for what has a place for each machine.
+    /// Returns the cluster with the spare machine as an extra member, for tables that need an entry
+    /// per machine.
     pub(super) fn machines(&self, cluster: &Arc<Cluster>) -> Arc<Cluster> {
         let Some(first) = cluster.members.values().next().filter(|_| self.spare) else {
             return Arc::clone(cluster);

@@ -1,6 +1,7 @@
-//! Users take the paths to the planes, and gateways and controllers check those paths and report.
+//! Simulates users on the paths to the planes, and the gateways and controllers that check those
+//! paths.
 //!
-//! Oracles hear what the users received. Controllers hear only the reports.
+//! Oracles see what the users received. Controllers see only the reports of the checks.
 
 use std::sync::Arc;
 
@@ -21,11 +22,11 @@ use crate::sim::paths::{Via, Visit};
 use crate::sim::plane::Planes;
 use crate::sim::queue::{MS, Micros, SECOND};
 
-/// Time between two checks of a path, and between two groups of users at a gateway.
+/// Interval between checks of a path, and between batches of users at a gateway.
 const CHECK_EVERY: Micros = SECOND;
-/// A report without news is repeated after this time.
+/// Interval at which an unchanged report is repeated.
 const REPORT_EVERY: Micros = 5 * SECOND;
-/// The number of users that come to a gateway together.
+/// The number of users in one batch.
 const USERS: u64 = 5;
 
 /// The path checks of all gateways and controllers.
@@ -35,23 +36,23 @@ pub(super) struct PathChecks {
     controllers: SortedMap<usize, ControllerChecks>,
 }
 
-/// What one gateway's process remembers.
+/// The state of the path checks in one gateway's process.
 #[derive(Debug)]
 struct GatewayChecks {
     report: CarrierReport,
-    /// The last report that it sent, and when.
+    /// The last report that the gateway sent, and when.
     sent: Option<(Arc<CarrierReport>, Micros)>,
-    /// The configuration that a controller has told it, and the checks that follow from it.
+    /// The configuration that it received from a controller, and the checks derived from it.
     told: Option<(Arc<Cluster>, CarrierChecks)>,
 }
 
-/// What one controller's process remembers.
+/// The state of the path checks in one controller's process.
 #[derive(Debug, Default)]
 struct ControllerChecks {
     life: u32,
     routes: Arc<SortedMap<GroupName, Route>>,
     sent: Option<(Arc<ControllerReport>, Micros)>,
-    /// The addresses that it has ever reached.
+    /// The addresses that have passed a check at least once.
     reached: SortedSet<(GroupName, String)>,
 }
 
@@ -72,7 +73,7 @@ impl PathChecks {
         }
     }
 
-    /// A controller checks at once when a route has changed.
+    /// Runs a controller's checks at once if a route has changed.
     pub(super) fn published(
         &mut self,
         env: &mut Env,
@@ -86,7 +87,7 @@ impl PathChecks {
         }
     }
 
-    /// Users come to a gateway, and it checks both planes.
+    /// Sends a batch of users through a gateway, and runs its checks of both planes.
     pub(super) fn at_gateway(
         &mut self,
         env: &mut Env,
@@ -168,7 +169,7 @@ impl GatewayChecks {
         Self { report, sent: None, told: None }
     }
 
-    /// A simulated gateway listens for every route.
+    /// Adopts a new configuration. A simulated gateway listens on every route.
     fn learn(&mut self, view: &View) {
         let Some(cluster) = &view.cluster else { return };
         if self.told.as_ref().is_some_and(|(known, _)| Arc::ptr_eq(known, cluster)) {
@@ -207,7 +208,8 @@ impl GatewayChecks {
             let counts = users.planes.entry(cluster.planes[tried].name.clone()).or_default();
             *(if ok { &mut counts.answered } else { &mut counts.failed }) += USERS;
             if falls_back && !ok {
-                // A gateway skips a plane that was silent, and tries it only when the other one fails too.
+                // A gateway skips a plane that was silent, and tries it only when the other one
+                // fails too.
                 users.planes.entry(cluster.planes[sent_to].name.clone()).or_default().failed +=
                     USERS;
             }
@@ -239,7 +241,8 @@ impl GatewayChecks {
         }
     }
 
-    /// The report to send, if it has news or the last one is old. Counts that merely grow are no news.
+    /// Returns the report to send if it has changed or the last one is old. Counts that merely grow
+    /// are not a change.
     fn due_report(&mut self, now: Micros) -> Option<Arc<CarrierReport>> {
         let gist = |report: &CarrierReport| -> Vec<_> {
             let counts = |users: &GroupUsers| -> Vec<_> {
@@ -283,7 +286,8 @@ impl ControllerChecks {
             else {
                 continue;
             };
-            // Resolvers keep old answers for a while, so a user is sent to the address to learn what it serves at this instant.
+            // Resolvers cache old answers, so send a user straight to the address to learn what it
+            // serves at this instant.
             visit(env, planes, group, Via::Dns, plane, plane);
             let result = if planes.is_cut(node, plane) {
                 PathResult::Unreachable("timed out".to_owned())
@@ -302,7 +306,8 @@ impl ControllerChecks {
     }
 }
 
-/// A user who was sent to one plane connects to the address of `tried`. Tells the oracles, and returns whether it went well.
+/// Simulates a user who was sent to plane `sent_to` and connects to plane `tried`. Informs the
+/// oracles, and returns whether the user was served.
 fn visit(
     env: &mut Env,
     planes: &Planes,
@@ -318,7 +323,8 @@ fn visit(
     ok
 }
 
-/// What a check finds on the path to a plane. It sees as much of a sick plane as the health checks do.
+/// Returns the result of checking the path to a plane. It detects the same faults of the plane as
+/// the health checks.
 fn run_check(
     planes: &Planes,
     group: &GroupName,

@@ -1,4 +1,4 @@
-//! Probes of members and observers, from the order to the result.
+//! Simulates the probes of members and observers, from the order to the result.
 
 use std::time::Duration;
 
@@ -17,7 +17,8 @@ use crate::sim::plane::{Met, Planes, Target, timeout_of};
 use crate::sim::queue::Micros;
 
 impl World {
-    /// A probe ends, or what seemed an answer turns out to be silence.
+    /// Completes a probe. If the service stopped responding while the response was in flight, the
+    /// probe times out instead.
     pub(super) fn probed(&mut self, place: usize, mut probe: Box<ProbeUnderWay>) {
         let (began, began_true) = probe.began;
         let target = probe.target;
@@ -61,7 +62,7 @@ impl World {
     }
 }
 
-/// A probe of a member or an observer sets out.
+/// Starts a probe of a member or an observer.
 pub(super) fn begin_probe(
     env: &mut Env,
     processes: &Processes,
@@ -77,7 +78,7 @@ pub(super) fn begin_probe(
     env.queue.put(env.now + after, Event::Probed { node: place, life, probe });
 }
 
-/// What a probe meets: when there is something to say, and what, if that is certain already.
+/// Returns the duration of a probe, and its result if that is already certain.
 fn meet(
     env: &mut Env,
     processes: &Processes,
@@ -112,7 +113,7 @@ fn meet(
                 Met::Answer(_, Err(ProbeFault::Refused)) if round_trip + late < silence.0 => {
                     (round_trip + late, Some(Err(ProbeFault::Refused)))
                 }
-                // An answer is looked at again when it would arrive.
+                // A success is evaluated again when the response would arrive.
                 Met::Answer(after, Ok(())) if after < timeout => (after, None),
                 Met::Answer(after, Err(fault)) if after < timeout => (after, Some(Err(fault))),
                 Met::Silence if planes.is_cut(place, plane) => silence,
@@ -136,14 +137,15 @@ fn meet(
     }
 }
 
-/// What a probe adds to its timeout once its handshake has measured the distance, as `edge::probe` does.
+/// Returns what a probe adds to its timeout once its handshake has measured the distance, as in
+/// `edge::probe`.
 fn allowance(kind: &ProbeKind, distance: Micros) -> Micros {
     let round_trips = if kind.connects() { kind.round_trips() } else { 0 };
     let allowance = RoundTrip::allowance(Duration::from_micros(distance)) * round_trips;
     Micros::try_from(allowance.as_micros()).unwrap_or(Micros::MAX)
 }
 
-/// A lost packet speaks against a plane as much as a dead one.
+/// Ends the healthy period, since a lost probe looks the same as a dead plane.
 const fn note_lost_probe(env: &mut Env) {
     env.book.well_since = None;
 }

@@ -1,4 +1,4 @@
-//! The processes of members and observers, addressed by place.
+//! The processes of members and observers, addressed by index (`place`).
 
 use std::sync::Arc;
 
@@ -14,16 +14,16 @@ use crate::sim::queue::Micros;
 /// The members and observers of the cluster.
 #[derive(Debug, Default)]
 pub(super) struct Processes {
-    /// Those of the members, and then the spare machine if there is one.
+    /// The members' machines, followed by the spare machine if there is one.
     pub(super) nodes: Vec<Node>,
-    /// How many members there are.
+    /// The number of members.
     pub(super) seats: usize,
-    /// Observers. Their places come after those of the nodes.
+    /// The standalone observers. Their indices follow those of the nodes.
     pub(super) beside: Vec<Beside>,
 }
 
 impl Processes {
-    /// Whom an action strikes now.
+    /// Resolves `who` to the indices of the processes that it currently refers to.
     pub(super) fn who(&self, who: Who) -> Vec<usize> {
         let leader = self.leader();
         match who {
@@ -41,7 +41,7 @@ impl Processes {
         }
     }
 
-    /// Kills a process, and has it started again after a time, if one is given.
+    /// Kills a process, and schedules a restart after `down` if that is given.
     pub(super) fn kill(
         &mut self,
         env: &mut Env,
@@ -57,29 +57,29 @@ impl Processes {
         }
     }
 
-    /// The members that an action strikes. Observers have no API and no log, so actions on those skip them.
+    /// Like `who`, but skips standalone observers, which have no API and no log.
     pub(super) fn members(&self, who: Who) -> Vec<usize> {
         if matches!(who, Who::Observer(_)) { Vec::new() } else { self.who(who) }
     }
 
-    /// Which observer beside the members has this place; none for a member's.
+    /// Returns the number of the standalone observer at this index, or `None` for a node.
     pub(super) fn nth_beside(&self, place: usize) -> Option<usize> {
         place.checked_sub(self.nodes.len()).filter(|nth| *nth < self.beside.len())
     }
 
-    /// The place of a member or an observer.
+    /// Returns the index of a member or an observer.
     pub(super) fn place_of(&self, id: MemberId) -> Option<usize> {
         let member = self.nodes.iter().position(|node| node.id == id && !node.blank);
         let beside = || self.beside.iter().position(|observer| observer.id == id);
         member.or_else(|| beside().map(|nth| self.nodes.len() + nth))
     }
 
-    /// The id of whoever is at a place.
+    /// Returns the id of the member or observer at this index.
     pub(super) fn id_of(&self, place: usize) -> MemberId {
         self.nth_beside(place).map_or_else(|| self.nodes[place].id, |nth| self.beside[nth].id)
     }
 
-    /// Whether the process at a place lives.
+    /// Returns whether the process at this index is running.
     pub(super) fn lives_at(&self, place: usize) -> bool {
         match self.nth_beside(place) {
             Some(nth) => self.beside[nth].lives(),
@@ -87,12 +87,12 @@ impl Processes {
         }
     }
 
-    /// Counts the processes at a place.
+    /// Returns the counter that identifies the current process at this index.
     pub(super) fn life_at(&self, place: usize) -> u32 {
         self.nth_beside(place).map_or_else(|| self.nodes[place].life, |nth| self.beside[nth].life)
     }
 
-    /// What the clock at a place says now.
+    /// Reads the monotonic clock at this index.
     pub(super) fn clock_at(&self, env: &Env, place: usize) -> Moment {
         let clock = match self.nth_beside(place) {
             Some(nth) => &self.beside[nth].clock,
@@ -101,7 +101,7 @@ impl Processes {
         clock.read(env.now)
     }
 
-    /// Which process runs at a place, as it calls itself.
+    /// Returns the incarnation that the process at this index reports.
     pub(super) fn incarnation_at(&self, place: usize) -> Incarnation {
         match self.nth_beside(place) {
             Some(nth) => self.beside[nth].incarnation,
@@ -113,7 +113,8 @@ impl Processes {
         self.nodes[place].lives() && self.nodes[place].pause.is_none()
     }
 
-    /// Whether a node runs, and others that do are linked to it both ways, enough for a quorum.
+    /// Returns whether a node is running, and has two-way links to enough running members for a
+    /// quorum.
     pub(super) fn reaches_quorum(&self, env: &Env, node: usize) -> bool {
         let runs = |node: usize| {
             let node = &self.nodes[node];
@@ -130,7 +131,7 @@ impl Processes {
         self.life_at(place) == life && self.lives_at(place)
     }
 
-    /// Starts the process at a place.
+    /// Starts the process at this index.
     pub(super) fn start_at(&mut self, env: &mut Env, dns: &mut DnsServers, place: usize) {
         match self.nth_beside(place) {
             Some(nth) => self.start_beside(env, nth),
@@ -138,7 +139,7 @@ impl Processes {
         }
     }
 
-    /// Who leads, by the highest term.
+    /// Returns the leader with the highest term.
     pub(super) fn leader(&self) -> Option<usize> {
         let leads = |place: &usize| {
             let controller = self.nodes[*place].controller.as_ref()?;
@@ -147,7 +148,8 @@ impl Processes {
         (0..self.nodes.len()).filter_map(|place| leads(&place)).max().map(|(_, place)| place)
     }
 
-    /// The views of nodes that live and reach another one that does, both ways; of these only, where some have come to rest.
+    /// Returns the views of the running members that have a two-way link to another running node.
+    /// `of` restricts them to the members that have come to rest.
     pub(super) fn healthy(&self, env: &Env, of: Option<&[usize]>) -> Vec<Arc<View>> {
         let well = |node: usize| {
             let node = &self.nodes[node];

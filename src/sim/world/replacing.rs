@@ -1,7 +1,8 @@
-//! Lost disks, and the person who replaces controllers.
+//! Simulates lost disks, and the operator who replaces controllers.
 //!
-//! A new controller takes the place of the old one: its name, its addresses and its links. The old disk goes to a spare machine at the
-//! same site, where it lies still if it was lost, and runs on if it was not. So old and new run side by side, and a lost disk can return.
+//! A new controller takes over the name, addresses and links of the old one. The old disk moves to
+//! a spare machine at the same site, where it stays off if it was lost, and otherwise keeps
+//! running. Old and new controllers can thus run side by side, and a lost disk can return.
 
 use std::sync::Arc;
 
@@ -19,24 +20,24 @@ use crate::sim::counts::Class;
 use crate::sim::disk::Disk;
 use crate::sim::queue::{MS, Micros};
 
-/// Between two looks of the person.
+/// Interval at which the operator checks the cluster.
 const LOOK: Micros = 200 * MS;
 
-/// What the person knows and has done.
+/// The operator's knowledge of the cluster, and the steps taken so far.
 #[derive(Debug, Default)]
 pub(super) struct Replacements {
-    /// The newest state that any node has shown.
+    /// The newest state that any node has published.
     newest: Arc<Ledger>,
     /// The last controller that was set up.
     set_up: Option<MemberId>,
     /// Whether the disk in the spare machine is lost.
     lost: bool,
-    /// Whether it has returned after its release, and hears nothing of that.
+    /// Whether that disk returned after its member was released, without knowing of the release.
     deaf: bool,
 }
 
 impl Replacements {
-    /// Of a cluster that begins with this state.
+    /// Creates the state for a cluster that starts with this ledger.
     pub(super) fn beginning_with(newest: Arc<Ledger>) -> Self {
         Self { newest, ..Self::default() }
     }
@@ -45,7 +46,7 @@ impl Replacements {
         Arc::clone(&self.newest)
     }
 
-    /// A node shows this state. Returns the step that a replacement has reached with it.
+    /// Records a published ledger. Returns the step that a replacement has reached with it, if any.
     pub(super) fn shown(&mut self, ledger: &Arc<Ledger>) -> Option<Mark> {
         if ledger.index() <= self.newest.index() {
             return None;
@@ -63,7 +64,7 @@ impl Replacements {
         }
     }
 
-    /// Whether no replacement is under way.
+    /// Returns whether no replacement is in progress.
     pub(super) fn rests(&self) -> bool {
         self.newest.members().change.is_none()
     }
@@ -74,7 +75,7 @@ impl World {
         self.env.cluster.members.len()
     }
 
-    /// Whether nobody can need the disk in the spare machine any more.
+    /// Returns whether the spare machine is empty, or holds the disk of a released member.
     fn spare_is_free(&self) -> bool {
         let node = &self.processes.nodes[self.spare()];
         let retired = self.replacements.newest.members().retired.get(&node.id);
@@ -95,7 +96,7 @@ impl World {
         }
     }
 
-    /// One disk at a time: Raft survives no more.
+    /// Loses a node's disk. Only one may be lost at a time, since Raft survives no more.
     fn lose_disk(&mut self, place: usize) -> Result<(), &'static str> {
         let ledger = &self.replacements.newest;
         if ledger.ruleset() < MEMBERS_SINCE || ledger.config().is_none() {
@@ -131,7 +132,7 @@ impl World {
         let ledger = Arc::clone(&self.replacements.newest);
         let config = ledger.config().ok_or("the cluster had not formed yet")?;
         let seat = self.processes.nodes[place].seat;
-        // During a replacement it is for the cluster to refuse another one.
+        // During a replacement, send the request anyway: the cluster must refuse it.
         let needs_spare = !self.processes.nodes[seat].blank && self.replacements.rests();
         if needs_spare && !self.spare_is_free() {
             return Err("the spare machine was taken");
@@ -151,7 +152,8 @@ impl World {
         }))
     }
 
-    /// Does what is left to do.
+    /// Takes the next pending step: promotes a learner, cancels a replacement that was not set up,
+    /// or replaces a lost disk.
     fn mend(&mut self) -> Result<(), &'static str> {
         let joining = self.replacements.newest.members().change.as_ref().map(|it| it.new.id);
         match (joining, (0..self.spare()).find(|seat| self.processes.nodes[*seat].blank)) {
@@ -164,7 +166,7 @@ impl World {
         }
     }
 
-    /// Asks any controller that has a quorum.
+    /// Sends a request to a random controller that has a quorum.
     pub(super) fn ask_the_quorum(&mut self, wish: Wish) -> Result<(), &'static str> {
         let in_touch = |node: &usize| self.view(*node).is_some_and(|view| view.in_quorum);
         let nodes: Vec<usize> = (0..self.spare()).filter(in_touch).collect();
@@ -175,7 +177,8 @@ impl World {
         Ok(())
     }
 
-    /// The person looks at the cluster, and starts or stops what it asks for.
+    /// Runs the operator's periodic check, which starts or stops controllers as the replacement
+    /// requires.
     pub(super) fn look_at_members(&mut self) {
         self.env.queue.put(self.env.now + LOOK, Event::MembersLook);
         let (ledger, spare) = (Arc::clone(&self.replacements.newest), self.spare());
@@ -196,7 +199,8 @@ impl World {
         }
     }
 
-    /// The replacement was cancelled: the old controller gets its place back, unless its disk is lost.
+    /// Undoes a cancelled replacement: the old controller gets its machine back, unless its disk is
+    /// lost.
     fn take_back(&mut self, seat: usize) {
         self.env.see(Class::ReplacementCancelled);
         if self.replacements.lost {
@@ -229,7 +233,7 @@ impl World {
         self.processes.start(&mut self.env, &mut self.dns, place);
     }
 
-    /// Gives a machine an empty disk: with this id, these founders and this cluster file.
+    /// Gives a machine an empty disk with this id, these founders and this cluster file.
     pub(super) fn new_disk(
         &mut self,
         place: usize,
@@ -242,7 +246,7 @@ impl World {
             (id, founders, file, false, false);
     }
 
-    /// Takes a disk to another machine, whose own disk is thrown away.
+    /// Moves a disk to another machine, whose own disk is discarded.
     fn move_disk(&mut self, from: usize, to: usize, start: bool) {
         for place in [from, to] {
             self.processes.crash(&mut self.env, &mut self.dns, place);

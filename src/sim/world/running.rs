@@ -1,4 +1,4 @@
-//! Events happen.
+//! Dispatches the queued events.
 
 use super::cutting::lift;
 use super::event::Event;
@@ -65,7 +65,7 @@ impl World {
                     self.feed(node, request);
                 }
             }
-            // An answer that is on its way when the way is shut does not arrive.
+            // A response in flight is lost if its link is cut in the meantime.
             Event::ClientHears { node, .. } if env.ways.is_shut(node, Outsider::Clients) => {}
             Event::ClientHears { op, heard, .. } => self.clients.hears(env, op, heard),
             Event::ClientGivesUp { op, tries } => self.clients.gives_up(env, op, tries),
@@ -80,7 +80,7 @@ impl World {
             Event::Holder(event) => self.holders.handle(env, processes, gateways, event),
             Event::Act(action) => self.act(action),
             Event::Lift(cut) => lift(env, planes, gateways, cut),
-            // For a process that is no more.
+            // These events are for a process that has ended.
             Event::Wake { .. }
             | Event::Local { .. }
             | Event::Stored { .. }

@@ -1,4 +1,5 @@
-//! A cluster whose health checks and operators follow a script. No oracle judges it, because the script is not the planes' true state.
+//! A cluster whose health checks and operators follow a script. No oracle checks it, because the
+//! script is not the planes' true state.
 
 use std::sync::Arc;
 
@@ -13,16 +14,15 @@ use crate::sim::holders::{AGENTS, plane_of};
 use crate::sim::plane::{Target, timeout_of};
 use crate::sim::queue::{MS, Micros};
 
-/// What a probe of a service meets.
+/// The scripted result of a probe of a service.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProbeReply {
-    /// How long it takes. A probe with a shorter timeout times out.
+    /// The duration of the probe. A probe with a shorter timeout times out.
     pub after: Micros,
-    /// Passed, or why not.
     pub outcome: Result<(), ProbeFault>,
 }
 
-/// A world with a fair network and fair disks, in which the caller answers the probes.
+/// A world without network or disk faults, in which the caller answers the probes.
 #[derive(Debug)]
 pub struct Scripted {
     world: World,
@@ -31,7 +31,8 @@ pub struct Scripted {
 }
 
 impl Scripted {
-    /// Starts a cluster that [`crate::sim::adopt`] made. Its wall clocks start at `wall`, but not before November 2023.
+    /// Starts a cluster that [`crate::sim::adopt`] converted. Its wall clocks start at `wall`, but
+    /// not before November 2023.
     pub fn new(cluster: Arc<Cluster>, wall: WallTime) -> Self {
         let mut world = World::new(Params {
             cluster: Some(cluster),
@@ -45,21 +46,22 @@ impl Scripted {
         Self { world, ledger: Arc::default() }
     }
 
-    /// The time since the start.
+    /// Returns the time since the start.
     pub const fn now(&self) -> Micros {
         self.world.now()
     }
 
-    /// The newest state that a controller has published.
+    /// Returns the newest state that a controller has published.
     pub const fn ledger(&self) -> &Arc<Ledger> {
         &self.ledger
     }
 
-    /// Runs until the ledger changes, and at most until `until`. Returns whether it changed. `script` gets the place of the
-    /// observer (members first), the target, and when the probe began.
+    /// Runs until the ledger changes, or at most until `until`. Returns whether it changed.
+    /// `script` receives the index of the observer (members first), the target, and the probe's
+    /// start time.
     ///
     /// # Errors
-    /// A controller panicked or never waits. The run cannot go on.
+    /// Fails if a controller panicked or is in a busy loop. The run cannot continue.
     pub fn step(
         &mut self,
         until: Micros,
@@ -91,23 +93,25 @@ impl Scripted {
                 let ProbeReply { after, outcome } = script(node, &probe.order.target, began);
                 probe.outcome =
                     Some(if after < timeout { outcome } else { Err(ProbeFault::TimedOut) });
-                // What is left is an answer on its way: the oracles' records of probes are not needed.
+                // Clear the target, since only the response remains and no oracle needs a record of
+                // the probe.
                 probe.target = None;
                 let at = (began + after.min(timeout)).max(self.now());
                 self.world.env.queue.put(at, Event::Probed { node, life, probe });
             }
-            // Only the oracles look at users and their writes.
+            // Users and their writes matter only to the oracles.
             Event::UsersTick | Event::Holder(HolderEvent::AppWrites { .. }) => {}
             event => self.world.happen(event),
         }
     }
 
-    /// Whether a controller leads, so that a request can be committed.
+    /// Returns whether there is a leader, so that a request can be committed.
     pub fn has_leader(&self) -> bool {
         self.world.leader().is_some()
     }
 
-    /// An operator sends a request to the leader. Its effect shows in the ledger; without a leader it has none.
+    /// Sends an operator's request to the leader. Its effect shows in the ledger. Without a leader,
+    /// it is dropped.
     pub fn request(&mut self, request: Request) {
         let Some(leader) = self.world.leader() else { return };
         let id = RequestId(self.world.env.next_number());
@@ -123,7 +127,7 @@ impl Scripted {
         }
     }
 
-    /// Kills the member or observer at this place at `from`, and starts it again at `to`.
+    /// Kills the member or observer with this index at `from`, and restarts it at `to`.
     pub fn silence(&mut self, place: usize, from: Micros, to: Micros) {
         let beside = place.checked_sub(self.world.cluster().members.len());
         let who = beside.map_or(Who::Node(place), Who::Observer);

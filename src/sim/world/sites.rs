@@ -1,4 +1,5 @@
-//! Where members and observers stand, and which other sites they reach: what an observer's own word is judged by.
+//! The sites of members and observers, and which other sites they reach. The oracles use this to
+//! check an observer's claim that it is not isolated.
 
 use super::env::Env;
 use super::processes::Processes;
@@ -6,7 +7,7 @@ use crate::kernel::domain::SiteName;
 use crate::sim::plane::Target;
 use crate::sim::queue::Micros;
 
-/// The site of a member or an observer.
+/// Returns the site of a member or an observer.
 fn site_of(env: &Env, place: usize) -> Option<&SiteName> {
     let is_spare = env.params.spare && place == env.cluster.members.len();
     let place = if is_spare { env.spare_seat } else { place };
@@ -14,13 +15,13 @@ fn site_of(env: &Env, place: usize) -> Option<&SiteName> {
     members.chain(env.cluster.observers.values().map(|observer| &observer.site)).nth(place)
 }
 
-/// The round trip from a member or an observer to a site.
+/// Returns the round-trip time from a member or an observer to a site.
 fn round_trip_to(env: &Env, place: usize, site: Option<&SiteName>) -> Micros {
     let sites = site.zip(site_of(env, place));
     sites.map_or(0, |(there, here)| env.params.distance.between(here, there))
 }
 
-/// What distance adds to the delay of a message between two members or observers.
+/// Returns the delay that distance adds to a message between two members or observers.
 pub(super) fn travel(env: &Env, from: usize, to: usize) -> Micros {
     if env.params.distance.round_trip == 0 {
         return 0;
@@ -28,7 +29,7 @@ pub(super) fn travel(env: &Env, from: usize, to: usize) -> Micros {
     round_trip_to(env, from, site_of(env, to)) / 2
 }
 
-/// What distance adds to each round trip of a probe.
+/// Returns the delay that distance adds to each round trip of a probe.
 pub(super) fn distance_to(env: &Env, place: usize, target: Target) -> Micros {
     let site = match target {
         Target::Service { plane, .. } => Some(&env.cluster.planes[plane].site),
@@ -38,7 +39,8 @@ pub(super) fn distance_to(env: &Env, place: usize, target: Target) -> Micros {
     round_trip_to(env, place, site)
 }
 
-/// Whether the reference addresses of a site answer somebody: when a link to anybody there is whole; where nobody is, any link.
+/// Returns whether a process reaches a site's reference addresses. That needs an open link to any
+/// process at the site, or to any other process if the site has none.
 pub(super) fn reaches_site(env: &Env, place: usize, site: usize) -> bool {
     let Some(site) = env.cluster.references.keys().nth(site) else { return false };
     let count = env.cluster.members.len() + env.cluster.observers.len();
@@ -52,7 +54,7 @@ pub(super) fn reaches_site(env: &Env, place: usize, site: usize) -> bool {
     there.iter().any(linked)
 }
 
-/// A probe was answered: if it was sent to another site, whoever sent it is not isolated.
+/// Records a successful probe of another site, which shows that its sender is not isolated.
 pub(super) fn note_outside(
     env: &mut Env,
     processes: &Processes,

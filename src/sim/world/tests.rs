@@ -1,4 +1,4 @@
-//! Each oracle is shown a world in which its promise is broken, and must say so.
+//! Tests of the oracles: each is given a run that breaks its guarantee, and must report that.
 
 mod arranged;
 mod in_force;
@@ -25,7 +25,7 @@ use crate::sim::plane::ServiceState;
 use crate::sim::queue::SECOND;
 
 #[test]
-fn a_write_at_an_older_epoch_or_from_the_other_plane_at_the_same_is_found() {
+fn detects_write_at_older_epoch_or_from_second_plane() {
     let epoch = |counter| Epoch { generation: 1, counter };
     for (plane, counter, found) in [(1, 2, false), (0, 1, true), (0, 2, true), (0, 3, false)] {
         let mut world = World::new(Params::fair(1));
@@ -43,7 +43,8 @@ fn sick(plane: usize, state: ServiceState) -> Action {
     Action::Plane { plane, service: None, state }
 }
 
-/// A world in which the quorum moved `shop` to west, and later back for one service: a dead plane is left whatever the dwell is.
+/// Returns a world in which `shop` failed over to west, and later back because one service died.
+/// The second failure is partial, because a dead plane is left regardless of the cooldown.
 fn moved() -> World {
     let shape = Shape { dwell: Duration::from_millis(100), ..Shape::default() };
     let mut world = World::new(Params { shape, ..Params::fair(3) });
@@ -61,7 +62,7 @@ fn view_of(world: &World, node: usize) -> View {
     world.view(node).expect("it lives").as_ref().clone()
 }
 
-/// A fresh oracle of this name.
+/// Returns a fresh oracle with this name.
 fn oracle(name: &str, cluster: Cluster) -> Box<dyn Oracle> {
     let all = oracle::all(&Arc::new(cluster), 1);
     all.into_iter().find(|oracle| oracle.name() == name).expect("an oracle of this name")
@@ -71,7 +72,7 @@ fn plain(name: &str) -> Box<dyn Oracle> {
     oracle(name, cluster(&Shape::default()))
 }
 
-/// The links of the audit trail that a node of a calm world gives out.
+/// Returns the audit records that a node produces for this world's log.
 fn links_of(world: &World) -> Vec<AuditRecord> {
     let mut audit = Audit::default();
     let mut links = Vec::new();
@@ -87,17 +88,17 @@ fn links_of(world: &World) -> Vec<AuditRecord> {
     links
 }
 
-/// Shows an oracle the whole chain, then a view.
+/// Feeds an oracle the whole committed log, and then a view.
 fn show(oracle: &mut dyn Oracle, world: &World, view: &View) -> Finding {
     links_of(world).iter().try_for_each(|link| oracle.audited(0, link))?;
     for entry in &world.env.book.chain {
-        // A disk that forgot would be another finding.
+        // Ignore findings here: a disk that lost entries is a different violation.
         let _ = oracle.committed(&world.env.book, entry);
     }
     oracle.published(&world.env.book, world.env.now, 0, view)
 }
 
-/// Shows an oracle at the beginning what nodes show in the end.
+/// Feeds an oracle the final views of `nodes`, as if they were published at time 0.
 fn shown_at_once(oracle: &mut dyn Oracle, world: &World, nodes: &[usize]) {
     for node in nodes {
         let view = view_of(world, *node);
@@ -105,7 +106,7 @@ fn shown_at_once(oracle: &mut dyn Oracle, world: &World, nodes: &[usize]) {
     }
 }
 
-/// Each front door was open whenever something was verified.
+/// Reports to an oracle a passed check of each public endpoint at the time of every log entry.
 fn doors_open(oracle: &mut dyn Oracle, world: &World) {
     for route in world.env.cluster.routes.values() {
         for entry in &world.env.book.chain {
@@ -125,7 +126,7 @@ fn end_of(history: &[Op], views: Vec<View>, rested: bool) -> End<'_> {
 }
 
 #[test]
-fn an_honest_world_is_found_honest_by_each_oracle_alone() {
+fn each_oracle_accepts_a_correct_run() {
     let world = moved();
     for mut oracle in oracle::all(&world.env.cluster, 1) {
         let view = view_of(&world, 0);
@@ -139,7 +140,7 @@ fn an_honest_world_is_found_honest_by_each_oracle_alone() {
 }
 
 #[test]
-fn two_leaders_of_one_term_are_found() {
+fn detects_two_leaders_in_one_term() {
     let mut oracle = plain("election_safety");
     let book = Book::new(NODES);
     assert_eq!(oracle.led(&book, 0, 4), Ok(()));
@@ -148,7 +149,7 @@ fn two_leaders_of_one_term_are_found() {
 }
 
 #[test]
-fn a_second_vote_in_a_term_is_found() {
+fn detects_second_vote_in_one_term() {
     let mut oracle = plain("one_vote");
     let book = Book::new(NODES);
     let mut vote = |voter, candidate, term| oracle.voted(&book, Vote { voter, candidate, term });
@@ -160,7 +161,7 @@ fn a_second_vote_in_a_term_is_found() {
 }
 
 #[test]
-fn a_node_that_leaves_consensus_while_its_disk_is_well_is_found() {
+fn detects_node_leaving_consensus_with_healthy_disk() {
     let mut world = World::new(Params::fair(3));
     world.run_until(5 * SECOND, |_| {});
     assert_eq!(world.violation(), None);
@@ -169,7 +170,7 @@ fn a_node_that_leaves_consensus_while_its_disk_is_well_is_found() {
 }
 
 #[test]
-fn other_bytes_under_one_name_are_found() {
+fn detects_different_entries_with_same_index_and_term() {
     let mut book = Book::new(NODES);
     let mut oracle = plain("log_matching");
     let batch = |data: &'static str| PersistBatch {
@@ -189,7 +190,7 @@ fn other_bytes_under_one_name_are_found() {
 }
 
 #[test]
-fn a_leader_without_committed_entries_is_found() {
+fn detects_leader_missing_committed_entries() {
     let mut world = moved();
     let mut oracle = plain("leader_completeness");
     assert_eq!(oracle.led(&world.env.book, 0, 50), Ok(()));
@@ -198,7 +199,7 @@ fn a_leader_without_committed_entries_is_found() {
 }
 
 #[test]
-fn two_states_at_one_index_are_found() {
+fn detects_diverging_states_and_decreasing_applied_index() {
     let world = moved();
     let view = view_of(&world, 0);
     let mut oracle = plain("state_machine_safety");
@@ -213,7 +214,7 @@ fn two_states_at_one_index_are_found() {
 }
 
 #[test]
-fn an_older_epoch_an_empty_record_set_and_a_serial_with_two_contents_are_found() {
+fn detects_older_epoch_empty_record_set_and_reused_serial() {
     let world = moved();
     let view = view_of(&world, 0);
     let mut oracle = plain("never_older");
@@ -240,10 +241,10 @@ fn an_older_epoch_an_empty_record_set_and_a_serial_with_two_contents_are_found()
 }
 
 #[test]
-fn ballots_without_probes_and_too_few_ballots_are_found() {
+fn detects_too_few_votes_and_votes_without_probes() {
     let mut world = moved();
     let view = view_of(&world, 0);
-    // Of seven configured observers four must say so; three cannot, whatever they say.
+    // Seven configured observers need four votes, which three cannot provide.
     let mut seven = cluster(&Shape::default());
     for id in 4..=7 {
         let mut member = seven.members[&MemberId(3)].clone();
@@ -259,7 +260,7 @@ fn ballots_without_probes_and_too_few_ballots_are_found() {
 }
 
 #[test]
-fn a_route_that_no_switchover_made_is_found() {
+fn detects_route_change_without_switchover() {
     let world = moved();
     let mut view = view_of(&world, 0);
     let routes = Arc::make_mut(&mut view.routes);
@@ -268,7 +269,7 @@ fn a_route_that_no_switchover_made_is_found() {
 }
 
 #[test]
-fn a_move_of_a_frozen_group_or_to_a_bad_plane_or_without_any_cause_is_found() {
+fn detects_failover_despite_freeze_unhealthy_target_or_healthy_source() {
     let mut world = moved();
     let view = view_of(&world, 0);
     assert_eq!(show(plain("hold").as_mut(), &world, &view), Ok(()));
@@ -310,7 +311,7 @@ fn ask(who: usize, wish: Wish) -> Action {
 }
 
 #[test]
-fn freezes_and_drains_that_are_not_in_the_log_are_found() {
+fn detects_freezes_and_drains_missing_from_log() {
     let mut world = World::new(Params::fair(3));
     world.act_at(6 * SECOND, ask(0, Wish::Freeze { groups: vec![group("shop")], on: true }));
     world.act_at(7 * SECOND, ask(1, Wish::Drain { plane: plane("west"), on: true }));
@@ -336,7 +337,7 @@ fn freezes_and_drains_that_are_not_in_the_log_are_found() {
 }
 
 #[test]
-fn a_request_that_is_carried_out_twice_or_though_it_was_refused_is_found() {
+fn detects_request_executed_twice_or_despite_refusal() {
     let mut world = World::new(Params::fair(3));
     let there =
         Wish::Switch { group: group("shop"), to: Some(plane("west")), forced: false, loss: None };
@@ -359,10 +360,10 @@ fn a_request_that_is_carried_out_twice_or_though_it_was_refused_is_found() {
         oracle.ended(&world.env.book, &end_of(&history, Vec::new(), true)),
         "request 1 was refused",
     );
-    // One that came twice by itself may be refused the one time.
+    // One copy of a duplicated request may be refused.
     history[1].doubled = true;
     assert_eq!(oracle.ended(&world.env.book, &end_of(&history, Vec::new(), true)), Ok(()));
-    // Another world's second request was its first switchover.
+    // In another world, request 1 starts a switchover with a different id.
     let mut again = World::new(Params::fair(4));
     again.act_at(6 * SECOND, ask(0, Wish::Freeze { groups: Vec::new(), on: false }));
     let there =
@@ -377,7 +378,7 @@ fn a_request_that_is_carried_out_twice_or_though_it_was_refused_is_found() {
 }
 
 #[test]
-fn members_at_rest_that_differ_or_lag_are_found() {
+fn detects_members_that_differ_or_lag_at_rest() {
     let world = moved();
     let view = view_of(&world, 0);
     let ended = |views: Vec<View>, rested| {
@@ -400,7 +401,7 @@ fn members_at_rest_that_differ_or_lag_are_found() {
 }
 
 #[test]
-fn what_few_disks_hold_and_what_a_restart_would_forget_is_found() {
+fn detects_applied_entries_that_are_not_durable() {
     let mut world = moved();
     let view = view_of(&world, 0);
     world.env.book.nodes[0].commit = view.applied - 1;
@@ -413,7 +414,7 @@ fn what_few_disks_hold_and_what_a_restart_would_forget_is_found() {
 }
 
 #[test]
-fn a_lost_acknowledgement_and_a_stale_read_are_found() {
+fn detects_lost_acknowledged_write_and_stale_read() {
     let op = |serial, asked, answered, heard| Op {
         serial,
         wish: Wish::Read,
@@ -434,10 +435,10 @@ fn a_lost_acknowledgement_and_a_stale_read_are_found() {
 }
 
 #[test]
-fn a_switchover_that_lies_there_or_goes_back_is_found() {
+fn detects_switchover_that_regresses_or_never_finishes() {
     let mut world = World::new(Params::fair(3));
     world.act_at(8 * SECOND, sick(0, ServiceState::Dead));
-    // Nobody can verify: the gateway that was heard is gone, and one of three members answers.
+    // Verification cannot succeed, because the known gateway is down.
     world.act_at(8 * SECOND, Action::Gateway { which: 0, up: false });
     world.run_until(25 * SECOND, |_| {});
     let after = view_of(&world, 0);

@@ -49,7 +49,7 @@ pub(super) fn set_path(
     note_truth(env, planes);
 }
 
-/// Another configuration is in force, if one is.
+/// Adopts the newest published configuration, if it has changed.
 pub(super) fn adopt(env: &mut Env, planes: &mut Planes, gateways: &Gateways) {
     let Some((number, cluster)) = env.book.settings.newest() else { return };
     if number == env.in_force.0 {
@@ -63,7 +63,7 @@ pub(super) fn adopt(env: &mut Env, planes: &mut Planes, gateways: &Gateways) {
     note_truth(env, planes);
 }
 
-/// Since when what has been bad, as the oracles may know.
+/// Records for the oracles since when each service has been unhealthy, or everything healthy.
 pub(super) fn note_truth(env: &mut Env, planes: &Planes) {
     let now: Micros = env.now;
     for group in env.in_force.1.groups.keys() {

@@ -1,4 +1,4 @@
-//! One turn of a controller: it takes an input, and its outputs are carried out.
+//! Runs the turns of a controller. In a turn it handles one input, and its outputs are carried out.
 
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -13,11 +13,12 @@ use crate::sim::oracle;
 use crate::sim::queue::{MS, Micros, SECOND};
 use crate::sim::trace::{self, Note};
 
-/// A process that takes more turns than this in a simulated second does not wait for anything.
+/// Maximum number of turns per simulated second. More than this means that a process is in a busy
+/// loop.
 const TURNS_PER_SECOND: u64 = 200_000;
 
 impl World {
-    /// Gives a process an input, now or when its pause ends.
+    /// Gives a process an input, at once or when its pause ends.
     pub(super) fn feed(&mut self, place: usize, input: Input) {
         let node = &mut self.processes.nodes[place];
         if !node.lives() {
@@ -33,7 +34,7 @@ impl World {
         }
     }
 
-    /// A pause ends: what was held is handled with the time that was read before it.
+    /// Ends a pause. A held input is handled with the clock reading from before the pause.
     pub(super) fn resume(&mut self, place: usize) {
         let node = &mut self.processes.nodes[place];
         if node.pause.as_ref().is_some_and(|pause| pause.until > self.env.now) {
@@ -56,7 +57,7 @@ impl World {
         self.processes.queue_wake(&mut self.env, place);
     }
 
-    /// One turn of the kernel, its outputs carried out in order.
+    /// Runs one turn of the kernel, and carries out its outputs in order.
     fn turn(&mut self, place: usize, moment: Moment, input: Input) {
         self.turns += 1;
         if self.turns > (self.env.now / SECOND + 1) * TURNS_PER_SECOND {
@@ -106,7 +107,7 @@ impl World {
         self.processes.queue_wake(&mut self.env, place);
     }
 
-    /// The list comes back empty, for the next turn.
+    /// Carries out the outputs of a turn, and returns the empty buffer for reuse.
     fn carry_out_all(&mut self, place: usize, mut outputs: VecDeque<Output>) -> VecDeque<Output> {
         let life = self.processes.nodes[place].life;
         if let Some(recorder) = &mut self.processes.nodes[place].recorder {
@@ -133,12 +134,12 @@ impl World {
         outputs
     }
 
-    /// The queued event came: wake the process, or wait on.
+    /// Handles a wake-up event: runs the process if its timer is due, or queues a later event.
     pub(super) fn woken(&mut self, place: usize) {
         if let Some(nth) = self.processes.nth_beside(place) {
             return self.processes.woken_beside(&mut self.env, &self.planes, &mut self.idle, nth);
         }
-        // One that an earlier one took the place of; to queue another for it would never end.
+        // An earlier event superseded this one. Queueing another for it would never end.
         if self.processes.nodes[place].wake_queued != self.env.now {
             return;
         }
@@ -153,7 +154,7 @@ impl World {
         }
     }
 
-    /// The shell tells the wall clock every second.
+    /// Passes the wall clock to the process once a second, as the runtime does.
     pub(super) fn tell_wall(&mut self, place: usize) {
         if let Some(nth) = self.processes.nth_beside(place) {
             return self.processes.tell_wall_beside(

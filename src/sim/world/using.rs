@@ -1,4 +1,4 @@
-//! Users resolve names and go where the answer says.
+//! Simulates users who resolve DNS names and connect to the plane in the answer.
 
 use std::sync::Arc;
 
@@ -14,12 +14,12 @@ use crate::sim::plane::Planes;
 use crate::sim::queue::{MS, Micros};
 use crate::sim::users::{Answer, RESOLVERS, Resolver, answer};
 
-/// A resolver waits so long for a server.
+/// Timeout of a resolver's query to one server.
 const PATIENCE: Micros = 800 * MS;
-/// Users come this often, through each resolver, for each group.
+/// Interval between users, for each resolver and group.
 const USERS_EVERY: Micros = 500 * MS;
 
-/// The resolvers that users ask.
+/// The DNS resolvers that users query.
 #[derive(Debug)]
 pub(super) struct Resolvers {
     all: Vec<Resolver>,
@@ -30,7 +30,7 @@ impl Resolvers {
         Self { all: (0..RESOLVERS).map(|place| Resolver::new(place % members)).collect() }
     }
 
-    /// Users come through every resolver.
+    /// Sends a user of each group through each resolver.
     pub(super) fn tick(
         &mut self,
         env: &mut Env,
@@ -50,7 +50,7 @@ impl Resolvers {
         }
     }
 
-    /// Where a resolver sends users of a group.
+    /// Returns the plane to which a resolver sends users of a group.
     fn resolve(
         &mut self,
         env: &mut Env,
@@ -96,31 +96,34 @@ impl Resolvers {
         stale
     }
 
-    /// Where every resolver that asks one of these nodes sends users of a group, be its answer old, if it ever had one.
+    /// Returns the plane in the last answer, even an expired one, of each resolver that queries one
+    /// of `servers`.
     pub(super) fn sent(&self, env: &Env, group: &GroupName, servers: &[usize]) -> Vec<usize> {
         let asks = self.all.iter().filter(|resolver| servers.contains(&resolver.server));
         asks.filter_map(|r| r.fresh(group, env.now).or_else(|| r.stale(group))).collect()
     }
 
-    /// Where every resolver that asks one of these nodes sends users of a group, if it keeps an answer.
+    /// Returns the plane in the unexpired answer of each resolver that queries one of `servers` and
+    /// holds one.
     pub(super) fn users(&self, env: &Env, group: &GroupName, servers: &[usize]) -> Vec<usize> {
         let asks = self.all.iter().filter(|resolver| servers.contains(&resolver.server));
         asks.filter_map(|resolver| resolver.fresh(group, env.now)).collect()
     }
 }
 
-/// Servers that are out of the resolvers' reach may be those that the others defer to.
+/// Reports to the oracles that no server answered. That is excused if resolvers cannot reach some
+/// server, since the others may defer to it.
 fn nobody_answers(env: &mut Env, processes: &Processes, dns: &mut DnsServers, group: &GroupName) {
-    // Whoever died since the last look is not waited for.
+    // Refresh the list, so that a server that died since the last poll does not count.
     dns.note_asked(env, processes);
     let (asked, since) = &dns.asked;
     let lives = asked.iter().flatten();
-    // A controller that was away while the group was created has no name for it.
+    // A controller that missed the creation of the group has no DNS name for it.
     let knows = processes.nodes.iter().zip(asked).all(|(node, asked)| {
         let cluster = node.view.as_ref().and_then(|view| view.cluster.as_ref());
         asked.is_none() || cluster.is_none_or(|cluster| cluster.groups.contains_key(group))
     });
-    // No server answers for a group without a name.
+    // No server answers for a group without a DNS name.
     let mut names = env.in_force.1.zones.values().flat_map(|zone| &zone.names);
     let knows = knows && names.any(|name| name.group == *group);
     let lives = if knows && lives.clone().all(|server| server.smooth) { lives.count() } else { 0 };
@@ -138,12 +141,12 @@ fn dns_says(
     if processes.nodes[server].pause.is_some() || env.ways.is_shut(server, Outsider::Resolvers) {
         return None;
     }
-    // What comes later than a resolver waits is as good as lost.
+    // An answer after the resolver's timeout counts as lost.
     env.passes(server, Outsider::Resolvers).filter(|passage| passage.late < PATIENCE)?;
     dns.served(server).map(|served| answer(served, group))
 }
 
-/// A user arrives at a plane.
+/// Counts a user who arrives at an unhealthy plane, or at one that a gateway has left.
 fn arrive(env: &mut Env, planes: &Planes, gateways: &Gateways, group: &GroupName, to: usize) {
     if !planes.serves(group, to) {
         env.see(Class::UserLost);

@@ -1,4 +1,5 @@
-//! What happened, in a few marks: for scenarios, and for the classes of a campaign.
+//! Records the notable occurrences of a run ("marks"), for the expectations of scenarios and the
+//! counters of campaigns.
 
 use std::sync::Arc;
 
@@ -18,63 +19,63 @@ use crate::sim::holders::holder_name;
 use crate::sim::lifecycle::OLD_RULESET;
 use crate::sim::queue::{MS, Micros, SECOND};
 
-/// Something worth knowing of.
+/// A notable occurrence in a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Mark {
-    /// A leader asked the observers.
+    /// A leader started a confirmation round.
     Question,
-    /// A leader held a decision.
+    /// A leader held back a switchover.
     Held(Option<GroupName>),
-    /// A switchover was begun.
+    /// A switchover began.
     Decided(GroupName, Kind, PlaneName),
-    /// Its route stands in the ledger.
+    /// A switchover changed the route in the ledger.
     Routed(GroupName, Kind, PlaneName),
-    /// A switchover ended, and why so, where it did not end well.
+    /// A switchover ended, with the reason if it did not succeed.
     Ended(GroupName, State, String),
-    /// The result of its verification.
+    /// The result of a switchover's verification.
     Verification(GroupName, VerificationResult),
-    /// People are asked about a group.
+    /// Approval was requested for a group.
     Asked(GroupName),
-    /// A drill ended so, and why.
+    /// A drill ended, with its result and the reason.
     Drilled(GroupName, domain::Verdict, String),
-    /// A shift ended so, and why.
+    /// A gradual shift ended, with its result and the reason.
     Shifted(GroupName, domain::Verdict, String),
-    /// A switchover took a step under another leader than the one before.
+    /// A switchover continued under another leader.
     Resumed(GroupName),
-    /// A node shows a group on a plane.
+    /// A node publishes a new active plane for a group.
     Shown(usize, GroupName, PlaneName),
-    /// A node shows that the quorum reports a service down on a plane.
+    /// A node publishes the verdict that a service is down on a plane.
     Down(ServiceName, PlaneName),
     /// A gateway sends a group to a plane.
     Gateway(GroupName, PlaneName),
     /// A resolver sends users of a group to a plane.
     Users(GroupName, PlaneName),
-    /// Another node leads.
+    /// A node became the leader of a new term.
     Leader(usize),
     /// A process died.
     Crashed(usize),
     /// An agent's process died, or that of a gateway that holds leases.
     AgentCrashed(usize),
-    /// Something acts for an exclusive group on a plane, or does no more.
+    /// An exclusive group's service starts (`true`) or stops (`false`) writing on a plane.
     Acts(GroupName, PlaneName, bool),
-    /// A store refused a write of an older epoch than the newest that it had taken.
+    /// A store refused a write whose epoch was older than the newest one it had accepted.
     OldWrite(GroupName),
-    /// A node takes over a leader's snapshot.
+    /// A node installs a leader's snapshot.
     Snapshot(usize),
-    /// The replacement of a controller has come so far.
+    /// The replacement of a controller reached this step.
     Replacing(ReplacementStep),
     /// This new controller votes, and the old one has left.
     Replaced(MemberName),
-    /// The ruleset of the new version is in force, after that of the old one.
+    /// The new version's ruleset replaced the old one.
     Upgraded,
     /// A step of `rotate-ca` is done.
     Rotated(Step),
-    /// A controller from before a restore has learned of it, and stops.
+    /// A controller from before a restore learned of the restore, and stopped.
     OldControllerStopped,
 }
 
 impl Mark {
-    /// In words; members are called by their names.
+    /// Describes the mark, calling members by their names.
     fn words(&self, cluster: &Cluster) -> String {
         let name = |node: usize| {
             let member = cluster.members.values().nth(node);
@@ -125,7 +126,7 @@ impl Mark {
     }
 }
 
-/// A line of a story: seconds and thousandths, and what happened.
+/// Formats one line of a run's story: the time in seconds, and the text.
 pub fn line(at: Micros, told: &str) -> String {
     format!("{:>3}.{:03} {told}", at / SECOND, at % SECOND / MS)
 }
@@ -133,7 +134,7 @@ pub fn line(at: Micros, told: &str) -> String {
 /// The marks of a run.
 #[derive(Debug, Default)]
 pub struct Watch {
-    /// In order of time.
+    /// The marks, in order of time.
     pub marks: Vec<(Micros, Mark)>,
     applied: u64,
     configured: u64,
@@ -147,20 +148,20 @@ pub struct Watch {
     drilled: SortedSet<DrillId>,
     shifted: SortedSet<ShiftId>,
     routes: SortedMap<usize, Arc<SortedMap<GroupName, Route>>>,
-    /// The settings and the reports that were looked at last.
+    /// The configuration version and the observers' reports that were checked last.
     reported: Option<(u64, SortedMap<MemberId, ObserverState>)>,
 }
 
-/// Marks that are kept; a run has some hundreds.
+/// Maximum number of stored marks. A run typically has a few hundred.
 const MARKS: usize = 100_000;
 
 impl Watch {
-    /// The marks, in words.
+    /// Returns the time and the description of each mark.
     pub fn told(&self, cluster: &Cluster) -> impl Iterator<Item = (Micros, String)> {
         self.marks.iter().map(|(at, mark)| (*at, mark.words(cluster)))
     }
 
-    /// The marks, one a line.
+    /// Returns the marks as lines of text.
     pub fn story(&self, cluster: &Cluster) -> Vec<String> {
         self.told(cluster).map(|(at, told)| line(at, &told)).collect()
     }
@@ -171,23 +172,23 @@ impl Watch {
         }
     }
 
-    /// Terms and switchovers of the lost log count no more.
+    /// Forgets the terms and switchovers of the log that a restore discarded.
     pub(super) fn begin_again(&mut self, restored: &Ledger) {
         self.leader = (0, 0);
         self.states.retain(|id, _| restored.switchovers().contains_key(id));
     }
 
-    /// The highest term that any node led.
+    /// Returns the highest term that any node has led.
     pub(super) const fn highest_term(&self) -> u64 {
         self.leader.0
     }
 
-    /// Whether a switchover is under way, as the newest state that anybody showed has it.
+    /// Returns whether a switchover is in progress in the newest published state.
     pub(super) fn moves(&self) -> bool {
         self.states.values().any(|(state, _)| !state.ended())
     }
 
-    /// Whether the intent of one is committed, and its route has not changed.
+    /// Returns whether a switchover is committed but has not changed its route yet.
     pub(super) fn has_intent(&self) -> bool {
         let waits = |state| {
             use State::{Activating, Fencing, Planned, Prechecking};
@@ -261,7 +262,7 @@ impl Watch {
         partition: bool,
         counts: &mut Counts,
     ) {
-        // The map of routes is another one whenever it changed.
+        // Any change replaces the map of routes, so comparing pointers is enough.
         let before = self.routes.insert(node, Arc::clone(&view.routes));
         if before.is_none_or(|before| !Arc::ptr_eq(&before, &view.routes)) {
             for (group, route) in view.routes.iter() {

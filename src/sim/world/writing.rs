@@ -1,4 +1,5 @@
-//! What is written for exclusive groups, as it arrives: at a store that takes everything, and at one that refuses older epochs.
+//! Simulates the writes of exclusive groups as they arrive at two stores: one that accepts
+//! everything, and one that rejects older epochs.
 
 use super::agents::{Holders, exclusive};
 use super::env::Env;
@@ -9,15 +10,16 @@ use crate::sim::holders::gateway_of;
 use crate::sim::queue::{MS, Micros, SECOND};
 use crate::sim::store::Taken;
 
-/// Between two writes of an application, or of the users that a gateway lets through.
+/// Interval between writes of an application, or of the users behind a gateway.
 pub(super) const WRITES: Micros = 40 * MS;
-/// Of a thousand writes so many arrive long after whoever makes them has looked whether it may.
+/// Writes per thousand that arrive long after the writer checked its lease.
 const HELD_UP: u32 = 20;
-/// How long, at most.
+/// Maximum delay of such a write.
 const HELD_UP_FOR: Micros = 15 * SECOND;
 
 impl Holders {
-    /// An application writes: one that asks first, and one that trusts its agent as long as that does what it should.
+    /// Simulates the writes of two applications on a host. One checks the lease with its agent
+    /// before each write, and the other relies on a working agent to stop it.
     pub(super) fn app_writes(&mut self, env: &mut Env, which: usize) {
         env.queue.put(env.now + WRITES, Event::Holder(HolderEvent::AppWrites { which }));
         for group in exclusive(env) {
@@ -60,7 +62,7 @@ impl Holders {
                 Event::Holder(HolderEvent::WriteArrives { group: group.clone(), plane, epoch });
             env.queue.put(now + late, arrives);
         }
-        // Its lease ran out, and nobody had fenced it.
+        // Count each time that a holder's lease ends.
         if right.is_some() {
             self.held.insert((which, group.clone()));
         } else if self.held.remove(&(which, group.clone())) {
@@ -69,7 +71,7 @@ impl Holders {
         }
     }
 
-    /// At the store that refuses older epochs: from whoever it comes, and however long after he looked whether he may.
+    /// Delivers a write to the store that rejects older epochs, whatever its origin and its delay.
     pub(super) fn write_arrives(
         &mut self,
         env: &mut Env,

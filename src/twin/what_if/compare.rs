@@ -1,4 +1,4 @@
-//! Puts the recording and its rerun side by side, and says what the result rests on.
+//! Compares the recording with its simulated rerun, and lists the assumptions behind the result.
 
 use std::time::Duration;
 
@@ -15,20 +15,24 @@ use crate::kernel::domain::{
 };
 use crate::kernel::ledger::{Cluster, changes};
 
-/// Most differences between a policy and the recorded cluster that an error lists.
+/// Maximum number of differences between a policy and the recorded cluster that an error lists.
 const MISFITS_SHOWN: usize = 10;
 
-/// Most groups that get a warning because their baseline is far from the recording. Further ones are only counted.
+/// Maximum number of groups with their own warning that the simulation deviates from the recording.
+/// Further groups are only counted.
 const UNEXPLAINED_SHOWN: usize = 5;
 
-/// In each outage, the baseline may differ from the recording by this many milliseconds, or by a fifth, without a warning.
+/// Milliseconds by which a simulated outage may deviate from the recorded one without a warning. A
+/// fifth of the outage is allowed if that is more.
 const DEVIATION_MS: u64 = 2_000;
 
-/// Runs the recorded health checks through a simulated cluster with `policy`. With `approve_after`, an operator approves each
-/// request after that time; without it, requests are answered as recorded. The same arguments give the same result.
+/// Runs the recorded health checks through a simulated cluster with `policy`. With `approve_after`,
+/// an operator approves each request after that time. Without it, requests are answered as
+/// recorded. The result is deterministic.
 ///
 /// # Errors
-/// The policy is for another cluster, the journal has no incident, or the simulated cluster failed.
+/// Fails if the policy is for another cluster, the journal has no incident, or the simulated
+/// cluster fails.
 pub fn compare(
     recording: &Recording,
     policy: &Cluster,
@@ -81,7 +85,7 @@ pub fn compare(
     Ok(Comparison { controller, from, to, changes, all_changes, groups, warnings, assumptions })
 }
 
-/// A policy must have the recorded planes and groups, and only checks that were recorded.
+/// Checks that a policy has the recorded planes and groups, and only checks that were recorded.
 fn check_fit(recorded: &Cluster, policy: &Cluster) -> Result<(), Error> {
     let mut misfits = Vec::new();
     for plane in policy.planes.iter().filter(|plane| recorded.plane_index(&plane.name).is_none()) {
@@ -109,7 +113,8 @@ fn check_fit(recorded: &Cluster, policy: &Cluster) -> Result<(), Error> {
     if misfits.is_empty() { Ok(()) } else { Err(Error::OtherCluster(misfits)) }
 }
 
-/// Whether the simulation of the recorded policy is too far from the recording to trust it.
+/// Returns whether the simulation of the recorded policy is too far from the recording to be
+/// trusted.
 fn deviates(GroupComparison { recorded, baseline, .. }: &GroupComparison) -> bool {
     // Each outage has its own tolerance, so that a long one does not hide the error in another.
     let outages = recorded.outages.iter().chain(&baseline.outages);
@@ -126,7 +131,8 @@ fn deviates(GroupComparison { recorded, baseline, .. }: &GroupComparison) -> boo
         || !recorded.moves.iter().map(|it| &it.to).eq(baseline.moves.iter().map(|it| &it.to))
 }
 
-/// Adds a stretch to a course. Both policies are judged by the same times at which each plane was down.
+/// Adds the outages, moves and holds of a stretch to a course. All policies are judged by the same
+/// periods in which each plane was down.
 fn extend(course: &mut Course, track: &Track, stretch: &Stretch, down: &[(&PlaneName, Spans); 2]) {
     for (plane, down) in down {
         for (from, to) in track.time_on(plane, stretch.from, stretch.to).and(down).iter() {
@@ -149,7 +155,7 @@ fn warnings(recording: &Recording, groups: &[GroupComparison]) -> Vec<String> {
             "The journal has no usable inputs from {from} to {to}. That time does not count, and the replay starts again from the recorded state."
         ));
     }
-    // An election takes less, and hides nothing.
+    // Ignore interruptions as short as an election, which hide nothing.
     let election = whole_ms(2 * recording.cluster().timing.election_max + limits::SHORTEST_HOLD);
     let cut_off = recording.stretches.iter().flat_map(|stretch| stretch.cut_off.iter());
     let cut_off: u64 = cut_off.map(|(from, to)| to - from).filter(|ms| *ms > election).sum();

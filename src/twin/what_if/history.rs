@@ -1,5 +1,5 @@
-//! Moves and holds of each group, read from one state of a ledger after the other. The same code follows the real cluster and the
-//! simulated one.
+//! Extracts the moves and holds of each group from successive states of a ledger. The same code
+//! tracks the real cluster and the simulated one.
 
 use super::limits;
 use super::report::{Held, Moved};
@@ -10,38 +10,39 @@ use crate::kernel::ledger::{Evidence, FAILBACK, GroupState, Ledger};
 use crate::kernel::policy::{Decision, Hold};
 use crate::kernel::switchover::{Kind, State, Switchover};
 
-/// When a state of the ledger was seen.
+/// The time at which a state of the ledger was observed.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Seen {
     pub(super) at: u64,
-    /// What is new in it happened after this. Earlier than `at` only while a controller catches up.
+    /// The earliest time at which the changes in this state can have happened. It is before `at`
+    /// only while a controller catches up.
     pub(super) after: u64,
 }
 
 impl Seen {
-    /// A state that is seen as soon as it is committed.
+    /// Returns the time of a state that is observed as soon as it is committed.
     pub(super) const fn now(at: u64) -> Self {
         Self { at, after: at }
     }
 
-    /// When something happened that the leader logged with this time.
+    /// Returns the time of an event, by clamping the time that the leader logged to this interval.
     pub(super) fn when(self, logged: WallTime) -> u64 {
         logged.0.max(self.after).min(self.at)
     }
 }
 
-/// What happened to one group.
+/// The history of one group.
 #[derive(Clone, Debug)]
 pub(super) struct Track {
-    /// Where it was at first.
+    /// The initial plane.
     pub(super) start: PlaneName,
     pub(super) moves: Vec<Moved>,
     pub(super) holds: Vec<Held>,
-    /// Whether a switchover that moved it got stuck.
+    /// Whether a switchover got stuck after the group had moved.
     pub(super) stuck: bool,
-    /// When it was fenced on a plane whose agents did not confirm their stop.
+    /// The planes and times at which the group was fenced without its agents confirming their stop.
     pub(super) lost_agents: Vec<(PlaneName, u64)>,
-    /// Holds that have not ended, and since when they last.
+    /// The ongoing holds, each with its start time.
     open: Vec<(Reason, u64)>,
 }
 
@@ -50,7 +51,7 @@ impl Track {
         self.moves.last().map_or(&self.start, |moved| &moved.to)
     }
 
-    /// When, within `from..to`, its route led to this plane.
+    /// Returns the times within `from..to` at which the group was routed to this plane.
     pub(super) fn time_on(&self, plane: &PlaneName, from: u64, to: u64) -> Spans {
         let mut spans = Spans::default();
         spans.set(from, self.start == *plane);
@@ -61,7 +62,7 @@ impl Track {
         spans
     }
 
-    /// These reasons hold the group from now on, and no others.
+    /// Sets the reasons that hold the group from `at` on, and ends all other holds.
     fn held_by(&mut self, at: u64, reasons: Vec<Reason>) {
         let over = |(known, _): &mut (Reason, u64)| !reasons.iter().any(|why| known.is_like(why));
         for (why, since) in self.open.extract_if(.., over) {
@@ -79,14 +80,15 @@ impl Track {
     }
 }
 
-/// What happened to all groups.
+/// The history of all groups.
 #[derive(Clone, Debug, Default)]
 pub(super) struct History {
     pub(super) groups: SortedMap<GroupName, Track>,
 }
 
 impl History {
-    /// Takes the next state. Returns the switchovers that changed a route since the last one.
+    /// Records the next state of the ledger. Returns the switchovers that changed a route since the
+    /// previous one.
     pub(super) fn see<'a>(&mut self, seen: Seen, ledger: &'a Ledger) -> Vec<&'a Switchover> {
         let mut routed = Vec::new();
         for (group, state) in ledger.groups() {
@@ -120,7 +122,7 @@ impl History {
         routed
     }
 
-    /// Ends the holds that still last.
+    /// Ends all ongoing holds.
     pub(super) fn end(&mut self, at: u64) {
         for track in self.groups.values_mut() {
             track.held_by(at, Vec::new());
@@ -129,8 +131,8 @@ impl History {
     }
 }
 
-/// How many milliseconds ago a switchover fenced its source, if it then needed a fencing device or waited longer than agents need
-/// to stop.
+/// Returns how many milliseconds ago a switchover began to fence its source, if it needed a fencing
+/// device or waited longer than agents need to stop.
 fn fenced_without_agents(ledger: &Ledger, switchover: &Switchover) -> Option<u64> {
     let terms = ledger.config()?.groups.get(&switchover.group)?.exclusive?.terms;
     let step = |name| switchover.steps.iter().find(|step| step.step == name).map(|step| step.at);
@@ -151,7 +153,7 @@ fn kind_of(switchover: &Switchover, to: &PlaneName) -> &'static str {
     }
 }
 
-/// What keeps a group on a plane that an observer sees unhealthy.
+/// Returns the reasons that keep a group on a plane which an observer reports as unhealthy.
 fn holds(ledger: &Ledger, group: &GroupName, state: &GroupState) -> Vec<Reason> {
     if (state.ill_since.is_none() && state.out_since.is_none()) || ledger.in_flight(group) {
         return Vec::new();

@@ -1,4 +1,5 @@
-//! What operators did in the recording, as requests that the simulated cluster gets again.
+//! Extracts the operators' actions from the recording, as requests to repeat in the simulated
+//! cluster.
 
 use std::sync::Arc;
 
@@ -16,28 +17,29 @@ struct Request {
     answer: Option<Answer>,
 }
 
-/// An answer to an approval request.
+/// An operator's response to an approval request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Answer {
-    /// Milliseconds after the request.
+    /// The delay after the request, in milliseconds.
     pub(super) after: u64,
     pub(super) approve: bool,
 }
 
-/// Manual switches, freezes, drains and answers.
+/// The recorded manual switchovers, freezes, drains and approvals.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Operators {
-    /// Each with its time.
+    /// The actions, each with its time.
     pub(super) actions: Vec<(u64, Action)>,
     requests: SortedMap<GroupName, Vec<Request>>,
-    /// Frozen groups: `None` if an operator froze it, else the end of the freeze window.
+    /// The frozen groups, each with the end of its freeze window, or `None` if an operator froze
+    /// it.
     frozen: SortedMap<GroupName, Option<LedgerTime>>,
     drained: SortedSet<PlaneName>,
     failed_over: SortedSet<GroupName>,
 }
 
 impl Operators {
-    /// Takes the next state of the ledger, and the switchovers that changed a route in it.
+    /// Records the next state of the ledger, and the switchovers that changed a route in it.
     pub(super) fn see(&mut self, seen: Seen, ledger: &Ledger, routed: &[&Switchover]) {
         let Some(config) = ledger.config() else { return };
         for switchover in routed {
@@ -46,7 +48,8 @@ impl Operators {
                 self.failed_over.insert(group.clone());
                 continue;
             }
-            // The failback of a failover from before the journal is repeated like a manual switch.
+            // The simulated policy fails back by itself. Only the failback of a failover from
+            // before the journal is repeated, as a manual switchover.
             if switchover.by == FAILBACK && self.failed_over.contains(group) {
                 continue;
             }
@@ -70,7 +73,8 @@ impl Operators {
         }
     }
 
-    /// Freeze windows are part of the policy, so only their early end is an operator's action.
+    /// Records freezes and thaws. Freeze windows belong to the policy, so only ending one early
+    /// counts as an operator's action.
     fn see_freezes(&mut self, at: u64, ledger: &Ledger) {
         let mut changed: SortedMap<(bool, String), Vec<GroupName>> = SortedMap::new();
         for (group, state) in ledger.groups() {
@@ -118,14 +122,14 @@ impl Operators {
         }
     }
 
-    /// Adds a request and its answer.
+    /// Adds a request and its response.
     #[cfg(test)]
     pub(super) fn answered(&mut self, group: &GroupName, at: u64, answer: Answer) {
         let request = Request { id: AskId { index: at, nth: 0 }, at, answer: Some(answer) };
         self.requests.entry(group.clone()).or_default().push(request);
     }
 
-    /// The answer to the group's recorded request that is nearest to `at`, if it got one.
+    /// Returns the response to the group's recorded request that is nearest to `at`, if it got one.
     pub(super) fn answer(&self, group: &GroupName, at: u64) -> Option<Answer> {
         let requests = self.requests.get(group)?;
         let next = requests.partition_point(|request| request.at < at);
@@ -134,10 +138,11 @@ impl Operators {
     }
 }
 
-/// The reason of a request that has no recorded one.
+/// The reason text for a request that has no recorded one.
 pub(super) const REASON: &str = "as recorded";
 
-/// A manual switch. With `overriding`, it overrides the safety rules of that configuration.
+/// Builds a manual switchover request. With `overriding`, it overrides the safety rules of that
+/// configuration.
 pub(super) fn switch(
     group: &GroupName,
     to: &PlaneName,

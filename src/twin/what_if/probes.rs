@@ -15,11 +15,11 @@ pub(super) type CheckKey = (ServiceName, CheckName, PlaneName);
 /// The results of each check.
 pub(super) type Probes = SortedMap<CheckKey, Series>;
 
-/// A probe result. It stands for the check from halfway since the probe before it.
+/// A probe result. It applies from the midpoint between this probe and the previous one.
 #[derive(Clone, Copy, Debug)]
 struct Sample {
     from: u64,
-    /// Whole milliseconds; `u32::MAX` if it timed out.
+    /// The duration in milliseconds, or `u32::MAX` if the probe timed out.
     took: u32,
     passed: bool,
     /// Whether the next probe had the same result.
@@ -35,11 +35,11 @@ pub(super) struct Series {
 }
 
 impl Series {
-    /// Adds the result of a probe that began at `began`. Returns whether that took memory.
+    /// Adds the result of a probe that began at `began`. Returns whether it needed a new sample.
     pub(super) fn add(&mut self, began: u64, result: &ProbeResult) -> bool {
         let took = match result.outcome {
             Err(ProbeFault::NotProbed(_)) => return false,
-            // A newer probe has overtaken it.
+            // A newer probe has overtaken this one.
             _ if began < self.newest => return false,
             Err(ProbeFault::TimedOut) => u32::MAX,
             _ => u32::try_from(result.timings.total.as_millis()).unwrap_or(u32::MAX),
@@ -57,14 +57,16 @@ impl Series {
         true
     }
 
-    /// What a probe meets that begins at `at`. A probe that timed out would not have been answered later either.
+    /// Returns the reply for a probe that begins at `at`. A probe that timed out is assumed to fail
+    /// with any timeout.
     pub(super) fn reply(&self, at: u64) -> ProbeReply {
         let place = self.samples.partition_point(|sample| sample.from <= at).checked_sub(1);
         let Some(sample) = place.map(|place| self.samples[place]) else { return at_once(true) };
         ProbeReply { after: Micros::from(sample.took) * MS, ..at_once(sample.passed) }
     }
 
-    /// From the first to the end of the last probe that failed or took at least `limit`.
+    /// Returns the span from the first to the end of the last probe that failed or took at least
+    /// `limit`.
     pub(super) fn trouble(&self, limit: Duration) -> Option<(u64, u64)> {
         let bad = |sample: &Sample| !sample.passed || u128::from(sample.took) >= limit.as_millis();
         let (first, last) =
@@ -72,7 +74,8 @@ impl Series {
         Some((first.from, self.samples.get(last + 1).map_or(u64::MAX, |next| next.from)))
     }
 
-    /// When the check failed. A single failure between two successes counts only if `single` is set: it may be a lost packet.
+    /// Returns the times at which the check failed. A single failure between two successes may be a
+    /// lost packet, and counts only if `single` is set.
     pub(super) fn failing(&self, single: bool) -> Spans {
         let (mut spans, mut next) = (Vec::new(), 0);
         for run in self.samples.chunk_by(|one, other| one.passed == other.passed) {
@@ -86,7 +89,7 @@ impl Series {
     }
 }
 
-/// A probe that passes or fails without delay.
+/// Returns a reply that passes or fails without delay.
 pub(super) const fn at_once(passed: bool) -> ProbeReply {
     ProbeReply { after: 0, outcome: if passed { Ok(()) } else { Err(ProbeFault::Refused) } }
 }

@@ -1,4 +1,4 @@
-//! Reads from a journal what a what-if replay needs, in one pass.
+//! Reads the inputs of a what-if replay from a journal, in one pass.
 
 use std::io;
 use std::path::Path;
@@ -22,7 +22,8 @@ use crate::twin::replay::replay_to;
 use crate::twin::report::{Outcome, Report};
 use crate::twin::run::Listener;
 
-/// For this many milliseconds after a controller rejoins the quorum, entries may be old news.
+/// Milliseconds after a controller rejoins the quorum during which a what-if replay assumes that
+/// new entries may describe earlier events.
 const CATCHING_UP: u64 = 5_000;
 
 /// A part of the journal without a long gap.
@@ -34,7 +35,8 @@ pub(super) struct Stretch {
     pub(super) reports: Reports,
     pub(super) history: History,
     pub(super) operators: Operators,
-    /// When the controller was stopped or had no quorum, so that its ledger was stale.
+    /// The times at which the controller was stopped or had no quorum, so that its ledger was
+    /// stale.
     pub(super) cut_off: Spans,
 }
 
@@ -44,7 +46,7 @@ pub(super) struct Settings {
     pub(super) cluster: Arc<Cluster>,
     pub(super) version: u64,
     pub(super) text: Option<String>,
-    /// When it was read from the ledger.
+    /// When the configuration was read from the ledger.
     pub(super) at: u64,
     /// The last successful drill of each group at that time.
     pub(super) drilled: SortedMap<GroupName, WallTime>,
@@ -61,26 +63,28 @@ impl Settings {
     }
 }
 
-/// What one controller saw and what its cluster did.
+/// One controller's probe results, and the actions of its cluster.
 #[derive(Clone, Debug)]
 pub struct Recording {
     pub(super) controller: Option<MemberName>,
-    /// As of the first outage, or else of the last change.
+    /// The configuration at the first outage, or the last one if there was no outage.
     pub(super) settings: Settings,
     /// Whether the configuration changed during the journal.
     pub(super) reconfigured: bool,
-    /// Never empty.
+    /// The parts of the journal between long gaps. Never empty.
     pub(super) stretches: Vec<Stretch>,
-    /// What is missing from the journal, a sentence each.
+    /// The defects of the journal, one sentence each.
     pub(super) missing: Vec<String>,
 }
 
 impl Recording {
-    /// Reads the journal in `dir`, a data directory or the journal in it. Segments that are cut or damaged count as far as they can
-    /// be replayed. The report says what came of each.
+    /// Reads the journal in `dir`, which is a data directory or its journal directory. Truncated or
+    /// damaged segments are used as far as they can be replayed, and the report has the result of
+    /// each.
     ///
     /// # Errors
-    /// The directory cannot be read. The inner result fails if the journal is too long or has no usable part.
+    /// Fails if the directory cannot be read. The inner result fails if the journal is too long or
+    /// has no usable part.
     pub fn read(dir: &Path) -> io::Result<(Report, Result<Self, Error>)> {
         let mut recorder = Recorder::default();
         let report = replay_to(dir, &mut recorder)?;
@@ -88,12 +92,13 @@ impl Recording {
         Ok((report, recording))
     }
 
-    /// The configuration that was active at the first outage, or the last one if there was no outage.
+    /// Returns the configuration that was active at the first outage, or the last one if there was
+    /// no outage.
     pub fn cluster(&self) -> &Cluster {
         &self.settings.cluster
     }
 
-    /// The cluster file of that configuration, if the ledger has kept it.
+    /// Returns the cluster file of that configuration, if the ledger still stores it.
     pub fn cluster_file(&self) -> Option<&str> {
         self.settings.text.as_deref()
     }
@@ -126,12 +131,13 @@ fn missing(report: &Report) -> Vec<String> {
 #[derive(Debug, Default)]
 struct Process {
     id: Option<(MemberId, Incarnation)>,
-    /// A time and the same on the process's monotonic clock. Later steps of the wall clock are ignored.
+    /// A wall clock time and the matching monotonic time. Later jumps of the wall clock are
+    /// ignored.
     anchor: Option<(u64, Moment)>,
     in_quorum: bool,
-    /// The last entry that was looked at.
+    /// The index of the last entry that was examined.
     index: u64,
-    /// The checks that its running probes stand for.
+    /// The checks that each running probe serves.
     in_flight: SortedMap<ProbeId, Arc<[CheckKey]>>,
 }
 
@@ -146,7 +152,7 @@ struct Recorder {
     process: Process,
     now: u64,
     controller: Option<MemberName>,
-    /// The active configuration's version, and the checks that each of its targets stands for.
+    /// The active configuration's version, and the checks that each of its probe targets serves.
     checks: (u64, SortedMap<Arc<ProbeTarget>, Arc<[CheckKey]>>),
     settings: Option<Settings>,
     had_outage: bool,
@@ -157,7 +163,7 @@ struct Recorder {
 }
 
 impl Recorder {
-    /// Moves the time on. After a gap, the stretch ends or goes on with a time in which nothing was seen.
+    /// Advances the time. A long gap ends the current stretch, and a short one becomes part of it.
     fn advance(&mut self, now: Moment) {
         let Some(at) = self.process.time(now) else { return };
         if at.saturating_sub(self.now) > whole_ms(limits::GAP) {
@@ -219,7 +225,7 @@ impl Recorder {
 
     fn set_in_quorum(&mut self, in_quorum: bool) {
         if self.process.in_quorum != in_quorum {
-            // The ledger is looked at again, changed or not.
+            // Examine the ledger again, even if it has not changed.
             self.process.index = 0;
         }
         self.process.in_quorum = in_quorum;
@@ -289,7 +295,7 @@ impl Listener for Recorder {
     }
 }
 
-/// Equal checks of several services are probed once.
+/// Groups the checks by probe target, because equal checks of several services are probed once.
 fn checks_by_target(config: &Cluster) -> SortedMap<Arc<ProbeTarget>, Arc<[CheckKey]>> {
     let mut checks: SortedMap<Arc<ProbeTarget>, Vec<CheckKey>> = SortedMap::new();
     for (service, settings) in &config.services {

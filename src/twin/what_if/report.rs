@@ -7,37 +7,38 @@ use serde::Serialize;
 use crate::kernel::domain::{GroupName, PlaneName, WallTime};
 use crate::kernel::ledger::Change;
 
-/// What happened, beside what would have happened under another policy.
+/// The recorded course of events, compared with that under another policy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Comparison {
     /// The controller that wrote the journal.
     pub controller: String,
     /// When the replayed part of the journal begins.
     pub from: WallTime,
-    /// When it ends.
+    /// When the replayed part ends.
     pub to: WallTime,
-    /// How the policy differs from the recorded configuration.
+    /// The differences between the policy and the recorded configuration.
     pub changes: Vec<Change>,
-    /// How many differences there are; more than are listed, if there are very many.
+    /// The total number of differences, which exceeds the length of `changes` if there are very
+    /// many.
     pub all_changes: usize,
     /// The groups that had a failure on either plane, failed over or were held.
     pub groups: Vec<GroupComparison>,
-    /// What makes this result less certain than usual.
+    /// The circumstances that make this result less certain than usual.
     pub warnings: Vec<String>,
-    /// What the simulation takes for granted.
+    /// The assumptions of the simulation.
     pub assumptions: Vec<String>,
 }
 
 /// One group under both policies.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct GroupComparison {
-    /// Its name.
     pub group: GroupName,
-    /// What happened.
+    /// The course that the real cluster took.
     pub recorded: Course,
-    /// What the simulator makes of the recorded policy. Its distance from `recorded` is the error of the simulation.
+    /// The simulated course under the recorded policy. Its distance from `recorded` is the error of
+    /// the simulation.
     pub baseline: Course,
-    /// What would have happened.
+    /// The simulated course under the new policy.
     pub what_if: Course,
 }
 
@@ -48,69 +49,69 @@ impl GroupComparison {
     }
 }
 
-/// How a group fared under one policy. Each list is in order of time.
+/// The outages, moves and holds of a group under one policy. Each list is in order of time.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Course {
-    /// The sum of its outages, in milliseconds.
+    /// The total duration of the outages, in milliseconds.
     pub without_service_ms: u64,
-    /// When its route led to a plane on which a critical service failed.
+    /// The periods in which the group was routed to a plane where a critical service failed.
     pub outages: Vec<Outage>,
-    /// The changes of its route.
+    /// The changes of the group's route.
     pub moves: Vec<Moved>,
-    /// What kept it from moving.
+    /// The periods in which a failover was held back.
     pub holds: Vec<Held>,
 }
 
 impl Course {
-    /// Whether the journal ends during an outage, so that the sum is a lower bound.
+    /// Returns whether the journal ends during an outage, so that the total is a lower bound.
     pub fn is_cut_short(&self) -> bool {
         self.outages.iter().any(|outage| outage.ongoing)
     }
 }
 
-/// A time without service.
+/// A period without service.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Outage {
-    /// When it began.
+    /// The start time.
     pub at: WallTime,
-    /// How long it lasted, in milliseconds.
+    /// The duration in milliseconds.
     pub ms: u64,
-    /// The plane that the route led to.
+    /// The plane that the group was routed to.
     pub plane: PlaneName,
-    /// Whether it still lasted when the journal ended or had a long gap.
+    /// Whether the outage was still in progress when the journal ended or had a long gap.
     pub ongoing: bool,
 }
 
 /// A change of a route.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Moved {
-    /// When.
     pub at: WallTime,
-    /// From this plane.
     pub from: PlaneName,
-    /// To this one.
     pub to: PlaneName,
-    /// `automatic`, `approved`, `planned`, `forced`, `failback`, `drill` or `rollback`.
+    /// The kind of move: `automatic`, `approved`, `planned`, `forced`, `failback`, `drill` or
+    /// `rollback`.
     pub kind: &'static str,
 }
 
-/// A time in which something kept a group on a plane that an observer saw unhealthy.
+/// A period in which a failover was held back, although an observer reported the plane as
+/// unhealthy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Held {
-    /// When it began.
+    /// The start time.
     pub at: WallTime,
-    /// How long it lasted, in milliseconds.
+    /// The duration in milliseconds.
     pub ms: u64,
-    /// The kind of reason, for programs.
+    /// The machine-readable kind of the reason.
     pub kind: String,
-    /// The reason as it was at first, for people.
+    /// The text of the reason when the hold began.
     pub why: String,
 }
 
-/// Why there is no comparison.
+/// The reason why no comparison is possible.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Error {
-    /// No readable part of the journal shows the controller in a quorum. The list says what is wrong with its segments.
+    /// No readable part of the journal shows the controller in a quorum. Lists the defects of the
+    /// segments.
     Unusable(Vec<String>),
     /// The journal has more probe results than [`super::limits::SAMPLES`].
     TooLong,
@@ -118,14 +119,15 @@ pub enum Error {
     NoIncident {
         /// When the journal begins.
         from: WallTime,
-        /// When it ends.
+        /// When the journal ends.
         to: WallTime,
-        /// What is missing from it.
+        /// The defects of the journal.
         missing: Vec<String>,
     },
-    /// The policy has other planes or groups than the recorded cluster, or checks that were not recorded. Lists each difference.
+    /// The policy has other planes or groups than the recorded cluster, or checks that were not
+    /// recorded. Lists each difference.
     OtherCluster(Vec<String>),
-    /// The simulated cluster failed; the text says how.
+    /// The simulated cluster failed, with this message.
     Simulation(String),
 }
 

@@ -1,4 +1,4 @@
-//! What each observer reported, as the recorded ledger shows it.
+//! Extracts each observer's health reports from the recorded ledger.
 
 use super::spans::Spans;
 use crate::kernel::domain::{HealthState, MemberName, PlaneName, ServiceName, SortedMap, whole_ms};
@@ -7,22 +7,22 @@ use crate::kernel::ledger::{Cluster, Ledger, ObserverState};
 /// The reports of one observer.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Reported {
-    /// When it reported a service down.
+    /// The times at which it reported each service down on each plane.
     pub(super) down: SortedMap<(ServiceName, PlaneName), Spans>,
-    /// When the leader did not hear it.
+    /// The times at which the leader received nothing from it.
     pub(super) silent: Spans,
     last: ObserverState,
 }
 
-/// By the observer's name.
+/// The reports of all observers, by name.
 pub(super) type Reports = SortedMap<MemberName, Reported>;
 
-/// Records what has changed in the ledger.
+/// Records the changes of the observers' reports in a new state of the ledger.
 pub(super) fn note_reports(reports: &mut Reports, at: u64, ledger: &Ledger, config: &Cluster) {
     for (id, name, _) in config.all_observers() {
         let reported = reports.entry(name.clone()).or_default();
         let Some(state) = ledger.observers().get(&id) else {
-            // It has not spoken since the cluster was founded.
+            // The observer has not reported since the cluster was founded.
             reported.silent.set(at, true);
             continue;
         };

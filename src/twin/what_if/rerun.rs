@@ -20,16 +20,17 @@ use crate::sim::holders::{AGENTS, host_name};
 use crate::sim::queue::{MS, Micros, SECOND};
 use crate::sim::world::{ProbeReply, Scripted, Violation};
 
-/// Manual switches in each second of the warm-up.
+/// Maximum number of manual switchovers per second while a what-if replay warms up.
 const SWITCHES_AT_ONCE: usize = 100;
-/// After the warm-up, agents and gateways get this long to register.
+/// Time for agents and gateways to register after the warm-up.
 const SETTLE: Micros = 3 * SECOND;
-/// The simulation begins this many milliseconds before the first event, and goes on for at least as long after the last.
+/// Milliseconds that a what-if replay simulates before the first event, and at least after the
+/// last.
 const MARGIN: u64 = 10_000;
-/// An operator who finds no leader tries again after this.
+/// Delay before an operator retries when there is no leader.
 const RETRY: Micros = 100 * MS;
 
-/// A policy as the simulator runs it.
+/// Adapts a policy to the simulator.
 fn simulated(policy: &Cluster, recorded: &Settings) -> Arc<Cluster> {
     let mut cluster = Arc::unwrap_or_clone(adopt(policy).cluster);
     cluster.freezes.clone_from(&policy.freezes);
@@ -37,7 +38,8 @@ fn simulated(policy: &Cluster, recorded: &Settings) -> Arc<Cluster> {
         device.hosts = (0..AGENTS).map(host_name).collect();
     }
     for (name, group) in &mut cluster.groups {
-        // Recorded drills and manual switches are repeated as they happened, with the approvals that they had.
+        // Recorded drills and manual switches are repeated as they happened, with the approvals
+        // that they had.
         (group.drill, group.two_persons) = (None, false);
         let age = recorded.drilled.get(name).map(|drilled| recorded.at.saturating_sub(drilled.0));
         group.policy.license.take_if(|license| age.is_some_and(|age| age <= whole_ms(*license)));
@@ -45,10 +47,10 @@ fn simulated(policy: &Cluster, recorded: &Settings) -> Arc<Cluster> {
     Arc::new(cluster)
 }
 
-/// Where the results of a simulated check come from.
+/// The recorded data that supplies the results of a simulated check.
 struct Source<'a> {
     series: Option<&'a Series>,
-    /// By the observer's place.
+    /// The disagreement of each observer, by its index.
     dissent: Vec<Option<&'a Dissent>>,
 }
 
@@ -76,19 +78,20 @@ fn failed(violation: Violation) -> Error {
     Error::Simulation(violation.what)
 }
 
-/// Runs with healthy planes.
+/// Runs the simulation with all probes passing.
 fn run_healthy(world: &mut Scripted, until: Micros) -> Result<(), Error> {
     while world.step(until, &|_, _, _| at_once(true)).map_err(failed)? {}
     Ok(())
 }
 
-/// The longest time until a check reports a change, in milliseconds.
+/// Returns the longest time until a check reports a change, in milliseconds.
 fn slowest_check(cluster: &Cluster) -> u64 {
     let checks = cluster.services.values().flat_map(|service| service.checks.values());
     checks.map(|check| time_to_report(check, check.fall.max(check.rise))).max().unwrap_or(0)
 }
 
-/// Starts a cluster, and runs it until it knows both planes and each group is where the stretch found it.
+/// Starts a cluster, and runs it until both planes are known to be healthy and each group is on its
+/// plane from the start of the stretch.
 fn warm_up(cluster: &Arc<Cluster>, stretch: &Stretch, wall: u64) -> Result<Scripted, Error> {
     let limit = (whole_ms(limits::WARM_UP) + slowest_check(cluster)) * MS;
     let mut world = Scripted::new(Arc::clone(cluster), WallTime(wall));
@@ -119,7 +122,7 @@ fn warm_up(cluster: &Arc<Cluster>, stretch: &Stretch, wall: u64) -> Result<Scrip
     Err(Error::Simulation("it did not reach the state with which the journal begins".to_owned()))
 }
 
-/// Requests that operators are yet to send, in order of time.
+/// The operators' pending requests, in order of time.
 #[derive(Default)]
 struct Agenda {
     due: SortedMap<(Micros, usize), Action>,
@@ -134,7 +137,7 @@ impl Agenda {
         self.due.insert((at, self.added), action);
     }
 
-    /// Sends what is due. Returns when to call again.
+    /// Sends the requests that are due. Returns when to call again.
     fn send(&mut self, world: &mut Scripted) -> Micros {
         while let Some((&(at, _), _)) = self.due.first_key_value() {
             if at > world.now() {
@@ -159,7 +162,7 @@ impl Agenda {
         Micros::MAX
     }
 
-    /// Plans the answers to new approval requests.
+    /// Schedules the responses to new approval requests.
     fn see_requests(&mut self, world: &Scripted, answer: impl Fn(&GroupName) -> Option<Answer>) {
         let seen = self.asked;
         for ask in world.ledger().asks().values().rev().take_while(|ask| Some(ask.id) > seen) {
@@ -193,7 +196,7 @@ impl Clock {
     }
 }
 
-/// Plans the recorded losses of observers and agents.
+/// Schedules the recorded outages of observers and agents.
 fn plan_losses(
     world: &mut Scripted,
     cluster: &Cluster,
@@ -215,15 +218,16 @@ fn plan_losses(
     }
 }
 
-/// Whether no group is about to move while all checks pass.
+/// Returns whether no group is about to move while all checks pass.
 fn is_at_rest(ledger: &Ledger) -> bool {
     ledger.groups().iter().all(|(group, state)| {
         state.ill_since.is_none() && state.home_well.is_none() && !ledger.in_flight(group)
     })
 }
 
-/// What `policy` does with the health checks and the operators of a stretch. With `approve_after`, operators approve every request
-/// after so many milliseconds. The quiet times before the first event and after the last are not simulated.
+/// Simulates `policy` with the health checks and the operators' actions of a stretch. With
+/// `approve_after`, operators approve every request after that many milliseconds. The quiet times
+/// before the first event and after the last are skipped.
 pub(super) fn rerun(
     policy: &Cluster,
     settings: &Settings,
@@ -240,7 +244,8 @@ pub(super) fn rerun(
     let cluster = simulated(policy, settings);
     let mut world = warm_up(&cluster, stretch, from)?;
     if !cluster.freezes.is_empty() {
-        // Freeze windows need the recorded time of day, and now the length of the warm-up is known.
+        // Freeze windows need the recorded time of day. Warm up again, starting earlier by the
+        // duration just measured.
         world = warm_up(&cluster, stretch, from.saturating_sub(world.now() / MS))?;
     }
     let clock = Clock { from, to: stretch.to, start: world.now() };

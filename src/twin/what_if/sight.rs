@@ -1,7 +1,8 @@
-//! What each observer saw, and when a plane was down.
+//! Infers what each observer saw, and when a plane was down.
 //!
-//! A journal has the probes of one controller, but only the reports of the others. So every simulated observer gets that
-//! controller's probe results, except while its own reports contradict them.
+//! A journal has the probes of one controller, but only the reports of the others. Every simulated
+//! observer therefore gets that controller's probe results, except while its own reports contradict
+//! them.
 
 use super::probes::{Series, at_once};
 use super::recording::{Recording, Stretch};
@@ -12,19 +13,20 @@ use crate::kernel::health::{Check, Require, Service};
 use crate::kernel::ledger::Cluster;
 use crate::sim::world::ProbeReply;
 
-/// How long a report may take to reach the ledger, in milliseconds.
+/// Milliseconds that a what-if replay allows for an observer's report to reach the replicated log.
 const COMMIT: u64 = 1_000;
 
-/// When another observer saw a service differently than the recording controller.
+/// The times at which another observer disagreed with the recording controller about a service.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Dissent {
-    /// It saw the service up, except during `down`.
+    /// The times at which it saw the service up. `down` takes precedence.
     up: Spans,
     down: Spans,
 }
 
 impl Dissent {
-    /// Compares an observer's reports with the recording controller's: `own`, and its failed probes.
+    /// Compares an observer's reports and silences (`other`) with the recording controller's
+    /// reports (`own`) and failed probes (`failing`).
     fn of(service: &Service, own: &Spans, failing: &Spans, other: (&Spans, &Spans)) -> Self {
         let (reported, silent) = other;
         let checks = || service.checks.values();
@@ -34,7 +36,7 @@ impl Dissent {
         let up: Spans = own.iter().filter(|(from, to)| !confirmed.covers(*from, *to)).collect();
         let up = up.widened(margin);
         let agreed = failing.widened(margin).without(&up);
-        // A report follows the first probe that changed its result.
+        // A report lags behind the first probe whose result changed.
         let lag = |count: fn(&Check) -> u32| {
             let lags = checks().map(|check| check.fast_interval * count(check).saturating_sub(1));
             lags.min().map_or(0, whole_ms)
@@ -45,14 +47,15 @@ impl Dissent {
         Self { up, down: down.collect() }
     }
 
-    /// What a probe of this observer meets.
+    /// Returns the reply for this observer's probe at `at`, or `None` if it agrees with the
+    /// recording controller then.
     pub(super) fn reply(&self, at: u64) -> Option<ProbeReply> {
         let down = self.down.contains(at);
         (down || self.up.contains(at)).then(|| at_once(!down))
     }
 }
 
-/// The longest time from a change until `count` probes have seen it.
+/// Returns the longest time from a change until `count` probes have seen it, in milliseconds.
 pub(super) fn time_to_report(check: &Check, count: u32) -> u64 {
     let timeout = check.targets.values().map(|target| target.timeout).max().unwrap_or_default();
     whole_ms(check.interval + check.fast_interval.max(timeout) * count)
@@ -61,11 +64,11 @@ pub(super) fn time_to_report(check: &Check, count: u32) -> u64 {
 /// A stretch of the recording as all observers saw it.
 #[derive(Debug, Default)]
 pub(super) struct Sight {
-    /// Only of observers that disagreed.
+    /// The observers that disagreed with the recording controller, by service and plane.
     dissent: SortedMap<(ServiceName, PlaneName), SortedMap<MemberName, Dissent>>,
-    /// When a majority of the observers saw a service fail.
+    /// The times at which a majority of the observers saw a service fail.
     down: SortedMap<(ServiceName, PlaneName), Spans>,
-    /// The failures of each plane in which its agents did not answer.
+    /// The outages of each plane during which its agents did not respond.
     pub(super) lost_agents: SortedMap<PlaneName, Spans>,
 }
 
@@ -118,7 +121,8 @@ impl Sight {
         self.dissent.get(&(service.clone(), plane.clone()))?.get(observer)
     }
 
-    /// From the first to the last time at which an observer saw a service fail, or answer too slowly for `policy`.
+    /// Returns the span from the first to the last time at which an observer saw a service fail, or
+    /// respond too slowly for `policy`.
     pub(super) fn trouble(&self, stretch: &Stretch, policy: &Cluster) -> Option<(u64, u64)> {
         let own = stretch.probes.iter().filter_map(|((service, check, plane), series)| {
             let check = policy.services.get(service)?.checks.get(check)?;
@@ -130,7 +134,7 @@ impl Sight {
         own.chain(others).reduce(|one, other| (one.0.min(other.0), one.1.max(other.1)))
     }
 
-    /// When a critical service of a group was down on a plane.
+    /// Returns the times at which a critical service of a group was down on a plane.
     pub(super) fn down(&self, config: &Cluster, group: &GroupName, plane: &PlaneName) -> Spans {
         let services = config.groups.get(group).into_iter().flat_map(|group| &group.services);
         let critical =
@@ -142,7 +146,8 @@ impl Sight {
     }
 }
 
-/// When too few checks of a service passed, by the recording controller's probes.
+/// Returns the times at which too few checks of a service passed, according to the recording
+/// controller's probes.
 fn failing(
     stretch: &Stretch,
     service: &Service,

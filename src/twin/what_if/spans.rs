@@ -2,12 +2,13 @@
 
 use crate::kernel::domain::Order as _;
 
-/// Half-open spans `from..to` in milliseconds: sorted, not empty, and apart from each other.
+/// Half-open spans `from..to` in milliseconds. They are sorted and non-empty, and neither overlap
+/// nor touch.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Spans(Vec<(u64, u64)>);
 
 impl FromIterator<(u64, u64)> for Spans {
-    /// The union of spans in any order.
+    /// Builds the union of spans in any order.
     fn from_iter<I: IntoIterator<Item = (u64, u64)>>(spans: I) -> Self {
         let mut all: Vec<_> = spans.into_iter().filter(|(from, to)| from < to).collect();
         all.order();
@@ -23,7 +24,8 @@ impl FromIterator<(u64, u64)> for Spans {
 }
 
 impl Spans {
-    /// Records that a condition holds from `at` on, or no longer does. Times must not go back. An open span ends at `u64::MAX`.
+    /// Records whether a condition holds from `at` on. Times must not decrease. An open span ends
+    /// at `u64::MAX`.
     pub(super) fn set(&mut self, at: u64, on: bool) {
         match self.0.last_mut() {
             Some((from, u64::MAX)) if !on && at <= *from => drop(self.0.pop()),
@@ -34,7 +36,7 @@ impl Spans {
         }
     }
 
-    /// The times that are in at least `count` of the sets.
+    /// Returns the times that are in at least `count` of the sets.
     pub(super) fn in_at_least<'a>(count: usize, sets: impl IntoIterator<Item = &'a Self>) -> Self {
         let edges = sets.into_iter().flat_map(Self::iter);
         let mut edges: Vec<_> = edges.flat_map(|(from, to)| [(from, true), (to, false)]).collect();
@@ -59,13 +61,13 @@ impl Spans {
         self.0.is_empty()
     }
 
-    /// The span that contains this time.
+    /// Returns the span that contains this time.
     pub(super) fn around(&self, at: u64) -> Option<(u64, u64)> {
         let place = self.0.partition_point(|span| span.0 <= at).checked_sub(1)?;
         Some(self.0[place]).filter(|(_, to)| at < *to)
     }
 
-    /// Whether one span contains all of `from..to`.
+    /// Returns whether one span contains all of `from..to`.
     pub(super) fn covers(&self, from: u64, to: u64) -> bool {
         self.around(from).is_some_and(|span| to <= span.1)
     }
@@ -74,7 +76,7 @@ impl Spans {
         self.around(at).is_some()
     }
 
-    /// Each span, longer by `ms` at both ends.
+    /// Returns the set with each span extended by `ms` at both ends.
     pub(super) fn widened(&self, ms: u64) -> Self {
         self.iter().map(|(from, to)| (from.saturating_sub(ms), to.saturating_add(ms))).collect()
     }
@@ -100,7 +102,7 @@ mod tests {
     use crate::kernel::domain::bits::mix;
 
     #[test]
-    fn operations_agree_with_those_on_single_points() {
+    fn set_operations_match_pointwise_evaluation() {
         for seed in 0..300 {
             let drawn = |set: u64| -> Vec<(u64, u64)> {
                 let number = |nth| mix(seed * 100 + set * 20 + nth);

@@ -1,4 +1,5 @@
-//! Made-up recordings under other policies. `tests/it/cluster/what_if.rs` has a recording of real processes.
+//! Tests of what-if replays with synthetic recordings. `tests/it/cluster/what_if.rs` uses a
+//! recording of real processes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,7 +36,8 @@ fn policy(change: impl FnOnce(&mut Shape)) -> Cluster {
     cluster
 }
 
-/// A minute in which nothing moved. `web` answers as `result` says, by plane and second: `None` is a refusal, else the latency.
+/// Returns a one-minute recording without moves. `result` gives the latency of `web` by plane and
+/// second, or `None` for a refused connection.
 fn recorded(config: &Cluster, result: impl Fn(&str, u64) -> Option<u64>) -> Recording {
     let mut stretch = Stretch { from: START, to: at(60), ..Stretch::default() };
     let mut world = Scripted::new(Arc::new(config.clone()), WallTime(START));
@@ -67,19 +69,20 @@ fn recorded(config: &Cluster, result: impl Fn(&str, u64) -> Option<u64>) -> Reco
     }
 }
 
-/// East is down from second 10 to second 40.
+/// Returns a recording in which east is down from second 10 to second 40.
 fn outage(config: &Cluster) -> Recording {
     recorded(config, |plane, second| (plane == "west" || !(10..40).contains(&second)).then_some(1))
 }
 
-/// The recording gets the same policy, which saves the run of a baseline.
+/// Returns the course under `policy`. The recording is given the same policy, which saves the
+/// baseline run.
 fn what_if(recording: &Recording, policy: &Cluster) -> Course {
     let mut recording = recording.clone();
     recording.settings.cluster = Arc::new(policy.clone());
     compare(&recording, policy, None).unwrap().groups.remove(0).what_if
 }
 
-/// Each move as its second, its target and its kind.
+/// Returns each move as (second, target, kind).
 fn moves(course: &Course) -> Vec<(u64, &str, &str)> {
     course.moves.iter().map(|it| ((it.at.0 - START) / 1_000, it.to.as_str(), it.kind)).collect()
 }
@@ -88,7 +91,7 @@ fn holds(course: &Course) -> Vec<&str> {
     course.holds.iter().map(|held| held.kind.as_str()).collect()
 }
 
-/// An observer reported `web` down on east in these seconds.
+/// Adds an observer's report that `web` was down on east during these seconds.
 fn report(recording: &mut Recording, observer: &str, from: u64, to: u64) {
     let mut reported = Reported::default();
     let key = (ServiceName::new("web").unwrap(), plane("east"));
@@ -97,7 +100,7 @@ fn report(recording: &mut Recording, observer: &str, from: u64, to: u64) {
 }
 
 #[test]
-fn the_mode_and_the_approvals_decide_how_long_an_outage_lasts() {
+fn mode_and_approvals_determine_outage_duration() {
     let recording = outage(&policy(|shape| shape.mode = Mode::Observe));
     let auto = compare(&recording, &policy(|_| {}), None).unwrap();
     let GroupComparison { recorded, what_if: auto, .. } = &auto.groups[0];
@@ -114,7 +117,7 @@ fn the_mode_and_the_approvals_decide_how_long_an_outage_lasts() {
 }
 
 #[test]
-fn a_recording_that_its_own_policy_does_not_explain_gets_a_warning() {
+fn warns_if_baseline_deviates_from_recording() {
     // In these recordings nothing moves.
     for (mode, warnings) in [(Mode::Observe, 0), (Mode::Auto, 1)] {
         let recording = outage(&policy(|shape| shape.mode = mode));
@@ -125,7 +128,7 @@ fn a_recording_that_its_own_policy_does_not_explain_gets_a_warning() {
     }
 }
 
-/// To simulate the year would take hours.
+/// Simulating the whole year would take hours.
 #[test]
 fn quiet_times_before_and_after_an_incident_are_not_simulated() {
     let failback = policy(|shape| shape.failback = Some(Duration::from_secs(60)));
@@ -140,7 +143,7 @@ fn quiet_times_before_and_after_an_incident_are_not_simulated() {
 }
 
 #[test]
-fn a_request_gets_the_nearest_recorded_answer() {
+fn approval_request_gets_nearest_recorded_response() {
     let ask = policy(|shape| shape.mode = Mode::Ask);
     for (approve, wanted) in [(true, vec![(17, "west", "approved")]), (false, vec![])] {
         let mut recording = outage(&ask);
@@ -152,7 +155,7 @@ fn a_request_gets_the_nearest_recorded_answer() {
 }
 
 #[test]
-fn freezes_and_manual_switches_happen_again() {
+fn recorded_freezes_and_manual_switchovers_are_repeated() {
     let freeze = |on| {
         let (groups, reason) = (vec![group("shop")], "release".to_owned());
         Action::Freeze { groups, on, reason, for_ms: None, abort: false }
@@ -181,7 +184,7 @@ fn freeze_windows_use_the_recorded_time_of_day() {
 }
 
 #[test]
-fn a_drill_requirement_is_judged_by_the_recorded_drills() {
+fn drill_requirement_uses_recorded_drills() {
     let license = Some(Duration::from_secs(3_600));
     let strict = policy(|shape| shape.arranged = Arranged { license, ..Arranged::default() });
     for (minutes_ago, moved) in [(59, 1), (61, 0)] {
@@ -192,7 +195,7 @@ fn a_drill_requirement_is_judged_by_the_recorded_drills() {
 }
 
 #[test]
-fn a_group_starts_where_it_was_and_fails_back_to_its_home() {
+fn group_starts_on_recorded_plane_and_fails_back_home() {
     let failback = policy(|shape| shape.failback = Some(Duration::from_secs(5)));
     let mut recording = outage(&failback);
     let course = what_if(&recording, &failback);
@@ -202,7 +205,7 @@ fn a_group_starts_where_it_was_and_fails_back_to_its_home() {
 }
 
 #[test]
-fn a_failure_that_only_the_recording_controller_saw_moves_nobody() {
+fn failure_seen_only_by_recording_controller_causes_no_failover() {
     let mut recording = outage(&policy(|_| {}));
     report(&mut recording, "east", 10, 40);
     let alone = compare(&recording, &policy(|_| {}), None);
@@ -213,7 +216,7 @@ fn a_failure_that_only_the_recording_controller_saw_moves_nobody() {
 }
 
 #[test]
-fn a_failure_that_only_the_others_saw_moves_the_group() {
+fn failure_seen_only_by_other_observers_causes_failover() {
     let mut recording = recorded(&policy(|_| {}), |_, _| Some(1));
     let calm = compare(&recording, &policy(|_| {}), None);
     assert!(matches!(calm, Err(Error::NoIncident { .. })), "{calm:?}");
@@ -224,7 +227,7 @@ fn a_failure_that_only_the_others_saw_moves_the_group() {
 }
 
 #[test]
-fn a_shorter_timeout_turns_recorded_latency_into_failures() {
+fn shorter_timeout_turns_recorded_latency_into_failures() {
     let slow = |plane: &str, second| Some(if plane == "east" && second >= 10 { 150 } else { 1 });
     let recording = recorded(&policy(|_| {}), slow);
     let mut impatient = policy(|_| {});
@@ -239,7 +242,7 @@ fn a_shorter_timeout_turns_recorded_latency_into_failures() {
 }
 
 #[test]
-fn an_outage_of_both_planes_is_held_until_the_journal_ends() {
+fn outage_of_both_planes_holds_failover_until_journal_ends() {
     let recording = recorded(&policy(|_| {}), |_, second| (second < 10).then_some(1));
     let comparison = compare(&recording, &policy(|_| {}), None).unwrap();
     let course = &comparison.groups[0].what_if;
@@ -248,7 +251,7 @@ fn an_outage_of_both_planes_is_held_until_the_journal_ends() {
 }
 
 #[test]
-fn an_exclusive_group_waits_for_its_lease_if_the_recorded_agents_did_not_answer() {
+fn exclusive_group_waits_for_lease_if_recorded_agents_were_silent() {
     let lease = |seconds| policy(|shape| shape.exclusive = Some(Duration::from_secs(seconds)));
     let mut recording = outage(&lease(10));
     let down =
@@ -261,7 +264,7 @@ fn an_exclusive_group_waits_for_its_lease_if_the_recorded_agents_did_not_answer(
 }
 
 #[test]
-fn a_policy_for_other_groups_is_refused() {
+fn rejects_policy_with_other_groups() {
     let error = compare(&outage(&policy(|_| {})), &policy(|shape| shape.two_groups = true), None);
     let wanted = ["group mail is not in the journal", "service web-mail is not in the journal"];
     assert_eq!(error, Err(Error::OtherCluster(wanted.map(str::to_owned).into())));

@@ -1,5 +1,6 @@
-//! What happens to the three nodes all day: planes flap, people switch, reconfigure, freeze, drain, answer asks,
-//! acknowledge alarms and make tokens; gateways come and go; a node is restarted now and then.
+//! The workload of the endurance benchmark. Planes flap, gateways come and go, and nodes restart
+//! occasionally. Operators switch, reconfigure, freeze, drain, answer approval requests,
+//! acknowledge alarms and create tokens.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,19 +17,19 @@ use biplane_harness::cluster::{NODES, PLANES};
 
 use super::trio::Trio;
 
-/// Ports of the three racks of endpoints on each plane, by group in turn.
+/// Number of endpoints (racks) on each plane. Groups are assigned to them round-robin.
 pub(super) const RACKS: u16 = 3;
-/// Gateways at once.
+/// Number of concurrent gateways.
 const GATEWAYS: u64 = 4;
-/// A gateway lives so many seconds.
+/// Lifetime of a gateway, in seconds.
 const GATEWAY_LIFE: u64 = 600;
-/// Seconds between two restarts of a node, and how long it is down.
+/// The interval between node restarts and the downtime of each, in seconds.
 const RESTART_EVERY: u64 = 3 * 3600;
 const DOWN_FOR: u64 = 20;
-/// A beat of the workload.
+/// The time step of the workload.
 const BEAT: Duration = Duration::from_millis(100);
 
-/// What a request was for.
+/// The kind of an operator's request.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Kind {
     Switch,
@@ -36,7 +37,7 @@ enum Kind {
     Other,
 }
 
-/// What was done so far.
+/// The counters of the workload so far.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Done {
     pub(super) switches: u64,
@@ -49,13 +50,13 @@ pub(super) struct Done {
 }
 
 impl Done {
-    /// Configuration changes and switchovers that people asked for and that stand.
+    /// Returns the number of accepted manual switchovers and configuration changes.
     pub(super) const fn changes(&self) -> u64 {
         self.switches + self.configurations
     }
 }
 
-/// The workload.
+/// The state of the workload.
 pub(super) struct Life {
     configs: Vec<Arc<ConfigRequest>>,
     groups: Vec<GroupName>,
@@ -85,7 +86,7 @@ impl Life {
         }
     }
 
-    /// Lives for a while; in the end so many changes stand.
+    /// Runs the workload for `span`, with `changes` changes spread evenly over it.
     pub(super) fn live(&mut self, trio: &mut Trio, span: Duration, changes: u64) {
         let (from, had) = (trio.now, self.done.changes());
         while trio.now < from + span {
@@ -116,7 +117,7 @@ impl Life {
                 _ => {}
             }
         }
-        // What was asked of a node that died is never answered.
+        // Forget requests to a node that died, since they are never answered.
         if trio.waiting() == 0 {
             self.kinds.clear();
         }
@@ -131,7 +132,7 @@ impl Life {
         trio.ask(node.expect("two nodes live"), self.asked, action);
     }
 
-    /// A switch and another configuration in turn.
+    /// Requests a switchover or a configuration change, alternately.
     fn change(&mut self, trio: &mut Trio) {
         let turn = usize::try_from(self.asked / 2).expect("small");
         if self.done.switches > self.done.configurations {
@@ -154,7 +155,7 @@ impl Life {
         self.ask(trio, Kind::Switch, Action::Switch(switch));
     }
 
-    /// Everything else has its second of the day.
+    /// Runs the periodic activities that are due in this second of the day.
     fn second(&mut self, trio: &mut Trio, second: u64) {
         self.flap(trio, second);
         self.gateways(trio, second);
@@ -183,13 +184,15 @@ impl Life {
         }
     }
 
-    /// Racks die and come back, each in its own rhythm, on either plane in turn: (period, dead for so long).
+    /// Fails and restores the racks, alternating between the planes. Each rack has its own (period,
+    /// downtime) in seconds.
     fn flap(&self, trio: &mut Trio, second: u64) {
         for (rack, (period, dead)) in (0..RACKS).zip([(240, 60), (900, 150), (45, 12)]) {
             let plane = usize::from(second / period % 2 == 1);
             let port = self.first_port + rack;
             trio.dead.retain(|(_, there)| *there != port);
-            // The third rests for half an hour after each half hour: what is unstable calms down.
+            // The third rack flaps only every other half hour, so that it also gets to count as
+            // stable again.
             let rests = rack == 2 && second / 1800 % 2 == 1;
             if second % period >= period - dead && !rests {
                 trio.dead.insert((plane, port));
@@ -197,7 +200,8 @@ impl Life {
         }
     }
 
-    /// Each lives for a while under its name; every second one says farewell.
+    /// Sends the gateways' reports. Each gateway is replaced by one with a new name after its
+    /// lifetime, and every second one signs off cleanly.
     fn gateways(&self, trio: &mut Trio, second: u64) {
         let Some(view) = trio.view() else { return };
         for place in 0..GATEWAYS {
@@ -233,7 +237,7 @@ impl Life {
         }
     }
 
-    /// Somebody looks at what waits.
+    /// Answers one open approval request, and acknowledges one alarm.
     fn answer(&mut self, trio: &mut Trio, second: u64) {
         let Some(view) = trio.view() else { return };
         let asks = view.asks();
@@ -265,7 +269,7 @@ impl Life {
         self.ask(trio, Kind::Other, Action::Drain { plane, on, reason, for_ms: None });
     }
 
-    /// Made, and revoked with the next turn.
+    /// Creates a token on even turns, and revokes it on the next turn.
     fn token(&mut self, trio: &mut Trio, turn: u64) {
         let name = PrincipalName::new(&format!("robot-{}", turn / 2)).expect("a good name");
         let change = if turn.is_multiple_of(2) {

@@ -1,4 +1,5 @@
-//! One node of the long run: the kernel of production, its store, audit trail and journal on real files, and no socket.
+//! One node of the endurance benchmark: the production kernel with its store, audit log and journal
+//! on real files, but without sockets.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -15,17 +16,18 @@ use biplane::kernel::ledger::Cluster;
 use biplane::runtime::journal_recorder::JournalRecorder;
 use biplane::runtime::journal_thread::{JournalSettings, JournalThread};
 
-/// What the audit trail and the journal may take here: so little that both turn over many times.
+/// Size limit of the audit log. Like the journal's, it is small enough for many rotations.
 pub(super) const AUDIT_MIB: u64 = 16;
 /// See [`AUDIT_MIB`].
 pub(super) const JOURNAL_MIB: u64 = 8;
-/// Virtual time stands still while more notes than these wait for the journal: a real node's inputs come more slowly than
-/// its disk writes them, and without this a busy machine decides how much of the journal there is.
+/// Virtual time pauses while more than this many records wait for the journal. A real node's inputs
+/// arrive more slowly than its disk writes them. Without the pause, the load on the machine would
+/// determine the journal's size.
 const NOTES_WAITING: usize = 256;
-/// However slow the disk is, some notes are taken within this.
+/// Timeout for the journal's thread to make progress, even on a slow disk.
 const JOURNAL_LIMIT: Duration = Duration::from_secs(120);
 
-/// Sizes of one node.
+/// The storage sizes of one node.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Sizes {
     pub(super) store: u64,
@@ -36,7 +38,7 @@ pub(super) struct Sizes {
 }
 
 impl Sizes {
-    /// The larger of each.
+    /// Returns the maximum of each size.
     pub(super) fn or(self, other: Self) -> Self {
         Self {
             store: self.store.max(other.store),
@@ -48,7 +50,7 @@ impl Sizes {
     }
 }
 
-/// A process's part of a node.
+/// The parts of a node that end with its process.
 struct Life {
     controller: Controller,
     store: RedbStore,
@@ -57,24 +59,24 @@ struct Life {
     journal: JournalThread,
 }
 
-/// One node.
+/// A node, which may be running or down.
 pub(super) struct Node {
     id: MemberId,
     dir: PathBuf,
     cluster: Arc<Cluster>,
     text: Arc<str>,
     life: Option<Life>,
-    /// Counts its processes.
+    /// The number of times that its process has started.
     pub(super) lives: u32,
     pub(super) wake: Moment,
     pub(super) view: Option<Arc<View>>,
     snapshot: u64,
-    /// First and last entry of the log on the disk.
+    /// The first and last index of the log on disk.
     log: (u64, u64),
 }
 
 impl Node {
-    /// A node with its data here.
+    /// Creates a stopped node whose data is in `dir`.
     pub(super) fn new(id: MemberId, dir: PathBuf, cluster: &Arc<Cluster>, text: &str) -> Self {
         Self {
             id,
@@ -98,7 +100,8 @@ impl Node {
         self.life.as_ref().map(|life| &life.controller)
     }
 
-    /// Starts its process. Says how long it took until the log was applied as far as it is known to be committed.
+    /// Starts the process. Returns the time until it had applied all entries known to be committed,
+    /// and its first outputs.
     pub(super) fn start(&mut self, now: Moment) -> (Duration, Vec<Output>) {
         let began = Instant::now();
         let identity = Identity {
@@ -143,7 +146,7 @@ impl Node {
         (began.elapsed(), outputs)
     }
 
-    /// Its process dies; what it wrote stays.
+    /// Kills the process. Its files remain.
     pub(super) fn kill(&mut self) {
         let Some(Life { scribe, journal, .. }) = self.life.take() else { return };
         self.view = None;
@@ -151,7 +154,7 @@ impl Node {
         journal.join();
     }
 
-    /// As the kernel's thread does it.
+    /// Handles an input and journals it, as the production kernel thread does.
     pub(super) fn handle(&mut self, now: Moment, input: Input) -> Vec<Output> {
         let Some(life) = &mut self.life else { return Vec::new() };
         life.scribe.takes(now, &input);
@@ -184,12 +187,12 @@ impl Node {
         self.life.as_mut().expect("it just spoke").store.persist(batch).unwrap();
     }
 
-    /// Writes an applied entry down.
+    /// Appends an applied entry to the audit log.
     pub(super) fn note(&mut self, record: &biplane::kernel::ledger::AuditRecord) {
         self.life.as_mut().expect("it just spoke").archive.append(record).unwrap();
     }
 
-    /// What it takes on the disk now.
+    /// Returns the current storage sizes.
     pub(super) fn sizes(&self) -> Sizes {
         Sizes {
             store: std::fs::metadata(self.dir.join(STORE_FILE)).unwrap().len(),
@@ -203,6 +206,6 @@ impl Node {
 
 fn bytes_in(dir: &Path) -> u64 {
     let Ok(files) = std::fs::read_dir(dir) else { return 0 };
-    // The journal's thread may just be deleting one.
+    // The journal's thread may be deleting a file at this moment.
     files.filter_map(|file| Some(file.ok()?.metadata().ok()?.len())).sum()
 }

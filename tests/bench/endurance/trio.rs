@@ -17,35 +17,35 @@ use biplane_harness::cluster::NODES;
 use super::super::cluster::plane_host;
 use super::node::{Node, Sizes};
 
-/// Between members, one way; and what a disk and a probe take.
+/// The one-way delay between members, and the unit for the delays of disks and probes.
 const HOP: Duration = Duration::from_micros(200);
 
-/// Three nodes.
+/// The three nodes, and their simulated surroundings.
 pub(super) struct Trio {
     pub(super) now: Moment,
     pub(super) nodes: Vec<Node>,
-    /// What will be handled when, and by which life of a node.
+    /// The pending inputs by time, each with its node and that node's process number.
     queue: BTreeMap<(Moment, u64), (usize, u32, Input)>,
     queued: u64,
-    /// Endpoints that nobody answers at: plane and port.
+    /// The endpoints that are down, as (plane, port).
     pub(super) dead: std::collections::BTreeSet<(usize, u16)>,
-    /// Requests under way: where each was asked.
+    /// The outstanding requests, each with its node and the caller's number.
     asked: BTreeMap<RequestId, (usize, u64)>,
     requests: u64,
-    /// Answers, by the number that the asker gave.
+    /// The responses, each with the number that the caller gave its request.
     pub(super) answers: Vec<(u64, Response)>,
-    /// When the wall clock began.
+    /// The wall clock at virtual time 0, in milliseconds.
     wall: u64,
     pub(super) turns: u64,
-    /// The most of each that any node took since it was last asked for.
+    /// The maximum of each size over all nodes, since the last `take_seen`.
     largest: Sizes,
-    /// KiB of this process, since then.
+    /// The memory of this process in KiB, for each sample since the last `take_seen`.
     memory: Vec<u64>,
     pub(super) slowest_start: Duration,
 }
 
 impl Trio {
-    /// `wall` is what the wall clock says in the beginning.
+    /// Starts the nodes. `wall` is the initial wall clock in milliseconds.
     pub(super) fn new(nodes: Vec<Node>, wall: u64) -> Self {
         let mut trio = Self {
             now: Moment::from_micros(1_000_000),
@@ -74,19 +74,19 @@ impl Trio {
         self.tell_the_time(node);
     }
 
-    /// Kills a node's process. What was asked there is never answered.
+    /// Kills a node's process. Its outstanding requests are never answered.
     pub(super) fn kill(&mut self, node: usize) {
         self.nodes[node].kill();
         self.asked.retain(|_, (at, _)| *at != node);
     }
 
-    /// Every node's wall clock says what time it is.
+    /// Sends a node the current wall clock time.
     pub(super) fn tell_the_time(&mut self, node: usize) {
         let wall = WallTime(self.wall + self.now.as_micros() / 1000);
         self.put(node, Duration::ZERO, Input::WallClock(wall));
     }
 
-    /// Milliseconds of the wall clock.
+    /// Returns the wall clock in milliseconds.
     pub(super) const fn wall(&self) -> u64 {
         self.wall + self.now.as_micros() / 1000
     }
@@ -97,7 +97,7 @@ impl Trio {
         self.queue.insert((self.now + after, self.queued), (node, life, input));
     }
 
-    /// Lets time pass.
+    /// Advances virtual time to `until`, handling all inputs and timers that are due.
     pub(super) fn run_until(&mut self, until: Moment) {
         loop {
             let first = self.queue.keys().next().map_or(Moment::NEVER, |key| key.0);
@@ -200,7 +200,7 @@ impl Trio {
         }
     }
 
-    /// Asks a node; the answer comes with this number.
+    /// Sends a request to a node. The response appears in `answers` with this number.
     pub(super) fn ask(&mut self, node: usize, number: u64, action: Action) {
         self.requests += 1;
         let id = RequestId(self.requests);
@@ -209,7 +209,7 @@ impl Trio {
         self.put(node, HOP, Input::Request(request));
     }
 
-    /// Requests under way.
+    /// Returns the number of outstanding requests.
     pub(super) fn waiting(&self) -> usize {
         self.asked.len()
     }
@@ -219,24 +219,24 @@ impl Trio {
         self.nodes.iter().position(leads)
     }
 
-    /// What the leader shows, if there is one.
+    /// Returns the leader's view, if there is a leader.
     pub(super) fn view(&self) -> Option<Arc<View>> {
         self.nodes[self.leader()?].view.clone()
     }
 
-    /// Looks at what every node takes on the disk, and what this process takes of memory.
+    /// Samples the storage sizes of all nodes, and the memory of this process.
     pub(super) fn look_at_sizes(&mut self) {
         self.largest = self.nodes.iter().map(Node::sizes).fold(self.largest, Sizes::or);
         self.memory.push(memory());
     }
 
-    /// Memory at each look since this was last asked, and the most of each size.
+    /// Takes the memory samples and the maximum sizes since the last call.
     pub(super) fn take_seen(&mut self) -> (Vec<u64>, Sizes) {
         (std::mem::take(&mut self.memory), std::mem::take(&mut self.largest))
     }
 }
 
-/// KiB of this process.
+/// Returns the resident memory of this process in KiB.
 fn memory() -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap();
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).expect("Linux says so");

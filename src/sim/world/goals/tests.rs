@@ -1,4 +1,4 @@
-//! Each goal is seen when it is reached, and not otherwise.
+//! Tests that each coverage goal is counted exactly when it is reached.
 
 use std::sync::Arc;
 
@@ -23,7 +23,8 @@ fn seen(world: &World, class: Class) -> u64 {
     world.counts().of(class)
 }
 
-/// A world in which the leader is asked, and was cut off just before or not.
+/// Returns a world in which the leader got a read and a switchover request, just after being cut
+/// off if `cut` is set.
 fn asked(cut: bool) -> World {
     let mut world = World::new(Params::fair(3));
     if cut {
@@ -39,7 +40,7 @@ fn asked(cut: bool) -> World {
 }
 
 #[test]
-fn a_leader_without_a_quorum_that_refuses_is_seen() {
+fn counts_refusals_by_leader_without_quorum() {
     let (alone, well) = (asked(true), asked(false));
     for class in [Class::StaleReadRefused, Class::MinorityRefused] {
         assert_eq!((seen(&alone, class), seen(&well, class)), (1, 0), "{class:?}");
@@ -59,7 +60,8 @@ fn batch(index: u64, term: u64, command: Command) -> PersistBatch {
     PersistBatch { entries: vec![entry], ..PersistBatch::default() }
 }
 
-/// What is counted when a leader of term 4 wrote a command at index 9, and one of this term was committed there.
+/// Returns the counts after a leader of term 4 wrote `command` at index 9, and an entry of term
+/// `committed` was committed there.
 fn tried(alone: bool, led: u64, command: Command, committed: u64) -> [u64; 2] {
     let (mut goals, mut counts) = (Goals::new(3), Counts::default());
     goals.alone_since[0] = alone.then_some(1);
@@ -70,7 +72,7 @@ fn tried(alone: bool, led: u64, command: Command, committed: u64) -> [u64; 2] {
 }
 
 #[test]
-fn what_a_leader_wrote_in_vain_is_seen_and_what_was_committed_is_not() {
+fn counts_overwritten_leader_entries_but_not_committed_ones() {
     let route = || Command::Advance {
         switchover: SwitchoverId { index: 3, nth: 0 },
         event: Event::Route,
@@ -90,7 +92,7 @@ fn what_a_leader_wrote_in_vain_is_seen_and_what_was_committed_is_not() {
 }
 
 #[test]
-fn a_route_of_an_older_epoch_is_seen_where_a_gateway_has_a_newer_one() {
+fn counts_stale_route_table_at_gateway() {
     let mut world = World::new(Params::fair(3));
     world.run_until(5 * SECOND, |_| {});
     let before = world.view(0).expect("it lives").clone();
@@ -105,7 +107,7 @@ fn a_route_of_an_older_epoch_is_seen_where_a_gateway_has_a_newer_one() {
 }
 
 #[test]
-fn a_leader_that_dies_between_the_intent_and_its_effect_is_seen() {
+fn counts_leader_crash_between_decision_and_route_change() {
     let died = |early: bool| {
         let mut world = World::new(Params::fair(3));
         let (service, state) = (None, ServiceState::Dead);
@@ -126,7 +128,7 @@ fn a_leader_that_dies_between_the_intent_and_its_effect_is_seen() {
 }
 
 #[test]
-fn a_switch_that_stands_twice_in_the_log_and_moved_once_is_seen() {
+fn counts_suppressed_duplicate_switchover_once() {
     let mut world = World::new(Params::fair(3));
     world.act_at(6 * SECOND, Action::Ask { who: Who::Leader, wish: switch() });
     world.run_until(9 * SECOND, |_| {});
@@ -146,7 +148,7 @@ fn a_switch_that_stands_twice_in_the_log_and_moved_once_is_seen() {
 }
 
 #[test]
-fn a_snapshot_is_seen_in_mid_switch_while_one_is_under_way() {
+fn counts_mid_switch_snapshot_only_during_a_switchover() {
     let mut world = World::new(Params::fair(3));
     let taken = |world: &mut World| {
         let (kind, text) = ("snapshot", "took over the state".to_owned());

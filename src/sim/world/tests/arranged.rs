@@ -1,4 +1,4 @@
-//! What people arrange, and what is told and shown of it.
+//! Tests of the oracles for operators' features, such as hooks, drills, shifts and notifications.
 
 use super::*;
 use crate::kernel::controller::{Effect, HookOrder};
@@ -9,7 +9,7 @@ use crate::sim::action::Outsider;
 use crate::sim::cluster::Arranged;
 use crate::sim::programs::Does;
 
-/// The same, as the ledger would be if this had been written in it.
+/// Returns the view at the next index, with its ledger edited as JSON.
 fn changed(view: &View, how: impl FnOnce(&mut serde_json::Value)) -> View {
     let mut ledger = serde_json::to_value(view.ledger.as_ref()).expect("it is written");
     how(&mut ledger);
@@ -17,14 +17,14 @@ fn changed(view: &View, how: impl FnOnce(&mut serde_json::Value)) -> View {
     View { ledger, applied: view.applied + 1, ..view.clone() }
 }
 
-/// The only value of an object.
+/// Returns the only value of a JSON object.
 fn only(object: &mut serde_json::Value) -> &mut serde_json::Value {
     let object = object.as_object_mut().expect("an object");
     assert_eq!(object.len(), 1, "{object:?}");
     object.values_mut().next().expect("it is there")
 }
 
-/// A world of this shape in which these things are done.
+/// Runs a world of this shape with these actions, whose times are in milliseconds.
 fn world_of(shape: Shape, actions: impl IntoIterator<Item = (Micros, Action)>) -> World {
     let mut world = World::new(Params { shape, ..Params::fair(3) });
     actions.into_iter().for_each(|(at, action)| world.act_at(at * MS, action));
@@ -38,7 +38,7 @@ fn switch() -> Wish {
 }
 
 #[test]
-fn a_paused_switchover_that_goes_on_is_found() {
+fn detects_paused_switchover_that_continues() {
     let hangs = Action::Program { hook: Hook::Before, does: Does::Hangs };
     let pause = Wish::Intervene { what: Intervention::Pause, loss: None };
     let shape = Shape { hooks: true, ..Shape::default() };
@@ -61,7 +61,7 @@ fn a_paused_switchover_that_goes_on_is_found() {
     finds(goes_on("resumed"), "operators resumed it 0 times");
 }
 
-/// The order to run the hook `after` of the only switchover.
+/// Returns the effect that runs the `after` hook of the only switchover.
 fn after_hook(view: &View) -> Effect {
     let s = view.ledger.switchovers().values().next().expect("a switchover");
     Effect::Hook(Box::new(HookOrder {
@@ -79,7 +79,7 @@ fn after_hook(view: &View) -> Effect {
 }
 
 #[test]
-fn a_switchover_that_does_not_wait_for_its_programs_is_found() {
+fn detects_switchover_that_ignores_its_hooks() {
     let shape = Shape { hooks: true, ..Shape::default() };
     let world = world_of(shape, [(6_000, ask(0, switch()))]);
     let view = view_of(&world, 0);
@@ -98,7 +98,7 @@ fn a_switchover_that_does_not_wait_for_its_programs_is_found() {
 }
 
 #[test]
-fn a_switch_that_one_person_alone_wanted_is_found() {
+fn detects_switchover_without_second_operator() {
     let arranged = Arranged { two_persons: true, ..Arranged::default() };
     let shape = Shape { arranged, ..Shape::default() };
     let propose = Wish::Propose { group: group("shop"), to: None };
@@ -107,7 +107,7 @@ fn a_switch_that_one_person_alone_wanted_is_found() {
     let view = view_of(&world, 0);
     assert_eq!(view.routes[&group("shop")].plane, plane("west"));
     assert_eq!(show(plain("two_persons").as_mut(), &world, &view), Ok(()));
-    // As if he had approved of it himself.
+    // Rewrite the log so that the proposer also approves.
     let mut oracle = plain("two_persons");
     for entry in &world.env.book.chain {
         let mut entry = entry.clone();
@@ -122,7 +122,7 @@ fn a_switch_that_one_person_alone_wanted_is_found() {
 }
 
 #[test]
-fn a_way_back_to_a_plane_that_is_not_up_is_found() {
+fn detects_rollback_to_unhealthy_plane() {
     let (who, from) = (Who::All, Outsider::Door);
     let shut = Action::CutApi { who, from, on: true, span: None };
     let mut world = world_of(Shape::default(), [(5_900, shut), (6_000, ask(0, switch()))]);
@@ -134,7 +134,7 @@ fn a_way_back_to_a_plane_that_is_not_up_is_found() {
 }
 
 #[test]
-fn a_record_of_an_evacuation_that_is_not_so_is_found() {
+fn detects_incorrect_evacuation_record() {
     let shape = Shape { two_groups: true, ..Shape::default() };
     let world = world_of(shape, [(6_000, ask(0, Wish::Evacuate(plane("east"))))]);
     let view = view_of(&world, 0);
@@ -158,8 +158,8 @@ fn a_record_of_an_evacuation_that_is_not_so_is_found() {
 }
 
 #[test]
-fn a_notice_that_nobody_was_told_is_found() {
-    // Nobody hears of the alarm.
+fn detects_lost_notification() {
+    // The alarm's receivers are unreachable.
     let (who, from) = (Who::All, Outsider::Clients);
     let shut = Action::CutApi { who, from, on: true, span: None };
     let world = world_of(
@@ -190,7 +190,7 @@ fn a_notice_that_nobody_was_told_is_found() {
 }
 
 #[test]
-fn users_whom_dns_sends_elsewhere_than_their_route_are_found() {
+fn detects_dns_answers_that_differ_from_route() {
     let shift = Wish::Shift { group: group("shop"), bake_ms: 60_000 };
     let world = world_of(Shape::default(), [(6_000, ask(0, shift))]);
     let view = view_of(&world, 0);
@@ -206,7 +206,7 @@ fn users_whom_dns_sends_elsewhere_than_their_route_are_found() {
 }
 
 #[test]
-fn what_the_calendar_begins_twice_or_passes_over_is_found() {
+fn detects_scheduled_drill_started_twice_or_missed() {
     let arranged = Arranged { drills: true, ..Arranged::default() };
     let shape = Shape { arranged, ..Shape::default() };
     let mut world = World::new(Params { shape, ahead: 32 * SECOND, ..Params::fair(3) });
@@ -230,7 +230,7 @@ fn what_the_calendar_begins_twice_or_passes_over_is_found() {
 }
 
 #[test]
-fn a_drill_that_comes_home_early_or_takes_too_long_is_found() {
+fn detects_drill_that_returns_too_early() {
     let (kind, stay_ms) = (DrillKind::Switch, 2_000);
     let drill = Wish::Drill { group: group("shop"), kind, stay_ms };
     let world = world_of(Shape::default(), [(6_000, ask(0, drill))]);

@@ -1,4 +1,5 @@
-//! What is judged by the configuration in force, by the votes of members, and by what the outside was shown.
+//! Tests of the oracles that depend on the configuration in force, on Raft votes, or on published
+//! routes and external effects.
 
 use super::*;
 use crate::kernel::controller::Effect;
@@ -7,7 +8,7 @@ use crate::kernel::ledger::Mode;
 use crate::kernel::switchover::Switchover;
 use crate::sim::oracle::Settings;
 
-/// As if another configuration had been in force from the beginning.
+/// Rewrites the oracles' records as if `cluster` had been the configuration from the start.
 pub(super) fn under(world: &mut World, cluster: Cluster) {
     let first = world.env.book.chain.iter().find(|entry| configures(entry)).expect("it is there");
     let mut first = first.clone();
@@ -24,7 +25,7 @@ pub(super) fn under(world: &mut World, cluster: Cluster) {
 }
 
 #[test]
-fn too_soon_and_too_often_is_found() {
+fn detects_cooldown_and_budget_violations() {
     let mut world = moved();
     let view = view_of(&world, 0);
     assert_eq!(show(plain("bounded").as_mut(), &world, &view), Ok(()));
@@ -38,7 +39,7 @@ fn too_soon_and_too_often_is_found() {
 }
 
 #[test]
-fn what_the_quorum_moves_where_people_decide_is_found() {
+fn detects_automatic_failover_in_ask_mode() {
     let mut world = moved();
     let view = view_of(&world, 0);
     assert_eq!(show(plain("permitted").as_mut(), &world, &view), Ok(()));
@@ -47,7 +48,7 @@ fn what_the_quorum_moves_where_people_decide_is_found() {
 }
 
 #[test]
-fn whoever_leads_without_the_votes_of_a_majority_is_found() {
+fn detects_leader_without_majority_of_votes() {
     let mut oracle = plain("one_vote");
     let mut book = Book::new(NODES);
     book.nodes.iter_mut().zip(1..).for_each(|(node, id)| node.id = id);
@@ -62,13 +63,13 @@ fn whoever_leads_without_the_votes_of_a_majority_is_found() {
 }
 
 #[test]
-fn a_switchover_that_is_done_before_half_of_the_dns_servers_show_it_is_found() {
+fn detects_switchover_done_before_half_of_dns_servers_follow() {
     let mut world = moved();
     let mut oracle = plain("verified");
     doors_open(oracle.as_mut(), &world);
     shown_at_once(oracle.as_mut(), &world, &[0]);
     finds(show(oracle.as_mut(), &world, &view_of(&world, 0)), "1 of 3 DNS servers had shown");
-    // A group without names is no other matter.
+    // The same holds for a group without DNS names.
     let mut nameless = cluster(&Shape::default());
     nameless.zones.clear();
     under(&mut world, nameless);
@@ -83,7 +84,7 @@ fn a_switchover_that_is_done_before_half_of_the_dns_servers_show_it_is_found() {
 }
 
 #[test]
-fn a_configuration_that_is_not_the_one_of_the_log_is_found() {
+fn detects_configuration_that_differs_from_log() {
     let mut world = World::new(Params::fair(3));
     for (at, which) in [(6, 2), (7, 5)] {
         world.act_at(at * SECOND, ask(0, Wish::Configure(which)));
@@ -120,7 +121,7 @@ fn a_configuration_that_is_not_the_one_of_the_log_is_found() {
 }
 
 #[test]
-fn a_decision_whose_record_does_not_explain_it_is_found() {
+fn detects_incomplete_or_contradictory_switchover_record() {
     let world = moved();
     let view = view_of(&world, 0);
     assert_eq!(show(plain("explained").as_mut(), &world, &view), Ok(()));
@@ -150,7 +151,7 @@ fn a_decision_whose_record_does_not_explain_it_is_found() {
 }
 
 #[test]
-fn a_group_that_comes_again_begins_anew() {
+fn group_that_is_added_again_starts_a_new_history() {
     let mut world = World::new(Params::fair(3));
     for (at, which) in [(6, 3), (7, 1), (8, 0), (9, 3)] {
         world.act_at(at * SECOND, ask(0, Wish::Configure(which)));
@@ -168,13 +169,13 @@ fn a_group_that_comes_again_begins_anew() {
 }
 
 #[test]
-fn what_is_done_to_the_outside_without_a_word_in_the_log_is_found() {
+fn detects_external_effect_not_justified_by_log() {
     let world = moved();
     let view = view_of(&world, 0);
     let performed = |effect: &Effect| {
         let mut oracle = plain("intent");
         assert_eq!(oracle.performed(0, Some(&view), effect), Ok(()));
-        // Nothing that explains it is shown before its next turn.
+        // The node takes its next turn without publishing a view that justifies the effect.
         oracle.turned(0, &[])
     };
     let (name, server) =
@@ -193,13 +194,13 @@ fn what_is_done_to_the_outside_without_a_word_in_the_log_is_found() {
     };
     finds(performed(&told(id)), "which is not in the ledger");
     assert_eq!(performed(&told(None)), Ok(()));
-    // What is shown in the same turn explains it, or does not.
+    // A view published in the same turn could justify the effect, but this one does not.
     let mut oracle = plain("intent");
     assert_eq!(oracle.performed(0, None, &ask), Ok(()));
     finds(oracle.published(&world.env.book, world.env.now, 0, &view), "is verified");
 }
 
-/// A view with another route of `shop`.
+/// Returns the view with `change` applied to its routes.
 fn leading(view: &View, change: impl Fn(&mut Route)) -> View {
     let mut routes = view.routes.as_ref().clone();
     routes.values_mut().for_each(change);
@@ -212,7 +213,7 @@ fn other_plane(route: &mut Route) {
 }
 
 #[test]
-fn an_epoch_that_leads_elsewhere_than_its_switchover_is_found() {
+fn detects_epoch_routed_differently_from_its_switchover() {
     let world = moved();
     let view = view_of(&world, 0);
     assert_eq!(show(plain("resumable").as_mut(), &world, &view), Ok(()));
@@ -221,7 +222,7 @@ fn an_epoch_that_leads_elsewhere_than_its_switchover_is_found() {
 }
 
 #[test]
-fn answers_and_gateways_that_say_what_nobody_showed_are_found() {
+fn detects_dns_and_gateways_using_unpublished_routes() {
     let world = moved();
     let view = view_of(&world, 0);
     let shop = view.routes.keys().next().expect("a group").clone();

@@ -1,9 +1,9 @@
-//! Processes that die, stand still or are replayed.
+//! Tests of processes that crash, pause or are replayed.
 
 use super::*;
 
 #[test]
-fn every_way_to_doom_a_process_kills_it() {
+fn every_kind_of_crash_trigger_kills_a_process() {
     for doom in [Doom::AfterOutputs(3), Doom::InWrite, Doom::AfterVote] {
         let mut world = World::new(Params::fair(5));
         world.act_at(SECOND / 100, Action::Doom { who: Who::All, doom, down: SECOND });
@@ -14,7 +14,7 @@ fn every_way_to_doom_a_process_kills_it() {
 }
 
 #[test]
-fn a_paused_process_handles_its_input_with_the_time_it_had_read() {
+fn failover_succeeds_when_leader_pauses_after_reading_its_clock() {
     let mut world = World::new(Params::fair(6));
     let pause = Action::Pause { who: Who::Leader, span: 3 * SECOND, after_read: true };
     world.act_at(6 * SECOND, pause);
@@ -27,7 +27,7 @@ fn a_paused_process_handles_its_input_with_the_time_it_had_read() {
 }
 
 #[test]
-fn other_outputs_of_the_same_inputs_are_found() {
+fn replay_detects_outputs_that_differ_from_recording() {
     let boot = Boot {
         me: MemberId(1),
         founders: None,

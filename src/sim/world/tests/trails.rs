@@ -1,9 +1,10 @@
-//! What is told of a run as a whole: the audit trail, what is kept, and what clients heard.
+//! Tests of the oracles for a run's whole history: the audit log, memory limits and
+//! linearizability.
 
 use super::*;
 use crate::kernel::controller::Size;
 
-/// A calm world, and its links.
+/// Returns a finished world and its audit records.
 fn trail() -> (World, Vec<AuditRecord>) {
     let world = moved();
     let links = links_of(&world);
@@ -17,7 +18,7 @@ fn told(links: &[AuditRecord]) -> (Box<dyn Oracle>, Finding) {
 }
 
 #[test]
-fn an_audit_trail_with_a_changed_a_skipped_or_another_link_is_found() {
+fn detects_changed_skipped_or_forked_audit_record() {
     let (world, links) = trail();
     assert!(links.len() > 20);
     let (mut oracle, finding) = told(&links);
@@ -46,7 +47,7 @@ fn an_audit_trail_with_a_changed_a_skipped_or_another_link_is_found() {
 }
 
 #[test]
-fn a_process_goes_on_with_its_trail_where_its_snapshot_ends() {
+fn audit_log_continues_from_end_of_snapshot() {
     let (_, links) = trail();
     let (mut oracle, _) = told(&links);
     let mut book = Book::new(NODES);
@@ -58,7 +59,7 @@ fn a_process_goes_on_with_its_trail_where_its_snapshot_ends() {
     };
     let taken = PersistBatch { snapshot: Some(snapshot.clone()), ..PersistBatch::default() };
     assert_eq!(oracle.ordered(&book, 1, &taken), Ok(()));
-    // The next one is on its way before the first entry after this one is applied.
+    // A second snapshot arrives before the first entry after the first snapshot is applied.
     let mut next = snapshot.clone();
     next.index = links[5].index;
     let next = PersistBatch { snapshot: Some(next), ..PersistBatch::default() };
@@ -74,7 +75,7 @@ fn a_process_goes_on_with_its_trail_where_its_snapshot_ends() {
 }
 
 #[test]
-fn an_applied_entry_without_a_link_is_found() {
+fn detects_applied_entry_without_audit_record() {
     let (world, links) = trail();
     let entry = world.env.book.committed(links[3].index).expect("it is there");
     assert_eq!(told(&links).0.committed(&world.env.book, entry), Ok(()));
@@ -84,13 +85,14 @@ fn an_applied_entry_without_a_link_is_found() {
 }
 
 #[test]
-fn more_than_a_limit_is_found() {
+fn detects_collection_above_its_limit() {
     let size = |is| Size { of: "things", is, at_most: 7 };
     assert_eq!(plain("memory").turned(0, &[size(0), size(7)]), Ok(()));
     finds(plain("memory").turned(0, &[size(0), size(8)]), "keeps 8 things; the limit is 7");
 }
 
-/// A world in which operators switch, freeze and read, and what it showed.
+/// Returns a world in which operators switched, froze and read, and the linearizability oracle that
+/// watched it.
 fn used() -> (World, Box<dyn Oracle>) {
     let mut world = World::new(Params::fair(3));
     let switch =
@@ -116,14 +118,14 @@ fn used() -> (World, Box<dyn Oracle>) {
 }
 
 #[test]
-fn what_clients_heard_of_a_group_fits_or_is_found() {
+fn accepts_linearizable_history_and_rejects_altered_ones() {
     let (world, mut oracle) = used();
     let history = &world.clients.history;
     assert!(history.iter().all(Op::settled), "{history:?}");
     let mut told =
         |history: &[Op]| oracle.ended(&world.env.book, &end_of(history, Vec::new(), true));
     assert_eq!(told(history), Ok(()));
-    // The requests, by their order: read, switch, read, freeze, read.
+    // The requests, in order: read, switch, read, freeze, read.
     let with = |place: usize, heard: Option<&Heard>| {
         let mut history = history.clone();
         history[place].heard = heard.cloned();
