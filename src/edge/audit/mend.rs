@@ -1,5 +1,5 @@
-//! The last segment of an archive, when it is opened: a line that a crash tore is cut off; a line that the disk damaged
-//! is taken out, and the segment as it was is kept beside, for evidence.
+//! Repairs the last segment of an archive when it is opened. A line torn by a crash is truncated. A
+//! corrupt line is removed, and the original segment is kept as evidence.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufRead as _, BufReader, BufWriter, Write as _};
@@ -11,23 +11,23 @@ use biplane_wire::json;
 use super::limits::DAMAGED_KEPT;
 use crate::kernel::ledger::AuditLine;
 
-/// Stands behind the name of a segment that is kept for evidence, with a number behind it.
+/// The file name suffix of a segment that is kept as evidence. A number follows it.
 const DAMAGED: &str = "damaged";
-/// Of a segment that is being written anew.
+/// The file name suffix of a segment while it is rewritten.
 const MENDING: &str = "mending";
 
-/// What a segment holds.
+/// The result of scanning a segment.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Found {
-    /// Bytes of its whole lines.
+    /// The total size of the complete lines, in bytes.
     pub(super) whole: u64,
-    /// Index and head of its last sound line.
+    /// The index and head of the last intact line.
     pub(super) last: Option<(u64, String)>,
-    /// The first line that is not what was written there: its number, from 1, and what is wrong with it.
+    /// The first damaged line: its number, starting at 1, and its defect.
     pub(super) damage: Option<(u64, &'static str)>,
 }
 
-/// Reads a segment; each sound line goes to `sound`.
+/// Scans a segment, and passes each intact line to `sound`.
 pub(super) fn read(
     path: &Path,
     mut sound: impl FnMut(&[u8]) -> io::Result<()>,
@@ -58,7 +58,8 @@ pub(super) fn read(
     Ok(found)
 }
 
-/// Keeps a damaged segment under another name, which it gives, and leaves its sound lines, if there are any, under its own.
+/// Preserves a damaged segment under a new name, and returns that name. The intact lines, if there
+/// are any, stay under the original name.
 pub(super) fn set_aside(path: &Path) -> io::Result<PathBuf> {
     let aside = keep(path)?;
     let mending = with(path, MENDING);
@@ -79,7 +80,7 @@ pub(super) fn set_aside(path: &Path) -> io::Result<PathBuf> {
     Ok(aside)
 }
 
-/// Gives a file a second name that nothing had, so that nothing is ever overwritten.
+/// Hard-links a file to an unused name, so that nothing is ever overwritten.
 fn keep(path: &Path) -> io::Result<PathBuf> {
     let dir = path.parent().unwrap_or_else(|| Path::new("."));
     let mut kept = 0;

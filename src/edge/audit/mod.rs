@@ -1,5 +1,5 @@
-//! The audit trail's disk (F5): every entry of the log as it was applied, in files of lines, each linked to the one before
-//! by the chain's hash.
+//! The audit log on disk (F5): every applied log entry as a line of JSON, linked to the previous
+//! one by a hash chain.
 //!
 //! ```text
 //! DIR/audit/00000000000000000012.jsonl      one segment, named after its first entry
@@ -8,10 +8,13 @@
 //! HEAD = hex of SHA-256(HEAD before ‖ index ‖ term ‖ bytes of TEXT), numbers as 8 bytes big-endian
 //! ```
 //!
-//! The log itself is compacted; this is kept, up to a limit, oldest segments going first. A line that a crash tore is cut
-//! off when the archive is opened, and written again from the log as far as it reaches back. Where something is
-//! missing (a member that took over a snapshot, a disk that was full, a line that the disk damaged) a new segment begins, and its first line's
-//! `before` is not the last line's `head`: who reads sees the gap, and other members have what is missing here.
+//! The Raft log is compacted, but this archive is retained up to a size limit, and loses its oldest
+//! segments first. A line torn by a crash is truncated when the archive is opened, and written
+//! again if the Raft log still has it.
+//!
+//! Entries can be missing after a snapshot was installed, the disk was full or a line was damaged.
+//! A new segment then begins, and its first line's `before` differs from the previous line's
+//! `head`. Readers thus see the gap, and other members have the missing entries.
 
 mod mend;
 mod read;
@@ -35,15 +38,17 @@ pub const AUDIT_DIR: &str = "audit";
 
 /// Limits of the archive.
 pub mod limits {
-    /// Size at which a new segment begins, in bytes. If the archive's limit divided by [`SEGMENTS`] is less, that size applies.
+    /// Size at which a new segment begins, in bytes. If the archive's limit divided by [`SEGMENTS`]
+    /// is less, that size applies.
     pub const SEGMENT_BYTES: u64 = 4 << 20;
     /// Divisor of the archive's limit; see [`SEGMENT_BYTES`].
     pub const SEGMENTS: u64 = 4;
-    /// Maximum number of lines in one answer.
+    /// Maximum number of lines in one page of the audit log.
     pub const PAGE_LINES: usize = 500;
-    /// Maximum size of one answer, in bytes; a single line may be larger.
+    /// Maximum size of one page of the audit log, in bytes. A single line may be larger.
     pub const PAGE_BYTES: usize = 2 << 20;
-    /// Damaged segments that are kept as evidence. At this number, nothing is written until a person has examined them.
+    /// Maximum number of damaged segments that are kept as evidence. With a further one, nothing is
+    /// written until an operator has examined them.
     pub const DAMAGED_KEPT: usize = 8;
 }
 
@@ -51,12 +56,12 @@ pub mod limits {
 #[derive(Debug)]
 pub struct Archive {
     dir: PathBuf,
-    /// Bytes that all segments may take.
+    /// The size limit of all segments together, in bytes.
     limit: u64,
     segment: Option<Segment>,
     /// Index and head of the last line.
     last: Option<(u64, String)>,
-    /// Whether something was written since it was last made durable.
+    /// Whether there are writes since the last sync.
     dirty: bool,
 }
 
@@ -67,12 +72,14 @@ struct Segment {
 }
 
 impl Archive {
-    /// Opens the archive in a data directory; what is torn at its end is cut off. A last segment in which a line is not
-    /// what was written there is set aside as it is, and its sound lines are written anew: believed, a damaged index
-    /// would be the last one for ever.
+    /// Opens the archive in a data directory, and truncates a torn last line.
+    ///
+    /// If the last segment has a damaged line, it is set aside unchanged and its intact lines are
+    /// rewritten. Otherwise a corrupt, very high index would count as the last entry for ever.
     ///
     /// # Errors
-    /// When the directory or its last segment cannot be read or written, or too many damaged ones are kept.
+    /// Fails if the directory or its last segment cannot be read or written, or too many damaged
+    /// segments are kept.
     pub fn open(data_dir: &Path, limit: u64) -> io::Result<Self> {
         let dir = data_dir.join(AUDIT_DIR);
         DirBuilder::new().mode(0o700).recursive(true).create(&dir)?;
@@ -99,10 +106,10 @@ impl Archive {
         Ok(archive)
     }
 
-    /// Writes one entry. What is there already is passed over.
+    /// Appends one entry. An entry that is already in the archive is skipped.
     ///
     /// # Errors
-    /// When the disk does not take it: the archive must be opened anew.
+    /// Fails if the write fails. The archive must then be reopened.
     pub fn append(&mut self, record: &AuditRecord) -> io::Result<()> {
         let fits = match &self.last {
             Some((index, _)) if record.index <= *index => return Ok(()),
@@ -124,10 +131,10 @@ impl Archive {
         Ok(())
     }
 
-    /// Makes what was written durable.
+    /// Makes the appended entries durable.
     ///
     /// # Errors
-    /// When the disk does not.
+    /// Fails if the disk cannot be synced.
     pub fn sync(&mut self) -> io::Result<()> {
         if let Some(segment) = self.segment.as_ref().filter(|_| self.dirty) {
             segment.file.sync_data()?;
@@ -144,7 +151,8 @@ impl Archive {
         self.sync()?;
         let path = self.dir.join(format!("{index:020}.jsonl"));
         let file = OpenOptions::new().create(true).append(true).mode(0o600).open(path)?;
-        // A file of this name that was there holds no whole line: its lines would have been the last.
+        // An existing file of this name has no complete line, or that line would be the archive's
+        // last.
         file.set_len(0)?;
         self.segment = Some(Segment { file, bytes: 0 });
         let mut all = segments(&self.dir)?;
@@ -161,19 +169,21 @@ impl Archive {
     }
 }
 
-/// Takes what an earlier version left open to others from them: the trail holds names, addresses and hashes of tokens.
+/// Restricts the archive to its owner, in case an earlier version left it readable. It holds names,
+/// addresses and token hashes.
 fn close_to_others(dir: &Path) {
     let mut all = vec![(dir.to_owned(), 0o700)];
     for entry in fs::read_dir(dir).into_iter().flatten().flatten() {
         all.push((entry.path(), 0o600));
     }
     for (path, mode) in all {
-        // Only the owner can; whoever else runs a node here reads and writes as before.
+        // This fails unless the process owns the file. A node run by another user keeps working
+        // with the existing modes.
         let _ = fs::set_permissions(path, Permissions::from_mode(mode));
     }
 }
 
-/// The segments with their sizes, oldest first.
+/// Returns the segments with their sizes, oldest first.
 fn segments(dir: &Path) -> io::Result<Vec<(PathBuf, u64)>> {
     let mut all = Vec::new();
     for entry in fs::read_dir(dir)? {
@@ -187,7 +197,7 @@ fn segments(dir: &Path) -> io::Result<Vec<(PathBuf, u64)>> {
     Ok(all)
 }
 
-/// The first entry of a segment, by its name.
+/// Returns the index of a segment's first entry, from its file name.
 fn first_of(path: &Path) -> Option<u64> {
     let name = path.file_name()?.to_str()?.strip_suffix(".jsonl")?;
     (name.len() == 20).then(|| name.parse().ok()).flatten()

@@ -1,4 +1,4 @@
-//! Reading an archive, while its node writes it or after.
+//! Reads an archive, even while its node is writing it.
 
 use std::fs::File;
 use std::io::{self, BufRead as _, BufReader};
@@ -9,10 +9,10 @@ use biplane_wire::json;
 use super::{AUDIT_DIR, first_of, limits, segments};
 use crate::kernel::ledger::{AuditLine, AuditPage};
 
-/// Lines from an entry on, as many as fit one answer, of a node's data directory.
+/// Returns one page of the archive in a node's data directory, starting at entry `from`.
 ///
 /// # Errors
-/// When a segment cannot be read. A line that cannot be is where the page ends.
+/// Fails if a segment cannot be read. A line that cannot be parsed ends the page.
 pub fn page(data_dir: &Path, from: u64) -> io::Result<AuditPage> {
     let dir = data_dir.join(AUDIT_DIR);
     let all = match segments(&dir) {
@@ -29,14 +29,14 @@ pub fn page(data_dir: &Path, from: u64) -> io::Result<AuditPage> {
     for (path, _) in &all[start.min(all.len())..] {
         let file = match File::open(path) {
             Ok(file) => file,
-            // The ring has taken it away in this moment.
+            // The writer has just deleted this segment to stay within the size limit.
             Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
             Err(error) => return Err(error),
         };
         let mut reader = BufReader::new(file);
         let mut text = String::new();
         while reader.read_line(&mut text)? > 0 {
-            // The end of a line may still be on its way.
+            // The last line may still be partly written.
             let line = json::from_str::<AuditLine>(&text);
             let (Ok(line), true) = (line, text.ends_with('\n')) else { return Ok(page) };
             if line.index >= from {

@@ -1,9 +1,9 @@
-//! The archive on real disks: what a crash tears, what is missing, and its limit.
+//! Tests of the archive on a real disk: torn lines, gaps, damage and the size limit.
 
 use super::*;
 use crate::kernel::ledger::Audit;
 
-/// A chain of so many entries, from the first on.
+/// Returns a chain of `count` entries, starting at index 1.
 fn chain(count: u64, size: usize) -> Vec<AuditRecord> {
     let mut audit = Audit::default();
     (1..=count)
@@ -21,7 +21,7 @@ fn lines(dir: &Path, from: u64) -> Vec<u64> {
 }
 
 #[test]
-fn what_is_written_is_read_again_from_any_entry_on_and_after_a_restart() {
+fn entries_are_readable_from_any_index_after_restart() {
     let dir = tempfile::tempdir().unwrap();
     assert_eq!(page(dir.path(), 1).unwrap().oldest, None);
     let records = chain(10, 10);
@@ -29,7 +29,7 @@ fn what_is_written_is_read_again_from_any_entry_on_and_after_a_restart() {
     records[..6].iter().for_each(|record| archive.append(record).unwrap());
     archive.sync().unwrap();
     drop(archive);
-    // The log is applied again from further back.
+    // After a restart, the log is applied again from an earlier index.
     let mut archive = Archive::open(dir.path(), 1 << 30).unwrap();
     records[3..].iter().for_each(|record| archive.append(record).unwrap());
     assert_eq!(lines(dir.path(), 0), (1..=10).collect::<Vec<_>>());
@@ -40,7 +40,7 @@ fn what_is_written_is_read_again_from_any_entry_on_and_after_a_restart() {
 }
 
 #[test]
-fn a_torn_line_is_cut_off_and_written_again() {
+fn torn_line_is_truncated_and_rewritten() {
     let dir = tempfile::tempdir().unwrap();
     let records = chain(4, 10);
     let mut archive = Archive::open(dir.path(), 1 << 30).unwrap();
@@ -58,7 +58,7 @@ fn a_torn_line_is_cut_off_and_written_again() {
 }
 
 #[test]
-fn what_is_missing_shows_as_a_segment_that_does_not_fit() {
+fn missing_entries_start_new_segment_and_break_chain() {
     let dir = tempfile::tempdir().unwrap();
     let records = chain(9, 10);
     let mut archive = Archive::open(dir.path(), 1 << 30).unwrap();
@@ -72,7 +72,7 @@ fn what_is_missing_shows_as_a_segment_that_does_not_fit() {
 }
 
 #[test]
-fn the_archive_is_bounded_and_loses_its_oldest_first() {
+fn archive_is_bounded_and_drops_oldest_segments() {
     let dir = tempfile::tempdir().unwrap();
     let limit = 3 * limits::SEGMENT_BYTES;
     let mut archive = Archive::open(dir.path(), limit).unwrap();
@@ -92,7 +92,7 @@ fn the_archive_is_bounded_and_loses_its_oldest_first() {
 }
 
 #[test]
-fn a_segment_of_the_limit_is_full_and_one_of_a_byte_less_is_not() {
+fn segment_size_limit_is_exact() {
     let line = |record: &AuditRecord| serde_json::to_string(&record.line()).unwrap().len() + 1;
     let empty = line(&chain(1, 0)[0]);
     let limit = usize::try_from(limits::SEGMENT_BYTES).unwrap();
@@ -107,7 +107,7 @@ fn a_segment_of_the_limit_is_full_and_one_of_a_byte_less_is_not() {
 }
 
 #[test]
-fn a_small_archive_keeps_to_its_limit_too() {
+fn small_archive_stays_within_its_limit() {
     let dir = tempfile::tempdir().unwrap();
     let limit = 1 << 20;
     let mut archive = Archive::open(dir.path(), limit).unwrap();
@@ -115,13 +115,13 @@ fn a_small_archive_keeps_to_its_limit_too() {
         archive.append(record).unwrap();
         let all = segments(&dir.path().join(AUDIT_DIR)).unwrap();
         let size: u64 = all.iter().map(|(_, bytes)| bytes).sum();
-        // A segment may be one line longer than its part.
+        // A segment may be one line longer than its share of the limit.
         assert!(size <= limit + 4 * (12 << 10), "{size}");
     }
 }
 
 #[test]
-fn a_page_has_so_many_lines_and_no_more() {
+fn page_is_limited_to_maximum_line_count() {
     let dir = tempfile::tempdir().unwrap();
     let mut archive = Archive::open(dir.path(), 1 << 30).unwrap();
     let count = limits::PAGE_LINES as u64 + 1;
@@ -132,7 +132,7 @@ fn a_page_has_so_many_lines_and_no_more() {
     assert_eq!((rest.lines.len(), rest.more), (1, false));
 }
 
-/// What stands in the archive's directory, by name.
+/// Returns the sorted file names in the archive's directory.
 fn names(dir: &Path) -> Vec<String> {
     let mut names: Vec<String> = fs::read_dir(dir.join(AUDIT_DIR))
         .unwrap()
@@ -142,7 +142,7 @@ fn names(dir: &Path) -> Vec<String> {
     names
 }
 
-/// An archive of these records, closed, and the text of its one file.
+/// Writes and closes an archive of these records. Returns the path and the text of its only file.
 fn written(dir: &Path, records: &[AuditRecord]) -> (PathBuf, String) {
     let mut archive = Archive::open(dir, 1 << 30).unwrap();
     records.iter().for_each(|record| archive.append(record).unwrap());
@@ -152,7 +152,7 @@ fn written(dir: &Path, records: &[AuditRecord]) -> (PathBuf, String) {
 }
 
 #[test]
-fn a_damaged_last_line_silences_nobody_and_is_kept_for_evidence() {
+fn damaged_last_line_is_preserved_and_does_not_block_appends() {
     let records = chain(6, 10);
     let huge = |text: &str| text.replacen("\"index\":4", "\"index\":18446744073709551615", 1);
     let garbled = |text: &str| text.replacen("{\"index\":4", "\u{0}\"index\":4", 1);
@@ -167,7 +167,7 @@ fn a_damaged_last_line_silences_nobody_and_is_kept_for_evidence() {
         assert_ne!(damaged, text);
         fs::write(&file, &damaged).unwrap();
         let mut archive = Archive::open(dir.path(), 1 << 30).unwrap();
-        // The log is applied again from the entry before the lost one; then it goes on.
+        // The log is applied again, starting at the entry before the lost one.
         records[2..].iter().for_each(|record| archive.append(record).unwrap());
         let page = page(dir.path(), 1).unwrap();
         let indices: Vec<u64> = page.lines.iter().map(|line| line.index).collect();
@@ -180,7 +180,7 @@ fn a_damaged_last_line_silences_nobody_and_is_kept_for_evidence() {
 }
 
 #[test]
-fn sound_lines_behind_a_damaged_one_stay_and_a_file_without_any_gives_way_to_a_new_one() {
+fn intact_lines_survive_and_fully_damaged_segment_is_replaced() {
     let records = chain(6, 10);
     let dir = tempfile::tempdir().unwrap();
     let (file, text) = written(dir.path(), &records[..5]);
@@ -201,7 +201,7 @@ fn sound_lines_behind_a_damaged_one_stay_and_a_file_without_any_gives_way_to_a_n
 }
 
 #[test]
-fn so_many_damaged_files_are_kept_and_with_one_more_a_person_must_look() {
+fn open_fails_when_too_many_damaged_files_are_kept() {
     let dir = tempfile::tempdir().unwrap();
     let records = chain(2, 10);
     for kept in 0..=limits::DAMAGED_KEPT {
@@ -223,7 +223,7 @@ fn so_many_damaged_files_are_kept_and_with_one_more_a_person_must_look() {
 }
 
 #[test]
-fn the_archive_is_for_its_owner_only_and_so_is_what_an_earlier_version_left() {
+fn new_and_existing_archive_files_are_owner_only() {
     use std::os::unix::fs::PermissionsExt as _;
     let dir = tempfile::tempdir().unwrap();
     let (file, _) = written(dir.path(), &chain(2, 10));

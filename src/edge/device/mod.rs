@@ -1,8 +1,8 @@
-//! Fencing devices: a program of this node's that cuts a host off, and sees that it is.
+//! Fencing devices: programs on this node that cut off a host and verify that it is cut off.
 //!
-//! It is told whom to cut off, for which fences, and how long it has, in its environment. Exit status 0 says that the host was
-//! seen to be cut off; anything else says that nobody knows. What it wrote is kept, the newest of it. At its deadline it is
-//! killed with all that it started in its process group.
+//! A program gets the host, the fences and its deadline in its environment. Exit status 0 means
+//! that the host was verified to be cut off; anything else means that its state is unknown. The
+//! tail of the output is retained. At the deadline, the program's whole process group is killed.
 
 mod program;
 
@@ -15,34 +15,36 @@ use std::time::Duration;
 use crate::kernel::controller::FenceOrder;
 use crate::kernel::domain::{DeviceName, HostName, SortedMap};
 
-/// Bounds of fencing devices.
+/// Limits of fencing devices.
 pub mod limits {
     use std::time::Duration;
 
-    /// Bytes of a program's output that are kept. The newest bytes are kept; the rest is read and dropped.
+    /// Maximum bytes of a fencing program's output that are retained. The newest bytes are
+    /// retained; the rest is read and dropped.
     pub const OUTPUT_BYTES: usize = 16 << 10;
-    /// Characters of this output that an answer contains: the newest ones.
+    /// Maximum number of characters from the end of that output that are included in the result.
     pub const SAID_CHARS: usize = 400;
     /// Time to wait for a program's last output after it has ended.
     pub const OUTPUT_GRACE: Duration = Duration::from_millis(100);
 }
 
-/// The programs of this node: each with its arguments.
+/// The fencing programs of this node, each with its arguments.
 #[derive(Clone, Debug, Default)]
 pub struct Devices {
     programs: Arc<SortedMap<DeviceName, Vec<String>>>,
 }
 
 impl Devices {
-    /// Those that this node's file names.
+    /// Creates the set from the programs in this node's configuration file.
     pub fn new(programs: SortedMap<DeviceName, Vec<String>>) -> Self {
         Self { programs: Arc::new(programs) }
     }
 
-    /// Has a device cut off a host. Gives the newest of what its program wrote. Dropping the future kills it.
+    /// Runs a device's program to cut off a host, and returns the tail of its output. Dropping the
+    /// future kills the program.
     ///
     /// # Errors
-    /// In words, when nobody knows that the host is cut off.
+    /// Returns a message if the host is not known to be cut off.
     pub async fn cut_off(
         &self,
         (device, host): (&DeviceName, &HostName),
@@ -58,7 +60,8 @@ impl Devices {
     }
 }
 
-/// What a program is told. Of several fences each variable names all, in one order, with a space between two.
+/// Returns the environment of a program. With several fences, each fence variable lists all their
+/// values, in the same order and separated by spaces.
 fn environment(
     device: &DeviceName,
     host: &HostName,

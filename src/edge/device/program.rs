@@ -1,4 +1,4 @@
-//! Runs the program of a device, until it ends or its time is over.
+//! Runs the program of a fencing device until it exits or times out.
 
 use std::time::Duration;
 
@@ -34,7 +34,7 @@ pub(super) async fn run(
     Err(format!("`{path}`: {how}{said}"))
 }
 
-/// The last characters, on one line.
+/// Returns the last characters of `text`, on one line.
 fn one_line(text: &str) -> String {
     let words: Vec<&str> = text.split_whitespace().collect();
     let line: Vec<char> = words.join(" ").chars().filter(|c| !c.is_control()).collect();

@@ -1,4 +1,4 @@
-//! Programs of devices: real processes.
+//! Tests of fencing programs, with real processes.
 
 use std::path::Path;
 use std::time::Instant;
@@ -30,7 +30,7 @@ async fn shell(script: &str) -> Result<String, String> {
 }
 
 #[tokio::test]
-async fn a_program_is_told_whom_to_cut_off_and_for_which_fences() {
+async fn program_gets_host_and_fences_in_environment() {
     let told = shell("env | grep ^BIPLANE_ | sort").await.unwrap();
     assert_eq!(
         told,
@@ -40,7 +40,7 @@ async fn a_program_is_told_whom_to_cut_off_and_for_which_fences() {
 }
 
 #[tokio::test]
-async fn only_exit_status_0_says_that_the_host_is_cut_off() {
+async fn only_exit_status_0_means_host_is_cut_off() {
     let refused = shell("echo 'chassis power is on' >&2; exit 3").await;
     assert_eq!(refused, Err("`/bin/sh`: exit status 3: chassis power is on".to_owned()));
     let killed = shell("kill -9 $$").await;
@@ -52,7 +52,7 @@ async fn only_exit_status_0_says_that_the_host_is_cut_off() {
 }
 
 #[tokio::test]
-async fn the_newest_of_what_it_writes_is_kept_and_no_more() {
+async fn only_tail_of_output_is_retained() {
     let said =
         shell("i=0; while [ $i -lt 3000 ]; do echo line $i; i=$((i + 1)); done").await.unwrap();
     assert_eq!(said.chars().count(), limits::SAID_CHARS);
@@ -62,9 +62,9 @@ async fn the_newest_of_what_it_writes_is_kept_and_no_more() {
     assert_eq!((said.matches('x').count(), said.matches('y').count()), (100, 300));
 }
 
-/// It is what a deadline is for: nobody may be left who could say anything, or cut off a host, later.
+/// After the deadline, no process may remain that could report a result or cut off a host later.
 #[tokio::test]
-async fn at_its_deadline_a_program_is_killed_with_all_that_it_started() {
+async fn program_and_its_children_are_killed_at_deadline() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("pid");
     let script = format!("sleep 600 & echo $! > {}; echo asked; wait", file.display());
@@ -74,7 +74,7 @@ async fn at_its_deadline_a_program_is_killed_with_all_that_it_started() {
     assert!(began.elapsed() < Duration::from_secs(300), "it did not wait for `sleep`");
     let pid = std::fs::read_to_string(&file).unwrap();
     let stat = Path::new("/proc").join(pid.trim()).join("stat");
-    // Killed, it is gone as soon as whoever inherits it has looked.
+    // The killed process is a zombie until its new parent reaps it.
     let gone = || std::fs::read_to_string(&stat).map_or(true, |stat| stat.contains(") Z "));
     while !gone() {
         assert!(began.elapsed() < PATIENCE, "what it started lives on");

@@ -1,4 +1,4 @@
-//! What to answer: a pure function of what is published and what was asked.
+//! Computes the response to a DNS query, as a pure function of the published zones and the query.
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use super::limits::{COOKIE_AHEAD, COOKIE_LIFE, NSID_MAX};
 use super::query::{Edns, NameText, Query, Unfit};
 use crate::kernel::zone::{Zone, is_under};
 
-/// How a query came; decides how long an answer may be.
+/// The transport of a query, which limits the size of the response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Transport {
     /// 512 octets, or what EDNS allows up to [`super::UDP_PAYLOAD`].
@@ -24,40 +24,41 @@ pub enum Transport {
     Tcp,
 }
 
-/// Who this server is, for those who ask: fixed at its start.
+/// The server's identity, which is fixed at its start.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Identity {
-    /// Its name (NSID), at most 63 octets of it.
+    /// The name returned as NSID. At most 63 octets of it are sent.
     pub name: String,
-    /// Makes its cookies; no asker knows it.
+    /// The secret for server cookies.
     pub secret: [u8; 16],
-    /// Seconds since 1970 when it started, wrapped to 32 bits: for the age of cookies.
+    /// The start time in seconds since 1970, wrapped to 32 bits. Used for the age of cookies.
     pub wall: u32,
 }
 
-/// How a query came, and from whom.
+/// The context of a query: its transport, its client and the server that received it.
 #[derive(Clone, Copy, Debug)]
 pub struct Asker<'a> {
-    /// By UDP or by TCP.
     pub transport: Transport,
-    /// The address that it came from.
+    /// The client's address.
     pub address: IpAddr,
-    /// Seconds since 1970, as cookies count them; they wrap.
+    /// The current time in seconds since 1970, wrapped to 32 bits as in cookies.
     pub wall: u32,
-    /// The server; without it neither its name nor cookies are told.
+    /// The server's identity. If `None`, responses have neither NSID nor cookies.
     pub server: Option<&'a Identity>,
-    /// Whether the answer is to be an empty, truncated one: too many were asked for.
+    /// Whether the client is over its rate limit, and gets an empty, truncated response unless it
+    /// has a valid cookie.
     pub limited: bool,
 }
 
 impl<'a> Asker<'a> {
-    /// Somebody who is told nothing of the server.
+    /// Returns a context without a client address or a server identity.
     pub const fn plain(transport: Transport) -> Self {
         let address = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
         Self { transport, address, wall: 0, server: None, limited: false }
     }
 
-    /// Whether a cookie is one that this server gave to this address, not too long ago (RFC 9018, section 4.3).
+    /// Returns whether this server issued `cookie` to this address recently enough (RFC 9018,
+    /// section 4.3).
     pub(super) fn shows(&self, cookie: &Cookie) -> bool {
         self.server.is_some_and(|server| {
             cookie.check_server_hash(self.address, &server.secret, |given| {
@@ -67,33 +68,34 @@ impl<'a> Asker<'a> {
         })
     }
 
-    /// The server's answer to a cookie.
+    /// Returns the cookie to send in response to the client's.
     pub(super) fn cookie(&self, asked: &Cookie) -> Option<Cookie> {
         let server = self.server?;
         Some(asked.create_response(Serial(self.wall), self.address, &server.secret))
     }
 
-    /// The server's name.
+    /// Returns the server's name for NSID.
     pub(super) fn nsid(&self) -> Option<&'a [u8]> {
         let name = self.server?.name.as_bytes();
         Some(&name[..name.len().min(NSID_MAX)])
     }
 }
 
-/// What became of a query.
+/// The outcome of a query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// The answer is in `out`; its (extended) response code.
+    /// The response is in `out`, with this (extended) response code.
     Answered(OptRcode),
-    /// It must not be answered.
+    /// The message must not be answered.
     Dropped,
 }
 
-/// Answers one message. `now` is only used to tell how long the node has been cut off; `out` is replaced,
-/// and empty if the query was dropped.
+/// Answers one message. `now` is only used to decide whether this node's data is too old to serve.
+/// `out` is replaced, and is empty if the query was dropped.
 ///
-/// Standards: RFC 1035; RFC 2308 (negative answers); RFC 4592 (wildcards); RFC 6891 (EDNS); RFC 8020 (empty non-terminals);
-/// RFC 7873 and 9018 (cookies); RFC 5001 (NSID); RFC 8482 (ANY); RFC 2181, section 9 (no partial record sets).
+/// Standards: RFC 1035; RFC 2308 (negative answers); RFC 4592 (wildcards); RFC 6891 (EDNS); RFC
+/// 8020 (empty non-terminals); RFC 7873 and 9018 (cookies); RFC 5001 (NSID); RFC 8482 (ANY); RFC
+/// 2181, section 9 (no partial record sets).
 pub fn answer(
     published: &Published,
     now: Instant,
@@ -108,7 +110,7 @@ pub fn answer(
     }
 }
 
-/// The same, without the short way for addresses.
+/// Like `answer`, without the fast path for address queries.
 pub(super) fn answer_any(
     published: &Published,
     now: Instant,
@@ -137,7 +139,7 @@ pub(super) fn answer_any(
     }
 }
 
-/// The answer where none could be found: SERVFAIL, with the question if it can be read.
+/// Writes a SERVFAIL response, which includes the question if it can be parsed.
 pub(super) fn servfail(query: &[u8], asker: &Asker<'_>, out: &mut Vec<u8>) -> Verdict {
     out.clear();
     match Query::parse(query) {
@@ -161,7 +163,7 @@ fn find<'z>(
         return Finding::Fault(OptRcode::BADVERS);
     }
     match query.qtype {
-        // Types that are no data: of the message itself (RFC 6895, section 3.1), or of obsolete mail.
+        // Meta types (RFC 6895, section 3.1) and obsolete mail types, which are not zone data.
         Rtype::OPT | Rtype::TSIG | Rtype::TKEY => return Finding::Fault(OptRcode::FORMERR),
         Rtype::MAILA | Rtype::MAILB => return Finding::Fault(OptRcode::NOTIMP),
         Rtype::AXFR | Rtype::IXFR => return Finding::Fault(OptRcode::REFUSED),
@@ -184,7 +186,7 @@ fn find<'z>(
     super::find::find(zone, name, query.qtype, asker, is_own)
 }
 
-/// The zone with the longest origin that the name is at or below.
+/// Returns the zone with the longest origin that the name is at or below.
 pub(super) fn enclosing<'z>(published: &'z Published, name: &str) -> Option<&'z Arc<Zone>> {
     let mut origin = name;
     loop {

@@ -1,4 +1,4 @@
-//! A small client: asks one server, for verification, for the command line and for the demo.
+//! A small DNS client that queries one server, for verification, the command line and the demo.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -15,14 +15,14 @@ use super::limits::UDP_PAYLOAD;
 use crate::edge::names::{Octets, exchange};
 use crate::kernel::zone::{EPOCH_LABEL, EpochRecord};
 
-/// How the error begins that says that no process listens at a server's address.
+/// The prefix of the error message for a server address at which no process listens.
 pub const NOTHING_LISTENS: &str = "nothing listens at ";
 
-/// Asks `server` which route it shows for `name`: TXT at `_biplane.NAME`. The question is repeated once, at
-/// half of `timeout`.
+/// Queries `server` for the route that it serves for `name`, in the TXT record at `_biplane.NAME`.
+/// The query is retransmitted once, at half of `timeout`.
 ///
 /// # Errors
-/// In words for people: no answer, a refusal, no such name, or a record that is none of ours.
+/// Returns a message for operators: no response, a refusal, no such name, or no epoch record.
 pub async fn ask_epoch(
     server: SocketAddr,
     name: &str,
@@ -43,10 +43,11 @@ pub async fn ask_epoch(
     ))
 }
 
-/// Asks `server` for the addresses of `name`: A, or AAAA where there are no A records. Empty if it has neither.
+/// Queries `server` for the addresses of `name`: A records, or AAAA if there are none. The result
+/// is empty if it has neither.
 ///
 /// # Errors
-/// In words for people: no answer, a refusal, or no such name.
+/// Returns a message for operators: no response, a refusal, or no such name.
 pub async fn ask_addresses(
     server: SocketAddr,
     name: &str,
@@ -71,10 +72,10 @@ pub async fn ask_addresses(
     Ok(found)
 }
 
-/// Asks `server` for the serial of the zone `origin`.
+/// Queries `server` for the serial of the zone `origin`.
 ///
 /// # Errors
-/// In words for people: no answer, a refusal, or no such zone.
+/// Returns a message for operators: no response, a refusal, or no such zone.
 pub async fn ask_serial(
     server: SocketAddr,
     origin: &str,
@@ -93,7 +94,8 @@ fn garbled(server: SocketAddr, error: &dyn std::fmt::Display) -> String {
     format!("{server} sent an answer that cannot be read: {error}")
 }
 
-/// Asks by UDP, and by TCP if the answer was too long. Only NOERROR is an answer.
+/// Queries over UDP, and over TCP if the response is truncated. Any code other than NOERROR is an
+/// error.
 async fn ask(
     server: SocketAddr,
     name: &str,
@@ -122,15 +124,15 @@ async fn ask(
     }
 }
 
-/// A query with an id that differs from the last ones; what makes it hard to forge an answer is the port,
-/// which the kernel draws.
+/// Builds a query whose id differs from recent ones. The id is predictable; protection against
+/// forgery comes from the random source port that the OS picks.
 fn query(name: &str, qtype: Rtype) -> Result<Octets, String> {
     static NEXT_ID: AtomicU16 = AtomicU16::new(1);
     let name: Name<Vec<u8>> =
         Name::from_str(name).map_err(|error| format!("`{name}` is not a domain name: {error}"))?;
     let mut builder = MessageBuilder::new_vec();
     builder.header_mut().set_id(NEXT_ID.fetch_add(0x9E37, Ordering::Relaxed));
-    // A resolver may be asked, too; servers with authority take no notice.
+    // Set RD, because the server may be a resolver. Authoritative servers ignore it.
     builder.header_mut().set_rd(true);
     let mut question = builder.question();
     let full = |_| "a query of one name is too long".to_owned();

@@ -1,4 +1,4 @@
-//! A finding → the octets of its answer.
+//! Encodes the result of a zone lookup as a DNS response.
 
 use std::mem;
 
@@ -18,15 +18,15 @@ use super::records::{
 };
 use crate::kernel::zone::{DomainName, RecordSet, Zone};
 
-/// Octets of an OPT record without options.
+/// Size of an OPT record without options, in octets.
 const OPT_LEN: usize = 11;
-/// Octets of an option before its data.
+/// Size of an EDNS option's header, in octets.
 const OPTION_LEN: usize = 4;
-/// Octets of a client's cookie and ours (RFC 9018, section 4).
+/// Size of a client cookie and a server cookie together, in octets (RFC 9018, section 4).
 const COOKIE_LEN: usize = 24;
 
-/// Writes an answer of nothing but a header, and OPT if the asker speaks EDNS, for what cannot be read any further.
-/// Takes at least a header.
+/// Writes a response with only a header, plus OPT if the client uses EDNS, for a query that cannot
+/// be parsed further. `query` must contain at least a header.
 pub(super) fn compose_header(query: &[u8], rcode: Rcode, edns: bool, out: &mut Vec<u8>) {
     out.clear();
     let Some(header) = query.get(..HEADER_LEN) else { return };
@@ -39,7 +39,8 @@ pub(super) fn compose_header(query: &[u8], rcode: Rcode, edns: bool, out: &mut V
     header.set_rd(asked.rd());
     header.set_rcode(rcode);
     if edns {
-        // One additional record: the root, type 41, our payload size, code and version 0, no flags, no options.
+        // One additional record: the root, type 41, the server's payload size, code and version 0,
+        // no flags, no options.
         out[HEADER_LEN - 1] = 1;
         out.extend([0, 0, 41]);
         out.extend(UDP_PAYLOAD.to_be_bytes());
@@ -47,7 +48,7 @@ pub(super) fn compose_header(query: &[u8], rcode: Rcode, edns: bool, out: &mut V
     }
 }
 
-/// Answers a message that has no question, but a cookie: with ours.
+/// Answers a message that has a cookie but no question, with a server cookie.
 pub(super) fn compose_greeting(query: &[u8], asker: &Asker<'_>, out: &mut Vec<u8>) -> OptRcode {
     let message = Message::from_slice(query).ok();
     let asked = message.and_then(|message| Some((message, greeting(message)?)));
@@ -66,7 +67,7 @@ pub(super) fn compose_greeting(query: &[u8], asker: &Asker<'_>, out: &mut Vec<u8
     })
 }
 
-/// Writes the answer; says its response code.
+/// Writes the response, and returns its response code.
 pub(super) fn compose(
     query: &Query<'_>,
     finding: Finding<'_>,
@@ -84,7 +85,7 @@ pub(super) fn compose(
     failed
 }
 
-/// What an answer's OPT says.
+/// The content of a response's OPT record.
 struct Options<'a> {
     dnssec_ok: bool,
     nsid: Option<&'a [u8]>,
@@ -98,7 +99,7 @@ impl<'a> Options<'a> {
         Self { dnssec_ok: edns.dnssec_ok, nsid, cookie }
     }
 
-    /// Octets of the record.
+    /// Returns the size of the record in octets.
     fn len(&self) -> usize {
         OPT_LEN
             + self.nsid.map_or(0, |name| OPTION_LEN + name.len())
@@ -131,7 +132,7 @@ fn write(
     let Ok(mut builder) = MessageBuilder::from_target(target);
     let options = query.edns.as_ref().map(|edns| Options::of(edns, asker));
     let reserved = options.as_ref().map_or(0, Options::len);
-    // The builder wants to stay *below* its limit.
+    // The builder's limit is exclusive, hence the + 1.
     builder.set_push_limit(room(query, asker.transport) - reserved + 1);
     let answer = builder.start_answer(query.message, rcode.rcode())?;
     let mut additional = sections(&query.name, finding, answer)?;
@@ -142,7 +143,7 @@ fn write(
     Ok(())
 }
 
-/// Octets that the answer may have.
+/// Returns the maximum size of the response in octets.
 fn room(query: &Query<'_>, transport: Transport) -> usize {
     usize::from(match (transport, &query.edns) {
         (Transport::Tcp, _) => TCP_PAYLOAD,
@@ -151,7 +152,7 @@ fn room(query: &Query<'_>, transport: Transport) -> usize {
     })
 }
 
-/// Everything behind the question but the OPT.
+/// Writes everything after the question, except the OPT record.
 fn sections(
     owner: &impl ToName,
     finding: &Finding<'_>,
@@ -167,7 +168,7 @@ fn sections(
     }
 }
 
-/// The record set whole, or none of it and the truncation bit.
+/// Writes the whole record set, or if it does not fit, none of it and the truncation bit.
 fn positive(
     owner: &impl ToName,
     zone: &Zone,
@@ -184,13 +185,14 @@ fn positive(
     if let Records::Ns(servers) = records
         && push_server_addresses(zone, servers, &mut additional).is_err()
     {
-        // They are a courtesy here: all or none, and no truncation bit (RFC 2181, section 9).
+        // These addresses are optional here, so omit them all without setting the truncation bit
+        // (RFC 2181, section 9).
         additional.rewind();
     }
     Ok(additional)
 }
 
-/// CNAMEs, and what there is at the end.
+/// Writes a CNAME chain, and the result for its last target.
 fn through(
     owner: &impl ToName,
     aliases: &[(&DomainName, u32)],
@@ -216,7 +218,8 @@ fn through(
     }
 }
 
-/// The SOA in the authority section, kept for no longer than what follows a route, or its minimum (RFC 2308, section 3).
+/// Writes the SOA in the authority section. Its TTL is the lesser of the TTL of route records and
+/// the SOA minimum (RFC 2308, section 3).
 fn negative(zone: &Zone, mut answer: Answer) -> Result<Additional, Unwritten> {
     answer.header_mut().set_aa(true);
     let ttl = zone.ttl.min(zone.soa.negative_ttl);
@@ -227,7 +230,7 @@ fn negative(zone: &Zone, mut answer: Answer) -> Result<Additional, Unwritten> {
     Ok(authority.additional())
 }
 
-/// The servers of a delegated name, and the addresses without which nobody finds them (RFC 9471).
+/// Writes the name servers of a delegated name, and their required glue addresses (RFC 9471).
 fn referral(
     zone: &Zone,
     cut: &DomainName,

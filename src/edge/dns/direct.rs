@@ -1,7 +1,8 @@
-//! The short way to the usual answer: the addresses of a name, with or without EDNS and a cookie.
+//! The fast path for the most common query: the addresses of a name, with or without EDNS and a
+//! cookie.
 //!
-//! It reads and writes the few fields at their offsets, and leaves every other message to the general code. A test holds both ways
-//! to the same octets.
+//! It reads and writes the few fields at their offsets, and leaves every other message to the
+//! general code. A test checks that both paths produce the same octets.
 
 use std::time::Instant;
 
@@ -15,7 +16,7 @@ use super::find::{Finding, Records, find};
 use super::limits::{UDP_CLASSIC, UDP_PAYLOAD};
 use super::query::{HEADER_LEN, NameText};
 
-/// Octets of the longest name (RFC 1035, section 2.3.4).
+/// Maximum size of a name, in octets (RFC 1035, section 2.3.4).
 const NAME: usize = 255;
 /// Flags in the third octet of a header (RFC 1035, section 4.1.1).
 const RESPONSE: u8 = 0x80;
@@ -24,20 +25,21 @@ const AUTHORITATIVE: u8 = 0x04;
 const RECURSION_DESIRED: u8 = 0x01;
 /// A flag in the first octet of an OPT record's flags (RFC 3225).
 const DNSSEC_OK: u8 = 0x80;
-/// How an OPT record begins: the root, and its type.
+/// The start of an OPT record: the root name and type 41.
 const OPT: [u8; 3] = [0, 0, 41];
 /// The code of the cookie option.
 const COOKIE: [u8; 2] = [0, 10];
 /// A pointer to the name in the question.
 const OWNER: [u8; 2] = [0xC0, 0x0C];
 
-/// What an OPT record says.
+/// The content of a query's OPT record.
 struct Edns {
     flags: u8,
     cookie: Option<Cookie>,
 }
 
-/// Writes the answer into the empty `out`. If it returns none, `out` holds nothing of use.
+/// Writes the response into the empty `out`. Returns `None` if the fast path does not apply; the
+/// content of `out` is then meaningless.
 pub(super) fn answer(
     published: &Published,
     now: Instant,
@@ -89,11 +91,11 @@ pub(super) fn answer(
     if let Some(edns) = edns {
         write_opt(&edns, asker, out)?;
     }
-    // Every client accepts this much.
+    // Leave longer responses to the general code. Every client accepts 512 octets.
     (out.len() <= usize::from(UDP_CLASSIC)).then_some(())
 }
 
-/// Reads a name without pointers that is not the root, and returns what follows it.
+/// Reads an uncompressed name other than the root, and returns the octets after it.
 fn read_name<'a>(octets: &'a [u8], text: &mut NameText) -> Option<&'a [u8]> {
     let mut rest = octets;
     while let (length @ 1..=63, after) = rest.split_first()? {
@@ -159,7 +161,8 @@ mod tests {
 
     const NAME_ASKED: &str = "Shop.biplane.test";
 
-    /// Whether the short way answers. If it does, the general code must write the same octets.
+    /// Returns whether the fast path answers. If it does, asserts that the general code writes the
+    /// same octets.
     fn is_answered(published: &Published, query: &[u8]) -> bool {
         let server = Identity { name: "a".to_owned(), secret: [3; 16], wall: 9 };
         let asker = Asker { server: Some(&server), ..Asker::plain(Transport::Udp) };
@@ -173,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn the_usual_queries_take_it_and_get_the_same_answer_after_any_change_of_one_octet() {
+    fn fast_path_matches_general_code_after_any_single_octet_change() {
         let published = published();
         assert!(!is_answered(&published, &query(NAME_ASKED, TXT)));
         for (name, short) in
@@ -195,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_is_read_up_to_its_longest_length() {
+    fn name_is_read_up_to_maximum_length() {
         let name = |last: u8| {
             let label = |length: u8| [vec![length], vec![b'x'; length.into()]].concat();
             [label(63), label(63), label(63), label(last), vec![0]].concat()
@@ -206,7 +209,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn it_agrees_with_the_general_code_on_spliced_queries(
+        fn fast_path_matches_general_code_on_spliced_queries(
             mut query in prop::sample::select(usual()),
             at: prop::sample::Index,
             removed in 0..4_usize,

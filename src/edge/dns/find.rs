@@ -1,4 +1,4 @@
-//! What a zone has to say to a question: records, a way to other servers, or that there is nothing.
+//! Looks up a question in a zone. The result is records, a referral or a negative answer.
 
 use std::net::{Ipv4Addr, Ipv6Addr};
 
@@ -10,25 +10,27 @@ use super::limits::ANY_TTL;
 use crate::kernel::domain::{LOTS, lot};
 use crate::kernel::zone::{CNAMES, DomainName, FixedData, Found, RecordSet, Share, Zone};
 
-/// What there is to say to a well-formed query.
+/// The result of a lookup for a well-formed query.
 #[derive(Debug)]
 pub(super) enum Finding<'z> {
-    /// No authority: just a code.
+    /// A non-authoritative error with only a response code.
     Fault(OptRcode),
-    /// Nothing but the truncation bit: come again by TCP.
+    /// An empty response with the truncation bit, which makes a rate-limited client retry over TCP.
     Limited,
     /// Records of one type, and their TTL in seconds.
     Records(&'z Zone, Records<'z>, u32),
-    /// None: NXDOMAIN, or NOERROR for "not of this type", proved by the zone's SOA.
+    /// A negative answer with the zone's SOA: NXDOMAIN, or NOERROR if the name has no record of
+    /// this type.
     Negative(&'z Zone, Rcode),
     /// Other servers answer for this name and what is below it.
     Referral(&'z Zone, &'z DomainName, &'z RecordSet),
-    /// CNAMEs, each with its TTL, and what the last one's target has; nothing where that is another zone's.
+    /// A CNAME chain, each with its TTL, and the result for the last target. That is `None` if the
+    /// target is in another zone, or the chain is too long.
     Aliases(Vec<(&'z DomainName, u32)>, Option<Box<Self>>),
 }
 
 impl Finding<'_> {
-    /// The answer's code. Behind CNAMEs it is that of the last name (RFC 6604).
+    /// Returns the response code. For a CNAME chain it is that of the last name (RFC 6604).
     pub(super) fn rcode(&self) -> OptRcode {
         match self {
             Self::Fault(rcode) => *rcode,
@@ -48,19 +50,19 @@ pub(super) enum Records<'z> {
     Txt(&'z [String]),
     Cname(&'z DomainName),
     Soa,
-    /// Of the file: they follow no route.
+    /// Static records from the cluster file, which follow no route.
     Fixed(&'z FixedData),
-    /// What stands in for ANY.
+    /// The minimal response to an ANY query.
     Minimal,
 }
 
-/// What one name has.
+/// The result for one name: a final result, or a CNAME to follow.
 enum Step<'z> {
     Found(Finding<'z>),
     Alias(&'z DomainName, u32),
 }
 
-/// Looks for a lower-case name of the zone, and follows its CNAMEs to names that are the zone's own.
+/// Looks up a lower-case name in the zone, and follows CNAMEs to names in the same zone.
 pub(super) fn find<'z>(
     zone: &'z Zone,
     name: &str,
@@ -89,7 +91,7 @@ pub(super) fn find<'z>(
 fn at_name<'z>(zone: &'z Zone, name: &str, qtype: Rtype, asker: &Asker<'_>) -> Step<'z> {
     let (owner, set) = match zone.find(name) {
         Found::Records(owner, set) => (owner, set),
-        // The parent alone knows of a DS (RFC 4035, section 3.1.4.1), and here there is none.
+        // DS records belong to the parent zone (RFC 4035, section 3.1.4.1), and this one has none.
         Found::Delegated(cut, _) if qtype == Rtype::DS && cut == name => {
             return Step::Found(Finding::Negative(zone, Rcode::NOERROR));
         }
@@ -100,7 +102,7 @@ fn at_name<'z>(zone: &'z Zone, name: &str, qtype: Rtype, asker: &Asker<'_>) -> S
     let set = shifted.map_or(set, |share| &share.records);
     if let Some((target, ttl)) = alias(zone, set) {
         return match qtype {
-            // For ANY it is the whole answer (RFC 8482, section 4.2).
+            // For ANY, the CNAME is the whole answer (RFC 8482, section 4.2).
             Rtype::CNAME | Rtype::ANY => {
                 Step::Found(Finding::Records(zone, Records::Cname(target), ttl))
             }
@@ -113,15 +115,16 @@ fn at_name<'z>(zone: &'z Zone, name: &str, qtype: Rtype, asker: &Asker<'_>) -> S
     })
 }
 
-/// Whether who asks for a name is sent to the other plane. He is told the same by every server, of addresses of both families, for as
-/// long as he may keep the answer; then the lots are drawn anew, for behind one resolver there may be half of all users.
+/// Returns whether a gradual shift sends this client to the other plane. The choice is the same on
+/// every server and for both address families. It is redrawn after each TTL, because one resolver
+/// may serve half of all users.
 fn is_sent(zone: &Zone, name: &str, share: &Share, asker: &Asker<'_>) -> bool {
     let turn = asker.wall / zone.ttl.max(1);
     let draw = [name.as_bytes(), &turn.to_be_bytes()].concat();
     lot(asker.address, &draw) < u64::from(share.percent) * LOTS / 100
 }
 
-/// The name that a name stands for.
+/// Returns the CNAME target of a record set, and its TTL.
 pub(super) fn alias<'z>(zone: &Zone, set: &'z RecordSet) -> Option<(&'z DomainName, u32)> {
     let moving = set.cname.as_ref().map(|target| (target, zone.ttl));
     moving.or_else(|| {
@@ -132,7 +135,7 @@ pub(super) fn alias<'z>(zone: &Zone, set: &'z RecordSet) -> Option<(&'z DomainNa
     })
 }
 
-/// The records of one type in a set, and their TTL.
+/// Returns the records of one type in a set, and their TTL.
 pub(super) fn records<'z>(
     zone: &Zone,
     set: &'z RecordSet,

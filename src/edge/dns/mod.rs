@@ -1,8 +1,9 @@
-//! DNS (F5): an authoritative server for the zones that the cluster has agreed on, and a small client.
+//! DNS (F5): an authoritative server for the zones that the cluster has agreed on, and a small
+//! client.
 //!
-//! The server has its own threads and reads [`Published`], which the runtime replaces whole. It never
-//! recurses, never answers answers, and never sends more than it was allowed to. Zone transfers are
-//! refused, except to the secondaries of [`Transfers`].
+//! The server has its own threads and reads [`Published`], which the runtime replaces as a whole.
+//! It never recurses, never replies to a response, and never exceeds the permitted response size.
+//! Zone transfers are refused, except to the secondaries of [`Transfers`].
 
 mod answer;
 mod client;
@@ -37,21 +38,22 @@ pub use withheld::{Pulse, Withheld};
 use crate::kernel::domain::SortedMap;
 use crate::kernel::zone::{CutOff, Zone};
 
-/// What a node serves.
+/// The DNS data that a node serves.
 #[derive(Clone, Debug, Default)]
 pub struct Published {
     /// Zones by origin: lower case, no trailing dot.
     pub zones: Arc<SortedMap<String, Arc<Zone>>>,
-    /// Origins of zones that this node will serve, and whose records it does not know yet.
+    /// Origins of zones that this node will serve, but whose records it does not know yet.
     pub awaited: Arc<[String]>,
-    /// Since when this node has known nothing of what the quorum agrees on, if it does not.
+    /// The time since which this node has been cut off from the quorum, if it is.
     pub cut_off_since: Option<Instant>,
-    /// What another server is to answer, which knows better.
+    /// The zones to leave to other servers, which have newer data.
     pub withheld: Withheld,
 }
 
 impl Published {
-    /// Whether the server answers for one of its zones now. If not, it says SERVFAIL.
+    /// Returns whether the server answers for one of its zones at `now`. If not, it responds with
+    /// SERVFAIL.
     fn serves(&self, zone: &Zone, now: Instant) -> bool {
         let is_expired = match (zone.cut_off, self.cut_off_since) {
             (CutOff::Servfail(after), Some(since)) => now.saturating_duration_since(since) > after,

@@ -1,62 +1,62 @@
-//! Octets → a query that can be answered, or why not.
+//! Parses and validates a DNS query.
 
 use domain::base::iana::{Class, Opcode, Rcode};
 use domain::base::name::ToLabelIter;
 use domain::base::opt::{Cookie, Nsid, Opt, OptRecord};
 use domain::base::{Message, ParsedName, Rtype};
 
-/// A well-formed query: opcode QUERY, one question, nothing in the sections that a query leaves empty.
+/// A well-formed query: opcode QUERY, one question, nothing in the sections that a query leaves
+/// empty.
 #[derive(Debug)]
 pub(super) struct Query<'a> {
     /// The whole message.
     pub(super) message: &'a Message<[u8]>,
-    /// The name asked for, in the asker's case.
+    /// The queried name, in the client's letter case.
     pub(super) name: ParsedName<&'a [u8]>,
-    /// The type asked for.
     pub(super) qtype: Rtype,
-    /// The class asked for.
     pub(super) qclass: Class,
-    /// EDNS, if the asker speaks it.
+    /// The EDNS parameters, if the client uses EDNS.
     pub(super) edns: Option<Edns>,
 }
 
-/// What an asker's OPT record says (RFC 6891).
+/// The content of a client's OPT record (RFC 6891).
 #[derive(Clone, Debug)]
 pub(super) struct Edns {
-    /// The largest UDP answer that the asker takes, in octets, as asked.
+    /// The largest UDP response that the client accepts, in octets, before clamping.
     pub(super) payload: u16,
-    /// Only 0 exists.
+    /// The EDNS version. Only 0 is defined.
     pub(super) version: u8,
-    /// To be copied (RFC 3225).
+    /// The DO bit, which the response must copy (RFC 3225).
     pub(super) dnssec_ok: bool,
-    /// Whether the server's name is asked for (RFC 5001).
+    /// Whether the client requests the server's name (RFC 5001).
     pub(super) nsid: bool,
-    /// The asker's cookie, with or without ours (RFC 7873).
+    /// The client's cookie, with or without a server cookie (RFC 7873).
     pub(super) cookie: Option<Cookie>,
 }
 
-/// Why octets are no query to be answered.
+/// The reason why a message is not a normal query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Unfit {
-    /// A scrap, or an answer: never reply.
+    /// A fragment or a response, which must never get a reply.
     Drop,
-    /// To be told so, without the question; whether by EDNS too.
+    /// Reply with this error and without the question. The flag says whether to include an OPT
+    /// record.
     Refuse(Rcode, bool),
-    /// No question, but a cookie that asks for ours (RFC 7873, section 5.4).
+    /// A message with no question, which only requests a server cookie (RFC 7873, section 5.4).
     Greeting,
 }
 
-/// Octets of a message's header.
+/// Size of a message's header, in octets.
 pub(super) const HEADER_LEN: usize = 12;
 
 impl<'a> Query<'a> {
-    /// Reads a message.
     pub(super) fn parse(octets: &'a [u8]) -> Result<Self, Unfit> {
         let message = Message::from_slice(octets).map_err(|_| Unfit::Drop)?;
         if message.header().qr() {
             return Err(Unfit::Drop);
         }
-        // An error without OPT would say that this server speaks no EDNS (RFC 6891, sections 6.1.1 and 7).
+        // An error without OPT would signal that this server does not support EDNS (RFC 6891,
+        // sections 6.1.1 and 7).
         let unfit = |rcode| Unfit::Refuse(rcode, speaks_edns(message));
         if message.header().opcode() != Opcode::QUERY {
             return Err(unfit(Rcode::NOTIMP));
@@ -67,11 +67,11 @@ impl<'a> Query<'a> {
         let question = message.sole_question().map_err(|_| unfit(Rcode::FORMERR))?;
         let mut section = message.question();
         section.next();
-        // A question has nothing before it to point to, but the header.
+        // Reject a compressed question name, which could only point into the header.
         let flat = section.pos() == HEADER_LEN + usize::from(question.qname().compose_len()) + 4;
         let (name, qtype, qclass) = (*question.qname(), question.qtype(), question.qclass());
         let counts = message.header_counts();
-        // IXFR alone brings a record of its own: the SOA that the asker has (RFC 1995).
+        // Only IXFR carries an authority record: the client's current SOA (RFC 1995).
         let authority = u16::from(qtype == Rtype::IXFR);
         if !flat || counts.ancount() != 0 || counts.nscount() > authority {
             return Err(unfit(Rcode::FORMERR));
@@ -81,7 +81,7 @@ impl<'a> Query<'a> {
     }
 }
 
-/// What the OPT of a message says that has nothing but one with a cookie.
+/// Returns the EDNS parameters of a message that has only an OPT record with a cookie.
 pub(super) fn greeting(message: &Message<[u8]>) -> Option<Edns> {
     let counts = message.header_counts();
     let alone = counts.qdcount() == 0 && counts.ancount() == 0 && counts.nscount() == 0;
@@ -89,13 +89,14 @@ pub(super) fn greeting(message: &Message<[u8]>) -> Option<Edns> {
     edns.cookie.is_some().then_some(edns)
 }
 
-/// Whether there is an OPT record as far as the message can be read, whatever is wrong with it.
+/// Returns whether the readable part of the message has an OPT record, valid or not.
 fn speaks_edns(message: &Message<[u8]>) -> bool {
     let records = message.additional();
     records.is_ok_and(|records| records.flatten().any(|record| record.rtype() == Rtype::OPT))
 }
 
-/// Reads the rest of the message to its last octet; an OPT may stand in the additional section, once, at the root.
+/// Parses the rest of the message up to its last octet. The additional section may have one OPT
+/// record, owned by the root.
 fn additional(message: &Message<[u8]>) -> Result<Option<Edns>, ()> {
     let mut authority = message.authority().map_err(|_| ())?;
     for record in authority.by_ref() {
@@ -118,20 +119,22 @@ fn additional(message: &Message<[u8]>) -> Result<Option<Edns>, ()> {
             version: opt.version(),
             dnssec_ok: opt.dnssec_ok(),
             nsid: opt.opt().iter::<Nsid<_>>().next().is_some(),
-            // A cookie of a length that none has is FORMERR (RFC 7873, section 5.2.2).
+            // A cookie of invalid length is FORMERR (RFC 7873, section 5.2.2).
             cookie: opt.opt().iter::<Cookie>().next().transpose().map_err(|_| ())?,
         });
     }
     if records.pos() == message.as_slice().len() { Ok(edns) } else { Err(()) }
 }
 
-/// Longest name as text, in characters, without the trailing dot (RFC 1035, section 2.3.4).
+/// Maximum length of a name as text, in characters, without the trailing dot (RFC 1035, section
+/// 2.3.4).
 const MAX_NAME: usize = 254;
 
-/// Stands for octets that no zone's names have, so that `a\.b` is never taken for `a.b`.
+/// The replacement for octets that no name in a zone contains, so that `a\.b` is never taken for
+/// `a.b`.
 const FOREIGN: u8 = 0;
 
-/// A name as the zones write it: lower case, no trailing dot.
+/// A name in the form that zones use: lower case, no trailing dot.
 #[derive(Debug)]
 pub(super) struct NameText {
     octets: [u8; MAX_NAME],
@@ -153,7 +156,7 @@ impl NameText {
         text
     }
 
-    /// Adds a label at the end.
+    /// Appends a label.
     pub(super) fn push(&mut self, label: &[u8]) {
         if self.len > 0 {
             self.put(b'.');
@@ -171,7 +174,7 @@ impl NameText {
         }
     }
 
-    /// The text; ASCII only.
+    /// Returns the name, which is always ASCII.
     pub(super) fn as_str(&self) -> &str {
         let octets = self.octets.get(..self.len).unwrap_or_default();
         std::str::from_utf8(octets).unwrap_or_default()

@@ -1,8 +1,9 @@
-//! Response rate limits: a server that answers anybody's spoofed questions without end is a weapon.
+//! Response rate limiting, so that spoofed queries cannot use the server to flood a victim.
 //!
-//! Counted for each network (IPv4 /24, IPv6 /56) and second, as BIND and Knot do. Beyond the limit every second
-//! answer is a truncated one, so that a real asker comes again by TCP, and the others are not sent. Who shows a valid
-//! cookie (RFC 7873) is not limited: the address is his. Nor is loopback.
+//! Queries are counted per network (IPv4 /24, IPv6 /56) and second, as in BIND and Knot. Beyond the
+//! limit, every second response is truncated, so that a real client retries over TCP, and the
+//! others are dropped. A valid cookie (RFC 7873) proves the client's address, so such a query gets
+//! a full response instead of a truncated one. Loopback is not limited.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -10,18 +11,18 @@ use std::time::Duration;
 use super::limits::{RATE_BUCKETS, RATE_PER_NETWORK, RATE_SLIP};
 use crate::kernel::domain::bits::mix;
 
-/// What an asker gets.
+/// The rate limiter's decision for a query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Rate {
-    /// An answer.
+    /// Send a normal response.
     Answer,
-    /// A truncated one.
+    /// Send a truncated response.
     Truncate,
-    /// None.
+    /// Send nothing.
     Drop,
 }
 
-/// One network in one second.
+/// The query count of one network in one second.
 #[derive(Clone, Copy, Debug, Default)]
 struct Bucket {
     network: u64,
@@ -29,7 +30,8 @@ struct Bucket {
     count: u32,
 }
 
-/// Counts of one thread. A fixed table: where two networks meet in one place, the newer one is counted.
+/// The rate counters of one thread, in a fixed hash table. On a collision, the newer network
+/// replaces the older.
 #[derive(Debug)]
 pub(super) struct Rates {
     buckets: Vec<Bucket>,
@@ -37,12 +39,12 @@ pub(super) struct Rates {
 }
 
 impl Rates {
-    /// `seed` is any number that askers do not know.
+    /// `seed` is any number that clients cannot guess.
     pub(super) fn new(seed: u64) -> Self {
         Self { buckets: vec![Bucket::default(); RATE_BUCKETS], seed }
     }
 
-    /// Counts a question. `now` is time since the server's start.
+    /// Counts a query and decides how to respond. `now` is the time since the server's start.
     pub(super) fn take(&mut self, asker: IpAddr, now: Duration) -> Rate {
         if asker.is_loopback() {
             return Rate::Answer;
@@ -67,7 +69,7 @@ impl Rates {
     }
 }
 
-/// The network's bits, IPv4 apart from IPv6.
+/// Returns the network prefix as a key, which never collides between IPv4 and IPv6.
 fn network(asker: IpAddr) -> u64 {
     match asker.to_canonical() {
         IpAddr::V4(address) => u64::from(address.to_bits() >> 8) | 1 << 63,
@@ -87,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn a_network_gets_its_answers_then_truncated_ones_and_silence_in_turn() {
+    fn network_over_limit_alternates_dropped_and_truncated_responses() {
         let mut rates = Rates::new(7);
         let now = Duration::from_secs(5);
         for n in 0..RATE_PER_NETWORK {
@@ -102,10 +104,10 @@ mod tests {
     }
 
     #[test]
-    fn so_many_networks_are_counted_at_once_and_one_more_takes_the_place_of_another() {
+    fn new_network_evicts_another_when_buckets_are_full() {
         let mut rates = Rates::new(7);
         let mut networks = (1_u32 << 8..126 << 16).map(|n| IpAddr::from((n << 8).to_be_bytes()));
-        // One for each place.
+        // Find one network for each bucket.
         let mut askers = SortedMap::new();
         while askers.len() < RATE_BUCKETS {
             let asker = networks.next().expect("there are far more networks than places");

@@ -1,4 +1,4 @@
-//! Records → octets.
+//! Encodes resource records in the wire format.
 
 use std::str::FromStr;
 
@@ -19,7 +19,7 @@ pub(super) type WireName = Name<Vec<u8>>;
 pub(super) type Answer = AnswerBuilder<StaticCompressor<Vec<u8>>>;
 pub(super) type Additional = AdditionalBuilder<StaticCompressor<Vec<u8>>>;
 
-/// Where records are written to: an answer, or the list of a zone transfer.
+/// A destination for records: a response, or the record list of a zone transfer.
 pub(super) trait Section {
     fn push(&mut self, record: impl ComposeRecord) -> Result<(), PushError>;
 }
@@ -30,11 +30,11 @@ impl Section for Answer {
     }
 }
 
-/// Why an answer could not be written as found.
+/// The reason why the records of a lookup could not be written.
 pub(super) enum Unwritten {
-    /// It does not fit.
+    /// The records do not fit in the message.
     TooLong,
-    /// The zone holds a name that is none.
+    /// The zone contains an invalid name.
     BadName,
 }
 
@@ -127,7 +127,8 @@ fn charstr(text: &str) -> Result<CharStr<&[u8]>, Unwritten> {
     CharStr::from_octets(text.as_bytes()).map_err(|_| Unwritten::BadName)
 }
 
-/// Strings of any length: each goes on after 255 octets in another one, which readers put together again.
+/// Builds TXT data from strings of any length. Each is split into parts of 255 octets, which
+/// readers join again.
 fn txt(strings: &[String]) -> Result<Txt<Vec<u8>>, Unwritten> {
     let mut txt = TxtBuilder::<Vec<u8>>::new();
     for string in strings {
@@ -145,7 +146,7 @@ fn txt(strings: &[String]) -> Result<Txt<Vec<u8>>, Unwritten> {
     txt.finish().map_err(|_| Unwritten::TooLong)
 }
 
-/// The addresses of name servers that stand in this zone.
+/// Writes the addresses of those name servers that are in this zone.
 pub(super) fn push_server_addresses(
     zone: &Zone,
     servers: &[String],
@@ -172,7 +173,7 @@ pub(super) fn push_server_addresses(
     Ok(())
 }
 
-/// The servers of a delegated name, and their TTL.
+/// Returns the name servers of a delegated name, and their TTL.
 pub(super) fn servers<'z>(zone: &Zone, set: &'z RecordSet) -> (&'z [String], u32) {
     let ns = set.fixed.iter().find_map(|fixed| match &fixed.data {
         FixedData::Ns(servers) => Some((&servers[..], fixed.ttl.unwrap_or(zone.fixed_ttl))),
@@ -194,7 +195,7 @@ pub(super) fn soa(zone: &Zone) -> Result<Soa<WireName>, Unwritten> {
     ))
 }
 
-/// A full name without its final dot; the empty one is the root.
+/// Converts a fully qualified name without its final dot. The empty name is the root.
 pub(super) fn wire(name: &str) -> Result<WireName, Unwritten> {
     if name.is_empty() {
         return Ok(WireName::root_vec());

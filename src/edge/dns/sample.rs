@@ -26,7 +26,7 @@ pub(super) fn route(to: &str, counter: u64) -> Route {
     Route::whole(plane(to), Epoch { generation: 1, counter })
 }
 
-/// A name of group `shop`: `east` and `west` are its addresses there.
+/// Returns a name that follows the group `shop`, with these addresses on `east` and `west`.
 pub(super) fn follows(name: &str, east: Vec<IpAddr>, west: Vec<IpAddr>) -> ZoneName {
     let addresses = [(plane("east"), east), (plane("west"), west)].into();
     ZoneName {
@@ -61,12 +61,12 @@ pub(super) fn settings(origin: &str, names: Vec<ZoneName>, cut_off: CutOff) -> Z
     }
 }
 
-/// `n` distinct addresses of a plane.
+/// Returns `n` distinct addresses in 10.`first`.0.0/16.
 pub(super) fn addresses(first: u8, n: u16) -> Vec<IpAddr> {
     (0..n).map(|i| IpAddr::from([10, first, (i / 250) as u8, (i % 250) as u8])).collect()
 }
 
-/// `example`: the zone of RFC 4592, section 2.2.1, and aliases.
+/// Returns the zone `example`: the zone of RFC 4592, section 2.2.1, plus aliases.
 fn with_records() -> ZoneSettings {
     let set = |data| FixedSet { ttl: None, data };
     let text = |text: &str| set(FixedData::Txt(vec![vec![text.to_owned()]]));
@@ -101,8 +101,9 @@ fn with_records() -> ZoneSettings {
     zone
 }
 
-/// Four zones, one inside another: `biplane.test` gives SERVFAIL after 10 s of being cut off, `stale.test`
-/// never, `deep.biplane.test` stands by itself.
+/// Returns four zones. `biplane.test` gives SERVFAIL after 10 s of being cut off, `stale.test`
+/// never does, `deep.biplane.test` is a separate zone nested in the first, and `example` has static
+/// records.
 pub(super) fn published() -> Published {
     let both = vec![[10, 1, 0, 1].into(), [0x2001, 0xdb8, 0, 0, 0, 0, 0, 1].into()];
     let names = vec![
@@ -128,7 +129,7 @@ pub(super) fn published() -> Published {
     Published { zones: Arc::new(zones), ..Published::default() }
 }
 
-/// A name on the wire, uncompressed.
+/// Encodes a name without compression.
 pub(super) fn wire(name: &str) -> Vec<u8> {
     let mut octets = Vec::new();
     for label in name.split('.').filter(|label| !label.is_empty()) {
@@ -139,18 +140,18 @@ pub(super) fn wire(name: &str) -> Vec<u8> {
     octets
 }
 
-/// A header: id 0x1234, these flags and counts.
+/// Encodes a header with id 0x1234 and these flags and counts.
 pub(super) fn header(flags: u16, counts: [u16; 4]) -> Vec<u8> {
     let words = [[0x1234, flags].as_slice(), &counts].concat();
     words.iter().flat_map(|word| word.to_be_bytes()).collect()
 }
 
-/// A question of class IN.
+/// Encodes a question of class IN.
 pub(super) fn question(name: &str, qtype: u16) -> Vec<u8> {
     [wire(name), qtype.to_be_bytes().to_vec(), vec![0, 1]].concat()
 }
 
-/// An OPT record: payload size, version, whether DO is set, options.
+/// Encodes an OPT record.
 pub(super) fn opt(payload: u16, version: u8, dnssec_ok: bool, options: &[u8]) -> Vec<u8> {
     let len = u16::try_from(options.len()).unwrap();
     [
@@ -163,12 +164,12 @@ pub(super) fn opt(payload: u16, version: u8, dnssec_ok: bool, options: &[u8]) ->
     .concat()
 }
 
-/// A plain query with RD set.
+/// Encodes a plain query with RD set.
 pub(super) fn query(name: &str, qtype: u16) -> Vec<u8> {
     [header(0x0100, [1, 0, 0, 0]), question(name, qtype)].concat()
 }
 
-/// A query with EDNS.
+/// Encodes a query with EDNS.
 pub(super) fn query_edns(name: &str, qtype: u16, payload: u16) -> Vec<u8> {
     let head = header(0x0100, [1, 0, 0, 1]);
     [head, question(name, qtype), opt(payload, 0, false, &[])].concat()

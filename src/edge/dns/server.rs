@@ -1,4 +1,4 @@
-//! The server: sockets, threads, and how they end.
+//! The DNS server: its sockets, its threads and their shutdown.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr, TcpListener, UdpSocket};
@@ -21,19 +21,19 @@ use super::transfer::{self, Transfers, is_for_secondaries};
 use super::{DnsCounters, Published, tcp, udp};
 use crate::edge::task;
 
-/// The shape of [`answer`].
+/// The signature of [`answer`].
 pub(super) type Engine = fn(&Published, Instant, &[u8], &Asker<'_>, &mut Vec<u8>) -> Verdict;
 
-/// What tests replace.
+/// The parts of the server that tests replace.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct TestHooks {
-    /// How it answers.
+    /// The function that answers a query.
     pub(super) engine: Engine,
-    /// How long a TCP connection may take over one message.
+    /// Timeout for one message on a TCP connection.
     pub(super) tcp_idle: Duration,
 }
 
-/// What all threads of a server share.
+/// State shared by all threads of a server.
 #[derive(Debug)]
 pub(super) struct Shared {
     pub(super) published: Arc<ArcSwap<Published>>,
@@ -48,13 +48,13 @@ pub(super) struct Shared {
     transfers: Option<Arc<Transfers>>,
 }
 
-/// Whole seconds, wrapped as a cookie's are.
+/// Returns whole seconds, wrapped to 32 bits as in cookies.
 fn seconds(span: Duration) -> u32 {
     u32::try_from(span.as_secs() % (1 << 32)).expect("less than 2^32")
 }
 
 impl Shared {
-    /// Answers one message into `out`. Says whether to send it. A panic becomes SERVFAIL.
+    /// Answers one message into `out`, and returns whether to send it. A panic becomes SERVFAIL.
     pub(super) fn reply(
         &self,
         published: &Published,
@@ -78,7 +78,8 @@ impl Shared {
             }
             (self.manners.engine)(published, now, query, &asker, out)
         };
-        // Whatever `out` holds after an unwind is thrown away; nothing else is written to.
+        // Unwind safety: `out` is the only thing written to, and its content is discarded after a
+        // panic.
         let verdict = catch_unwind(AssertUnwindSafe(engine)).unwrap_or_else(|_| {
             let so_far = self.tally.panics.up();
             if so_far.is_power_of_two() {
@@ -94,12 +95,12 @@ impl Shared {
         matches!(verdict, Verdict::Answered(_))
     }
 
-    /// The zone transfers, if there are secondaries and the message may be from one.
+    /// Returns the zone transfer state, if there are secondaries and the message may be from one.
     pub(super) fn transfers_for(&self, query: &[u8]) -> Option<&Arc<Transfers>> {
         self.transfers.as_ref().filter(|_| is_for_secondaries(query))
     }
 
-    /// Whether the UDP threads should end.
+    /// Returns whether the UDP threads should end.
     pub(super) fn stopped(&self) -> bool {
         self.stopped.load(Ordering::Relaxed)
     }
@@ -110,8 +111,8 @@ impl Shared {
     }
 }
 
-/// An authoritative DNS server on its own threads: one for each UDP socket, one for all of TCP. Dropping it
-/// makes them end soon; [`Self::stop`] waits for that.
+/// An authoritative DNS server on its own threads: one for each UDP socket, one for all of TCP.
+/// Dropping it makes them end soon; [`Self::stop`] waits for that.
 #[derive(Debug)]
 pub struct DnsServer {
     shared: Arc<Shared>,
@@ -120,13 +121,14 @@ pub struct DnsServer {
 }
 
 impl DnsServer {
-    /// Binds UDP and TCP at `listen` and starts to answer from `published`. Port 0 takes a port that is free
-    /// for both. `threads` (1 to [`MAX_THREADS`]) answer UDP.
+    /// Binds UDP and TCP at `listen` and starts to answer from `published`. Port 0 takes a port
+    /// that is free for both. `threads` (1 to [`MAX_THREADS`]) answer UDP.
     ///
-    /// At `0.0.0.0` and `[::]` it answers from the address that was asked; `[::]` takes IPv4 too.
+    /// At `0.0.0.0` and `[::]`, responses come from the address that was queried. `[::]` accepts
+    /// IPv4 too.
     ///
     /// # Errors
-    /// The address is in use, is not this host's, or needs a privilege (ports below 1024).
+    /// Fails if the address is in use, is not this host's, or needs a privilege (ports below 1024).
     pub fn start(
         listen: SocketAddr,
         threads: usize,
@@ -136,7 +138,7 @@ impl DnsServer {
         Self::start_primary(listen, threads, published, identity, None)
     }
 
-    /// The same, as the primary server of the secondaries in `transfers`.
+    /// Like `start`, as the primary server of the secondaries in `transfers`.
     ///
     /// # Errors
     /// As [`Self::start`].
@@ -194,7 +196,8 @@ impl DnsServer {
 
     fn spawn(&mut self, name: String, work: impl FnOnce() + Send + 'static) -> io::Result<()> {
         let behind = move || {
-            // Of this thread alone. Comfort, not need: without it the scheduler deals evenly.
+            // This affects only the current thread. It is best effort: without it, the scheduler
+            // treats all threads equally.
             let _ = rustix::process::nice(NICE);
             work();
         };
@@ -202,17 +205,18 @@ impl DnsServer {
         Ok(())
     }
 
-    /// Where it listens, by UDP and by TCP.
+    /// Returns the address on which the server listens, for both UDP and TCP.
     pub const fn local_addr(&self) -> SocketAddr {
         self.local
     }
 
-    /// What it has seen so far.
+    /// Returns the current counters.
     pub fn counters(&self) -> DnsCounters {
         self.shared.tally.read()
     }
 
-    /// Ends all threads and waits for them: at most a tick of 100 ms. Blocks; no place for async code.
+    /// Ends all threads and waits for them, for at most one tick of 100 ms. This blocks, so do not
+    /// call it from async code.
     pub fn stop(mut self) {
         self.shared.end();
         for thread in self.threads.drain(..) {
@@ -229,8 +233,8 @@ impl Drop for DnsServer {
     }
 }
 
-/// TCP first: its port is taken exclusively, which keeps a second server of the same user from sharing our
-/// UDP port unnoticed, as SO_REUSEPORT would let it.
+/// Binds TCP first, because its port is exclusive. That keeps a second server of the same user from
+/// silently sharing the UDP port, which `SO_REUSEPORT` would allow.
 fn bind(listen: SocketAddr, threads: usize) -> io::Result<(TcpListener, Vec<UdpSocket>)> {
     let mut tries = if listen.port() == 0 { PORT_TRIES } else { 1 };
     loop {
@@ -258,7 +262,7 @@ fn bind_tcp(listen: SocketAddr) -> io::Result<TcpListener> {
     Ok(socket.into())
 }
 
-/// `[::]` is all addresses, whatever the host's default is for such sockets.
+/// Makes `[::]` accept IPv4 too, regardless of the host's default.
 fn take_both_families(socket: &Socket, listen: SocketAddr) -> io::Result<()> {
     if listen.is_ipv6() && listen.ip().is_unspecified() {
         socket.set_only_v6(false)
@@ -271,7 +275,7 @@ fn bind_udp(listen: SocketAddr) -> io::Result<UdpSocket> {
     let socket = Socket::new(Domain::for_address(listen), Type::DGRAM, Some(Protocol::UDP))?;
     socket.set_reuse_port(true)?;
     take_both_families(&socket, listen)?;
-    // A wish: the kernel grants what its limits allow.
+    // Best effort: the OS caps the size at its own limit.
     let _ = socket.set_recv_buffer_size(RECEIVE_BUFFER);
     socket.set_read_timeout(Some(TICK))?;
     socket.set_write_timeout(Some(TICK))?;

@@ -1,9 +1,10 @@
-//! A UDP socket that receives and sends in batches, and answers from the address at which it was asked.
+//! A UDP socket that receives and sends in batches, and responds from the address that was queried.
 //!
-//! At `0.0.0.0` or `[::]` an answer would leave from the address that the kernel's routes prefer, and resolvers drop it if
-//! that is not the one they asked (RFC 2181, section 4.1). So each message comes with its destination, which becomes the
-//! source of the answer: `IP_PKTINFO` and `IPV6_RECVPKTINFO`. `nix` has these and `recvmmsg` as safe calls; the standard library,
-//! `socket2` and `rustix` have not.
+//! At `0.0.0.0` or `[::]`, a response would leave from the address that the routing table prefers,
+//! and resolvers drop it if that is not the one they queried (RFC 2181, section 4.1). So each
+//! message is received with its destination, which becomes the source of the response: `IP_PKTINFO`
+//! and `IPV6_RECVPKTINFO`. `nix` has safe wrappers for these and for `recvmmsg`; the standard
+//! library, `socket2` and `rustix` do not.
 
 use std::io::{self, IoSlice, IoSliceMut};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
@@ -18,7 +19,7 @@ use nix::sys::socket::{
 
 use super::limits::{BATCH, MAX_QUERY, SINGLES};
 
-/// A socket, bound.
+/// A bound UDP socket.
 #[derive(Debug)]
 pub(super) struct Socket {
     socket: UdpSocket,
@@ -37,7 +38,7 @@ impl Socket {
         Ok(Self { socket, any })
     }
 
-    /// The buffers of the thread that serves it.
+    /// Allocates the buffers for the thread that serves this socket.
     pub(super) fn batch(&self) -> Batch<'_> {
         let control = || match self.any? {
             IpAddr::V4(_) => Some(nix::cmsg_space!(in_pktinfo)),
@@ -57,24 +58,24 @@ impl Socket {
     }
 }
 
-/// The messages that one call has received, and their answers.
+/// The messages that one system call has received, and their responses.
 pub(super) struct Batch<'a> {
     socket: &'a Socket,
     receiving: MultiHeaders<SockaddrStorage>,
     sending: MultiHeaders<SockaddrStorage>,
     queries: Vec<[u8; MAX_QUERY]>,
-    /// For each query: its length, who sent it, and to which of this host's addresses.
+    /// For each query: its length, its sender and its local destination address.
     received: Vec<(usize, Option<SockaddrStorage>, Option<IpAddr>)>,
     answers: Vec<Vec<u8>>,
-    /// For each answer: where it goes to, and where from.
+    /// For each response, its destination; `sources` has its source address.
     peers: Vec<Option<SockaddrStorage>>,
     sources: Vec<Option<IpAddr>>,
-    /// Messages to receive one by one before the next try of a batch.
+    /// The number of messages to receive one by one before trying a batch again.
     singles: u8,
 }
 
 impl Batch<'_> {
-    /// Waits for one message, no longer than the socket's timeout, and takes those that wait behind it.
+    /// Waits up to the socket's timeout for one message, and also receives those queued behind it.
     pub(super) fn receive(&mut self) -> io::Result<()> {
         let Socket { socket, any } = self.socket;
         self.received.clear();
@@ -103,7 +104,8 @@ impl Batch<'_> {
         Ok(())
     }
 
-    /// Calls `reply` with each message and its sender. It writes the answer, and says whether there is one.
+    /// Calls `reply` with each message and its sender. `reply` writes the response, and returns
+    /// whether there is one.
     pub(super) fn answer(&mut self, mut reply: impl FnMut(&[u8], IpAddr, &mut Vec<u8>) -> bool) {
         self.peers.clear();
         self.sources.clear();
@@ -116,7 +118,7 @@ impl Batch<'_> {
         }
     }
 
-    /// Sends the answers. One that the system refuses is reported, and does not stop the others.
+    /// Sends the responses. A failed send is reported to `failed`, and does not stop the others.
     pub(super) fn send(&mut self, mut failed: impl FnMut(io::Error)) {
         let (socket, flags) = (self.socket.socket.as_raw_fd(), MsgFlags::empty());
         if let ([Some(peer)], None) = (&self.peers[..], self.socket.any) {
@@ -129,7 +131,7 @@ impl Batch<'_> {
             std::array::from_fn(|at| [IoSlice::new(&self.answers[at])]);
         let mut next = 0;
         while let Some(source) = self.sources.get(next) {
-            // One call has one source.
+            // All messages of one `sendmmsg` call share a source address.
             let end = next + self.sources[next..].iter().take_while(|it| *it == source).count();
             let (four, six);
             let control = match source {
@@ -180,7 +182,8 @@ fn destination(control: &ControlMessageOwned) -> Option<IpAddr> {
     }
 }
 
-/// An IPv4 client of a socket for both families is ::ffff:a.b.c.d, and becomes IPv4 again.
+/// Returns a peer's IP address. An IPv4 client of a dual-stack socket (`::ffff:a.b.c.d`) is
+/// converted back to IPv4.
 fn address(peer: &SockaddrStorage) -> Option<IpAddr> {
     let four = peer.as_sockaddr_in().map(|it| it.ip().into());
     four.or_else(|| Some(peer.as_sockaddr_in6()?.ip().to_canonical()))
@@ -192,7 +195,8 @@ mod tests {
 
     use super::*;
 
-    /// Sends each text to its address, all before the server at `listen` receives. Returns the echoes, each with its source.
+    /// Sends each text to its address, all before the server at `listen` receives. Returns the
+    /// echoes, each with its source.
     fn echoed(listen: &str, from: &str, asked: &[(&str, &str)]) -> Vec<String> {
         let bound = UdpSocket::bind((listen, 0)).unwrap();
         let port = bound.local_addr().unwrap().port();
@@ -222,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_comes_from_the_address_that_was_asked() {
+    fn response_comes_from_queried_address() {
         let (eight, nine) = ("127.0.0.8", "127.0.0.9");
         let asked = [(nine, "a"), (nine, "b"), (eight, "c"), (nine, "")];
         let answers = ["127.0.0.9 a", "127.0.0.9 b", "127.0.0.8 c", "127.0.0.9 "];
@@ -235,7 +239,7 @@ mod tests {
     }
 
     #[test]
-    fn a_dropped_or_refused_answer_loses_no_other_one_also_beyond_one_batch() {
+    fn dropped_or_failed_response_does_not_lose_others_across_batches() {
         let texts = ["a", "dropped", "b", "too long", "c"].repeat(BATCH / 4);
         let asked: Vec<_> = texts.into_iter().map(|text| ("127.0.0.9", text)).collect();
         let answers = ["127.0.0.9 a", "127.0.0.9 b", "127.0.0.9 c"].repeat(BATCH / 4);
@@ -243,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn a_thread_waits_for_a_message_no_longer_than_the_timeout() {
+    fn receive_blocks_until_socket_timeout() {
         let bound = UdpSocket::bind("0.0.0.0:0").unwrap();
         bound.set_read_timeout(Some(Duration::from_millis(50))).unwrap();
         let server = Socket::new(bound).unwrap();

@@ -8,11 +8,11 @@ use super::answer::{Transport, Verdict};
 
 macro_rules! counters {
     ($($(#[$doc:meta])* $name:ident)*) => {
-        /// What the server has seen since its start.
+        /// A snapshot of the server's counters since its start.
         #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
         pub struct DnsCounters {$($(#[$doc])* pub $name: u64,)*}
 
-        /// The same, being counted.
+        /// The live, atomic form of `DnsCounters`.
         #[derive(Debug, Default)]
         pub(super) struct Tally {$(pub(super) $name: Count,)*}
 
@@ -25,53 +25,52 @@ macro_rules! counters {
 }
 
 counters! {
-    /// Messages that came by UDP.
+    /// Messages received over UDP.
     udp_queries
-    /// Messages that came by TCP.
+    /// Messages received over TCP.
     tcp_queries
-    /// Messages that must not be answered: answers, scraps.
+    /// Messages that must not be answered: responses and fragments.
     dropped
-    /// Messages beyond the rate limit of their network: answered truncated, or not at all.
+    /// Messages over their network's rate limit, which were truncated or dropped.
     limited
-    /// Answers NOERROR, with records or without.
+    /// NOERROR responses, with or without records.
     no_error
-    /// Answers NXDOMAIN.
+    /// NXDOMAIN responses.
     nx_domain
-    /// Answers FORMERR.
+    /// FORMERR responses.
     form_err
-    /// Answers SERVFAIL.
+    /// SERVFAIL responses.
     serv_fail
-    /// Answers NOTIMP.
+    /// NOTIMP responses.
     not_imp
-    /// Answers REFUSED.
+    /// REFUSED responses.
     refused
-    /// Answers BADVERS.
+    /// BADVERS responses.
     bad_vers
-    /// Answers with the truncation bit.
+    /// Responses with the truncation bit.
     truncated
-    /// Queries that made the server panic: each cost one answer.
+    /// Queries that caused a panic. Each panic failed only its own query.
     panics
-    /// TCP connections taken.
+    /// TCP connections accepted.
     tcp_accepted
     /// TCP connections closed at once, because there were too many.
     tcp_turned_away
-    /// Errors of sockets.
+    /// Socket errors.
     socket_errors
 }
 
-/// One counter.
 #[derive(Debug, Default)]
 pub(super) struct Count(AtomicU64);
 
 impl Count {
-    /// Counts one; says how many there are now.
+    /// Increments the counter and returns the new value.
     pub(super) fn up(&self) -> u64 {
         self.0.fetch_add(1, Ordering::Relaxed) + 1
     }
 }
 
 impl Tally {
-    /// Counts one message and what became of it.
+    /// Counts one message and its outcome.
     pub(super) fn note(&self, transport: Transport, verdict: Verdict, out: &[u8]) {
         match transport {
             Transport::Udp => self.udp_queries.up(),

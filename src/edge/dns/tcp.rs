@@ -1,4 +1,5 @@
-//! DNS over TCP (RFC 7766): all connections on one thread, a bounded number of them, each to be quick.
+//! DNS over TCP (RFC 7766). One thread serves a limited number of connections, each with a short
+//! timeout.
 
 use std::net::{IpAddr, TcpListener};
 use std::sync::Arc;
@@ -19,10 +20,10 @@ use super::transfer::answer_tcp;
 use crate::edge::task;
 use crate::kernel::domain::SortedMap;
 
-/// One for each connection, and one in [`ConnectionSlots`].
+/// A connection counter. Each connection holds one clone, and [`ConnectionSlots`] holds another.
 type Seat = Arc<()>;
 
-/// Who is connected, and how often.
+/// The number of connections, in total and by address.
 #[derive(Default)]
 struct ConnectionSlots {
     by_address: SortedMap<IpAddr, Seat>,
@@ -30,7 +31,7 @@ struct ConnectionSlots {
 }
 
 impl ConnectionSlots {
-    /// Seats for one more connection, unless there are too many.
+    /// Takes the slots for one more connection, unless a limit is reached.
     fn take(&mut self, address: IpAddr) -> Option<(Seat, Seat)> {
         if Arc::strong_count(&self.all) > MAX_TCP_CONNECTIONS {
             return None;
@@ -44,13 +45,13 @@ impl ConnectionSlots {
     }
 }
 
-/// How long a connection may take over one message, with this many of them.
+/// Returns the timeout for one message, which is shorter while there are many connections.
 fn patience(all: &Seat, shared: &Shared) -> Duration {
     let idle = shared.manners.tcp_idle;
     if Arc::strong_count(all) > MAX_TCP_CONNECTIONS / 2 { idle.min(TCP_IDLE_BUSY) } else { idle }
 }
 
-/// Serves until told to stop.
+/// Serves until the server stops.
 pub(super) async fn serve(listener: TcpListener, shared: Arc<Shared>) {
     let listener = match tokio::net::TcpListener::from_std(listener) {
         Ok(listener) => listener,
@@ -87,7 +88,7 @@ pub(super) async fn serve(listener: TcpListener, shared: Arc<Shared>) {
     }
 }
 
-/// Answers the queries of one connection, in their order. Whatever is amiss ends it.
+/// Answers the queries of one connection in order. Any error closes the connection.
 async fn converse(stream: TcpStream, (all, _mine): (Seat, Seat), shared: Arc<Shared>) {
     let _ = stream.set_nodelay(true);
     let Ok(asker) = stream.peer_addr().map(|from| from.ip().to_canonical()) else { return };
@@ -119,7 +120,8 @@ async fn converse(stream: TcpStream, (all, _mine): (Seat, Seat), shared: Arc<Sha
     }
 }
 
-/// One message behind its length; nothing at the end, on an error, or if it is too long.
+/// Reads one length-prefixed message. Returns `None` at the end of the stream, on an error, or if
+/// the message is too long.
 async fn read(stream: &mut BufReader<TcpStream>, query: &mut Vec<u8>) -> Option<()> {
     let len = usize::from(stream.read_u16().await.ok()?);
     if len > MAX_QUERY {
@@ -135,7 +137,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_addresses_together_get_no_more_than_all_seats() {
+    fn total_connection_limit_applies_across_addresses() {
         let mut seats = ConnectionSlots::default();
         let address = |i: usize| IpAddr::from([10, 0, (i / 250) as u8, (i % 250) as u8]);
         let mut taken: Vec<_> =

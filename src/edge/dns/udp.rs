@@ -1,4 +1,4 @@
-//! One UDP socket, one thread.
+//! The loop that serves one UDP socket on its own thread.
 
 use std::io::ErrorKind;
 use std::net::IpAddr;
@@ -11,7 +11,7 @@ use super::rate::{Rate, Rates};
 use super::server::Shared;
 use super::socket::Socket;
 
-/// Answers until told to stop.
+/// Answers queries until the server stops.
 pub(super) fn serve(socket: &Socket, shared: &Shared) {
     let mut published = arc_swap::Cache::new(Arc::clone(&shared.published));
     let seed =
@@ -31,7 +31,7 @@ pub(super) fn serve(socket: &Socket, shared: &Shared) {
                     }
                 });
             }
-            // Nobody asked for a while: let go of a zone that has been replaced.
+            // While idle, refresh the cache so that replaced zones are freed.
             Err((ErrorKind::WouldBlock | ErrorKind::TimedOut, _)) => drop(published.load()),
             Err((ErrorKind::Interrupted, _)) => {}
             Err((_, error)) => {
@@ -44,7 +44,7 @@ pub(super) fn serve(socket: &Socket, shared: &Shared) {
     }
 }
 
-/// Writes the answer to one message, if its network has not asked for too many. Says whether there is one.
+/// Writes the response to one message, subject to the rate limit. Returns whether there is one.
 fn reply(
     shared: &Shared,
     published: &Published,

@@ -1,4 +1,4 @@
-//! Zones that this server does not answer for now, so that resolvers ask another one.
+//! Zones that this server temporarily does not answer for, so that resolvers query another server.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -7,37 +7,39 @@ use std::time::Instant;
 use super::limits::PULSE_MISSED;
 use crate::kernel::domain::{SortedSet, whole_ms};
 
-/// What is withheld: SERVFAIL.
+/// The zones that get SERVFAIL.
 #[derive(Clone, Debug, Default)]
 pub struct Withheld {
-    /// The origins of these zones.
+    /// The origins of the withheld zones.
     pub zones: Arc<SortedSet<String>>,
-    /// Beats while somebody keeps what is published up to date. None where there is no other server to ask.
+    /// A heartbeat from the code that keeps the published zones current. `None` if resolvers have
+    /// no other server to query.
     pub pulse: Option<Arc<Pulse>>,
 }
 
 impl Withheld {
-    /// Whether a zone is withheld now.
+    /// Returns whether a zone is withheld at `now`.
     pub(super) fn holds(&self, origin: &str, now: Instant) -> bool {
         self.zones.contains(origin) || self.pulse.as_ref().is_some_and(|pulse| pulse.missed(now))
     }
 }
 
-/// The sign that this process has not stood still: what it published before it was stopped may be old.
+/// A heartbeat that shows that this process was not suspended. Data published before a suspension
+/// may be stale.
 #[derive(Debug)]
 pub struct Pulse {
     began: Instant,
-    /// Milliseconds since then, at the last beat.
+    /// The time of the last beat, in milliseconds since `began`.
     last: AtomicU64,
 }
 
 impl Pulse {
-    /// One that beats now.
+    /// Creates a pulse whose last beat is at `now`.
     pub fn new(now: Instant) -> Self {
         Self { began: now, last: AtomicU64::new(0) }
     }
 
-    /// It beats.
+    /// Records a beat.
     pub fn beat(&self, now: Instant) {
         self.last.store(self.millis(now), Ordering::Relaxed);
     }
@@ -59,7 +61,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_zone_is_withheld_by_name_and_every_zone_after_the_process_stood_still() {
+    fn zones_are_withheld_by_name_or_after_missed_pulse() {
         let now = Instant::now();
         let pulse = Arc::new(Pulse::new(now));
         let zones = Arc::new(SortedSet::from(["a.test".to_owned()]));

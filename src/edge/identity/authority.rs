@@ -1,4 +1,5 @@
-//! The cluster's authority: made once by `init`; its key signs the members' certificates.
+//! The cluster's certificate authority. `init` creates it, and its key signs the members'
+//! certificates.
 
 use std::path::Path;
 
@@ -16,9 +17,7 @@ use crate::kernel::domain::{AccessRole, PrincipalName};
 /// A certificate and its key, as PEM.
 #[derive(Clone)]
 pub struct Issued {
-    /// Certificate.
     pub certificate: String,
-    /// Private key.
     pub key: String,
 }
 
@@ -28,10 +27,10 @@ impl std::fmt::Debug for Issued {
     }
 }
 
-/// An authority that can sign.
+/// A certificate authority with its private key.
 pub struct Authority {
     issuer: Issuer<'static, KeyPair>,
-    /// Its own certificate and key.
+    /// The authority's own certificate and key.
     pub issued: Issued,
 }
 
@@ -41,17 +40,17 @@ impl std::fmt::Debug for Authority {
     }
 }
 
-/// The name by which a member's certificate is known: `MEMBER.CLUSTER.biplane`.
+/// Returns the DNS name in a member's certificate: `MEMBER.CLUSTER.biplane`.
 pub fn member_server_name(member: &str, cluster: &str) -> String {
     format!("{member}.{cluster}.biplane")
 }
 
-/// The name by which an observer's certificate is known: `NAME.observer.CLUSTER.biplane`.
+/// Returns the DNS name in an observer's certificate: `NAME.observer.CLUSTER.biplane`.
 pub fn observer_name(name: &str, cluster: &str) -> String {
     format!("{name}.observer.{cluster}.biplane")
 }
 
-/// The name by which a client's certificate is known: `NAME.ROLE.client.CLUSTER.biplane`.
+/// Returns the DNS name in a client's certificate: `NAME.ROLE.client.CLUSTER.biplane`.
 pub fn client_name(name: &PrincipalName, role: AccessRole, cluster: &str) -> String {
     format!("{name}.{role}.client.{cluster}.biplane")
 }
@@ -61,13 +60,13 @@ fn issue(error: rcgen::Error) -> IdentityError {
 }
 
 impl Authority {
-    /// A new authority for a cluster.
+    /// Creates a new authority for a cluster.
     pub fn create(cluster: &str) -> Result<Self, IdentityError> {
         Self::named(format!("biplane {cluster}"), KeyPair::generate().map_err(issue)?)
     }
 
-    /// An authority that replaces another one. Its subject is unique: with equal subjects, a peer that lacks it would report a
-    /// bad signature instead of an unknown issuer.
+    /// Creates an authority that replaces another one. Its subject is unique: with equal subjects,
+    /// a peer that lacks it would report a bad signature instead of an unknown issuer.
     pub fn successor(cluster: &str) -> Result<Self, IdentityError> {
         let key = KeyPair::generate().map_err(issue)?;
         let public = key.public_key_raw();
@@ -85,7 +84,8 @@ impl Authority {
         Ok(Self { issuer: Issuer::new(params, key), issued })
     }
 
-    /// An authority that was made before, from its files. Of a bundle, it is the one that the key belongs to.
+    /// Loads an existing authority from PEM text. From a bundle, it takes the certificate that
+    /// matches the key.
     pub fn open(certificate: &str, key: &str) -> Result<Self, IdentityError> {
         let issued = Issued { certificate: certificate.to_owned(), key: key.to_owned() };
         let key = KeyPair::from_pem(&without_marks(key.as_bytes())).map_err(issue)?;
@@ -104,7 +104,8 @@ impl Authority {
         Ok(Self { issuer, issued })
     }
 
-    /// A client's certificate: its name says who it is and what it may do. Good until the first moment of this day.
+    /// Issues a client certificate, whose name holds the client's name and role. It expires at the
+    /// start of the day `until`.
     pub fn issue_client(
         &self,
         cluster: &str,
@@ -115,7 +116,7 @@ impl Authority {
         self.issue_caller(client_name(name, role, cluster), until)
     }
 
-    /// An observer's certificate: good for knocking at members' doors, as this observer.
+    /// Issues the certificate with which a standalone observer connects to members.
     pub fn issue_observer(
         &self,
         cluster: &str,
@@ -125,7 +126,7 @@ impl Authority {
         self.issue_caller(observer_name(name, cluster), until)
     }
 
-    /// A certificate of somebody who connects and is not connected to.
+    /// Issues a certificate for client authentication only.
     fn issue_caller(&self, full: String, until: (i32, u8, u8)) -> Result<Issued, IdentityError> {
         let key = KeyPair::generate().map_err(issue)?;
         let mut params = CertificateParams::new(vec![full.clone()]).map_err(issue)?;
@@ -138,8 +139,9 @@ impl Authority {
         Ok(Issued { certificate, key: key.serialize_pem() })
     }
 
-    /// A member's certificate: good for its names (the whole one, and the bare one that members connect to)
-    /// and its hosts (IP addresses and DNS names), as server and as client, until the first moment of this day.
+    /// Issues a member's certificate, for use as server and as client. It covers the member's full
+    /// name, the bare name that members connect to, and `hosts` (IP addresses and DNS names). It
+    /// expires at the start of the day `until`.
     pub fn issue_member(
         &self,
         cluster: &str,
@@ -149,7 +151,7 @@ impl Authority {
     ) -> Result<Issued, IdentityError> {
         let key = KeyPair::generate().map_err(issue)?;
         let name = member_server_name(member, cluster);
-        // An address becomes one in the certificate, too.
+        // A host that is an IP address becomes an IP entry in the certificate.
         let names = [&[name.clone(), member.to_owned()], hosts].concat();
         let mut params = CertificateParams::new(names).map_err(issue)?;
         params.distinguished_name.push(DnType::CommonName, name);

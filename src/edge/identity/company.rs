@@ -16,11 +16,12 @@ use crate::kernel::domain::WallTime;
 pub struct CompanyFiles {
     /// The certificate, followed by its intermediates.
     pub certificate: PathBuf,
-    /// Its key.
+    /// The private key.
     pub key: PathBuf,
 }
 
-/// TLS of the API for the names in that certificate. It asks for no client certificate.
+/// The API's TLS settings for the names in a company certificate. They request no client
+/// certificate.
 #[derive(Clone, Debug)]
 pub struct CompanyTls {
     server: Arc<ServerConfig>,
@@ -37,7 +38,8 @@ impl CompanyTls {
     /// Reads the files.
     ///
     /// # Errors
-    /// A file cannot be read, or the key is not that of the certificate: in words, with what to do.
+    /// Returns a message with a remedy if a file cannot be read, or the key does not match the
+    /// certificate.
     pub fn read(files: &CompanyFiles) -> Result<Self, String> {
         let unusable = |why: String| format!("{why}: correct [console] in node.toml");
         let unreadable = |error: super::IdentityError| unusable(error.without_advice());
@@ -54,13 +56,14 @@ impl CompanyTls {
         Ok(Self { server: Arc::new(server), chain })
     }
 
-    /// When the certificate expires, if that can be read.
+    /// Returns the certificate's expiry, if it can be parsed.
     pub fn until(&self) -> Option<WallTime> {
         self.chain.first().and_then(certificate_ends)
     }
 
-    /// The settings for a client that asks for this name. Names that the controller's own certificate has too are left to that
-    /// one: gateways, agents and the command line trust only the cluster's authority.
+    /// Returns these settings if they apply to the SNI name `name`. A name that the controller's
+    /// own certificate also covers is left to that one, because gateways, agents and the command
+    /// line trust only the cluster's authority.
     pub fn for_name(&self, name: &str, own: &ApiTls) -> Option<Arc<ServerConfig>> {
         (covers(&self.chain, name) && !covers(&own.chain, name)).then(|| Arc::clone(&self.server))
     }

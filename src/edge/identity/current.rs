@@ -2,17 +2,16 @@
 
 use tokio::sync::watch;
 
-/// The value that is in force. Clones share it.
+/// A value that can be replaced at run time. Clones share it.
 #[derive(Clone, Debug)]
 pub struct Current<T>(watch::Sender<T>);
 
 impl<T: Clone> Current<T> {
-    /// Begins with this value.
     pub fn new(value: T) -> Self {
         Self(watch::Sender::new(value))
     }
 
-    /// The value now.
+    /// Returns the current value.
     pub fn get(&self) -> T {
         self.0.borrow().clone()
     }
@@ -22,18 +21,18 @@ impl<T: Clone> Current<T> {
         self.0.send_replace(value);
     }
 
-    /// The changes from now on.
+    /// Subscribes to later changes.
     pub fn changes(&self) -> Changes<T> {
         Changes(self.0.subscribe())
     }
 }
 
-/// Waits for the changes of a [`Current`].
+/// A subscription to the changes of a [`Current`].
 #[derive(Debug)]
 pub struct Changes<T>(watch::Receiver<T>);
 
 impl<T: Clone> Changes<T> {
-    /// The newest value, once there is one that was not returned before. Cancel-safe.
+    /// Waits for a change, and returns the newest value. Cancel-safe.
     pub async fn next(&mut self) -> T {
         if self.0.changed().await.is_err() {
             std::future::pending::<()>().await;

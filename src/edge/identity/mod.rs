@@ -1,7 +1,8 @@
-//! The edge's identity (F5): certificates of members, TLS settings, and tokens of clients.
+//! Identity (F5): members' certificates, TLS settings, and clients' tokens.
 //!
-//! Members know each other by certificate: a member's has the DNS name `MEMBER.CLUSTER.biplane`, signed by the
-//! cluster's own authority, so one of another cluster or another member is nobody's.
+//! Members identify each other by certificate. A member's certificate has the DNS name
+//! `MEMBER.CLUSTER.biplane` and is signed by the cluster's own authority, so one of another cluster
+//! or another member is rejected.
 
 mod authority;
 mod company;
@@ -32,7 +33,7 @@ pub use token::{TokenEntry, Tokens, new_token, token_hash};
 pub use trust::{AUTHORITIES_MAX, Fingerprint, Trust};
 pub use tsig::TsigKey;
 
-/// Why an identity cannot be used, with what to do.
+/// The reason why a certificate, key or secret cannot be used. Each message says what to do.
 #[derive(Debug, thiserror::Error)]
 pub enum IdentityError {
     /// A file is missing or cannot be read.
@@ -40,9 +41,7 @@ pub enum IdentityError {
         "{file}: {why}. `biplane init` makes this file; node.toml, gateway.toml or client.toml says where it is"
     )]
     File {
-        /// Which.
         file: String,
-        /// Why.
         why: String,
     },
     /// A secret cannot be used.
@@ -50,12 +49,10 @@ pub enum IdentityError {
         "the secret in {file}: {why}. Create one with `head -c 32 /dev/urandom | base64 > FILE`, copy it to each member, and give it to the receiver that checks the signatures"
     )]
     Secret {
-        /// Which file.
         file: String,
-        /// Why.
         why: String,
     },
-    /// Certificates or keys do not fit together.
+    /// The certificates and keys do not match.
     #[error(
         "TLS: {0}: the certificate, its key and ca.crt must belong together: copy them again, or run `biplane certificate renew`"
     )]
@@ -65,32 +62,31 @@ pub enum IdentityError {
         "{file} is not the certificate of member {member} of cluster {cluster}: the other members would reject this node. In node.toml, name the certificate and key that `biplane init` made for this member"
     )]
     NotMine {
-        /// Which file.
         file: String,
-        /// Whose it should be.
+        /// The expected member.
         member: String,
-        /// Of which cluster.
+        /// The expected cluster.
         cluster: String,
     },
-    /// The certificate is not that of the observer that shows it.
+    /// The certificate does not belong to the observer that uses it.
     #[error(
         "{file} is not the certificate of observer {observer} of cluster {cluster}: the members would reject it. In observer.toml, name the one that `biplane init`, or `biplane certificate {observer} --observer`, made"
     )]
     NotObserver {
-        /// Which file.
         file: String,
-        /// Whose it should be.
+        /// The expected observer.
         observer: String,
-        /// Of which cluster.
+        /// The expected cluster.
         cluster: String,
     },
-    /// A certificate could not be made.
+    /// A certificate could not be issued.
     #[error("cannot make a certificate: {0}")]
     Issue(String),
 }
 
 impl IdentityError {
-    /// The error for a file that does not come from `biplane init`.
+    /// Formats the error without the advice about `biplane init`, for a file that does not come
+    /// from that command.
     pub fn without_advice(&self) -> String {
         match self {
             Self::File { file, why } => format!("{file}: {why}"),

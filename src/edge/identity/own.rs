@@ -1,4 +1,5 @@
-//! The certificate, key and authorities of one process. They are read once, so all TLS settings come from the same files.
+//! The certificate, key and authorities of one process. They are read once, so all TLS settings
+//! come from the same files.
 
 use std::sync::Arc;
 
@@ -11,7 +12,7 @@ use super::tls::{self, ApiTls, MemberTls, TlsFiles};
 use super::{Fingerprint, IdentityError, Trust};
 use crate::kernel::domain::WallTime;
 
-/// What the three files of a controller or an observer hold.
+/// The content of the three TLS files of a controller or an observer.
 #[derive(Debug, PartialEq, Eq)]
 pub struct OwnCertificate {
     pub(super) trust: Trust,
@@ -22,11 +23,11 @@ pub struct OwnCertificate {
 /// Every TLS setting of a controller or an observer.
 #[derive(Clone, Debug)]
 pub struct OwnTls {
-    /// Between members.
+    /// For connections between members.
     pub member: MemberTls,
-    /// For clients of the API.
+    /// For serving the API.
     pub api: ApiTls,
-    /// Towards the API of other controllers.
+    /// For connecting to the API of other controllers.
     pub follow: Arc<ClientConfig>,
 }
 
@@ -34,45 +35,46 @@ impl OwnCertificate {
     /// Reads the files.
     ///
     /// # Errors
-    /// A file is missing, empty or cut short.
+    /// Fails if a file is missing, empty or truncated.
     pub fn read(files: &TlsFiles) -> Result<Self, IdentityError> {
         let (trust, chain) = (Trust::read(&files.ca)?, certificates(&files.certificate)?);
         Ok(Self { trust, chain, key: key(&files.key)? })
     }
 
-    /// Makes the settings.
+    /// Builds the TLS settings.
     ///
     /// # Errors
-    /// The key does not belong to the certificate.
+    /// Fails if the key does not belong to the certificate.
     pub fn tls(&self) -> Result<OwnTls, IdentityError> {
         let follow = tls::client(&self.trust, Some((self.chain.clone(), self.key.clone_key())))?;
         Ok(OwnTls { member: tls::member(self)?, api: tls::api_server(self)?, follow })
     }
 
-    /// The authorities that it trusts.
+    /// Returns the trusted authorities.
     pub const fn trust(&self) -> &Trust {
         &self.trust
     }
 
-    /// Which of them signed the certificate.
+    /// Returns the trusted authority that signed the certificate.
     pub fn signer(&self) -> Option<Fingerprint> {
         self.trust.signer(&self.chain)
     }
 
-    /// When the certificate expires, if that can be read.
+    /// Returns the certificate's expiry, if it can be parsed.
     pub fn until(&self) -> Option<WallTime> {
         self.chain.first().and_then(certificate_ends)
     }
 
-    /// Whether the certificate is for this DNS name or IP address.
+    /// Returns whether the certificate covers this DNS name or IP address.
     pub fn is_for(&self, name: &str) -> bool {
         covers(&self.chain, name)
     }
 
-    /// Checks that a peer with the same authorities accepts the certificate now: as a client, and as a server if it `serves`.
+    /// Checks that a peer with the same authorities accepts the certificate at `now`: as a client,
+    /// and as a server if it `serves`.
     ///
     /// # Errors
-    /// Why not, and what to do.
+    /// Returns the reason and a remedy.
     pub fn check(&self, files: &TlsFiles, serves: bool, now: WallTime) -> Result<(), String> {
         let mut uses =
             [KeyUsage::client_auth()].into_iter().chain(serves.then(KeyUsage::server_auth));
@@ -96,7 +98,7 @@ impl OwnCertificate {
     }
 }
 
-/// Whether the first certificate is for this DNS name or IP address.
+/// Returns whether the first certificate covers this DNS name or IP address.
 pub(super) fn covers(chain: &[CertificateDer<'_>], name: &str) -> bool {
     let leaf = chain.first().and_then(|leaf| EndEntityCert::try_from(leaf).ok());
     let name = ServerName::try_from(name.trim_end_matches('.')).ok();

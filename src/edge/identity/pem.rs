@@ -26,7 +26,8 @@ pub(super) fn read(path: &Path) -> Result<Vec<u8>, IdentityError> {
     Ok(bytes)
 }
 
-/// A byte order mark would hide the section that follows it. Joined files have one before each part.
+/// Removes all byte order marks, each of which would hide the PEM section after it. Concatenated
+/// files have one before each part.
 pub(super) fn without_marks(pem: &[u8]) -> String {
     String::from_utf8_lossy(pem).replace('\u{feff}', "")
 }
@@ -41,7 +42,7 @@ fn unreadable(path: &Path, what: &str, error: &Error) -> IdentityError {
     }
 }
 
-/// The certificates in the bytes of the file at `path`; at least one.
+/// Parses the certificates in `pem`, the content of the file at `path`. Fails if there are none.
 pub(super) fn certificates_in(
     path: &Path,
     pem: &[u8],
@@ -61,7 +62,7 @@ pub(super) fn key(path: &Path) -> Result<PrivateKeyDer<'static>, IdentityError> 
         .map_err(|error| unreadable(path, "key", &error))
 }
 
-/// Until when a certificate is good, if that can be read.
+/// Returns a certificate's expiry, if it can be parsed.
 pub fn certificate_ends(certificate: &CertificateDer<'_>) -> Option<WallTime> {
     let (_, leaf) = x509_parser::parse_x509_certificate(certificate).ok()?;
     let seconds = u64::try_from(leaf.validity().not_after.timestamp()).ok()?;

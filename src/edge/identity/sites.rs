@@ -1,4 +1,5 @@
-//! The certificates of a gateway's `http` listener. The name that a client asks for (SNI) selects one.
+//! The certificates of a gateway's `http` listener. The name that a client asks for (SNI) selects
+//! one.
 
 use std::sync::Arc;
 
@@ -15,9 +16,9 @@ use crate::kernel::domain::{SortedMap, WallTime};
 
 #[derive(Debug, Default)]
 struct ByName {
-    /// By each of their names, in lower case. A wildcard keeps its `*`.
+    /// The certificates by each of their names, in lower case. A wildcard keeps its `*`.
     named: SortedMap<String, Arc<CertifiedKey>>,
-    /// For all other names.
+    /// The default certificate, for all other names.
     first: Option<Arc<CertifiedKey>>,
 }
 
@@ -32,10 +33,11 @@ impl ResolvesServerCert for ByName {
     }
 }
 
-/// TLS for HTTP/2 and HTTP/1.1 with these certificates. Of two with the same name, the earlier one is used.
+/// Builds TLS settings for HTTP/2 and HTTP/1.1 with these certificates. If two have the same name,
+/// the earlier one is used.
 ///
 /// # Errors
-/// A file cannot be read, or a key is not that of its certificate: in words.
+/// Returns a message if a file cannot be read, or a key does not match its certificate.
 pub fn sites_tls(sites: &[CompanyFiles]) -> Result<Arc<ServerConfig>, String> {
     let (provider, mut by_name) = (provider(), ByName::default());
     for files in sites {
@@ -77,7 +79,7 @@ pub fn sites_tls(sites: &[CompanyFiles]) -> Result<Arc<ServerConfig>, String> {
     Ok(Arc::new(server))
 }
 
-/// When the certificate of these files expires, if that can be read.
+/// Returns the expiry of the certificate in these files, if it can be read.
 pub fn site_ends(files: &CompanyFiles) -> Option<WallTime> {
     certificate_ends(certificates(&files.certificate).ok()?.first()?)
 }

@@ -1,4 +1,4 @@
-//! Certificates and tokens are what the other side accepts.
+//! Tests that issued certificates and tokens are accepted and identify their owner.
 
 use std::fs;
 
@@ -23,7 +23,7 @@ fn whose(certificate: &str, cluster: &str) -> Option<MemberId> {
 }
 
 #[test]
-fn a_certificate_names_its_member_in_its_cluster_only() {
+fn member_certificate_identifies_member_only_in_its_cluster() {
     let authority = Authority::create("shop").unwrap();
     let b = authority.issue_member("shop", "b", &[], (2099, 1, 1)).unwrap();
     assert_eq!(whose(&b.certificate, "shop"), Some(MemberId(2)));
@@ -33,7 +33,7 @@ fn a_certificate_names_its_member_in_its_cluster_only() {
 }
 
 #[test]
-fn a_clients_certificate_says_who_it_is_in_its_cluster_only() {
+fn client_certificate_identifies_client_only_in_its_cluster() {
     let authority = Authority::create("shop").unwrap();
     let again = Authority::open(&authority.issued.certificate, &authority.issued.key).unwrap();
     let ann = PrincipalName::new("ann").unwrap();
@@ -49,7 +49,7 @@ fn a_clients_certificate_says_who_it_is_in_its_cluster_only() {
 }
 
 #[test]
-fn files_that_do_not_fit_together_are_refused_with_what_to_do() {
+fn mismatched_tls_files_are_rejected_with_remedy() {
     let dir = tempfile::tempdir().unwrap();
     let authority = Authority::create("shop").unwrap();
     let (a, b) = (
@@ -73,7 +73,7 @@ fn files_that_do_not_fit_together_are_refused_with_what_to_do() {
 }
 
 #[test]
-fn a_token_is_known_by_its_hash() {
+fn tokens_file_is_parsed_and_token_is_matched_by_hash() {
     let (token, hash) = new_token([7; 32]);
     let tokens = Tokens::parse(&format!("# who\nann admin {hash}\n")).unwrap();
     let now = WallTime::of_date("2026-11-26").unwrap();
@@ -100,7 +100,7 @@ fn a_token_is_known_by_its_hash() {
 }
 
 #[test]
-fn the_end_of_a_certificate_is_read_from_its_file() {
+fn certificate_expiry_is_read_from_file() {
     let dir = tempfile::tempdir().unwrap();
     let authority = Authority::create("shop").unwrap();
     let issued = authority.issue_member("shop", "a", &[], (2031, 2, 3)).unwrap();
@@ -113,7 +113,7 @@ fn the_end_of_a_certificate_is_read_from_its_file() {
 }
 
 #[test]
-fn a_file_holds_so_many_tokens_and_not_one_more() {
+fn token_count_limit_is_exact() {
     let hash = "0".repeat(64);
     let file = |count: usize| -> String {
         (0..count).map(|number| format!("t{number} viewer {hash}\n")).collect()

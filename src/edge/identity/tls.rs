@@ -1,4 +1,4 @@
-//! TLS settings from files.
+//! Builds TLS settings from files, and identifies peers by their certificates.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
@@ -14,10 +14,10 @@ use super::pem::{certificates, key};
 use super::{IdentityError, OwnCertificate, Trust};
 use crate::kernel::domain::{MemberId, MemberName, Principal, PrincipalName, SortedSet};
 
-/// Minimum size of a secret that signs, in bytes.
+/// Minimum size of a signing secret, in bytes.
 const SECRET_BYTES_MIN: usize = 16;
 
-/// The protocol that members speak, as TLS names it.
+/// The ALPN name of the protocol between members.
 pub const ALPN: &[u8] = b"biplane-member/1";
 
 /// A member's certificate files.
@@ -27,29 +27,30 @@ pub struct TlsFiles {
     pub ca: PathBuf,
     /// The member's certificate.
     pub certificate: PathBuf,
-    /// Its key.
+    /// The member's private key.
     pub key: PathBuf,
 }
 
 /// Mutual TLS between members.
 #[derive(Clone, Debug)]
 pub struct MemberTls {
-    /// For connections that are accepted.
+    /// For incoming connections.
     pub server: Arc<ServerConfig>,
-    /// For connections that are opened.
+    /// For outgoing connections.
     pub client: Arc<ClientConfig>,
     /// The authorities that both trust.
     pub trust: Trust,
 }
 
-/// TLS of the API: the member's certificate; clients show a token, or a certificate of the cluster's authority.
+/// The API's TLS settings. The server presents the member's certificate. Clients present a token,
+/// or a certificate from the cluster's authority.
 #[derive(Clone, Debug)]
 pub struct ApiTls {
-    /// For connections that are accepted.
+    /// For incoming connections.
     pub server: Arc<ServerConfig>,
-    /// The authorities whose client certificates it accepts.
+    /// The authorities whose client certificates are accepted.
     pub trust: Trust,
-    /// The certificate that it shows.
+    /// The certificate chain that the server presents.
     pub chain: Arc<[CertificateDer<'static>]>,
 }
 
@@ -63,7 +64,7 @@ pub(super) fn provider() -> Arc<rustls::crypto::CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
 
-/// Mutual TLS 1.3 between members of one authority.
+/// Builds the settings for mutual TLS 1.3 between members of one authority.
 pub fn member_tls(files: &TlsFiles) -> Result<MemberTls, IdentityError> {
     member(&OwnCertificate::read(files)?)
 }
@@ -108,17 +109,17 @@ pub(super) fn api_server(own: &OwnCertificate) -> Result<ApiTls, IdentityError> 
     Ok(ApiTls { server: Arc::new(server), trust: trust.clone(), chain: chain.as_slice().into() })
 }
 
-/// TLS of the API's clients: the cluster's authority and nobody else's.
+/// Builds the TLS settings of an API client, which trusts only the authorities in `ca`.
 pub fn api_client_tls(ca: &Path) -> Result<Arc<ClientConfig>, IdentityError> {
     client(&Trust::read(ca)?, None)
 }
 
-/// The same, for authorities that were read before.
+/// Like `api_client_tls`, with authorities that are already loaded.
 pub fn trusting_client_tls(trust: &Trust) -> Result<Arc<ClientConfig>, IdentityError> {
     client(trust, None)
 }
 
-/// The same, of a client that shows a certificate instead of a token.
+/// Like `api_client_tls`, for a client that presents a certificate instead of a token.
 pub fn certified_client_tls(
     ca: &Path,
     certificate: &Path,
@@ -140,18 +141,19 @@ pub(super) fn client(trust: &Trust, own: Option<Own>) -> Result<Arc<ClientConfig
     Ok(Arc::new(client))
 }
 
-/// Where systems keep the certificates they trust, in one file.
+/// The usual paths of the system's CA bundle.
 const SYSTEM_ROOTS: [&str; 3] =
     ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/cert.pem"];
 
-/// TLS towards others' servers: by this authority, or by those that the system trusts; none where it trusts nobody.
+/// Builds TLS settings for third-party servers, trusting `ca` or else the system's authorities.
+/// Returns `None` if the system has none.
 pub fn webhook_tls(ca: Option<&Path>) -> Result<Option<Arc<ClientConfig>>, IdentityError> {
     if let Some(ca) = ca {
         return api_client_tls(ca).map(Some);
     }
     let bundle = SYSTEM_ROOTS.iter().find_map(|path| {
         let mut roots = RootCertStore::empty();
-        // A bundle may hold what this library does not take; what it takes is enough.
+        // A bundle may hold certificates that this library cannot parse. The others are enough.
         roots.add_parsable_certificates(CertificateDer::pem_file_iter(path).ok()?.flatten());
         (!roots.is_empty()).then_some(roots)
     });
@@ -165,7 +167,7 @@ pub fn webhook_tls(ca: Option<&Path>) -> Result<Option<Arc<ClientConfig>>, Ident
     Ok(Some(Arc::new(client)))
 }
 
-/// A secret from a file, without the white space around it.
+/// Reads a secret from a file, without surrounding white space.
 pub fn read_secret(path: &Path) -> Result<Vec<u8>, IdentityError> {
     let bytes = std::fs::read(path).map_err(|error| IdentityError::Secret {
         file: path.display().to_string(),
@@ -179,7 +181,7 @@ pub fn read_secret(path: &Path) -> Result<Vec<u8>, IdentityError> {
     Ok(secret.to_vec())
 }
 
-/// One word from a file, as receivers of alarms give it: a key, or a part of an address.
+/// Reads a file with a single word, such as the key or URL part that an alarm receiver issues.
 pub fn read_token(path: &Path) -> Result<String, IdentityError> {
     let wrong = |why: String| IdentityError::Secret { file: path.display().to_string(), why };
     let text = std::fs::read_to_string(path).map_err(|error| wrong(error.to_string()))?;
@@ -190,12 +192,13 @@ pub fn read_token(path: &Path) -> Result<String, IdentityError> {
     Ok(token.to_owned())
 }
 
-/// Whether others than its owner and group may read a key.
+/// Returns whether users other than the file's owner and group have access to a key.
 pub fn key_is_exposed(key: &Path) -> bool {
     std::fs::metadata(key).is_ok_and(|found| found.permissions().mode() & 0o007 != 0)
 }
 
-/// Which client of the cluster a verified certificate belongs to; nobody for a member's, or another cluster's.
+/// Returns the client that a verified certificate identifies. `None` for a member's certificate, or
+/// another cluster's.
 pub fn peer_client(certificates: &[CertificateDer<'_>], cluster: &str) -> Option<Principal> {
     let leaf = certificates.first()?;
     let leaf = webpki::EndEntityCert::try_from(leaf).ok()?;
@@ -207,7 +210,8 @@ pub fn peer_client(certificates: &[CertificateDer<'_>], cluster: &str) -> Option
     })
 }
 
-/// Which observer a verified certificate belongs to; nobody for a member's, or one of another cluster or name.
+/// Returns the observer that a verified certificate identifies. `None` for a member's certificate,
+/// or one of another cluster or name.
 pub fn peer_observer<'a>(
     certificates: &[CertificateDer<'_>],
     observers: impl IntoIterator<Item = (MemberId, &'a MemberName)>,
@@ -216,7 +220,8 @@ pub fn peer_observer<'a>(
     known_by(certificates, observers, |name| observer_name(name, cluster))
 }
 
-/// Which member a verified certificate belongs to; nobody for one of another cluster or name.
+/// Returns the member that a verified certificate identifies. `None` for one of another cluster or
+/// name.
 pub fn peer_member<'a>(
     certificates: &[CertificateDer<'_>],
     members: impl IntoIterator<Item = (MemberId, &'a MemberName)>,

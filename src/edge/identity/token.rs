@@ -1,4 +1,4 @@
-//! Tokens of clients: shown once, kept as hashes.
+//! Clients' API tokens. A token is shown once, and stored only as a hash.
 
 use std::path::Path;
 
@@ -10,19 +10,20 @@ use crate::kernel::domain::{
     AccessRole, GroupName, NoSuchRole, Principal, PrincipalName, SortedSet, WallTime,
 };
 
-/// What a token starts with, so that people and scanners know one.
+/// The prefix of every token, so that operators and secret scanners recognise one.
 const PREFIX: &str = "bp_";
 /// Maximum number of tokens in a file.
 pub(super) const TOKENS_MAX: usize = 10_000;
 
-/// One line of the tokens file: `NAME ROLE SHA256`, then `groups=A,B` and `until=YYYY-MM-DD` as wanted.
+/// One line of the tokens file: `NAME ROLE SHA256`, optionally followed by `groups=A,B` and
+/// `until=YYYY-MM-DD`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TokenEntry {
-    /// Who it lets in, and for what.
+    /// The token's owner, role and scope.
     pub principal: Principal,
-    /// Hex of SHA-256 of the token.
+    /// The SHA-256 hash of the token, in hex.
     pub hash: String,
-    /// It is good until then.
+    /// The token's expiry time.
     pub expires: Option<WallTime>,
 }
 
@@ -32,27 +33,27 @@ pub struct Tokens {
     entries: Vec<TokenEntry>,
 }
 
-/// A token made of 32 bytes of entropy, and its hash.
+/// Returns a token made from 32 bytes of entropy, and its hash.
 pub fn new_token(entropy: [u8; 32]) -> (String, String) {
     let token = format!("{PREFIX}{}", hex(&entropy));
     let hash = token_hash(&token);
     (token, hash)
 }
 
-/// Hex of SHA-256 of a token. The tokens are random, so a fast hash is enough.
+/// Returns the SHA-256 hash of a token, in hex. Tokens are random, so a fast hash is enough.
 pub fn token_hash(token: &str) -> String {
     hex(&Sha256::digest(token.as_bytes()))
 }
 
 impl Tokens {
-    /// Reads a tokens file. Lines that are empty or start with `#` are passed over.
+    /// Reads a tokens file. Empty lines and lines that start with `#` are skipped.
     pub fn load(path: &Path) -> Result<Self, IdentityError> {
         let fault = |why: String| IdentityError::File { file: path.display().to_string(), why };
         let text = std::fs::read_to_string(path).map_err(|error| fault(error.to_string()))?;
         Self::parse(&text).map_err(fault)
     }
 
-    /// Reads the text of a tokens file; the error names the line.
+    /// Parses the text of a tokens file. An error names the line.
     pub fn parse(text: &str) -> Result<Self, String> {
         let mut entries = Vec::new();
         for (number, line) in text.lines().enumerate() {
@@ -75,13 +76,15 @@ impl Tokens {
         Ok(Self { entries })
     }
 
-    /// When the last token of this name expires; nothing if one never does, or there is none.
+    /// Returns the latest expiry of the tokens with this name. `None` if one never expires, or
+    /// there is none.
     pub fn expires(&self, name: &PrincipalName) -> Option<WallTime> {
         let named = self.entries.iter().filter(|entry| entry.principal.name == *name);
         named.map(|entry| entry.expires).collect::<Option<Vec<_>>>()?.into_iter().max()
     }
 
-    /// Who shows this token at this time, or why that is nobody. Takes the same time wherever it differs.
+    /// Returns the owner of a token at `now`, or the reason for rejection. The comparison takes
+    /// constant time.
     pub fn check(&self, presented: &str, now: WallTime) -> Result<Principal, String> {
         let hash = token_hash(presented);
         let mut found = None;

@@ -17,10 +17,11 @@ use crate::edge::schema::JsonSchema;
 use crate::kernel::domain::WallTime;
 use crate::kernel::domain::bits::hex;
 
-/// Most authorities that a process names when it says what it trusts.
+/// Maximum number of authorities that a process lists when it reports which it trusts.
 pub const AUTHORITIES_MAX: usize = 8;
 
-/// Names an authority: the first 16 hex digits of the SHA-256 fingerprint of its certificate.
+/// The identifier of an authority: the first 16 hex digits of the SHA-256 fingerprint of its
+/// certificate.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, JsonSchema)]
 #[serde(try_from = "String")]
 pub struct Fingerprint(String);
@@ -54,12 +55,12 @@ impl Trust {
     /// Reads a bundle.
     ///
     /// # Errors
-    /// The file cannot be read, is cut short, or holds no certificate.
+    /// Fails if the file cannot be read, is truncated, or holds no certificate.
     pub fn read(path: &Path) -> Result<Self, IdentityError> {
         Self::parse(path, &read(path)?)
     }
 
-    /// The same from the bytes of the file at `path`.
+    /// Parses a bundle from `pem`, the content of the file at `path`.
     pub fn parse(path: &Path, pem: &[u8]) -> Result<Self, IdentityError> {
         let one = |der: &CertificateDer<'_>| {
             let anchor = webpki::anchor_from_trusted_cert(der).map_err(|why| file(path, why))?;
@@ -68,23 +69,23 @@ impl Trust {
         certificates_in(path, pem)?.iter().map(one).collect::<Result<_, _>>().map(Self)
     }
 
-    /// Its authorities, in the order of the file; at most [`AUTHORITIES_MAX`].
+    /// Returns the fingerprints of the first [`AUTHORITIES_MAX`] authorities, in file order.
     pub fn fingerprints(&self) -> Vec<Fingerprint> {
         self.0.iter().take(AUTHORITIES_MAX).map(|(name, _)| name.clone()).collect()
     }
 
-    /// Whether it has every authority of `other`.
+    /// Returns whether this bundle has every authority of `other`.
     pub fn includes(&self, other: &Self) -> bool {
         other.0.iter().all(|authority| self.0.contains(authority))
     }
 
-    /// Which of its authorities signed this chain, whether or not the chain has expired.
+    /// Returns the authority that signed this chain, even if the chain has expired.
     pub fn signer(&self, chain: &[CertificateDer<'_>]) -> Option<Fingerprint> {
         let ends = chain.iter().filter_map(certificate_ends).min()?;
         self.verify(chain, ends, KeyUsage::client_auth()).ok()
     }
 
-    /// The authority under which this chain is valid at this time and for this use.
+    /// Verifies a chain at this time and for this use, and returns its authority.
     pub(super) fn verify(
         &self,
         chain: &[CertificateDer<'_>],

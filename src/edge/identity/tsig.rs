@@ -1,4 +1,5 @@
-//! TSIG keys from files: as `tsig-keygen` and `keymgr -t` write them, or `[ALGORITHM:]NAME:SECRET` as `dig -y` takes it.
+//! TSIG keys from files: as `tsig-keygen` and `keymgr -t` write them, or `[ALGORITHM:]NAME:SECRET`
+//! as `dig -y` takes it.
 
 use std::fmt;
 use std::fs::File;
@@ -15,11 +16,11 @@ const KEY_FILE_BYTES: u64 = 64 << 10;
 /// Minimum size of the secret of a TSIG key, in bytes.
 const SECRET_BYTES_MIN: usize = 16;
 
-/// A key with its name and algorithm. Nothing prints its secret.
+/// A TSIG key with its name and algorithm. Its secret is never printed.
 #[derive(Clone)]
 pub struct TsigKey {
     pub(crate) key: Arc<Key>,
-    /// Of the secret, to compare keys.
+    /// A hash of the secret, for comparing keys.
     digest: [u8; 32],
 }
 
@@ -27,7 +28,8 @@ impl TsigKey {
     /// Reads a file with one key.
     ///
     /// # Errors
-    /// The file cannot be read, or has no usable key. The message names the file, and quotes nothing from it.
+    /// Fails if the file cannot be read, or has no usable key. The message names the file, and
+    /// quotes nothing from it.
     pub fn read(path: &Path) -> Result<Self, String> {
         let mut bytes = Vec::new();
         let read =
@@ -91,7 +93,7 @@ impl TsigKey {
         Ok(Self { key: Arc::new(key), digest: Sha256::digest(&secret).into() })
     }
 
-    /// Its name, in lower case.
+    /// Returns the key's name, in lower case.
     pub(crate) fn name(&self) -> String {
         self.key.name().to_string().to_ascii_lowercase()
     }
@@ -111,7 +113,7 @@ impl fmt::Debug for TsigKey {
     }
 }
 
-/// The words and quoted strings of a text, without comments, braces and semicolons.
+/// Splits a text into words and quoted strings, dropping comments, braces and semicolons.
 fn words(mut text: &str) -> Vec<&str> {
     let separates = |sign: char| sign.is_whitespace() || "{};".contains(sign);
     let mut words: Vec<&str> = Vec::new();
@@ -149,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn every_spelling_gives_the_same_key() {
+    fn every_file_format_yields_same_key() {
         let due = TsigKey::parse(&bind("hmac-sha256", SECRET)).unwrap();
         for text in [
             format!("\u{feff}{}", bind("HMAC-SHA256", SECRET).replace('\n', "\r\n")),
@@ -168,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn a_mistake_is_named_and_the_secret_is_not() {
+    fn error_names_mistake_without_leaking_secret() {
         for (text, says) in [
             (String::new(), "has no key"),
             (SECRET.replace('/', "A"), "has no key"),
@@ -190,7 +192,7 @@ mod tests {
         })]
 
         #[test]
-        fn a_damaged_file_is_read_or_refused(at in 0_usize..70, noise in "([\"#/*{};:=\n]|\\PC){0,4}") {
+        fn damaged_key_file_is_parsed_or_rejected_without_panic(at in 0_usize..70, noise in "([\"#/*{};:=\n]|\\PC){0,4}") {
             let mut text = bind("hmac-sha256", SECRET);
             text.insert_str(at, &noise);
             if let Err(why) = TsigKey::parse(&text) {

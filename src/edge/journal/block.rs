@@ -1,4 +1,4 @@
-//! Blocks: a length, a kind, a sum, and a packed body.
+//! The framing of journal blocks: a length, a kind, checksums and a compressed body.
 
 use std::io::{self, Read};
 
@@ -6,7 +6,7 @@ use sha2::{Digest, Sha256};
 
 use super::limits::BLOCK_BYTES;
 
-/// What a block holds.
+/// The kind of a block's content.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
     Header = 1,
@@ -19,19 +19,18 @@ impl Kind {
     const ALL: [Self; 4] = [Self::Header, Self::Beginning, Self::Turns, Self::End];
 }
 
-/// Bytes before the body.
+/// Size of a journal block's header, in bytes.
 const FRONT: usize = 4 + 1 + 3 + 8;
 
-/// Why there is no next block.
+/// The reason why the next block cannot be read.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum BlockError {
     /// The file ends within a block: it was being written, or its writer was killed.
     #[error("it ends within a block")]
     Torn,
-    /// Its sum is wrong, or it cannot be unpacked.
+    /// A checksum is wrong, or the block cannot be decompressed.
     #[error("{0}")]
     Damaged(&'static str),
-    /// The disk.
     #[error("{0}")]
     Io(#[from] io::Error),
 }
@@ -43,7 +42,7 @@ fn sum<const N: usize>(front: &[u8], body: &[u8]) -> [u8; N] {
     short
 }
 
-/// One block as bytes.
+/// Compresses and frames one block.
 pub(super) fn pack(kind: Kind, content: &[u8]) -> Vec<u8> {
     framed(kind, &lz4_flex::block::compress_prepend_size(content))
 }
@@ -60,12 +59,12 @@ fn framed(kind: Kind, body: &[u8]) -> Vec<u8> {
     bytes
 }
 
-/// Reads the next block; nothing at the end of the file.
+/// Reads the next block. Returns `None` at the end of the file.
 pub(super) fn read(from: &mut impl Read) -> Result<Option<(Kind, Vec<u8>)>, BlockError> {
     read_within(from, BLOCK_BYTES)
 }
 
-/// The same for blocks that neither have nor unpack to more than so many bytes.
+/// Like `read`, with a limit of `most` bytes on both the compressed and the uncompressed size.
 fn read_within(from: &mut impl Read, most: usize) -> Result<Option<(Kind, Vec<u8>)>, BlockError> {
     let mut front = [0; FRONT];
     match fill(from, &mut front)? {
@@ -95,14 +94,14 @@ fn read_within(from: &mut impl Read, most: usize) -> Result<Option<(Kind, Vec<u8
 fn unpack(body: &[u8], most: usize) -> Result<Vec<u8>, BlockError> {
     let bad = BlockError::Damaged("a block cannot be unpacked");
     let Ok((length, packed)) = lz4_flex::block::uncompressed_size(body) else { return Err(bad) };
-    // LZ4 makes 255 bytes of one at the best: nothing is taken for a claim beyond that.
+    // LZ4 expands by a factor of at most 255, so allocate nothing for a larger claim.
     if length > most || length > packed.len().saturating_mul(255) {
         return Err(bad);
     }
     lz4_flex::block::decompress(packed, length).map_err(|_| bad)
 }
 
-/// Reads as much as there is, up to the whole of `to`.
+/// Reads until `to` is full or the input ends, and returns the number of bytes read.
 fn fill(from: &mut impl Read, to: &mut [u8]) -> io::Result<usize> {
     let mut filled = 0;
     while filled < to.len() {
@@ -128,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn a_block_may_say_that_it_has_so_many_bytes_and_not_one_more() {
+    fn declared_block_length_limit_is_exact() {
         let claiming = |length: usize| {
             let mut front = u32::try_from(length).unwrap().to_le_bytes().to_vec();
             front.push(Kind::Turns as u8);
@@ -143,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn a_block_unpacks_to_the_limit_and_not_to_one_byte_more() {
+    fn uncompressed_block_size_limit_is_exact() {
         for content in [vec![0; 1 << 20], (0..=255).cycle().take(10_000).collect()] {
             let block = pack(Kind::Turns, &content);
             let most = content.len();
@@ -155,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn what_no_packing_could_hold_is_not_unpacked() {
+    fn impossible_compression_ratio_is_rejected() {
         let claimed = u32::try_from(BLOCK_BYTES).unwrap().to_le_bytes();
         let block = framed(Kind::Turns, &[&claimed[..], b"\x10x"].concat());
         assert_eq!(damage(read(&mut block.as_slice())), "a block cannot be unpacked");

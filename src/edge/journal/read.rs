@@ -1,4 +1,4 @@
-//! Reading: the segments of a directory, and what stands in each. The node may be writing while this reads.
+//! Lists and reads the segments of a journal. The node may be writing at the same time.
 
 use std::fs::{self, File};
 use std::io::{self, BufReader};
@@ -10,16 +10,15 @@ use super::block::{self, BlockError, Kind};
 use super::{Beginning, End, Header, JOURNAL_DIR, Turns, limits, read_kernel};
 use crate::kernel::domain::Order as _;
 
-/// A directory with a journal in it.
+/// A journal directory and its segments.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Found {
-    /// Where the segments are.
     pub dir: PathBuf,
-    /// Each of them, oldest first.
+    /// The segment files, oldest first.
     pub segments: Vec<PathBuf>,
 }
 
-/// Finds the journal in a data directory, or in its own.
+/// Finds the journal in `dir`, which is a data directory or the journal directory itself.
 pub fn find(dir: &Path) -> io::Result<Found> {
     let inner = dir.join(JOURNAL_DIR);
     let dir = if inner.is_dir() { inner } else { dir.to_owned() };
@@ -30,7 +29,7 @@ pub fn find(dir: &Path) -> io::Result<Found> {
     Ok(Found { segments, dir })
 }
 
-/// The segments of a directory, oldest first: their names are made so.
+/// Lists the segments of a directory. Their names sort oldest first.
 pub(super) fn list(dir: &Path) -> io::Result<Vec<PathBuf>> {
     let mut segments = Vec::new();
     for entry in fs::read_dir(dir)? {
@@ -43,49 +42,46 @@ pub(super) fn list(dir: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(segments)
 }
 
-/// Why no more can be read of a segment.
+/// The reason why a segment cannot be read any further.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Trouble {
     /// The file ends within a block: it is being written, or its writer was killed.
     #[error("the last block is torn: it is being written, or its writer was killed")]
     Torn,
-    /// It is gone: the ring has gone on.
+    /// The segment was deleted by the ring.
     #[error("it was deleted to make room for newer segments")]
     Gone,
-    /// Bytes are not what was written.
+    /// The content is corrupt.
     #[error("damaged at byte {at}: {what}")]
     Damaged {
-        /// Where the block begins.
+        /// The offset at which the damaged block begins.
         at: u64,
-        /// What is wrong.
         what: String,
     },
     /// Written by a newer version.
     #[error("it has format {0}, and this version reads up to {max}: use a newer biplane", max = limits::FORMAT)]
     Newer(u32),
-    /// The disk.
     #[error("it cannot be read: {0}")]
     Io(String),
 }
 
-/// A segment that is being read.
+/// A reader for the turns and the end of a segment.
 #[derive(Debug)]
 pub struct SegmentReader {
     file: Counted<BufReader<File>>,
 }
 
-/// What a segment starts with.
+/// An open segment, read up to its first turn.
 #[derive(Debug)]
 pub struct Segment {
-    /// Whose it is.
     pub header: Header,
-    /// Its kernel.
+    /// The kernel state at the start of the segment.
     pub beginning: Beginning,
-    /// What follows.
+    /// The reader for the remaining blocks.
     pub rest: SegmentReader,
 }
 
-/// A reader that knows how far it is.
+/// A reader that tracks its offset.
 #[derive(Debug)]
 struct Counted<R> {
     inner: R,
@@ -100,7 +96,8 @@ impl<R: io::Read> io::Read for Counted<R> {
     }
 }
 
-/// Opens a segment, up to its first turn. An error comes with the header, if that could be read.
+/// Opens a segment and reads up to its first turn. An error includes the header, if that could be
+/// read.
 pub fn open(path: &Path) -> Result<Segment, (Option<Box<Header>>, Trouble)> {
     let file = File::open(path).map_err(|error| {
         let gone = error.kind() == io::ErrorKind::NotFound;
@@ -114,17 +111,15 @@ pub fn open(path: &Path) -> Result<Segment, (Option<Box<Header>>, Trouble)> {
     }
 }
 
-/// The next part of a segment.
+/// A block that follows a segment's beginning.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Part {
-    /// Turns.
     Turns(Turns),
-    /// Its end.
     End(End),
 }
 
 impl SegmentReader {
-    /// The next block and where it begins; nothing at the end of the file.
+    /// Reads the next block, and returns it with its offset. Returns `None` at the end of the file.
     fn block(&mut self) -> Result<Option<(u64, Kind, Vec<u8>)>, Trouble> {
         let at = self.file.at;
         match block::read(&mut self.file) {
@@ -165,7 +160,7 @@ impl SegmentReader {
         read_kernel(&content).map_err(|what| Trouble::Damaged { at, what })
     }
 
-    /// The next part; nothing where the file ends.
+    /// Reads the next part. Returns `None` at the end of the file.
     pub fn next_part(&mut self) -> Result<Option<Part>, Trouble> {
         let Some((at, kind, content)) = self.block()? else { return Ok(None) };
         let damaged = |what: String| Trouble::Damaged { at, what };

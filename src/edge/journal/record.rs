@@ -1,4 +1,4 @@
-//! What stands in a segment.
+//! The records in a journal segment.
 
 use biplane_wire::{Decode, Encode};
 use serde_json::value::RawValue;
@@ -8,91 +8,92 @@ use crate::kernel::controller::{Boot, Controller, Input, OutputDigest, OutputKin
 use crate::kernel::domain::{Incarnation, MemberId, Moment, WallTime};
 use crate::kernel::ledger::RULESET;
 
-/// Whose inputs a segment holds, and from when. JSON, so that every version can say what it cannot read.
+/// Identifies the process and the time of a segment's inputs. It is JSON, so that any version can
+/// report a format that it cannot read.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Header {
     /// [`limits::FORMAT`] of the writer.
     pub format: u32,
-    /// [`build`] of the writer: only the same kernel must give the same outputs.
+    /// [`build`] of the writer. Only the same build is guaranteed to give the same outputs.
     pub build: String,
-    /// The newest rules for commands that the writer knew.
+    /// The newest ruleset that the writer supported.
     pub ruleset: u32,
-    /// The member.
     pub member: MemberId,
-    /// Of the process.
+    /// The incarnation of the writing process.
     pub incarnation: Incarnation,
-    /// Counts the segments of a process, from 1.
+    /// The number of this segment within its process, starting at 1.
     pub segment: u64,
-    /// Counts the inputs of a process: those before this segment.
+    /// The number of inputs that the process handled before this segment.
     pub inputs: u64,
-    /// When the kernel was in the state that follows.
+    /// The time of the kernel state with which the segment begins.
     pub begins: Moment,
-    /// The same by the wall clock, as far as the kernel knew it; 0 where it did not.
+    /// The same time by the wall clock, or 0 if the kernel did not know it.
     pub wall: WallTime,
-    /// What is missing before this segment.
+    /// The inputs that are missing before this segment.
     pub gap: Option<Gap>,
 }
 
 /// Inputs that the journal does not hold.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Gap {
-    /// How many.
+    /// The number of missing inputs.
     pub inputs: u64,
-    /// Why.
+    /// The reason why they are missing.
     pub why: String,
 }
 
-/// What a segment starts with.
+/// The state with which a segment starts.
 #[derive(Debug)]
 pub enum Beginning {
     /// The start of a process.
     Boot(Box<Boot>),
-    /// A kernel in mid-life.
+    /// A snapshot of a running kernel.
     Kernel(Box<Controller>),
 }
 
-/// One input and what came of it.
+/// One input, and a fingerprint of its outputs.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Turn {
-    /// Its `now`, in microseconds after the turn before it; of the first one, after the segment's beginning.
+    /// The input's `now`, in microseconds after the previous turn. For the first turn, after the
+    /// segment's beginning.
     pub after: u64,
-    /// The input.
     pub input: Input,
-    /// Of each output: its kind, and 16 bits of its digest.
+    /// For each output, its kind and 16 bits of its digest.
     pub outputs: Vec<(u8, u16)>,
 }
 
 impl Turn {
-    /// What is kept of an output.
+    /// Returns the fingerprint that is stored for an output.
     pub fn note(kind: OutputKind, digest: OutputDigest) -> (u8, u16) {
         (kind as u8, u16::try_from(digest.value() >> 48).unwrap_or_default())
     }
 }
 
-/// A block of turns. `digest` is that of every output since the segment's beginning.
+/// A block of turns.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Turns {
-    /// The turns.
     pub turns: Vec<Turn>,
-    /// After the last of them.
+    /// The digest of every output from the segment's beginning to the last of these turns.
     pub digest: u64,
 }
 
-/// Why a segment ends. A segment without an end is being written, or its writer was killed.
+/// The reason why a segment ends. A segment without an end is being written, or its writer was
+/// killed.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[serde(rename_all = "kebab-case")]
 pub enum End {
-    /// It was long enough: the next one follows without a gap.
+    /// The segment was full. The next one follows without a gap.
     Continued,
     /// Inputs were lost.
     Gap,
-    /// The process stopped in good order.
+    /// The process shut down cleanly.
     Stopped,
     /// The kernel panicked while it handled the last input.
     Panicked,
 }
 
-/// Which program this is: its version, and the size of its file, which tells most builds of one version apart.
+/// Identifies this build by its version and its executable's size, which distinguishes most builds
+/// of one version.
 pub fn build() -> String {
     let file = std::env::current_exe().and_then(std::fs::metadata);
     let size = file.map_or(0, |file| file.len());
@@ -100,7 +101,7 @@ pub fn build() -> String {
 }
 
 impl Header {
-    /// The header of a segment that this program writes.
+    /// Creates the header for a segment that this program writes.
     pub fn of(build: String, member: MemberId, incarnation: Incarnation) -> Self {
         Self {
             format: limits::FORMAT,
@@ -117,7 +118,7 @@ impl Header {
     }
 }
 
-/// A beginning that is read no further than which of the two it is.
+/// A serialised `Beginning` of which only the variant is parsed.
 #[derive(serde::Deserialize)]
 enum Unread<'a> {
     #[serde(borrow)]
@@ -125,7 +126,7 @@ enum Unread<'a> {
     Kernel(&'a RawValue),
 }
 
-/// A beginning as bytes.
+/// Serialises a beginning.
 pub fn write_kernel(beginning: &Beginning) -> Result<Vec<u8>, String> {
     let (name, json) = match beginning {
         Beginning::Boot(boot) => ("Boot", boot.to_json()?),
@@ -135,7 +136,7 @@ pub fn write_kernel(beginning: &Beginning) -> Result<Vec<u8>, String> {
     Ok([head.as_bytes(), &json, b"}"].concat())
 }
 
-/// The other way round. Of bytes that a kernel never was it may panic.
+/// Deserialises a beginning. It may panic on bytes that no kernel has written.
 pub fn read_kernel(bytes: &[u8]) -> Result<Beginning, String> {
     let text = std::str::from_utf8(bytes).map_err(|error| error.to_string())?;
     Ok(match serde_json::from_str(text).map_err(|error| error.to_string())? {

@@ -1,4 +1,4 @@
-//! Writing: one segment after the other, the oldest deleted when the ring is full.
+//! Writes the journal's segments in sequence, and deletes the oldest when the ring is full.
 
 use std::collections::VecDeque;
 use std::fs::{self, DirBuilder, File, OpenOptions, Permissions};
@@ -12,10 +12,9 @@ use super::block::{self, Kind};
 use super::read::list;
 use super::{End, Header, Turns, limits};
 
-/// Why something is not in the ring.
+/// The reason why data could not be written to the ring.
 #[derive(Debug, thiserror::Error)]
 pub enum RingError {
-    /// The disk.
     #[error("{0}")]
     Io(#[from] io::Error),
     /// The kernel's state takes too large a part of the ring.
@@ -24,22 +23,22 @@ pub enum RingError {
              (`journal_mib` in node.toml)"
     )]
     TooSmall {
-        /// Of the state, packed.
+        /// The compressed size of the state, in bytes.
         kernel: u64,
-        /// Of the ring.
+        /// The size limit of the ring, in bytes.
         limit: u64,
     },
-    /// The segment has its full length, and none has followed.
+    /// The segment has reached its maximum size, and no new one was started.
     #[error("the controller was never idle, so no new segment could begin")]
     Full,
 }
 
-/// The ring of one node.
+/// The writer of one node's journal.
 #[derive(Debug)]
 pub struct Ring {
     dir: PathBuf,
     limit: u64,
-    /// Segments that ended, oldest first, with their bytes.
+    /// Finished segments with their sizes, oldest first.
     ended: VecDeque<(PathBuf, u64)>,
     current: Option<Current>,
 }
@@ -49,15 +48,17 @@ struct Current {
     path: PathBuf,
     file: File,
     bytes: u64,
-    /// Of them, those before the first turn.
+    /// The size of the header and the beginning, which precede the first turn.
     kernel: u64,
 }
 
 impl Ring {
-    /// A ring of at most `limit` bytes in this directory; makes the directory, and room if there is too much in it.
+    /// Opens a ring of at most `limit` bytes. Creates the directory, and deletes old segments if
+    /// they exceed the limit.
     pub fn open(dir: &Path, limit: u64) -> io::Result<Self> {
         DirBuilder::new().mode(0o700).recursive(true).create(dir)?;
-        // One that was made by hand, too. Only its owner can: whoever else runs a node here goes on.
+        // Also restrict a directory that an operator created. This fails if another user owns it,
+        // and the node runs regardless.
         let _ = fs::set_permissions(dir, Permissions::from_mode(0o700));
         let mut ended = VecDeque::new();
         for path in list(dir)? {
@@ -69,25 +70,25 @@ impl Ring {
         Ok(ring)
     }
 
-    /// Bytes on the disk.
+    /// Returns the total size on disk, in bytes.
     pub fn bytes(&self) -> u64 {
         let ended: u64 = self.ended.iter().map(|(_, bytes)| bytes).sum();
         ended + self.current.as_ref().map_or(0, |current| current.bytes)
     }
 
-    /// Whether the segment is long enough, so that another one should begin.
+    /// Returns whether the current segment is long enough for a new one to begin.
     pub fn wants_another(&self) -> bool {
         self.current.as_ref().is_some_and(|current| {
             current.bytes >= (self.limit / limits::SEGMENTS).max(2 * current.kernel)
         })
     }
 
-    /// Whether a segment is being written.
+    /// Returns whether a segment is being written.
     pub const fn writes(&self) -> bool {
         self.current.is_some()
     }
 
-    /// Begins a segment; one that was being written is left as it is.
+    /// Begins a segment. A segment that was being written is closed without an end block.
     pub fn begin(&mut self, header: &Header, kernel: &[u8]) -> Result<(), RingError> {
         self.leave();
         let mut front = block::pack(Kind::Header, &to_json(header)?);
@@ -104,7 +105,7 @@ impl Ring {
         self.write(&front)
     }
 
-    /// Adds turns to the segment.
+    /// Appends turns to the current segment.
     pub fn append(&mut self, turns: &Turns) -> Result<(), RingError> {
         let content = binary::to_vec(turns).map_err(io::Error::other)?;
         let bytes = block::pack(Kind::Turns, &content);
@@ -116,7 +117,7 @@ impl Ring {
         self.write(&bytes)
     }
 
-    /// Ends the segment.
+    /// Writes the end block, and closes the current segment.
     pub fn end(&mut self, end: &End) -> Result<(), RingError> {
         if self.current.is_none() {
             return Ok(());
@@ -128,10 +129,11 @@ impl Ring {
         Ok(())
     }
 
-    /// Writes no more to the segment. After an error this cuts off what was half written, as far as that is possible.
+    /// Closes the current segment without an end block. After a write error, this tries to truncate
+    /// the partial block.
     pub fn leave(&mut self) {
         if let Some(Current { path, file, bytes, .. }) = self.current.take() {
-            // The reader knows what to make of half a block.
+            // If this fails, the reader treats the partial block as torn.
             let _ = file.set_len(bytes);
             self.ended.push_back((path, bytes));
         }
@@ -151,8 +153,8 @@ impl Ring {
         }
     }
 
-    /// Deletes the oldest segments until so many bytes fit, and one more segment: a node that starts again and again
-    /// writes many small ones.
+    /// Deletes the oldest segments until `bytes` more bytes and one more file fit. The number of
+    /// files matters because a node that keeps restarting writes many small segments.
     fn make_room(&mut self, bytes: u64) -> io::Result<()> {
         while self.bytes() + bytes > self.limit || self.ended.len() >= limits::FILES {
             let Some((oldest, _)) = self.ended.front() else { break };

@@ -1,4 +1,4 @@
-//! A ring with as many segments as it may have.
+//! Tests of the limit on the number of segments.
 
 use std::fs;
 use std::path::Path;
@@ -7,7 +7,7 @@ use super::limits::FILES;
 use super::{Header, Ring, find};
 use crate::kernel::domain::{Incarnation, MemberId};
 
-/// So many segments of a first process: links to one empty file, which are made quickly.
+/// Creates `count` segments of incarnation 1. They are hard links to one empty file, which is fast.
 fn segments(dir: &Path, count: usize) {
     let empty = dir.join("empty");
     fs::write(&empty, b"").unwrap();
@@ -17,7 +17,7 @@ fn segments(dir: &Path, count: usize) {
 }
 
 #[test]
-fn so_many_segments_are_looked_at_and_with_one_more_none() {
+fn find_rejects_directory_with_too_many_segments() {
     let dir = tempfile::tempdir().unwrap();
     segments(dir.path(), FILES);
     assert_eq!(find(dir.path()).unwrap().segments.len(), FILES);
@@ -27,7 +27,7 @@ fn so_many_segments_are_looked_at_and_with_one_more_none() {
 }
 
 #[test]
-fn a_ring_keeps_to_the_number_of_its_segments_and_loses_its_oldest() {
+fn ring_limits_segment_count_by_deleting_oldest() {
     let dir = tempfile::tempdir().unwrap();
     segments(dir.path(), FILES + 1);
     let mut ring = Ring::open(dir.path(), 1 << 30).unwrap();

@@ -1,4 +1,4 @@
-//! One thing after the other: nothing is told to the kernel before what was told it before has ended.
+//! Serialises the operations on the packet filter: each `nft` run ends before the next one starts.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -14,10 +14,10 @@ use crate::edge::task;
 use crate::kernel::domain::{Epoch, Moment, SortedMap, SortedSet, labelled};
 use crate::kernel::lease::{Holder, Renewal};
 
-/// Reads the clock that leases go by.
+/// Reads the clock that leases are measured by.
 type Clock = Arc<dyn Fn() -> Moment + Send + Sync>;
 
-/// Why the kernel was not told.
+/// A failure to update the packet filter.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "the packet-filter fence (kernel_gate) failed: {0}; it needs nftables and CAP_NET_ADMIN, and no lease is renewed until it works"
@@ -25,19 +25,19 @@ type Clock = Arc<dyn Fn() -> Moment + Send + Sync>;
 pub struct GateError(String);
 
 labelled! {
-    /// How one way stands, for people.
+    /// The state of the fence for one way, for operators.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub enum GateStatus {
         /// Packets pass.
         Open = "open",
-        /// None pass.
+        /// Packets are blocked.
         Closed = "closed",
-        /// The kernel was told something last, and did not take it; what it had runs out.
+        /// The last update of the packet filter failed. Its existing elements still expire.
         Failed = "failed",
     }
 }
 
-/// What is to be done.
+/// A request to the worker.
 enum Order {
     Make(oneshot::Sender<Result<(), GateError>>),
     Arm(Vec<Renewal>, oneshot::Sender<Vec<Renewal>>),
@@ -45,7 +45,8 @@ enum Order {
     Close(Way, oneshot::Sender<Result<(), GateError>>),
 }
 
-/// The gate of one holder. Copies are the same gate; it stays shut in the kernel when all are gone.
+/// The packet-filter fence of one holder. Clones share it. Its rules stay in the kernel, and keep
+/// blocking packets, after all clones are dropped.
 #[derive(Clone)]
 pub struct KernelGate {
     orders: mpsc::Sender<Order>,
@@ -59,7 +60,7 @@ impl std::fmt::Debug for KernelGate {
     }
 }
 
-/// All ways, and whether the kernel took what it was told last.
+/// The state of all ways, and whether the last update of the packet filter failed.
 #[derive(Debug, Default)]
 struct Ways {
     all: SortedMap<Way, Known>,
@@ -72,12 +73,14 @@ struct Known {
     number: Number,
     protocols: Vec<Protocol>,
     slots: Slots,
-    /// What was started since it was closed: it has stopped before packets pass for another epoch.
+    /// The epoch at which a service was started since the way was last closed. That service must
+    /// stop before packets pass for another epoch.
     acts: Option<Epoch>,
 }
 
 impl KernelGate {
-    /// The gate of this process; nothing is told the kernel before [`Self::make`]. Needs a tokio runtime.
+    /// Starts the fence of this process. The packet filter is not changed before [`Self::make`].
+    /// Needs a tokio runtime.
     pub fn start(
         settings: &GateSettings,
         holder: &Holder,
@@ -110,37 +113,41 @@ impl KernelGate {
         Self { orders, ways, clock }
     }
 
-    /// Has the kernel drop all packets of these ways until a lease is granted. Before anything is held.
+    /// Installs the rules that drop all packets of the ways until a lease is granted. Call it
+    /// before holding any lease.
     ///
     /// # Errors
-    /// When the kernel does not.
+    /// Fails if the rules cannot be installed.
     pub async fn make(&self) -> Result<(), GateError> {
         let gone = || Err(GateError("it has ended".to_owned()));
         self.ask(Order::Make).await.unwrap_or_else(gone)
     }
 
-    /// Before renewals leave: gives those that may. The others must not be sent: the kernel did not take them, or the way was not
-    /// closed since something was started at another epoch.
+    /// Arms the fence before renewals are sent, and returns those that may be sent. The others must
+    /// not be: arming failed, or their way was not closed since a service was started at another
+    /// epoch.
     pub async fn arm(&self, renewals: Vec<Renewal>) -> Vec<Renewal> {
         self.ask(|answer| Order::Arm(renewals, answer)).await.unwrap_or_default()
     }
 
-    /// Renewals were granted: gives those for which packets pass now. The others count for nothing.
+    /// Opens the fence for granted renewals, and returns those for which packets pass. The others
+    /// must be treated as not granted.
     pub async fn grant(&self, renewals: Vec<Renewal>) -> Vec<Renewal> {
         self.ask(|answer| Order::Grant(renewals, answer)).await.unwrap_or_default()
     }
 
-    /// Something is started at this epoch: until the way is closed, packets pass for no other.
+    /// Records that a service starts at this epoch. Until the way is closed, packets pass for no
+    /// other epoch.
     pub fn starts(&self, way: &Way, epoch: Option<Epoch>) {
         if let Some(known) = locked(&self.ways).all.get_mut(way) {
             known.acts = epoch;
         }
     }
 
-    /// Nothing passes any more; no grant that is under way changes that.
+    /// Blocks all packets of a way. No grant that is in flight can reopen it.
     ///
     /// # Errors
-    /// When the kernel does not take it, and what it has has not run out.
+    /// Fails if the packet filter cannot be updated and its elements have not yet expired.
     pub async fn close(&self, way: Way) -> Result<(), GateError> {
         let gone = || Err(GateError("it has ended".to_owned()));
         self.ask(|answer| Order::Close(way, answer)).await.unwrap_or_else(gone)
@@ -152,7 +159,7 @@ impl KernelGate {
         answered.await.ok()
     }
 
-    /// How a way stands; none where it is not gated.
+    /// Returns the state of a way, or `None` if it is not fenced.
     pub fn status(&self, way: &Way) -> Option<GateStatus> {
         let ways = locked(&self.ways);
         let known = ways.all.get(way)?;
@@ -163,14 +170,14 @@ impl KernelGate {
         })
     }
 
-    /// All ways, and whether packets pass there.
+    /// Returns all ways, each with whether its packets pass.
     pub fn ways(&self) -> Vec<(Way, bool)> {
         let now = (self.clock)();
         let ways = locked(&self.ways);
         ways.all.iter().map(|(way, known)| (way.clone(), known.slots.is_open(now))).collect()
     }
 
-    /// How often the kernel did not take what it was told.
+    /// Returns the number of failed updates of the packet filter.
     pub fn failures(&self) -> u64 {
         locked(&self.ways).failures
     }
@@ -180,10 +187,11 @@ fn locked(ways: &Mutex<Ways>) -> std::sync::MutexGuard<'_, Ways> {
     ways.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Who tells the kernel.
+/// The task that runs `nft`.
 struct Worker {
     nft: Nft,
-    /// Of this process alone: what a process before it still has under way finds no table.
+    /// The table name. It is unique to this process, so that an earlier process's `nft` that is
+    /// still running finds no table.
     table: String,
     prefix: String,
     passes: Vec<(Number, Pass)>,
@@ -192,7 +200,7 @@ struct Worker {
     clock: Clock,
 }
 
-/// A way's slot that is to be armed, or was.
+/// A renewal, with the slot that is being armed or granted for it.
 struct Aim {
     renewal: Renewal,
     way: Way,
@@ -200,7 +208,7 @@ struct Aim {
 }
 
 impl Worker {
-    /// Whoever asks may have gone away: what was begun is ended all the same.
+    /// Handles requests in order. A request is completed even if its sender has gone away.
     async fn run(mut self, mut queue: mpsc::Receiver<Order>) {
         while let Some(order) = queue.recv().await {
             match order {
@@ -224,7 +232,7 @@ impl Worker {
         }
     }
 
-    /// Tells people when that begins and ends.
+    /// Records the result of an update, and logs when failures begin and end.
     fn tell(&self, done: Result<(), String>) -> Result<(), GateError> {
         let mut ways = locked(&self.ways);
         let failed = std::mem::replace(&mut ways.failed, done.is_err());
@@ -267,7 +275,8 @@ impl Worker {
         Ok(())
     }
 
-    /// Somebody may have emptied the packet filter: then it is made anew, and is shut.
+    /// Applies a transaction. If it fails because another program removed the table, recreates the
+    /// table in the closed state.
     async fn apply(&mut self, text: &str) -> Result<(), String> {
         let Err(why) = self.nft.apply(text).await else { return Ok(()) };
         let gone = self.nft.tables().await.is_ok_and(|all| !text::is_listed(&all, &self.table));
@@ -308,7 +317,8 @@ impl Worker {
         }
         let armed = self.apply(&text).await;
         let armed = self.tell(armed).is_ok();
-        // Read when it has ended: what was put in, killed or not, runs out no later.
+        // Read the clock after `nft` has exited, so that `ends` is an upper bound for any element
+        // it added, even if it was killed.
         let now = (self.clock)();
         let mut ways = locked(&self.ways);
         for Aim { renewal, way, slot } in aims {
@@ -342,7 +352,8 @@ impl Worker {
                 open.push(renewal);
                 continue;
             };
-            // Armed for another by now, or closed, or another acts: this one opens nothing.
+            // Open nothing if a service runs at another epoch, or if the slot was closed or rearmed
+            // for another renewal.
             if acts.is_some_and(|epoch| epoch != renewal.epoch) {
                 continue;
             }
@@ -372,7 +383,7 @@ impl Worker {
         let Some(end) = self.forget(way, &mut text) else { return Ok(()) };
         self.make().await?;
         let closed = self.apply(&text).await;
-        // What has run out needs nobody to take it out.
+        // A failure does not matter if all elements have already expired.
         let over = (self.clock)() >= end;
         let closed = self.tell(closed);
         if closed.is_err() && !over {
@@ -394,7 +405,8 @@ impl Worker {
     }
 }
 
-/// How long what is put in for a renewal lasts; for ever, where the lease is kept until a fence.
+/// Returns the timeout of a renewal's set elements. `None` means no timeout, for a lease that is
+/// kept until a fence.
 fn length(renewal: &Renewal) -> Option<Duration> {
     (!renewal.keep).then(|| renewal.lease.saturating_sub(EARLY))
 }

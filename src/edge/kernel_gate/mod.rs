@@ -1,14 +1,17 @@
-//! The kernel gate (F5): packets of an exclusive group pass this host's packet filter only while a lease lasts, whatever becomes
-//! of the process that holds it.
+//! The packet-filter fence (kernel gate, F5): an exclusive group's packets pass this host's packet
+//! filter only while a lease lasts, even if the process that holds the lease hangs or dies.
+//! "Kernel" in this module means Linux.
 //!
-//! Each way has a few slots, and each slot two nftables sets. `armed` gets an element that the kernel takes out again after the
-//! lease's length; it is put in *before* a renewal leaves, and the transaction that does so empties the slot's `granted`. That one
-//! gets its element when this very renewal was granted. A packet passes where both of a slot hold; else it is dropped. So a
-//! process that stands still at any place opens nothing late: an `armed` that was put in before the pause has run out, and a
-//! `granted` alone opens nothing.
+//! Each way (a group on a plane) has a few slots, and each slot has two nftables sets. `armed` gets
+//! an element that expires after the lease's length. It is added *before* a renewal is sent, in a
+//! transaction that also empties the slot's `granted`. `granted` gets its element when that same
+//! renewal is granted. A packet passes only if both sets of one slot have their element.
 //!
-//! `pass` says which packets, `text` what nft is told, `program` runs it, `slots` keeps which renewal each slot is for, and
-//! `gate` does one thing after the other.
+//! A process that is suspended at any point therefore cannot open the fence late: an `armed`
+//! element from before the pause has expired, and `granted` alone opens nothing.
+//!
+//! `pass` selects the packets, `text` generates the nft commands, `program` runs `nft`, `slots`
+//! tracks the renewal of each slot, and `gate` serialises the operations.
 
 pub mod limits;
 

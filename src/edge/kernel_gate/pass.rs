@@ -1,4 +1,4 @@
-//! Which packets a lease lets pass.
+//! The selection of the packets that pass only under a lease.
 
 use std::net::IpAddr;
 use std::num::NonZeroU16;
@@ -6,38 +6,35 @@ use std::path::PathBuf;
 
 use crate::kernel::domain::{GroupName, PlaneName, labelled};
 
-/// What a lease is of: a group on a plane.
+/// The subject of a lease: a group on a plane.
 pub type Way = (GroupName, PlaneName);
 
 labelled! {
-    /// A transport that has ports.
+    /// A transport protocol with ports.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
     pub enum Protocol {
-        /// TCP.
         Tcp = "tcp",
-        /// UDP.
         Udp = "udp",
     }
 }
 
-/// All packets to this port and from it, through this host.
+/// A port whose packets, in both directions through this host, pass only under a lease.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Pass {
-    /// Whose lease lets them pass.
+    /// The group and plane whose lease lets the packets pass.
     pub way: Way,
-    /// The transport.
     pub protocol: Protocol,
-    /// The address that the port is at: this host's, or that of a store; none: whichever this host has.
+    /// The address of the port: this host's, or that of a data store. `None` means any address of
+    /// this host.
     pub address: Option<IpAddr>,
-    /// The port.
     pub port: NonZeroU16,
 }
 
-/// What a process's file says of its gate.
+/// The settings of the packet-filter fence in a process's configuration file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GateSettings {
-    /// The program `nft`.
+    /// The path of the `nft` program.
     pub nft: PathBuf,
-    /// What passes under a lease alone; not empty.
+    /// The ports that are open only under a lease. Never empty.
     pub passes: Vec<Pass>,
 }

@@ -1,4 +1,5 @@
-//! Runs `nft`. Whoever hears how it ended knows that it has ended: nothing of it comes late.
+//! Runs `nft`. A call returns only after the process has exited, so none of its effects can come
+//! later.
 
 use std::path::PathBuf;
 use std::process::Stdio;
@@ -10,23 +11,23 @@ use tokio::process::Child;
 use super::limits::{NFT_PATIENCE, NFT_WORDS};
 use crate::edge::program::command;
 
-/// The program.
+/// The path of the `nft` program.
 #[derive(Clone, Debug)]
 pub(super) struct Nft(pub(super) PathBuf);
 
 impl Nft {
-    /// Carries out a transaction: all of it, or nothing.
+    /// Applies a transaction atomically.
     ///
     /// # Errors
-    /// Why not, in words. When it was killed nobody knows whether it was carried out.
+    /// Returns a message. If `nft` was killed, it is unknown whether the transaction was applied.
     pub(super) async fn apply(&self, text: &str) -> Result<(), String> {
         self.run(&["-f", "-"], text).await.map(|_| ())
     }
 
-    /// The tables that there are.
+    /// Lists the `inet` tables.
     ///
     /// # Errors
-    /// Why it does not tell.
+    /// Returns a message if `nft` fails.
     pub(super) async fn tables(&self) -> Result<String, String> {
         self.run(&["list", "tables", "inet"], "").await
     }
@@ -45,10 +46,11 @@ impl Nft {
         if talked.is_err()
             && let Some(group) = group
         {
-            // It may have ended by now.
+            // The process may have exited already.
             let _ = kill_process_group(group, Signal::KILL);
         }
-        // However long that takes: what is not known to have ended may still act.
+        // Wait without a timeout: a process that is not known to have exited may still change the
+        // rules.
         let status = child.wait().await.map_err(|error| fault(error.to_string()))?;
         match talked {
             Err(_) => Err(fault(format!("it took longer than {NFT_PATIENCE:?}, and was killed"))),
@@ -58,12 +60,12 @@ impl Nft {
     }
 }
 
-/// Gives it its text, and hears it out.
+/// Writes `input` to the child, and returns its standard output and error once it has exited.
 async fn talk(child: &mut Child, input: &str) -> (String, String) {
     let (stdin, stdout, stderr) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
     let give = async move {
         if let Some(mut stdin) = stdin {
-            // What does not read to the end says why by itself.
+            // If `nft` does not read all of its input, its own error output says why.
             let _ = stdin.write_all(input.as_bytes()).await;
         }
     };

@@ -1,22 +1,22 @@
-//! Which renewal each slot of a way is for. What the kernel has of it may run out sooner, and never lasts for longer.
+//! Tracks the renewal that each slot of a way is armed for. The packet filter's elements may expire
+//! earlier than recorded here, but never later.
 
 use super::limits::SLOTS;
 use crate::kernel::domain::Moment;
 
-/// One slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Slot {
-    /// The renewal that it was armed for; none where that is not known, or was taken out.
+    /// The renewal that the slot is armed for. `None` if that is unknown, or the slot was closed.
     renewal: Option<u64>,
-    /// Counts armings: the greatest is the newest.
+    /// The sequence number of the slot's last arming. The greatest is the newest.
     turn: u64,
-    /// Whether that renewal was granted.
+    /// Whether the slot's renewal was granted.
     granted: bool,
-    /// By then the kernel has taken out what was put in, whatever became of it.
+    /// The time by which the slot's elements have certainly expired.
     ends: Moment,
 }
 
-/// The slots of one way.
+/// The slots of one way (a group on a plane).
 #[derive(Debug)]
 pub(super) struct Slots {
     all: [Slot; SLOTS],
@@ -29,7 +29,7 @@ impl Slots {
         Self { all: [none; SLOTS], turns: 0 }
     }
 
-    /// The slot to be armed next: the one that was armed longest ago, but for the newest that is open.
+    /// Returns the slot to arm next: the least recently armed one, other than the newest open one.
     pub(super) fn next(&self) -> usize {
         let open = self.newest_open();
         let others = (0..SLOTS).filter(|slot| Some(*slot) != open);
@@ -41,51 +41,53 @@ impl Slots {
         granted.max_by_key(|slot| self.all[*slot].turn)
     }
 
-    /// A slot is being armed: until it is, it is for nothing.
+    /// Marks a slot as being armed. It belongs to no renewal until that completes.
     pub(super) fn arming(&mut self, slot: usize) {
         self.turns += 1;
         let ends = self.all[slot].ends;
         self.all[slot] = Slot { renewal: None, turn: self.turns, granted: false, ends };
     }
 
-    /// It is armed for this renewal.
+    /// Records that a slot is armed for this renewal.
     pub(super) fn armed(&mut self, slot: usize, renewal: u64, ends: Moment) {
         (self.all[slot].renewal, self.all[slot].ends) = (Some(renewal), ends);
     }
 
-    /// It may be armed until then, or as it was before, or not at all; it is for nothing.
+    /// Records a failed arming. The slot may be armed until `ends`, as it was before, or not at
+    /// all. It belongs to no renewal.
     pub(super) fn failed(&mut self, slot: usize, ends: Moment) {
         self.all[slot].ends = self.all[slot].ends.max(ends);
     }
 
-    /// The slot that is armed for this renewal; none where it is armed for another by now.
+    /// Returns the slot that is armed for this renewal, or `None` if it has been rearmed or closed
+    /// since.
     pub(super) fn of(&self, renewal: u64) -> Option<usize> {
         (0..SLOTS).find(|slot| self.all[*slot].renewal == Some(renewal))
     }
 
-    /// Its renewal was granted, and the kernel has it.
+    /// Records that a slot's renewal was granted, and that the packet filter has the grant.
     pub(super) const fn granted(&mut self, slot: usize) {
         self.all[slot].granted = true;
     }
 
-    /// Whether something passes at this moment, as far as is known here.
+    /// Returns whether packets pass at `now`, according to these records.
     pub(super) fn is_open(&self, now: Moment) -> bool {
         self.all.iter().any(|slot| slot.granted && now < slot.ends)
     }
 
-    /// By then nothing passes any more, if nothing new is granted.
+    /// Returns the time by which no packets pass any more, unless a new renewal is granted.
     pub(super) fn end(&self) -> Moment {
         self.all.iter().map(|slot| slot.ends).max().unwrap_or(Moment::ZERO)
     }
 
-    /// Nothing is armed any more, and no grant that is under way opens anything.
+    /// Forgets all renewals, so that no grant in flight opens a slot.
     pub(super) fn forget(&mut self) {
         for slot in &mut self.all {
             (slot.renewal, slot.granted) = (None, false);
         }
     }
 
-    /// The kernel has nothing of it.
+    /// Records that the packet filter has no elements for this way.
     pub(super) const fn clear(&mut self) {
         *self = Self { turns: self.turns, ..Self::new() };
     }

@@ -1,5 +1,5 @@
-//! What the gate tells the kernel and in which order, by a program in the place of nft that writes down what it is told and fails
-//! when it is asked to. Real packets are counted in `tests/fence`.
+//! Tests of the commands that the fence sends, and of their order. A script replaces `nft`: it
+//! records its input, and fails on request. Real packets are counted in `tests/fence`.
 
 use std::num::NonZeroU16;
 use std::os::unix::fs::PermissionsExt as _;
@@ -41,7 +41,8 @@ fn pass(address: Option<&str>) -> Pass {
     Pass { way: way(), protocol: Protocol::Tcp, address, port }
 }
 
-/// A place where a program stands in for nft: `said` has what it was told, and while there is a file `fails` it does nothing.
+/// A directory with a fake `nft`. The file `said` records its input, and it fails while a file
+/// `fails` exists.
 struct Place(tempfile::TempDir);
 
 impl Place {
@@ -74,7 +75,7 @@ impl Place {
         done.expect("a file of this test");
     }
 
-    /// A gate, and its clock in microseconds.
+    /// Starts a fence, and returns it with its clock in microseconds.
     fn gate(&self) -> (KernelGate, Arc<AtomicU64>) {
         let clock = Arc::new(AtomicU64::new(1_000_000));
         let read = Arc::clone(&clock);
@@ -84,7 +85,7 @@ impl Place {
     }
 }
 
-/// What was told beyond this much.
+/// Returns the commands that were sent after `before`.
 fn news(place: &Place, before: &str) -> Vec<String> {
     let said = place.said();
     let new = said.strip_prefix(before).expect("it only grows");
@@ -92,7 +93,7 @@ fn news(place: &Place, before: &str) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn a_slot_is_armed_before_and_granted_after_and_another_is_taken_for_the_next() {
+async fn slot_opens_after_arm_and_grant_and_next_renewal_uses_another() {
     let place = Place::new();
     let (gate, clock) = place.gate();
     gate.make().await.expect("it is made");
@@ -129,7 +130,7 @@ async fn a_slot_is_armed_before_and_granted_after_and_another_is_taken_for_the_n
 }
 
 #[tokio::test]
-async fn what_was_started_at_one_epoch_is_stopped_before_packets_pass_for_another() {
+async fn new_epoch_is_not_armed_until_way_is_closed() {
     let place = Place::new();
     let (gate, _) = place.gate();
     gate.arm(vec![renewal(1)]).await;
@@ -142,7 +143,7 @@ async fn what_was_started_at_one_epoch_is_stopped_before_packets_pass_for_anothe
 }
 
 #[tokio::test]
-async fn what_is_not_armed_is_not_sent_and_what_is_not_opened_is_not_granted() {
+async fn nft_failure_withholds_renewals_and_grants_of_fenced_groups() {
     let place = Place::new();
     let (gate, clock) = place.gate();
     place.trouble("fails", true);
@@ -162,7 +163,7 @@ async fn what_is_not_armed_is_not_sent_and_what_is_not_opened_is_not_granted() {
 }
 
 #[tokio::test]
-async fn a_program_that_hangs_is_killed_and_what_it_was_told_counts_as_not_armed() {
+async fn hanging_nft_is_killed_and_renewal_is_not_armed() {
     let place = Place::new();
     let (gate, _) = place.gate();
     gate.make().await.expect("it is made");
@@ -175,14 +176,14 @@ async fn a_program_that_hangs_is_killed_and_what_it_was_told_counts_as_not_armed
 }
 
 #[tokio::test]
-async fn a_table_that_somebody_took_away_is_made_anew_and_is_shut() {
+async fn removed_table_is_recreated_closed() {
     let place = Place::new();
     let (gate, _) = place.gate();
     gate.arm(vec![renewal(1)]).await;
     gate.grant(vec![renewal(1)]).await;
     std::fs::write(place.nft().with_file_name("said"), "").expect("it is written");
     std::fs::write(place.nft().with_file_name("tables"), "").expect("it is written");
-    // This one refuses what it does not have, as nft does.
+    // Make the fake reject commands for a missing table, as `nft` does.
     let dir = place.0.path().display().to_string();
     let script = std::fs::read_to_string(place.nft()).expect("it is read").replacen(
         "cat >>",
@@ -196,7 +197,7 @@ async fn a_table_that_somebody_took_away_is_made_anew_and_is_shut() {
 }
 
 #[tokio::test]
-async fn so_many_words_of_the_program_are_read_and_no_more() {
+async fn nft_output_is_truncated_to_limit() {
     let place = Place::new();
     let all = |bytes: usize| format!("#!/bin/sh\nhead -c {bytes} /dev/zero | tr '\\0' x\nexit 0\n");
     let nft = Nft(place.nft());
@@ -207,7 +208,7 @@ async fn so_many_words_of_the_program_are_read_and_no_more() {
 }
 
 #[tokio::test]
-async fn so_many_orders_wait_for_the_gate_and_the_next_waits_before_it() {
+async fn requests_beyond_queue_capacity_are_not_lost() {
     let place = Place::new();
     let (gate, _) = place.gate();
     let all = (0..=GATE_ORDERS as u64).map(|seq| gate.arm(vec![renewal(seq)]));
@@ -216,7 +217,7 @@ async fn so_many_orders_wait_for_the_gate_and_the_next_waits_before_it() {
 }
 
 #[test]
-fn the_newest_that_is_open_is_never_taken_and_others_in_turn() {
+fn slots_are_reused_in_turn_except_newest_open_one() {
     let mut slots = Slots::new();
     let at = Moment::from_micros(9);
     for seq in 1..=20_u64 {
@@ -225,7 +226,7 @@ fn the_newest_that_is_open_is_never_taken_and_others_in_turn() {
         assert_eq!(slots.of(seq), None);
         slots.armed(slot, seq, at);
         assert_eq!(slots.of(seq), Some(slot));
-        // Every fourth is granted.
+        // Every fourth renewal is granted.
         if seq % 4 == 1 {
             slots.granted(slot);
         }
@@ -239,7 +240,7 @@ fn the_newest_that_is_open_is_never_taken_and_others_in_turn() {
 }
 
 #[test]
-fn tables_of_this_holder_alone_are_taken_away() {
+fn only_this_holders_old_tables_are_deleted() {
     let prefix = text::prefix("a");
     let run = |run: u128| format!("{:?}", Run(run));
     let (own, old) = (format!("biplane-a-{}", run(2)), format!("biplane-a-{}", run(1)));
@@ -251,7 +252,7 @@ fn tables_of_this_holder_alone_are_taken_away() {
 }
 
 #[test]
-fn packets_to_a_port_and_from_it_are_judged_wherever_they_pass() {
+fn rules_filter_both_directions_at_each_relevant_hook() {
     let of = |address| text::make("t", &[(0, pass(address))], &["old"]);
     let store = of(Some("192.0.2.9"));
     for rule in [

@@ -1,4 +1,5 @@
-//! What nft is told, one transaction each. All is `inet`: IPv4 and IPv6.
+//! Generates the nft commands for each transaction. All use the `inet` family, which covers IPv4
+//! and IPv6.
 
 use std::fmt::Write as _;
 use std::net::IpAddr;
@@ -8,19 +9,19 @@ use super::limits::SLOTS;
 use super::pass::{Pass, Protocol};
 use crate::kernel::domain::Order as _;
 
-/// Names of sets and chains of a way: its number among those of its process.
+/// The index of a way within its process, which is used in the names of its sets and chains.
 pub(super) type Number = usize;
 
-/// What tables of a holder are called, each with its process behind it.
+/// Returns the prefix of a holder's table names. The process's run id follows it.
 pub(super) fn prefix(holder: &str) -> String {
     format!("biplane-{holder}-")
 }
 
-/// The tables that processes of this holder left, in what nft lists; but not this one's.
+/// Returns the tables in nft's listing that other processes of this holder have left behind.
 pub(super) fn left<'a>(listed: &'a str, prefix: &str, own: &str) -> Vec<&'a str> {
     let names = listed.lines().filter_map(|line| line.trim().strip_prefix("table inet "));
     let left = names.map(str::trim).filter(|name| {
-        // Another holder's name may begin like this one's.
+        // Another holder's name may have this one's as a prefix.
         let run = name.strip_prefix(prefix);
         let is_run =
             |run: &str| run.len() == 32 && run.bytes().all(|sign| sign.is_ascii_hexdigit());
@@ -29,15 +30,15 @@ pub(super) fn left<'a>(listed: &'a str, prefix: &str, own: &str) -> Vec<&'a str>
     left.collect()
 }
 
-/// Whether nft lists this table.
+/// Returns whether nft's listing contains this table.
 pub(super) fn is_listed(listed: &str, own: &str) -> bool {
     listed.lines().any(|line| line.trim().strip_prefix("table inet ").map(str::trim) == Some(own))
 }
 
-/// Makes a table by which nothing of these passes, and takes those away that were before it. In one transaction: there is no
-/// moment without one.
+/// Returns the transaction that creates a table which blocks `passes`, and deletes the tables in
+/// `left`. It is atomic, so there is no moment without a table.
 pub(super) fn make(own: &str, passes: &[(Number, Pass)], left: &[&str]) -> String {
-    // Writing into a string does not fail, here and below.
+    // Writing to a `String` cannot fail, so the results are ignored here and below.
     let mut text = format!("add table inet {own}\ndelete table inet {own}\ntable inet {own} {{\n");
     let mut ways: Vec<Number> = passes.iter().map(|(way, _)| *way).collect();
     ways.order();
@@ -52,16 +53,18 @@ pub(super) fn make(own: &str, passes: &[(Number, Pass)], left: &[&str]) -> Strin
                 );
             }
         }
-        // A reset carries nothing, and ends what is told of one.
+        // Let resets pass: they carry no data, and they end the connection at the receiver.
         let _ = writeln!(text, "chain way{way} {{\ntcp flags & rst == rst return");
         for slot in 0..SLOTS {
             let (armed, granted) = (set(way, "armed", slot), set(way, "granted", slot));
             let _ = writeln!(text, "meta l4proto @{armed} meta l4proto @{granted} return");
         }
-        // What a connection has left to send ends with it, and does not wait for the next lease.
+        // Reset blocked TCP connections, so that their unsent data is discarded instead of waiting
+        // for the next lease.
         let _ = writeln!(text, "meta l4proto tcp counter reject with tcp reset\ncounter drop\n}}");
     }
-    // Each packet is judged, those of old connections too: nothing stands above these rules.
+    // No rule precedes these, so every packet is filtered, including those of established
+    // connections.
     for hook in ["input", "forward", "output"] {
         let _ = writeln!(
             text,
@@ -81,7 +84,7 @@ pub(super) fn make(own: &str, passes: &[(Number, Pass)], left: &[&str]) -> Strin
     text
 }
 
-/// The packets of a pass at a hook: those to its port, and those from it.
+/// Returns the matches for a pass at a hook: packets to its port, and packets from it.
 fn rules(pass: &Pass, hook: &str) -> Vec<String> {
     let (protocol, port) = (pass.protocol.as_str(), pass.port);
     match pass.address {
@@ -90,7 +93,7 @@ fn rules(pass: &Pass, hook: &str) -> Vec<String> {
             let to = format!("{family} daddr {address} {protocol} dport {port}");
             vec![to, format!("{family} saddr {address} {protocol} sport {port}")]
         }
-        // Whatever address this host has: what is forwarded is not its own.
+        // Without an address, match only this host's own traffic, not forwarded packets.
         None if hook == "input" => vec![format!("{protocol} dport {port}")],
         None if hook == "output" => vec![format!("{protocol} sport {port}")],
         None => Vec::new(),
@@ -101,7 +104,8 @@ fn set(way: Number, kind: &str, slot: usize) -> String {
     format!("way{way}-{kind}-{slot}")
 }
 
-/// Arms a slot: what was granted there counts no more. Without a length it lasts until it is closed.
+/// Appends the commands that arm a slot, which cancels its earlier grant. Without a `length`, it
+/// stays armed until it is closed.
 pub(super) fn arm(
     own: &str,
     (way, slot): (Number, usize),
@@ -114,7 +118,7 @@ pub(super) fn arm(
     let _ = writeln!(text, "add element inet {own} {armed} {{ {} }}", elements(protocols, length));
 }
 
-/// What a slot was armed for was granted.
+/// Appends the command that marks a slot's renewal as granted.
 pub(super) fn grant(
     own: &str,
     (way, slot): (Number, usize),
@@ -127,7 +131,7 @@ pub(super) fn grant(
         writeln!(text, "add element inet {own} {granted} {{ {} }}", elements(protocols, length));
 }
 
-/// Nothing passes any more.
+/// Appends the commands that empty all slots of a way.
 pub(super) fn close(own: &str, way: Number, text: &mut String) {
     for slot in 0..SLOTS {
         for kind in ["granted", "armed"] {
@@ -138,7 +142,7 @@ pub(super) fn close(own: &str, way: Number, text: &mut String) {
 
 fn elements(protocols: &[Protocol], length: Option<Duration>) -> String {
     let timeout = length.map_or_else(String::new, |length| {
-        // Rounded down.
+        // Milliseconds are rounded down, so the element never lasts too long.
         format!(" timeout {}ms", length.as_millis())
     });
     let each = protocols.iter().map(|protocol| format!("{}{timeout}", protocol.as_str()));

@@ -1,4 +1,4 @@
-//! Addresses that name servers gave, and for how long they are used.
+//! The cache of resolved addresses, and the rules for how long they are used.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -12,22 +12,22 @@ use super::limits;
 use super::lookup::{Answer, Found};
 use crate::kernel::domain::Order as _;
 
-/// What came of a question, for all who wait for it.
+/// The result of a lookup, shared by all callers that wait for it.
 #[derive(Clone, Debug)]
 pub(super) struct Outcome {
-    /// When it was asked.
+    /// The time at which the lookup started.
     pub(super) asked: Instant,
     pub(super) answer: Result<Vec<IpAddr>, Answer>,
 }
 
-/// Where the outcome of a question will be.
+/// A receiver for the outcome of a lookup in flight.
 pub(super) type Awaited = watch::Receiver<Option<Outcome>>;
 
-/// What is known of each name.
+/// The cached addresses of each name.
 #[derive(Debug, Default)]
 pub(super) struct Book {
     names: HashMap<String, Entry>,
-    /// When somebody was last told that older addresses are used.
+    /// The time of the last warning that stale addresses are in use.
     told: Option<Instant>,
 }
 
@@ -36,14 +36,14 @@ struct Entry {
     used: Instant,
     v4: Vec<IpAddr>,
     v6: Vec<IpAddr>,
-    /// When name servers last gave addresses.
+    /// The time at which name servers last returned addresses.
     learned: Instant,
     good_for: Duration,
-    /// Which `resolv.conf` was in force.
+    /// The version of `resolv.conf` under which the addresses were learned.
     setup: u64,
-    /// They said since that there is no such name.
+    /// Whether name servers have since reported that the name does not exist.
     gone: bool,
-    /// When a question last ended without an answer, if none came since.
+    /// The time of the last inconclusive lookup, unless a later one was conclusive.
     failed: Option<Instant>,
     asking: Option<Awaited>,
 }
@@ -55,12 +55,12 @@ pub(super) struct Last {
     pub(super) age: Duration,
 }
 
-/// What whoever wants addresses does next.
+/// The next step for a caller that needs addresses.
 #[derive(Debug)]
 pub(super) enum Next {
-    /// Use these.
+    /// Use these addresses.
     Take(Last),
-    /// Wait for the answer to the question that is under way, and not long if there are older addresses.
+    /// Wait for the lookup in flight, but only briefly if there are older addresses.
     Wait(Awaited, Option<Last>),
 }
 
@@ -90,7 +90,8 @@ impl Entry {
 }
 
 impl Book {
-    /// What is to be done by one who needs the addresses of a name now. `ask` starts a question; at most one is under way for a name.
+    /// Decides the next step for a caller that needs the addresses of a name. `ask` starts a
+    /// lookup; at most one is in flight for each name.
     pub(super) fn look(
         &mut self,
         name: &str,
@@ -103,14 +104,15 @@ impl Book {
         }
         let entry = self.names.entry(name.to_owned()).or_insert_with(|| Entry::new(now));
         entry.used = now;
-        // A question ends without an outcome when the runtime that it ran on does.
+        // A lookup ends without an outcome if its runtime has shut down.
         let asking = entry.asking.take().filter(|asking| asking.has_changed().is_ok());
         let last = entry.last(now).filter(|_| !entry.gone);
         if let Some(last) = last.as_ref().filter(|_| entry.setup == setup) {
             let fresh = last.age < entry.good_for;
             let since_failed = entry.failed.map(|at| now.duration_since(at));
             if fresh || since_failed.is_some_and(|since| since < limits::SILENCE) {
-                // Half the time is over: whoever comes later finds a new answer, and waits for none.
+                // Refresh in the background after half of the TTL, so that later callers need not
+                // wait.
                 let due = 2 * last.age >= entry.good_for
                     && since_failed.is_none_or(|since| since >= limits::RETRY);
                 entry.asking = asking.or_else(|| due.then(ask));
@@ -122,12 +124,12 @@ impl Book {
         Next::Wait(asking, last)
     }
 
-    /// The last known addresses, even of a name that is gone.
+    /// Returns the last known addresses, even of a name that no longer exists.
     pub(super) fn last(&self, name: &str, now: Instant) -> Option<Last> {
         self.names.get(name)?.last(now)
     }
 
-    /// Every name with its last known addresses, in order.
+    /// Returns every existing name with its last known addresses, sorted.
     pub(super) fn known(&self) -> Known {
         let there = self.names.iter().filter(|(_, entry)| !entry.gone);
         let known = there.map(|(name, entry)| (name.clone(), entry.addresses()));
@@ -136,7 +138,8 @@ impl Book {
         known
     }
 
-    /// Takes what a former process knew. It is asked for anew at once, and used until somebody answers.
+    /// Loads the addresses that an earlier process stored. Each name is looked up again on first
+    /// use, and these addresses serve until a name server responds.
     pub(super) fn restore(&mut self, setup: u64, known: Known) {
         let now = Instant::now();
         for (name, addresses) in known.into_iter().take(limits::NAMES) {
@@ -145,11 +148,12 @@ impl Book {
         }
     }
 
-    /// Takes addresses; gives all that are good now. Of a family that nobody said anything about the last ones stay.
+    /// Stores new addresses, and returns all current ones. A family without an answer keeps its
+    /// last addresses.
     pub(super) fn learn(&mut self, name: &str, setup: u64, found: Found) -> Vec<IpAddr> {
         let now = Instant::now();
         let mut unknown = Entry::new(now);
-        // Forgotten meanwhile: whoever waits gets the answer all the same.
+        // If the name was evicted in the meantime, waiting callers still get the result.
         let entry = self.names.get_mut(name).unwrap_or(&mut unknown);
         let first = |found: Vec<IpAddr>| found.into_iter().take(limits::ADDRESSES).collect();
         if let Some(v4) = found.v4 {
@@ -163,7 +167,7 @@ impl Book {
         entry.addresses()
     }
 
-    /// A question has ended.
+    /// Records the result of a lookup.
     pub(super) fn settle(
         &mut self,
         name: &str,
@@ -179,7 +183,7 @@ impl Book {
         entry.asking = None;
         let unsure = match &settled {
             Ok(_) => return settled,
-            // It speaks against the name, but only if nobody knew better before.
+            // An uncertain negative answer counts only if no addresses were known.
             Err(Answer::No { sure, .. }) => !sure && !entry.addresses().is_empty() && !entry.gone,
             Err(_) => true,
         };
@@ -212,7 +216,7 @@ impl Book {
         );
     }
 
-    /// A further name takes the place of the one used longest ago.
+    /// Evicts the least recently used name if the cache is full.
     fn make_room(&mut self) {
         if self.names.len() < limits::NAMES {
             return;
@@ -229,11 +233,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn so_many_names_are_remembered_and_one_more_takes_the_place_of_the_oldest() {
+    fn full_cache_evicts_least_recently_used_name() {
         let mut book = Book::default();
         let name = |number: usize| format!("plane-{number}.test");
         let start = Instant::now();
-        // None is used at the same time as another.
+        // Each name is used at a different time.
         let mut use_name = |number: usize, at: usize| {
             let now = start + Duration::from_micros(u64::try_from(at).expect("small"));
             book.look(&name(number), 1, now, || watch::channel(None).1);
@@ -245,7 +249,7 @@ mod tests {
         };
         (0..limits::NAMES - 1).for_each(|number| drop(use_name(number, number)));
         assert_eq!(use_name(limits::NAMES - 1, limits::NAMES), [limits::NAMES]);
-        // One that is known takes nobody's place.
+        // A name that is already cached evicts nothing.
         assert_eq!(use_name(0, limits::NAMES + 1), [limits::NAMES]);
         assert_eq!(use_name(limits::NAMES, limits::NAMES + 2), [1]);
     }

@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep_until};
 
 use super::limits;
 
-/// Connects to the first address that takes a connection before `deadline`.
+/// Connects to the first address that accepts a connection before `deadline`.
 ///
 /// # Errors
 /// As [`race`].
@@ -27,24 +27,24 @@ pub async fn connect(addresses: &[SocketAddr], deadline: Instant) -> io::Result<
     race(addresses, deadline, attempt).await
 }
 
-/// The IPv6 addresses of this host (proc(5)).
+/// The file that lists this host's IPv6 addresses (proc(5)).
 const ADDRESSES: &str = "/proc/net/if_inet6";
 
-/// Whether this host has an IPv6 address that others can answer to. Without one it says of every other that its network is
-/// unreachable, which says nothing about that network.
+/// Returns whether this host has a global IPv6 address. Without one, every IPv6 destination fails
+/// as "network unreachable", which says nothing about the destination.
 fn has_ipv6(addresses: &str) -> bool {
     let Ok(text) = std::fs::read_to_string(addresses) else { return false };
-    // The fourth field is the scope: 00 is neither of this host nor of one link alone.
+    // The fourth field is the scope. 00 is global, as opposed to host or link scope.
     text.lines().any(|line| line.split_whitespace().nth(3) == Some("00"))
 }
 
-/// Tries the addresses in their order until an attempt succeeds or `deadline` comes. The next attempt begins
-/// [`limits::ATTEMPT`] after the last one, sooner when time is short, and at once when one has failed. Attempts under way go on
-/// beside it; dropping the future ends them all.
+/// Tries the addresses in order until an attempt succeeds or `deadline` passes. The next attempt
+/// begins [`limits::ATTEMPT`] after the last one, sooner when time is short, and at once when one
+/// has failed. Earlier attempts continue in parallel; dropping the future cancels them all.
 ///
 /// # Errors
-/// The error that says most about the target: a refusal before a timeout, and both before an error of this host. An
-/// [`own_fault`] is returned only if no address could be tried.
+/// Returns the error that says most about the target: a refusal before a timeout, and both before a
+/// local error. An [`own_fault`] is returned only if no address could be tried.
 pub async fn race<T, F>(
     addresses: &[SocketAddr],
     deadline: Instant,
@@ -96,8 +96,8 @@ where
     }
 }
 
-/// Whether an error of a socket says something about this host alone: it is out of descriptors or ports, or does not speak the
-/// address's protocol.
+/// Returns whether a socket error concerns only this host: it is out of descriptors or ports, or
+/// does not support the address family.
 pub fn own_fault(error: &io::Error) -> bool {
     let own = [
         Errno::MFILE,
@@ -110,11 +110,11 @@ pub fn own_fault(error: &io::Error) -> bool {
     error.raw_os_error().is_some_and(|code| own.iter().any(|own| own.raw_os_error() == code))
 }
 
-/// How much an error says about the target.
+/// Ranks an error by how much it says about the target.
 fn weight(error: &io::Error) -> u8 {
     match error.kind() {
         _ if own_fault(error) => 0,
-        // Often it says that this host has no route for one of the two families.
+        // This often means only that this host has no route for one address family.
         io::ErrorKind::NetworkUnreachable => 1,
         io::ErrorKind::TimedOut => 2,
         io::ErrorKind::ConnectionRefused => 4,
@@ -127,7 +127,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_host_has_ipv6_when_one_address_reaches_beyond_its_links() {
+    fn host_has_ipv6_only_with_global_address() {
         let dir = tempfile::tempdir().expect("a directory");
         let file = dir.path().join("if_inet6");
         let has = |text: &str| {

@@ -1,4 +1,5 @@
-//! One DNS question to one server, by UDP, and by TCP where the answer is too long for it (RFC 1035, RFC 7766).
+//! Sends one DNS query to one server: over UDP, and over TCP if the response is truncated (RFC
+//! 1035, RFC 7766).
 
 use std::io;
 use std::net::SocketAddr;
@@ -12,11 +13,12 @@ use tokio::time::timeout;
 /// A whole DNS message.
 pub type Octets = Message<Vec<u8>>;
 
-/// Asks until an answer comes. A question by UDP is repeated after `again`, then after twice as long, and so on; an answer of
-/// more than `most` octets is cut off there.
+/// Sends a query until a response arrives. Over UDP it is retransmitted after `again`, then after
+/// twice as long, and so on. A UDP response of more than `most` octets is cut off there.
 ///
 /// # Errors
-/// Of the socket; [`io::ErrorKind::InvalidData`] when something else than an answer came by TCP.
+/// Returns socket errors, and [`io::ErrorKind::InvalidData`] if the TCP response does not match the
+/// query.
 pub async fn exchange(
     server: SocketAddr,
     query: &Octets,
@@ -27,7 +29,8 @@ pub async fn exchange(
     if answer.header().tc() { by_tcp(server, query).await } else { Ok(answer) }
 }
 
-/// A port of its own for each question: an answer from elsewhere, or to another question, is none.
+/// Queries over UDP from a new port. Responses from other addresses, or to other queries, are
+/// ignored.
 async fn by_udp(
     server: SocketAddr,
     query: &Octets,
@@ -49,7 +52,7 @@ async fn by_udp(
     }
 }
 
-/// Passes over whatever does not answer this very question.
+/// Receives the response to `query`, skipping all other messages.
 async fn receive(socket: &UdpSocket, query: &Octets, most: usize) -> io::Result<Octets> {
     let mut octets = vec![0; most];
     loop {
@@ -61,7 +64,7 @@ async fn receive(socket: &UdpSocket, query: &Octets, most: usize) -> io::Result<
     }
 }
 
-/// The length before the answer bounds it: 64 KiB.
+/// Queries over TCP. The length prefix limits the response to 64 KiB.
 pub(super) async fn by_tcp(server: SocketAddr, query: &Octets) -> io::Result<Octets> {
     let mut stream = TcpStream::connect(server).await?;
     let length = u16::try_from(query.as_slice().len()).map_err(io::Error::other)?;
@@ -76,7 +79,7 @@ pub(super) async fn by_tcp(server: SocketAddr, query: &Octets) -> io::Result<Oct
     answer_to(query, octets).ok_or_else(other)
 }
 
-/// The message, if it answers the query: same id, same question.
+/// Returns the message if it is the response to `query`: same id, same question.
 fn answer_to(query: &Octets, octets: Vec<u8>) -> Option<Octets> {
     let answer = Message::from_octets(octets).ok()?;
     answer.is_answer(query).then_some(answer)

@@ -1,5 +1,5 @@
-//! `/etc/hosts` and `/etc/resolv.conf`, read again when they change: in place, by a new file under the same name, or by a mount
-//! above it.
+//! Loads `/etc/hosts` and `/etc/resolv.conf`, and reloads them when they are edited in place,
+//! replaced or mounted over.
 
 use std::fs::{self, File};
 use std::io::{self, Read as _};
@@ -14,13 +14,13 @@ use super::limits;
 use super::resolv::ResolvConf;
 use super::servers::Servers;
 
-/// What names are resolved by.
+/// A snapshot of the resolver configuration.
 #[derive(Debug)]
 pub(super) struct Setup {
     hosts: Hosts,
     pub(super) conf: ResolvConf,
     pub(super) servers: Arc<Servers>,
-    /// Counts the changes of `conf`.
+    /// A version that increases with each change of `conf`.
     pub(super) number: u64,
 }
 
@@ -36,13 +36,13 @@ impl Setup {
         }
     }
 
-    /// These name servers, and no hosts file.
+    /// Creates a configuration with these name servers and no hosts file.
     pub(super) fn of_servers(servers: Vec<SocketAddr>) -> Self {
         Self::new(Hosts::default(), ResolvConf::of_servers(servers), None)
     }
 
-    /// The addresses of a name in lower case, with port 0, if no name server needs to be asked. `localhost` is this machine
-    /// (RFC 6761, section 6.3).
+    /// Returns the addresses of a lower-case name, with port 0, if it resolves without a name
+    /// server. `localhost` is this machine (RFC 6761, section 6.3).
     pub(super) fn known_here(&self, name: &str) -> Option<Vec<SocketAddr>> {
         if let Some(found) = self.hosts.get(name) {
             return Some(found.to_vec());
@@ -53,11 +53,11 @@ impl Setup {
     }
 }
 
-/// Where the files are, and what they said last.
+/// The paths of the two files, and their last loaded content.
 #[derive(Debug)]
 pub(super) struct Files {
     state: Mutex<State>,
-    /// Name servers listen there.
+    /// The port on which the name servers listen.
     port: u16,
 }
 
@@ -70,13 +70,13 @@ struct State {
 }
 
 impl Files {
-    /// Reads nothing yet.
+    /// Creates the loader without reading any file yet.
     pub(super) fn new(hosts: PathBuf, resolv: PathBuf, port: u16) -> Self {
         let (hosts, resolv) = (Watched::new(hosts), Watched::new(resolv));
         Self { state: Mutex::new(State { hosts, resolv, looked: None, setup: None }), port }
     }
 
-    /// What holds now.
+    /// Returns the current configuration, reloading the files if they have changed.
     pub(super) fn setup(&self) -> Arc<Setup> {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let state = &mut *state;
@@ -111,13 +111,13 @@ impl Files {
     }
 }
 
-/// This machine's name.
+/// Returns this machine's host name.
 fn own_name() -> String {
     let name = fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
     name.trim().to_owned()
 }
 
-/// A file, and which state of it was read.
+/// A file, and the version of it that was last read.
 #[derive(Debug)]
 struct Watched {
     path: PathBuf,
@@ -126,16 +126,16 @@ struct Watched {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Read {
-    /// Not yet, or while it was being written.
+    /// The file was not read yet, or was read while it was being written.
     Never,
-    /// It was there, and gone at the last look: whoever replaces it may be about to put the new one there.
+    /// The file was missing at the last check only. It may be in the middle of being replaced.
     Lost,
-    /// There is none.
+    /// The file does not exist.
     Missing,
     State(Stamp),
 }
 
-/// Differs when a file does.
+/// File metadata that changes whenever the file does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Stamp {
     file: (u64, u64),
@@ -149,7 +149,7 @@ impl Watched {
         Self { path, read: Read::Never }
     }
 
-    /// The text, if it may differ from what was read last.
+    /// Returns the file's text, if it may have changed since the last read.
     fn changed(&mut self) -> Option<String> {
         let Ok(found) = fs::metadata(&self.path) else {
             let (read, text) = match self.read {
@@ -189,7 +189,7 @@ impl Watched {
     }
 }
 
-/// The first [`limits::FILE_BYTES`], without the line that they end in.
+/// Reads the first [`limits::FILE_BYTES`] of a file, and drops a line that the limit cuts.
 fn text(path: &Path) -> io::Result<String> {
     let mut bytes = Vec::new();
     File::open(path)?.take(limits::FILE_BYTES + 1).read_to_end(&mut bytes)?;

@@ -1,14 +1,14 @@
-//! `/etc/hosts`, see hosts(5).
+//! Parses `/etc/hosts`. See hosts(5).
 
 use std::collections::HashMap;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr, SocketAddrV6};
 
-/// Addresses by name.
+/// The addresses of each name in a hosts file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Hosts(HashMap<String, Vec<SocketAddr>>);
 
 impl Hosts {
-    /// Lines that cannot be read are passed over, as the C library does.
+    /// Parses a hosts file. Invalid lines are skipped, as the C library does.
     pub(super) fn read(text: &str) -> Self {
         let mut all: HashMap<String, Vec<SocketAddr>> = HashMap::new();
         for line in text.trim_start_matches('\u{feff}').lines() {
@@ -25,18 +25,18 @@ impl Hosts {
         Self(all)
     }
 
-    /// The addresses of a name in lower case, with port 0.
+    /// Returns the addresses of a lower-case name, with port 0.
     pub(super) fn get(&self, name: &str) -> Option<&[SocketAddr]> {
         self.0.get(bare(name)).map(Vec::as_slice)
     }
 }
 
-/// The name without the dot that ends a name written in full.
+/// Strips the trailing dot of a fully qualified name.
 pub(super) fn bare(name: &str) -> &str {
     name.strip_suffix('.').unwrap_or(name)
 }
 
-/// An address, with `%ZONE` behind one that is good on one link only (RFC 4007, section 11).
+/// Parses an IP address. A link-local one may end with `%ZONE` (RFC 4007, section 11).
 pub(super) fn address(text: &str, port: u16) -> Option<SocketAddr> {
     let Some((ip, zone)) = text.split_once('%') else {
         return text.parse::<IpAddr>().ok().map(|ip| SocketAddr::new(ip, port));
@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_found_in_any_case_and_each_has_all_its_addresses() {
+    fn hosts_file_is_case_insensitive_and_merges_addresses() {
         let text = "\u{feff}127.0.0.1 localhost\r\n# 192.0.2.9 web\n192.0.2.1\tWeb.Test web #old\n\
                     2001:db8::1 web.test\n192.0.2.1 web\nnonsense web\n  192.0.2.3 other.test.\nfe80::1%1 near\n";
         let hosts = Hosts::read(text);

@@ -1,4 +1,5 @@
-//! The last known addresses on disk: a process that starts while no name server answers begins with them.
+//! Stores the last known addresses on disk, for a process that starts while no name server
+//! responds.
 
 use std::fs::File;
 use std::io::{self, Read as _, Write as _};
@@ -11,15 +12,15 @@ use super::Names;
 use super::limits;
 use crate::edge::task;
 
-/// Each name with its addresses.
+/// Names with their addresses.
 pub(super) type Known = Vec<(String, Vec<IpAddr>)>;
 
 /// The file's name in a data directory.
 const FILE: &str = "names";
 
 impl Names {
-    /// Begins with what a process knew that ran on this directory before, and keeps there what this one learns, until it is dropped.
-    /// A file that cannot be read or written costs nothing but its use.
+    /// Loads the addresses that an earlier process stored in `dir`, and then stores new ones there
+    /// until the future is dropped. Errors with the file are not fatal.
     pub async fn keep_in(self, dir: PathBuf) {
         let file = dir.join(FILE);
         match read(&file) {
@@ -38,7 +39,8 @@ impl Names {
             let known = self.known();
             if known != kept {
                 let (file, text) = (file.clone(), written(&known));
-                // A full disk has room again some day.
+                // A failed write is retried at the next tick, since a full disk may have room
+                // again.
                 let done = task::spawn_blocking(move || write(&file, &text)).await;
                 if matches!(done, Ok(Ok(()))) {
                     kept = known;
@@ -48,7 +50,7 @@ impl Names {
     }
 }
 
-/// A line for each name.
+/// Formats one line for each name.
 fn written(known: &Known) -> String {
     let line = |(name, addresses): &(String, Vec<IpAddr>)| {
         let addresses: Vec<String> = addresses.iter().map(IpAddr::to_string).collect();
@@ -69,7 +71,7 @@ fn read(file: &Path) -> io::Result<Known> {
     Ok(text.lines().filter_map(entry).collect())
 }
 
-/// Whoever reads finds the former file or the new one.
+/// Replaces the file atomically.
 fn write(file: &Path, text: &str) -> io::Result<()> {
     let next = file.with_extension("new");
     let written = File::create(&next).and_then(|mut to| {
@@ -77,7 +79,7 @@ fn write(file: &Path, text: &str) -> io::Result<()> {
         to.sync_all()
     });
     written.and_then(|()| std::fs::rename(&next, file)).inspect_err(|_| {
-        // It would only take room.
+        // Do not leave the temporary file behind.
         let _ = std::fs::remove_file(&next);
     })
 }
@@ -87,7 +89,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_written_is_read_and_damage_costs_one_line() {
+    fn file_round_trips_and_damaged_lines_are_skipped() {
         let dir = tempfile::tempdir().expect("a directory");
         let file = dir.path().join(FILE);
         let address = |text: &str| text.parse::<IpAddr>().expect("an address");

@@ -13,11 +13,12 @@ use crate::kernel::domain::Endpoint;
 
 /// Returns the address at which an endpoint accepts connections.
 ///
-/// The last packet of the handshake is delayed and then replaced by a reset, so the server's program sees no connection. That
-/// keeps its log clean, and MySQL would block a host after a hundred connections without a login.
+/// The last packet of the handshake is delayed and then replaced by a reset, so the server's
+/// program sees no connection. That keeps its log clean, and MySQL would block a host after a
+/// hundred connections without a login.
 ///
 /// # Errors
-/// Why there is no connection.
+/// Fails if the name does not resolve, or no address accepts a connection.
 pub async fn knock(
     names: &Names,
     endpoint: &Endpoint,

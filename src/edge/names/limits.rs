@@ -1,20 +1,23 @@
-//! Bounds of resolving names and of connecting.
+//! Limits for resolving names and connecting.
 
 use std::time::Duration;
 
-/// Addresses of a name that are tried: the first ones, alternating between IPv4 and IPv6. Further ones are ignored.
+/// Maximum number of a name's addresses that are tried, alternating between IPv4 and IPv6. Further
+/// ones are ignored.
 pub const ADDRESSES: usize = 8;
-/// Names whose addresses are remembered. A further one replaces the least recently used one.
+/// Maximum number of names whose addresses are cached. A further one replaces the least recently
+/// used one.
 pub const NAMES: usize = 1_024;
-/// Names that are looked up at once; a further one waits.
+/// Maximum number of concurrent lookups. A further one waits.
 pub const QUESTIONS: usize = 128;
-/// `nameserver` lines of `/etc/resolv.conf` that are used: the first ones, as many as the C library uses.
+/// Maximum number of `nameserver` lines of `/etc/resolv.conf` that are used, as in the C library.
 pub const SERVERS: usize = 3;
-/// Domains of the search list that are tried: the first ones. Further ones are ignored.
+/// Maximum number of domains of the search list that are tried. Further ones are ignored.
 pub const SEARCH: usize = 32;
-/// Bytes of `/etc/hosts` and of `/etc/resolv.conf` that are read; lines after them are ignored.
+/// Maximum bytes of `/etc/hosts` and of `/etc/resolv.conf` that are read. Later lines are ignored.
 pub const FILE_BYTES: u64 = 16 << 20;
-/// Buffer for a UDP answer, in bytes. Without EDNS a name server sends at most 512 bytes by UDP, and the rest by TCP.
+/// Buffer for a UDP answer, in bytes. Without EDNS a name server sends at most 512 bytes by UDP,
+/// and the rest by TCP.
 pub const UDP_BYTES: u16 = 1_232;
 /// Longest time for which addresses are used without a new query, even if their TTL is longer.
 pub const TTL_MOST: Duration = Duration::from_secs(10);
@@ -26,21 +29,23 @@ pub const SERVER: Duration = Duration::from_secs(2);
 pub const AGAIN: Duration = Duration::from_millis(100);
 /// Time after which the next name server is queried too if one has not answered.
 pub const NEXT_SERVER: Duration = Duration::from_millis(250);
-/// Time for which a silent name server is queried only after the others. Afterwards it is tried again together with them.
+/// Time for which a silent name server is queried only after the others. Afterwards it is tried
+/// again together with them.
 pub const AWAY: Duration = Duration::from_secs(10);
 /// Time to wait for the IPv6 addresses once the IPv4 addresses are known (RFC 8305, section 3).
 pub const OTHER_FAMILY: Duration = Duration::from_millis(50);
-/// IPv6 addresses that arrive within this time are remembered for the next connection.
+/// Time for which late IPv6 addresses are still cached for the next connection.
 pub const OTHER_FAMILY_LATE: Duration = Duration::from_millis(500);
-/// Time after an unanswered query in which the last known addresses are used at once. No connection waits for the next query.
+/// Time after an unanswered query in which the last known addresses are used at once. No connection
+/// waits for the next query.
 pub const SILENCE: Duration = Duration::from_secs(5);
 /// Shortest time before a name without an answer is queried again, while older addresses are known.
 pub const RETRY: Duration = Duration::from_secs(1);
 /// Shortest interval between two writes of the known addresses to disk.
 pub const KEEP_EVERY: Duration = Duration::from_secs(5);
-/// Shortest interval between two log lines that older addresses are used.
+/// Shortest interval between two warnings that stale addresses are in use.
 pub const TELL_AGAIN: Duration = Duration::from_secs(60);
-/// Shortest interval between two checks whether the two files have changed.
+/// Shortest interval between two checks whether `/etc/hosts` or `/etc/resolv.conf` has changed.
 pub const LOOK: Duration = Duration::from_millis(250);
 /// A file that changed more recently than this may be incomplete. It is read at the next check.
 pub const WRITING: Duration = Duration::from_millis(100);

@@ -1,4 +1,5 @@
-//! One name, asked for as a program on this host would: with the search list, for both families.
+//! Resolves one name as a program on this host would: with the search list, for both address
+//! families.
 
 use std::net::IpAddr;
 use std::str::FromStr as _;
@@ -12,7 +13,7 @@ use super::files::Setup;
 use super::limits;
 use super::servers::{Place, Said};
 
-/// Addresses by family; none where no name server said anything of the family.
+/// Addresses by family. A family is `None` if no name server answered for it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Found {
     pub(super) v4: Option<Vec<IpAddr>>,
@@ -20,22 +21,22 @@ pub(super) struct Found {
     pub(super) good_for: Duration,
 }
 
-/// What came of asking for a name.
+/// The result of resolving a name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Answer {
     Found(Found),
-    /// It has no address.
+    /// The name has no address.
     No {
         why: String,
-        /// As in [`Said::No`].
+        /// As in `ServerReply::No`.
         sure: bool,
     },
-    /// No name server could say.
+    /// No name server gave a usable answer.
     Unknown(String),
 }
 
-/// Asks for the full names that `name` may stand for, one after the other. `early` gets addresses of one family while those of
-/// the other are still awaited.
+/// Tries each fully qualified candidate for `name` in turn. `early` gets the IPv4 addresses while
+/// the IPv6 addresses are still awaited.
 pub(super) async fn look_up(
     setup: &Setup,
     name: &str,
@@ -44,7 +45,7 @@ pub(super) async fn look_up(
 ) -> Answer {
     let (mut exists, mut all_sure, mut tried, mut failed) = (false, true, false, None);
     for candidate in setup.conf.candidates(name) {
-        // With a long domain behind it a name may be too long.
+        // With a long search domain, a name may become too long.
         let Ok(full) = Name::from_str(&format!("{candidate}.")) else { continue };
         tried = true;
         match both(setup, &full, place, early).await {
@@ -53,7 +54,8 @@ pub(super) async fn look_up(
                 exists |= !whole;
                 all_sure &= sure;
             }
-            // The next candidate would be another name, and perhaps another host.
+            // Stop after a timeout: the next candidate is a different name, and perhaps a different
+            // host.
             Both::Unknown { silent: true, why } => return Answer::Unknown(why),
             Both::Unknown { silent: false, why } => failed = Some(why),
         }
@@ -66,14 +68,14 @@ pub(super) async fn look_up(
     }
 }
 
-/// What is known of one full name.
+/// The result for one fully qualified name, over both families.
 enum Both {
     Found(Found),
     No { whole: bool, sure: bool },
     Unknown { silent: bool, why: String },
 }
 
-/// Asks for both families at once. Whatever happens to the question for IPv6 addresses, IPv4 addresses that were found count.
+/// Queries both families at once. IPv4 addresses count even if the IPv6 query fails.
 async fn both(
     setup: &Setup,
     name: &Name<Vec<u8>>,
@@ -96,14 +98,14 @@ async fn both(
             }
             joined(found, timeout(limits::OTHER_FAMILY_LATE, six).await.ok())
         }
-        // There is no such name, of any kind (RFC 8020).
+        // NXDOMAIN applies to every record type (RFC 8020).
         Either::Left((no @ Said::No { whole: true, .. }, _)) => joined(no, None),
         Either::Left((four, six)) => joined(four, Some(six.await)),
         Either::Right((six, four)) => joined(four.await, Some(six)),
     }
 }
 
-/// `six` is none where nobody waited for it.
+/// Combines the replies for the two families. `six` is `None` if its reply was not awaited.
 fn joined(four: Said, six: Option<Said>) -> Both {
     let good_for = |said: &Said| match said {
         Said::Found(_, good_for) => Some(*good_for),
@@ -124,7 +126,7 @@ fn joined(four: Said, six: Option<Said>) -> Both {
         }
         (Said::No { whole, sure }, None) => Both::No { whole, sure },
         (Said::Unknown { silent, why }, _) => Both::Unknown { silent, why },
-        // Firewalls drop questions for IPv6 addresses: that says nothing about the next candidate.
+        // Some firewalls drop AAAA queries, so this must not stop the search.
         (_, Some(Said::Unknown { why, .. })) => Both::Unknown { silent: false, why },
         (Said::Found(..), _) | (_, Some(Said::Found(..))) => {
             Both::Unknown { silent: false, why: "no addresses".to_owned() }

@@ -1,9 +1,11 @@
-//! Names to addresses, and connections to them: for checks, references, upstreams, webhooks and front doors alike.
+//! Resolves names and connects to them, for health checks, references, upstreams, webhooks and
+//! public endpoints.
 //!
-//! A name means what it means to every other program on this host: `/etc/hosts` comes first, then the name servers of
-//! `/etc/resolv.conf` with its search list; both files are read again when they change. Only a name server's "there is none"
-//! speaks against a name. While no name server answers, the last known addresses are used, however old they are, also those that a
-//! process before this one knew.
+//! A name resolves as it does for every other program on this host: `/etc/hosts` first, then the
+//! name servers of `/etc/resolv.conf` with its search list. Both files are reloaded when they
+//! change. Only a negative answer from a name server counts against a name. While no name server
+//! responds, the last known addresses are used, however old they are, including those that an
+//! earlier process stored.
 
 mod book;
 mod connect;

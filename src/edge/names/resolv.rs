@@ -1,44 +1,45 @@
-//! `/etc/resolv.conf`, see resolv.conf(5).
+//! Parses `/etc/resolv.conf`. See resolv.conf(5).
 
 use std::net::{Ipv4Addr, SocketAddr};
 
 use super::{hosts, limits};
 
-/// What the system's resolver is told. Its options for times (`timeout`, `attempts`) are not used: a probe has less time.
+/// The settings of the system's resolver. Its timing options (`timeout`, `attempts`) are ignored,
+/// because a health check has less time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct ResolvConf {
-    /// In their order, never empty.
+    /// The name servers in file order. Never empty.
     pub(super) servers: Vec<SocketAddr>,
-    /// Domains that complete a name.
+    /// The search domains.
     pub(super) search: Vec<String>,
-    /// A name with fewer dots is completed first, and tried as it is last.
+    /// A name with fewer dots than this is tried with the search domains first, and unchanged last.
     pub(super) ndots: usize,
-    /// Each question begins with another server.
+    /// Whether each query starts at the next server.
     pub(super) rotate: bool,
-    /// Questions go by TCP alone (`use-vc`).
+    /// Whether queries use only TCP (`use-vc`).
     pub(super) by_tcp: bool,
-    /// Nobody is asked for IPv6 addresses (`no-aaaa`).
+    /// Whether IPv6 addresses are never queried (`no-aaaa`).
     pub(super) no_aaaa: bool,
 }
 
-/// The C library takes no more for `ndots`.
+/// Maximum value of `ndots`, as in the C library.
 const NDOTS: usize = 15;
 
 impl ResolvConf {
-    /// Reads the text. Servers listen at `port`; `host` is this machine's name, whose domain is searched when the text says nothing
-    /// else. Lines that cannot be read are passed over, as the C library does.
+    /// Parses `resolv.conf`. Servers listen at `port`. `host` is this machine's name, whose domain
+    /// is the default search domain. Invalid lines are skipped, as the C library does.
     pub(super) fn read(text: &str, port: u16, host: &str) -> Self {
         let mut conf = Self { servers: Vec::new(), ..Self::of_servers(Vec::new()) };
         let mut search: Option<Vec<String>> = None;
         for line in text.trim_start_matches('\u{feff}').lines() {
-            // A keyword begins its line.
+            // A keyword must start its line.
             let (keyword, rest) = line.split_once([' ', '\t']).unwrap_or((line, ""));
             let mut words = rest.split_whitespace();
             match keyword {
                 "nameserver" => {
                     conf.servers.extend(words.next().and_then(|word| hosts::address(word, port)));
                 }
-                // The last line of either kind counts.
+                // The last `domain` or `search` line wins.
                 "domain" => search = Some(words.take(1).map(str::to_owned).collect()),
                 "search" => search = Some(words.map(str::to_owned).collect()),
                 "options" => words.for_each(|word| conf.take_option(word)),
@@ -56,7 +57,7 @@ impl ResolvConf {
         conf
     }
 
-    /// These servers, and names as they are written.
+    /// Creates settings with these servers and no search list.
     pub(super) const fn of_servers(servers: Vec<SocketAddr>) -> Self {
         let search = Vec::new();
         Self { servers, search, ndots: 1, rotate: false, by_tcp: false, no_aaaa: false }
@@ -74,7 +75,7 @@ impl ResolvConf {
         }
     }
 
-    /// The full names that a name may stand for, in the order in which they are tried.
+    /// Returns the fully qualified candidates for a name, in the order in which they are tried.
     pub(super) fn candidates(&self, name: &str) -> Vec<String> {
         if let Some(full) = name.strip_suffix('.') {
             return vec![full.to_owned()];
@@ -102,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn name_servers_are_read_as_the_c_library_reads_them() {
+    fn name_servers_are_parsed_as_in_c_library() {
         let text = "\u{feff}# nameserver 192.0.2.9\r\n;nameserver 192.0.2.9\nsearch example\nnameserver 192.0.2.1\r\n\
                     nameserver\t ::1 #x\nnameserver nonsense\nnameserver fe80::1%lo\nnameservers 192.0.2.9\n";
         assert_eq!(servers(text), ["192.0.2.1:53", "[::1]:53", "[fe80::1%1]:53"]);
@@ -112,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn so_many_name_servers_are_used_and_no_further_one() {
+    fn name_servers_beyond_limit_are_ignored() {
         let lines = |count: usize| -> String {
             (1..=count).map(|place| format!("nameserver 192.0.2.{place}\n")).collect()
         };
@@ -121,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn so_many_domains_are_searched_and_no_further_one() {
+    fn search_domains_beyond_limit_are_ignored() {
         let search = |count: usize| {
             let domains: String = (0..count).map(|place| format!(" d{place}.test")).collect();
             ResolvConf::read(&format!("search{domains}"), 53, "host").search.len()
@@ -131,11 +132,11 @@ mod tests {
     }
 
     #[test]
-    fn a_name_is_completed_by_the_search_list_and_tried_as_it_is() {
+    fn candidates_follow_search_list_and_ndots() {
         let tried = |text: &str, name: &str| {
             ResolvConf::read(text, 53, "node.corp.test").candidates(name).join(" ")
         };
-        // As in Kubernetes.
+        // The settings of a Kubernetes pod.
         let pod =
             "search shop.svc.cluster.local svc.cluster.local\noptions ndots:5 timeout:1 edns0\n";
         assert_eq!(tried(pod, "web"), "web.shop.svc.cluster.local web.svc.cluster.local web");
@@ -148,9 +149,9 @@ mod tests {
         assert_eq!(tried("search a.test\ndomain b.test\n", "web"), "web.b.test web");
         assert_eq!(tried("search a.test", "web.test"), "web.test web.test.a.test");
         assert_eq!(tried("search a.test\noptions ndots:0", "web"), "web web.a.test");
-        // What systemd writes where there is nothing to search.
+        // systemd writes this when there is no search domain.
         assert_eq!(tried("search .", "web"), "web");
-        // Nothing said: the domain of this machine's own name.
+        // Without a search list, the domain of this machine's name is used.
         assert_eq!(tried("nameserver 192.0.2.1", "web"), "web.corp.test web");
     }
 }

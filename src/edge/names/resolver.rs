@@ -1,4 +1,4 @@
-//! Who wants addresses asks here.
+//! The resolver's public interface: resolves endpoints and connects to them.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -19,35 +19,35 @@ use super::sources;
 use crate::edge::task;
 use crate::kernel::domain::{Address, Endpoint};
 
-/// Why a name gives no address.
+/// The reason why a name has no address.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NameFault {
-    /// Name servers say that there is none; the text says of what.
+    /// Name servers report that the name, or an address for it, does not exist.
     #[error("{0}")]
     None(String),
-    /// No name server could say: that is no fault of the name.
+    /// No name server gave a usable answer, which says nothing about the name.
     #[error("no name server of this node could resolve {name}: {why}")]
     Unknown {
-        /// The name as it was asked for.
+        /// The name that was looked up.
         name: String,
-        /// What each name server did instead.
+        /// The failure of each name server.
         why: String,
     },
 }
 
-/// Why there is no connection to an endpoint.
+/// The reason why a connection to an endpoint failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Unconnected {
-    /// Its name gives no address.
+    /// The name did not resolve.
     #[error(transparent)]
     Name(#[from] NameFault),
-    /// None of its addresses takes one; the error is the one that says most.
+    /// No address accepted a connection. This is the error that says most about the endpoint.
     #[error(transparent)]
     Socket(#[from] io::Error),
 }
 
 impl Unconnected {
-    /// Whether it says something about this host alone, and nothing about the endpoint.
+    /// Returns whether the error concerns only this host, and says nothing about the endpoint.
     pub fn is_own(&self) -> bool {
         match self {
             Self::Name(fault) => matches!(fault, NameFault::Unknown { .. }),
@@ -56,7 +56,7 @@ impl Unconnected {
     }
 }
 
-/// Resolves names as this host does, and remembers the answers. Copies share what is remembered.
+/// A caching resolver that resolves names as this host does. Clones share the cache.
 #[derive(Clone, Debug)]
 pub struct Names(Arc<Shared>);
 
@@ -69,7 +69,7 @@ struct Shared {
 
 #[derive(Debug)]
 enum By {
-    /// The system's, with its other sources.
+    /// The system's files, plus the other sources in `nsswitch.conf`.
     System(Files),
     Files(Files),
     Servers(Arc<Setup>),
@@ -82,17 +82,17 @@ impl Default for Names {
 }
 
 impl Names {
-    /// By this host's `/etc/hosts` and `/etc/resolv.conf`.
+    /// Creates a resolver that uses this host's `/etc/hosts` and `/etc/resolv.conf`.
     pub fn of_system() -> Self {
         Self::by(By::System(Files::new("/etc/hosts".into(), "/etc/resolv.conf".into(), 53)))
     }
 
-    /// By other files of the same kinds, whose name servers listen at `port`.
+    /// Creates a resolver that uses these files, with name servers that listen at `port`.
     pub fn of_files(hosts: PathBuf, resolv_conf: PathBuf, port: u16) -> Self {
         Self::by(By::Files(Files::new(hosts, resolv_conf, port)))
     }
 
-    /// By these name servers alone.
+    /// Creates a resolver that uses only these name servers.
     pub fn of_servers(servers: &[SocketAddr]) -> Self {
         Self::by(By::Servers(Arc::new(Setup::of_servers(servers.to_vec()))))
     }
@@ -102,11 +102,12 @@ impl Names {
         Self(Arc::new(Shared { by, book: Mutex::default(), places }))
     }
 
-    /// The addresses of an endpoint, IPv4 first and then both families in turn; never empty. Answers by `deadline`. Where older
-    /// addresses are known it waits a quarter of that time at most.
+    /// Returns the addresses of an endpoint, alternating between the families with IPv4 first. The
+    /// result is never empty. Returns by `deadline`, or within a quarter of that time if older
+    /// addresses are known.
     ///
     /// # Errors
-    /// When there is no address, or none is known.
+    /// Fails if the name has no address, or none is known.
     pub async fn addresses(
         &self,
         endpoint: &Endpoint,
@@ -124,18 +125,19 @@ impl Names {
         Ok(in_turn(&with_port(found), endpoint.port))
     }
 
-    /// Asks for a name that will be needed: the first connection has little time, and name servers may be gone by then.
+    /// Prefetches a name, because the first connection has little time and the name servers may be
+    /// down by then.
     pub fn prepare(&self, endpoint: &Endpoint) {
         let (names, endpoint) = (self.clone(), endpoint.clone());
         task::spawn(async move { names.addresses(&endpoint, Instant::now()).await });
     }
 
-    /// Every name with its last known addresses.
+    /// Returns every name with its last known addresses.
     pub(super) fn known(&self) -> Known {
         self.0.book().known()
     }
 
-    /// Takes what a former process knew.
+    /// Loads the addresses that an earlier process stored.
     pub(super) fn restore(&self, known: Known) {
         let setup = self.setup().number;
         self.0.book().restore(setup, known);
@@ -148,17 +150,17 @@ impl Names {
         }
     }
 
-    /// The last addresses that were known of an endpoint's name, even if there is no such name any more.
+    /// Returns the last known addresses of an endpoint, even if its name no longer exists.
     pub fn last_addresses(&self, endpoint: &Endpoint) -> Option<Vec<SocketAddr>> {
         let name = endpoint.host.to_ascii_lowercase();
         let last = self.0.book().last(&name, Instant::now())?;
         Some(in_turn(&with_port(last.addresses), endpoint.port))
     }
 
-    /// Connects to an endpoint before `deadline`, see [`connect`].
+    /// Connects to an endpoint before `deadline`. See [`connect`].
     ///
     /// # Errors
-    /// When its name gives no address, or no address takes the connection.
+    /// Fails if the name does not resolve, or no address accepts the connection.
     pub async fn connect(
         &self,
         endpoint: &Endpoint,
@@ -168,10 +170,10 @@ impl Names {
         Ok(connect(&addresses, deadline).await?)
     }
 
-    /// The first address of a process of the cluster.
+    /// Returns the first socket address of a process of the cluster.
     ///
     /// # Errors
-    /// As [`Names::addresses`], for people.
+    /// As [`Names::addresses`], as a message for operators.
     pub async fn socket(&self, address: &Address, deadline: Instant) -> Result<SocketAddr, String> {
         if let Some(socket) = address.socket() {
             return Ok(socket);
@@ -224,7 +226,8 @@ impl Names {
             let Some(Outcome { asked, answer }) = outcome else { continue };
             return match answer {
                 Ok(found) => Ok(found),
-                // An answer from before the call says nothing about the time after it.
+                // A negative answer to a lookup that began before this call may be outdated, so
+                // look up again.
                 Err(Answer::No { .. }) if asked < called => continue,
                 Err(Answer::No { why, sure: true }) => Err(NameFault::None(why)),
                 Err(Answer::No { why, sure: false }) => {
@@ -236,12 +239,12 @@ impl Names {
         }
     }
 
-    /// Starts a question, which goes on when nobody waits for it any more.
+    /// Starts a lookup, which continues even if no caller waits for it.
     fn start(&self, setup: Arc<Setup>, name: String) -> Awaited {
         let (told, awaited) = watch::channel(None);
         let shared = Arc::clone(&self.0);
         task::spawn(async move {
-            // Never closed.
+            // The semaphore is never closed.
             let Ok(place) = Arc::clone(&shared.places).acquire_owned().await else { return };
             let asked = Instant::now();
             let tell = |answer| told.send_replace(Some(Outcome { asked, answer }));
@@ -270,8 +273,8 @@ fn with_port(found: Vec<IpAddr>) -> Vec<SocketAddr> {
     found.into_iter().map(|ip| SocketAddr::new(ip, 0)).collect()
 }
 
-/// The first [`limits::ADDRESSES`], IPv4 first, then the families in turn (RFC 8305, section 4): where IPv6 is broken nobody
-/// waits for it, and a host without IPv4 knows that at once.
+/// Returns the first [`limits::ADDRESSES`], alternating between the families (RFC 8305, section 4).
+/// IPv4 comes first: broken IPv6 then delays nothing, and a host without IPv4 fails at once.
 fn in_turn(found: &[SocketAddr], port: u16) -> Vec<SocketAddr> {
     let mut v4 = found.iter().filter(|address| address.is_ipv4());
     let mut v6 = found.iter().filter(|address| address.is_ipv6());
@@ -295,7 +298,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn so_many_names_are_asked_for_at_once_and_one_more_waits() {
+    async fn lookup_beyond_concurrency_limit_waits() {
         let names = Names::of_servers(&[]);
         let others = limits::QUESTIONS - 1;
         let places = Arc::clone(&names.0.places);

@@ -1,4 +1,4 @@
-//! The name servers of this host, and which of them answer.
+//! Queries this host's name servers, and tracks which of them respond.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -20,44 +20,46 @@ use super::resolv::ResolvConf;
 use crate::edge::task;
 use crate::kernel::domain::SortedMap;
 
-/// Asked in the order of the file; one that was silent comes last, until it answers again.
+/// The name servers. They are queried in file order, but one that timed out comes last until it
+/// responds again.
 #[derive(Debug)]
 pub(super) struct Servers {
     all: Vec<Arc<Server>>,
     by_tcp: bool,
-    /// Where the next question begins, if each begins elsewhere.
+    /// With `options rotate`, the index of the server at which the next query starts.
     rotate: Option<AtomicUsize>,
 }
 
 #[derive(Debug)]
 struct Server {
     address: SocketAddr,
-    /// Since when it is silent, or was last tried again.
+    /// If the server is silent, the time of its last timeout or retry.
     away: Mutex<Option<Instant>>,
 }
 
-/// What name servers say of one name and one kind of address.
+/// The name servers' reply for one name and one address family.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Said {
-    /// These, for so long.
+    /// The addresses and their TTL.
     Found(Vec<IpAddr>, Duration),
-    /// There is none.
+    /// The name has no address of this family.
     No {
-        /// There is no such name at all (NXDOMAIN).
+        /// The name does not exist at all (NXDOMAIN).
         whole: bool,
-        /// No server above the one that said so failed to answer: another one might know better.
+        /// False if an earlier server in the list failed to answer, since that one might know the
+        /// name.
         sure: bool,
     },
-    /// None could say.
+    /// No server gave a usable answer.
     Unknown {
-        /// One of them was silent.
+        /// Whether any server timed out.
         silent: bool,
         /// Each server's reason.
         why: String,
     },
 }
 
-/// A place among the questions under way, held until the last server has answered or is known to be silent.
+/// A permit for one lookup, held until the last server has responded or timed out.
 pub(super) type Place = Arc<OwnedSemaphorePermit>;
 
 impl Servers {
@@ -68,7 +70,8 @@ impl Servers {
         Self { all, by_tcp: conf.by_tcp, rotate: conf.rotate.then(AtomicUsize::default) }
     }
 
-    /// Asks one after the other, the next one as soon as the last one has failed or hesitates.
+    /// Queries the servers in turn. The next one is queried as soon as the previous one fails or is
+    /// slow.
     pub(super) async fn ask(&self, name: &Name<Vec<u8>>, record: Rtype, place: &Place) -> Said {
         let query = match query(name, record) {
             Ok(query) => Arc::new(query),
@@ -77,10 +80,12 @@ impl Servers {
         let ask = |rank: usize, server: &Arc<Server>| -> BoxFuture<'static, (usize, Said)> {
             let (server, query, by_tcp) = (Arc::clone(server), Arc::clone(&query), self.by_tcp);
             if record != Rtype::A {
-                // There are firewalls that drop questions for IPv6 addresses: that is no silence of the server.
+                // Some firewalls drop AAAA queries, so their timeouts do not mark the server as
+                // silent.
                 return async move { (rank, server.ask(&query, by_tcp).await) }.boxed();
             }
-            // Goes on when another one was faster, to know whether this one answers.
+            // The task continues even if another server was faster, to learn whether this one
+            // responds.
             let place = Arc::clone(place);
             let asked = task::spawn(async move {
                 let said = server.ask(&query, by_tcp).await;
@@ -135,11 +140,12 @@ impl Servers {
     }
 }
 
-/// One question on its way from server to server. A server's rank is its place in the order of the file.
+/// The progress of one query across the servers. A server's rank is its position in the list.
 struct Round {
-    /// Each with whether it was silent lately.
+    /// Each server, with whether it was silent recently.
     servers: Vec<(Arc<Server>, bool)>,
-    /// Silent ones above a "no" are asked too. For IPv6 addresses, which most names do not have, that would only cost time.
+    /// Whether silent servers that rank before a negative answer are queried too. For IPv6
+    /// addresses, which most names do not have, that would only cost time.
     thorough: bool,
     asked: SortedMap<usize, Instant>,
     said: SortedMap<usize, Said>,
@@ -155,7 +161,8 @@ impl Round {
         Self { servers: servers.collect(), thorough, asked, said }
     }
 
-    /// Silent servers that are asked beside the first one, to see whether they answer again.
+    /// Returns the silent servers to query alongside the first one, to see whether they have
+    /// recovered.
     fn tried_again(&self) -> Vec<usize> {
         let servers = self.servers.iter().enumerate();
         servers.filter(|(_, (server, _))| server.is_due()).map(|(rank, _)| rank).collect()
@@ -166,12 +173,14 @@ impl Round {
         Arc::clone(&self.servers[rank].0)
     }
 
-    /// The first "no", which holds if nobody above has another answer.
+    /// Returns the rank of the first negative answer. It holds unless an earlier server answers
+    /// differently.
     fn no(&self) -> Option<usize> {
         self.said.iter().find(|(_, said)| matches!(said, Said::No { .. })).map(|(rank, _)| *rank)
     }
 
-    /// Who is asked next. After a "no", only those above who said it.
+    /// Returns the server to query next. After a negative answer, only earlier servers are
+    /// candidates.
     fn waiting(&self) -> Option<usize> {
         let no = self.no();
         let below = no.unwrap_or(self.servers.len());
@@ -180,7 +189,7 @@ impl Round {
         present.or_else(|| waiting.next().filter(|_| no.is_none() || self.thorough))
     }
 
-    /// Until when a silent server above a "no" is awaited.
+    /// Returns the deadline for silent servers that rank before a negative answer.
     fn patience(&self) -> Option<Instant> {
         let above = 0..self.no()?;
         let awaited = above.filter(|rank| self.servers[*rank].1 && !self.said.contains_key(rank));
@@ -217,7 +226,8 @@ impl Server {
         *self.away.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Whether a silent one is to be tried again; that is said to one question only.
+    /// Returns whether a silent server is due for a retry. Only one query gets `true` in each
+    /// interval.
     fn is_due(&self) -> bool {
         let mut away = self.away.lock().unwrap_or_else(PoisonError::into_inner);
         let due = away.is_some_and(|since| since.elapsed() >= limits::AWAY);
@@ -251,7 +261,7 @@ impl Server {
     }
 }
 
-/// The question, with an id that nobody can guess. No EDNS: there are servers that do not take it.
+/// Builds a query with a random id. It has no EDNS, because some servers reject that.
 fn query(name: &Name<Vec<u8>>, record: Rtype) -> Result<Octets, String> {
     let mut id = [0; 2];
     getrandom::fill(&mut id).map_err(|error| error.to_string())?;
@@ -263,7 +273,8 @@ fn query(name: &Name<Vec<u8>>, record: Rtype) -> Result<Octets, String> {
     Ok(question.into_message())
 }
 
-/// What an answer says; an error where it says nothing of the name. Addresses behind an alias are in the answer too.
+/// Parses a response, including the addresses behind a CNAME. Fails if it says nothing about the
+/// name.
 fn read(answer: &Octets) -> Result<Said, String> {
     let (header, counts) = (answer.header(), answer.header_counts());
     match header.rcode() {
@@ -285,7 +296,8 @@ fn read(answer: &Octets) -> Result<Said, String> {
     if !found.is_empty() {
         return Ok(Said::Found(found, good_for.max(limits::TTL_LEAST)));
     }
-    // It has no authority, resolves for nobody, and knows nothing: as the C library, ask elsewhere.
+    // An empty response from a server that is neither authoritative nor recursive. Try another
+    // server, as the C library does.
     if counts.ancount() == 0 && counts.arcount() == 0 && !header.aa() && !header.ra() {
         return Err("that others know it".to_owned());
     }

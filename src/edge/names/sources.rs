@@ -1,4 +1,5 @@
-//! What this host asks besides `/etc/hosts` and name servers, see nsswitch.conf(5): mDNS, LDAP, names of containers.
+//! Name sources other than `/etc/hosts` and DNS, such as mDNS, LDAP and container names. See
+//! nsswitch.conf(5).
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -8,7 +9,8 @@ use tokio::time::timeout;
 use super::limits;
 use super::lookup::Found;
 
-/// Addresses of a name that name servers do not know, by the C library. It is asked only where it has other sources.
+/// Asks the C library for a name that the name servers do not know, but only if this host has other
+/// sources.
 pub(super) async fn ask(name: &str) -> Option<Found> {
     let text = std::fs::read_to_string("/etc/nsswitch.conf").ok()?;
     if !has_others(&text) {
@@ -21,11 +23,11 @@ pub(super) async fn ask(name: &str) -> Option<Found> {
     any.then_some(Found { v4: Some(v4), v6: Some(v6), good_for: limits::TTL_MOST })
 }
 
-/// Whether its `hosts` line names more than files and name servers.
+/// Returns whether the `hosts` line of `nsswitch.conf` has sources other than `files` and `dns`.
 fn has_others(text: &str) -> bool {
     let line = text.lines().find_map(|line| line.trim_start().strip_prefix("hosts:"));
     let line = line.map(|line| line.split('#').next().unwrap_or_default()).unwrap_or_default();
-    // In brackets: what is done after a source has answered.
+    // Skip the actions in brackets, which are not sources.
     let sources = line.split('[').map(|part| part.rsplit(']').next().unwrap_or_default());
     sources.flat_map(str::split_whitespace).any(|source| !matches!(source, "files" | "dns"))
 }
@@ -35,7 +37,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_sources_besides_files_and_name_servers_are_others() {
+    fn nsswitch_sources_beyond_files_and_dns_are_detected() {
         for (line, others) in [
             ("hosts: files dns", false),
             ("hosts:\tfiles [NOTFOUND=return] dns # mdns", false),

@@ -1,4 +1,4 @@
-//! Names asked of name servers and files made for each test, all on loopback.
+//! Tests of the resolver, with fake name servers on loopback and temporary files.
 
 mod answers;
 mod changes;
@@ -20,16 +20,16 @@ use tokio::time::Instant;
 use super::{NameFault, Names};
 use crate::kernel::domain::{Endpoint, SortedMap};
 
-/// Nothing here takes this long unless it is broken.
+/// A timeout that only a broken test reaches.
 const PATIENCE: Duration = Duration::from_secs(20);
 
-/// What a name server does with a question.
+/// A fake name server's behaviour for a query.
 #[derive(Clone, Debug)]
 enum Reply {
     Addresses(Vec<IpAddr>),
-    /// An alias, and the addresses of what it stands for.
+    /// A CNAME, and the addresses of its target.
     Alias(&'static str, Vec<IpAddr>),
-    /// The name is there, and has nothing of the kind.
+    /// The name exists, but has no record of this type.
     Nothing,
     Error(Rcode),
     Silence,
@@ -41,11 +41,11 @@ fn is(address: &str) -> Reply {
 
 type Replies = Box<dyn Fn(&str, Rtype) -> Reply + Send>;
 
-/// A name server whose replies may be changed, and all that it was asked.
+/// A fake name server, with replaceable replies and a record of its queries.
 #[derive(Clone)]
 struct Server {
     replies: Arc<Mutex<Replies>>,
-    /// With the number of the question: it may come again.
+    /// The queries received. The id tells a retransmission from a new query.
     asked: Arc<Mutex<Vec<(String, Rtype, u16)>>>,
 }
 
@@ -54,7 +54,7 @@ impl Server {
         *self.replies.lock().unwrap() = Box::new(replies);
     }
 
-    /// How often it was asked for a name's IPv4 address.
+    /// Returns the number of A queries for a name.
     fn asked_for(&self, name: &str) -> usize {
         let asked = self.asked.lock().unwrap();
         asked.iter().filter(|(asked, record, _)| asked == name && *record == Rtype::A).count()
@@ -115,7 +115,8 @@ fn answer(query: &Message<Vec<u8>>, name: &str, record: Rtype, reply: Reply) -> 
     Some(answer.into_message().into_octets())
 }
 
-/// So many name servers at 127.0.0.2, 127.0.0.3, …, all at one port. At first they know no name.
+/// Starts `COUNT` name servers at 127.0.0.2, 127.0.0.3, …, all on one port. At first they know no
+/// name.
 async fn servers<const COUNT: usize>() -> (u16, [Server; COUNT]) {
     let sockets = 'free: loop {
         let (mut port, mut sockets) = (0, Vec::new());
@@ -143,7 +144,7 @@ async fn servers<const COUNT: usize>() -> (u16, [Server; COUNT]) {
     (port, servers.try_into().unwrap_or_else(|_| panic!("as many as sockets")))
 }
 
-/// The two files of a test.
+/// A directory with a test's `hosts` and `resolv.conf`.
 struct Etc(tempfile::TempDir);
 
 impl Etc {
@@ -158,12 +159,12 @@ impl Etc {
         self.0.path().join(file)
     }
 
-    /// In place, as an editor that keeps the file does.
+    /// Rewrites a file in place, as some editors do.
     fn write(&self, file: &str, text: &str) {
         std::fs::write(self.path(file), text).expect("written");
     }
 
-    /// Another file takes the name.
+    /// Replaces a file by renaming another one over it.
     fn replace(&self, file: &str, text: &str) {
         self.write("new", text);
         std::fs::rename(self.path("new"), self.path(file)).expect("renamed");
@@ -174,12 +175,12 @@ impl Etc {
     }
 }
 
-/// `nameserver` lines for the first ones of [`servers`].
+/// Returns `nameserver` lines for the first `count` of [`servers`].
 fn nameservers(count: usize) -> String {
     (0..count).map(|place| format!("nameserver 127.0.0.{}\n", 2 + place)).collect()
 }
 
-/// The addresses of a name, in their order; what is said where there is none.
+/// Resolves a name, and returns its addresses in order or the error as text.
 async fn found_within(names: &Names, host: &str, time: Duration) -> String {
     let endpoint = Endpoint { host: host.to_owned(), port: 80 };
     match names.addresses(&endpoint, Instant::now() + time).await {
@@ -196,7 +197,7 @@ async fn found(names: &Names, host: &str) -> String {
     found_within(names, host, PATIENCE).await
 }
 
-/// Looks until the addresses are those.
+/// Polls until the name resolves to `wanted`.
 async fn until_found(names: &Names, host: &str, wanted: &str) {
     let mut seen = String::new();
     for _ in 0..200 {

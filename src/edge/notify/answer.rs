@@ -1,4 +1,5 @@
-//! What an answer means: a receipt, a refusal for good, or another attempt later (RFC 9110, 15).
+//! Classifies a webhook's response: delivered, permanently refused, or to be retried (RFC 9110,
+//! 15).
 
 use std::time::{Duration, SystemTime};
 
@@ -9,21 +10,20 @@ use hyper::http::response::Parts;
 use super::webhook::Address;
 use super::{limits, short};
 
-/// Why there is no receipt.
+/// The reason why delivery was not confirmed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotTold {
-    /// The receiver will never take this message: it would be refused again.
+    /// The receiver refuses this message permanently, so a retry is useless.
     #[error("{0}")]
     Refused(String),
-    /// It answers, and cannot take the message now.
+    /// The receiver responds, but cannot accept the message at present.
     #[error("{why}")]
     Busy {
-        /// In words.
         why: String,
-        /// When it wants to be told again, if it says so.
+        /// The delay that the receiver requests before a retry, if any.
         after: Option<Duration>,
     },
-    /// It was not reached, or nobody knows what it did.
+    /// The receiver was not reached, or the outcome is unknown.
     #[error("{0}")]
     Failed(String),
 }
@@ -44,7 +44,7 @@ impl NotTold {
     }
 }
 
-/// `said`: the first of the answer's body.
+/// Classifies a response. `said` is the start of its body.
 pub(super) fn judge(head: &Parts, said: &str, address: &Address) -> Result<(), NotTold> {
     let status = head.status;
     if status.is_success() {
@@ -71,7 +71,7 @@ pub(super) fn judge(head: &Parts, said: &str, address: &Address) -> Result<(), N
     Err(NotTold::Busy { why, after: retry_after(&head.headers, SystemTime::now()) })
 }
 
-/// Where a receiver is now, without what may be secret in it.
+/// Returns the target of a redirect without its query and fragment, which may be secret.
 fn moved_to(fields: &HeaderMap, address: &Address) -> Option<String> {
     let to = fields.get(LOCATION)?.to_str().ok()?;
     let to = to.split(['?', '#']).next().filter(|to| !to.is_empty())?;
@@ -84,7 +84,7 @@ fn moved_to(fields: &HeaderMap, address: &Address) -> Option<String> {
     Some(whole.chars().take(limits::MOVED_CHARS).collect())
 }
 
-/// Seconds, or a date (RFC 9110, 10.2.3).
+/// Parses `Retry-After`, which is seconds or a date (RFC 9110, 10.2.3).
 fn retry_after(fields: &HeaderMap, now: SystemTime) -> Option<Duration> {
     let text = fields.get(RETRY_AFTER)?.to_str().ok()?.trim();
     if !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit()) {
@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_message_is_refused_for_is_refused_for_good_and_all_else_may_pass() {
+    fn client_errors_are_permanent_and_transient_errors_are_retried() {
         for status in [400, 401, 403, 404, 410, 413, 415, 422, 499] {
             let why = judged(status, &[], "no_text\r\n").unwrap_err();
             assert!(matches!(&why, NotTold::Refused(why) if why.ends_with(": no_text")), "{why}");
@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn a_receiver_says_when_it_wants_to_be_told_again() {
+    fn retry_after_is_parsed_as_seconds_or_date() {
         let after = |text| match judged(429, &[("retry-after", text)], "") {
             Err(NotTold::Busy { after, .. }) => after,
             other => panic!("{other:?}"),
@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn a_receiver_that_has_moved_is_named_with_its_new_address() {
+    fn redirect_error_names_new_address() {
         let moved = |to: &str| judged(308, &[("location", to)], "").unwrap_err().to_string();
         for (to, shown) in [
             ("/new?token=x", "hook.test:81 has moved to http://hook.test:81/new ("),
@@ -150,7 +150,7 @@ mod tests {
         ] {
             assert!(moved(to).contains(shown), "{}", moved(to));
         }
-        // No more of it is shown than a person reads.
+        // A long address is truncated.
         let shown = |chars: usize| {
             let to = format!("http://{}", "x".repeat(chars - "http://".len()));
             moved(&to).matches('x').count() + "http://".len()

@@ -1,9 +1,10 @@
-//! Telling somebody of alarms: a signed POST to a webhook, or a program of this node's.
+//! Delivers notices about alarms, by a signed POST to a webhook or through a program on this node.
 //!
-//! What is sent is JSON that the kernel made. A webhook's body is signed with a secret that only its receiver and the
-//! members know: `Biplane-Signature: t=SECONDS,v1=HEX`, where HEX is HMAC-SHA-256 (RFC 2104) over `SECONDS.BODY`.
-//! `Biplane-Notice` names the notice: who receives it twice drops it. Any status from 200 to 299 is a receipt. For receivers that want
-//! another body, `format` writes it.
+//! The message is JSON from the kernel. A webhook's body is signed with a secret that only its
+//! receiver and the members know: `Biplane-Signature: t=SECONDS,v1=HEX`, where HEX is HMAC-SHA-256
+//! (RFC 2104) over `SECONDS.BODY`. `Biplane-Notice` identifies the notice, so that a receiver can
+//! drop duplicates. Any status from 200 to 299 confirms delivery. `format` converts the body for
+//! receivers that need another one.
 
 mod answer;
 mod format;
@@ -29,49 +30,56 @@ use crate::edge::names::Names;
 use crate::kernel::domain::{EventId, NotifyName, SortedMap};
 use crate::kernel::ledger::{Format, Notify, NotifyKind};
 
-/// Bounds of telling.
+/// Limits of notifications.
 pub mod limits {
     use std::time::Duration;
 
     /// A webhook must accept a connection within this time.
     pub const CONNECT: Duration = Duration::from_secs(5);
-    /// Maximum size of an answer's head, in bytes. An answer with a longer head does not count as a receipt.
+    /// Maximum size of the head of a webhook's response, in bytes. A response with a longer head
+    /// does not confirm delivery.
     pub const HEAD_BYTES: usize = 16 << 10;
-    /// Maximum number of header fields in an answer. An answer with more does not count as a receipt.
+    /// Maximum number of header fields in a webhook's response. A response with more does not
+    /// confirm delivery.
     pub const HEAD_FIELDS: usize = 64;
-    /// Bytes that are read of an answer that is not a receipt. Receivers use them to say what is missing.
+    /// Maximum bytes that are read of the body of an unsuccessful response. Receivers use it to say
+    /// what is missing.
     pub const ANSWER_BYTES: usize = 512;
-    /// Time to wait for these bytes after the answer's head.
+    /// Time to wait for the body of an unsuccessful response after its head.
     pub const ANSWER_WAITS: Duration = Duration::from_secs(1);
-    /// Characters of an error's text that are kept.
+    /// Maximum number of characters of an error's text that are retained.
     pub const WHY_CHARS: usize = 200;
-    /// Characters that are shown of the new address of a receiver that has moved.
+    /// Maximum number of characters that are shown of a redirect's target address.
     pub const MOVED_CHARS: usize = 100;
-    /// Alarms that one chat message names; further ones are only counted.
+    /// Maximum number of alarms that one chat message names. Further ones are only counted.
     pub const CHAT_LINES: usize = 10;
-    /// Characters of a message that Slack shows unchanged; a longer message is cut.
+    /// Maximum number of characters of a message that Slack shows unchanged. A longer message is
+    /// cut.
     pub const SLACK_CHARS: usize = 4_000;
-    /// Characters of a message that Discord accepts; a longer message is cut.
+    /// Maximum number of characters of a message that Discord accepts. A longer message is cut.
     pub const DISCORD_CHARS: usize = 2_000;
-    /// Characters of a summary that PagerDuty accepts.
+    /// Maximum number of characters of a summary that PagerDuty accepts.
     pub const SUMMARY_CHARS: usize = 1_024;
 }
 
-/// What this node alone knows of somebody who is to be told.
+/// This node's local settings for one receiver.
 #[derive(Clone, Default)]
 pub struct Local {
-    /// The secret that signs; a webhook that reads Biplane's own JSON is not told without one.
+    /// The signing secret. A webhook in Biplane's own format requires one.
     pub secret: Option<Vec<u8>>,
-    /// What a receiver knows this cluster by: a routing key, or a part of its address.
+    /// The credential by which the receiver knows this cluster: a routing key, or a part of its
+    /// URL.
     pub token: Option<String>,
-    /// Whom a webhook's certificate must be signed by; none where it could not be read.
+    /// The TLS settings with the authorities that must sign a webhook's certificate. `None` if they
+    /// could not be read.
     pub tls: Option<Arc<ClientConfig>>,
     /// The program and its arguments.
     pub program: Vec<String>,
 }
 
 impl Local {
-    /// The webhook's address with this node's token in it, unless the node lacks a secret or a token that the format needs.
+    /// Returns the webhook's URL with this node's token substituted. Fails if the node lacks a
+    /// secret or a token that the format needs.
     fn url_for(&self, target: &NotifyName, settings: &Notify, url: &str) -> Result<String, String> {
         let lacks = |key: &str| {
             format!(
@@ -88,7 +96,7 @@ impl Local {
         Ok(url.replace(TOKEN, self.token.as_deref().unwrap_or_default()))
     }
 
-    /// The program and its arguments; never empty.
+    /// Returns the program and its arguments, or fails if none is configured.
     fn program_for(&self, target: &NotifyName) -> Result<&[String], String> {
         if self.program.is_empty() {
             return Err(format!(
@@ -109,50 +117,51 @@ impl fmt::Debug for Local {
     }
 }
 
-/// One thing to tell.
+/// One notification to deliver.
 #[derive(Clone, Debug)]
 pub struct Told {
-    /// Whom.
+    /// The receiver.
     pub target: NotifyName,
-    /// How.
+    /// The receiver's settings in the cluster file.
     pub settings: Notify,
-    /// The notice's id; none for a sign of life.
+    /// The notice's id. `None` for a heartbeat.
     pub id: Option<EventId>,
-    /// What, as JSON.
+    /// The message, as JSON.
     pub body: String,
 }
 
-/// Tells.
+/// Delivers notifications to webhooks and programs.
 #[derive(Clone, Debug, Default)]
 pub struct Notifier {
     local: Arc<SortedMap<NotifyName, Local>>,
-    /// For those of whom this node knows nothing: a format of others needs no secret.
+    /// The defaults for receivers without local settings. Third-party formats need no secret.
     others: Arc<Local>,
     names: Names,
 }
 
 impl Notifier {
-    /// With what this node knows of each.
+    /// Creates a notifier with this node's local settings for each receiver.
     pub fn new(local: SortedMap<NotifyName, Local>) -> Self {
         Self { local: Arc::new(local), others: Arc::default(), names: Names::of_system() }
     }
 
-    /// Trusts `tls` where this node's file says nothing of a webhook.
+    /// Sets the TLS settings for webhooks that this node's file does not mention.
     #[must_use]
     pub fn with_tls(self, tls: Option<Arc<ClientConfig>>) -> Self {
         Self { others: Arc::new(Local { tls, ..Local::default() }), ..self }
     }
 
-    /// Shares what `names` remembers.
+    /// Sets the resolver, so that its cache is shared.
     #[must_use]
     pub fn with_names(self, names: Names) -> Self {
         Self { names, ..self }
     }
 
-    /// Tells one of them. Dropping the future ends the attempt, and the program with all that it started.
+    /// Delivers one notification. Dropping the future cancels the attempt, and kills the program
+    /// and its children.
     ///
     /// # Errors
-    /// When there is no receipt: whether it is worth another attempt, and why, in words.
+    /// Fails if delivery is not confirmed. The error says why, and whether a retry is worthwhile.
     pub async fn tell(&self, told: Told) -> Result<(), NotTold> {
         let local = self.local.get(&told.target).unwrap_or(&self.others);
         match &told.settings.kind {
@@ -174,10 +183,11 @@ impl Notifier {
     }
 }
 
-/// Stands in the address of a webhook for what its node alone knows.
+/// The placeholder in a webhook's URL for the token, which only the node knows.
 const TOKEN: &str = "${token}";
 
-/// The first characters of what went wrong: others' words are not of our length.
+/// Truncates an error message and removes control characters, because third-party text can have any
+/// length.
 fn short(why: impl fmt::Display) -> String {
     why.to_string().chars().filter(|c| !c.is_control()).take(limits::WHY_CHARS).collect()
 }

@@ -9,11 +9,11 @@ use crate::kernel::domain::{Endpoint, NotifyName};
 use crate::kernel::ledger::{Notify, NotifyKind};
 
 impl Notifier {
-    /// Checks that this node has the receiver's secret, token or program, and can connect to it. Only a message shows whether the
-    /// receiver accepts them.
+    /// Checks that this node has the receiver's secret, token or program, and can connect to it.
+    /// Only a real message shows whether the receiver accepts them.
     ///
     /// # Errors
-    /// What is missing, in words.
+    /// Returns a message that says what is missing.
     pub async fn preflight(&self, target: &NotifyName, settings: &Notify) -> Result<(), String> {
         let local = self.local.get(target).unwrap_or(&self.others);
         let NotifyKind::Webhook { url } = &settings.kind else {
@@ -29,7 +29,7 @@ impl Notifier {
             };
         };
         let url = local.url_for(target, settings, url)?;
-        // The error would repeat the address, which may hold the token.
+        // The parse error would quote the URL, which may hold the token.
         let address = Address::parse(&url)
             .map_err(|_| "its address is no URL with this node's token".to_owned())?;
         if address.tls {

@@ -1,4 +1,5 @@
-//! A program is told: the message on its standard input, what it is about in its environment.
+//! Notifies a program. It gets the message on standard input, and the receiver's name and the
+//! notice's id in its environment.
 
 use std::process::Stdio;
 
@@ -22,11 +23,12 @@ pub(super) async fn run(program: &[String], told: &Told) -> Result<(), String> {
     let mut group =
         Group::spawn(&mut command).map_err(|error| format!("`{path}` does not start: {error}"))?;
     if let Some(mut stdin) = group.child.stdin.take() {
-        // One that does not read what it is told may still do its part: its exit says.
+        // A program that does not read its input may still succeed. Its exit status decides.
         let _ = stdin.write_all(told.body.as_bytes()).await;
         let _ = stdin.write_all(b"\n").await;
     }
-    // What it left behind ends with it; where its end cannot be watched, only a timeout kills that.
+    // Kill the program's children when it exits. If its exit cannot be watched, only a timeout
+    // kills them.
     if let Ok(ended) = group.exit()
         && ended.readable().await.is_ok()
     {

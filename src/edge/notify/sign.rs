@@ -5,7 +5,8 @@ use sha2::Sha256;
 
 use crate::kernel::domain::bits::hex;
 
-/// `t=SECONDS,v1=HEX`: HMAC-SHA-256 over `SECONDS.BODY`, so that neither can be changed and an old one is known as old.
+/// Returns `t=SECONDS,v1=HEX`, with HMAC-SHA-256 over `SECONDS.BODY`. Neither part can be altered,
+/// so a receiver can recognise an old message.
 pub fn signature(secret: &[u8], seconds: u64, body: &[u8]) -> String {
     let mut mac = Hmac::<Sha256>::new_from_slice(secret).expect("HMAC takes a key of any length");
     mac.update(seconds.to_string().as_bytes());

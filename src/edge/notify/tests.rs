@@ -1,4 +1,4 @@
-//! Webhooks and programs: real sockets, real processes.
+//! Tests of webhooks and programs, with real sockets and processes.
 
 use std::time::Duration;
 
@@ -28,12 +28,12 @@ fn hook() -> Notifier {
     notifier(Local { secret: Some(SECRET.to_vec()), ..Local::default() })
 }
 
-/// Answers one request with these bytes; gives what was asked.
+/// Starts a webhook that responds to one request with these bytes. Its task returns the request.
 async fn receiver(answer: &'static [u8]) -> (NotifyKind, tokio::task::JoinHandle<String>) {
     receiver_that(false, answer).await
 }
 
-/// The same; one that stays waits until who asked hangs up.
+/// Like `receiver`. If `stays`, it keeps the connection open until the client closes it.
 async fn receiver_that(
     stays: bool,
     answer: impl Into<Vec<u8>>,
@@ -61,7 +61,7 @@ async fn receiver_that(
 }
 
 #[tokio::test]
-async fn a_webhook_gets_a_body_whose_signature_can_be_checked() {
+async fn webhook_body_has_verifiable_signature() {
     let (kind, asked) = receiver(b"HTTP/1.1 204 No Content\r\n\r\n").await;
     hook().tell(told(kind)).await.expect("a receipt");
     let asked = asked.await.unwrap();
@@ -79,9 +79,9 @@ async fn a_webhook_gets_a_body_whose_signature_can_be_checked() {
     assert_ne!(signature, super::signature(SECRET, seconds + 1, body));
 }
 
-/// RFC 4231, test case 2, with the time as the first of the text.
+/// Uses the key and the text of RFC 4231, test case 2, with the time prefixed to the text.
 #[test]
-fn the_signature_is_hmac_sha_256() {
+fn signature_is_hmac_sha_256() {
     let known = "t=0,v1=";
     assert!(signature(b"Jefe", 0, b"what do ya want for nothing?").starts_with(known));
     use hmac::Mac as _;
@@ -92,7 +92,7 @@ fn the_signature_is_hmac_sha_256() {
 }
 
 #[tokio::test]
-async fn anything_but_success_is_no_receipt() {
+async fn only_success_status_confirms_delivery() {
     for answer in [
         &b"HTTP/1.1 500 No\r\ncontent-length: 0\r\n\r\n"[..],
         b"HTTP/1.1 302 Found\r\nlocation: http://127.0.0.1:1/\r\n\r\n",
@@ -110,7 +110,7 @@ async fn anything_but_success_is_no_receipt() {
 }
 
 #[tokio::test]
-async fn a_head_without_end_is_bounded() {
+async fn endless_response_head_fails_delivery() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}/", listener.local_addr().unwrap());
     let flood = tokio::spawn(async move {
@@ -128,7 +128,7 @@ async fn a_head_without_end_is_bounded() {
     assert!(flood.await.unwrap() > 0);
 }
 
-/// What comes of an answer whose sender does not hang up.
+/// Returns the result of a delivery to a webhook that sends `answer` and keeps the connection open.
 async fn told_by(answer: String) -> Result<(), NotTold> {
     let (kind, _asked) = receiver_that(true, answer).await;
     let told = tokio::time::timeout(Duration::from_secs(20), hook().tell(told(kind))).await;
@@ -136,13 +136,13 @@ async fn told_by(answer: String) -> Result<(), NotTold> {
 }
 
 #[tokio::test]
-async fn a_head_of_the_limit_is_a_receipt_and_a_longer_one_is_none() {
+async fn response_head_size_and_field_count_limits_are_exact() {
     let front = "HTTP/1.1 204 No Content\r\n";
     let value = "y".repeat(limits::HEAD_BYTES - front.len() - "x: \r\n\r\n".len());
     told_by(format!("{front}x: {value}\r\n\r\n")).await.expect("a receipt");
     let fields = |count: usize| format!("{front}{}\r\n", "x: y\r\n".repeat(count));
     told_by(fields(limits::HEAD_FIELDS)).await.expect("a receipt");
-    // So many bytes without an end, and a field more.
+    // A head that reaches the size limit without ending, and one with a field too many.
     for beyond in [format!("{front}x: {value}yyyy"), fields(limits::HEAD_FIELDS + 1)] {
         let why = told_by(beyond).await.expect_err("no receipt").to_string();
         assert!(why.contains("message head is too large"), "{why}");
@@ -150,7 +150,7 @@ async fn a_head_of_the_limit_is_a_receipt_and_a_longer_one_is_none() {
 }
 
 #[tokio::test]
-async fn an_error_has_so_many_characters_and_no_more() {
+async fn error_message_is_truncated_to_limit() {
     let why = async |length: usize| {
         let program = vec![format!("/{}", "x".repeat(length - 1))];
         let notifier = notifier(Local { program, ..Local::default() });
@@ -170,7 +170,7 @@ async fn an_error_has_so_many_characters_and_no_more() {
 }
 
 #[tokio::test]
-async fn what_this_node_lacks_is_said_with_the_place_where_to_write_it() {
+async fn missing_secret_or_program_error_names_setting() {
     let kind = NotifyKind::Webhook { url: "http://127.0.0.1:1/".to_owned() };
     let none = Notifier::default();
     let why = none.tell(told(kind)).await.expect_err("no secret").to_string();
@@ -185,7 +185,7 @@ fn program(script: &str) -> Notifier {
 }
 
 #[tokio::test]
-async fn a_program_reads_what_it_is_told_and_its_exit_is_the_receipt() {
+async fn program_gets_message_and_exit_status_confirms_delivery() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("told");
     let script =
@@ -202,7 +202,7 @@ async fn a_program_reads_what_it_is_told_and_its_exit_is_the_receipt() {
 }
 
 #[tokio::test]
-async fn a_program_that_hangs_is_killed_with_all_that_it_started() {
+async fn cancelled_delivery_kills_program_and_its_children() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("pid");
     let script = format!("sleep 600 & echo $! > {}; wait", file.display());
@@ -226,7 +226,7 @@ async fn a_program_that_hangs_is_killed_with_all_that_it_started() {
 }
 
 #[tokio::test]
-async fn what_a_program_leaves_behind_ends_with_it() {
+async fn children_are_killed_when_program_exits() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("pid");
     let script = format!("sleep 600 & echo $! > {}", file.display());
@@ -242,7 +242,7 @@ async fn what_a_program_leaves_behind_ends_with_it() {
 }
 
 #[test]
-fn addresses_of_webhooks_are_read_or_refused() {
+fn webhook_urls_are_parsed_or_rejected() {
     let read = |text: &str| Address::parse(text);
     let address = read("https://pager.example:8443/a?b=c").unwrap();
     assert_eq!((address.tls, address.port, address.path.as_str()), (true, 8443, "/a?b=c"));
@@ -254,11 +254,11 @@ fn addresses_of_webhooks_are_read_or_refused() {
 }
 
 #[tokio::test]
-async fn a_webhook_with_a_silent_address_is_told_at_its_other_one() {
+async fn delivery_falls_back_to_second_address_when_first_is_silent() {
     let (kind, asked) = receiver(b"HTTP/1.1 204 No Content\r\n\r\n").await;
     let NotifyKind::Webhook { url } = kind else { panic!("{kind:?}") };
     let port: u16 = url.split([':', '/']).nth(4).unwrap().parse().unwrap();
-    // Its queue is full: it answers nobody.
+    // Fill this listener's backlog, so that it accepts no further connection.
     let silent = tokio::net::TcpSocket::new_v4().unwrap();
     silent.bind(([127, 0, 0, 2], port).into()).unwrap();
     let silent = silent.listen(0).unwrap();

@@ -1,4 +1,4 @@
-//! One POST over a connection of its own (RFC 9112). Redirects are not followed.
+//! Sends one POST to a webhook, on its own connection (RFC 9112). Redirects are not followed.
 
 use std::sync::Arc;
 
@@ -21,23 +21,22 @@ use crate::edge::names::Names;
 use crate::edge::stream::Stream;
 use crate::kernel::domain::Endpoint;
 
-/// Who tells, in the receiver's logs.
+/// The `User-Agent` header.
 const AGENT: &str = concat!("biplane-notify/", env!("CARGO_PKG_VERSION"));
 
-/// Where a webhook listens.
+/// The parsed URL of a webhook.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Address {
-    /// Whether it speaks TLS.
+    /// Whether the URL uses `https`.
     pub tls: bool,
-    /// Its host: a name or an address.
+    /// A host name or an IP address.
     pub host: String,
-    /// Its port.
     pub port: u16,
     /// Path and query.
     pub path: String,
 }
 
-/// Why a text is not the address of a webhook.
+/// The reason why a text is not a valid webhook URL.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("`{text}` is not the address of a webhook: {why}")]
 pub struct AddressError {
@@ -46,10 +45,11 @@ pub struct AddressError {
 }
 
 impl Address {
-    /// Reads `http://HOST[:PORT]/PATH` or the same with `https`. A user or a password in it is refused: it would be logged.
+    /// Parses `http://HOST[:PORT]/PATH`, or the same with `https`. A user name or password is
+    /// rejected, because it would be logged.
     ///
     /// # Errors
-    /// With what is wrong.
+    /// Fails if the text is not such a URL.
     pub fn parse(text: &str) -> Result<Self, AddressError> {
         let wrong = |why| AddressError { text: text.to_owned(), why };
         let uri: Uri = text.parse().map_err(|_| wrong("it is not a URL"))?;
@@ -94,7 +94,7 @@ pub(super) async fn post(
     exchange(connect(&address, tls, names).await?, &address, letter).await
 }
 
-/// Connects, and completes the TLS handshake if the address has one.
+/// Connects, and completes the TLS handshake for an `https` address.
 pub(super) async fn connect(
     address: &Address,
     tls: Option<Arc<ClientConfig>>,
@@ -151,13 +151,13 @@ async fn exchange(stream: Stream, address: &Address, letter: &Letter) -> Result<
         tokio::select! {
             biased;
             answer = &mut answer => return answer,
-            // What ended the connection reaches the exchange too, in its own words.
+            // A connection error also fails the request, so it can be ignored here.
             _ = &mut connection, if !closed => closed = true,
         }
     }
 }
 
-/// The first of what an answer says, as far as it comes soon.
+/// Reads the start of a response body, as far as it arrives in time.
 async fn words(mut body: impl Body<Data = Bytes> + Unpin) -> String {
     let mut said = Vec::new();
     let read = async {
@@ -167,7 +167,7 @@ async fn words(mut body: impl Body<Data = Bytes> + Unpin) -> String {
             said.extend_from_slice(frame.data_ref().map_or(&[][..], |data| data.as_ref()));
         }
     };
-    // What came until then is enough.
+    // On a timeout, use the part that has arrived.
     let _ = tokio::time::timeout(limits::ANSWER_WAITS, read).await;
     said.truncate(limits::ANSWER_BYTES);
     String::from_utf8_lossy(&said).into_owned()
@@ -178,7 +178,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn of_an_answer_so_many_bytes_are_read_and_no_more() {
+    async fn error_body_is_read_up_to_limit() {
         for bytes in [limits::ANSWER_BYTES - 1, limits::ANSWER_BYTES, limits::ANSWER_BYTES + 1] {
             let said = words(Full::new(Bytes::from(vec![b'x'; bytes]))).await;
             assert_eq!(said.len(), bytes.min(limits::ANSWER_BYTES));

@@ -1,4 +1,4 @@
-//! Events over real sockets.
+//! Tests of the event endpoints over real sockets.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use crate::kernel::domain::*;
 use crate::kernel::ledger::limits::EVENTS_KEPT;
 use crate::kernel::ledger::{Command, Envelope, FORMAT, Ledger, RULESET, RequestKey, TokenChange};
 
-/// A ledger in which so many names were revoked, one an entry, from entry 2 on.
+/// Returns a ledger with `events` token revocations, one per entry, starting at entry 2.
 fn ledger(events: u64) -> Ledger {
     let mut ledger = Ledger::default();
     let mut log = |index: u64, command: Command| {
@@ -28,7 +28,7 @@ fn ledger(events: u64) -> Ledger {
     log(1, Command::Raise { ruleset: RULESET });
     for number in 0..events {
         let request = RequestKey::new(MemberId(1), Incarnation(1), number);
-        // The same few names again and again: a name that is revoked can be revoked again.
+        // Reuse a few names, since a revoked name can be revoked again.
         let name = PrincipalName::new(&format!("t{}", number % 9)).unwrap();
         let change = TokenChange::Revoke {};
         log(number + 2, Command::Token { request, by: "ann".to_owned(), name, change });
@@ -71,7 +71,7 @@ async fn events_are_filtered_and_paged_backwards() {
 }
 
 #[tokio::test]
-async fn events_are_listed_from_where_one_was() {
+async fn event_list_starts_after_since() {
     let server = start(&node(5), Limits::default()).await;
     let all: EventsBody =
         serde_json::from_str(&get(server.address, "/v1/events").await.body).unwrap();
@@ -86,7 +86,7 @@ async fn events_are_listed_from_where_one_was() {
 }
 
 #[tokio::test]
-async fn so_many_events_are_kept_and_what_is_lost_is_told() {
+async fn event_list_reports_gap_beyond_retention_limit() {
     let kept = u64::try_from(EVENTS_KEPT).unwrap();
     let server = start(&node(kept), Limits::default()).await;
     let ask = async |path: &str| -> EventsBody {
@@ -121,7 +121,7 @@ async fn heard(watch: &mut crate::edge::api::client::EventWatch, count: usize) -
 }
 
 #[tokio::test]
-async fn a_watcher_that_moves_to_another_node_goes_on_where_it_was() {
+async fn event_watch_resumes_on_another_node_without_duplicates() {
     let (ahead, behind) = (node(10), node(4));
     let one = start(&ahead, Limits::default()).await;
     let other = start(&behind, Limits::default()).await;
@@ -129,7 +129,8 @@ async fn a_watcher_that_moves_to_another_node_goes_on_where_it_was() {
     let expected: Vec<EventId> = (2..12).map(id).collect();
     assert_eq!(heard(&mut watch, 10).await, expected);
     one.shutdown.cancel();
-    // The other node is behind and alone: nothing is told twice, and what comes is told when it comes.
+    // The other node lags and has no quorum. It must repeat no event, and send new ones as it gets
+    // them.
     behind.reply(None);
     let lost = tokio::time::timeout(DEADLINE, watch.next()).await.expect("in time");
     assert!(matches!(lost, EventNews::Lost { .. }), "{lost:?}");
@@ -140,12 +141,12 @@ async fn a_watcher_that_moves_to_another_node_goes_on_where_it_was() {
 }
 
 #[tokio::test]
-async fn an_event_that_has_not_happened_is_told_from_one_that_this_node_has_not_heard_of() {
+async fn future_event_id_is_rejected_unless_node_may_be_lagging() {
     let node = node(4);
     let server = start(&node, Limits::default()).await;
     let watch =
         async |header: &str, path: &str| request(server.address, "GET", path, &[header], b"").await;
-    // Nobody has given it.
+    // No node has issued this id.
     let path = "/v1/events/watch";
     let asked = async |problem: String| {
         assert!(
@@ -156,18 +157,18 @@ async fn an_event_that_has_not_happened_is_told_from_one_that_this_node_has_not_
     };
     asked(watch("last-event-id: e6-0", path).await.problem(400)).await;
     asked(watch("x-none: 1", "/v1/events/watch?since=e6-0").await.problem(400)).await;
-    // Another node has: a confirmed read shows it.
+    // Another node has issued it, which a linearizable read shows.
     *node.confirmed.lock().unwrap() = Some(view_of(ledger(8), true));
     let header = format!("authorization: Bearer {TOKEN}\r\nlast-event-id: e6-0");
     assert_eq!(raw_request(server.address, "GET", path, &header).await, 200);
-    // Nobody can say: it is believed.
+    // The linearizable read fails, so the id is accepted.
     *node.confirmed.lock().unwrap() = None;
     node.reply(Some(Response::Unknown { settle: String::new() }));
     assert_eq!(raw_request(server.address, "GET", path, &header).await, 200);
 }
 
 #[tokio::test]
-async fn a_follower_is_told_why_it_is_not_served() {
+async fn event_watch_reports_reason_for_refusal() {
     let server = start(&node(4), Limits::default()).await;
     let mut watch = client(vec![server.address]).events(Some(id(99)));
     let lost = tokio::time::timeout(DEADLINE, watch.next()).await.expect("in time");
@@ -176,7 +177,7 @@ async fn a_follower_is_told_why_it_is_not_served() {
 }
 
 #[tokio::test]
-async fn a_gap_is_told_before_what_is_left() {
+async fn gap_is_sent_before_remaining_events() {
     let kept = u64::try_from(EVENTS_KEPT).unwrap();
     let server = start(&node(kept + 3), Limits::default()).await;
     let mut watch = client(vec![server.address]).events(Some(id(2)));
@@ -186,7 +187,7 @@ async fn a_gap_is_told_before_what_is_left() {
 }
 
 #[tokio::test]
-async fn a_node_that_is_cut_off_sends_its_watchers_away() {
+async fn node_without_quorum_disconnects_event_watchers() {
     let node = node(3);
     let short = Duration::from_millis(40);
     let limits = Limits { keep_alive: short, cut_off_grace: short, ..Limits::default() };

@@ -1,4 +1,4 @@
-//! A node to test with: real sockets in front, scripted answers behind.
+//! The test fixture: a real API server in front of a scripted backend.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
@@ -21,30 +21,31 @@ use crate::kernel::domain::{SortedMap, SortedSet};
 use crate::kernel::ledger::{AuditPage, Cluster, Mode, OnSwitch, Plane, Timing};
 
 pub(super) const TOKEN: &str = "let-me-in";
-/// No test waits longer than this for anything.
+/// Timeout for any wait in a test.
 pub(super) const DEADLINE: Duration = Duration::from_secs(20);
 
-/// What stands behind the API.
+/// A scripted backend.
 pub(in super::super) struct Node {
     published: watch::Sender<Option<Arc<View>>>,
-    /// By revision: a view's `applied` says which one it shows.
+    /// Route tables by revision. A view's `applied` selects the one that it shows.
     tables: Mutex<SortedMap<u64, RouteTable>>,
-    /// What a linearizable read sees; the published view when absent.
+    /// The view that a linearizable read returns. If `None`, the published view is used.
     pub(super) confirmed: Mutex<Option<Arc<View>>>,
-    /// The answers to come, last first; the last one stays. Nothing: never answered.
+    /// The scripted replies, taken from the end. The last remaining one repeats. `None` never
+    /// replies.
     pub(super) replies: Mutex<Vec<Option<Response>>>,
     pub(super) asked: Mutex<Vec<(String, Action)>>,
     pub(super) reports: Mutex<Vec<GatewayReport>>,
     pub(super) hints: Mutex<Vec<DataPlaneHint>>,
     pub(super) queue_full: Mutex<bool>,
     pub(super) not_ready: Mutex<Option<String>>,
-    /// It has just started, and nobody tells it what was agreed.
+    /// Simulates a node that has just started and cannot catch up.
     pub(super) behind: Mutex<bool>,
-    /// Shows the kernel's own views instead of what is scripted here.
+    /// Whether to render the real views instead of the scripted data.
     pub(super) real: Mutex<bool>,
-    /// Groups in `status`: many make a large answer.
+    /// The number of groups in `status`. Many groups make a large response.
     pub(super) group_count: Mutex<usize>,
-    /// A page of the audit trail, whichever is asked for.
+    /// The audit page that every request gets.
     pub(super) page: Mutex<Option<AuditPage>>,
 }
 
@@ -67,21 +68,21 @@ impl Node {
         })
     }
 
-    /// A node that has published a table.
+    /// Creates a node that has published a table with the route `shop`.
     pub(in super::super) fn with_table(revision: u64, plane: &str) -> Arc<Self> {
         let node = Self::new();
         node.publish(table(revision, &[("shop", plane, revision)]), true);
         node
     }
 
-    /// Publishes a table as this revision's.
+    /// Publishes a table under its revision.
     pub(super) fn publish(&self, table: RouteTable, in_quorum: bool) {
         let view = view(table.revision, in_quorum);
         self.tables.lock().unwrap().insert(table.revision, table);
         self.published.send_replace(Some(view));
     }
 
-    /// Publishes this very view.
+    /// Publishes `view` as it is.
     pub(super) fn show(&self, view: Arc<View>) {
         self.published.send_replace(Some(view));
     }
@@ -329,7 +330,7 @@ fn site() -> SiteName {
     SiteName::new("north").unwrap()
 }
 
-/// A table: route, plane, counter of its epoch.
+/// Builds a route table from tuples of route, active plane and epoch counter.
 pub(super) fn table(revision: u64, routes: &[(&str, &str, u64)]) -> RouteTable {
     let entry = |(name, to, counter): &(&str, &str, u64)| {
         let upstream = ["east", "west"].map(|p| {
@@ -414,7 +415,7 @@ pub(super) fn view(applied: u64, in_quorum: bool) -> Arc<View> {
     })
 }
 
-/// A server in front of a node. It stops when it is dropped.
+/// An API server in front of a node. It stops when it is dropped.
 pub(super) struct Server {
     pub(super) state: Arc<ApiState>,
     pub(super) address: SocketAddr,
@@ -428,7 +429,8 @@ impl Drop for Server {
     }
 }
 
-/// Ann may do all; `ROLE-token` has that role; `shop-token` operates shop only.
+/// Accepts `TOKEN` as the admin `ann`, `ROLE-token` as that role, and `shop-token` as an operator
+/// of the group `shop` only.
 fn check_token(token: &str, _now: WallTime) -> Result<Principal, String> {
     let principal = |name: &str, role, groups: &[&str]| Principal {
         name: PrincipalName::new(name).unwrap(),
@@ -443,7 +445,7 @@ fn check_token(token: &str, _now: WallTime) -> Result<Principal, String> {
     }
 }
 
-/// Knows one good text.
+/// Accepts only the text `good`.
 fn read_config(text: &str) -> Result<(Cluster, Vec<String>), String> {
     let cluster = view(1, true).cluster.clone().expect("the fixture's view has settings");
     if text == "good" {

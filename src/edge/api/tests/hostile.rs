@@ -1,4 +1,4 @@
-//! What a stranger may send: bytes that are no request, requests that never end.
+//! Tests with hostile input: malformed requests, and requests that never end.
 
 use std::time::{Duration, Instant};
 
@@ -32,13 +32,13 @@ async fn alive(server: &Server) {
     let ask = format!(
         "GET /v1/status HTTP/1.1\r\nhost: x\r\nconnection: close\r\nauthorization: Bearer {TOKEN}\r\n\r\n"
     );
-    // On a slow machine the server may find the shortest of the tests' limits passed.
+    // Retry, because on a slow machine the tests' short timeouts may expire.
     let served = async || raw(server.address, ask.as_bytes()).await.starts_with("HTTP/1.1 200");
     wait_until("it still serves", served).await;
 }
 
 #[tokio::test]
-async fn bytes_that_are_no_request_get_an_error_or_silence() {
+async fn malformed_request_gets_error_or_closed_connection() {
     let node = Node::with_table(4, "east");
     let server = start(&node, short_limits()).await;
     let many_headers = format!("GET / HTTP/1.1\r\n{}\r\n", "a: b\r\n".repeat(1_000));
@@ -99,11 +99,11 @@ async fn hostile_lengths_are_refused_before_the_body_is_read() {
 }
 
 #[tokio::test]
-async fn who_sends_slowly_is_cut_off() {
+async fn slow_sender_is_disconnected() {
     let node = Node::with_table(4, "east");
     let server = start(&node, short_limits()).await;
     let began = Instant::now();
-    // A byte of header now and then does not buy more time.
+    // Trickling header bytes does not extend the timeout.
     let mut slow = TcpStream::connect(server.address).await.unwrap();
     let (mut reader, mut writer) = slow.split();
     let dripping = async {
@@ -127,7 +127,7 @@ async fn who_sends_slowly_is_cut_off() {
 }
 
 #[tokio::test]
-async fn connections_have_a_limit() {
+async fn connection_over_limit_is_closed() {
     let node = Node::with_table(4, "east");
     let server = start(&node, Limits { connections: 2, ..Limits::default() }).await;
     let mut held = Vec::new();
@@ -147,7 +147,7 @@ async fn connections_have_a_limit() {
 }
 
 #[tokio::test]
-async fn who_takes_nothing_of_an_answer_is_disconnected() {
+async fn client_that_stops_reading_is_disconnected() {
     let node = Node::with_table(4, "east");
     *node.group_count.lock().unwrap() = 50_000;
     let server = start(&node, Limits { connections: 1, ..short_limits() }).await;
@@ -166,7 +166,7 @@ async fn who_takes_nothing_of_an_answer_is_disconnected() {
 }
 
 #[tokio::test]
-async fn a_stopping_server_ends_idle_connections_and_does_not_wait_for_stuck_ones() {
+async fn shutdown_does_not_wait_for_idle_or_stuck_connections() {
     let node = Node::with_table(4, "east");
     node.reply(None);
     let mut server = start(&node, Limits { shutdown_grace: SHORT, ..Limits::default() }).await;
@@ -186,7 +186,7 @@ async fn a_stopping_server_ends_idle_connections_and_does_not_wait_for_stuck_one
 proptest! {
     #![proptest_config(ProptestConfig { cases: 64, failure_persistence: None, ..ProptestConfig::default() })]
     #[test]
-    fn no_bytes_take_the_server_down(
+    fn server_survives_arbitrary_bytes(
         head in prop::sample::select(vec!["", "GET /v1/status HTTP/1.1\r\n", "POST /v1/hints HTTP/1.1\r\n"]),
         token in any::<bool>(),
         noise in prop::collection::vec(any::<u8>(), 0..400),

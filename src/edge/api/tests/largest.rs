@@ -1,4 +1,5 @@
-//! The largest answers: what a server accepts, a client can show, export and verify; and many of them at once.
+//! Tests of the largest responses. A client must be able to show, export and verify everything that
+//! a server accepts, and many such responses at once must stay within the memory limit.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,7 +20,7 @@ use crate::kernel::ledger::{
     Ledger, RULESET, RequestKey,
 };
 
-/// The longest name.
+/// Returns a name of the maximum length.
 fn longest_name() -> String {
     "p".repeat(63)
 }
@@ -37,7 +38,7 @@ fn configures(text: String, base: u64) -> Command {
     Command::Reconfigure(ConfigCommand { request, by, reason, base, text, cluster })
 }
 
-/// A command whose text is this sign again and again, as large as the kernel lets one into the log.
+/// Returns the largest command that the kernel admits to the log, with a text that repeats `sign`.
 fn largest(sign: &str) -> Command {
     let empty = serde_json::to_vec(&configures(String::new(), 1)).unwrap().len();
     let each = serde_json::to_string(sign).unwrap().len() - 2;
@@ -46,7 +47,7 @@ fn largest(sign: &str) -> Command {
     configures(text, 1)
 }
 
-/// A ledger with these configurations, one after the other.
+/// Returns a ledger that has applied these configuration commands in order.
 fn configured(commands: Vec<Command>) -> Ledger {
     let mut ledger = Ledger::default();
     let Command::Reconfigure(first) = configures(String::new(), 0) else { panic!("as made") };
@@ -82,15 +83,15 @@ fn patient(controller: std::net::SocketAddr) -> ApiClient {
 }
 
 #[test]
-fn no_sign_makes_a_line_of_the_audit_trail_that_a_client_does_not_take() {
-    // What JSON escapes with one sign more, and with five more, and what it does not.
+fn largest_audit_line_fits_client_limit_for_any_character() {
+    // Characters that JSON escapes with one extra character, with five, and not at all.
     for sign in ["\"", "\t", "\u{1}", "\u{202e}"] {
         let data = envelope(largest(sign));
         assert!(data.len() <= PROPOSAL_BYTES, "{sign:?}");
         let page = serde_json::to_vec(&paged(audited(data))).unwrap();
         assert!(page.len() <= ANSWER_BYTES, "{sign:?}: {}", page.len());
     }
-    // The worst entry that consensus takes at all; and the one that is no text.
+    // The worst-case entry that consensus accepts, and an entry that is not text.
     for byte in [b'"', 0xff] {
         let page = serde_json::to_vec(&paged(audited(vec![byte; PROPOSAL_BYTES]))).unwrap();
         assert!(page.len() > 2 * PROPOSAL_BYTES && page.len() <= ANSWER_BYTES, "{}", page.len());
@@ -98,7 +99,7 @@ fn no_sign_makes_a_line_of_the_audit_trail_that_a_client_does_not_take() {
 }
 
 #[tokio::test]
-async fn the_largest_configuration_of_the_worst_text_is_exported_verified_and_shown() {
+async fn largest_worst_case_configuration_is_exported_verified_and_shown() {
     let command = largest("\"");
     let Command::Reconfigure(ConfigCommand { text, .. }) = &command else { panic!("as made") };
     let text = text.clone();
@@ -114,7 +115,7 @@ async fn the_largest_configuration_of_the_worst_text_is_exported_verified_and_sh
     assert!(page.lines[0] == line && page.lines[0].is_sound());
     let shown: ConfigBody = client.get_json("/v1/config").await.unwrap();
     assert!(shown.version == 2 && shown.text.as_ref() == Some(&text));
-    // One that no server accepts no client takes either: a hostile one is not believed.
+    // A client rejects an entry larger than any server accepts.
     let beyond = AuditLine { entry: Some("\"".repeat(ANSWER_BYTES / 2)), ..line };
     *node.page.lock().unwrap() = Some(paged(beyond));
     let refused = client.get_json::<AuditPage>("/v1/audit?from=3").await;
@@ -122,7 +123,7 @@ async fn the_largest_configuration_of_the_worst_text_is_exported_verified_and_sh
 }
 
 #[test]
-fn the_route_table_is_smaller_than_two_and_a_half_times_the_settings() {
+fn route_table_is_under_two_and_a_half_times_its_settings() {
     let long = longest_name();
     for (one, two, name) in [("e", "w", "a"), (long.as_str(), "w", long.as_str())] {
         let planes = [one, two].map(plane);
@@ -155,7 +156,8 @@ fn the_route_table_is_smaller_than_two_and_a_half_times_the_settings() {
     }
 }
 
-/// Asks and reads the status of the answer only, with buffers that take little of the rest.
+/// Sends a request and reads only the response's status. A small receive buffer leaves most of the
+/// body at the server.
 async fn begin(server: &Server, path: &str) -> (TcpStream, u16) {
     let socket = TcpSocket::new_v4().unwrap();
     socket.set_recv_buffer_size(4_096).unwrap();
@@ -168,7 +170,7 @@ async fn begin(server: &Server, path: &str) -> (TcpStream, u16) {
     (stream, status)
 }
 
-/// Rendering large answers takes its time where the compiler did not.
+/// A long timeout, because large responses render slowly in an unoptimised build.
 const PATIENCE: Duration = Duration::from_secs(120);
 
 fn unhurried() -> Limits {
@@ -176,7 +178,7 @@ fn unhurried() -> Limits {
 }
 
 #[tokio::test]
-async fn slow_readers_of_a_configuration_share_one_text() {
+async fn slow_readers_of_configuration_share_one_buffer() {
     const READERS: usize = 64;
     let text = |sign: &str| sign.repeat(3 << 20);
     let node = Node::with_table(4, "east");
@@ -195,7 +197,7 @@ async fn slow_readers_of_a_configuration_share_one_text() {
         slow.push(stream);
     }
     assert_eq!(held(), one, "{READERS} readers, one text");
-    // Another takes its place: the old one is held as long as one of them reads it.
+    // A new configuration replaces it. The old text is held as long as any client still reads it.
     node.show(view_of(configured(vec![
         configures(text("\""), 1),
         configures("#".repeat(5 << 20), 2),
@@ -211,10 +213,11 @@ async fn slow_readers_of_a_configuration_share_one_text() {
 }
 
 #[tokio::test]
-async fn what_slow_readers_are_sent_is_bounded_in_bytes_and_given_back() {
+async fn response_memory_for_slow_readers_is_bounded_and_released() {
     const PATH: &str = "/v1/audit?from=3";
     let node = Node::with_table(4, "east");
-    // More than what sockets hold, and made soon: after 20 s the kernel hangs up on who takes nothing.
+    // Larger than the socket buffers, yet quick to build: after 20 s the OS drops a client that
+    // reads nothing.
     *node.page.lock().unwrap() = Some(paged(audited(vec![b'x'; 10 << 20])));
     let server = start(&node, unhurried()).await;
     let size = patient(server.address).get_text(PATH).await.unwrap().len();
@@ -241,7 +244,7 @@ async fn what_slow_readers_are_sent_is_bounded_in_bytes_and_given_back() {
                 slow.push(stream);
             }
         }
-        // Small answers need no room.
+        // Small responses do not count towards the limit.
         assert_eq!(get(server.address, "/v1/planes").await.status, 200);
         slow.pop();
         wait_until("its room is given back", async || held() == size * (fit - 1)).await;

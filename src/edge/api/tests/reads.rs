@@ -1,11 +1,11 @@
-//! Reads over real sockets.
+//! Tests of the read endpoints over real sockets.
 
 use super::fixture::*;
 use crate::edge::api::Limits;
 use crate::kernel::controller::{Action, Refusal, RefusalKind, Response};
 
 #[tokio::test]
-async fn every_read_gives_its_part_of_the_state() {
+async fn each_read_endpoint_returns_its_part_of_state() {
     let server = start(&Node::with_table(4, "east"), Limits::default()).await;
     for (path, pointer, expected) in [
         ("/v1/status", "/cluster", "test"),
@@ -44,7 +44,7 @@ async fn every_read_gives_its_part_of_the_state() {
 }
 
 #[tokio::test]
-async fn a_read_sees_what_the_kernel_confirmed_and_a_stale_one_what_was_published() {
+async fn read_uses_confirmed_view_and_stale_read_uses_published_view() {
     let node = Node::with_table(4, "east");
     *node.confirmed.lock().unwrap() = Some(view(9, true));
     let server = start(&node, Limits::default()).await;
@@ -62,7 +62,7 @@ async fn a_read_sees_what_the_kernel_confirmed_and_a_stale_one_what_was_publishe
 }
 
 #[tokio::test]
-async fn the_views_of_the_kernel_are_shown_as_they_are() {
+async fn real_kernel_views_are_rendered_unchanged() {
     let node = Node::with_table(4, "east");
     *node.real.lock().unwrap() = true;
     let server = start(&node, Limits::default()).await;
@@ -75,7 +75,7 @@ async fn the_views_of_the_kernel_are_shown_as_they_are() {
 }
 
 #[tokio::test]
-async fn a_read_without_quorum_is_refused_and_says_how_to_read_stale() {
+async fn read_without_quorum_is_refused_and_suggests_stale() {
     let node = Node::with_table(4, "east");
     let limits = Limits { ask: std::time::Duration::from_millis(50), ..Limits::default() };
     let server = start(&node, limits).await;
@@ -97,7 +97,7 @@ async fn a_read_without_quorum_is_refused_and_says_how_to_read_stale() {
 }
 
 #[tokio::test]
-async fn a_node_that_has_published_nothing_says_so() {
+async fn node_without_published_view_returns_503() {
     let node = Node::new();
     let server = start(&node, Limits::default()).await;
     get(server.address, "/v1/status?stale=true").await.problem(503);
@@ -105,7 +105,7 @@ async fn a_node_that_has_published_nothing_says_so() {
 }
 
 #[tokio::test]
-async fn what_does_not_exist_is_named() {
+async fn not_found_error_names_missing_resource() {
     let server = start(&Node::with_table(4, "east"), Limits::default()).await;
     for (path, part) in [
         ("/v1/groups/ghost", "ghost"),
@@ -124,7 +124,7 @@ async fn what_does_not_exist_is_named() {
 }
 
 #[tokio::test]
-async fn before_the_first_switchover_there_is_no_last_one() {
+async fn last_is_not_found_before_first_switchover() {
     let server = start(&Node::with_table(0, "east"), Limits::default()).await;
     get(server.address, "/v1/switchovers/last").await.problem(404);
     get(server.address, "/v1/explain/last").await.problem(404);
@@ -139,7 +139,7 @@ async fn unknown_parameters_are_refused_by_name() {
 }
 
 #[tokio::test]
-async fn the_wrong_method_is_told_the_right_ones() {
+async fn wrong_method_gets_405_with_allow_header() {
     let server = start(&Node::with_table(4, "east"), Limits::default()).await;
     for (method, path, allow) in [
         ("DELETE", "/v1/status", "GET"),
@@ -154,7 +154,7 @@ async fn the_wrong_method_is_told_the_right_ones() {
 }
 
 #[tokio::test]
-async fn only_health_and_metrics_are_open() {
+async fn health_and_metrics_are_open_but_data_needs_token() {
     let node = Node::with_table(4, "east");
     let limits = Limits { failed_logins: 1_000, ..Limits::default() };
     let server = start(&node, limits).await;
@@ -190,7 +190,7 @@ async fn only_health_and_metrics_are_open() {
 }
 
 #[tokio::test]
-async fn a_node_that_is_not_ready_says_why() {
+async fn readyz_reports_why_node_is_not_ready() {
     let node = Node::with_table(4, "east");
     *node.not_ready.lock().unwrap() = Some("no quorum yet".to_owned());
     let server = start(&node, Limits::default()).await;
@@ -201,7 +201,7 @@ async fn a_node_that_is_not_ready_says_why() {
 }
 
 #[tokio::test]
-async fn a_fault_inside_costs_one_answer() {
+async fn handler_panic_fails_only_that_request() {
     let node = Node::with_table(4, "east");
     let server = start(&node, Limits::default()).await;
     get(server.address, "/v1/explain/panics").await.problem(500);

@@ -1,4 +1,4 @@
-//! Watches over real sockets.
+//! Tests of route watches over real sockets.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use super::fixture::*;
 use crate::edge::api::Limits;
 use crate::edge::api::limits::ROUTE_EVENTS;
 
-/// A watch read by hand.
+/// A watch that is read directly from the socket, without the API client.
 struct Raw {
     stream: TcpStream,
     text: String,
@@ -28,7 +28,7 @@ impl Raw {
         raw
     }
 
-    /// Reads up to and including a text; gives what was read.
+    /// Reads up to and including `end`, and returns the text that was read.
     async fn until(&mut self, end: &str) -> String {
         let reading = async {
             loop {
@@ -45,7 +45,7 @@ impl Raw {
         tokio::time::timeout(DEADLINE, reading).await.unwrap_or_else(|_| panic!("no {end:?}"))
     }
 
-    /// The next event: name, id, data.
+    /// Returns the name, id and data of the next event.
     async fn event(&mut self) -> (String, String, serde_json::Value) {
         self.until("event: ").await;
         let name = self.until("\nid: ").await;
@@ -58,7 +58,7 @@ impl Raw {
 }
 
 #[tokio::test]
-async fn a_watch_gives_the_table_and_then_each_change() {
+async fn watch_sends_table_and_then_each_change() {
     let node = Node::with_table(4, "east");
     let server = start(&node, Limits::default()).await;
     let mut watch = Raw::open(&server).await;
@@ -85,7 +85,7 @@ async fn a_watch_gives_the_table_and_then_each_change() {
 }
 
 #[tokio::test]
-async fn a_route_that_goes_away_and_a_large_change_come_as_a_whole_table() {
+async fn removed_route_or_large_change_sends_whole_table() {
     let node = Node::new();
     node.publish(table(1, &[("shop", "east", 1), ("pay", "east", 1)]), true);
     let server = start(&node, Limits::default()).await;
@@ -104,7 +104,7 @@ async fn a_route_that_goes_away_and_a_large_change_come_as_a_whole_table() {
 }
 
 #[tokio::test]
-async fn a_view_without_news_is_not_told() {
+async fn unchanged_view_sends_no_event() {
     let node = Node::with_table(4, "east");
     let server = start(&node, Limits::default()).await;
     let mut watch = Raw::open(&server).await;
@@ -118,7 +118,7 @@ async fn a_view_without_news_is_not_told() {
 }
 
 #[tokio::test]
-async fn a_quiet_watch_is_kept_alive_by_comments() {
+async fn idle_watch_gets_keep_alive_comments() {
     let node = Node::with_table(4, "east");
     let limits = Limits { keep_alive: Duration::from_millis(20), ..Limits::default() };
     let server = start(&node, limits).await;
@@ -130,7 +130,7 @@ async fn a_quiet_watch_is_kept_alive_by_comments() {
 }
 
 #[tokio::test]
-async fn watchers_have_a_limit_and_leave_room_behind() {
+async fn watchers_are_limited_and_release_their_slot() {
     let node = Node::with_table(4, "east");
     let server = start(&node, Limits { watchers: 1, requests: 1, ..Limits::default() }).await;
     let watch = Raw::open(&server).await;
@@ -146,13 +146,14 @@ async fn watchers_have_a_limit_and_leave_room_behind() {
 }
 
 #[tokio::test]
-async fn a_watcher_that_lags_behind_is_disconnected() {
+async fn lagging_watcher_is_disconnected() {
     let node = Node::with_table(4, "east");
     let server = start(&node, Limits { watch_backlog: 4, ..Limits::default() }).await;
     let (mut lazy, mut eager) = (Raw::open(&server).await, Raw::open(&server).await);
     lazy.event().await;
     eager.event().await;
-    // The sockets take some of it; a watcher that does not read falls behind the rest.
+    // The socket buffers absorb some changes; a watcher that does not read falls behind on the
+    // rest.
     let names: Vec<_> = (0..2_000).map(|n| format!("route-{n}")).collect();
     for revision in 5..36 {
         let routes: Vec<_> = names.iter().map(|name| (name.as_str(), "west", revision)).collect();
@@ -166,7 +167,7 @@ async fn a_watcher_that_lags_behind_is_disconnected() {
 }
 
 #[tokio::test]
-async fn a_node_cut_off_from_the_quorum_sends_its_watchers_away() {
+async fn node_without_quorum_disconnects_route_watchers() {
     let node = Node::with_table(4, "east");
     let grace = Duration::from_millis(50);
     let server = start(&node, Limits { cut_off_grace: grace, ..Limits::default() }).await;
@@ -184,7 +185,7 @@ async fn a_node_cut_off_from_the_quorum_sends_its_watchers_away() {
 }
 
 #[tokio::test]
-async fn a_short_loss_of_the_quorum_disturbs_no_watcher() {
+async fn short_quorum_loss_does_not_disconnect_watchers() {
     let node = Node::with_table(4, "east");
     let server = start(&node, Limits::default()).await;
     let mut watch = Raw::open(&server).await;
@@ -207,7 +208,7 @@ async fn watches_end_when_the_server_stops() {
 }
 
 #[tokio::test]
-async fn so_many_changed_routes_come_one_by_one_and_one_more_as_a_table() {
+async fn route_changes_over_limit_are_sent_as_table() {
     let node = Node::new();
     let names: Vec<_> = (0..=ROUTE_EVENTS).map(|n| format!("r{n}")).collect();
     let moved = |count: usize| -> Vec<(&str, &str, u64)> {

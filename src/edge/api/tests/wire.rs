@@ -1,4 +1,4 @@
-//! Requests and answers, written and read by hand.
+//! Helpers that write requests and read responses directly on a socket.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use tokio::net::TcpStream;
 
 use super::fixture::{DEADLINE, Server, TOKEN};
 
-/// An answer, read by hand.
+/// A response as read from the socket.
 #[derive(Debug)]
 pub(super) struct Answer {
     pub(super) status: u16,
@@ -21,7 +21,7 @@ impl Answer {
         serde_json::from_str(&self.body).unwrap_or_else(|e| panic!("{e}: {self:?}"))
     }
 
-    /// A header's value.
+    /// Returns a header's value.
     pub(super) fn header(&self, name: &str) -> Option<&str> {
         self.head.lines().skip(1).find_map(|line| {
             let (key, value) = line.split_once(':')?;
@@ -29,7 +29,7 @@ impl Answer {
         })
     }
 
-    /// Asserts that this is a complete problem of this status; gives its detail and what to do.
+    /// Asserts that this is a complete problem with this status. Returns its `detail` and `next`.
     pub(super) fn problem(&self, status: u16) -> String {
         assert_eq!(self.status, status, "{self:?}");
         assert_eq!(self.header("content-type"), Some("application/problem+json"), "{self:?}");
@@ -48,7 +48,7 @@ impl Answer {
 /// Sends bytes and reads until the server closes.
 pub(super) async fn raw(address: SocketAddr, bytes: &[u8]) -> String {
     let mut stream = TcpStream::connect(address).await.unwrap();
-    // The server may close before all is written: then its answer tells why.
+    // The server may close before everything is written. Its response then says why.
     let _ = stream.write_all(bytes).await;
     read_to_end(&mut stream).await
 }
@@ -66,7 +66,7 @@ pub(super) async fn read_to_end(stream: &mut (impl AsyncRead + Unpin)) -> String
     String::from_utf8_lossy(&all).into_owned()
 }
 
-/// One request with the token, whatever the method; further headers as `name: value` lines.
+/// Sends one request with the admin token. `headers` are further `name: value` lines.
 pub(super) async fn request(
     address: SocketAddr,
     method: &str,
@@ -79,7 +79,7 @@ pub(super) async fn request(
     bare_request(address, method, path, &headers, body).await
 }
 
-/// The status of a request with one header; of an answer that goes on, too.
+/// Sends a request with one header, and returns the status. Also works for streaming responses.
 pub(super) async fn raw_request(
     address: SocketAddr,
     method: &str,
@@ -95,7 +95,7 @@ pub(super) async fn raw_request(
     std::str::from_utf8(&head[9..]).unwrap().parse().unwrap()
 }
 
-/// A request without a token, but for what the headers hold.
+/// Sends a request with only the given headers, without adding a token.
 pub(super) async fn bare_request(
     address: SocketAddr,
     method: &str,
@@ -139,7 +139,7 @@ pub(super) async fn wait_until(what: &str, mut holds: impl AsyncFnMut() -> bool)
     tokio::time::timeout(DEADLINE, waiting).await.unwrap_or_else(|_| panic!("never: {what}"));
 }
 
-/// Whether a watch would begin.
+/// Returns whether the server accepts a new watch.
 pub(super) async fn serves_watchers(server: &Server) -> bool {
     let mut stream = TcpStream::connect(server.address).await.unwrap();
     let ask = format!("GET /v1/watch HTTP/1.1\r\nhost: x\r\nauthorization: Bearer {TOKEN}\r\n\r\n");

@@ -15,12 +15,13 @@ use crate::edge::task;
 use crate::kernel::controller::{NameTable, RouteTable, View};
 use crate::kernel::domain::SortedMap;
 
-/// After a rendering the hub rests this many times as long: a table of 10,000 routes that changes all
-/// the time costs a quarter of a core at most. Tables that render in no time are told at once.
+/// Pause after rendering the route table for watchers, as a multiple of the rendering time. A table
+/// of 10,000 routes that changes constantly then costs at most a quarter of a core. Tables that
+/// render quickly are sent without a pause.
 const RENDER_PAUSE: u32 = 3;
 const SHORT_PAUSE: Duration = Duration::from_millis(1);
 
-/// The task behind the hub.
+/// The task that feeds the `Hub`.
 pub(super) struct Follower {
     backend: Arc<dyn Backend>,
     limits: Limits,
@@ -62,7 +63,7 @@ impl Follower {
             let view = views.borrow_and_update().clone();
             let Some(view) = view else { continue };
             self.note_quorum(view.in_quorum);
-            // A configuration must be in force before there are routes worth telling.
+            // There are no routes to send until a configuration is in force.
             if view.cluster.is_none() {
                 continue;
             }
@@ -78,7 +79,7 @@ impl Follower {
         }
     }
 
-    /// Renders a view apart from the threads that serve sockets, and tells what is new in it.
+    /// Renders a view on a blocking thread, and publishes its changes.
     async fn follow(&mut self, view: Arc<View>) {
         let shows = self.backend.shows(view);
         if self.last.as_ref().is_some_and(|(last, _)| last.revision == shows.revision()) {
@@ -112,7 +113,7 @@ impl Follower {
     fn publish(&mut self, bytes: Bytes, whole: Bytes) {
         self.number += 1;
         self.current.send_replace(Current { number: self.number, table: Some(whole) });
-        // An error only says that nobody watches now.
+        // An error only means that there is no watcher.
         let _ = self.frames.send(Frame { number: self.number, bytes });
     }
 
@@ -133,7 +134,7 @@ async fn until(moment: Option<Instant>) {
     }
 }
 
-/// One event for each changed route; nothing when the whole table says it better.
+/// Returns one event for each changed route, or `None` if the whole table must be sent instead.
 fn changes(old: &RouteTable, new: &RouteTable) -> Option<Bytes> {
     let gone = |routes: &SortedMap<_, _>| old.routes.keys().any(|name| !routes.contains_key(name));
     let changed: Vec<_> =
@@ -154,7 +155,7 @@ fn changes(old: &RouteTable, new: &RouteTable) -> Option<Bytes> {
     Some(Bytes::from(text))
 }
 
-/// The same with what the names follow, where there are any.
+/// Appends a `names` event to the route events, unless the name table has no zone.
 fn with_names(routes: Bytes, names: &NameTable) -> Bytes {
     if names.serials.is_empty() {
         return routes;
@@ -163,7 +164,7 @@ fn with_names(routes: Bytes, names: &NameTable) -> Bytes {
 }
 
 fn event<T: Encode>(name: &str, id: u64, data: &T) -> Bytes {
-    // JSON by serde_json holds no line break: one data line is enough.
+    // Compact JSON has no line breaks, so one `data` line is enough.
     let data = json::to_string(data).expect("maps with text keys always render as JSON");
     Bytes::from(format!("event: {name}\nid: {id}\ndata: {data}\n\n"))
 }

@@ -1,8 +1,10 @@
-//! `GET /v1/watch`: the route table and its changes as server-sent events (WHATWG HTML, section 9.2).
+//! `GET /v1/watch`: the route table and its changes as server-sent events (WHATWG HTML, section
+//! 9.2).
 //!
-//! One task renders each change once, whatever the number of watchers. A watcher first gets the whole
-//! table, then what changed after it. What the names of the zones follow comes with it, for controllers that are out of touch. One that lags behind is disconnected: it comes back and gets the
-//! whole table again.
+//! One task renders each change once, regardless of the number of watchers. A watcher first gets
+//! the whole table, and then the changes. The name table (the routes that DNS names follow) is sent
+//! too, so that gateways can relay it to controllers that are cut off. A watcher that lags behind
+//! is disconnected, and gets the whole table again when it reconnects.
 
 mod follower;
 
@@ -30,17 +32,18 @@ use crate::kernel::controller::RouteEntry;
 use crate::kernel::domain::ServiceName;
 use follower::Follower;
 
-/// Of a watch's answer.
+/// The content type of a watch response.
 pub(super) const MEDIA_TYPE: &str = "text/event-stream";
 /// Name of the event that carries a [`RouteTable`].
 pub(super) const TABLE: &str = "table";
 /// Name of the event that carries a [`RouteChange`].
 pub(super) const ROUTE: &str = "route";
 
-/// Name of the event that carries a [`crate::kernel::controller::NameTable`], after each of the others.
+/// Name of the event that carries a [`crate::kernel::controller::NameTable`]. It follows the events
+/// of each table or route change.
 pub(super) const NAMES: &str = "names";
 
-/// How long a watcher waits for the first table after the start.
+/// Time that a watcher waits for the first route table after the controller starts.
 const FIRST_TABLE: Duration = Duration::from_secs(1);
 
 pub(super) const KEEP_ALIVE: Bytes = Bytes::from_static(b": alive\n\n");
@@ -48,9 +51,8 @@ pub(super) const KEEP_ALIVE: Bytes = Bytes::from_static(b": alive\n\n");
 /// One changed route, as an event carries it.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct RouteChange {
-    /// The route's name.
     pub name: ServiceName,
-    /// What it is now.
+    /// The new state of the route.
     pub entry: RouteEntry,
     /// The revision of the table that this change belongs to.
     pub revision: u64,
@@ -65,7 +67,8 @@ pub(super) struct Hub {
     shutdown: CancellationToken,
 }
 
-/// The newest whole table, as an event. `number` counts the changes that this hub has rendered.
+/// The newest whole table, rendered as an event. `number` counts the changes that this hub has
+/// rendered.
 #[derive(Clone, Default)]
 struct Current {
     number: u64,
@@ -79,7 +82,7 @@ struct Frame {
 }
 
 impl Hub {
-    /// Starts the task that follows the published views; it ends at shutdown.
+    /// Starts the task that follows the published views. It ends at shutdown.
     pub(super) fn start(
         backend: Arc<dyn Backend>,
         limits: Limits,
@@ -94,7 +97,8 @@ impl Hub {
         Self { current, serving, frames, watchers, shutdown }
     }
 
-    /// A place among the watchers, of whatever.
+    /// Takes a slot for a route or event watcher. Fails if none is free, or the node has lost its
+    /// quorum.
     pub(super) fn place(&self, limits: &Limits) -> Result<Place, Problem> {
         let permit = Arc::clone(&self.watchers).try_acquire_owned().map_err(|_| {
             let why = format!("this node already serves {} watchers", limits.watchers);
@@ -109,7 +113,7 @@ impl Hub {
         Ok(Place::take(permit))
     }
 
-    /// Ends every watch.
+    /// Returns the token whose cancellation ends every watch.
     pub(super) fn shutdown(&self) -> CancellationToken {
         self.shutdown.clone()
     }
@@ -117,7 +121,8 @@ impl Hub {
     async fn join(&self, state: &ApiState) -> Result<Watcher, Problem> {
         let limits = &state.limits;
         let place = self.place(limits)?;
-        // First listen, then look: the table holds whatever was sent before we listened.
+        // Subscribe before reading the table, so that the table includes every change sent before
+        // the subscription.
         let frames = self.frames.subscribe();
         let (number, table) = self.table(state.backend.as_ref()).await?;
         Ok(Watcher {
@@ -131,13 +136,13 @@ impl Hub {
         })
     }
 
-    /// The newest table. Just after the start it may still be in the making.
+    /// Returns the newest table. Just after the start, waits briefly for it to be rendered.
     async fn table(&self, backend: &dyn Backend) -> Result<(u64, Bytes), Problem> {
         let view = backend.view().borrow().clone();
         if view.is_some_and(|view| view.cluster.is_some()) {
             let mut current = self.current.clone();
             let made = current.wait_for(|current| current.table.is_some());
-            // Late or gone: the look below finds nothing, and says so.
+            // On a timeout or shutdown, the check below finds no table and reports that.
             let _ = tokio::time::timeout(FIRST_TABLE, made).await;
         }
         let Current { number, table } = self.current.borrow().clone();
@@ -159,7 +164,7 @@ struct Watcher {
     _place: Place,
 }
 
-/// A watcher's place among the watchers, counted.
+/// A watcher's slot, which is counted in the `biplane_watchers` gauge.
 pub(super) struct Place {
     _permit: OwnedSemaphorePermit,
 }
@@ -178,7 +183,7 @@ impl Drop for Place {
 }
 
 impl Watcher {
-    /// The next bytes; nothing when the watch is over.
+    /// Returns the next chunk, or `None` when the watch is over.
     async fn next(&mut self) -> Option<Bytes> {
         if let Some(first) = self.first.take() {
             return Some(first);
@@ -206,14 +211,14 @@ impl Watcher {
     }
 }
 
-/// The handler.
+/// `GET /v1/watch`.
 pub(super) async fn watch(State(state): State<Arc<ApiState>>) -> Result<Response, Problem> {
     let watcher = state.hub.join(&state).await?;
     let events = stream::unfold(watcher, |mut it| async move { Some((it.next().await?, it)) });
     Ok(event_stream(Box::pin(events)))
 }
 
-/// Ticks when a stream has been silent for too long. Whoever sends something resets it.
+/// Returns the keep-alive timer of a stream. The stream must reset it whenever it sends something.
 pub(super) fn keep_alive(limits: &Limits) -> Interval {
     let mut interval = tokio::time::interval(limits.keep_alive);
     interval.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -221,12 +226,12 @@ pub(super) fn keep_alive(limits: &Limits) -> Interval {
     interval
 }
 
-/// An answer of server-sent events.
+/// Builds a response of server-sent events.
 pub(super) fn event_stream(events: BoxStream<'static, Bytes>) -> Response {
     let headers = [
         (header::CONTENT_TYPE, HeaderValue::from_static(MEDIA_TYPE)),
         (header::CACHE_CONTROL, HeaderValue::from_static("no-store")),
-        // Nothing follows a watch: its place is free as soon as it ends.
+        // Close the connection after the watch, so that its slot is freed at once.
         (header::CONNECTION, HeaderValue::from_static("close")),
     ];
     (headers, Body::from_stream(events.map(Ok::<_, Infallible>))).into_response()

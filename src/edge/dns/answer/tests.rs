@@ -1,4 +1,4 @@
-//! Answers, octet by octet.
+//! Byte-level tests of DNS responses.
 
 use std::time::Duration;
 
@@ -24,7 +24,7 @@ const NXDOMAIN: u8 = 3;
 const NOTIMP: u8 = 4;
 const REFUSED: u8 = 5;
 
-/// The answer to `query`; `None` if it was dropped.
+/// Returns the response to `query`, or `None` if it was dropped.
 fn ask_by(transport: Transport, query: &[u8]) -> Option<Vec<u8>> {
     let mut out = vec![0xEE; 7];
     match answer(&published(), Instant::now(), query, &Asker::plain(transport), &mut out) {
@@ -52,12 +52,13 @@ fn is_truncated(answer: &[u8]) -> bool {
     answer[2] & 0x02 != 0
 }
 
-/// Counts of question, answer, authority, additional.
+/// Returns the counts of the question, answer, authority and additional sections.
 fn counts(answer: &[u8]) -> [u16; 4] {
     [4, 6, 8, 10].map(|i| u16::from_be_bytes([answer[i], answer[i + 1]]))
 }
 
-/// Section (1 answer, 2 authority, 3 additional), owner, TTL, data; all that the message holds.
+/// Returns every record of the message as section (1 answer, 2 authority, 3 additional), owner, TTL
+/// and data.
 fn records(answer: &[u8]) -> Vec<(u8, String, u32, String)> {
     let message = Message::from_octets(answer).unwrap();
     let (_, an, ns, ar) = message.sections().unwrap();
@@ -77,7 +78,7 @@ fn data(answer: &[u8]) -> Vec<String> {
 }
 
 #[test]
-fn each_type_of_a_name_is_answered_with_authority() {
+fn each_record_type_is_answered_authoritatively() {
     let table: [(&str, u16, &[&str]); 6] = [
         ("shop.biplane.test", A, &["10.1.0.1"]),
         ("shop.biplane.test", AAAA, &["2001:db8::1"]),
@@ -89,7 +90,7 @@ fn each_type_of_a_name_is_answered_with_authority() {
     for (name, qtype, expected) in table {
         let answer = ask(&query(name, qtype));
         assert_eq!(answer[..2], [0x12, 0x34], "the id of {name}");
-        // QR, AA, RD as asked; no RA, AD or CD.
+        // QR and AA are set, and RD is copied from the query. RA, AD and CD are clear.
         assert_eq!((answer[2], answer[3]), (0x85, 0x00), "{name}");
         let mut shown = data(&answer);
         for text in &mut shown {
@@ -106,7 +107,7 @@ fn each_type_of_a_name_is_answered_with_authority() {
 }
 
 #[test]
-fn ns_of_the_apex_brings_the_addresses_of_servers_inside() {
+fn apex_ns_response_includes_in_zone_server_addresses() {
     let answer = ask(&query("biplane.test", NS));
     assert_eq!(counts(&answer), [1, 3, 0, 4]);
     let glue: Vec<_> = records(&answer).into_iter().filter(|r| r.0 == 3).collect();
@@ -114,12 +115,12 @@ fn ns_of_the_apex_brings_the_addresses_of_servers_inside() {
 }
 
 #[test]
-fn the_askers_case_comes_back() {
+fn response_preserves_case_of_query_name() {
     let asked = query("ShOp.BiPlAnE.tEsT", A);
     let answer = ask(&asked);
     assert_eq!(answer[12..asked.len()], asked[12..]);
     assert_eq!(data(&answer), ["10.1.0.1"]);
-    // The owner is a pointer to the question: its case too.
+    // The owner is a pointer to the question, so it has the same case.
     assert_eq!(answer[asked.len()..asked.len() + 2], [0xC0, 12]);
     assert_eq!(answer.len(), asked.len() + 16);
 }
@@ -133,7 +134,7 @@ fn names_in_answers_are_compressed() {
 }
 
 #[test]
-fn nothing_is_proved_by_the_soa() {
+fn negative_answers_include_soa() {
     let table = [
         ("nothing.biplane.test", A, NXDOMAIN),
         ("below.shop.biplane.test", A, NXDOMAIN),
@@ -161,7 +162,7 @@ fn nothing_is_proved_by_the_soa() {
 }
 
 #[test]
-fn any_gets_one_small_record() {
+fn any_query_gets_one_minimal_record() {
     for name in ["shop.biplane.test", "biplane.test", "crowd.biplane.test"] {
         let answer = ask(&query(name, ANY));
         assert_eq!((rcode(&answer), counts(&answer)), (NOERROR, [1, 1, 0, 0]), "{name}");
@@ -170,7 +171,7 @@ fn any_gets_one_small_record() {
 }
 
 #[test]
-fn what_is_not_ours_is_refused() {
+fn other_zones_classes_and_transfers_are_refused() {
     let chaos = [header(0, [1, 0, 0, 0]), wire("shop.biplane.test"), vec![0, 16, 0, 3]].concat();
     let any_class = [header(0, [1, 0, 0, 0]), wire("biplane.test"), vec![0, 1, 0, 255]].concat();
     let ixfr = [
@@ -230,7 +231,7 @@ fn edns_is_answered_with_edns() {
     let asked = [
         header(0, [1, 0, 0, 1]),
         question(name, A),
-        // DO, and options nobody knows: NSID, a cookie.
+        // DO, and two options that a server without an identity ignores: NSID and a cookie.
         opt(4096, 0, true, &[0, 3, 0, 0, 0, 10, 0, 8, 1, 2, 3, 4, 5, 6, 7, 8]),
     ]
     .concat();
@@ -253,7 +254,7 @@ fn edns_is_answered_with_edns() {
 }
 
 #[test]
-fn another_version_of_edns_is_told_ours() {
+fn unknown_edns_version_gets_badvers() {
     let asked =
         [header(0, [1, 0, 0, 1]), question("shop.biplane.test", A), opt(1232, 1, false, &[])]
             .concat();
@@ -264,8 +265,8 @@ fn another_version_of_edns_is_told_ours() {
 }
 
 #[test]
-fn too_long_an_answer_is_truncated_to_nothing_but_keeps_its_opt() {
-    // (name, query, room, fits)
+fn oversized_response_is_truncated_to_empty_but_keeps_opt() {
+    // (name, EDNS payload size, maximum response size, fits)
     let table = [
         ("forty.biplane.test", None, 512, false),
         ("forty.biplane.test", Some(0), 512, false),
@@ -288,7 +289,7 @@ fn too_long_an_answer_is_truncated_to_nothing_but_keeps_its_opt() {
 }
 
 #[test]
-fn an_answer_that_just_fits_is_not_truncated() {
+fn response_that_fits_exactly_is_not_truncated() {
     // 12 + 24 + 40 × 16 + 11 octets.
     for (size, fits) in [(687, true), (686, false)] {
         let answer = ask(&query_edns("forty.biplane.test", A, size));
@@ -298,7 +299,7 @@ fn an_answer_that_just_fits_is_not_truncated() {
 }
 
 #[test]
-fn the_longest_name_is_answered() {
+fn longest_name_is_answered_and_longer_gets_formerr() {
     let long = format!("{0}.{0}.{0}.{1}.biplane.test", "x".repeat(60), "y".repeat(53));
     assert_eq!(wire(&long).len(), 251);
     let longest = format!("{}.{}", "z".repeat(3), long);
@@ -309,7 +310,7 @@ fn the_longest_name_is_answered() {
 }
 
 #[test]
-fn a_node_that_is_cut_off_answers_as_its_zones_say() {
+fn cut_off_node_follows_each_zones_staleness_policy() {
     let since = Instant::now();
     let cut_off = Published { cut_off_since: Some(since), ..published() };
     let table = [
@@ -330,7 +331,7 @@ fn a_node_that_is_cut_off_answers_as_its_zones_say() {
 }
 
 #[test]
-fn a_zone_with_a_name_that_is_none_costs_its_own_answers_only() {
+fn invalid_name_in_zone_fails_only_responses_that_use_it() {
     let mut published = published();
     let zones = Arc::make_mut(&mut published.zones);
     let zone = Arc::make_mut(zones.get_mut("biplane.test").unwrap());
@@ -349,7 +350,7 @@ fn a_zone_with_a_name_that_is_none_costs_its_own_answers_only() {
 }
 
 #[test]
-fn a_share_of_those_who_ask_is_sent_to_the_other_plane_by_all_servers_alike() {
+fn shift_sends_deterministic_share_of_clients_to_other_plane() {
     let names = vec![follows("www.biplane.test", addresses(1, 1), addresses(2, 1))];
     let settings = settings("biplane.test", names, CutOff::ServeStale);
     let route = Route { share: 25, ..route("east", 7) };
@@ -365,7 +366,8 @@ fn a_share_of_those_who_ask_is_sent_to_the_other_plane_by_all_servers_alike() {
     };
     let sent = (0..10_000).filter(|from| west(*from, 1_000)).count();
     assert!((2_300..2_700).contains(&sent), "{sent} of 10,000");
-    // For as long as the answer may be kept, of five seconds; then the lots are drawn anew, for one resolver may have many behind it.
+    // The choice is stable for the TTL of five seconds. It is then redrawn, because one resolver
+    // may serve many users.
     let same = |wall: u32| (0..1_000).all(|from| west(from, 1_000) == west(from, wall));
     assert!(same(1_004) && !same(1_005));
     let turns = (0..10_000).filter(|turn| west(7, turn * 5)).count();

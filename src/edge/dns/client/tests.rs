@@ -1,4 +1,4 @@
-//! The client against servers that answer, refuse, garble and stay silent.
+//! Tests of the client against servers that answer, refuse, send garbage or stay silent.
 
 use std::net::Ipv4Addr;
 use std::sync::Arc;
@@ -19,14 +19,14 @@ fn start(published: Published) -> DnsServer {
     DnsServer::start((Ipv4Addr::LOCALHOST, 0).into(), 1, state, identity).unwrap()
 }
 
-/// A server that the test plays itself.
+/// Binds a socket on which the test itself acts as the server.
 async fn played() -> (UdpSocket, SocketAddr) {
     let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
     let address = socket.local_addr().unwrap();
     (socket, address)
 }
 
-/// What the real server would have answered.
+/// Returns the real server's response to `query`.
 fn true_answer(query: &[u8]) -> Vec<u8> {
     let mut out = Vec::new();
     let transport = super::super::Transport::Udp;
@@ -35,7 +35,7 @@ fn true_answer(query: &[u8]) -> Vec<u8> {
 }
 
 #[tokio::test]
-async fn a_server_is_asked_for_epoch_addresses_and_serial() {
+async fn client_queries_epoch_addresses_and_serial() {
     let server = start(published());
     let at = server.local_addr();
     let epoch = ask_epoch(at, "shop.biplane.test", DEADLINE).await.unwrap();
@@ -47,7 +47,7 @@ async fn a_server_is_asked_for_epoch_addresses_and_serial() {
 }
 
 #[tokio::test]
-async fn an_answer_too_long_for_udp_is_fetched_by_tcp() {
+async fn truncated_response_is_retried_over_tcp() {
     let server = start(published());
     let crowd = ask_addresses(server.local_addr(), "crowd.biplane.test", DEADLINE).await.unwrap();
     assert_eq!(crowd.len(), 500);
@@ -55,7 +55,7 @@ async fn an_answer_too_long_for_udp_is_fetched_by_tcp() {
 }
 
 #[tokio::test]
-async fn refusals_say_what_to_look_at() {
+async fn error_responses_produce_helpful_messages() {
     let server = start(published());
     let at = server.local_addr();
     let table = [
@@ -74,7 +74,7 @@ async fn refusals_say_what_to_look_at() {
 }
 
 #[tokio::test]
-async fn a_lost_question_is_asked_again() {
+async fn lost_query_is_retransmitted() {
     let (socket, at) = played().await;
     let server = tokio::spawn(async move {
         let mut octets = [0; 512];
@@ -90,13 +90,13 @@ async fn a_lost_question_is_asked_again() {
 }
 
 #[tokio::test]
-async fn answers_to_other_questions_are_passed_over() {
+async fn mismatched_responses_are_ignored() {
     let (socket, at) = played().await;
     let server = tokio::spawn(async move {
         let mut octets = [0; 512];
         let (len, asker) = socket.recv_from(&mut octets).await.unwrap();
         let truth = true_answer(&octets[..len]);
-        // An older epoch: to be believed by nobody.
+        // The forged responses carry an older epoch, which the client must not accept.
         let mut other_id = truth.clone();
         let place = other_id.windows(9).position(|octets| octets == b"epoch=1.7").unwrap();
         other_id[place + 8] = b'6';
@@ -114,7 +114,7 @@ async fn answers_to_other_questions_are_passed_over() {
 }
 
 #[tokio::test]
-async fn a_silent_server_costs_the_timeout_and_a_closed_port_nothing() {
+async fn silent_server_times_out_and_closed_port_fails_fast() {
     let (_silent, at) = played().await;
     let start = Instant::now();
     let error = ask_epoch(at, "shop.biplane.test", Duration::from_millis(100)).await.unwrap_err();
@@ -128,7 +128,7 @@ async fn a_silent_server_costs_the_timeout_and_a_closed_port_nothing() {
 }
 
 #[tokio::test]
-async fn a_record_of_somebody_else_is_no_epoch() {
+async fn foreign_txt_record_is_not_read_as_epoch() {
     let (socket, at) = played().await;
     let server = tokio::spawn(async move {
         let mut octets = [0; 512];

@@ -1,4 +1,4 @@
-//! The server on real sockets.
+//! Tests of the server on real sockets.
 
 use std::io::{Read, Write};
 use std::net::{Ipv4Addr, TcpStream};
@@ -12,7 +12,7 @@ mod options;
 mod other_resolver;
 mod switch_under_load;
 
-/// A hang is a failure, not a wait.
+/// Timeout for any wait, so that a hang fails the test.
 const DEADLINE: Duration = Duration::from_secs(10);
 
 fn loopback() -> SocketAddr {
@@ -60,7 +60,7 @@ fn read_framed(stream: &mut TcpStream) -> io::Result<Vec<u8>> {
     Ok(octets)
 }
 
-/// Whether the server ends the connection, sending nothing more.
+/// Returns whether the server closes the connection without sending more.
 fn is_closed(stream: &mut TcpStream) -> bool {
     match stream.read(&mut [0; 1]) {
         Ok(read) => read == 0,
@@ -97,7 +97,7 @@ fn udp_and_tcp_answer_on_one_port() {
 }
 
 #[test]
-fn tcp_takes_queries_in_a_row_and_in_pieces() {
+fn tcp_accepts_pipelined_and_fragmented_queries() {
     let server = start();
     let mut stream = tcp_to(&server);
     stream.set_nodelay(true).unwrap();
@@ -132,7 +132,7 @@ fn hostile_streams_are_closed_without_an_answer() {
     ];
     for (what, octets) in table {
         let mut stream = tcp_to(&server);
-        // Sooner than mere idleness would end it.
+        // The close must come before the idle timeout would cause it.
         stream.set_read_timeout(Some(TCP_IDLE / 2)).unwrap();
         stream.write_all(&octets).unwrap();
         assert!(is_closed(&mut stream), "{what}");
@@ -141,7 +141,7 @@ fn hostile_streams_are_closed_without_an_answer() {
 }
 
 #[test]
-fn a_tcp_connection_that_dawdles_is_closed() {
+fn idle_or_slow_tcp_connection_is_closed() {
     let manners = TestHooks { engine: answer, tcp_idle: Duration::from_millis(50) };
     let state = Arc::new(ArcSwap::from_pointee(published()));
     let server = DnsServer::start_with(loopback(), 1, state, identity(), manners, None).unwrap();
@@ -153,7 +153,7 @@ fn a_tcp_connection_that_dawdles_is_closed() {
 }
 
 #[test]
-fn a_query_of_the_limit_is_answered_over_tcp_and_one_octet_more_ends_the_connection() {
+fn tcp_query_size_limit_is_exact() {
     let server = start();
     let padded = |len: usize| {
         let mut asked = query("shop.biplane.test", A);
@@ -162,11 +162,11 @@ fn a_query_of_the_limit_is_answered_over_tcp_and_one_octet_more_ends_the_connect
     };
     let mut stream = tcp_to(&server);
     stream.write_all(&padded(MAX_QUERY)).unwrap();
-    // It is read whole, and what is behind the question is not taken for a part of it.
+    // The whole message is read and answered, despite the padding after the question.
     let answer = read_framed(&mut stream).unwrap();
     assert_eq!(answer[..2], query("shop.biplane.test", A)[..2]);
     let mut stream = tcp_to(&server);
-    // The server may hang up before all of it is sent.
+    // The server may close before all of it is sent.
     let _ = stream.write_all(&padded(MAX_QUERY + 1));
     assert!(is_closed(&mut stream));
 }
@@ -179,7 +179,7 @@ fn one_address_cannot_take_all_connections() {
     assert!(is_closed(&mut one_more));
     let seen = server.counters();
     assert_eq!((seen.tcp_accepted, seen.tcp_turned_away), (MAX_TCP_PER_ADDRESS as u64, 1));
-    // Those that were taken are served, and a seat given back is taken again.
+    // The accepted connections are served, and a freed slot can be reused.
     let asked = framed(&query("shop.biplane.test", A));
     for stream in &mut held {
         stream.write_all(&asked).unwrap();
@@ -193,7 +193,7 @@ fn one_address_cannot_take_all_connections() {
 }
 
 #[test]
-fn a_query_that_panics_costs_one_answer() {
+fn panic_fails_only_that_query_with_servfail() {
     fn fragile(p: &Published, now: Instant, q: &[u8], a: &Asker<'_>, out: &mut Vec<u8>) -> Verdict {
         assert!(!q.windows(4).any(|octets| octets == b"bomb"), "as the test wants it");
         answer(p, now, q, a, out)
@@ -218,7 +218,7 @@ fn a_query_that_panics_costs_one_answer() {
 }
 
 #[test]
-fn garbage_is_survived_and_answers_are_never_answered() {
+fn garbage_and_responses_get_no_reply() {
     let server = start();
     let socket = udp_to(&server);
     let mut response = query("shop.biplane.test", A);
@@ -228,7 +228,7 @@ fn garbage_is_survived_and_answers_are_never_answered() {
         socket.send(&junk).unwrap();
         socket.send(&response).unwrap();
     }
-    // The next answer on this socket is to this query: everything before was met with silence.
+    // The next response on this socket belongs to this query, so nothing before it was answered.
     let mut asked = query("shop.biplane.test", A);
     asked[..2].copy_from_slice(&[0x7A, 0x7B]);
     let answer = exchange(&socket, &asked);
@@ -237,7 +237,7 @@ fn garbage_is_survived_and_answers_are_never_answered() {
 }
 
 #[test]
-fn a_port_has_one_server_and_is_free_after_it() {
+fn port_is_exclusive_and_released_on_stop() {
     let server = start();
     let taken = server.local_addr();
     let state = Arc::new(ArcSwap::from_pointee(published()));
@@ -253,7 +253,7 @@ fn a_port_has_one_server_and_is_free_after_it() {
 }
 
 #[test]
-fn what_is_published_is_served_at_once() {
+fn newly_published_zones_are_served_immediately() {
     let state = Arc::new(ArcSwap::from_pointee(Published::default()));
     let server = DnsServer::start(loopback(), 1, Arc::clone(&state), identity()).unwrap();
     let socket = udp_to(&server);

@@ -1,4 +1,4 @@
-//! The last changes of a zone, for IXFR.
+//! The recent changes of a zone, for IXFR.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -47,7 +47,7 @@ impl Change {
 pub(super) struct History {
     newest: Arc<Zone>,
     changes: VecDeque<Arc<Change>>,
-    /// Of all changes.
+    /// The total size of `changes`.
     bytes: usize,
 }
 
@@ -56,7 +56,8 @@ impl History {
         Self { newest: Arc::clone(zone), changes: VecDeque::new(), bytes: 0 }
     }
 
-    /// Notes a version, unless a newer one is known. The cost grows with the number of names.
+    /// Records a version of the zone, if it is newer than the newest one. The cost grows with the
+    /// number of names.
     pub(super) fn advance(&mut self, zone: &Arc<Zone>) {
         if !is_newer(zone.serial, self.newest.serial) {
             return;
@@ -74,7 +75,7 @@ impl History {
         }
     }
 
-    /// The changes from one serial to another; none unless this history has seen both.
+    /// Returns the changes from one serial to another, or `None` unless the history has both.
     pub(super) fn between(&self, from: u32, to: u32) -> Option<Vec<Arc<Change>>> {
         let first = self.changes.iter().position(|change| change.from == from)?;
         let last = self.changes.iter().rposition(|change| change.to == to)?;

@@ -1,4 +1,5 @@
-//! A zone as a list of records. They come from the code that answers queries, so a secondary answers as the controllers do.
+//! Lists a zone's records for a transfer. They come from the code that answers queries, so a
+//! secondary answers as the controllers do.
 
 use domain::base::Rtype;
 use domain::base::message_builder::PushError;
@@ -29,18 +30,19 @@ impl Section for SortedSet<Record> {
     }
 }
 
-/// Every type that a zone can have beside SOA and CNAME.
+/// Every type that a zone can have, apart from SOA and CNAME.
 const TYPES: [Rtype; 7] =
     [Rtype::NS, Rtype::A, Rtype::AAAA, Rtype::MX, Rtype::TXT, Rtype::CAA, Rtype::SRV];
 
-/// The SOA record.
+/// Returns the zone's SOA record.
 pub(super) fn soa(zone: &Zone) -> Result<Record, Unwritten> {
     let mut one = SortedSet::new();
     push_records(&wire(&zone.origin)?, zone, &Records::Soa, zone.fixed_ttl, &mut one)?;
     one.pop_first().ok_or(Unwritten::BadName)
 }
 
-/// The records of one name, except SOA. During a shift they are those of the active plane: a zone has no weights.
+/// Returns the records of one name, except SOA. During a shift they are those of the active plane,
+/// because a zone cannot express weights.
 pub(super) fn at(zone: &Zone, name: &str, set: &RecordSet) -> Result<SortedSet<Record>, Unwritten> {
     let (owner, mut all) = (wire(name)?, SortedSet::new());
     if let Some((target, ttl)) = alias(zone, set) {

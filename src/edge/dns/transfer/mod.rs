@@ -1,7 +1,9 @@
-//! Zone transfers to secondaries: NOTIFY (RFC 1996), AXFR (RFC 5936) and IXFR (RFC 1995), signed with TSIG (RFC 8945).
+//! Zone transfers to secondaries: NOTIFY (RFC 1996), AXFR (RFC 5936) and IXFR (RFC 1995), signed
+//! with TSIG (RFC 8945).
 //!
-//! A serial is part of the replicated state, so it stands for the same records on every controller, and a secondary may ask
-//! any of them. A zone that is withheld from resolvers is withheld from secondaries too.
+//! A serial is part of the replicated state, so it identifies the same records on every controller,
+//! and a secondary may query any of them. A zone that is withheld from resolvers is withheld from
+//! secondaries too.
 
 mod history;
 mod listing;
@@ -34,17 +36,17 @@ use history::History;
 
 type Zones = Arc<SortedMap<String, Arc<Zone>>>;
 
-/// Servers that may transfer zones. They must pass both `allows` and `key`.
+/// A set of servers that may transfer zones. A request must pass both `allows` and `key`.
 pub struct Secondary {
-    /// Its name in logs and metrics.
+    /// The name in logs and metrics.
     pub name: String,
-    /// Where NOTIFY messages go.
+    /// The destinations of NOTIFY messages.
     pub notify: Vec<SocketAddr>,
     /// Whether a request may come from this address.
     pub allows: Box<dyn Fn(IpAddr) -> bool + Send + Sync>,
-    /// The key that must sign requests, and that signs answers and NOTIFY messages.
+    /// The key that must sign requests, and that signs responses and NOTIFY messages.
     pub key: Option<TsigKey>,
-    /// The origins of its zones; all zones if it is empty.
+    /// The origins of the zones that it may transfer. Empty means all zones.
     pub zones: SortedSet<String>,
 }
 
@@ -65,13 +67,13 @@ impl fmt::Debug for Secondary {
 pub struct SecondaryAddress {
     /// The secondary's name.
     pub name: String,
-    /// Where it is notified. None for a secondary that only asks by itself.
+    /// The destination of NOTIFY messages. `None` for a secondary that only polls.
     pub address: Option<SocketAddr>,
     zones: SortedSet<String>,
 }
 
 impl SecondaryAddress {
-    /// Whether it serves this zone.
+    /// Returns whether the secondary serves this zone.
     pub fn has_zone(&self, origin: &str) -> bool {
         self.zones.is_empty() || self.zones.contains(origin)
     }
@@ -85,19 +87,20 @@ pub struct Transfers {
     committed: ArcSwap<SortedMap<String, Arc<Zone>>>,
     /// Wakes the task that sends NOTIFY messages.
     changed: Notify,
-    /// By origin. Comparing two zones takes time: only threads that may block take this lock.
+    /// The change history of each zone, by origin. Comparing two zones is slow, so only threads
+    /// that may block take this lock.
     histories: Mutex<SortedMap<String, History>>,
     running: Semaphore,
     rejected: Count,
-    /// Why the last NOTIFY to a secondary's address failed.
+    /// The reason why the last NOTIFY failed, by secondary and address.
     notify_faults: Mutex<SortedMap<(String, SocketAddr), String>>,
 }
 
 impl Transfers {
-    /// For these secondaries.
+    /// Creates the transfer state for these secondaries.
     ///
     /// # Errors
-    /// Two keys have the same name and differ. The message names their secondaries.
+    /// Fails if two different keys have the same name. The message names their secondaries.
     pub fn new(secondaries: Vec<Secondary>) -> Result<Self, String> {
         let mut keys = SortedMap::new();
         for secondary in &secondaries {
@@ -122,7 +125,7 @@ impl Transfers {
         })
     }
 
-    /// Every address of every secondary.
+    /// Returns every address of every secondary.
     pub fn addresses(&self) -> Vec<SecondaryAddress> {
         let mut all = Vec::new();
         for Secondary { name, notify, zones, .. } in &self.secondaries {
@@ -137,7 +140,7 @@ impl Transfers {
         all
     }
 
-    /// Why the last NOTIFY to this address failed, if it did.
+    /// Returns the reason why the last NOTIFY to this address failed, if it did.
     pub fn notify_fault(&self, secondary: &SecondaryAddress) -> Option<String> {
         self.notify_faults().get(&(secondary.name.clone(), secondary.address?)).cloned()
     }
@@ -146,8 +149,8 @@ impl Transfers {
         self.notify_faults.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Runs `publish`, which updates [`Published`] with these zones of the controller's own ledger, and then notifies the
-    /// secondaries. Never waits.
+    /// Records the zones of the controller's own ledger, runs `publish` to update [`Published`]
+    /// with them, and then notifies the secondaries. Never blocks.
     pub fn commit(&self, zones: &Zones, publish: impl FnOnce()) {
         let is_new = !Arc::ptr_eq(&self.committed.swap(Arc::clone(zones)), zones);
         publish();
@@ -156,10 +159,11 @@ impl Transfers {
         }
     }
 
-    /// The version of a zone that secondaries get; none while it is withheld.
+    /// Returns the version of a zone that secondaries get, or `None` while it is withheld.
     ///
-    /// A controller outside the quorum may serve newer routes under its own old serial. Secondaries must not get those: they
-    /// would apply later differences to other records than the serial stands for.
+    /// A controller outside the quorum may serve newer routes under its own old serial. Secondaries
+    /// must not get those: they would apply later differences to records other than those that the
+    /// serial identifies.
     fn version(&self, published: &Published, origin: &str, now: Instant) -> Option<Arc<Zone>> {
         let served = published.zones.get(origin).filter(|zone| published.serves(zone, now))?;
         let own = Arc::clone(self.committed.load().get(origin)?);

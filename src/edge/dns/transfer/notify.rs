@@ -1,4 +1,4 @@
-//! NOTIFY: tells each secondary about each new serial, until it confirms.
+//! Sends NOTIFY to each secondary for each new serial, until the secondary confirms it.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -29,8 +29,9 @@ use crate::edge::task;
 use crate::kernel::domain::SortedMap;
 use crate::kernel::zone::Zone;
 
-/// Follows the zones until it is dropped: notifies secondaries, and keeps the history. Messages leave from `source`, the
-/// address of the server, because secondaries accept them only from their primaries.
+/// Follows the zones until the future is dropped, notifying secondaries and updating the history.
+/// Messages are sent from `source`, the server's address, because secondaries accept them only from
+/// their primaries.
 pub(in crate::edge::dns) async fn announce(
     transfers: Arc<Transfers>,
     published: Arc<ArcSwap<Published>>,
@@ -56,10 +57,11 @@ pub(in crate::edge::dns) async fn announce(
         if !serials(&zones).eq(serials(&versions.borrow())) {
             versions.send_replace(Arc::clone(&zones));
             let transfers = Arc::clone(&transfers);
-            // After a panic, secondaries get whole zones.
+            // A panic here only loses the history, so secondaries get whole zones.
             let _ = task::spawn_blocking(move || remember(&transfers, &served, &zones)).await;
         }
-        // Routes from other controllers, and the end of withholding, come without a signal.
+        // Also poll, because routes from other controllers and the end of withholding send no
+        // signal.
         let _ = timeout(TICK, transfers.changed.notified()).await;
     }
 }
@@ -91,7 +93,7 @@ impl Target<'_> {
         loop {
             let zones = Arc::clone(&versions.borrow_and_update());
             confirmed.retain(|origin, _| zones.contains_key(origin));
-            // A newer serial does not wait for the answers about an older one.
+            // A newer serial does not wait for the responses about an older one.
             let round = tokio::select! {
                 Ok(()) = versions.changed() => continue,
                 round = self.round(&zones, &mut confirmed) => round,
@@ -107,7 +109,7 @@ impl Target<'_> {
             }
             let key = (self.secondary.name.clone(), self.to);
             match &round {
-                // One lost packet is no fault.
+                // Record a fault only on the second failure in a row, since one packet may be lost.
                 Err(why) if failing => drop(transfers.notify_faults().insert(key, why.clone())),
                 Err(_) => {}
                 Ok(()) => drop(transfers.notify_faults().remove(&key)),
@@ -117,14 +119,16 @@ impl Target<'_> {
             pause = if failing { (pause * 2).min(NOTIFY_PAUSE_MAX) } else { NOTIFY_PAUSE };
             match timeout(wait, versions.changed()).await {
                 Ok(Err(_)) => return,
-                // Without a change, this shows a wrong key or a closed port before a switchover needs them.
+                // Notify again even without a change, to detect a wrong key or a closed port before
+                // a switchover needs them.
                 Err(_) if !failing => confirmed.clear(),
                 _ => {}
             }
         }
     }
 
-    /// Notifies of each serial that is not confirmed yet. The error is that of the last zone that failed.
+    /// Sends NOTIFY for each serial that is not confirmed yet. The error is that of the last zone
+    /// that failed.
     async fn round(
         self,
         zones: &Zones,
@@ -164,7 +168,8 @@ impl Target<'_> {
         round
     }
 
-    /// The answer only ends the repetition, so its signature is not checked.
+    /// Sends one NOTIFY and returns the response code. The response only stops the retries, so its
+    /// signature is not checked.
     async fn notify(self, zone: &Zone) -> io::Result<Rcode> {
         let id = getrandom::u32().unwrap_or_default() as u16;
         let message = self
@@ -192,7 +197,8 @@ impl Target<'_> {
         timeout(NOTIFY_WAIT, answered).await?
     }
 
-    /// The SOA record lets a secondary that has this serial already skip its query.
+    /// Builds a NOTIFY message. Its SOA record lets a secondary that already has this serial skip
+    /// its query.
     fn message(self, zone: &Zone, id: u16) -> Option<Vec<u8>> {
         let mut message = MessageBuilder::new_vec().question();
         message.header_mut().set_id(id);

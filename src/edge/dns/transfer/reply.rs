@@ -1,4 +1,4 @@
-//! The messages of an answer to a secondary, each signed if the request was.
+//! Builds the messages of a response to a secondary. Each is signed if the request was.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use domain::tsig::{Key, ServerSequence};
 
 use super::super::limits::UDP_PAYLOAD;
 
-/// Writes the messages of one answer.
+/// A writer for the messages of one response.
 #[derive(Debug)]
 pub(super) struct Reply<'q> {
     pub(super) request: &'q Message<[u8]>,
@@ -20,20 +20,21 @@ pub(super) struct Reply<'q> {
 }
 
 impl Reply<'_> {
-    /// A message with the question, ready for records.
+    /// Starts a message with the question, ready for records.
     pub(super) fn start(&self, rcode: Rcode) -> Result<AnswerBuilder<Vec<u8>>, PushError> {
         let mut answer = MessageBuilder::new_vec().start_answer(self.request, rcode)?;
         answer.header_mut().set_aa(rcode == Rcode::NOERROR);
         Ok(answer)
     }
 
-    /// Octets that [`Self::finish`] adds at most.
+    /// Returns the maximum number of octets that [`Self::finish`] adds.
     pub(super) fn trailer(&self) -> usize {
         const OPT_LEN: usize = 11;
         OPT_LEN + self.signer.as_ref().map_or(0, |signer| usize::from(signer.key().compose_len()))
     }
 
-    /// Adds OPT and TSIG. Each signature covers the one before, so send the messages in this order.
+    /// Adds OPT and TSIG. Each signature covers the previous one, so messages must be sent in the
+    /// order in which they are finished.
     pub(super) fn finish(&mut self, answer: AnswerBuilder<Vec<u8>>) -> Result<Vec<u8>, PushError> {
         let mut additional = answer.additional();
         if self.edns {
@@ -48,7 +49,7 @@ impl Reply<'_> {
         Ok(additional.finish())
     }
 
-    /// A message with nothing but a response code.
+    /// Builds a message with only a response code.
     pub(super) fn error(&mut self, rcode: Rcode) -> Result<Vec<u8>, PushError> {
         self.finish(self.start(rcode)?)
     }

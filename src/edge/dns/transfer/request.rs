@@ -1,4 +1,4 @@
-//! Which requests of secondaries are granted.
+//! Authenticates and authorizes the requests of secondaries.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -16,7 +16,8 @@ use super::reply::Reply;
 use super::{Secondary, Transfers};
 use crate::kernel::zone::Zone;
 
-/// Whether a message asks for SOA, AXFR or IXFR. It is all that an ordinary query pays for zone transfers.
+/// Returns whether a message asks for SOA, AXFR or IXFR. This check is the only cost that zone
+/// transfers add to an ordinary query.
 pub(in crate::edge::dns) fn is_for_secondaries(query: &[u8]) -> bool {
     let mut at = HEADER_LEN;
     while let Some(len @ 1..) = query.get(at) {
@@ -29,10 +30,10 @@ pub(in crate::edge::dns) fn is_for_secondaries(query: &[u8]) -> bool {
     )
 }
 
-/// What a secondary asks for.
+/// The kind of a secondary's request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Wanted {
-    /// The SOA record, with a signature.
+    /// A signed SOA query.
     Serial,
     /// AXFR.
     Whole,
@@ -40,7 +41,7 @@ pub(super) enum Wanted {
     Since(u32),
 }
 
-/// A request that may be answered.
+/// An authorized request.
 #[derive(Debug)]
 pub(super) struct Granted<'q> {
     pub(super) reply: Reply<'q>,
@@ -48,12 +49,12 @@ pub(super) struct Granted<'q> {
     pub(super) wanted: Wanted,
 }
 
-/// What becomes of a message.
+/// How to handle a message that may be from a secondary.
 #[derive(Debug)]
 pub(super) enum Decision<'q> {
-    /// It is answered like any query.
+    /// Answer it like any other query.
     Ordinary,
-    /// It gets this error message.
+    /// Reply with this error message.
     Rejected(Vec<u8>),
     Granted(Box<Granted<'q>>),
 }
@@ -124,7 +125,7 @@ impl Transfers {
                 .is_none_or(|due| key.is_some_and(|key| key.name() == due.key.name()));
             is_signed && secondary.has_zone(origin) && (secondary.allows)(from)
         };
-        // Anybody may ask for the serial.
+        // Any client may query the serial.
         if wanted != Wanted::Serial && !self.secondaries.iter().any(may) {
             self.log_rejection(
                 from,
@@ -164,8 +165,8 @@ impl Transfers {
         };
         let has_tsig = answer.counts().arcount() > 0;
         let mut answer = answer.finish();
-        // The library reports a wrong signature as FORMERR; RFC 8945, section 5.2.2, demands BADSIG. The record ends with the
-        // error and an empty length.
+        // The library reports a wrong signature as FORMERR; RFC 8945, section 5.2.2, demands
+        // BADSIG. The record ends with the error and an empty length.
         if code == TsigRcode::FORMERR
             && has_tsig
             && let Some([high, low, _, _]) = answer.last_chunk_mut()
@@ -175,7 +176,8 @@ impl Transfers {
         Decision::Rejected(answer)
     }
 
-    /// Anybody can cause these lines, so they become rarer.
+    /// Logs a rejected request. Any client can cause these lines, so they are logged less and less
+    /// often.
     fn log_rejection(&self, client: IpAddr, why: &str) {
         let so_far = self.rejected.up();
         if so_far <= 16 || so_far.is_power_of_two() {
@@ -184,7 +186,7 @@ impl Transfers {
     }
 }
 
-/// The serial that the sender of an IXFR request has.
+/// Returns the serial that the sender of an IXFR request has.
 fn serial_in(request: &Message<[u8]>) -> Option<u32> {
     let soa = request.authority().ok()?.limit_to::<Soa<ParsedName<_>>>().next()?.ok()?;
     Some(soa.data().serial().0)

@@ -1,4 +1,4 @@
-//! Answers to secondaries: a serial, the changes since their serial, or the whole zone.
+//! Sends responses to secondaries: a serial, the changes since their serial, or the whole zone.
 
 use std::mem;
 use std::net::IpAddr;
@@ -20,8 +20,8 @@ use super::request::{Decision, Granted, Wanted, count};
 use crate::edge::task;
 use crate::kernel::zone::{Zone, is_newer};
 
-/// The answer to a message by UDP; none if it is an ordinary query. IXFR gets only the SOA record, which tells the secondary
-/// to use TCP if it is behind (RFC 1995, section 2).
+/// Returns the response to a UDP message, or `None` if it is an ordinary query. IXFR gets only the
+/// SOA record, which tells the secondary to use TCP if it is behind (RFC 1995, section 2).
 pub(in crate::edge::dns) fn answer_udp(
     transfers: &Transfers,
     published: &Published,
@@ -45,7 +45,8 @@ pub(in crate::edge::dns) fn answer_udp(
     reply.finish(answer).ok()
 }
 
-/// Answers a message by TCP. Returns none if it is an ordinary query, and else whether the connection can go on.
+/// Answers a TCP message. Returns `None` if it is an ordinary query, and otherwise whether the
+/// connection can stay open.
 pub(in crate::edge::dns) async fn answer_tcp(
     transfers: &Arc<Transfers>,
     published: &Published,
@@ -72,10 +73,11 @@ pub(in crate::edge::dns) async fn answer_tcp(
     Some(sent == Ok(Some(())))
 }
 
-/// The result of an SOA query, which is no transfer.
+/// The result label of an SOA query, which is not counted as a transfer.
 const SERIAL: &str = "serial";
 
-/// Returns the result for metrics; none if the transfer broke off.
+/// Sends the response to a granted request. Returns the result label for metrics, or `None` if the
+/// transfer was aborted.
 async fn transfer(
     transfers: &Arc<Transfers>,
     Granted { mut reply, zone, wanted }: Granted<'_>,
@@ -83,7 +85,7 @@ async fn transfer(
 ) -> Option<&'static str> {
     let only_soa = match wanted {
         Wanted::Serial => Some(SERIAL),
-        // Also if the secondary is ahead of this controller: it must not go back.
+        // This includes a secondary that is ahead of this controller, which must not go back.
         Wanted::Since(serial) if !is_newer(zone.serial, serial) => Some("current"),
         Wanted::Since(_) | Wanted::Whole => None,
     };
@@ -140,7 +142,7 @@ struct Messages<'q, 's, S> {
     reply: Reply<'q>,
     answer: AnswerBuilder<Vec<u8>>,
     stream: &'s mut S,
-    /// In all messages so far.
+    /// The number of records in all messages so far.
     records: usize,
 }
 
@@ -149,7 +151,7 @@ impl<S: AsyncWrite + Unpin> Messages<'_, '_, S> {
         // The first message needs two records: they tell a secondary which kind of answer follows.
         if self.records > 1 && self.answer.as_slice().len() + record.0.len() > TRANSFER_MESSAGE {
             self.flush().await?;
-            // Ordinary queries by TCP share this thread.
+            // Yield, because ordinary TCP queries share this thread.
             yield_now().await;
         }
         self.records += 1;
@@ -162,7 +164,7 @@ impl<S: AsyncWrite + Unpin> Messages<'_, '_, S> {
     }
 }
 
-/// One message behind its length.
+/// Writes one length-prefixed message.
 async fn write(stream: &mut (impl AsyncWrite + Unpin), message: &[u8]) -> Option<()> {
     let len = u16::try_from(message.len()).ok()?;
     stream.write_all(&[&len.to_be_bytes(), message].concat()).await.ok()

@@ -1,4 +1,4 @@
-//! A server with secondaries, asked through its sockets.
+//! Tests of zone transfers and NOTIFY over real sockets.
 
 use std::io::{Read as _, Write as _};
 use std::net::{Ipv4Addr, TcpStream, UdpSocket};
@@ -29,7 +29,8 @@ fn secondary(key: Option<TsigKey>) -> Secondary {
     Secondary { name: "one".to_owned(), notify: Vec::new(), allows, key, zones: SortedSet::new() }
 }
 
-/// `shop.test` with one name of `count` addresses, on east at odd serials and on west at even ones.
+/// Returns `shop.test` with one name of `count` addresses. It is on `east` at odd serials and on
+/// `west` at even ones.
 fn zone(serial: u32, count: u16, share: u8) -> Zones {
     let names = vec![follows("www.shop.test", addresses(1, count), addresses(2, count))];
     let route = Route { share, ..route(["west", "east"][serial as usize % 2], serial.into()) };
@@ -56,7 +57,8 @@ impl Primary {
         primary
     }
 
-    /// The history sees every version, however fast they follow each other.
+    /// Commits zones and updates the history directly, so that it has every version however fast
+    /// they follow each other.
     fn commit(&self, zones: &Zones) {
         let published = Published { zones: Arc::clone(zones), ..Published::default() };
         self.transfers.commit(zones, || self.published.store(Arc::new(published)));
@@ -66,7 +68,8 @@ impl Primary {
         }
     }
 
-    /// The messages of the answer to AXFR, or to IXFR from a serial. Signatures are verified.
+    /// Requests AXFR, or IXFR from the serial `since`. Returns the response messages and verifies
+    /// their signatures.
     fn ask(
         &self,
         origin: &str,
@@ -107,7 +110,7 @@ impl Primary {
         messages
     }
 
-    /// The records of an answer about `shop.test`. An SOA record is its serial.
+    /// Transfers `shop.test` and returns its records as text. An SOA record is shown as its serial.
     fn records(&self, since: Option<u32>) -> Vec<String> {
         texts(&self.ask("shop.test", since, None))
     }
@@ -128,7 +131,7 @@ fn texts(messages: &[Message<Vec<u8>>]) -> Vec<String> {
 }
 
 #[test]
-fn a_whole_zone_has_every_kind_of_record_between_two_soa_records() {
+fn axfr_has_every_record_type_between_two_soa_records() {
     let primary = Primary::start(secondary(None), &published().zones);
     let records = texts(&primary.ask("Example", None, None));
     assert_eq!([records.first(), records.last()], [Some(&"42".to_owned()); 2]);
@@ -153,7 +156,7 @@ fn a_whole_zone_has_every_kind_of_record_between_two_soa_records() {
 }
 
 #[test]
-fn a_large_zone_comes_in_signed_messages_and_without_the_share_of_a_shift() {
+fn large_axfr_is_split_into_signed_messages_and_ignores_shift() {
     let key = key("transfer", 'A');
     let primary = Primary::start(secondary(Some(key.clone())), &zone(1, 2000, 50));
     let messages = primary.ask("shop.test", None, Some(&key));
@@ -167,7 +170,7 @@ fn a_large_zone_comes_in_signed_messages_and_without_the_share_of_a_shift() {
 }
 
 #[test]
-fn ixfr_has_the_differences_while_the_history_does_and_never_goes_back() {
+fn ixfr_uses_history_falls_back_to_axfr_and_never_regresses() {
     let primary = Primary::start(secondary(None), &zone(1, 1, 0));
     primary.commit(&zone(2, 1, 0));
     let epoch = |text| format!("_biplane.www.shop.test 5 TXT \"group=shop {text}\"");
@@ -182,7 +185,7 @@ fn ixfr_has_the_differences_while_the_history_does_and_never_goes_back() {
 }
 
 #[test]
-fn a_new_ttl_and_a_removed_name_are_differences() {
+fn ixfr_includes_changed_ttl_and_removed_name() {
     let first = zone(1, 1, 0);
     let primary = Primary::start(secondary(None), &first);
     let mut second = Zone { serial: 2, ttl: 9, ..first["shop.test"].as_ref().clone() };
@@ -195,13 +198,13 @@ fn a_new_ttl_and_a_removed_name_are_differences() {
 }
 
 #[test]
-fn a_serial_always_stands_for_the_same_records() {
+fn serial_always_identifies_same_records() {
     let primary = Primary::start(secondary(None), &zone(1, 1, 0));
     let committed = primary.records(None);
     let serve = |zones, withheld| {
         primary.published.store(Arc::new(Published { zones, withheld, ..Published::default() }))
     };
-    // Newer routes from another controller, under the old serial.
+    // Simulate newer routes from another controller, served under the old serial.
     let followed = Zone { serial: 1, ..zone(2, 1, 0)["shop.test"].as_ref().clone() };
     serve(Arc::new([(followed.origin.clone(), Arc::new(followed))].into()), Withheld::default());
     assert_eq!(primary.records(None), committed);
@@ -215,7 +218,7 @@ fn a_serial_always_stands_for_the_same_records() {
 }
 
 #[test]
-fn a_transfer_needs_the_key_the_address_and_the_zone() {
+fn transfer_requires_matching_key_address_and_zone() {
     let good = key("transfer", 'A');
     let answer = |secondary, key: Option<&TsigKey>| {
         let message =
@@ -268,7 +271,7 @@ fn notify_is_signed_and_repeated_until_it_is_confirmed() {
 }
 
 #[test]
-fn only_three_types_of_queries_are_looked_at() {
+fn only_soa_axfr_and_ixfr_queries_reach_transfer_code() {
     use super::super::sample::{A, SOA, query};
     for (qtype, due) in [(A, false), (SOA, true), (251, true), (252, true), (255, false)] {
         let query = query("shop.test", qtype);

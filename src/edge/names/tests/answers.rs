@@ -1,4 +1,4 @@
-//! What name servers say, and what is made of it.
+//! Tests of how name servers' responses are interpreted.
 
 use tokio::time::sleep;
 
@@ -6,7 +6,7 @@ use super::super::limits;
 use super::*;
 
 #[tokio::test]
-async fn a_name_is_found_by_the_search_list_in_its_order() {
+async fn search_list_is_tried_in_order() {
     let (port, [server]) = servers().await;
     server.reply(|name, _| match name {
         "web.shop.test" => is("192.0.2.1"),
@@ -48,7 +48,7 @@ async fn both_families_are_found_and_aliases_are_followed() {
 }
 
 #[tokio::test]
-async fn what_happens_to_questions_for_ipv6_addresses_does_not_spoil_those_of_ipv4() {
+async fn failed_aaaa_query_does_not_affect_ipv4_result() {
     let (port, [server]) = servers().await;
     server.reply(|name, record| match (name, record) {
         ("refused.test", Rtype::AAAA) => Reply::Error(Rcode::REFUSED),
@@ -68,7 +68,7 @@ async fn what_happens_to_questions_for_ipv6_addresses_does_not_spoil_those_of_ip
 }
 
 #[tokio::test]
-async fn the_next_name_server_is_asked_when_one_fails_or_is_silent() {
+async fn next_name_server_is_queried_after_error_or_silence() {
     let (port, [first, second]) = servers().await;
     first.reply(|name, _| match name {
         "refused.test" => Reply::Error(Rcode::REFUSED),
@@ -82,13 +82,13 @@ async fn the_next_name_server_is_asked_when_one_fails_or_is_silent() {
     for name in ["refused.test", "sick.test", "silent.test"] {
         assert_eq!(found(&names, name).await, "192.0.2.2", "{name}");
     }
-    // Nothing listens at the first one of these.
+    // Nothing listens at the first of these servers.
     let etc = Etc::new("", "nameserver 127.0.0.9\nnameserver 127.0.0.3\n");
     assert_eq!(found(&etc.names(port), "web.test").await, "192.0.2.2");
 }
 
 #[tokio::test]
-async fn a_silent_name_server_is_asked_last_until_it_answers_again() {
+async fn silent_name_server_is_queried_last_until_it_recovers() {
     let (port, [first, second]) = servers().await;
     first.reply(|_, _| Reply::Silence);
     second.reply(|_, _| is("192.0.2.2"));
@@ -102,7 +102,7 @@ async fn a_silent_name_server_is_asked_last_until_it_answers_again() {
         spared += usize::from(first.asked_for(name) == 0);
     }
     assert!(spared > 0, "it was silent, and is asked only when the other one hesitates");
-    // What the second one does not know the first one may.
+    // The first server may know a name that the second does not.
     second.reply(|_, _| Reply::Error(Rcode::NXDOMAIN));
     first.reply(|_, _| is("192.0.2.1"));
     assert_eq!(found(&names, "c.test").await, "192.0.2.1");
@@ -112,7 +112,7 @@ async fn a_silent_name_server_is_asked_last_until_it_answers_again() {
 }
 
 #[tokio::test]
-async fn only_an_answer_speaks_against_a_name() {
+async fn only_negative_answer_means_name_does_not_exist() {
     let (port, [first, second]) = servers().await;
     let etc = Etc::new("", &nameservers(2));
     let names = etc.names(port);
@@ -135,7 +135,7 @@ async fn only_an_answer_speaks_against_a_name() {
 }
 
 #[tokio::test]
-async fn localhost_is_this_machine_and_nobody_is_asked() {
+async fn localhost_resolves_without_name_server() {
     let names = Names::of_servers(&[]);
     for name in ["localhost", "LocalHost.", "shop.localhost"] {
         assert_eq!(found(&names, name).await, "127.0.0.1 ::1", "{name}");
@@ -144,7 +144,7 @@ async fn localhost_is_this_machine_and_nobody_is_asked() {
 }
 
 #[tokio::test]
-async fn who_starts_while_no_name_server_answers_begins_with_what_was_known() {
+async fn stored_addresses_are_used_after_restart_without_name_server() {
     let (port, [server]) = servers().await;
     server.reply(|_, _| is("192.0.2.7"));
     let (etc, dir) = (Etc::new("", &nameservers(1)), tempfile::tempdir().unwrap());
@@ -167,7 +167,7 @@ async fn who_starts_while_no_name_server_answers_begins_with_what_was_known() {
 }
 
 #[tokio::test]
-async fn options_of_the_system_are_followed() {
+async fn rotate_and_no_aaaa_options_are_honoured() {
     let (port, [first, second]) = servers().await;
     for server in [&first, &second] {
         server.reply(

@@ -1,10 +1,10 @@
-//! Answers that change, and name servers that fall silent.
+//! Tests of changing answers, and of name servers that stop responding.
 
 use super::super::limits;
 use super::*;
 
 #[tokio::test]
-async fn the_last_known_addresses_are_used_while_no_name_server_answers() {
+async fn last_known_addresses_are_used_while_no_name_server_answers() {
     let (port, [server]) = servers().await;
     server.reply(|_, _| is("192.0.2.1"));
     let etc = Etc::new("", &nameservers(1));
@@ -13,7 +13,7 @@ async fn the_last_known_addresses_are_used_while_no_name_server_answers() {
     for failing in [Reply::Silence, Reply::Error(Rcode::SERVFAIL)] {
         server.reply(move |_, _| failing.clone());
         tokio::time::sleep(limits::TTL_LEAST + Duration::from_millis(100)).await;
-        // A probe has little time: it does not wait for what does not come.
+        // A health check has little time, so it must not wait for a server that does not respond.
         for _ in 0..5 {
             let said = found_within(&names, "web.test", Duration::from_millis(500)).await;
             assert_eq!(said, "192.0.2.1");
@@ -26,16 +26,16 @@ async fn the_last_known_addresses_are_used_while_no_name_server_answers() {
 }
 
 #[tokio::test]
-async fn a_changed_address_is_seen_and_a_name_that_is_gone_is_gone() {
+async fn changed_address_and_removed_name_are_detected() {
     let (port, [server]) = servers().await;
     server.reply(|_, record| if record == Rtype::A { is("192.0.2.1") } else { is("2001:db8::1") });
     let etc = Etc::new("", &nameservers(1));
     let names = etc.names(port);
     assert_eq!(found(&names, "web.test").await, "192.0.2.1 2001:db8::1");
-    // Of a family that nobody says anything about the last address stays.
+    // A family without an answer keeps its last address.
     server.reply(|_, record| if record == Rtype::A { is("192.0.2.2") } else { Reply::Silence });
     tokio::time::sleep(limits::TTL_LEAST + Duration::from_millis(100)).await;
-    // After a long pause too: the first one who asks waits for the answer.
+    // Even after a long pause, the first caller waits for the new answer.
     assert_eq!(found(&names, "web.test").await, "192.0.2.2 2001:db8::1");
     server.reply(|_, _| Reply::Error(Rcode::NXDOMAIN));
     until_found(&names, "web.test", "no: there is no name web.test").await;
@@ -47,13 +47,13 @@ async fn a_changed_address_is_seen_and_a_name_that_is_gone_is_gone() {
 }
 
 #[tokio::test]
-async fn a_no_counts_less_than_a_known_address_while_a_server_above_fails() {
+async fn cached_address_outweighs_nxdomain_while_earlier_server_fails() {
     let (port, [first, second]) = servers().await;
     first.reply(|_, _| is("192.0.2.1"));
     let etc = Etc::new("", &nameservers(2));
     let names = etc.names(port);
     assert_eq!(found(&names, "inside.test").await, "192.0.2.1");
-    // The second one is a public server, which knows nothing of names inside.
+    // The second server is a public one, which does not know internal names.
     for failing in [Reply::Error(Rcode::SERVFAIL), Reply::Silence] {
         first.reply(move |_, _| failing.clone());
         tokio::time::sleep(limits::TTL_LEAST + Duration::from_millis(100)).await;
@@ -64,7 +64,7 @@ async fn a_no_counts_less_than_a_known_address_while_a_server_above_fails() {
 }
 
 #[tokio::test]
-async fn who_asks_together_asks_once() {
+async fn concurrent_lookups_share_one_query() {
     let (port, [server]) = servers().await;
     server.reply(|_, _| is("192.0.2.1"));
     let etc = Etc::new("", &nameservers(1));

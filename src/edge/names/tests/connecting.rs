@@ -1,4 +1,4 @@
-//! Several addresses, of which some do not answer.
+//! Tests of connecting to several addresses, some of which do not respond.
 
 use std::io;
 
@@ -12,7 +12,8 @@ fn numbered(count: u8) -> Vec<SocketAddr> {
     (1..=count).map(|number| ([192, 0, 2, number], 80).into()).collect()
 }
 
-/// What is left of attempts that end like this, by the last octet of their address; none: never.
+/// Races attempts that fail with `ends`, one for each address, and returns the resulting error.
+/// `None` never completes.
 async fn left_of(ends: &[Option<Errno>]) -> io::Error {
     let addresses = numbered(u8::try_from(ends.len()).unwrap());
     let deadline = Instant::now() + Duration::from_millis(300);
@@ -27,7 +28,7 @@ async fn left_of(ends: &[Option<Errno>]) -> io::Error {
 }
 
 #[tokio::test]
-async fn the_fault_that_says_most_about_the_target_wins_in_any_order() {
+async fn most_informative_error_wins_in_any_order() {
     let (refused, own, no_route) = (Errno::CONNREFUSED, Errno::ADDRNOTAVAIL, Errno::NETUNREACH);
     for ends in [
         [Some(refused), Some(own), None],
@@ -49,7 +50,7 @@ async fn the_fault_that_says_most_about_the_target_wins_in_any_order() {
 }
 
 #[tokio::test]
-async fn a_silent_address_costs_a_moment_and_a_failed_one_none() {
+async fn next_attempt_is_delayed_only_by_silent_address() {
     let began = Instant::now();
     let addresses = numbered(5);
     let attempt = async |address: SocketAddr| match address {
@@ -62,7 +63,7 @@ async fn a_silent_address_costs_a_moment_and_a_failed_one_none() {
 }
 
 #[tokio::test]
-async fn whoever_connects_first_wins_and_no_address_is_an_error() {
+async fn first_successful_address_wins_and_empty_list_fails() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let good = listener.local_addr().unwrap();
     let closed = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();

@@ -1,10 +1,10 @@
-//! The two files, and their changes.
+//! Tests of loading and reloading `hosts` and `resolv.conf`.
 
 use super::super::limits;
 use super::*;
 
 #[tokio::test]
-async fn the_hosts_file_comes_first_for_both_families() {
+async fn hosts_file_takes_precedence_for_both_families() {
     let (port, [server]) = servers().await;
     server.reply(|_, _| Reply::Silence);
     let etc = Etc::new("192.0.2.1 four\n2001:db8::6 six.test\n", &nameservers(1));
@@ -13,7 +13,7 @@ async fn the_hosts_file_comes_first_for_both_families() {
     assert_eq!(found(&names, "six.test").await, "2001:db8::6");
     assert_eq!(found(&names, "six.test.").await, "2001:db8::6");
     assert_eq!(*server.asked.lock().unwrap(), []);
-    // Neither file is there: the local machine is asked, where nobody listens at this port.
+    // Without either file, the local machine is queried, where nothing listens on this port.
     let etc = Etc::new("", "");
     for file in ["hosts", "resolv.conf"] {
         std::fs::remove_file(etc.path(file)).unwrap();
@@ -23,7 +23,7 @@ async fn the_hosts_file_comes_first_for_both_families() {
 }
 
 #[tokio::test]
-async fn both_files_are_read_again_when_they_change() {
+async fn hosts_and_resolv_conf_are_reloaded_on_change() {
     let (port, [first, second]) = servers().await;
     first.reply(|_, _| is("192.0.2.1"));
     second.reply(|_, _| is("192.0.2.2"));
@@ -36,7 +36,7 @@ async fn both_files_are_read_again_when_they_change() {
     until_found(&names, "web.test", "192.0.2.1").await;
     etc.write("hosts", "127.0.0.1 localhost\n192.0.2.7 web.test\n");
     until_found(&names, "web.test", "192.0.2.7").await;
-    // The same length.
+    // A change that keeps the file's length.
     etc.write("hosts", "127.0.0.1 localhost\n192.0.2.8 web.test\n");
     until_found(&names, "web.test", "192.0.2.8").await;
     etc.replace("hosts", "127.0.0.1 localhost\n192.0.2.9 web.test\n");
@@ -46,7 +46,7 @@ async fn both_files_are_read_again_when_they_change() {
 }
 
 #[tokio::test]
-async fn so_many_bytes_of_a_file_are_read_and_further_lines_are_ignored() {
+async fn lines_beyond_file_size_limit_are_ignored() {
     let line = "192.0.2.1 last.test\n";
     let most = usize::try_from(limits::FILE_BYTES).unwrap();
     for (length, whole) in [(most, true), (most + 1, false)] {

@@ -1,6 +1,8 @@
-//! Alertmanager's API v2, `POST /api/v2/alerts`: a list of alerts. It knows an alert by its labels, keeps it in memory alone, and takes
-//! it as over at `endsAt`. So open alarms are said again and again, each time to end a few rounds later, and what is cleared ends
-//! at once.
+//! The format of Alertmanager's API v2, `POST /api/v2/alerts`: a list of alerts.
+//!
+//! Alertmanager identifies an alert by its labels, stores it only in memory, and resolves it at
+//! `endsAt`. Open alarms are therefore resent periodically, each time with an end a few rounds
+//! later, and cleared alarms end at once.
 
 use std::time::Duration;
 
@@ -10,17 +12,19 @@ use super::message::{Alive, Bundle, Message};
 use crate::kernel::domain::{WallTime, whole_ms};
 use crate::kernel::ledger::{AlarmKind, Phase};
 
-/// An alert that is not said again ends after so many rounds: one that is lost, or a new leader, ends none.
+/// Number of rounds after which Alertmanager resolves an alert that is not resent. A lost message
+/// or a change of leader therefore resolves no alert.
 const ROUNDS: u32 = 5;
-/// It waits for others of its group before it tells anybody, by default for 30 s, and tells nothing of what is over by then. A
-/// failover that took less is news all the same.
+/// Time for which the alert of a finished failover stays active. Alertmanager waits for other
+/// alerts of a group before it notifies, by default for 30 s, and drops those that have ended by
+/// then. A faster failover must still be reported.
 const FAILOVER_STAYS: Duration = Duration::from_secs(300);
 
 fn after(at: WallTime, span: Duration) -> WallTime {
     WallTime(at.0.saturating_add(whole_ms(span)))
 }
 
-/// `member-lost` as `BiplaneMemberLost`.
+/// Returns the alert name of a kind, such as `BiplaneMemberLost` for `member-lost`.
 fn name(kind: AlarmKind) -> String {
     let word = |word: &str| {
         let mut signs = word.chars();
@@ -30,7 +34,7 @@ fn name(kind: AlarmKind) -> String {
     format!("Biplane{}", kind.as_str().split('-').map(word).collect::<String>())
 }
 
-/// `every`: between two rounds.
+/// Builds the list of alerts. `every` is the interval between two rounds.
 pub(super) fn alerts(bundle: &Bundle, now: WallTime, every: Duration) -> Value {
     let until = after(now, every * ROUNDS);
     let alarms = bundle.messages.iter().map(|message| alert(message, now, until));
@@ -75,7 +79,8 @@ fn alert(message: &Message, now: WallTime, until: WallTime) -> Value {
     alert
 }
 
-/// An alert that always fires: let whoever it reaches wake somebody when it does not come.
+/// Builds the heartbeat alert, which always fires. Its receiver should page an operator when it
+/// stops arriving.
 fn watchdog(Alive { cluster, at, node, .. }: &Alive, until: WallTime) -> Value {
     json!({
         "labels": { "alertname": "BiplaneAlive", "cluster": cluster, "severity": "none" },

@@ -1,5 +1,5 @@
-//! Messages for chat programs: Slack's `text`, which Mattermost and Rocket.Chat take as well, and Discord's `content`. Nobody is to be
-//! called by what stands in a name, and no text is to be markup.
+//! Messages for chat programs: Slack's `text`, which Mattermost and Rocket.Chat also accept, and
+//! Discord's `content`. Text is escaped, so that no name can mention a user or act as markup.
 
 use serde_json::{Value, json};
 
@@ -12,14 +12,15 @@ struct Line {
     link: String,
 }
 
-/// One line for each alarm, as many as are named, in at most `most` characters. Long sentences are cut; links never are.
+/// Formats one line for each named alarm, in at most `most` characters. Long sentences are
+/// truncated; links never are.
 fn lines(bundle: &Bundle, escape: fn(&str) -> String, most: usize) -> String {
     let line = |text: String, url: Option<&String>| Line {
         text: escape(&text),
-        // All these chats take the address between angle brackets as a link.
+        // All these chat programs treat a URL in angle brackets as a link.
         link: url.map(|url| format!(" <{url}>")).unwrap_or_default(),
     };
-    // Links leave at least half of the room to the sentences.
+    // Links may take at most half of the space.
     let longest = bundle.messages.iter().filter_map(|it| it.url.as_ref()).map(String::len).max();
     let count = limits::CHAT_LINES.min(most / 2 / longest.unwrap_or(1).max(1)).max(1);
     let named = bundle.messages.iter().take(count).map(|it| line(it.line(), it.url.as_ref()));
@@ -40,25 +41,26 @@ fn lines(bundle: &Bundle, escape: fn(&str) -> String, most: usize) -> String {
     lines.collect::<Vec<_>>().join("\n")
 }
 
-/// The first of a text, with a sign that there is more.
+/// Truncates a text to `most` characters, ending it with an ellipsis.
 fn cut(text: String, most: usize) -> String {
     if text.chars().count() <= most {
         return text;
     }
     let mut cut: String = text.chars().take(most - 1).collect();
-    // Half of an escaped sign is none.
+    // Do not end in the middle of an escape sequence.
     let whole = cut.trim_end_matches('\\').len();
     cut.truncate(whole);
     cut + "…"
 }
 
-/// Slack wants these three signs escaped, and no other. Mattermost calls everybody whom an `@` names.
+/// Escapes the three characters that Slack requires. Also neutralises `@`, which would mention
+/// users in Mattermost.
 fn for_slack(text: &str) -> String {
     let text = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
     text.replace('@', "@\u{200b}")
 }
 
-/// Markdown's signs are escaped, but between backticks, where they mean nothing.
+/// Escapes Markdown characters, except between backticks, where they have no meaning.
 fn for_discord(text: &str) -> String {
     let paired = text.matches('`').count().is_multiple_of(2);
     let (mut escaped, mut code) = (String::new(), false);
@@ -89,7 +91,7 @@ pub(super) fn discord(bundle: &Bundle) -> Value {
     json!({ "content": discord_text(bundle), "allowed_mentions": { "parse": [] } })
 }
 
-/// What stands beside the fields of Biplane's own JSON, where those are not there already.
+/// Returns the chat fields that are added to Biplane's own JSON, unless it already has them.
 pub(super) fn beside(bundle: &Bundle, discord: bool) -> Vec<(String, Value)> {
     if discord {
         let content = ("content".to_owned(), json!(discord_text(bundle)));

@@ -1,14 +1,14 @@
-//! What the kernel says of alarms, read back, and in one line for people.
+//! Parses the kernel's alarm messages, and formats them as one line for operators.
 
 use biplane_wire::{Decode, json};
 
 use crate::kernel::domain::WallTime;
 use crate::kernel::ledger::{AlarmKind, Done, Phase};
 
-/// What happened to an alarm, or that it is still open.
+/// A change of an alarm, or a reminder that it is still open.
 #[derive(Clone, Debug, Decode)]
 pub(super) struct Message {
-    /// None where an open alarm is said again.
+    /// The notice's id. `None` for a reminder.
     #[serde(default)]
     pub(super) id: Option<String>,
     pub(super) cluster: String,
@@ -25,12 +25,12 @@ pub(super) struct Message {
     pub(super) raised_at: WallTime,
     #[serde(default)]
     pub(super) acknowledged: Option<Done>,
-    /// Its page in the console.
+    /// The alarm's page in the console.
     #[serde(default)]
     pub(super) url: Option<String>,
 }
 
-/// That the cluster has a leader.
+/// A heartbeat, which reports that the cluster has a leader.
 #[derive(Clone, Debug, Decode)]
 pub(super) struct Alive {
     pub(super) cluster: String,
@@ -39,7 +39,7 @@ pub(super) struct Alive {
     pub(super) open_alarms: usize,
 }
 
-/// What is told at once.
+/// The messages of one notification.
 #[derive(Clone, Debug, Decode)]
 pub(super) struct Bundle {
     pub(super) messages: Vec<Message>,
@@ -54,7 +54,7 @@ impl Bundle {
 }
 
 impl Message {
-    /// `[shop-prod] Alarm: member c fell silent`.
+    /// Formats the message as one line, such as `[shop-prod] Alarm: member c fell silent`.
     pub(super) fn line(&self) -> String {
         let Self { cluster, phase, text, acknowledged, .. } = self;
         match phase {
@@ -67,7 +67,8 @@ impl Message {
         }
     }
 
-    /// `page` where it should wake somebody, else `ticket`: as the rules for Prometheus say it.
+    /// Returns `page` if the alarm should wake an operator, and otherwise `ticket`, as in the
+    /// Prometheus rules.
     pub(super) const fn severity(&self) -> &'static str {
         if self.kind.wakes() { "page" } else { "ticket" }
     }
@@ -80,7 +81,7 @@ impl Alive {
     }
 }
 
-/// A message or a heartbeat in Biplane's own JSON, as a bundle of one.
+/// Parses a message or a heartbeat in Biplane's own JSON as a bundle of one.
 pub(super) fn single(body: &str) -> Result<Bundle, String> {
     let message = json::from_str(body).map(|it| Bundle { messages: vec![it], alive: None });
     let alive = |it| Bundle { messages: Vec::new(), alive: Some(it) };

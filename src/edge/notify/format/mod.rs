@@ -1,4 +1,5 @@
-//! From what the kernel says of alarms to what a receiver reads. Each format has its own rules for foreign text.
+//! Converts the kernel's alarm messages to the format of each receiver. Each format has its own
+//! rules for escaping untrusted text.
 
 mod alertmanager;
 mod chat;
@@ -20,21 +21,21 @@ use crate::kernel::domain::{WallTime, whole_ms};
 use crate::kernel::ledger::{Format, Wording};
 use message::Bundle;
 
-/// What is posted.
+/// The content of a webhook request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Letter {
     pub(super) content_type: &'static str,
-    /// Further fields of the head.
+    /// Additional header fields.
     pub(super) fields: Vec<(&'static str, String)>,
     pub(super) body: String,
 }
 
 const JSON: &str = "application/json";
 
-/// Writes what a receiver is told in its format.
+/// Formats a notification for its receiver.
 ///
 /// # Errors
-/// What the kernel said cannot be read: that is a bug.
+/// Fails if the kernel's message cannot be parsed, which is a bug.
 pub(super) fn write(told: &Told, wording: &Wording, local: &Local) -> Result<Letter, String> {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let wall = WallTime(whole_ms(now));
@@ -66,7 +67,7 @@ pub(super) fn write(told: &Told, wording: &Wording, local: &Local) -> Result<Let
     Ok(Letter { content_type, fields, body })
 }
 
-/// Biplane's own JSON, with what a chat program reads beside its fields.
+/// Returns Biplane's own JSON, with the fields for a chat program added if `chat` is set.
 fn beside(body: &str, chat: Option<&Format>) -> Result<String, String> {
     let Some(chat) = chat else { return Ok(body.to_owned()) };
     let broken = |error: serde_json::Error| error.to_string();

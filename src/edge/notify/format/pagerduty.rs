@@ -1,4 +1,5 @@
-//! PagerDuty's Events API v2: one event a message. What is cleared resolves the incident that it triggered.
+//! The format of PagerDuty's Events API v2, with one event for each message. A cleared alarm
+//! resolves the incident that it triggered.
 
 use serde_json::{Value, json};
 

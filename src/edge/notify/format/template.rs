@@ -1,10 +1,11 @@
-//! A text of the user's own, with `${…}` for what is told. In JSON what is put in stays inside its quotes.
+//! User-defined templates, with `${…}` placeholders for the fields of a message. In a JSON
+//! template, values are escaped so that they stay inside their quotes.
 
 use serde_json::Value;
 
 use super::message::Bundle;
 
-/// What a template may hold.
+/// The placeholders that a template may use.
 const NAMES: [&str; 15] = [
     "alarm",
     "at",
@@ -23,29 +24,28 @@ const NAMES: [&str; 15] = [
     "url",
 ];
 
-/// Why a template is none.
+/// The reason why a template is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TemplateError {
-    /// It wants what is not told.
+    /// An unknown placeholder.
     #[error("there is no `${{{0}}}`: there are {list}", list = NAMES.join(", "))]
     Unknown(String),
-    /// A `${` without its end.
+    /// A `${` without its `}`.
     #[error("a `${{` has no `}}`")]
     Open,
-    /// It begins like JSON, and is none when it is filled.
+    /// The template begins like JSON, but is not valid JSON once filled.
     #[error("it begins like JSON, but is not valid JSON: {0}")]
     Json(String),
-    /// There is nothing in it.
     #[error("it is empty")]
     Empty,
 }
 
-/// Whether it is filled as JSON.
+/// Returns whether a template is treated as JSON.
 pub(super) fn is_json(text: &str) -> bool {
     text.trim_start().starts_with(['{', '['])
 }
 
-/// Puts in what `value` gives for each name.
+/// Replaces each placeholder with the result of `value`.
 fn filled(text: &str, value: impl Fn(&str) -> String) -> Result<String, TemplateError> {
     let (mut whole, mut rest) = (String::new(), text);
     while let Some((before, after)) = rest.split_once("${") {
@@ -67,15 +67,15 @@ fn filled(text: &str, value: impl Fn(&str) -> String) -> Result<String, Template
     Ok(whole)
 }
 
-/// Whether a text can be a template.
+/// Validates a template.
 ///
 /// # Errors
-/// With what is wrong.
+/// Fails if it is empty, has an invalid placeholder, or begins like JSON without being valid JSON.
 pub fn check(text: &str) -> Result<(), TemplateError> {
     if text.trim().is_empty() {
         return Err(TemplateError::Empty);
     }
-    // Words, so that a name without quotes around it is found.
+    // Fill in plain text, so that a placeholder without quotes makes the JSON invalid.
     let filled = filled(text, |_| "words".to_owned())?;
     if is_json(text) {
         let read: Result<Value, _> = serde_json::from_str(&filled);

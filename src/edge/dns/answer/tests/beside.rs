@@ -1,4 +1,4 @@
-//! Records that follow no group, wildcards, aliases and delegations.
+//! Tests of static records, wildcards, aliases and delegations.
 
 use super::*;
 use crate::kernel::zone::CNAMES;
@@ -9,7 +9,7 @@ const SRV: u16 = 33;
 const DS: u16 = 43;
 const CAA: u16 = 257;
 
-/// Records of the answer: owner, TTL and data with single spaces.
+/// Returns the answer section's records as owner, TTL and data, separated by single spaces.
 fn answers(answer: &[u8]) -> Vec<String> {
     let all = records(answer).into_iter().filter(|record| record.0 == 1);
     let words = |text: String| {
@@ -19,9 +19,9 @@ fn answers(answer: &[u8]) -> Vec<String> {
     all.map(|(_, owner, ttl, data)| words(format!("{owner} {ttl} {data}"))).collect()
 }
 
-/// RFC 4592, section 2.2.1, and what covers nothing.
+/// The examples of RFC 4592, section 2.2.1, and further names that no wildcard covers.
 #[test]
-fn a_wildcard_stands_for_names_that_there_are_not() {
+fn wildcard_matches_only_nonexistent_names() {
     let table = [
         ("host3.example", MX, NOERROR, 1),
         ("host3.example", A, NOERROR, 0),
@@ -31,7 +31,7 @@ fn a_wildcard_stands_for_names_that_there_are_not() {
         ("sub.*.example", MX, NOERROR, 0),
         ("_telnet._tcp.host1.example", SRV, NXDOMAIN, 0),
         ("ghost.*.example", MX, NXDOMAIN, 0),
-        // A name between is no reason for the wildcard above it.
+        // An empty non-terminal blocks the wildcard above it.
         ("host2.example", TXT, NOERROR, 0),
         ("x.host2.example", TXT, NXDOMAIN, 0),
         ("tenant-7.apps.example", A, NOERROR, 1),
@@ -52,7 +52,7 @@ fn a_wildcard_stands_for_names_that_there_are_not() {
 }
 
 #[test]
-fn each_type_of_the_file_is_answered_with_its_ttl() {
+fn each_static_record_type_is_answered_with_its_ttl() {
     let table = [
         ("host3.example", MX, "host3.example 3600 10 host1.example"),
         ("host1.example", A, "host1.example 3600 192.0.2.1"),
@@ -74,7 +74,7 @@ fn each_type_of_the_file_is_answered_with_its_ttl() {
 }
 
 #[test]
-fn aliases_are_followed_within_the_zone_and_the_code_is_that_of_the_last_name() {
+fn cname_chain_is_followed_in_zone_with_rcode_of_last_name() {
     let answer = ask(&query("alias.example", A));
     assert_eq!(
         answers(&answer),
@@ -98,7 +98,7 @@ fn aliases_are_followed_within_the_zone_and_the_code_is_that_of_the_last_name() 
 }
 
 #[test]
-fn below_a_delegation_others_are_pointed_to_with_their_addresses() {
+fn delegated_name_gets_referral_with_glue() {
     for (name, qtype) in [("host.subdel.example", A), ("subdel.example", NS), ("subdel.example", A)]
     {
         let answer = ask(&query(name, qtype));
@@ -112,7 +112,7 @@ fn below_a_delegation_others_are_pointed_to_with_their_addresses() {
 }
 
 #[test]
-fn a_plane_with_a_name_is_answered_as_a_cname_and_a_share_of_those_who_ask_too() {
+fn plane_with_host_name_is_answered_as_cname_also_during_shift() {
     let mut www = follows("www.biplane.test", addresses(1, 1), vec![]);
     www.aliases = [(crate::edge::dns::sample::plane("west"), "lb.cloud.test".to_owned())].into();
     let settings = settings("biplane.test", vec![www], CutOff::ServeStale);
@@ -135,7 +135,7 @@ fn a_plane_with_a_name_is_answered_as_a_cname_and_a_share_of_those_who_ask_too()
 }
 
 #[test]
-fn a_zone_whose_records_are_not_known_yet_is_not_refused() {
+fn awaited_zone_gets_servfail_instead_of_refused() {
     let awaited = Arc::from(["shop.test".to_owned()]);
     let starting = Published { awaited, ..Published::default() };
     for (name, code) in
@@ -149,7 +149,7 @@ fn a_zone_whose_records_are_not_known_yet_is_not_refused() {
 }
 
 #[test]
-fn a_cookie_without_a_question_is_no_fault() {
+fn cookie_without_question_gets_server_cookie() {
     let cookie = [0, 10, 0, 8, 1, 2, 3, 4, 5, 6, 7, 8];
     let greeting = [header(0, [0, 0, 0, 1]), opt(1232, 0, false, &cookie)].concat();
     let identity = Identity { name: "a".to_owned(), secret: [7; 16], wall: 1 };

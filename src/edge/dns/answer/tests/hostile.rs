@@ -1,4 +1,4 @@
-//! Bytes that are no questions.
+//! Tests with malformed and hostile messages.
 
 use proptest::prelude::*;
 
@@ -8,7 +8,7 @@ use super::super::super::sample::{
 use super::*;
 
 #[test]
-fn answers_and_scraps_are_dropped() {
+fn responses_and_short_messages_are_dropped() {
     let mut response = query("shop.biplane.test", A);
     response[2] |= 0x80;
     let mut cut = query("shop.biplane.test", A);
@@ -17,7 +17,7 @@ fn answers_and_scraps_are_dropped() {
         for octets in [&response[..], &cut, &[], &[0x12]] {
             assert_eq!(ask_by(transport, octets), None);
         }
-        // An answer to an answer would be a loop, whatever is wrong with it.
+        // Never reply to a response, even a malformed one, because that could loop.
         let mut answer = ask(&query("example.com", A));
         answer.truncate(14);
         assert_eq!(ask_by(transport, &answer), None);
@@ -25,7 +25,7 @@ fn answers_and_scraps_are_dropped() {
 }
 
 #[test]
-fn malformed_queries_are_told_so_by_a_header_alone() {
+fn malformed_query_gets_header_only_formerr() {
     let plain = query("shop.biplane.test", A);
     let one = |counts, rest: &[u8]| {
         [header(0x0100, counts), question("shop.biplane.test", A), rest.to_vec()].concat()
@@ -61,7 +61,7 @@ fn malformed_queries_are_told_so_by_a_header_alone() {
     ];
     for (what, asked) in table {
         let answer = ask(&asked);
-        // Who wrote an OPT that can be seen gets one (RFC 6891, section 7).
+        // A query with a recognisable OPT record gets one back (RFC 6891, section 7).
         let edns =
             ["two OPTs", "OPT not at the root", "octets behind OPT", "option longer than its OPT"];
         let edns = u16::from(edns.contains(&what));
@@ -76,7 +76,7 @@ fn malformed_queries_are_told_so_by_a_header_alone() {
 }
 
 #[test]
-fn a_dot_inside_a_label_is_no_boundary() {
+fn dot_inside_label_is_not_separator() {
     let label = b"\x11shop.biplane.test\x00";
     let asked = [header(0, [1, 0, 0, 0]), label.to_vec(), vec![0, 1, 0, 1]].concat();
     assert_eq!(rcode(&ask(&asked)), REFUSED);
@@ -84,7 +84,7 @@ fn a_dot_inside_a_label_is_no_boundary() {
     assert_eq!(rcode(&ask(&[header(0, [1, 0, 0, 0]), inside].concat())), NXDOMAIN);
 }
 
-/// A well-formed query for something near the sample zones.
+/// Generates a well-formed query for a name in or near the sample zones.
 fn some_query() -> impl Strategy<Value = Vec<u8>> {
     let names = prop::sample::select(vec![
         "shop.biplane.test",
@@ -118,7 +118,7 @@ fn some_transport() -> impl Strategy<Value = Transport> {
     prop::sample::select(vec![Transport::Udp, Transport::Tcp])
 }
 
-/// What holds for every answer to whatever octets.
+/// Checks the invariants of the response to any input.
 fn check(asked: &[u8], transport: Transport) -> Result<(), TestCaseError> {
     let Some(answer) = ask_by(transport, asked) else {
         prop_assert!(asked.len() < 12 || asked[2] & 0x80 != 0, "dropped without need");
@@ -149,7 +149,7 @@ fn check(asked: &[u8], transport: Transport) -> Result<(), TestCaseError> {
     {
         prop_assert!(counts(&answer)[1] > 0 || counts(&answer)[2] == 1, "neither records nor SOA");
     }
-    // Every record can be read to the end.
+    // Every record must parse completely.
     records(&answer);
     Ok(())
 }
@@ -158,14 +158,14 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(512))]
 
     #[test]
-    fn random_octets_never_hurt(
+    fn random_octets_get_valid_response_or_are_dropped(
         octets in prop::collection::vec(any::<u8>(), 0..600), transport in some_transport(),
     ) {
         check(&octets, transport)?;
     }
 
     #[test]
-    fn mutated_queries_never_hurt(
+    fn mutated_queries_get_valid_response_or_are_dropped(
         base in some_query(),
         transport in some_transport(),
         changes in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 0..6),

@@ -1,11 +1,12 @@
-//! Bounds of the server, each at its last value and one beyond.
+//! Tests of the server's limits, each at the limit and one beyond.
 
 use super::super::super::limits::{TCP_PAYLOAD, UDP_CLASSIC, UDP_PAYLOAD};
 use super::super::super::sample::{addresses, follows, query_edns, route, settings};
 use super::*;
 use crate::kernel::zone::{CutOff, ZoneName, render};
 
-/// A name whose answer has so many octets: a header, the question, 16 for each address, and an OPT.
+/// Returns a name whose response has exactly `octets` octets: the header, the question, 16 for each
+/// address, and an OPT record if `opt`.
 fn named(octets: usize, opt: bool) -> ZoneName {
     let rest = octets - 12 - 4 - if opt { 11 } else { 0 };
     // The name on the wire is 15 octets longer than its first label.
@@ -24,13 +25,13 @@ fn serving(names: Vec<ZoneName>) -> DnsServer {
     DnsServer::start(loopback(), 1, state, identity()).unwrap()
 }
 
-/// Octets of an answer, whether it was truncated, and how many addresses it has.
+/// Returns a response's size, whether it is truncated, and its number of addresses.
 fn shape(answer: &[u8]) -> (usize, bool, u16) {
     (answer.len(), answer[2] & 2 != 0, u16::from_be_bytes([answer[6], answer[7]]))
 }
 
 #[test]
-fn an_answer_over_tcp_may_have_so_many_octets_and_with_one_more_it_is_truncated() {
+fn tcp_response_is_truncated_exactly_beyond_size_limit() {
     let most = usize::from(TCP_PAYLOAD);
     let [fits, beyond] = [most, most + 1].map(|octets| named(octets, false));
     let server = serving(vec![fits.clone(), beyond.clone()]);
@@ -45,7 +46,7 @@ fn an_answer_over_tcp_may_have_so_many_octets_and_with_one_more_it_is_truncated(
 }
 
 #[test]
-fn an_answer_by_udp_may_have_so_many_octets_and_with_one_more_it_is_truncated() {
+fn udp_response_is_truncated_exactly_beyond_size_limit() {
     for (most, payload) in
         [(UDP_CLASSIC, None), (UDP_CLASSIC, Some(0)), (UDP_PAYLOAD, Some(65_535))]
     {
@@ -67,11 +68,11 @@ fn an_answer_by_udp_may_have_so_many_octets_and_with_one_more_it_is_truncated() 
 }
 
 #[test]
-fn so_many_threads_answer_by_udp_and_not_one_more() {
+fn udp_thread_count_is_capped() {
     for asked in [MAX_THREADS, MAX_THREADS + 1] {
         let state = Arc::new(ArcSwap::from_pointee(published()));
         let server = DnsServer::start(loopback(), asked, state, identity()).unwrap();
-        // One is for all of TCP.
+        // One further thread serves all of TCP.
         assert_eq!(server.threads.len(), MAX_THREADS + 1, "{asked}");
         server.stop();
     }

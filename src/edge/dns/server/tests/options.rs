@@ -1,4 +1,5 @@
-//! EDNS options: who the server is (NSID), and that an asker is where he says (cookies).
+//! Tests of EDNS options: NSID, which identifies the server, and cookies, which prove a client's
+//! address.
 
 use domain::base::Message;
 use domain::base::opt::UnknownOptData;
@@ -9,7 +10,7 @@ use super::*;
 const NSID: u16 = 3;
 const COOKIE: u16 = 10;
 
-/// A question for an address, with these options.
+/// Returns an address query with these EDNS options.
 fn with_options(options: &[(u16, &[u8])]) -> Vec<u8> {
     let mut octets = query("shop.biplane.test", A);
     octets[11] = 1;
@@ -26,7 +27,7 @@ fn with_options(options: &[(u16, &[u8])]) -> Vec<u8> {
     octets
 }
 
-/// Data of an option, which our answers write at their end.
+/// Returns the data of an EDNS option in a response.
 fn option(answer: &[u8], code: u16) -> Option<Vec<u8>> {
     let message = Message::from_octets(answer).unwrap();
     let opt = message.opt()?;
@@ -35,7 +36,7 @@ fn option(answer: &[u8], code: u16) -> Option<Vec<u8>> {
 }
 
 #[test]
-fn the_server_tells_its_name_to_who_asks_for_it() {
+fn nsid_is_returned_only_when_requested() {
     let server = start();
     let socket = udp_to(&server);
     let answer = exchange(&socket, &with_options(&[(NSID, &[])]));
@@ -45,7 +46,7 @@ fn the_server_tells_its_name_to_who_asks_for_it() {
 }
 
 #[test]
-fn so_many_octets_of_its_name_are_told_and_no_further_one() {
+fn nsid_is_truncated_to_limit() {
     for length in [NSID_MAX, NSID_MAX + 1] {
         let identity = Identity { name: "n".repeat(length), ..identity() };
         let state = Arc::new(ArcSwap::from_pointee(published()));
@@ -56,7 +57,7 @@ fn so_many_octets_of_its_name_are_told_and_no_further_one() {
 }
 
 #[test]
-fn a_cookie_is_answered_with_one_that_the_server_knows_again() {
+fn server_cookie_is_valid_only_for_its_address_and_lifetime() {
     let server = start();
     let socket = udp_to(&server);
     let client = [1, 2, 3, 4, 5, 6, 7, 8];
@@ -78,14 +79,15 @@ fn a_cookie_is_answered_with_one_that_the_server_knows_again() {
     let mut forged = first;
     forged[23] ^= 1;
     assert!(!shows("127.0.0.1", &forged, now));
-    // A wrong one is no fault: a new one comes back (RFC 7873, section 5.2.4).
+    // An invalid server cookie is not an error: the response has a new one (RFC 7873, section
+    // 5.2.4).
     let again = exchange(&socket, &with_options(&[(COOKIE, &forged)]));
     assert_eq!(rcode(&again), 0);
     assert!(shows("127.0.0.1", &option(&again, COOKIE).unwrap(), now));
 }
 
 #[test]
-fn a_cookie_of_a_length_that_none_has_is_malformed() {
+fn cookie_of_invalid_length_gets_formerr() {
     let server = start();
     let socket = udp_to(&server);
     for (len, code) in [(0, 1), (7, 1), (8, 0), (9, 1), (15, 1), (16, 0), (40, 0), (41, 1)] {
@@ -95,7 +97,7 @@ fn a_cookie_of_a_length_that_none_has_is_malformed() {
 }
 
 #[test]
-fn beyond_the_limit_an_answer_is_empty_and_truncated_but_not_for_who_shows_a_cookie() {
+fn rate_limited_response_is_truncated_unless_cookie_is_valid() {
     let identity = identity();
     let address = "192.0.2.7".parse().unwrap();
     let limited = Asker {

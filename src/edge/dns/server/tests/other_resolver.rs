@@ -1,4 +1,4 @@
-//! The server asked by a resolver of another make.
+//! Tests the server with an independent resolver implementation.
 
 use std::net::IpAddr;
 
@@ -14,7 +14,7 @@ use crate::kernel::domain::SortedSet;
 use crate::kernel::zone::EpochRecord;
 
 #[tokio::test]
-async fn a_resolver_of_another_make_understands_the_answers() {
+async fn independent_resolver_accepts_responses() {
     let server = start();
     let mut udp = ConnectionConfig::udp();
     udp.port = server.local_addr().port();
@@ -44,7 +44,7 @@ async fn a_resolver_of_another_make_understands_the_answers() {
     assert!(epoch.message().metadata.authoritative);
     let text = epoch.answers()[0].data.to_string();
     assert!(EpochRecord::from_text(text.trim_matches('"')).is_some(), "{text}");
-    // Too long for UDP: it comes back by TCP.
+    // The response is too long for UDP, so the resolver retries over TCP.
     let crowd = resolver.lookup("crowd.biplane.test.", RecordType::A).await.unwrap();
     assert_eq!(crowd.answers().len(), 500);
     assert!(server.counters().truncated >= 1 && server.counters().tcp_queries >= 1);

@@ -1,4 +1,4 @@
-//! The route changes while questions pour in.
+//! Tests route changes under a constant load of queries.
 
 use std::sync::atomic::AtomicU64;
 
@@ -10,7 +10,7 @@ use super::*;
 use crate::kernel::domain::{GroupName, Route, SortedMap, SortedSet};
 use crate::kernel::zone::{CutOff, next_serial, render, render_changed};
 
-/// Serial of an SOA answer, first address of an A answer.
+/// Returns the serial of an SOA response, or the first address of an A response.
 fn read(answer: &[u8]) -> (Option<u32>, Option<Ipv4Addr>) {
     let message = Message::from_octets(answer).unwrap();
     let section = message.answer().unwrap();
@@ -20,7 +20,7 @@ fn read(answer: &[u8]) -> (Option<u32>, Option<Ipv4Addr>) {
 }
 
 #[test]
-fn a_thousand_names_switch_under_load_without_a_gap() {
+fn thousand_names_switch_under_load_without_failed_query() {
     const NAMES: usize = 1000;
     let group = |i: usize| GroupName::new(&format!("g{i}")).unwrap();
     let name = |i: usize| {
