@@ -1,4 +1,4 @@
-//! What a gateway is made of.
+//! Loads the settings and credentials that a gateway needs to start.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -16,32 +16,32 @@ use crate::edge::telemetry::Metrics;
 use crate::gateway::{GatewayError, GatewaySettings, StoredRoutes, TakeoverFault};
 use crate::kernel::domain::{Address, HostName, Incarnation};
 
-/// What a gateway is made of: its settings, with every file read.
+/// A gateway's settings, with the contents of all files that they name.
 #[derive(Clone)]
 pub struct GatewayParts {
-    /// Its own settings. Its incarnation is set when it runs.
+    /// The proxy's settings. The incarnation is set at startup.
     pub settings: GatewaySettings,
     /// The controllers' API addresses.
     pub controllers: Vec<Address>,
-    /// Trusts the cluster's CA. `None` speaks plain HTTP: in tests only.
+    /// TLS settings that trust the cluster's CA. `None` means plain HTTP, for tests only.
     pub tls: Option<Arc<rustls::ClientConfig>>,
-    /// The authorities of `tls`.
+    /// The CA certificates behind `tls`.
     pub trust: Trust,
-    /// Lets it in.
+    /// The API token.
     pub token: String,
-    /// What to do when it does not.
+    /// Advice for the operator in case the token is refused.
     pub credential: String,
-    /// What passes through this host under a lease alone.
+    /// The packet-filter fence, which lets traffic through this host only under a lease.
     pub kernel_gate: Option<GateSettings>,
-    /// The host that a fencing device knows; called like the gateway where there is none.
+    /// The host name that fencing devices use. Defaults to the gateway's name.
     pub host: Option<HostName>,
-    /// Where it keeps its last routes, and which processes of it ran.
+    /// The directory for the last routes and the record of earlier runs.
     pub data_dir: Option<PathBuf>,
-    /// The certificate of the cluster's authority.
+    /// The contents of the CA file.
     pub authority: String,
-    /// Connections have so long to end when it is stopped.
+    /// Time that open connections get to finish at shutdown.
     pub stop_timeout: Duration,
-    /// And so long when another process has taken over.
+    /// Time that open connections get to finish after another process has taken over.
     pub drain_timeout: Duration,
     /// The process's metrics, if it has any.
     pub metrics: Option<Metrics>,
@@ -57,7 +57,7 @@ impl fmt::Debug for GatewayParts {
 }
 
 impl GatewayParts {
-    /// Reads the authority's certificate and the token.
+    /// Reads the CA certificate and the token.
     pub fn read(
         settings: &config::GatewaySettings,
         metrics: Option<Metrics>,
@@ -93,7 +93,7 @@ impl GatewayParts {
         })
     }
 
-    /// A client of the controllers, let in by these.
+    /// Returns an API client with these credentials.
     pub(super) fn client(&self) -> ApiClient {
         let Self { controllers, tls, trust, token, credential, .. } = self.clone();
         ApiClient::new(controllers, tls, token)
@@ -102,35 +102,35 @@ impl GatewayParts {
             .acting_as(PartyKind::Gateway, self.settings.name.as_str())
     }
 
-    /// The file with its last routes, where it has a directory.
+    /// Returns the file of stored routes, if there is a data directory.
     pub(super) fn stored(&self) -> Option<StoredRoutes> {
         let dir = self.data_dir.as_ref()?;
         Some(StoredRoutes::new(dir, self.authority.as_bytes()))
     }
 }
 
-/// Why a gateway does not start.
+/// An error that prevents a gateway from starting.
 #[derive(Debug, thiserror::Error)]
 pub enum GatewayStartError {
-    /// The authority's certificate, or the token.
+    /// The CA certificate or the token cannot be read.
     #[error(transparent)]
     Identity(#[from] IdentityError),
-    /// Its ports.
+    /// The proxy cannot start, for example because a port is taken.
     #[error(transparent)]
     Gateway(#[from] GatewayError),
-    /// The kernel gate.
+    /// The packet-filter fence cannot be set up.
     #[error(transparent)]
     Gate(#[from] GateError),
-    /// Its directory.
+    /// The data directory cannot be used.
     #[error("cannot use `data_dir`: {0}")]
     Kept(#[from] KeptError),
-    /// The system.
+    /// Signal handlers cannot be installed.
     #[error("cannot catch signals: {0}")]
     Signals(#[from] std::io::Error),
-    /// Another process of it runs, and goes on.
+    /// The takeover failed, and the old process keeps running.
     #[error("cannot take over: {0}")]
     Takeover(#[from] TakeoverFault),
-    /// What a new process needs to reach the one that runs.
+    /// A takeover needs a data directory to find the running process.
     #[error(
         "--takeover needs `data_dir` in gateway.toml: the new process finds the running one there"
     )]

@@ -1,4 +1,4 @@
-//! The routes that a gateway keeps on its disk, for a start while no controller answers.
+//! Stores a gateway's routes on disk, so that it can start while no controller responds.
 
 use std::sync::Arc;
 
@@ -9,7 +9,8 @@ use crate::edge::task;
 use crate::gateway::{Gateway, RoutesFrom, StoredRoutes};
 use crate::kernel::controller::RouteTable;
 
-/// What a gateway begins with.
+/// Returns the initial route table and its source. The table is empty if no usable routes are
+/// stored.
 pub(super) fn begin(stored: Option<&StoredRoutes>) -> (RouteTable, RoutesFrom) {
     let Some(stored) = stored else {
         tracing::warn!(
@@ -40,13 +41,14 @@ pub(super) fn begin(stored: Option<&StoredRoutes>) -> (RouteTable, RoutesFrom) {
     }
 }
 
-/// Writes the routes whenever they change, and notes while they are confirmed. Runs until it is dropped.
+/// Writes the routes whenever they change, and records that a controller still confirms them. Runs
+/// until the future is dropped.
 pub(super) async fn keep(gateway: Arc<Gateway>, stored: StoredRoutes) {
     let mut changes = gateway.changes();
     let (mut last, mut failed) = (None, false);
     loop {
         changes.mark_unchanged();
-        // What nobody confirms is not made younger.
+        // Unconfirmed routes must not get a newer timestamp.
         if gateway.source() == RoutesFrom::Controller {
             let now = gateway.followed();
             let (file, change) =

@@ -1,4 +1,5 @@
-//! What ties a gateway to the controllers: routes come, reports and hints go.
+//! A gateway's background tasks, which receive routes from the controllers and send them reports
+//! and hints.
 
 use std::sync::{Arc, OnceLock};
 use std::time::SystemTime;
@@ -18,25 +19,25 @@ use crate::edge::telemetry::{Metrics, UPKEEP_INTERVAL};
 use crate::gateway::{Gateway, RoutesFrom};
 use crate::kernel::controller::{DataPlaneHint, RouteTable};
 
-/// A task that can be ended, and waited for.
+/// A task that can be cancelled and awaited.
 #[derive(Debug)]
 pub(super) struct Ties(CancellationToken, tokio::task::JoinHandle<Option<()>>);
 
 impl Ties {
-    /// Runs it until it is ended.
+    /// Spawns `task`, which runs until `end` is called.
     pub(super) fn start(task: impl Future<Output = ()> + Send + 'static) -> Self {
         let stop = CancellationToken::new();
         Self(stop.clone(), task::spawn(stop.run_until_cancelled_owned(task)))
     }
 
-    /// Ends it. Nothing that it held is held any more.
+    /// Cancels the task and waits until it has released everything it held.
     pub(super) async fn end(self) {
         self.0.cancel();
         let _ = self.1.await;
     }
 }
 
-/// The text of `/metrics`.
+/// Returns a function that renders `/metrics`.
 pub(super) fn render(
     metrics: Option<Metrics>,
     gate: Arc<OnceLock<KernelGate>>,
@@ -49,7 +50,7 @@ pub(super) fn render(
     }
 }
 
-/// Keeps the table as the controllers tell it. The gateway itself never goes back to an older epoch.
+/// Updates the route table from the controllers. The proxy itself rejects older epochs.
 pub(super) async fn follow(
     mut watch: Watch,
     table: watch::Sender<Arc<RouteTable>>,
@@ -84,7 +85,7 @@ pub(super) async fn follow(
                 if before == RoutesFrom::Controller {
                     gateway.told_by(RoutesFrom::Lost(SystemTime::now()));
                 }
-                // Once for each time that nobody is followed, not for each attempt.
+                // Log once per outage, not for each attempt.
                 if !std::mem::replace(&mut lost, true) {
                     tracing::warn!(%controller, "lost a controller: {why}; the last routes stay in use. Trying others");
                 }
@@ -93,7 +94,7 @@ pub(super) async fn follow(
     }
 }
 
-/// Says which routes are followed: at once when that changes, and every so often.
+/// Reports the routes that the gateway follows, periodically and whenever they change.
 pub(super) async fn report(gateway: Arc<Gateway>, client: Arc<ApiClient>, path: String) {
     let mut changes = gateway.changes();
     let mut reached = true;
@@ -111,13 +112,13 @@ pub(super) async fn report(gateway: Arc<Gateway>, client: Arc<ApiClient>, path: 
                 }
             }
         }
-        // Either a change or its time; its sender lives as long as the gateway.
+        // Wait for a change or the interval. The sender lives as long as the gateway.
         let _ = timeout(REPORT_EVERY, changes.changed()).await;
     }
 }
 
-/// Hands hints to a controller, which tells the others. One that is not taken is not repeated: the gateway has
-/// more of them if the trouble lasts.
+/// Sends hints about failing planes to one controller, which informs the others. A lost hint is not
+/// retried, because the gateway produces more if the problem lasts.
 pub(super) async fn pass_on(mut hints: mpsc::Receiver<DataPlaneHint>, client: Arc<ApiClient>) {
     while let Some(hint) = hints.recv().await {
         let sent = client.post_json::<_, Option<serde_json::Value>>("/v1/hints", &hint, None).await;
@@ -127,7 +128,7 @@ pub(super) async fn pass_on(mut hints: mpsc::Receiver<DataPlaneHint>, client: Ar
     }
 }
 
-/// What the metrics need now and then.
+/// Runs the periodic upkeep of the metrics recorder.
 pub(super) async fn upkeep(metrics: Option<Metrics>) {
     let Some(metrics) = metrics else { return };
     let mut turn = interval(UPKEEP_INTERVAL);

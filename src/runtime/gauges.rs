@@ -1,4 +1,4 @@
-//! What the metrics say of a node's state.
+//! Exports a controller's state as metrics.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use crate::edge::telemetry::{
 use crate::edge::transport::Transport;
 use crate::kernel::controller::View;
 
-/// Where the gauges are read.
+/// The sources of the gauges.
 #[derive(Debug)]
 pub struct Gauges {
     /// The last published view.
@@ -32,7 +32,8 @@ pub struct Gauges {
 }
 
 impl Gauges {
-    /// Writes every gauge now and then, until `stop`. Not at every publish: ten thousand groups may move at once.
+    /// Updates all gauges periodically until `stop` is cancelled. Updating on every published view
+    /// would be too costly, because ten thousand groups may move at once.
     pub async fn run(mut self, stop: CancellationToken) {
         begin_counters();
         let mut turn = tokio::time::interval(GAUGES_EVERY);
@@ -57,7 +58,8 @@ impl Gauges {
                 if view.routes.len() <= LABELLED_GROUPS {
                     record_status(&view.status(Clock.now()));
                 } else {
-                    // A status of thousands of groups is too dear to be made every second.
+                    // The full status of thousands of groups is too expensive to build every
+                    // second.
                     write_view(&view);
                 }
             }

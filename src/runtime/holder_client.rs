@@ -1,4 +1,4 @@
-//! What a holder of leases says to the controllers, and what it hears: an agent, or a gateway.
+//! The API client with which a lease holder (an agent or a gateway) talks to the controllers.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -16,30 +16,32 @@ use crate::kernel::domain::{
 };
 use crate::kernel::lease::{AgentInput, AgentOutput, Answer, Holder, LeaseEntry, Run, Unwell};
 
-/// The holder's process, as the controllers know it.
+/// The identity and request state of one holder process.
 #[derive(Debug)]
 pub(super) struct HolderClient {
     pub(super) client: Arc<ApiClient>,
     pub(super) holder: Holder,
     pub(super) host: HostName,
-    /// Those of its name that ran before it on its disk.
+    /// Earlier runs of this holder on the same data directory.
     pub(super) after: SortedSet<Run>,
     pub(super) gateway: bool,
-    /// Whether packets pass is the kernel's to say, too.
+    /// The packet-filter fence, which must follow the leases.
     pub(super) gate: Option<KernelGate>,
-    /// Why nobody took what it said last, if so.
+    /// The error of the last request, if it failed.
     pub(super) unheard: Unheard,
-    /// How many milliseconds a controller may be silent until the next one is asked too.
+    /// Milliseconds to wait for one controller before the request also goes to the next.
     pub(super) patience: AtomicU64,
     pub(super) requests: Mutex<Requests>,
 }
 
-/// What keeps a holder from flooding controllers that are far away, or busy.
+/// State that keeps a holder from flooding distant or busy controllers.
 #[derive(Debug, Default)]
 pub(super) struct Requests {
-    /// How long answers take. It is added to the patience, or each request would go to all controllers.
+    /// The usual response time. It is added to `retry_after_ms`, or each request would go to all
+    /// controllers.
     latency: RoundTrip,
-    /// An agent repeats a request until it is answered, and each repetition would be one more entry in the log.
+    /// The pending requests. An agent repeats a request until it is answered, and each repetition
+    /// would add a log entry.
     in_flight: Vec<(PlaneName, AgentOutput)>,
 }
 
@@ -55,7 +57,8 @@ impl Drop for InFlight<'_> {
     }
 }
 
-/// What a holder that is not let in needs: `file` holds its token, as `toml` says.
+/// Returns advice for a holder whose token is refused. `file` holds the token, and `toml` is the
+/// configuration file that names it.
 pub(super) fn credential(file: &Path, toml: &str, name: &str) -> String {
     format!(
         "the token in {} (`token` in {toml}) must be a valid token of this cluster: `biplane token create {name}-2 --role gateway \
@@ -64,12 +67,12 @@ pub(super) fn credential(file: &Path, toml: &str, name: &str) -> String {
     )
 }
 
-/// Why nobody took what a holder said last, for those who ask it.
+/// The error of a holder's last request to the controllers, shared with its status endpoints.
 pub(super) type Unheard = Arc<Mutex<Option<String>>>;
 
 type Acts = SortedMap<GroupName, (PlaneName, Epoch)>;
 
-/// The shortest of what the groups of a table say, or what holds where none says anything.
+/// Returns the shortest timeout of these leases in milliseconds, or the default if none has one.
 fn patience(leases: &SortedMap<GroupName, LeaseEntry>) -> u64 {
     let said = leases.values().map(|entry| entry.timeout).filter(|timeout| !timeout.is_zero());
     let patience = said.min().unwrap_or(AGENT_ANSWER);
@@ -77,7 +80,7 @@ fn patience(leases: &SortedMap<GroupName, LeaseEntry>) -> u64 {
 }
 
 impl HolderClient {
-    /// Before it has followed a table.
+    /// Returns the timeout to use until a route table has been received.
     pub(super) fn unhurried() -> AtomicU64 {
         AtomicU64::new(patience(&SortedMap::new()))
     }
@@ -86,7 +89,7 @@ impl HolderClient {
         self.requests.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// None if the same request is still waiting for its answer.
+    /// Marks a request as pending. Returns `None` if the same request is already pending.
     fn begin(&self, plane: &PlaneName, said: &AgentOutput) -> Option<InFlight<'_>> {
         let request = (plane.clone(), said.clone());
         let in_flight = &mut self.requests().in_flight;
@@ -97,13 +100,13 @@ impl HolderClient {
         Some(InFlight { client: self, request })
     }
 
-    /// The terms that hold from now on.
+    /// Adopts the request timeout of these leases.
     pub(super) fn follow(&self, leases: &SortedMap<GroupName, LeaseEntry>) {
         self.patience.store(patience(leases), Ordering::Relaxed);
     }
 
-    /// Says it of a plane, and gives what that plane's machine hears of it: nothing where nobody answers, or takes it. People are
-    /// told when that begins and when it ends.
+    /// Sends a request for `plane` and returns the resulting input for that plane's state machine,
+    /// or `None` if no controller accepts it. The first failure and the recovery are logged.
     pub(super) async fn say(&self, plane: &PlaneName, said: AgentOutput) -> Option<AgentInput> {
         let _in_flight = self.begin(plane, &said)?;
         let said = self.may_leave(plane, said).await?;
@@ -118,7 +121,7 @@ impl HolderClient {
         let before = std::mem::replace(&mut *unheard, why);
         drop(unheard);
         match error {
-            // A controller that is not reached may be back soon; one that refuses wants something changed.
+            // An unreachable controller may be back soon, but a refusal needs an operator.
             Some(error @ ApiError::Problem(problem))
                 if before.is_none() && problem.status < 500 =>
             {
@@ -134,17 +137,19 @@ impl HolderClient {
         }
     }
 
-    /// What may be said, as far as the kernel gate goes. It says itself why not.
+    /// Prepares the packet-filter fence for a request, and returns the part of the request that may
+    /// be sent. The fence logs its own failures.
     async fn may_leave(&self, plane: &PlaneName, said: AgentOutput) -> Option<AgentOutput> {
         let Some(gate) = &self.gate else { return Some(said) };
         match said {
             AgentOutput::Register(_) => gate.make().await.is_ok().then_some(said),
-            // Armed before it is sent: what is put in runs out before the controllers may let go of this renewal.
+            // Arm the filter before sending, so that its entry expires before the controllers
+            // consider this renewal expired.
             AgentOutput::Renew(renewals) => {
                 let armed = gate.arm(renewals).await;
                 (!armed.is_empty()).then_some(AgentOutput::Renew(armed))
             }
-            // Whoever says that it has stopped says that nothing of it passes.
+            // A stop report promises that no traffic passes, so close the filter first.
             AgentOutput::Return(mut fences) => {
                 self.close(plane, fences.keys().cloned().collect(), |open| {
                     fences.remove(open);
@@ -163,7 +168,7 @@ impl HolderClient {
         }
     }
 
-    /// Closes these ways, and tells which are not surely closed.
+    /// Closes the filter for these groups, and calls `is_open` for each that may still be open.
     async fn close(
         &self,
         plane: &PlaneName,
@@ -178,7 +183,8 @@ impl HolderClient {
         }
     }
 
-    /// A grant that the kernel does not let pass is none: nothing is started that could reach nobody.
+    /// Opens the filter for granted renewals and drops the grants for which that fails, so that no
+    /// unreachable service is started.
     async fn passed(&self, heard: AgentInput) -> Option<AgentInput> {
         let (Some(gate), AgentInput::Renewed(answers)) = (&self.gate, &heard) else {
             return Some(heard);
@@ -217,7 +223,7 @@ impl HolderClient {
                 self.resign(groups.clone()).await?;
                 AgentInput::Resigned(groups)
             }
-            // These are done and not said.
+            // These outputs are local actions, not requests.
             AgentOutput::Run { .. }
             | AgentOutput::Kill { .. }
             | AgentOutput::Keep { .. }
@@ -227,7 +233,7 @@ impl HolderClient {
         }))
     }
 
-    /// It has stopped for good, on whatever plane.
+    /// Reports that the holder has stopped these groups permanently, on every plane.
     pub(super) async fn resign(&self, groups: SortedSet<GroupName>) -> Result<(), ApiError> {
         self.give_back(SortedMap::new(), groups).await.map(|_| ())
     }

@@ -1,4 +1,4 @@
-//! What waits for the kernel: one lane a kind, each bounded, taken in turn.
+//! The kernel's input queue: one bounded lane per kind of input, served round-robin.
 
 use std::collections::VecDeque;
 use std::net::IpAddr;
@@ -19,7 +19,7 @@ use crate::kernel::controller::{
 use crate::kernel::domain::{GatewayName, ProbeResult, SortedMap, WallTime};
 use crate::kernel::ledger::Cluster;
 
-/// The lanes that are taken in turn.
+/// The lanes, in round-robin order.
 const LANES: [Lane; 7] = [
     Lane::Peers,
     Lane::Probes,
@@ -55,15 +55,14 @@ impl Lane {
     }
 }
 
-/// What a wait for an input ended with.
+/// The result of waiting for an input.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[expect(clippy::large_enum_variant, reason = "it is never stored, and nearly always an input")]
 pub enum Taken {
-    /// This.
     Input(Input),
-    /// Nothing came within the time given.
+    /// No input arrived in time.
     Nothing,
-    /// The inbox was closed: the kernel is to end.
+    /// The inbox was closed, and the kernel must stop.
     Closed,
 }
 
@@ -74,9 +73,10 @@ struct Waiting {
     persisted: Option<u64>,
     disk_failed: Option<String>,
     wall: Option<WallTime>,
-    /// Since when one waits: it comes every second, and a kernel that turns takes it at once.
+    /// Since when `wall` has been pending. A reading arrives every second, and a running kernel
+    /// takes it at once.
     wall_since: Option<Instant>,
-    /// The cluster file, when it has changed.
+    /// The cluster file, if it has changed.
     cluster_file: Option<Arc<Cluster>>,
     /// The newest [`Input::Credentials`].
     credentials: Option<Input>,
@@ -84,7 +84,7 @@ struct Waiting {
     upkeep: Option<Input>,
     /// The newest [`Input::OwnPaths`].
     own_paths: Option<Input>,
-    /// Failed logins: how many, and from where the last.
+    /// The number of failed logins, and the address of the last one.
     logins: Option<(u64, IpAddr)>,
     peers: VecDeque<Input>,
     peer_bytes: usize,
@@ -95,7 +95,7 @@ struct Waiting {
     gateways: SortedMap<GatewayName, GatewayReport>,
     paths: SortedMap<GatewayName, Arc<CarrierReport>>,
     turn: usize,
-    /// Whether a source waits for room.
+    /// Whether a producer is waiting for space.
     crowded: bool,
 }
 
@@ -103,55 +103,55 @@ struct Waiting {
 struct Shared {
     waiting: Mutex<Waiting>,
     filled: Condvar,
-    /// Wakes the sources that wait for room.
+    /// Wakes the producers that wait for space.
     room: Notify,
 }
 
-/// The kernel's queue of inputs. Copies are the same inbox.
+/// The kernel's queue of inputs. Clones share the same queue.
 #[derive(Clone, Debug, Default)]
 pub struct Inbox {
     shared: Arc<Shared>,
 }
 
 impl Inbox {
-    /// An empty one.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// This persist and every one before it is durable.
+    /// Reports that this batch and all earlier ones are durable.
     pub fn persisted(&self, number: u64) {
         self.put(|waiting| waiting.persisted = waiting.persisted.max(Some(number)));
     }
 
-    /// The disk failed. The first reason is the one that counts.
+    /// Reports a disk failure. The first reason wins.
     pub fn disk_failed(&self, why: String) {
         self.put(|waiting| {
             waiting.disk_failed.get_or_insert(why);
         });
     }
 
-    /// The cluster file has changed. The newest counts.
+    /// Reports a changed cluster file, replacing any pending one.
     pub fn cluster_file(&self, cluster: Arc<Cluster>) {
         self.put(|waiting| waiting.cluster_file = Some(cluster));
     }
 
-    /// The node's certificate has changed, or what it knows of others. The newest counts.
+    /// Reports a change of this controller's certificate or of others' credentials, replacing any
+    /// pending report.
     pub fn credentials(&self, until: Option<WallTime>, report: CredentialReport) {
         self.put(|waiting| waiting.credentials = Some(Input::Credentials { until, report }));
     }
 
-    /// What the node knows of its backups and of old controllers has changed. The newest counts.
+    /// Reports the state of backups and of old controllers, replacing any pending report.
     pub fn upkeep(&self, report: UpkeepReport) {
         self.put(|waiting| waiting.upkeep = Some(Input::Upkeep(report)));
     }
 
-    /// The node has checked paths again. The newest report counts.
+    /// Reports this controller's path checks, replacing any pending report.
     pub fn own_paths(&self, report: ControllerReport) {
         self.put(|waiting| waiting.own_paths = Some(Input::OwnPaths(Arc::new(report))));
     }
 
-    /// Somebody was not let in at the API. Counted until the kernel takes it.
+    /// Reports a failed API login. Failures accumulate until the kernel takes them.
     pub fn login_failed(&self, from: IpAddr) {
         self.put(|waiting| {
             let count = waiting.logins.map_or(0, |(count, _)| count);
@@ -159,7 +159,7 @@ impl Inbox {
         });
     }
 
-    /// What the wall clock says now.
+    /// Reports the current wall clock time.
     pub fn wall_clock(&self, wall: WallTime) {
         self.put(|waiting| {
             waiting.wall = Some(wall);
@@ -167,18 +167,19 @@ impl Inbox {
         });
     }
 
-    /// For how long the kernel has taken nothing though something waits.
+    /// Returns how long the kernel has left a wall clock reading pending, which shows that it is
+    /// stuck.
     pub fn stuck_for(&self) -> Duration {
         let waits = |waiting: &Waiting| waiting.wall.and(waiting.wall_since);
         waits(&self.lock()).map_or(Duration::ZERO, |since| since.elapsed())
     }
 
-    /// The process is asked to stop.
+    /// Reports that the process was asked to stop.
     pub fn stopping(&self) {
         self.put(|waiting| waiting.stopping = true);
     }
 
-    /// Something from or about a member. Waits for room.
+    /// Enqueues an input from or about a member, waiting for space.
     pub async fn peer(&self, input: Input) {
         let bytes = frame_bytes(&input);
         let has_room = |waiting: &Waiting| {
@@ -192,25 +193,25 @@ impl Inbox {
         .await;
     }
 
-    /// A probe ended. Waits for room.
+    /// Enqueues a health check result, waiting for space.
     pub async fn probed(&self, result: ProbeResult) {
         let has_room = |waiting: &Waiting| waiting.probes.len() < PROBE_INPUTS;
         self.put_when(has_room, |waiting| waiting.probes.push_back(result)).await;
     }
 
-    /// An effect ended. Waits for room.
+    /// Enqueues the receipt of an effect, waiting for space.
     pub async fn receipt(&self, receipt: Receipt) {
         let has_room = |waiting: &Waiting| waiting.receipts.len() < RECEIPT_INPUTS;
         self.put_when(has_room, |waiting| waiting.receipts.push_back(receipt)).await;
     }
 
-    /// An effect ended before it began. For the kernel's own thread, which must not wait: its lane grows past its
-    /// bound by no more than the kernel orders in one turn.
+    /// Enqueues the receipt of an effect that was never started. The kernel's own thread calls this
+    /// and must not block, so the lane may exceed its bound by the orders of one turn.
     pub fn not_performed(&self, receipt: Receipt) {
         self.put(|waiting| waiting.receipts.push_back(receipt));
     }
 
-    /// A client asks. False when there is no room.
+    /// Enqueues a client request. Returns `false` if the lane is full.
     pub fn request(&self, request: ClientRequest) -> bool {
         self.offer(Lane::Requests, |waiting| {
             let room = waiting.requests.len() < REQUEST_INPUTS;
@@ -221,7 +222,7 @@ impl Inbox {
         })
     }
 
-    /// A hint. False when there is no room.
+    /// Enqueues a hint. Returns `false` if the lane is full.
     pub fn hint(&self, hint: DataPlaneHint) -> bool {
         self.offer(Lane::Hints, |waiting| {
             let room = waiting.hints.len() < HINT_INPUTS;
@@ -232,7 +233,7 @@ impl Inbox {
         })
     }
 
-    /// A gateway's report; it replaces one that still waits. False when there is no room.
+    /// Enqueues a gateway's report, replacing its pending one. Returns `false` if the lane is full.
     pub fn gateway(&self, report: GatewayReport) -> bool {
         self.offer(Lane::Gateways, |waiting| {
             let known = waiting.gateways.contains_key(&report.gateway);
@@ -244,7 +245,8 @@ impl Inbox {
         })
     }
 
-    /// The path report of a gateway or driver; it replaces one that still waits. False when there is no room.
+    /// Enqueues the path report of a gateway or driver, replacing its pending one. Returns `false`
+    /// if the lane is full.
     pub fn paths(&self, report: CarrierReport) -> bool {
         self.offer(Lane::Paths, |waiting| {
             let room =
@@ -256,13 +258,13 @@ impl Inbox {
         })
     }
 
-    /// Ends the kernel: [`Self::take`] says so at once, and nothing is taken any more.
+    /// Closes the inbox. [`Self::take`] then returns `Closed` at once, and delivers no more inputs.
     pub fn close(&self) {
         self.put(|waiting| waiting.closed = true);
         self.shared.room.notify_waiters();
     }
 
-    /// The next input; waits for one at most for `patience`.
+    /// Returns the next input, waiting at most `patience` for one.
     pub fn take(&self, patience: Duration) -> Taken {
         let mut waiting = self.lock();
         if waiting.is_empty() && !patience.is_zero() {
@@ -279,7 +281,7 @@ impl Inbox {
         taken
     }
 
-    /// Writes the lanes' depths into the metrics.
+    /// Exports the depth of each lane as a metric.
     pub fn write_gauges(&self) {
         let depths = {
             let waiting = self.lock();
@@ -309,7 +311,7 @@ impl Inbox {
     async fn put_when(&self, has_room: impl Fn(&Waiting) -> bool, fill: impl FnOnce(&mut Waiting)) {
         loop {
             let mut room = std::pin::pin!(self.shared.room.notified());
-            // From here on no notice is missed.
+            // Register before checking, so that no notification is missed.
             room.as_mut().enable();
             {
                 let mut waiting = self.lock();
@@ -377,7 +379,8 @@ impl Waiting {
         Taken::Nothing
     }
 
-    /// The wall clock first: it is to be known before any other input.
+    /// Takes an input from the single-value slots. The wall clock comes first, because the kernel
+    /// must know it before any other input.
     fn take_slot(&mut self) -> Option<Input> {
         if let Some(wall) = self.wall.take() {
             self.wall_since = None;

@@ -1,4 +1,5 @@
-//! On the kernel's thread: notes what the kernel is given and what comes of it, for the journal. Never waits.
+//! Records the kernel's inputs and outputs for the replay journal. It runs on the kernel's thread
+//! and never blocks.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -9,35 +10,35 @@ use crate::edge::journal::{Beginning, End, Gap, Turn};
 use crate::kernel::controller::{Action, Controller, Input, Output, OutputDigest};
 use crate::kernel::domain::{Moment, WallTime, whole_ms};
 
-/// What the journal's thread is told.
+/// A message to the journal's thread.
 #[derive(Debug)]
 pub(super) enum Note {
-    /// A segment begins.
+    /// Starts a new segment.
     Begin(Box<Begin>),
     /// One input, and the digest of all outputs since the segment began.
     Turn(Box<Turn>, u64),
-    /// There is no more.
+    /// Ends the journal.
     End(End),
 }
 
-/// How a segment begins.
+/// The initial state of a segment.
 #[derive(Debug)]
 pub(super) struct Begin {
     pub(super) now: Moment,
     pub(super) wall: WallTime,
-    /// Inputs of this process before it.
+    /// Number of inputs that this process handled before the segment.
     pub(super) inputs: u64,
-    /// Inputs that were not told.
+    /// The inputs that were dropped before the segment.
     pub(super) gap: Option<Gap>,
     pub(super) kernel: Beginning,
 }
 
-/// What both threads see.
+/// State shared by the kernel's thread and the journal's thread.
 #[derive(Debug, Default)]
 pub(super) struct Shared {
-    /// The journal wants a new beginning.
+    /// Set when the journal's thread needs a new segment.
     pub(super) wanted: AtomicBool,
-    /// Notes on their way, and bytes of the frames and texts in them.
+    /// Number of queued notes. `bytes` is the size of the frames and texts in them.
     pub(super) notes: AtomicUsize,
     pub(super) bytes: AtomicUsize,
 }
@@ -47,23 +48,23 @@ pub(super) struct Shared {
 pub struct JournalRecorder {
     sender: SyncSender<Note>,
     shared: Arc<Shared>,
-    /// Closed when the journal's thread has ended.
+    /// Disconnects when the journal's thread has ended.
     ended: Receiver<()>,
     /// The input that is being handled.
     open: Option<Open>,
-    /// The last moment told since the segment began.
+    /// Time of the last recorded input, or of the segment's start.
     last: Moment,
     digest: OutputDigest,
     inputs: u64,
     wall: (WallTime, Moment),
     lost: Option<Gap>,
-    /// After a loss, no new beginning before.
+    /// Earliest start of a new segment after inputs were dropped.
     pause: Moment,
-    /// The journal's thread is gone.
+    /// Whether the journal's thread has ended.
     deaf: bool,
 }
 
-/// An input that is being handled, and what has come of it.
+/// The input that is being handled, and its outputs so far.
 #[derive(Debug)]
 struct Open {
     now: Moment,
@@ -71,17 +72,17 @@ struct Open {
     outputs: Vec<(u8, u16)>,
 }
 
-/// The way from the kernel's thread to the journal's.
+/// Creates the channel from the kernel's thread to the journal's.
 pub(super) fn way() -> (SyncSender<Note>, Receiver<Note>) {
     sync_channel(JOURNAL_NOTES)
 }
 
-/// Bytes that an input holds elsewhere.
+/// Returns the approximate heap size of an input, in bytes.
 pub(super) fn weight(input: &Input) -> usize {
     match input {
         Input::Peer { frame, .. } => frame.len(),
         Input::Request(request) => match &request.action {
-            // Its checked form is larger than its text by a small factor.
+            // The parsed configuration is a few times larger than its text.
             Action::Configure(config) => 4 * config.text.len(),
             _ => 0,
         },
@@ -111,12 +112,12 @@ impl JournalRecorder {
         }
     }
 
-    /// Notes that the journal's thread has not taken yet.
+    /// Returns the number of notes that the journal's thread has not taken yet.
     pub fn waiting(&self) -> usize {
         self.shared.notes.load(Ordering::Acquire)
     }
 
-    /// The kernel is about to handle this.
+    /// Records the input that the kernel is about to handle.
     pub fn takes(&mut self, now: Moment, input: &Input) {
         if let Input::WallClock(wall) = input {
             self.wall = (*wall, now);
@@ -126,7 +127,7 @@ impl JournalRecorder {
         }
     }
 
-    /// This came of it.
+    /// Records an output of the current input.
     pub fn gives(&mut self, output: &Output) {
         let Some(open) = &mut self.open else { return };
         let digest = OutputDigest::of(output);
@@ -134,7 +135,8 @@ impl JournalRecorder {
         open.outputs.push(Turn::note(output.kind(), digest));
     }
 
-    /// It has handled it. `copy` gives the kernel as it is now, if it is at rest.
+    /// Finishes the current input. If a new segment is due, calls `copy`, which returns a copy of
+    /// the kernel if it is idle.
     pub fn turned(&mut self, now: Moment, copy: impl FnOnce() -> Option<Controller>) {
         self.inputs += 1;
         self.send_open();
@@ -181,7 +183,7 @@ impl JournalRecorder {
 
     fn send(&mut self, note: Note, bytes: usize) -> bool {
         let waiting = self.shared.bytes.load(Ordering::Acquire);
-        // One large note is taken by an empty queue.
+        // An empty queue accepts a note of any size.
         if waiting > 0 && waiting + bytes > JOURNAL_BYTES {
             return false;
         }
@@ -198,13 +200,14 @@ impl JournalRecorder {
 }
 
 impl Drop for JournalRecorder {
-    /// What the kernel was given last stands in the journal, too: after a panic it is what people look for.
+    /// Records the kernel's last input too, because it is the one that matters after a panic.
     fn drop(&mut self) {
         let panicked = std::thread::panicking();
         self.send_open();
         let end = if panicked { End::Panicked } else { End::Stopped };
         if self.send(Note::End(end), 0) && panicked {
-            // The process is about to be aborted. Nothing is ever sent: this waits for the other end to go.
+            // The process is about to abort. Nothing is sent on this channel, so this waits for the
+            // journal's thread to end.
             let _ = self.ended.recv_timeout(JOURNAL_LAST_WORDS);
         }
     }
@@ -215,7 +218,7 @@ mod tests {
     use super::*;
     use crate::kernel::domain::MemberId;
 
-    /// A scribe whose notes nobody takes.
+    /// Returns a recorder whose notes are never read.
     fn unread() -> (JournalRecorder, Receiver<Note>) {
         let (sender, notes) = way();
         let (_, ended) = std::sync::mpsc::channel();
@@ -232,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn so_many_notes_wait_and_one_more_is_lost_and_counted() {
+    fn notes_beyond_queue_limit_are_dropped_and_counted() {
         let (mut scribe, notes) = unread();
         for _ in 0..JOURNAL_NOTES {
             turn(&mut scribe, &Input::TimePassed);
@@ -240,14 +243,14 @@ mod tests {
         assert!(scribe.lost.is_none());
         turn(&mut scribe, &Input::TimePassed);
         assert_eq!(scribe.lost.as_ref().map(|gap| gap.inputs), Some(1));
-        // The gap lasts until a segment begins, however much room there is.
+        // The gap lasts until a new segment begins, even if there is space again.
         notes.try_iter().for_each(drop);
         turn(&mut scribe, &Input::TimePassed);
         assert_eq!(scribe.lost.as_ref().map(|gap| gap.inputs), Some(2));
     }
 
     #[test]
-    fn so_many_bytes_wait_and_one_more_is_lost_but_a_single_larger_note_passes() {
+    fn byte_limit_drops_notes_but_empty_queue_accepts_oversized_note() {
         let (mut scribe, _notes) = unread();
         for _ in 0..4 {
             turn(&mut scribe, &frame(JOURNAL_BYTES / 4));

@@ -1,4 +1,5 @@
-//! The journal's own thread: writes what the scribe notes. Whatever happens to it, the node goes on.
+//! The thread that writes the replay journal from the recorder's notes. Its failures never stop the
+//! controller.
 
 use std::io;
 use std::path::PathBuf;
@@ -17,33 +18,32 @@ use crate::edge::telemetry::names::{JOURNAL_BYTES as BYTES, JOURNAL_GAPS, QUEUE_
 use crate::kernel::controller::Boot;
 use crate::kernel::domain::{Moment, WallTime};
 
-/// Where a journal is, and how large it may be.
+/// The location and size limit of a replay journal.
 #[derive(Clone, Debug)]
 pub struct JournalSettings {
-    /// Its directory.
     pub dir: PathBuf,
-    /// Bytes.
+    /// Maximum size in bytes.
     pub limit: u64,
-    /// After a failure of the disk it is tried again so often.
+    /// Interval between retries after a disk error.
     pub retry: Duration,
 }
 
 impl JournalSettings {
-    /// A journal in a node's data directory; none where it may take no room.
+    /// Returns the settings for a journal in `data_dir`, or `None` if `mib` is zero.
     pub fn new(data_dir: &std::path::Path, mib: u64) -> Option<Self> {
         let dir = data_dir.join(crate::edge::journal::JOURNAL_DIR);
         (mib > 0).then_some(Self { dir, limit: mib << 20, retry: JOURNAL_RETRY })
     }
 }
 
-/// The running thread. It ends when its scribe is gone, after the last note.
+/// The journal's thread. It ends after the last note once its recorder is dropped.
 #[derive(Debug)]
 pub struct JournalThread {
     thread: JoinHandle<()>,
 }
 
 impl JournalThread {
-    /// Starts the thread with the first segment: that of a process that starts with `boot`.
+    /// Starts the thread. The first segment begins with `boot`.
     pub fn start(
         settings: JournalSettings,
         started: Moment,
@@ -51,7 +51,7 @@ impl JournalThread {
     ) -> io::Result<(JournalRecorder, Self)> {
         let (sender, notes) = way();
         let (alive, ended) = mpsc::channel();
-        // So that it is scraped before the first one.
+        // Register the counter, so that it is scraped before the first gap.
         metrics::counter!(JOURNAL_GAPS).increment(0);
         let shared = Arc::<Shared>::default();
         let writer = Writer::new(settings, Arc::clone(&shared), &boot);
@@ -69,9 +69,9 @@ impl JournalThread {
         Ok((JournalRecorder::new(sender, shared, ended, started), Self { thread }))
     }
 
-    /// Waits until the last note is written; the scribe must have been dropped.
+    /// Waits until the last note is written. The recorder must have been dropped.
     pub fn join(self) {
-        // A panic of it was told by the hook, and has cost the journal only.
+        // The panic hook has already logged any panic, which affects only the journal.
         let _ = self.thread.join();
     }
 }
@@ -80,20 +80,22 @@ struct Writer {
     settings: JournalSettings,
     shared: Arc<Shared>,
     ring: Option<Ring>,
-    /// Of the last segment.
+    /// The header of the latest segment.
     header: Header,
     turns: Turns,
     buffered: usize,
-    /// Between two blocks: short at first, so that a process that soon dies has left something.
+    /// Time between two flushes. It starts short, so that a process that dies early still leaves a
+    /// record.
     pause: Duration,
     flush_at: Instant,
-    /// What is missing since the last segment.
+    /// The inputs that are missing since the last segment.
     lost: Option<Gap>,
-    /// When a new beginning is asked for after a failure.
+    /// When to request a new segment after a failure.
     retry_at: Option<Instant>,
-    /// A new beginning was asked for and has not come. It is asked for once: each costs a copy of the kernel.
+    /// Whether a new segment has been requested. It is requested only once, because each costs a
+    /// copy of the kernel.
     asked: bool,
-    /// People know that it fails.
+    /// Whether the current failure has been logged.
     told: bool,
 }
 
@@ -171,7 +173,7 @@ impl Writer {
         let template = Header { segment, inputs, begins: now, wall, gap, ..self.header.clone() };
         self.header = template;
         if let Err(error) = self.begin_in_ring(&kernel) {
-            // What was missing before is missing still.
+            // The earlier gap carries over.
             self.lost = self.header.gap.take();
             return self.fail(&error);
         }
@@ -233,7 +235,7 @@ impl Writer {
         self.show();
     }
 
-    /// From here on inputs are missing, until a segment begins.
+    /// Handles a write error. Inputs are lost from here until a new segment begins.
     fn fail(&mut self, error: &RingError) {
         let gap = self.lost.get_or_insert_with(|| Gap { inputs: 0, why: String::new() });
         if gap.why.is_empty() {
@@ -259,7 +261,7 @@ impl Writer {
     fn retry(&mut self) {
         if self.retry_at.is_some_and(|at| at <= Instant::now()) {
             self.retry_at = None;
-            // What it knows of the directory may no longer be so.
+            // Reopen the directory, because its contents may have changed.
             self.ring = None;
             self.ask();
         }

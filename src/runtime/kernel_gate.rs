@@ -1,4 +1,4 @@
-//! The kernel gate of a holder, as its shell has it.
+//! Runtime helpers for a holder's packet-filter fence (kernel gate).
 
 use super::clock::Clock;
 use super::limits::GATE_TRIES;
@@ -6,7 +6,7 @@ use crate::edge::kernel_gate::{GateError, GateSettings, KernelGate};
 use crate::edge::telemetry::names::{KERNEL_GATE_FAILURES, KERNEL_GATE_OPEN};
 use crate::kernel::lease::Holder;
 
-/// A gate that is shut, where the file names one. A host that starts has much to do: it is tried a few times.
+/// Creates and installs a closed fence, if one is configured.
 pub(super) async fn shut(
     settings: Option<&GateSettings>,
     holder: &Holder,
@@ -17,7 +17,8 @@ pub(super) async fn shut(
     Ok(Some(gate))
 }
 
-/// The kernel drops what the file names.
+/// Installs the fence, so that the traffic it names is dropped. It tries several times, because a
+/// booting host may be busy.
 pub(super) async fn is_made(gate: &KernelGate) -> Result<(), GateError> {
     for _ in 1..GATE_TRIES {
         if gate.make().await.is_ok() {
@@ -27,12 +28,12 @@ pub(super) async fn is_made(gate: &KernelGate) -> Result<(), GateError> {
     gate.make().await
 }
 
-/// A gate of which the kernel knows nothing yet.
+/// Creates a fence that is not installed yet.
 pub(super) fn of(settings: &GateSettings, holder: &Holder) -> KernelGate {
     KernelGate::start(settings, holder, || Clock.now())
 }
 
-/// Writes its metrics.
+/// Exports the fence's metrics.
 pub(super) fn observe(gate: &KernelGate) {
     for ((group, plane), open) in gate.ways() {
         let (group, plane) = (group.to_string(), plane.to_string());

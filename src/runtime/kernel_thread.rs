@@ -1,4 +1,5 @@
-//! The kernel's own thread: takes an input, reads the clock, lets the machine handle it, does what it says.
+//! The kernel's thread. It takes an input, reads the clock, runs the state machine and dispatches
+//! its outputs.
 
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -13,13 +14,13 @@ use crate::edge::telemetry::names::{HANDLE_SECONDS, STALL_SECONDS};
 use crate::kernel::controller::{Controller, Input, Output};
 use crate::kernel::domain::{Moment, Timer};
 
-/// What runs on the thread: the controller, or a stand-in of a test.
+/// The state machine that the thread runs: the controller, or a test double.
 pub trait Machine: Send + 'static {
-    /// As [`Controller::handle`].
+    /// See [`Controller::handle`].
     fn handle(&mut self, now: Moment, input: Input);
-    /// As [`Controller::poll`].
+    /// See [`Controller::poll`].
     fn poll(&mut self) -> Option<Output>;
-    /// As [`Controller::copy`].
+    /// See [`Controller::copy`].
     fn copy(&self) -> Option<Controller>;
 }
 
@@ -37,13 +38,13 @@ impl Machine for Controller {
     }
 }
 
-/// Does what an output says. It is called on the kernel's thread and must never wait.
+/// Carries out the kernel's outputs. It is called on the kernel's thread and must never block.
 pub trait Hands: Send + 'static {
-    /// Carries out any output but [`Output::WaitUntil`].
+    /// Carries out any output except [`Output::WaitUntil`].
     fn carry_out(&mut self, output: Output);
 }
 
-/// The running thread. It ends when its inbox is closed, and soon after this is dropped.
+/// The kernel's thread. It ends when its inbox is closed, or soon after this is dropped.
 #[derive(Debug)]
 pub struct KernelThread {
     inbox: Inbox,
@@ -57,8 +58,11 @@ impl Drop for KernelThread {
 }
 
 impl KernelThread {
-    /// Starts the machine. Its inputs and what comes of them are told to the scribe. The first input it gets is the wall clock. A panic in it ends the whole process: a
-    /// machine that contradicted itself must not go on deciding, and its disk holds what it promised.
+    /// Starts the state machine, with the wall clock as its first input. `scribe` records inputs
+    /// and outputs for the replay journal.
+    ///
+    /// A panic aborts the whole process. A state machine that broke an invariant must not keep
+    /// deciding, and everything that it acknowledged is on disk.
     pub fn start(
         inbox: Inbox,
         clock: Clock,
@@ -74,17 +78,17 @@ impl KernelThread {
         Ok(Self { inbox, thread: Some(thread) })
     }
 
-    /// Closes the inbox and waits for the thread's end.
+    /// Closes the inbox and waits for the thread to end.
     pub fn stop(mut self) {
         self.inbox.close();
         if let Some(thread) = self.thread.take() {
-            // It catches its own unwinds, so there is nothing to learn from the join.
+            // The thread catches its own panics, so the result carries no information.
             let _ = thread.join();
         }
     }
 }
 
-/// Runs `body`; an unwind out of it is logged and ends the process.
+/// Runs `body`. If it panics, logs that and aborts the process.
 pub(super) fn or_abort(thread: &'static str, body: impl FnOnce()) {
     if catch_unwind(AssertUnwindSafe(body)).is_err() {
         tracing::error!(
@@ -103,11 +107,11 @@ struct Turns<M, H> {
     scribe: Option<JournalRecorder>,
 }
 
-/// When the machine wants to be woken, and why.
+/// The state machine's next wake-up time and the timer behind it.
 struct Wake {
     moment: Moment,
     why: Option<Timer>,
-    /// Turns in a row that time alone took and that did not move the moment into the future.
+    /// Number of consecutive timer turns that did not move the wake-up time into the future.
     in_vain: u32,
 }
 
@@ -116,7 +120,7 @@ impl<M: Machine, H: Hands> Turns<M, H> {
         let mut wake = Wake { moment: self.clock.now(), why: None, in_vain: 0 };
         loop {
             let due = wake.moment <= self.clock.now();
-            // Inputs and the timer take turns when both are there, so that neither starves.
+            // Inputs and the timer alternate when both are ready, so that neither starves.
             let taken = if due && wake.in_vain == 0 {
                 Taken::Nothing
             } else {
@@ -142,7 +146,8 @@ impl<M: Machine, H: Hands> Turns<M, H> {
         }
     }
 
-    /// A machine that wants to be woken at once, again and again, gets its way, but not a whole processor.
+    /// Counts turns in which the state machine asks to be woken again at once. Such a loop is
+    /// throttled so that it cannot use a whole processor, and is logged.
     fn note_vain(&self, time_alone: bool, wake: &mut Wake) {
         if !time_alone || wake.moment > self.clock.now() {
             wake.in_vain = 0;
@@ -154,7 +159,8 @@ impl<M: Machine, H: Hands> Turns<M, H> {
         }
     }
 
-    /// `now` is read after the input was taken, so it is never earlier than the input's arrival.
+    /// Handles one input. `now` is read after the input was taken, so it is never earlier than the
+    /// input's arrival.
     fn turn(&mut self, input: Input, wake: &mut Wake) {
         let kind = input.kind();
         let now = self.clock.now();
@@ -162,7 +168,8 @@ impl<M: Machine, H: Hands> Turns<M, H> {
             scribe.takes(now, &input);
         }
         self.machine.handle(now, input);
-        // Whoever is answered may look at once: what this turn shows is shown before.
+        // Send replies last, so that a client that reads right after its reply sees this turn's
+        // view.
         let mut replies = Vec::new();
         while let Some(output) = self.machine.poll() {
             if let Some(scribe) = &mut self.scribe {
@@ -200,7 +207,8 @@ mod tests {
     const PATIENCE: Duration = Duration::from_secs(20);
     const OFTEN: Duration = Duration::from_millis(5);
 
-    /// Tells every input and its `now`, as an event; wants to be woken every so often.
+    /// Emits an event with the kind and time of each input, and asks to be woken at a fixed
+    /// interval.
     struct Parrot {
         every: Duration,
         wake: Moment,
@@ -238,7 +246,7 @@ mod tests {
         }
     }
 
-    /// Answers first, and says what it did afterwards, as the kernel publishes at the end of a turn.
+    /// Emits a reply before an event, like the kernel, which publishes at the end of a turn.
     struct Hasty(VecDeque<Output>);
 
     impl Machine for Hasty {
@@ -269,7 +277,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_answered_finds_what_the_turn_shows() {
+    fn replies_are_sent_after_other_outputs_of_the_turn() {
         let (sender, heard) = mpsc::channel();
         let inbox = Inbox::new();
         let hasty = Hasty(VecDeque::new());
@@ -296,7 +304,7 @@ mod tests {
     }
 
     #[test]
-    fn time_passes_by_itself_and_a_flood_of_inputs_does_not_stop_it() {
+    fn flood_of_inputs_does_not_starve_timer() {
         let (inbox, thread, heard) = parrot(OFTEN);
         let mut kinds = Vec::new();
         let mut last = 0;
@@ -314,7 +322,7 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_that_always_wants_to_be_woken_still_gets_its_inputs() {
+    fn busy_timer_does_not_starve_inputs() {
         let (inbox, thread, heard) = parrot(Duration::ZERO);
         inbox.stopping();
         let end = Clock.now() + PATIENCE;
@@ -325,7 +333,7 @@ mod tests {
     }
 
     #[test]
-    fn the_clock_is_read_after_the_input_was_taken() {
+    fn clock_is_read_after_the_input_was_taken() {
         let (inbox, thread, heard) = parrot(OFTEN);
         for _ in 0..200 {
             let sent = Clock.now().as_micros();
@@ -337,7 +345,7 @@ mod tests {
     }
 
     #[test]
-    fn a_panic_in_the_kernel_ends_the_process() {
+    fn panic_in_the_kernel_ends_the_process() {
         const CHILD: &str = "BIPLANE_TEST_KERNEL_PANIC";
         if std::env::var_os(CHILD).is_some() {
             let (inbox, _thread, _heard) = parrot(OFTEN);

@@ -1,5 +1,5 @@
-//! Names that a node may need one day, kept known: only the leader writes to webhooks and asks front doors, and the next one may begin
-//! on the night when the name servers died, too.
+//! Keeps the host names of webhooks and public endpoints resolved on every controller. Only the
+//! leader uses them, but a new leader may take over while the name servers are down too.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use crate::kernel::controller::View;
 use crate::kernel::domain::Endpoint;
 use crate::kernel::ledger::{Cluster, NotifyKind};
 
-/// Asks for them again and again, until it is dropped.
+/// Resolves the names periodically until the future is dropped.
 pub(super) async fn keep(names: Names, views: watch::Receiver<Option<Arc<View>>>) {
     let mut turn = interval(KNOWN_NAMES_EVERY);
     turn.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -26,7 +26,7 @@ pub(super) async fn keep(names: Names, views: watch::Receiver<Option<Arc<View>>>
     }
 }
 
-/// Webhooks and front doors.
+/// Returns the endpoints of webhooks and public endpoints.
 fn needed(cluster: &Cluster) -> impl Iterator<Item = Endpoint> {
     let webhooks = cluster.notify.values().filter_map(|notify| match &notify.kind {
         NotifyKind::Webhook { url } => {
@@ -45,7 +45,7 @@ mod tests {
     use crate::config::parse_cluster;
 
     #[test]
-    fn the_names_of_webhooks_and_front_doors_are_needed() {
+    fn webhook_and_public_endpoint_names_are_resolved_in_advance() {
         let text = include_str!("../../config/cluster.toml")
             .replace("front_door = \"203.0.113.80:443\"", "front_door = \"www.shop.test:443\"");
         let text = format!("{text}\n[notify.ops-hook]\nwebhook = \"https://hooks.test/x\"\n");

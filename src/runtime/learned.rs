@@ -1,6 +1,7 @@
-//! Keeps what a controller has learned by comparing the planes over a restart, and shows it as metrics.
+//! Saves the baselines that the plane comparison has learned, so that they survive a restart, and
+//! exports them as metrics.
 //!
-//! The file is a cache: without it, the controller learns again.
+//! The file is a cache. Without it, the controller learns again.
 
 use std::io::{ErrorKind, Read as _};
 use std::path::{Path, PathBuf};
@@ -15,10 +16,11 @@ use crate::edge::task;
 use crate::edge::telemetry::{LABELLED_GROUPS, record_comparison};
 use crate::kernel::controller::{Learned, View};
 
-/// Its name in the data directory.
+/// The file's name in the data directory.
 const FILE: &str = "comparison.json";
 
-/// What an earlier process has saved; nothing if the file is missing or unreadable.
+/// Returns the state that an earlier process saved, or an empty one if the file is missing or
+/// unreadable.
 pub(super) fn load(data_dir: &Path) -> Arc<Learned> {
     let file = data_dir.join(FILE);
     let mut bytes = Vec::new();
@@ -49,11 +51,12 @@ pub(super) async fn save(data_dir: &Path, learned: Arc<Learned>) {
             );
         }
     };
-    // It reports its own failure.
+    // The closure logs its own failure.
     let _ = task::spawn_blocking(write).await;
 }
 
-/// Updates the gauges after each window, and saves from time to time, until it is dropped.
+/// Updates the gauges after each comparison window and saves periodically, until the future is
+/// dropped.
 pub(super) async fn keep(data_dir: PathBuf, views: watch::Receiver<Option<Arc<View>>>) {
     let mut turn = interval(GAUGES_EVERY);
     turn.set_missed_tick_behavior(MissedTickBehavior::Delay);

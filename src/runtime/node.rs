@@ -1,4 +1,4 @@
-//! A node: the shell around the kernel, and the servers around that.
+//! A controller process (node): the kernel's runtime and the servers around it.
 
 use std::io;
 use std::net::SocketAddr;
@@ -47,63 +47,59 @@ use crate::kernel::controller::View;
 use crate::kernel::domain::{Incarnation, Lineage, MemberName};
 use crate::kernel::ledger::{Cluster, Member};
 
-/// Why a node does not start.
+/// An error that prevents a controller from starting, or makes it exit.
 #[derive(Debug, thiserror::Error)]
 pub enum NodeError {
-    /// The cluster file does not know it.
+    /// The member is not in the cluster file.
     #[error("the cluster file has no member `{0}`: check `member` in node.toml")]
     NoMember(MemberName),
-    /// Its own file says where to serve, the cluster file that it is a witness.
+    /// `node.toml` configures a server, but the cluster file makes this member a witness.
     #[error(
         "node.toml has `{key}`, and member `{member}` is a witness, which serves neither DNS nor the API: remove it"
     )]
     Witness {
-        /// Which member.
         member: MemberName,
-        /// What its file says.
+        /// The offending key of `node.toml`.
         key: &'static str,
     },
-    /// Certificates, keys, or tokens.
+    /// A certificate, key or token file cannot be used.
     #[error(transparent)]
     Identity(#[from] IdentityError),
-    /// The certificate for browsers.
+    /// The console's certificate cannot be used.
     #[error("{0}")]
     Console(String),
-    /// The keys of its secondaries.
+    /// The TSIG keys of the secondaries cannot be used.
     #[error("{0}")]
     Secondaries(String),
-    /// Its disk.
+    /// The store cannot be opened.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// Its disk was full.
+    /// The disk was full and has space again, which needs a restart.
     #[error(
         "the disk was full and has free space again: this process exits, so that its supervisor restarts it. Without a supervisor, start the node again"
     )]
     RoomAgain,
-    /// It has left the cluster.
+    /// The controller has been removed from the cluster.
     #[error(
         "this controller was replaced, or its admission was cancelled, or its cluster was restored: it never starts again. Disable its service, and remove its data directory"
     )]
     Replaced,
-    /// An address.
+    /// A listener cannot be bound.
     #[error("cannot listen at {address} for {}: {error}. {}", listener.0, help(error, listener))]
     Listen {
-        /// Members, DNS, the API, or a pull interface.
         listener: Listener,
-        /// Where.
         address: SocketAddr,
-        /// Why not.
         error: io::Error,
     },
-    /// The threads of its pull interfaces.
+    /// The threads of the pull interfaces cannot be started.
     #[error("cannot start the threads of the pull interfaces: {0}")]
     PullThreads(io::Error),
-    /// Its kernel.
+    /// The kernel's runtime cannot be started.
     #[error(transparent)]
     Shell(#[from] ShellError),
 }
 
-/// The API of a running node.
+/// The API server of a running controller.
 #[derive(Debug)]
 struct Api {
     address: SocketAddr,
@@ -111,7 +107,7 @@ struct Api {
     threads: ApiThreads,
 }
 
-/// A running node.
+/// A running controller.
 #[derive(Debug)]
 pub struct Node {
     shell: Shell,
@@ -119,17 +115,19 @@ pub struct Node {
     api: Option<Api>,
     pull: Option<Pull>,
     stop: CancellationToken,
-    /// Keeps what DNS answers up to date while the kernel cannot.
+    /// Keeps the DNS answers current while the kernel is behind.
     _follower: Option<AbortOnDropHandle<()>>,
-    /// Keep the last known addresses of names, ask for those that only a leader needs, follow who the members are, and make backups.
+    /// Background tasks, which cache and resolve host names, follow the membership, check paths and
+    /// make backups.
     _keeps: Vec<AbortOnDropHandle<()>>,
-    /// Who uses which certificate or token.
+    /// Tracks which client uses which certificate or token.
     parties: Arc<Parties>,
-    /// Whether its disk is full.
+    /// Whether the disk is full.
     full: watch::Receiver<bool>,
 }
 
-/// Runs a node of this cluster file, with its text, until `stop` is cancelled, then lets it leave in good order. See [`super::shutdown`] for `stop`.
+/// Runs a controller until `stop` is cancelled, then shuts it down gracefully. `text` is the source
+/// of the cluster file. See [`super::shutdown`] for `stop`.
 pub fn run(
     settings: &NodeSettings,
     cluster: Arc<Cluster>,
@@ -199,7 +197,7 @@ async fn run_until_stopped(
 }
 
 impl Node {
-    /// Opens the store, listens everywhere, starts the kernel.
+    /// Opens the store, binds all listeners and starts the kernel.
     pub async fn start(parts: NodeParts) -> Result<Self, NodeError> {
         let (member, clock) = (parts.member.clone(), Clock);
         let me = member.id;
@@ -282,22 +280,22 @@ impl Node {
         );
     }
 
-    /// What was published last.
+    /// Returns a receiver of the last published view.
     pub fn view(&self) -> watch::Receiver<Option<Arc<View>>> {
         self.shell.view()
     }
 
-    /// Where its API listens, if it has one.
+    /// Returns the address of the API, if there is one.
     pub fn api_address(&self) -> Option<SocketAddr> {
         self.api.as_ref().map(|api| api.address)
     }
 
-    /// Where its DNS server listens, if it has one.
+    /// Returns the address of the DNS server, if there is one.
     pub fn dns_address(&self) -> Option<SocketAddr> {
         self.dns.as_ref().map(|dns| dns.local_addr())
     }
 
-    /// Hands leadership over, closes its doors, and ends: at most a few seconds.
+    /// Hands over leadership, closes the listeners and stops. This takes a few seconds at most.
     pub async fn leave(self) {
         if !self.shell.hand_over().await {
             tracing::warn!(
@@ -307,7 +305,7 @@ impl Node {
         let Self { shell, dns, api, pull, stop, .. } = self;
         drop(pull);
         stop.cancel();
-        // The API's task never fails; were it to panic, the rest is to end all the same.
+        // The API's task cannot fail. If it panicked, shutdown must continue anyway.
         if let Some(api) = api {
             let _ = api.task.await;
             drop(api.threads);
@@ -318,7 +316,7 @@ impl Node {
     }
 }
 
-/// The configuration in force, as this node published it last.
+/// The active configuration, as this controller last published it.
 type InForce = Arc<ArcSwapOption<Cluster>>;
 
 async fn start_transport(
@@ -350,7 +348,7 @@ async fn start_transport(
     Ok((transport, incoming))
 }
 
-/// Nothing where the member serves no API.
+/// Starts the API server. Returns `None` if this member serves no API.
 async fn start_api(
     parts: &NodeParts,
     shell: &Shell,
@@ -381,7 +379,8 @@ async fn start_api(
     Ok(Some(Api { address, task, threads }))
 }
 
-/// Starts the tasks that follow the kernel's view: names to keep resolved, links to members, path checks, and upkeep.
+/// Starts the tasks that follow the kernel's view: name resolution, links to members, path checks
+/// and upkeep.
 fn start_beside(
     parts: &NodeParts,
     shell: &Shell,
@@ -397,7 +396,7 @@ fn start_beside(
     tasks.map(AbortOnDropHandle::new).into_iter().chain(upkeep::start(parts, shell))
 }
 
-/// The file's name in faults is that of everybody's cluster file.
+/// Parses a submitted configuration. Errors refer to it by the usual name, `cluster.toml`.
 fn read_config(text: &str) -> Result<(Cluster, Vec<String>), String> {
     match parse_cluster("cluster.toml", text) {
         Ok(checked) => Ok((checked.cluster, checked.warnings)),
@@ -405,7 +404,7 @@ fn read_config(text: &str) -> Result<(Cluster, Vec<String>), String> {
     }
 }
 
-/// It tells when there is no room.
+/// Returns the function that writes batches to `store`. It sets `full` when the disk is full.
 fn writer(mut store: RedbStore, full: watch::Sender<bool>) -> super::shell::WriteBatch {
     Box::new(move |batch| {
         store.persist(batch).map_err(|error| {
@@ -437,7 +436,7 @@ fn asker() -> AskDns {
     })
 }
 
-/// On the kernel's thread: nothing in it waits.
+/// Returns the function that publishes views. It runs on the kernel's thread and must not block.
 fn publisher(desk: Arc<Desk>, in_force: InForce, transfers: Option<Arc<Transfers>>) -> Publish {
     Box::new(move |view| {
         in_force.store(view.cluster.clone());

@@ -1,4 +1,4 @@
-//! From a node's data directory to what its kernel starts with.
+//! Builds the kernel's boot input from a controller's data directory.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use crate::kernel::controller::limits::LOG_ENTRIES;
 use crate::kernel::domain::MemberId;
 use crate::kernel::ledger::RULESET;
 
-/// The store, what it holds, and the members that it was born with.
+/// Opens the store, and returns it with its recovered contents and the founding members.
 pub(super) async fn open_store(
     parts: &NodeParts,
 ) -> Result<(RedbStore, Recovered, Vec<MemberId>), NodeError> {
@@ -28,7 +28,8 @@ pub(super) async fn open_store(
     let open = move || {
         let mut store = open_dir(&dir, &identity)?;
         let (recovered, founders) = (store.recover()?, store.founders()?);
-        // Before the first entry, a leader would log its file's members as the cluster's.
+        // Before the first entry is committed, a leader would log its own file's members as the
+        // cluster's, so they must match the founders.
         if recovered.hard_state.commit == 0 && !founders.is_empty() {
             identity.check_members(&founders)?;
         }

@@ -1,4 +1,4 @@
-//! Starts and stops the DNS server of a node, with its zone transfers.
+//! Starts and stops a controller's DNS server, with its zone transfers.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -14,10 +14,11 @@ use crate::edge::dns::{
 };
 use crate::edge::task;
 
-/// Reads the keys of the secondaries. Nothing if the node has none.
+/// Reads the keys of the secondaries. Returns `None` if there are no secondaries.
 ///
 /// # Errors
-/// A key file cannot be used, or two keys with one name differ.
+///
+/// Fails if a key file cannot be used, or if two keys with the same name differ.
 pub fn transfers(settings: &NodeSettings) -> Result<Option<Arc<Transfers>>, String> {
     let read = |(name, secondary): (&String, &SecondarySettings)| {
         let SecondarySettings { notify, allow, key, zones } = secondary.clone();
@@ -31,7 +32,7 @@ pub fn transfers(settings: &NodeSettings) -> Result<Option<Arc<Transfers>>, Stri
     (!all.is_empty()).then(|| Transfers::new(all).map(Arc::new)).transpose()
 }
 
-/// Nothing where the member does not answer DNS.
+/// Starts the DNS server. Returns `None` if this member serves no DNS.
 pub(super) fn start_dns(
     parts: &NodeParts,
     published: Arc<ArcSwap<Published>>,
@@ -55,10 +56,10 @@ pub(super) fn start_dns(
     .map_err(|error| NodeError::Listen { listener: Listener::DNS, address, error })
 }
 
-/// Waits until its ports are free.
+/// Stops the DNS server and waits until its ports are free.
 pub(super) async fn stop_dns(dns: Option<Arc<DnsServer>>) {
     if let Some(dns) = dns.and_then(Arc::into_inner) {
-        // It tells of its own threads' panics.
+        // The server logs the panics of its own threads.
         let _ = task::spawn_blocking(move || dns.stop()).await;
     }
 }

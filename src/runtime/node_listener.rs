@@ -1,8 +1,9 @@
-//! The listeners of a node, as its errors name them.
+//! Describes a controller's listeners in error messages.
 
 use std::io;
 
-/// For whom a node listens: in words, its key in the member's table of cluster.toml if it has one, and its key in node.toml.
+/// A listener's description, its key in the member's table of `cluster.toml` if it has one, and its
+/// key in `node.toml`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Listener(pub(super) &'static str, Option<&'static str>, &'static str);
 
@@ -14,7 +15,7 @@ impl Listener {
     pub(super) const AGENT_CHECK: Self = Self("HAProxy", None, "pull.agent_check");
 }
 
-/// What to do about an address that cannot be listened at.
+/// Returns advice for an address that cannot be bound.
 pub(super) fn help(error: &io::Error, Listener(_, shared, own): &Listener) -> String {
     let (first, or_else) = shared.map_or_else(Default::default, |key| {
         (

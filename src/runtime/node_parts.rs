@@ -1,4 +1,4 @@
-//! What a node is made of: its settings, with every file read.
+//! Loads the settings, certificates and tokens that a controller needs to start.
 
 use std::fmt;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -28,56 +28,55 @@ use crate::kernel::controller::{Raise, View};
 use crate::kernel::domain::{AccessRole, Address, Principal, PrincipalName, SortedMap, SortedSet};
 use crate::kernel::ledger::{Cluster, Member};
 
-/// All that [`super::node::Node::start`] needs.
+/// Everything that [`super::node::Node::start`] needs.
 #[derive(Clone)]
 pub struct NodeParts {
-    /// Which member it is.
+    /// This controller's entry in the cluster file.
     pub member: Member,
-    /// The cluster file.
+    /// The parsed cluster file.
     pub cluster: Arc<Cluster>,
-    /// Its text; empty if it has none.
+    /// The source of the cluster file, or empty if there is none.
     pub text: Arc<str>,
-    /// Where its store is, or its birth token.
+    /// The directory of the store, or of the birth token that permits creating one.
     pub data_dir: PathBuf,
-    /// Where it listens for members.
+    /// The listen address for other members.
     pub member_listen: SocketAddr,
-    /// Where it listens for clients of the API; a witness does not.
+    /// The listen address of the API, or `None` for a witness.
     pub api_listen: Option<SocketAddr>,
-    /// Where it answers DNS, by UDP and TCP; a witness does not.
+    /// The listen address for DNS over UDP and TCP, or `None` for a witness.
     pub dns_listen: Option<SocketAddr>,
-    /// Its certificate, and the authorities that it trusts.
+    /// This controller's certificate and the CAs that it trusts.
     pub certificates: Certificates,
-    /// The certificate that it shows to browsers, if it has a second one.
+    /// A separate certificate for browsers, if configured.
     pub console: Option<ConsoleCertificate>,
-    /// Which member a certificate belongs to.
+    /// Maps a certificate to its member.
     pub identify: Identify,
-    /// Its own token file.
+    /// The tokens from the local token file.
     pub tokens: Arc<Tokens>,
-    /// Which clients may come in by a certificate.
+    /// Authenticates API clients by certificate.
     pub check_certificate: CheckCertificate,
-    /// Tells others of alarms.
+    /// Delivers notifications of alarms.
     pub notifier: Notifier,
-    /// Cuts hosts off.
+    /// The fencing devices.
     pub devices: Devices,
-    /// Bounds of the API.
     pub api_limits: api::Limits,
-    /// Threads that answer DNS by UDP.
+    /// Number of threads that serve DNS over UDP.
     pub dns_threads: usize,
-    /// MiB that its audit trail may take; 0 for none.
+    /// Size limit of the audit log in MiB, or 0 to disable it.
     pub audit_mib: u64,
-    /// MiB that its journal may take; 0 for none.
+    /// Size limit of the replay journal in MiB, or 0 to disable it.
     pub journal_mib: u64,
-    /// How much it probes at once, and which programs it may run for it.
+    /// The concurrency of health checks, and the programs that they may run.
     pub probes: ProbeSettings,
     /// The process's metrics, if it has any.
     pub metrics: Option<Metrics>,
-    /// Its scheduled backups, if it makes any.
+    /// The settings of scheduled backups, if enabled.
     pub backup: Option<BackupSettings>,
-    /// Its pull interfaces, if it serves any.
+    /// The settings of the pull interfaces, if enabled.
     pub pull: Option<PullSettings>,
-    /// Its zone transfers, if it has secondaries.
+    /// The zone transfers, if there are secondaries.
     pub transfers: Option<Arc<Transfers>>,
-    /// When it raises the ruleset after an upgrade.
+    /// When to raise the ruleset after an upgrade.
     pub raise: Raise,
 }
 
@@ -91,11 +90,12 @@ impl fmt::Debug for NodeParts {
 }
 
 impl NodeParts {
-    /// Reads certificates, key and tokens. Where `node.toml` names no address to listen at, it is the one in the
-    /// cluster file.
+    /// Reads the certificates, key and tokens. Listen addresses that `node.toml` omits default to
+    /// those in the cluster file.
     ///
     /// # Errors
-    /// The cluster file does not know the member, or a file cannot be used.
+    ///
+    /// Fails if the member is not in the cluster file, or if a file cannot be used.
     pub fn read(
         settings: &NodeSettings,
         cluster: Arc<Cluster>,
@@ -128,7 +128,7 @@ impl NodeParts {
                 );
             }
         }
-        // Nobody comes in where there is no API.
+        // Without an API, no tokens are needed.
         let tokens = match member.api_address {
             Some(_) => Tokens::load(&settings.tokens)?,
             None => Tokens::default(),
@@ -170,13 +170,13 @@ impl NodeParts {
     }
 }
 
-/// Where a member listens that is reached at this address: who is reached by a name may get another address any time, and
-/// listens on all of them.
+/// Returns the listen address for an advertised one. A host name may resolve to another address at
+/// any time, so it listens on all interfaces.
 fn listens_at(address: &Address) -> SocketAddr {
     address.socket().unwrap_or_else(|| (Ipv4Addr::UNSPECIFIED, address.port()).into())
 }
 
-/// Reads what this node alone knows of those who are to be told of alarms.
+/// Reads this controller's local settings and secrets for notification targets.
 pub fn notifier(settings: &NodeSettings) -> Result<Notifier, NodeError> {
     let mut all = SortedMap::new();
     for (name, local) in &settings.notify {
@@ -189,7 +189,8 @@ pub fn notifier(settings: &NodeSettings) -> Result<Notifier, NodeError> {
     Ok(Notifier::new(all).with_tls(webhook_tls(None)?))
 }
 
-/// A node with another member's certificate would start, and be turned away by everybody.
+/// Reads the certificates and checks that they are this member's. With another member's, the
+/// controller would start, but every peer would reject it.
 fn certificates(
     files: TlsFiles,
     member: &Member,
@@ -207,7 +208,8 @@ fn certificates(
     Err(IdentityError::NotMine { file, member, cluster }.into())
 }
 
-/// By the name in its certificate. Another member may look, and change nothing: it follows the routes while it is out of touch.
+/// Authenticates API clients by the name in their certificate. Other members get read-only access,
+/// so that they can follow the routes while they are out of contact.
 fn check_certificate(cluster: &Arc<Cluster>) -> CheckCertificate {
     let cluster = Arc::clone(cluster);
     Arc::new(move |shown| {
@@ -223,7 +225,8 @@ fn check_certificate(cluster: &Arc<Cluster>) -> CheckCertificate {
     })
 }
 
-/// The other controllers are those of the log, once it has a configuration.
+/// Authenticates other controllers against the configuration in the log. Until there is one,
+/// `of_file` applies.
 pub(super) fn by_the_log(
     of_file: CheckCertificate,
     views: watch::Receiver<Option<Arc<View>>>,
@@ -234,7 +237,7 @@ pub(super) fn by_the_log(
     })
 }
 
-/// By the name in its certificate; members and cluster are those of the cluster file.
+/// Identifies a member by the name in its certificate, according to the cluster file.
 fn identify(cluster: Arc<Cluster>) -> Identify {
     Arc::new(move |chain| {
         let members = cluster.members.values().map(|member| (member.id, &member.name));

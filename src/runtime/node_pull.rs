@@ -1,4 +1,4 @@
-//! Starts the pull interfaces of a node, on threads of their own.
+//! Starts a controller's pull interfaces on their own threads.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -14,14 +14,14 @@ use crate::edge::names::Names;
 use crate::edge::pull::{Interfaces, bind};
 use crate::edge::task;
 
-/// The running interfaces. They end soon after this is dropped.
+/// The running pull interfaces. They end soon after this is dropped.
 #[derive(Debug)]
 pub(super) struct Pull {
     _threads: ApiThreads,
     _feed: AbortOnDropHandle<()>,
 }
 
-/// Starts nothing if the node's file has no `[pull]`.
+/// Starts the pull interfaces. Returns `None` if `node.toml` has no `[pull]`.
 pub(super) fn start(
     parts: &NodeParts,
     shell: &Shell,
@@ -35,7 +35,7 @@ pub(super) fn start(
     };
     let interfaces = Interfaces::new(snapshots, Box::new(allows), settings.overlap, names);
     let threads = ApiThreads::start().map_err(NodeError::PullThreads)?;
-    // A listener belongs to the threads on which it is registered.
+    // A tokio listener is bound to the runtime in which it is created.
     let entered = threads.handle().enter();
     let listen = |listener, address| {
         bind(address).map_err(|error| NodeError::Listen { listener, address, error })

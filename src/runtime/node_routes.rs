@@ -1,7 +1,7 @@
-//! Keeps the routes of the pull interfaces as new as the cluster's, and knows when they may not be.
+//! Keeps the routes of the pull interfaces current, and tracks when they may be stale.
 //!
-//! After a start, a suspension or a time outside the quorum, a linearizable read must confirm the node's own state. Until
-//! then it reads the routes from the other controllers.
+//! After a start, a suspension or a time outside the quorum, a linearizable read must confirm the
+//! controller's own state. Until then, it reads the routes from the other controllers.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -31,7 +31,7 @@ use crate::kernel::ledger::{Cluster, GatewayRoute, OnSwitch, lease_entries};
 type Groups = SortedMap<GroupName, Placement>;
 type Tls = Arc<rustls::ClientConfig>;
 
-/// The groups as another controller has them, at this revision or a later one.
+/// The groups' routes as read from another controller, at this revision or a later one.
 #[derive(Debug, Default)]
 struct Learned {
     revision: u64,
@@ -54,7 +54,8 @@ pub(super) struct RouteFeed {
     tables: Tables,
 }
 
-/// The tasks that read while the node doubts its state, and what they were started with.
+/// The tasks that read routes while the local state is unconfirmed, and the settings they were
+/// started with.
 struct Readers {
     cluster: Arc<Cluster>,
     tls: Tls,
@@ -62,7 +63,7 @@ struct Readers {
 }
 
 impl RouteFeed {
-    /// `tls` shows the node's own certificate to the other controllers.
+    /// Creates the feed. `tls` presents this controller's certificate to the others.
     pub(super) fn new(shell: &Shell, tls: Current<Tls>) -> (Self, watch::Receiver<Snapshot>) {
         let now = Instant::now();
         let first = Snapshot { table: None, standing: Standing::Checking, taken: now };
@@ -72,7 +73,7 @@ impl RouteFeed {
         (Self { backend, inbox, tls, snapshots, contact, tables }, receiver)
     }
 
-    /// Runs until it is dropped.
+    /// Runs until the future is dropped.
     pub(super) async fn run(mut self) {
         let (sender, mut confirmations) = mpsc::channel(FOLLOW_NEWS);
         let mut views = self.backend.view();
@@ -137,7 +138,7 @@ impl RouteFeed {
         }
     }
 
-    /// Each controller has a task of its own, so that a silent one delays no other.
+    /// Starts the readers. Each controller gets its own task, so that a silent one delays no other.
     fn read(
         &self,
         view: &View,
@@ -191,7 +192,8 @@ async fn read_elsewhere(api: Address, tls: Tls, to: mpsc::Sender<Confirmation>) 
     }
 }
 
-/// The route table has the revision, the shares and the leases, but only the list of groups has every group.
+/// Fetches the routes from another controller. The route table has the revision, shares and leases,
+/// but only the list of groups includes every group.
 async fn fetch(client: &ApiClient, last: Option<&Arc<Learned>>) -> Result<Arc<Learned>, ApiError> {
     let table: RouteTable = client.get_json("/v1/routes").await?;
     if let Some(last) = last.filter(|last| last.revision == table.revision) {
@@ -214,26 +216,27 @@ async fn fetch(client: &ApiClient, last: Option<&Arc<Learned>>) -> Result<Arc<Le
     }))
 }
 
-/// Makes the table from the node's own state and what it has learned.
+/// Builds the table from the local state and the routes read from other controllers.
 #[derive(Default)]
 struct Tables {
     own: Option<Arc<View>>,
     learned: Arc<Learned>,
-    /// The number of the configuration, and its routes.
+    /// The configuration's version and its gateway routes.
     routes: Option<(u64, Arc<SortedMap<ServiceName, GatewayRoute>>)>,
-    /// The last table, with the revisions of `own` and `learned` that it was made from.
+    /// The last table, with the revisions of `own` and `learned` that it was built from.
     made: Option<((u64, u64), Arc<Table>)>,
 }
 
 impl Tables {
-    /// The answer to a read can be ahead of the published view.
+    /// Adopts `view` unless it is older. The reply to a read can be ahead of the published view.
     fn show(&mut self, view: &Arc<View>) {
         if self.own.as_ref().is_none_or(|own| own.applied <= view.applied) {
             self.own = Some(Arc::clone(view));
         }
     }
 
-    /// False if the routes come from before a restore: they prove nothing about this cluster.
+    /// Adopts routes from another controller. Returns `false` if they predate a restore, and so
+    /// prove nothing about this cluster.
     fn learn(&mut self, learned: Arc<Learned>) -> bool {
         let own = self.own.as_ref().map_or(0, |own| own.ledger.revision());
         if is_before_restore(learned.revision, own.max(self.learned.revision)) {
@@ -245,7 +248,7 @@ impl Tables {
         true
     }
 
-    /// For `now`, see [`Table::after`].
+    /// Returns the current table. For `now`, see [`Table::after`].
     fn newest(&mut self, now: Option<Instant>) -> Option<Arc<Table>> {
         let own = self.own.as_deref()?;
         let cluster = own.cluster.as_deref()?;

@@ -1,4 +1,4 @@
-//! `biplane observer`: probes on its own, and tells the members what it sees.
+//! `biplane observer`: runs health checks and reports the results to the controllers.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -29,21 +29,21 @@ use crate::kernel::controller::{
 use crate::kernel::domain::{Lineage, MemberName, Moment};
 use crate::kernel::ledger::{Cluster, Observer as Configured};
 
-/// Why an observer does not start, or ends.
+/// An error that prevents an observer from starting, or makes it exit.
 #[derive(Debug, thiserror::Error)]
 pub enum ObserverError {
-    /// The cluster file does not know it.
+    /// The observer is not in the cluster file.
     #[error(
         "the cluster file has no observer `{0}`: add [observers.{0}] with id and site there and run `biplane config apply`, or correct `observer` in observer.toml"
     )]
     NoObserver(MemberName),
-    /// Certificates or key.
+    /// A certificate or key cannot be used.
     #[error(transparent)]
     Identity(#[from] IdentityError),
-    /// Its data directory.
+    /// The data directory cannot be used.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// Its words cannot count.
+    /// The observer exited because its votes cannot count.
     #[error("{0}")]
     Left(String),
 }
@@ -160,7 +160,7 @@ fn visiting(
     }
 }
 
-/// The machine, and what does as it says.
+/// The observer's state machine and the I/O that carries out its outputs.
 struct Running {
     cluster: MemberName,
     machine: Observer,
@@ -172,7 +172,7 @@ struct Running {
 }
 
 impl Running {
-    /// Until it is stopped; or why it left by itself.
+    /// Runs until `stop` is cancelled. Returns the reason if the observer exits by itself.
     async fn until(
         mut self,
         stop: CancellationToken,
@@ -194,7 +194,7 @@ impl Running {
                 }
                 Some(news) = incoming.recv() => match news {
                     Incoming::Frame { from, frame } => ObserverInput::Told { from, frame },
-                    // Its own sending says nothing that it needs.
+                    // The observer does not need to know the outcome of its sends.
                     Incoming::Unreachable(_) | Incoming::BulkSent { .. } => continue,
                 },
                 own = self.reloads.next() => ObserverInput::Certificate(own.until()),
@@ -212,7 +212,7 @@ impl Running {
         self.wake.since(Clock.now()).min(LONGEST_SLEEP)
     }
 
-    /// The clock is read after the input was taken.
+    /// Handles one input. The clock is read after the input was taken.
     fn turn(&mut self, input: ObserverInput) {
         self.machine.handle(Clock.now(), input);
         while let Some(output) = self.machine.poll() {

@@ -1,4 +1,4 @@
-//! What the shell does with the kernel's outputs. On the kernel's thread, so nothing here waits.
+//! Dispatches the kernel's outputs. This runs on the kernel's thread, so nothing here blocks.
 
 use std::sync::Arc;
 
@@ -15,31 +15,29 @@ use crate::edge::transport::Transport;
 use crate::kernel::controller::{Measure, Output, View};
 use crate::kernel::domain::ProbeOrder;
 
-/// Carries a published view to those who serve from it, on the spot. Must not wait.
+/// Passes a published view synchronously to the servers that use it. Must not block.
 pub type Publish = Box<dyn FnMut(&Arc<View>) + Send>;
 
-/// Starts a probe; its result comes by the way that the prober was given. Must not wait.
+/// Starts a health check, whose result arrives on the prober's channel. Must not block.
 pub type Prober = Box<dyn Fn(ProbeOrder) + Send>;
 
-/// A node's hands.
+/// The destinations of a controller's outputs.
 pub struct NodeHands {
-    /// To the disk.
+    /// The queue of disk writes.
     pub persist: PersistQueue,
-    /// To the other members.
+    /// The links to the other members.
     pub transport: Arc<Transport>,
-    /// To the prober.
     pub prober: Prober,
-    /// To the world.
     pub effects: Effects,
-    /// To clients.
+    /// The clients that await replies.
     pub replies: Replies,
-    /// To the API and the gauges.
+    /// Publishes views to the API and the gauges.
     pub view: watch::Sender<Option<Arc<View>>>,
-    /// To the DNS server.
+    /// Publishes views to the DNS server.
     pub publish: Publish,
-    /// To the audit trail, if one is kept.
+    /// The queue of the audit log, if it is enabled.
     pub audit: Option<AuditQueue>,
-    /// To the log.
+    /// The queue of events to log.
     pub events: Events,
 }
 
@@ -76,7 +74,7 @@ impl Hands for NodeHands {
             Output::Measured { what: Measure::Step(step), took } => {
                 metrics::histogram!(STEP_SECONDS, "step" => step).record(took);
             }
-            // The kernel's thread keeps it for itself.
+            // The kernel's thread handles this itself.
             Output::WaitUntil(..) => {}
         }
     }

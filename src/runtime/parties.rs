@@ -1,4 +1,5 @@
-//! What this controller knows about the certificates and tokens of all parties, itself included.
+//! Tracks the certificates and tokens of all parties that this controller knows, including itself.
+//! A party is a controller, observer, gateway, agent or client.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,15 +18,15 @@ use crate::kernel::domain::{MemberId, SortedMap, SortedSet, WallTime, whole_ms};
 use crate::kernel::lease::RegistrationState;
 use crate::kernel::ledger::Ledger;
 
-/// How long before an expiry its alarm begins, in milliseconds.
+/// Time before a certificate or token expires at which its alarm begins, in milliseconds.
 const NOTICE_MS: u64 = CERTIFICATE_DAYS.unsigned_abs() * 86_400_000;
 
-/// The sources: its own files, its links and its API.
+/// The sources of that information: the controller's own files, its peer links and its API.
 #[derive(Debug)]
 pub struct Parties {
     certificates: Certificates,
     guests: Guests,
-    /// Its own token file.
+    /// The tokens from the local token file.
     tokens: Arc<Tokens>,
     visitors: Visitors,
 }
@@ -40,7 +41,8 @@ impl Parties {
         self.visitors.note(Clock.now(), visit);
     }
 
-    /// Every party that the cluster knows or this controller has heard lately.
+    /// Returns every party that is registered with the cluster or has contacted this controller
+    /// recently.
     pub(super) fn list(&self, view: &View) -> Vec<Party> {
         let mut all = SortedMap::new();
         for party in registered(view) {
@@ -81,7 +83,8 @@ impl Parties {
         }
     }
 
-    /// Without revoked names, and without current or retired controllers, which follow the routes as `member-NAME`.
+    /// Returns recent API logins with their age. It omits revoked names, and current or retired
+    /// controllers, which log in as `member-NAME` to follow routes.
     fn visits(&self, view: &View) -> Vec<(Duration, Visit)> {
         let current = view.cluster.iter().flat_map(|cluster| cluster.members.values());
         let retired = view.ledger.members().retired.values().map(|retired| retired.name.as_str());
@@ -105,7 +108,7 @@ impl Parties {
         stored.map_or_else(|| self.tokens.expires(&visit.login), |token| token.expires)
     }
 
-    /// The last login of each party, for expiry alarms.
+    /// Returns the last login of each party, for expiry alarms.
     pub(super) fn logins(&self, view: &View) -> Vec<Login> {
         let login = |(_, visit): (Duration, Visit)| {
             let expiry = self.expiry(&visit, &view.ledger).and_then(|until| {
@@ -124,7 +127,8 @@ impl Parties {
     }
 }
 
-/// How long before `until` the alarm begins. The stored tokens of clients have an alarm of their own.
+/// Returns how long before `until` the alarm begins, or `None` for a client's stored token, which
+/// has its own alarm.
 fn notice_ms(visit: &Visit, until: WallTime, ledger: &Ledger) -> Option<u64> {
     let stored = ledger.tokens().get(&visit.login).filter(|_| visit.party.signer.is_none());
     let Some(token) = stored else { return Some(NOTICE_MS) };
@@ -133,7 +137,7 @@ fn notice_ms(visit: &Visit, until: WallTime, ledger: &Ledger) -> Option<u64> {
     (visit.party.kind != PartyKind::Client).then_some(notice)
 }
 
-/// The gateways and agents that the cluster knows.
+/// Returns the gateways and agents that are registered with the cluster.
 fn registered(view: &View) -> impl Iterator<Item = Party> + '_ {
     let gateways =
         view.gateways.keys().map(|name| Party::unheard(PartyKind::Gateway, name.as_str()));

@@ -1,4 +1,4 @@
-//! The disk's own thread: writes batches in order and says when they are durable.
+//! The thread that writes batches to the store in order and reports when they are durable.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -12,11 +12,12 @@ use super::limits::{PERSIST_BATCHES, PERSIST_BYTES};
 use crate::edge::telemetry::names::{PERSIST_BYTES as BYTES_WRITTEN, PERSIST_SECONDS, QUEUE_DEPTH};
 use crate::kernel::consensus::PersistBatch;
 
-/// Where the kernel's thread puts batches. Never waits.
+/// The queue of batches from the kernel's thread. It never blocks.
 ///
-/// The queue has no bound of its own: a batch must not be dropped while later ones are written. It cannot grow for
-/// long, because Raft has few batches in flight and proposals have limits; were it to pass a ceiling all the same,
-/// the disk counts as failed, and from then on every batch is dropped: none of them is ever said to be durable.
+/// The channel is unbounded, because a batch must not be dropped while later ones are written. It
+/// cannot grow for long, since Raft has few batches in flight and proposals are limited. If it
+/// exceeds a ceiling anyway, the disk counts as failed. Every later batch is then dropped and never
+/// reported as durable.
 #[derive(Clone, Debug)]
 pub struct PersistQueue {
     sender: mpsc::Sender<PersistBatch>,
@@ -31,14 +32,13 @@ struct Backlog {
     failed: AtomicBool,
 }
 
-/// The running thread. It ends when every [`PersistQueue`] is gone, after the last batch.
+/// The persist thread. It ends after the last batch once every [`PersistQueue`] is dropped.
 #[derive(Debug)]
 pub struct PersistThread {
     thread: JoinHandle<()>,
 }
 
 impl PersistQueue {
-    /// Queues a batch.
     pub fn push(&self, batch: PersistBatch) {
         if self.backlog.failed.load(Ordering::Acquire) {
             return;
@@ -62,8 +62,8 @@ impl PersistQueue {
 }
 
 impl PersistThread {
-    /// Starts the thread. `write` makes a batch durable before it returns; after its first error it is not called
-    /// again.
+    /// Starts the thread. `write` must make a batch durable before it returns. It is not called
+    /// again after its first error.
     pub fn start(
         inbox: Inbox,
         write: impl FnMut(&PersistBatch) -> Result<(), String> + Send + 'static,
@@ -77,9 +77,9 @@ impl PersistThread {
         Ok((queue, Self { thread }))
     }
 
-    /// Waits until the last batch is written; the queues must have been dropped.
+    /// Waits until the last batch is written. All queues must have been dropped.
     pub fn join(self) {
-        // It catches its own unwinds, so there is nothing to learn from the join.
+        // The thread catches its own panics, so the result carries no information.
         let _ = self.thread.join();
     }
 }
@@ -124,7 +124,7 @@ mod tests {
         PersistBatch { number, ..PersistBatch::default() }
     }
 
-    /// The store of a test: tells what it wrote, fails at number 3 if told so.
+    /// Returns a fake store that reports each batch it writes. With `fails`, batch 3 fails.
     fn store(
         fails: bool,
     ) -> (impl FnMut(&PersistBatch) -> Result<(), String>, mpsc::Receiver<u64>) {
@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn batches_are_written_in_order_and_the_receipt_is_of_the_last() {
+    fn batches_are_written_in_order_and_last_receipt_covers_all() {
         let inbox = Inbox::new();
         let (write, written) = store(false);
         let (queue, thread) = PersistThread::start(inbox.clone(), write).unwrap();
@@ -171,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn so_many_batches_wait_and_with_one_more_the_disk_counts_as_failed() {
+    fn disk_counts_as_failed_beyond_batch_limit() {
         let inbox = Inbox::new();
         let (go, wait) = mpsc::channel::<()>();
         let write = move |_: &PersistBatch| wait.recv().map_err(|error| error.to_string());
@@ -181,13 +181,13 @@ mod tests {
         queue.push(batch(PERSIST_BATCHES as u64 + 1));
         let taken = inbox.take(PATIENCE);
         assert!(matches!(taken, Taken::Input(Input::DiskFailed(_))), "{taken:?}");
-        // The writer finds its test gone, and ends.
+        // Dropping `go` makes the blocked write fail, which ends the thread.
         drop((go, queue));
         thread.join();
     }
 
     #[test]
-    fn a_disk_that_falls_far_behind_counts_as_failed() {
+    fn disk_counts_as_failed_beyond_byte_limit() {
         let inbox = Inbox::new();
         let (go, wait) = mpsc::channel::<()>();
         let write = move |_: &PersistBatch| wait.recv().map_err(|error| error.to_string());

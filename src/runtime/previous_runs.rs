@@ -1,5 +1,6 @@
-//! The processes of one holder that ran on its disk before it. The controllers hear with each seat that they have ended, and so wait for
-//! none of them; when they have heard it of all seats it is said no more.
+//! Tracks the earlier processes (runs) of a holder on the same data directory. Each registration
+//! tells the controllers that those runs have ended, so that fencing does not wait for them. They
+//! are forgotten once every registration has been accepted.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -8,10 +9,10 @@ use crate::edge::task;
 use crate::kernel::domain::{GroupName, PlaneName, SortedSet};
 use crate::kernel::lease::{AgentInput, Run};
 
-/// A seat that a holder may take.
+/// A plane and group for which a holder registers.
 pub(super) type Place = (PlaneName, GroupName);
 
-/// Who ran here, and of which seats the controllers know that they have ended.
+/// A holder's earlier runs, and the registrations that have reported their end.
 #[derive(Debug)]
 pub(super) struct Earlier {
     kept: Arc<Mutex<Kept>>,
@@ -20,12 +21,14 @@ pub(super) struct Earlier {
 }
 
 impl Earlier {
-    /// Of `runs` the disk has it that they have ended, and nobody has answered yet.
+    /// Creates the tracker for `runs`, which have ended according to the disk and have not been
+    /// reported yet.
     pub(super) const fn new(kept: Arc<Mutex<Kept>>, runs: SortedSet<Run>) -> Self {
         Self { kept, runs, told: Mutex::new(SortedSet::new()) }
     }
 
-    /// What the controllers answered on a plane. `all` is where this holder takes seats, as far as it knows by now.
+    /// Handles a response from the controllers for `plane`. `all` lists every registration that
+    /// this holder currently needs.
     pub(super) async fn heard(
         &self,
         plane: &PlaneName,
@@ -45,7 +48,7 @@ impl Earlier {
         }
     }
 
-    /// Whether with these the last seat was given.
+    /// Records the accepted registrations and returns whether they complete the set.
     fn is_last<'a>(
         &self,
         plane: &PlaneName,
@@ -64,7 +67,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn the_next_process_speaks_for_those_before_it_until_each_seat_was_given() {
+    async fn earlier_runs_are_reported_until_all_registrations_succeed() {
         let dir = tempfile::tempdir().expect("a directory");
         let group = |name: &str| GroupName::new(name).expect("a name");
         let east = PlaneName::new("east").expect("a name");
@@ -83,7 +86,7 @@ mod tests {
             let mut kept = kept.lock().expect("nobody panicked");
             kept.begin(Run(run)).expect("a disk").contains(&Run(1))
         };
-        // Groups are asked for one by one, or together, and one may be refused for a while.
+        // Groups may register separately or together, and one may be refused for a while.
         earlier.heard(&east, &registered(&["db", "mail"], &["mail"]), &all).await;
         assert!(left(3));
         earlier.heard(&east, &registered(&["mail"], &[]), &all).await;

@@ -1,4 +1,5 @@
-//! The backup from before a ruleset is raised: after the raise it is the only way back to the older version.
+//! Writes a backup before a ruleset is raised. After the raise, that backup is the only way to
+//! downgrade.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -11,15 +12,15 @@ use crate::edge::task;
 use crate::kernel::controller::View;
 use crate::kernel::ledger::{Backup, Ledger};
 
-/// Writes it into the data directory when every member knows a newer ruleset, and again with the last state before the raise.
-/// Runs until the node ends.
+/// Writes the backup into the data directory once every member supports a newer ruleset, and again
+/// with the last state before the raise. Runs until the controller stops.
 pub(super) async fn keep(data_dir: PathBuf, mut views: watch::Receiver<Option<Arc<View>>>) {
     let mut before: Option<Arc<View>> = None;
     while views.changed().await.is_ok() {
         let Some(view) = views.borrow_and_update().clone() else { continue };
         let (ruleset, was) = (view.ledger.ruleset(), before.replace(Arc::clone(&view)));
         let (next, ledger) = match (was, view.upgrade.ready) {
-            // The first raise of a new cluster leaves no older version behind.
+            // The first raise of a new cluster has no older version to return to.
             (Some(was), _) if (2..ruleset).contains(&was.ledger.ruleset()) => {
                 (ruleset, Arc::clone(&was.ledger))
             }
@@ -31,14 +32,14 @@ pub(super) async fn keep(data_dir: PathBuf, mut views: watch::Receiver<Option<Ar
             _ => continue,
         };
         let file = data_dir.join(format!("before-ruleset-{next}.backup"));
-        // It reports its own failure.
+        // `write` logs its own failure.
         let _ = task::spawn_blocking(move || write(&file, Ledger::clone(&ledger))).await;
     }
 }
 
 fn write(file: &Path, ledger: Ledger) {
     let Some(backup) = Backup::of(ledger, Clock.wall()) else { return };
-    // A process that starts applies old entries again.
+    // A restarted process reapplies old entries, which must not overwrite a newer backup.
     if read_backup(file).is_ok_and(|kept| kept.header.index >= backup.header.index) {
         return;
     }

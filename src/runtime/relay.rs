@@ -1,5 +1,6 @@
-//! A gateway tells every controller what the names of the zones follow: one that no other controller reaches answers DNS by
-//! that. Whoever is in touch says that it does not want to know.
+//! Relays the DNS name table (the route that each name follows) from a gateway to every controller.
+//! A controller that is cut off from the others answers DNS from it. Controllers with current
+//! routes decline the table.
 
 use std::sync::Arc;
 
@@ -11,21 +12,21 @@ use crate::edge::api::client::{ApiClient, ApiError};
 use crate::edge::api::{NamesBody, NamesWanted};
 use crate::kernel::controller::NameTable;
 
-/// What the names of the zones follow, as the gateway knows it.
+/// A receiver of the gateway's copy of the name table.
 pub(super) type Known = watch::Receiver<Option<Arc<NameTable>>>;
 
-/// What the gateway knows from a controller that it follows; nothing while it follows none.
+/// The name table from the controller that the gateway follows, or `None` while it follows none.
 #[derive(Debug)]
 pub(super) struct Relay(watch::Sender<Option<Arc<NameTable>>>);
 
 impl Relay {
-    /// A relay that knows nothing yet, and what its tasks hear.
+    /// Returns an empty relay and the receiver for its tasks.
     pub(super) fn new() -> (Self, Known) {
         let (sender, known) = watch::channel(None);
         (Self(sender), known)
     }
 
-    /// A controller told this: everything, or a change.
+    /// Applies a full table or a change from a controller.
     pub(super) fn told(&self, news: NameTable) {
         self.0.send_modify(|known| match known {
             Some(known) => {
@@ -36,13 +37,13 @@ impl Relay {
         });
     }
 
-    /// Nobody is followed any more.
+    /// Clears the table, because the gateway has lost its controller.
     pub(super) fn lost(&self) {
         self.0.send_replace(None);
     }
 }
 
-/// Tells one controller: on every change, and every so often.
+/// Offers the table to one controller, periodically and on every change.
 pub(super) async fn tell(mut known: Known, client: ApiClient, path: String) {
     loop {
         let names = known.borrow_and_update().clone();

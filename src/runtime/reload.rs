@@ -1,4 +1,4 @@
-//! When a process looks at its certificate files, and how it reports files that it cannot use.
+//! Schedules the checks of a process's certificate files, and reports files that cannot be used.
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
@@ -6,25 +6,25 @@ use super::limits::CERTIFICATE_FILES_EVERY;
 use super::service;
 use crate::edge::task;
 
-/// The schedule of looks, and the fault that the last ones found.
+/// The timing of the checks and the errors that they found.
 #[derive(Debug)]
 pub(super) struct Reload {
     hangup: Option<Signal>,
-    /// Whether SIGHUP asked for this look.
+    /// Whether SIGHUP triggered the current check.
     asked: bool,
-    /// What the last look found.
+    /// The error of the last check.
     found: Option<String>,
-    /// What was reported.
+    /// The error that has been logged.
     fault: Option<String>,
 }
 
 impl Reload {
-    /// Needs a tokio runtime. If the signal cannot be caught, the timer still finds every change.
+    /// Needs a tokio runtime. If SIGHUP cannot be caught, the timer still finds every change.
     pub(super) fn new() -> Self {
         Self { hangup: signal(SignalKind::hangup()).ok(), asked: false, found: None, fault: None }
     }
 
-    /// Waits until the next look is due.
+    /// Waits until the next check is due.
     pub(super) async fn due(&mut self) {
         let hangup = async {
             match &mut self.hangup {
@@ -38,8 +38,8 @@ impl Reload {
         };
     }
 
-    /// Notes the result of a look. Files are often copied one by one, so a fault is reported only if two looks in a row find
-    /// it, or after SIGHUP.
+    /// Records the result of a check. Files are often copied one by one, so an error is logged only
+    /// if two consecutive checks find it, or after SIGHUP.
     pub(super) fn looked(&mut self, result: Result<(), String>) {
         let before = std::mem::replace(&mut self.found, result.err());
         let Some(why) = &self.found else {
@@ -56,13 +56,13 @@ impl Reload {
         }
     }
 
-    /// Why the files are not in use, once that was reported.
+    /// Returns why the changed files are not in use, once that has been logged.
     pub(super) fn fault(&self) -> Option<String> {
         self.fault.clone()
     }
 }
 
-/// Reads files on a thread that may block.
+/// Runs `read` on a blocking thread.
 pub(super) async fn off_thread<T: Send + 'static>(
     read: impl FnOnce() -> Result<T, String> + Send + 'static,
 ) -> Result<T, String> {

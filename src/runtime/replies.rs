@@ -1,4 +1,4 @@
-//! Requests that wait for the kernel's reply.
+//! Matches the kernel's replies to pending requests.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -11,24 +11,25 @@ use crate::kernel::domain::SortedMap;
 
 type Open = SortedMap<RequestId, oneshot::Sender<Response>>;
 
-/// Who waits for which reply. Copies are the same table.
+/// The table of pending requests. Clones share it.
 #[derive(Clone, Debug, Default)]
 pub struct Replies {
     open: Arc<Mutex<Open>>,
     last: Arc<AtomicU64>,
 }
 
-/// One request's place in the table; dropping it gives the place back.
+/// A pending request. Dropping it frees its slot in the table.
 #[derive(Debug)]
 pub struct Awaited {
-    /// The number to ask under.
+    /// The id under which to submit the request.
     pub id: RequestId,
     reply: oneshot::Receiver<Response>,
     replies: Replies,
 }
 
 impl Replies {
-    /// A number for a request and a place for its reply; nothing when too many wait.
+    /// Allocates a request id and a slot for its reply. Returns `None` if too many requests are
+    /// pending.
     pub fn register(&self) -> Option<Awaited> {
         let id = RequestId(self.last.fetch_add(1, Ordering::Relaxed) + 1);
         let (sender, reply) = oneshot::channel();
@@ -41,11 +42,11 @@ impl Replies {
         Some(Awaited { id, reply, replies: self.clone() })
     }
 
-    /// Hands a reply to who waits for it, if anybody still does. Never waits.
+    /// Delivers a reply if its request is still pending. Never blocks.
     pub fn reply(&self, id: RequestId, response: Response) {
         let waiting = self.lock().remove(&id);
         if let Some(waiting) = waiting {
-            // Who gave up in this instant needs no reply.
+            // The requester may have just given up.
             let _ = waiting.send(response);
         }
     }
@@ -56,7 +57,7 @@ impl Replies {
 }
 
 impl Awaited {
-    /// The reply; nothing when the kernel has ended.
+    /// Waits for the reply. Returns `None` if the kernel has stopped.
     pub async fn reply(&mut self) -> Option<Response> {
         (&mut self.reply).await.ok()
     }
@@ -73,7 +74,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_reply_finds_who_asked() {
+    async fn replies_are_matched_to_requests_by_id() {
         let replies = Replies::default();
         let (mut a, mut b) = (replies.register().unwrap(), replies.register().unwrap());
         replies.reply(b.id, Response::Done);
@@ -83,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn places_are_bounded_and_come_back() {
+    fn pending_requests_are_bounded_and_freed_on_drop() {
         let replies = Replies::default();
         let places: Vec<_> = std::iter::from_fn(|| replies.register()).collect();
         assert_eq!(places.len(), OPEN_REQUESTS);

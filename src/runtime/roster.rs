@@ -1,4 +1,5 @@
-//! Keeps a node's links with the controllers that the log names, and ends the node once it was replaced.
+//! Keeps a controller's peer links in line with the membership in the log, and stops a controller
+//! that has been replaced.
 
 use std::fs::File;
 use std::io::{self, Write as _};
@@ -15,10 +16,10 @@ use crate::kernel::controller::View;
 use crate::kernel::domain::{MemberId, MemberName};
 use crate::kernel::ledger::{self, Cluster, Ledger, Member};
 
-/// In the data directory of a controller that was replaced.
+/// A marker file in the data directory of a replaced controller.
 const REPLACED_FILE: &str = "replaced";
 
-/// Where a member of this cluster is reached.
+/// Returns the address and TLS name of a member.
 pub(super) fn peer(member: &Member, cluster: &MemberName) -> (MemberId, Peer) {
     let server_name = member_server_name(member.name.as_str(), cluster.as_str());
     (member.id, Peer { address: member.member_address.clone(), server_name })
@@ -31,13 +32,14 @@ fn roster(ledger: &Ledger, file: &Cluster, joins: bool) -> Roster {
         let server_name = member_server_name(retired.name.as_str(), file.name.as_str());
         (*id, Gone { server_name, released: retired.released })
     });
-    // The file of a new controller lacks the one that it replaces, and that one may lead.
+    // A new controller's file lacks the member that it replaces, which may be the leader.
     let blank = joins && ledger.config().is_none();
     let highest_id = if blank { MemberId(0) } else { known.highest_id() };
     Roster { peers: peers.collect(), gone: gone.collect(), highest_id }
 }
 
-/// Runs until it is dropped. `joins`: the node's store was made for a running cluster.
+/// Updates `rosters` from each view until the future is dropped. `joins` means that this
+/// controller's store was created to join a running cluster.
 pub(super) async fn follow(
     mut views: watch::Receiver<Option<Arc<View>>>,
     file: Arc<Cluster>,
@@ -56,12 +58,13 @@ pub(super) async fn follow(
     }
 }
 
-/// Whether the store in this directory belongs to a controller that was replaced.
+/// Returns whether the store in this directory belongs to a replaced controller.
 pub(super) fn was_replaced(data_dir: &Path) -> bool {
     data_dir.join(REPLACED_FILE).exists() && data_dir.join(STORE_FILE).exists()
 }
 
-/// Keeps the controller from starting again: it would answer DNS from its last state while it reaches nobody.
+/// Writes the marker that prevents a restart. Otherwise the controller would serve DNS from its
+/// last state while it reaches no peer.
 pub(super) fn note_replaced(data_dir: &Path) -> io::Result<()> {
     let mut file = File::create(data_dir.join(REPLACED_FILE))?;
     file.write_all(b"This controller was replaced, and never starts again.\n")?;

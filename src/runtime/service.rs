@@ -1,4 +1,5 @@
-//! What a node tells its service manager (sd_notify(3)): that it is ready, that it stops, and that its kernel still answers.
+//! Notifies the service manager (sd_notify(3)) that a process is ready, reloading, stopping or
+//! still responsive.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,7 +10,8 @@ use super::backend::NodeBackend;
 use crate::edge::api::Backend as _;
 use crate::kernel::controller::{Action, Response};
 
-/// Without a service manager nobody is told; one that does not listen is no reason to stop.
+/// Sends a notification. It does nothing without a service manager, and a failure is no reason to
+/// stop.
 fn tell(state: NotifyState<'_>) {
     tell_all(&[state]);
 }
@@ -20,12 +22,12 @@ fn tell_all(states: &[NotifyState<'_>]) {
     }
 }
 
-/// It serves.
+/// Reports that the process is serving.
 pub(super) fn ready() {
     tell(NotifyState::Ready);
 }
 
-/// It reads its file again; [`ready`] ends that.
+/// Reports that a reload has begun. [`ready`] ends it.
 pub(super) fn reloading() {
     match NotifyState::monotonic_usec_now() {
         Ok(now) => tell_all(&[NotifyState::Reloading, now]),
@@ -33,37 +35,36 @@ pub(super) fn reloading() {
     }
 }
 
-/// What people see in `systemctl status`.
+/// Sets the text that `systemctl status` shows.
 pub(super) fn status(text: &str) {
-    // One line: the next one would be another message.
+    // A second line would be parsed as another message.
     tell(NotifyState::Status(text.lines().next().unwrap_or_default()));
 }
 
-/// Another process is the service's main one from now on.
+/// Makes `pid` the service's main process.
 pub(super) fn successor(pid: u32) {
     tell(NotifyState::MainPid(pid));
 }
 
-/// It leaves.
 pub(super) fn stopping() {
     tell(NotifyState::Stopping);
 }
 
-/// It lives.
+/// Sends a watchdog keep-alive.
 pub(super) fn alive() {
     tell(NotifyState::Watchdog);
 }
 
-/// How often to say so; nothing where nobody watches.
+/// Returns the interval for keep-alives, or `None` if the service has no watchdog.
 pub(super) fn watched_every() -> Option<Duration> {
     let mut micros = 0;
     let watched = sd_notify::watchdog_enabled(false, &mut micros);
     watched.then(|| Duration::from_micros(micros / 4).max(Duration::from_millis(10)))
 }
 
-/// Says that the kernel answers, as long as it does: at least twice in the time that the service manager gives.
+/// Sends keep-alives as long as the kernel responds, at least twice per watchdog timeout.
 pub(super) async fn watch(backend: Arc<NodeBackend>) {
-    // Waiting for the answer and for the next question takes two of these at most.
+    // The wait for the reply and the pause take at most two quarters together.
     let Some(quarter) = watched_every() else { return };
     loop {
         let asked = backend.ask("service manager".to_owned(), Action::Look);

@@ -1,5 +1,5 @@
-//! The shell around the kernel: its thread, its disk, the other members, its probes and effects. A node puts its
-//! servers around that (see `node`).
+//! The runtime around a controller's kernel (the shell): its thread, disk, peer links, health
+//! checks and effects. `node` adds the servers.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -32,34 +32,34 @@ use crate::kernel::consensus::PersistBatch;
 use crate::kernel::controller::{Boot, Controller, Input, View};
 use crate::kernel::domain::ProbeResult;
 
-/// Makes a batch durable before it returns. Errors are for people; after the first it is not called again.
+/// Makes a batch durable before it returns. Errors are human-readable. It is not called again after
+/// the first.
 pub type WriteBatch = Box<dyn FnMut(&PersistBatch) -> Result<(), String> + Send>;
 
-/// What a shell is made of.
+/// The components from which a `Shell` is started.
 pub struct Parts {
-    /// What the controller is started with.
+    /// The kernel's boot input.
     pub boot: Boot,
-    /// The clock.
     pub clock: Clock,
-    /// The disk.
+    /// Writes to the store.
     pub write: WriteBatch,
     /// Connections to the other members.
     pub transport: Transport,
-    /// What they send.
+    /// Messages from the other members.
     pub incoming: mpsc::Receiver<Incoming>,
-    /// Starts probes.
+    /// Starts health checks.
     pub prober: Prober,
-    /// What came of them.
+    /// The results of health checks.
     pub probed: mpsc::Receiver<ProbeResult>,
-    /// By what it carries effects out.
+    /// The services that carry out effects.
     pub tools: Tools,
-    /// Carries views to the DNS server.
+    /// Publishes views to the DNS server.
     pub publish: Publish,
     /// The process's metrics, if it has any.
     pub metrics: Option<Metrics>,
-    /// Where its journal is, if it has one.
+    /// The settings of the replay journal, if it is enabled.
     pub journal: Option<JournalSettings>,
-    /// Where its audit trail is and how large it may be, if it keeps one.
+    /// The directory and size limit of the audit log, if it is enabled.
     pub audit: Option<(PathBuf, u64)>,
 }
 
@@ -69,20 +69,21 @@ impl std::fmt::Debug for Parts {
     }
 }
 
-/// Why a shell does not start.
+/// An error that prevents the kernel's runtime from starting.
 #[derive(Debug, thiserror::Error)]
 pub enum ShellError {
-    /// What the disk holds contradicts itself.
+    /// The stored state is inconsistent.
     #[error(
         "this node cannot start from its data directory: {0}. Leave it stopped and keep the directory for analysis; the other two continue without it. To have three members again, run `biplane member replace`"
     )]
     Contradiction(String),
-    /// The operating system gives no thread.
+    /// A thread cannot be spawned.
     #[error("cannot start a thread for this node: {0}")]
     Thread(#[from] std::io::Error),
 }
 
-/// A running kernel and what it needs. Dropped, it ends by and by; [`Self::stop`] waits for that.
+/// A running kernel with its threads and tasks. Dropping it stops them eventually, and
+/// [`Self::stop`] waits for that.
 #[derive(Debug)]
 pub struct Shell {
     inbox: Inbox,
@@ -170,7 +171,7 @@ impl Shell {
         })
     }
 
-    /// What the API asks.
+    /// Returns a backend for the API.
     pub fn backend(&self) -> NodeBackend {
         NodeBackend {
             inbox: self.inbox.clone(),
@@ -188,28 +189,28 @@ impl Shell {
         }
     }
 
-    /// The kernel's queue.
+    /// Returns the kernel's input queue.
     pub fn inbox(&self) -> Inbox {
         self.inbox.clone()
     }
 
-    /// What was published last.
+    /// Returns a receiver of the last published view.
     pub fn view(&self) -> watch::Receiver<Option<Arc<View>>> {
         self.view.clone()
     }
 
-    /// Connections to the other members.
     pub fn transport(&self) -> &Transport {
         &self.transport
     }
 
-    /// Hands leadership over, if it is here; waits for that at most [`HAND_OVER`]. Whether it went well.
+    /// Hands over leadership if this controller leads, waiting at most [`HAND_OVER`]. Returns
+    /// `false` on a timeout.
     pub async fn hand_over(&self) -> bool {
         self.inbox.stopping();
         handed_over(self.view.clone(), HAND_OVER).await
     }
 
-    /// Ends everything: when this returns, the last batch that the kernel ordered is on the disk.
+    /// Stops everything. When this returns, the kernel's last batch is on disk.
     pub async fn stop(self) {
         let Self { kernel, persist, journal, audit, stop, tasks, transport, .. } = self;
         drop(stop);
@@ -225,12 +226,12 @@ impl Shell {
                 audit.join();
             }
         };
-        // The threads end their process themselves if they fail.
+        // The kernel and persist threads abort the process themselves if they panic.
         let _ = task::spawn_blocking(threads).await;
     }
 }
 
-/// From the members to the kernel. Waits for the kernel: see `limits`.
+/// Forwards messages from other members to the kernel, with back-pressure (see `limits`).
 async fn carry(mut incoming: mpsc::Receiver<Incoming>, inbox: Inbox) {
     while let Some(news) = incoming.recv().await {
         let input = match news {
@@ -242,7 +243,7 @@ async fn carry(mut incoming: mpsc::Receiver<Incoming>, inbox: Inbox) {
     }
 }
 
-/// From the prober to the kernel.
+/// Forwards health check results to the kernel.
 async fn carry_results(mut probed: mpsc::Receiver<ProbeResult>, inbox: Inbox) {
     while let Some(result) = probed.recv().await {
         inbox.probed(result).await;

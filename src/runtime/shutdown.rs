@@ -1,4 +1,4 @@
-//! How a process is asked to stop, and how a node leaves.
+//! Signal handling for shutdown, and the wait for a leadership handover.
 
 use std::io;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 use crate::edge::task;
 use crate::kernel::controller::View;
 
-/// A token that is cancelled by the first SIGTERM or SIGINT. Needs a tokio runtime.
+/// Returns a token that the first SIGTERM or SIGINT cancels. Needs a tokio runtime.
 pub fn stop_on_signals() -> io::Result<CancellationToken> {
     let stop = CancellationToken::new();
     let mut terminate = signal(SignalKind::terminate())?;
@@ -28,7 +28,7 @@ pub fn stop_on_signals() -> io::Result<CancellationToken> {
     Ok(stop)
 }
 
-/// SIGHUP ends nothing from now on: the log says `what` this process does instead. Needs a tokio runtime.
+/// Keeps SIGHUP from terminating the process, and logs `what` instead. Needs a tokio runtime.
 pub fn outlive_hangups(what: &'static str) -> io::Result<()> {
     let mut hangup = signal(SignalKind::hangup())?;
     task::spawn(async move {
@@ -39,8 +39,8 @@ pub fn outlive_hangups(what: &'static str) -> io::Result<()> {
     Ok(())
 }
 
-/// Waits until this node is not the leader: another one is known, or `patience` has passed. A node that led nobody
-/// need not wait.
+/// Waits until another controller leads, and returns `false` if `patience` expires first. Returns
+/// at once if this controller is not the leader.
 pub async fn handed_over(mut view: watch::Receiver<Option<Arc<View>>>, patience: Duration) -> bool {
     let led = |view: &Option<Arc<View>>| {
         view.as_ref().is_some_and(|view| view.leader == Some(view.member))
@@ -64,7 +64,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_leader_waits_for_another_and_a_follower_does_not() {
+    async fn only_leader_waits_for_handover() {
         let short = Duration::from_millis(10);
         let (sender, seen) = watch::channel(view(Some(2)));
         assert!(handed_over(seen.clone(), short).await);

@@ -1,4 +1,4 @@
-//! Runs a controller's backups, and tells its kernel of their troubles and of old controllers.
+//! Runs a controller's backups, and reports backup problems and old controllers to its kernel.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Who has used this controller's API lately, and with which certificate or token.
+//! Records recent users of this controller's API, with their certificate or token.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -10,12 +10,12 @@ use crate::kernel::domain::{Moment, SortedMap};
 
 type Last = SortedMap<(PartyKind, String), (Moment, Visit)>;
 
-/// The last visit of each party. It is kept in memory only.
+/// The last visit of each party, held in memory only.
 #[derive(Debug, Default)]
 pub(super) struct Visitors(Mutex<Last>);
 
 impl Visitors {
-    /// Notes a visit. If there is no room, the party that was silent for longest is forgotten.
+    /// Records a visit. If the table is full, the party with the oldest visit is evicted.
     pub(super) fn note(&self, now: Moment, visit: Visit) {
         let mut last = self.lock();
         last.insert((visit.party.kind, visit.party.name.clone()), (now, visit));
@@ -26,7 +26,7 @@ impl Visitors {
         }
     }
 
-    /// Each visit with its age.
+    /// Returns each unexpired visit with its age.
     pub(super) fn recent(&self, now: Moment) -> Vec<(Duration, Visit)> {
         let mut last = self.lock();
         last.retain(|_, (at, _)| now.since(*at) <= VISITOR_LIFE);
@@ -45,7 +45,7 @@ mod tests {
     use crate::kernel::domain::PrincipalName;
 
     #[test]
-    fn the_oldest_visitor_makes_room_and_all_are_forgotten_in_time() {
+    fn oldest_visitor_is_evicted_and_visits_expire() {
         let (visitors, mut now) = (Visitors::default(), Moment::default());
         for number in 0..=LOGINS_REPORTED {
             now = now + Duration::from_secs(1);

@@ -1,4 +1,4 @@
-//! What can be done to a world: faults and their ends, and what clients ask.
+//! The actions that a scenario can apply to a simulation: faults, repairs and client requests.
 
 use super::certificates::CertificateAction;
 use super::client::Wish;
@@ -11,44 +11,43 @@ use super::queue::Micros;
 use crate::kernel::domain::{labelled, listed};
 use crate::kernel::switchover::Hook;
 
-/// Whom a fault strikes. Roles are looked up when it strikes.
+/// The process that an action applies to. Roles are resolved when the action runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Who {
-    /// The node at this place.
+    /// The node with this index.
     Node(usize),
-    /// Whoever leads; the first node when nobody does.
+    /// The current leader, or the first node if there is none.
     Leader,
-    /// The first node that does not lead.
+    /// The first node that is not the leader.
     Follower,
     /// Every node.
     All,
-    /// The observer beside the members at this place. It can be killed, started, cut off and blinded, and its clock can
-    /// run wrong.
+    /// The standalone observer with this index. It can be killed, started, partitioned, cut off
+    /// from a plane, and given a faulty clock.
     Observer(usize),
 }
 
-/// Which ways of a cut.
+/// The directions of a network cut.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Ways {
-    /// Nothing in, nothing out.
+    /// The node neither sends nor receives.
     Both,
-    /// Hears nothing.
+    /// The node receives nothing.
     In,
-    /// Is not heard.
+    /// The node's messages are lost.
     Out,
 }
 
 listed! {
-    /// Who talks to nodes from outside.
+    /// A kind of party outside the cluster that communicates with nodes.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
     pub enum Outsider {
-        /// The gateways.
         Gateway,
-        /// People and their programs.
+        /// Operators and their programs.
         Clients,
-        /// Resolvers that ask its DNS server.
+        /// Resolvers that query the node's DNS server.
         Resolvers,
-        /// The front door at which a switchover is verified: nodes knock there.
+        /// The public endpoint, which nodes check to verify a switchover.
         Door,
         /// The agents of exclusive groups.
         Agents,
@@ -56,87 +55,91 @@ listed! {
 }
 
 labelled! {
-    /// What befalls an agent or its host.
+    /// A fault of an agent or its host.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
     pub enum AgentTrouble {
-        /// The process dies, and what it started runs on.
+        /// The process dies, and the service that it started keeps running.
         Crash = "crashes",
-        /// The host dies, with all that runs there.
+        /// The host dies, with everything that runs on it.
         Down = "host-dies",
-        /// The same, and its disk is empty afterwards.
+        /// The host dies and comes back with an empty disk.
         Wiped = "host-is-new",
-        /// The process stands still.
+        /// The process is paused.
         Pause = "stands-still",
-        /// Its hooks do not end.
+        /// The agent's hooks never end.
         Hang = "hooks-hang",
-        /// Hooks that stop something take all the time that they have, and end in time.
+        /// Stop hooks use all their allowed time, but end before their deadline.
         Last = "hooks-last",
-        /// Nobody hears it, and it hears nobody. What runs there runs on.
+        /// The agent can neither send nor receive. Its service keeps running.
         CutOff = "is-cut-off",
-        /// It is heard, and hears late: each grant at a moment of its own until this ends, and of fences when it ends.
+        /// Messages to the agent are delayed: each grant by a random time within the fault, and
+        /// news of fences until the fault ends.
         Late = "hears-late",
-        /// What it says comes once more, so much later.
+        /// Each request of the agent is delivered again, one fault duration later.
         Echo = "is-echoed",
-        /// Its clock is as slow as the clocks of this world ever are.
+        /// The agent's clock runs at the slowest rate of this simulation.
         SlowClock = "clock-is-slow",
-        /// The host sleeps: nothing runs there, and what is sent to it is lost. Its clock counts that time.
+        /// The host is suspended: nothing runs, and messages to it are lost. Its clock counts the
+        /// time in suspend.
         Sleep = "host-sleeps",
-        /// Its wall clock is set back by so much.
+        /// The wall clock is set back by the fault's duration. Only mutant M22 is affected, because
+        /// leases use the monotonic clock.
         WallBack = "wall-clock-goes-back",
     }
 }
 
 labelled! {
-    /// What is wrong with a fencing device, as far as it sees to one host.
+    /// A fault of a fencing device, with respect to one host.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
     pub enum DeviceTrouble {
-        /// It does nothing, and says so.
+        /// The device does nothing and reports a failure.
         Fails = "fails",
-        /// It does nothing, and says nothing.
+        /// The device does nothing and never responds.
         Hangs = "hangs",
-        /// It cuts the host off, and says nothing.
+        /// The device fences the host but never responds.
         Halfway = "stops-halfway",
-        /// It cuts the host off, and says so when this ends, and not before its deadline.
+        /// The device fences the host, but responds only when the fault ends, and not before its
+        /// deadline.
         Late = "is-late",
-        /// It does nothing, and says that it did. No controller can see that: what fencing rests on is not so then.
+        /// The device does nothing and reports success. No controller can detect this, so it breaks
+        /// the assumption that fencing relies on.
         Lies = "lies",
     }
 }
 
 impl DeviceTrouble {
-    /// Those that are no lies.
+    /// All faults except `Lies`.
     pub const HONEST: [Self; 4] = [Self::Fails, Self::Hangs, Self::Halfway, Self::Late];
 }
 
-/// How lossy and slow a way from outside is.
+/// The loss, duplication and delay on a link between a node and an outside party.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Rough {
-    /// Lost in a thousand.
+    /// Lost messages per thousand.
     pub lost: u32,
-    /// Of a thousand that are not lost so many come a second time.
+    /// Duplicated messages per thousand delivered.
     pub twice: u32,
-    /// What is not lost comes up to this much later.
+    /// Maximum extra delay of a delivered message.
     pub late: Micros,
 }
 
-/// Frames of one kind, or all frames, on every link or on some.
+/// A filter that selects frames by kind, sender and receiver. `None` matches any.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Frames {
-    /// Of this kind only.
     pub kind: Option<Kind>,
-    /// From this member or observer only.
+    /// Index of the sending member or observer.
     pub from: Option<usize>,
-    /// To this one only.
+    /// Index of the receiving member or observer.
     pub to: Option<usize>,
 }
 
 impl Frames {
-    /// Those of a kind, on every link.
+    /// Selects the frames of one kind on every link.
     pub const fn all(kind: Kind) -> Self {
         Self { kind: Some(kind), from: None, to: None }
     }
 
-    /// All that this member or observer sends, or all that it is sent.
+    /// Selects all frames that a member or observer sends (if `sent`) or receives.
     pub const fn of(place: usize, sent: bool) -> Self {
         if sent {
             Self { kind: None, from: Some(place), to: None }
@@ -145,300 +148,255 @@ impl Frames {
         }
     }
 
-    /// Whether a frame of this kind on this link is one of them.
+    /// Returns whether a frame of this kind on this link matches.
     pub fn has(&self, kind: Kind, from: usize, to: usize) -> bool {
         let is = |wanted: Option<usize>, place| wanted.is_none_or(|wanted| wanted == place);
         self.kind.is_none_or(|wanted| wanted == kind) && is(self.from, from) && is(self.to, to)
     }
 }
 
-/// When a doomed process dies.
+/// The point at which a scheduled crash happens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Doom {
-    /// After this many more outputs were carried out.
+    /// After this many more outputs have been carried out.
     AfterOutputs(u32),
-    /// When it has told a vote.
+    /// Right after the process has sent a Raft vote.
     AfterVote,
-    /// While its next write is under way.
+    /// During the process's next disk write.
     InWrite,
 }
 
-/// What befalls the disk of a controller for good, and what a person does about it.
+/// The permanent loss of a controller's disk, and the operator's steps to replace a controller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MemberAction {
-    /// The process dies, and its disk is gone.
+    /// The process dies, and its disk is lost.
     LoseDisk(Who),
-    /// The disk that was lost or replaced last starts on a spare machine.
+    /// The most recently lost or replaced disk starts on a spare machine.
     OldDiskReturns,
-    /// A person replaces a controller, whether it runs or not.
+    /// An operator replaces a controller, whether or not it is running.
     Replace {
-        /// Which.
         who: Who,
-        /// Whether the new one stays a learner until it is promoted.
+        /// Whether the new controller stays a learner until it is promoted.
         hold: bool,
     },
-    /// A person promotes the learner.
+    /// An operator promotes the learner.
     Promote,
-    /// A person cancels the replacement.
+    /// An operator cancels the replacement.
     Cancel,
-    /// A person does what is left to do: replaces a lost disk, promotes a learner, or cancels what cannot go on.
+    /// An operator finishes any open work: replaces a lost disk, promotes a learner, or cancels a
+    /// replacement that cannot continue.
     Mend,
 }
 
-/// One thing to do.
+/// One action of a scenario. Planes are identified by index, 0 or 1.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Action {
-    /// A service (all, when none is named) on a plane changes its state.
+    /// Changes the state of a service on a plane.
     Plane {
-        /// 0 or 1.
         plane: usize,
-        /// Its place.
+        /// Index of the service, or `None` for all services.
         service: Option<usize>,
-        /// How it answers from now on.
         state: ServiceState,
     },
-    /// Kills a process, and starts it again after a time, if one is given.
+    /// Kills a process.
     Crash {
-        /// Whom.
         who: Who,
-        /// How long it is down.
+        /// Time until the process restarts. With `None` it stays down.
         down: Option<Micros>,
     },
     /// Starts a process that is down.
     Start(Who),
-    /// Dooms a process.
+    /// Schedules a crash at a particular point.
     Doom {
-        /// Whom.
         who: Who,
-        /// When.
         doom: Doom,
-        /// How long it is down then.
+        /// Time until the process restarts.
         down: Micros,
     },
-    /// Cuts a node off from all others.
+    /// Partitions a node from all others.
     CutOff {
-        /// Whom.
         who: Who,
-        /// Which ways.
         ways: Ways,
-        /// For how long; until links are healed, when absent.
+        /// Duration of the cut. With `None` it lasts until links are healed.
         span: Option<Micros>,
     },
-    /// Cuts the link of two nodes.
+    /// Cuts the link between two nodes.
     Cut {
-        /// One.
         from: usize,
-        /// The other.
         to: usize,
-        /// Only messages from the one to the other.
+        /// Whether only messages from `from` to `to` are lost.
         one_way: bool,
-        /// For how long; until links are healed, when absent.
+        /// Duration of the cut. With `None` it lasts until links are healed.
         span: Option<Micros>,
     },
-    /// Something befalls an agent or its host, for a while.
+    /// Injects a temporary fault into an agent or its host.
     Agent {
-        /// Which: of those on the planes' hosts, in their order.
+        /// Index of the agent among the planes' hosts.
         which: usize,
-        /// What.
         trouble: AgentTrouble,
-        /// For so long.
         span: Micros,
     },
-    /// An agent's process dies when it has asked for so many more things to be done, and is started again after a while.
+    /// Crashes an agent after a number of outputs, and restarts it later.
     AgentDoom {
-        /// Which.
+        /// Index of the agent.
         which: usize,
-        /// So many it lives through.
+        /// Number of further outputs before the crash.
         outputs: u32,
-        /// For so long it is dead.
+        /// Time until the agent restarts.
         down: Micros,
     },
-    /// Something is wrong with the fencing device, as far as it sees to a host, for a while.
+    /// Injects a temporary fault into the fencing device, with respect to one host.
     Device {
-        /// The host of which agent.
+        /// Index of the agent on that host.
         which: usize,
-        /// What.
         trouble: DeviceTrouble,
-        /// For so long.
         span: Micros,
     },
-    /// Opens every link between members, every way to the planes and every way from outside, whoever cut it.
+    /// Removes all cuts: between members, to the planes and from outside.
     Heal,
-    /// Cuts an observer's way to a plane, or opens it.
+    /// Cuts or restores an observer's link to a plane.
     Blind {
-        /// Whom.
         who: Who,
-        /// 0 or 1.
         plane: usize,
-        /// Cut or open.
+        /// `true` cuts the link, and `false` restores it.
         on: bool,
-        /// For how long it is cut; until it is opened, when absent.
+        /// Duration of the cut. With `None` it lasts until it is restored.
         span: Option<Micros>,
     },
-    /// An observer's way to a plane is lossy and slow from now on.
+    /// Makes an observer's link to a plane lossy and slow.
     RoughSight {
-        /// Whose.
         who: Who,
-        /// 0 or 1.
         plane: usize,
-        /// Lost in a thousand.
+        /// Lost health checks per thousand.
         lost: u32,
-        /// What is not lost takes up to this much longer.
+        /// Maximum extra delay of the other checks.
         late: Micros,
     },
-    /// Stops a process for a while.
+    /// Pauses a process.
     Pause {
-        /// Whom.
         who: Who,
-        /// For how long.
         span: Micros,
-        /// In the middle of its next input: the clock is read, and then it stops.
+        /// Whether to pause in the middle of the next input, right after the clock is read.
         after_read: bool,
     },
-    /// A machine sleeps, its monotonic clock with it; the wall clock goes on.
+    /// Suspends a machine. Its monotonic clock stops, and its wall clock continues.
     Suspend {
-        /// Whose.
         who: Who,
-        /// For how long.
         span: Micros,
     },
-    /// A process is asked to stop, as by a service manager; it ends soon, and is started again after a time.
+    /// Stops a process gracefully, as a service manager would, and restarts it later.
     Retire {
-        /// Whom.
         who: Who,
-        /// How long it is down.
+        /// Time until the process restarts.
         down: Micros,
     },
     /// Changes the rate of a monotonic clock.
     ClockRate {
-        /// Whom.
         who: Who,
-        /// In millionths.
+        /// Deviation from true time, in parts per million.
         ppm: i64,
     },
-    /// A wall clock jumps.
+    /// Steps a wall clock.
     WallStep {
-        /// Whom.
         who: Who,
-        /// By milliseconds.
         by_ms: i64,
     },
-    /// A disk stands still for a while.
+    /// Stalls a disk.
     DiskStall {
-        /// Whose.
         who: Who,
-        /// For how long.
         span: Micros,
     },
-    /// A disk fails; the process is started again on a mended one after this time.
+    /// Makes a disk fail.
     DiskFail {
-        /// Whose.
         who: Who,
-        /// After how long.
+        /// Time until the process restarts on a repaired disk.
         mended: Micros,
     },
-    /// A disk is full: nothing can be written until the process is started again, after this time, with room made.
+    /// Fills a disk, so that writes fail until the process restarts.
     DiskFull {
-        /// Whose.
         who: Who,
-        /// After how long.
+        /// Time until the process restarts with free space.
         mended: Micros,
     },
-    /// Some bits of what lies on a disk change. The store of production only: the model has no bits.
+    /// Flips some bits on a disk. This affects only the production store, because the model has no
+    /// bytes.
     DiskRots(Who),
-    /// The next syncs of a disk lie.
+    /// Makes the next syncs of a disk report success without making the data durable.
     DiskLie {
-        /// Whose.
         who: Who,
-        /// How many.
         syncs: u32,
     },
-    /// Frames of one kind are held up by up to this long; 0 ends it.
+    /// Delays matching frames.
     Hold {
-        /// Which frames.
         frames: Frames,
-        /// By how much at most.
+        /// Maximum delay. Zero ends the fault.
         by: Micros,
     },
-    /// So many in a thousand of the frames of one kind are lost; 0 ends it.
+    /// Drops matching frames.
     Lose {
-        /// Which frames.
         frames: Frames,
-        /// How many.
+        /// Lost frames per thousand. Zero ends the fault.
         lost: u32,
     },
-    /// So many in a thousand of the frames of one kind come a second time; 0 ends it.
+    /// Duplicates matching frames.
     Double {
-        /// Which frames.
         frames: Frames,
-        /// How many.
+        /// Duplicated frames per thousand. Zero ends the fault.
         twice: u32,
-        /// How much later at most.
+        /// Maximum delay of the duplicate.
         within: Micros,
     },
-    /// How many groups' traffic a plane can carry; with more, everything on it is too slow.
+    /// Limits a plane's capacity. Beyond it, all of the plane's services respond too slowly.
     Room {
-        /// 0 or 1.
         plane: usize,
-        /// How many; any number, when absent.
+        /// Number of groups that the plane can serve, or `None` for no limit.
         groups: Option<usize>,
     },
-    /// From now on a program that switchovers run does this.
+    /// Sets the behaviour of a switchover hook.
     Program {
-        /// Which.
         hook: Hook,
-        /// What.
         does: Does,
     },
-    /// A gateway's process stops, or starts.
+    /// Stops or starts a gateway's process.
     Gateway {
-        /// Its place.
+        /// Index of the gateway.
         which: usize,
-        /// Starts.
+        /// `true` starts the process.
         up: bool,
     },
-    /// A path from users to a plane changes its state.
+    /// Changes the state of a path from users to a plane.
     Path {
-        /// Which gateway, or the address in DNS answers.
         via: Via,
-        /// 0 or 1.
         plane: usize,
-        /// Its state from now on.
         state: PathState,
     },
-    /// Cuts the way between a node's API and gateways, or clients; or opens it.
+    /// Cuts or restores the link between a node and one kind of outside party.
     CutApi {
-        /// Whose API.
         who: Who,
-        /// From whom.
         from: Outsider,
-        /// Cut or open.
+        /// `true` cuts the link, and `false` restores it.
         on: bool,
-        /// For how long it is cut; until it is opened, when absent.
+        /// Duration of the cut. With `None` it lasts until it is restored.
         span: Option<Micros>,
     },
-    /// The way between a node and outsiders is lossy and slow from now on.
+    /// Makes the link between a node's API or DNS server and one kind of outside party lossy and
+    /// slow.
     RoughApi {
-        /// Whose API or DNS server.
         who: Who,
-        /// For whom.
         from: Outsider,
-        /// How rough.
         rough: Rough,
     },
-    /// A client asks a node.
+    /// Sends a client request to a node.
     Ask {
-        /// Whom.
         who: Who,
-        /// What.
         wish: Wish,
     },
-    /// Controllers come and go.
+    /// Loses or replaces a controller.
     Member(MemberAction),
-    /// The cluster is backed up, restored or upgraded.
+    /// Backs up, restores or upgrades the cluster.
     Lifecycle(LifecycleAction),
-    /// Certificates are renewed, or their authority is replaced.
+    /// Renews certificates, or replaces their CA.
     Certificates(CertificateAction),
-    /// Faults end: fair weather, honest disks, clocks as they are.
+    /// Ends the faults: the network is good and disks are honest again. Clocks stay as they are.
     Calm,
 }

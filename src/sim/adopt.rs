@@ -1,5 +1,5 @@
-//! Somebody's own cluster, taken into the world. Its timers, policies and checks stay as they are; addresses become
-//! those of the world, and what the world does not have is left out and said.
+//! Adapts a user's own cluster file for simulation. Timers, policies and checks stay as they are,
+//! and addresses are replaced. Features that the simulator lacks are removed and listed.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -10,16 +10,17 @@ use crate::kernel::domain::{Endpoint, MemberId, SortedMap};
 use crate::kernel::ledger::{Cluster, Observer, Role};
 use crate::kernel::zone::{Fixed, NameServer, ZoneName};
 
-/// A cluster in the world.
+/// A cluster adapted for simulation.
 #[derive(Clone, Debug)]
 pub struct Adopted {
-    /// Its members have the ids 1, 2, …; each service has endpoints of its own on each plane.
+    /// The configuration. Its members have the ids 1, 2, …, and each service has its own endpoints
+    /// on each plane.
     pub cluster: Arc<Cluster>,
-    /// What of the file has no part in a run, a line each.
+    /// One line for each part of the file that is not simulated.
     pub left_out: Vec<String>,
 }
 
-/// Takes a cluster in.
+/// Adapts a cluster for simulation.
 pub fn adopt(own: &Cluster) -> Adopted {
     let left_out = left_out(own);
     let mut cluster = own.clone();
@@ -45,7 +46,8 @@ pub fn adopt(own: &Cluster) -> Adopted {
     Adopted { cluster: Arc::new(cluster), left_out }
 }
 
-/// Each service answers at a place of its own: who shares an endpoint in the file would share a fate here.
+/// Gives each service its own endpoints. Services that share one in the file would otherwise fail
+/// together.
 fn give_endpoints(cluster: &mut Cluster) {
     for (service, settings) in &mut cluster.services {
         for (port, check) in (1_u16..).zip(settings.checks.values_mut()) {
@@ -57,7 +59,8 @@ fn give_endpoints(cluster: &mut Cluster) {
     }
 }
 
-/// In each zone one name for each group that has any there: what the resolvers of the world ask for.
+/// Replaces each zone's names with one name per group that has any there. The simulated resolvers
+/// query these names.
 fn give_names(cluster: &mut Cluster) {
     let planes = cluster.planes.clone().map(|plane| plane.name);
     for zone in cluster.zones.values_mut() {
@@ -126,7 +129,7 @@ mod tests {
     const EXAMPLE: &str = include_str!("../../config/cluster.toml");
 
     #[test]
-    fn timers_policies_and_checks_stay_and_the_rest_is_named() {
+    fn adopt_keeps_timers_policies_and_checks_and_lists_omissions() {
         let text = EXAMPLE
             .replace("id = 3", "id = 77")
             .replace("[references]", "[observers.far]\nid = 9\nsite = \"far\"\n[references]");

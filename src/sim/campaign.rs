@@ -1,4 +1,5 @@
-//! Many seeds: each runs by itself; results are the same in whatever order they come.
+//! Runs a campaign of many seeds. Seeds are independent, so the results do not depend on the order
+//! in which they finish.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
@@ -12,63 +13,61 @@ use super::world::Violation;
 use crate::kernel::domain::Order as _;
 use crate::kernel::ledger::Cluster;
 
-/// A campaign this long must have seen every class.
+/// A campaign of at least this many seeds must cover every class.
 pub const LONG: u64 = 300;
 
-/// What came of one seed.
+/// The result of one seed.
 #[derive(Clone, Debug)]
 pub struct Outcome {
-    /// The seed.
     pub seed: u64,
-    /// Of everything that happened.
+    /// A digest of all events of the run.
     pub digest: u64,
-    /// What was seen.
+    /// The coverage counts.
     pub counts: Counts,
-    /// What went wrong first.
+    /// The first violation, if any.
     pub violation: Option<Violation>,
-    /// What other oracles found in the same run.
+    /// Violations that other oracles found in the same run.
     pub also: Vec<Violation>,
-    /// The last events, if something went wrong, or all, if they were asked for.
+    /// The last events before a violation, or all events if a trace was requested.
     pub events: Vec<String>,
-    /// How many faults it had.
+    /// Number of injected faults.
     pub faults: u64,
     /// Simulated time.
     pub simulated: Micros,
-    /// When it was asked for.
+    /// A picture of the run, if one was requested.
     pub picture: Option<Picture>,
 }
 
-/// Which stores carry the disks.
+/// The store implementation that simulated disks use.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum StorageChoice {
-    /// The model log.
+    /// The in-memory model of the log.
     Model,
-    /// The store of production over a simulated disk.
+    /// The production store on a simulated disk.
     Redb,
-    /// That one in a share of the seeds.
+    /// The production store for some seeds, and the model for the rest.
     #[default]
     Mix,
 }
 
-/// One seed in this many has the store of production in a mix.
+/// With `StorageChoice::Mix`, one in this many seeds uses the production store.
 const MIX: u64 = 8;
 
-/// How seeds are run.
+/// The options of a campaign.
 #[derive(Clone, Debug, Default)]
 pub struct Options {
-    /// Another cluster than the built-in one.
+    /// A cluster to use instead of the built-in one.
     pub cluster: Option<Arc<Cluster>>,
-    /// Which stores.
     pub storage: StorageChoice,
-    /// Which faults may exist.
+    /// The kinds of fault that may be injected.
     pub profile: Profile,
-    /// Whether every event is kept.
+    /// Whether to record every event.
     pub trace: bool,
     /// Whether a picture is drawn.
     pub picture: bool,
 }
 
-/// The run that a seed draws, and how many faults it has.
+/// Returns the scenario that a seed generates, and its number of faults.
 pub fn drawn(seed: u64, options: &Options) -> (Scenario, u64) {
     let redb = match options.storage {
         StorageChoice::Model => false,
@@ -89,7 +88,8 @@ pub fn run_seed(seed: u64, options: &Options) -> Outcome {
     Outcome { seed, digest, counts, violation, also, events, faults, simulated, picture }
 }
 
-/// Runs seeds on a few threads; `done` hears of each as it ends, in any order. Results are in order of seeds.
+/// Runs seeds on `jobs` threads, and returns the results in seed order. `done` is called as each
+/// seed finishes, in any order.
 pub fn run_seeds(
     seeds: std::ops::RangeInclusive<u64>,
     jobs: usize,
@@ -99,7 +99,8 @@ pub fn run_seeds(
     search(seeds, jobs, options, || true, done)
 }
 
-/// The same, as long as `go_on` says so: a seed that was begun is ended, so what was run is a range without a gap.
+/// Like `run_seeds`, but stops when `go_on` returns `false`. Started seeds are finished, so the
+/// results have no gaps.
 pub fn search(
     seeds: std::ops::RangeInclusive<u64>,
     jobs: usize,
@@ -114,15 +115,15 @@ pub fn search(
     })
 }
 
-/// Does something for each seed on a few threads, as long as `go_on` says so. What came of it is in order of seeds, and
-/// what was done is a range without a gap.
+/// Calls `run` for each seed on `jobs` threads, until `go_on` returns `false`. The results are in
+/// seed order and have no gaps.
 pub fn spread<T: Send>(
     seeds: std::ops::RangeInclusive<u64>,
     jobs: usize,
     go_on: impl Fn() -> bool + Sync,
     run: impl Fn(u64) -> T + Sync,
 ) -> Vec<T> {
-    // Counted from the start: a number beyond the last seed may be none.
+    // Count from the first seed, because the number after the last seed may overflow.
     let (first, next) = (*seeds.start(), AtomicU64::new(0));
     let last = seeds.end().saturating_sub(first);
     let results = Mutex::new(Vec::new());
@@ -148,27 +149,27 @@ pub fn spread<T: Send>(
     results.into_iter().map(|(_, result)| result).collect()
 }
 
-/// What a campaign saw.
+/// The coverage of a campaign.
 #[derive(Clone, Debug)]
 pub struct Summary {
-    /// How many seeds.
+    /// Number of seeds.
     pub seeds: u64,
-    /// Over all seeds' digests.
+    /// A digest of all seeds' digests.
     pub digest: u64,
-    /// By class: name, in how many seeds, how often.
+    /// For each class: its name, the number of seeds that saw it, and its total count.
     pub classes: Vec<(&'static str, u64, u64)>,
     /// Simulated seconds.
     pub simulated_seconds: u64,
-    /// Fewest faults in one of the seeds.
+    /// The smallest number of faults in any seed.
     pub fewest_faults: u64,
-    /// What a long campaign should have seen, and this one did not.
+    /// The coverage goals that this campaign missed.
     pub missed: Vec<String>,
 }
 
-/// Of a hundred seeds so many have an automatic switchover, at least: the product's main job.
+/// Minimum percentage of seeds with an automatic switchover, which is the product's main job.
 const SWITCHED: u64 = 50;
 
-/// Sums up.
+/// Summarises the results of a campaign.
 pub fn summary(outcomes: &[Outcome], options: &Options) -> Summary {
     let mut digest = super::trace::Digest::default();
     for outcome in outcomes {
@@ -191,8 +192,8 @@ pub fn summary(outcomes: &[Outcome], options: &Options) -> Summary {
     }
 }
 
-/// What so many seeds should have seen; nothing when they are few, were drawn to see some of it only, or have
-/// another cluster, whose timers may keep it from some of it.
+/// Returns the missed coverage goals. There are no goals for a short campaign, a restricted
+/// profile, or another cluster, whose timers may rule out some classes.
 fn missed(seeds: u64, options: &Options, classes: &[(&'static str, u64, u64)]) -> Vec<String> {
     if seeds < LONG || options.profile != Profile::Swarm || options.cluster.is_some() {
         return Vec::new();
@@ -221,14 +222,14 @@ mod tests {
     use crate::sim::swarm::END;
 
     #[test]
-    fn a_few_seeds_pass_every_oracle() {
+    fn few_seeds_pass_every_oracle() {
         for outcome in run_seeds(1..=12, 2, &Options::default(), |_| {}) {
             assert!(outcome.violation.is_none(), "{outcome:#?}");
         }
     }
 
     #[test]
-    fn a_long_campaign_that_never_saw_a_class_or_seldom_a_switchover_has_missed_it() {
+    fn long_campaign_reports_unseen_classes_and_rare_failovers() {
         let seen = |seeds| -> Vec<_> {
             Class::ALL.iter().map(|class| (class.as_str(), seeds, seeds)).collect::<Vec<_>>()
         };
@@ -264,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn one_seed_is_one_run() {
+    fn seed_gives_same_digest_with_and_without_trace() {
         let digests = |trace| -> Vec<u64> {
             let options = Options { trace, ..Options::default() };
             (7..=9).map(|seed| run_seed(seed, &options).digest).collect()

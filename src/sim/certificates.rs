@@ -1,23 +1,26 @@
-//! Certificates without cryptography: an authority is a number, and a certificate names its signer and its end.
+//! Models certificates without cryptography. A CA is a number, and a certificate has a signer and
+//! an expiry.
 
 use super::queue::Micros;
 use crate::kernel::domain::{SortedSet, labelled};
 
-/// What a person does with certificates.
+/// An operator's action on certificates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CertificateAction {
-    /// Runs the next step of `rotate-ca`, which refuses while a party lags.
+    /// Runs the next step of `rotate-ca`, which refuses while a party lags behind.
     Rotate,
-    /// Makes new certificates in the authority's directory. They last this long, or for the whole run.
+    /// Issues new certificates in the CA's directory. They are valid for this long, or with `None`
+    /// for the whole run.
     Renew(Option<Micros>),
-    /// Copies `ca.crt` from there.
+    /// Copies `ca.crt` from the CA's directory to these hosts.
     CopyBundle(Hosts),
-    /// Copies the newest certificate of each of these from there.
+    /// Copies each host's newest certificate from the CA's directory.
     CopyCertificate(Hosts),
 }
 
 impl CertificateAction {
-    /// The place of the one controller or observer that gets a file.
+    /// Returns the index of the receiver, if the action copies a file to a single controller or
+    /// observer.
     pub const fn member(self) -> Option<usize> {
         match self {
             Self::CopyBundle(Hosts::Member(to)) | Self::CopyCertificate(Hosts::Member(to)) => {
@@ -28,16 +31,16 @@ impl CertificateAction {
     }
 }
 
-/// Where a file is copied.
+/// The hosts that receive a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Hosts {
-    /// To a controller or an observer, by its place in the cluster file.
+    /// One controller or observer, by its index in the cluster file.
     Member(usize),
-    /// To all gateways.
+    /// All gateways.
     Gateways,
-    /// To all agents.
+    /// All agents.
     Agents,
-    /// To every party.
+    /// Every party.
     All,
 }
 
@@ -45,11 +48,11 @@ labelled! {
     /// A step of `rotate-ca`.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub enum Step {
-        /// A new authority joins the bundle.
+        /// A new CA joins the bundle.
         Prepare = "prepare",
-        /// It signs new certificates.
+        /// The new CA signs new certificates.
         Issue = "issue",
-        /// The old authority leaves the bundle.
+        /// The old CA leaves the bundle.
         Finish = "finish",
     }
 }
@@ -57,23 +60,23 @@ labelled! {
 /// The certificate of a controller or an observer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Certificate {
-    /// The authority that signed it.
+    /// The CA that signed the certificate.
     pub signer: u32,
-    /// The true time at which it expires.
+    /// The expiry, in true time.
     pub until: Micros,
 }
 
-/// The files of one party.
+/// The certificate files of one party.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Files {
-    /// The authorities in `ca.crt`.
+    /// The CAs in `ca.crt`.
     pub bundle: SortedSet<u32>,
-    /// Gateways and agents have a token instead.
+    /// `None` for gateways and agents, which use a token.
     pub certificate: Option<Certificate>,
 }
 
 impl Files {
-    /// Whether a process with these files accepts what a process with `theirs` presents at `now`.
+    /// Returns whether a process with these files accepts the certificate in `theirs` at `now`.
     pub fn accepts(&self, theirs: &Self, now: Micros) -> bool {
         theirs.certificate.is_none_or(|it| self.bundle.contains(&it.signer) && now < it.until)
     }
@@ -82,10 +85,10 @@ impl Files {
 /// A controller, an observer, all gateways or all agents.
 #[derive(Clone, Debug)]
 pub struct Party {
-    /// For people.
+    /// The display name.
     pub name: String,
-    /// What it would start with.
+    /// The files on disk, which a new process would load.
     pub on_disk: Files,
-    /// What its process uses.
+    /// The files that the running process uses.
     pub loaded: Files,
 }

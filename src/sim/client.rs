@@ -1,4 +1,5 @@
-//! Admin clients: what they asked, where and when, and what they heard. A silence is *unknown*, never "failed".
+//! Simulated API clients and the history of their requests and responses. A missing response means
+//! *unknown*, never "failed".
 
 use std::sync::Arc;
 
@@ -15,129 +16,116 @@ use crate::kernel::drill::DrillKind;
 use crate::kernel::ledger::{Cluster, MemberWish, RULESET, ShiftControl};
 use crate::kernel::switchover::{AcceptedLoss, Intervention};
 
-/// What a client wants.
+/// A request that a simulated client makes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Wish {
     /// A linearizable read.
     Read,
-    /// Move a group; to the other plane when none is named.
+    /// Switches a group over.
     Switch {
-        /// Which.
         group: GroupName,
-        /// To where.
+        /// The target, or `None` for the standby plane.
         to: Option<PlaneName>,
-        /// With force.
         forced: bool,
-        /// How much may be lost.
+        /// The accepted data loss.
         loss: Option<AcceptedLoss>,
     },
-    /// Ask another person to approve of a planned switch; to the other plane when none is named.
+    /// Proposes a planned switchover for another operator to approve.
     Propose {
-        /// Of which group.
         group: GroupName,
-        /// To where.
+        /// The target, or `None` for the standby plane.
         to: Option<PlaneName>,
     },
-    /// Freeze groups (all when empty), or thaw them.
+    /// Freezes or thaws groups.
     Freeze {
-        /// Which.
+        /// The groups, or empty for all.
         groups: Vec<GroupName>,
-        /// On or off.
+        /// `true` freezes, and `false` thaws.
         on: bool,
     },
-    /// Put another configuration in force: which of those that [`another`] makes.
+    /// Applies the configuration with this number among those that [`another`] builds.
     Configure(u64),
-    /// Answer the oldest open ask, as the node that is asked knows it.
+    /// Answers the oldest open approval request that the contacted node knows.
     Answer {
-        /// Yes or no.
         approve: bool,
-        /// By the person who asks for everything else; else by another one.
+        /// Whether the usual operator answers, instead of a colleague.
         own: bool,
     },
-    /// Do something to the newest switchover that the node that is asked knows.
+    /// Intervenes in the newest switchover that the contacted node knows.
     Intervene {
-        /// What.
         what: Intervention,
-        /// How much may be lost.
+        /// The accepted data loss.
         loss: Option<AcceptedLoss>,
     },
-    /// Practise a move.
+    /// Starts a drill.
     Drill {
-        /// Of which group.
         group: GroupName,
-        /// What.
         kind: DrillKind,
-        /// For so many milliseconds the group stays on the other plane.
+        /// Milliseconds that the group stays on the other plane.
         stay_ms: u64,
     },
-    /// End the newest drill that goes on, as the node that is asked knows it.
+    /// Aborts the newest running drill that the contacted node knows.
     AbortDrill,
-    /// Move users by and by: a tenth, a half, and all.
+    /// Starts a gradual shift with the steps 10 %, 50 % and all users.
     Shift {
-        /// Which group.
         group: GroupName,
-        /// Each step lasts so many milliseconds.
+        /// Duration of each step, in milliseconds.
         bake_ms: u64,
     },
-    /// Let all groups leave a plane.
+    /// Evacuates a plane.
     Evacuate(PlaneName),
-    /// Do something to the newest shift that goes on, as the node that is asked knows it.
+    /// Steers the newest running shift that the contacted node knows.
     Steer(ShiftControl),
-    /// Replace a controller, or go on with that.
+    /// Starts or continues the replacement of a controller.
     Members(MemberWish),
-    /// Certify that the controllers from before a restore are off.
+    /// Certifies that the controllers from before a restore are off.
     Certify {
-        /// For which group.
         group: GroupName,
-        /// The plane on which its fence stands.
+        /// The fenced plane.
         plane: PlaneName,
-        /// The log index of that fence.
+        /// The log index of the fence.
         fence: u64,
     },
-    /// Put the newest ruleset in force.
+    /// Puts the newest ruleset in force.
     FinishUpgrade,
-    /// Take an agent's seats away.
+    /// Removes the registrations of the agent with this index.
     Remove(usize),
-    /// Drain a plane, or end that.
+    /// Excludes (drains) a plane, or allows it again.
     Drain {
-        /// Which.
         plane: PlaneName,
-        /// On or off.
+        /// `true` excludes the plane.
         on: bool,
     },
 }
 
-/// A group, as a read showed it.
+/// A group's state as a read returned it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupHeard {
-    /// Where its route leads.
+    /// The active plane.
     pub plane: PlaneName,
-    /// As of this epoch.
     pub epoch: Epoch,
-    /// Whether it is frozen.
     pub frozen: bool,
 }
 
-/// What a client heard.
+/// The response that a client received.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Heard {
-    /// The state as of this index.
+    /// The result of a read.
     Read {
-        /// Applied index.
+        /// The applied index of the state that was read.
         applied: u64,
-        /// Each group, as it was shown.
         groups: Arc<SortedMap<GroupName, GroupHeard>>,
     },
-    /// The switchover stands.
+    /// The switchover was accepted.
     Accepted {
-        /// Its id.
+        /// The switchover's id.
         switchover: String,
     },
-    /// Done.
+    /// The request took effect.
     Done,
-    /// Not done.
+    /// The request had no effect.
     Refused,
-    /// It may have happened.
+    /// The request may have taken effect.
     Unknown,
 }
 
@@ -164,7 +152,7 @@ impl From<&Response> for Heard {
             | Response::Evacuation { .. }
             | Response::Leases { .. }
             | Response::Renewed(_) => Self::Done,
-            // What was in force already changed nothing, and needs no place in the log.
+            // A configuration that was already active changes nothing and has no log entry.
             Response::Configured { changed: false, .. }
             | Response::ConfigPlan(_)
             | Response::Plan(_)
@@ -174,23 +162,24 @@ impl From<&Response> for Heard {
     }
 }
 
-/// What the node that is asked knows, for those who ask about the newest of something.
+/// The contacted node's state, for requests that refer to the newest or oldest item of some kind.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Known<'a> {
     /// The active configuration.
     pub config: Option<&'a Cluster>,
-    /// The oldest open ask.
+    /// The oldest open approval request.
     pub open: Option<AskId>,
     /// The newest switchover.
     pub newest: Option<SwitchoverId>,
-    /// The newest drill that goes on.
+    /// The newest running drill.
     pub drill: Option<DrillId>,
-    /// The newest shift that goes on.
+    /// The newest running shift.
     pub shift: Option<ShiftId>,
 }
 
 impl Known<'_> {
-    /// A person edits the active configuration, so it keeps its members.
+    /// Gives `cluster` the current members, because an operator would edit the active
+    /// configuration.
     fn with_members(self, cluster: Cluster) -> Cluster {
         match self.config {
             Some(config) => Cluster { members: config.members.clone(), ..cluster },
@@ -199,35 +188,34 @@ impl Known<'_> {
     }
 }
 
-/// One request with its history.
+/// One request and its history.
 #[derive(Clone, Debug)]
 pub struct Op {
-    /// Its number.
+    /// The request's unique number.
     pub serial: u64,
-    /// What for.
     pub wish: Wish,
-    /// When it was asked first.
+    /// When the request was first sent.
     pub asked: Micros,
-    /// How often it was asked.
+    /// Number of attempts.
     pub tries: u32,
-    /// Whether one of these came a second time by itself.
+    /// Whether the network duplicated an attempt.
     pub doubled: bool,
-    /// When it was answered.
+    /// When the response arrived.
     pub answered: Option<Micros>,
-    /// What was heard; nothing while it waits or after silence.
+    /// The response, or `None` while it is pending or after a timeout.
     pub heard: Option<Heard>,
 }
 
-/// How often a switch is asked again, under the same key, at another node.
+/// Maximum number of attempts of a switch request. Retries use the same key and another node.
 pub const TRIES: u32 = 3;
 
 impl Op {
-    /// A text that names this request in the log: given as its reason.
+    /// Returns the request's reason text, which identifies it in the log.
     pub fn reason(&self) -> String {
         format!("request {}", self.serial)
     }
 
-    /// Who asks.
+    /// Returns the name of the requester.
     pub const fn principal(&self) -> &'static str {
         if matches!(self.wish, Wish::Answer { own: false, .. }) { "colleague" } else { "operator" }
     }
@@ -248,7 +236,8 @@ impl Op {
         }
     }
 
-    /// The request for a node of a cluster that began as `first`. Repetitions are the same request: same key, same body.
+    /// Builds the kernel's request, for a cluster that began with the configuration `first`. A
+    /// retry has the same key and body.
     pub fn action(&self, first: &Cluster, known: Known<'_>) -> Action {
         let reason = self.reason();
         match &self.wish {
@@ -307,18 +296,18 @@ impl Op {
         }
     }
 
-    /// Whether nothing more can be heard of it.
+    /// Returns whether the request has a final, successful response.
     pub const fn settled(&self) -> bool {
         matches!(self.heard, Some(Heard::Read { .. } | Heard::Accepted { .. } | Heard::Done))
     }
 
-    /// Whether it is one request however often it comes.
+    /// Returns whether the request has an idempotency key.
     pub const fn has_key(&self) -> bool {
         matches!(self.wish, Wish::Switch { .. })
     }
 
-    /// Whether asking again is safe: a switch with its key. A freeze asked again after others might
-    /// undo theirs.
+    /// Returns whether a retry is allowed. Only a switch is safe to retry, thanks to its key. A
+    /// repeated freeze might undo a later thaw.
     pub const fn may_repeat(&self) -> bool {
         self.tries < TRIES && self.has_key()
     }

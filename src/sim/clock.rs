@@ -1,13 +1,13 @@
-//! A machine's clocks: a monotonic one that starts anywhere and runs a little too fast or too slow, and a wall
-//! clock that people and time servers step.
+//! A simulated machine's clocks. The monotonic clock starts anywhere and drifts a little, and the
+//! wall clock can be stepped.
 
 use super::queue::Micros;
 use crate::kernel::domain::{Moment, WallTime};
 
-/// 2023-11-14T22:13:20Z: where wall clocks begin.
+/// The initial wall clock time, 2023-11-14T22:13:20Z.
 const WALL_START_MS: u64 = 1_700_000_000_000;
 
-/// What wall clocks show at the beginning of a run when they are so far ahead.
+/// Returns the initial time of a wall clock that is `ahead` of the others.
 pub const fn wall_at(ahead: Micros) -> WallTime {
     WallTime(WALL_START_MS + ahead / 1000)
 }
@@ -17,27 +17,28 @@ pub const fn wall_at(ahead: Micros) -> WallTime {
 pub struct Clock {
     base_true: Micros,
     base_local: u64,
-    /// How much faster than true time it runs, in millionths.
+    /// Drift relative to true time, in parts per million.
     ppm: i64,
     wall_skew_ms: i64,
 }
 
 impl Clock {
-    /// A clock that shows `local` at true time `now`.
+    /// Creates a clock that shows `local` at true time `now`.
     pub const fn new(now: Micros, local: u64, ppm: i64) -> Self {
         Self { base_true: now, base_local: local, ppm, wall_skew_ms: 0 }
     }
 
-    /// What the monotonic clock shows.
+    /// Reads the monotonic clock at true time `now`.
     pub fn read(&self, now: Micros) -> Moment {
         let past = signed(now.saturating_sub(self.base_true));
         let local = signed(self.base_local) + past + parts(past, self.ppm, 1_000_000);
         Moment::from_micros(u64::try_from(local).unwrap_or(u64::MAX))
     }
 
-    /// The first true time at which the clock shows `moment` or more; nothing if that is never.
+    /// Returns the first true time at which the clock shows at least `moment`, or `None` if it
+    /// never does.
     pub fn when(&self, moment: Moment) -> Option<Micros> {
-        // A clock that stands still shows nothing new, and no run lasts that long.
+        // A stopped clock never advances, and no run lasts until `FAR`.
         if moment.as_micros() > FAR || self.ppm <= -1_000_000 {
             return None;
         }
@@ -48,52 +49,53 @@ impl Clock {
         while self.read(at) < moment {
             at = at.checked_add(1)?;
         }
-        // A slow clock shows the same number twice now and then.
+        // A slow clock sometimes shows the same value twice.
         while at > self.base_true && self.read(at - 1) >= moment {
             at -= 1;
         }
         Some(at)
     }
 
-    /// From now on it runs at another rate; it does not jump.
+    /// Changes the rate without a jump.
     pub fn set_rate(&mut self, now: Micros, ppm: i64) {
         self.base_local = self.read(now).as_micros();
         self.base_true = now;
         self.ppm = ppm;
     }
 
-    /// It stands still from now on. Its rate before.
+    /// Stops the clock and returns its previous rate.
     pub fn stop(&mut self, now: Micros) -> i64 {
         let before = self.ppm;
         self.set_rate(now, -1_000_000);
         before
     }
 
-    /// The machine was off: the monotonic clock starts anew.
+    /// Restarts the monotonic clock at `local`, as after a reboot.
     pub const fn reboot(&mut self, now: Micros, local: u64) {
         self.base_true = now;
         self.base_local = local;
     }
 
-    /// The wall clock jumps.
+    /// Steps the wall clock.
     pub const fn step_wall(&mut self, by_ms: i64) {
         self.wall_skew_ms = self.wall_skew_ms.saturating_add(by_ms);
     }
 
-    /// What the wall clock shows.
+    /// Reads the wall clock at true time `now`.
     pub fn wall(&self, now: Micros) -> WallTime {
         WallTime((WALL_START_MS + now / 1000).saturating_add_signed(self.wall_skew_ms))
     }
 }
 
-/// What is later than all that a clock of a run shows: 70,000 years.
+/// A time beyond any clock reading of a run, about 70,000 years.
 const FAR: u64 = 1 << 61;
 
 fn signed(micros: u64) -> i64 {
     i64::try_from(micros.min(FAR)).unwrap_or(i64::MAX)
 }
 
-/// `micros * times / of`. Those of a run fit 64 bits, and to divide 128 takes ten times as long.
+/// Returns `micros * times / of`. The values of a run fit in 64 bits, and a 128-bit division takes
+/// ten times as long.
 fn parts(micros: i64, times: i64, of: i64) -> i64 {
     micros.checked_mul(times).map_or_else(
         || {
@@ -110,7 +112,7 @@ mod tests {
     use crate::sim::queue::SECOND;
 
     #[test]
-    fn a_clock_that_stood_still_goes_on_from_where_it_stood() {
+    fn stopped_clock_resumes_without_jump() {
         let mut clock = Clock::new(0, 1000, 0);
         let rate = clock.stop(500);
         assert_eq!((clock.read(500), clock.read(9_000)), (clock.read(700), clock.read(700)));
@@ -120,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn waiting_until_a_moment_ends_when_the_clock_shows_it() {
+    fn when_returns_first_time_at_which_clock_shows_moment() {
         for ppm in [-5000, -1, 0, 1, 5000] {
             let clock = Clock::new(77, 123_456, ppm);
             for past in [0, 1, 999, 3 * SECOND + 7] {
@@ -134,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_rate_does_not_make_it_jump() {
+    fn rate_change_does_not_make_clock_jump() {
         let mut clock = Clock::new(0, 10, 0);
         let before = clock.read(SECOND);
         clock.set_rate(SECOND, 4000);

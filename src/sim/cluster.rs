@@ -1,4 +1,5 @@
-//! The cluster under test: three members at three sites, two planes, a few services; fast times.
+//! The built-in cluster under test: three members at three sites, two planes, a few services and
+//! short timings.
 
 mod others;
 
@@ -26,76 +27,71 @@ use crate::kernel::schedule::Written;
 use crate::kernel::switchover::{HookProgram, Hooks, Replication};
 use crate::kernel::zone::{CutOff, Fixed, NameServer, Soa, ZoneName, ZoneSettings};
 
-/// How many members there are.
+/// Number of members.
 pub const NODES: usize = 3;
 /// Names of the planes, and of their sites.
 pub const PLANES: [&str; 2] = ["east", "west"];
 /// Names of the members' sites.
 const SITES: [&str; NODES] = ["east", "west", "third"];
-/// Names of the observers beside the members, and their sites.
+/// Names and sites of the standalone observers.
 pub const OBSERVERS: [(&str, &str); 2] = [("far", "fourth"), ("near", "west")];
-/// The first observer's id; the others follow.
+/// The first observer's id. The others follow consecutively.
 pub const FIRST_OBSERVER: u64 = 101;
 
-/// What differs from run to run.
+/// The cluster settings that vary between runs.
 #[derive(Clone, Debug)]
 pub struct Shape {
-    /// Who decides.
     pub mode: Mode,
-    /// Shortest time between two changes of a route.
+    /// The cooldown.
     pub dwell: Duration,
-    /// Automatic switchovers allowed.
     pub budget: Option<Budget>,
-    /// Flap damping.
     pub flap_limit: Option<FlapLimit>,
-    /// When neither plane is good.
     pub when_both_down: WhenBothDown,
-    /// Between two probes.
+    /// Interval between two health checks.
     pub interval: Duration,
-    /// Failures until down, successes until up.
+    /// Consecutive failures until a service is down, and successes until it is up.
     pub fall_rise: (u32, u32),
-    /// Longest time without a leader until an election; the shortest is half of it.
+    /// Maximum election timeout. The minimum is half of it.
     pub election_max: Duration,
     /// Whether there is a second group.
     pub two_groups: bool,
-    /// How many observers there are beside the members: up to two.
+    /// Number of standalone observers, up to two.
     pub observers: usize,
-    /// How long the lease of the first group is, if it is exclusive.
+    /// The lease duration if the first group is exclusive.
     pub exclusive: Option<Duration>,
-    /// Whether switchovers of the first group run programs; if it is exclusive, `replication` among them.
+    /// Whether the first group has hooks. If it is exclusive, they include `replication`.
     pub hooks: bool,
-    /// Whether its holders go on until they are fenced.
+    /// Whether the first group's holders keep running until they are fenced.
     pub keep: bool,
-    /// Whether a fencing device sees to its hosts.
+    /// Whether a fencing device covers the first group's hosts.
     pub devices: bool,
-    /// Whether gateways hold its leases, too.
+    /// Whether gateways also hold the first group's leases.
     pub carriers: bool,
-    /// Groups that an outage moved go home when that was well for so long.
+    /// Time that the preferred plane must be healthy before an automatic failback.
     pub failback: Option<Duration>,
-    /// What both groups together keep to, where there are two.
+    /// A safety rule over both groups, if there are two.
     pub rule: Option<Rule>,
-    /// What people have arranged.
     pub arranged: Arranged,
-    /// Whether there are reference addresses at every site, beside the members.
+    /// Whether every site has reference addresses, in addition to the members.
     pub references: bool,
-    /// Whether the third agent was given the name of the first.
+    /// Whether the third agent has the same name as the first.
     pub twins: bool,
 }
 
-/// What people arrange for groups. Nothing of it is usual.
+/// Optional group policies. All are off by default.
 #[derive(Clone, Debug, Default)]
 pub struct Arranged {
-    /// Whoever wants to move a group that is well needs another person who approves.
+    /// Whether moving a healthy group needs a second operator's approval.
     pub two_persons: bool,
-    /// For so long after a drill that succeeded the quorum moves a group by itself.
+    /// The drill requirement: failover is automatic for this long after a successful drill.
     pub license: Option<Duration>,
-    /// A drill turns back when the other plane does not serve its group within this.
+    /// A drill is aborted if the other plane does not serve the group within this time.
     pub abort: Option<Duration>,
-    /// Both planes use the service `log` of the first group.
+    /// Whether the first group's service `log` is a dependency shared by both planes.
     pub shared: bool,
-    /// Each minute a drill of the first group begins.
+    /// Whether a drill of the first group is scheduled every minute.
     pub drills: bool,
-    /// Each minute begins with a time of this length in which nothing moves by itself.
+    /// Length of a freeze that is scheduled at the start of every minute.
     pub freezes: Option<Duration>,
 }
 
@@ -128,12 +124,12 @@ impl Default for Shape {
 
 const PROOF: &str = "the simulator's own names are names";
 
-/// A group's name.
+/// Parses a group name.
 pub fn group(name: &str) -> GroupName {
     GroupName::new(name).expect(PROOF)
 }
 
-/// A plane's name.
+/// Parses a plane name.
 pub fn plane(name: &str) -> PlaneName {
     PlaneName::new(name).expect(PROOF)
 }
@@ -146,7 +142,7 @@ fn site(name: &str) -> SiteName {
     SiteName::new(name).expect(PROOF)
 }
 
-/// The cluster file of a shape.
+/// Builds the cluster configuration for `shape`.
 pub fn cluster(shape: &Shape) -> Cluster {
     let services = services(shape);
     let all = |wanted: &[&str]| -> Vec<ServiceName> {
@@ -237,7 +233,8 @@ fn observer((id, (name, at)): (u64, (&str, &str))) -> (MemberId, Observer) {
     (id, Observer { id, name: MemberName::new(name).expect(PROOF), site: site(at) })
 }
 
-/// `web` answers HTTP with the name of its plane, and TCP; the others answer TCP; `log` is a supporting one.
+/// Returns the services. All have a TCP check, and `web` also has an HTTP check that expects its
+/// plane's name. `log` is not critical.
 fn services(shape: &Shape) -> SortedMap<ServiceName, Service> {
     let names: &[&str] =
         if shape.two_groups { &["log", "pay", "web", "web-mail"] } else { &["log", "pay", "web"] };
@@ -278,7 +275,7 @@ fn check(shape: &Shape, place: usize, port: u16, kind: ProbeKind) -> Check {
     }
 }
 
-/// What cuts off the hosts of who holds leases.
+/// Returns the fencing device for the hosts of all lease holders.
 fn device(carriers: bool) -> (DeviceName, Device) {
     let name = DeviceName::new("rack").expect("a fixed name in lower case");
     let ms = Duration::from_millis;
@@ -287,7 +284,7 @@ fn device(carriers: bool) -> (DeviceName, Device) {
     (name, Device { hosts, groups: SortedSet::new(), timeout: ms(1_000), after: ms(200) })
 }
 
-/// Clocks of a simulation run wrong by less than this bound on their drift.
+/// The configured bound on clock drift, in parts per million. Simulated clocks stay below it.
 pub const DRIFT_PPM: u32 = 20_000;
 
 fn exclusive(lease: Duration, keep: bool) -> Exclusive {
@@ -303,7 +300,7 @@ fn exclusive(lease: Duration, keep: bool) -> Exclusive {
     Exclusive { terms, enforcement: Enforcement::Cooperative, start: ms(5_000), timeout: ms(200) }
 }
 
-/// Programs as fast as the world.
+/// Returns hooks with timeouts that suit the simulation's short timings.
 fn hooks(exclusive: bool) -> Hooks {
     let program = |name: &str| HookProgram {
         program: vec![format!("/usr/lib/biplane/{name}")],
@@ -353,7 +350,7 @@ fn group_settings(shape: &Shape, services: Vec<ServiceName>) -> Group {
     }
 }
 
-/// The beginning of every minute.
+/// Returns a schedule that fires every minute.
 fn minutes() -> Written {
     Written { at: "* * * * *".to_owned(), zone: "UTC".to_owned(), ..Written::default() }
 }
@@ -374,7 +371,7 @@ fn frozen_for(lasts: Duration) -> (FreezeName, FreezeWindow) {
     (name, FreezeWindow { when: minutes(), lasts, groups: SortedSet::new() })
 }
 
-/// One at each site where somebody probes.
+/// Returns one reference address for each site that has an observer.
 fn references() -> SortedMap<SiteName, Vec<Endpoint>> {
     let sites = SITES.into_iter().chain([OBSERVERS[0].1]);
     let at = |(nth, name): (usize, &str)| {
@@ -383,7 +380,7 @@ fn references() -> SortedMap<SiteName, Vec<Endpoint>> {
     sites.enumerate().map(at).collect()
 }
 
-/// Who is told of alarms, and hears now and then that the cluster lives.
+/// Returns the notification target, which receives alarms and heartbeat alerts.
 fn told() -> (NotifyName, Notify) {
     let name = NotifyName::new("people").expect("a fixed name in lower case");
     let (timeout, alive) = (Duration::from_secs(2), Some(Duration::from_secs(10)));

@@ -1,51 +1,51 @@
-//! What a campaign must have seen at least once, or it proved little.
+//! Coverage counters: the situations that a campaign must reach at least once to be meaningful.
 
 use crate::kernel::domain::labelled;
 
 labelled! {
-    /// A class of trouble, or of what came of it.
+    /// A kind of fault or outcome that a run can cover.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
     #[repr(usize)]
     pub enum Class {
-        /// The quorum moved a group.
+        /// The quorum failed a group over.
         AutomaticSwitchover = "automatic-switchover",
-        /// A leader was followed by another.
+        /// The leader changed.
         LeaderChange = "leader-change",
-        /// That happened while a switchover was under way, and it went on.
+        /// The leader changed during a switchover, and the switchover continued.
         LeaderChangeInMidSwitch = "leader-change-in-mid-switch",
-        /// An automatic switchover while a link between members was cut.
+        /// An automatic switchover happened while a link between members was cut.
         SwitchoverInPartition = "switchover-in-partition",
-        /// Something was wrong, and moving was held.
+        /// A plane was unhealthy, but a hold blocked the failover.
         HeldDecision = "held-decision",
-        /// An operator's switchover was done.
+        /// A manual switchover completed.
         OperatorSwitchover = "operator-switchover",
         /// A repeated request was recognised.
         RepeatedRequest = "repeated-request",
-        /// A request stayed unknown.
+        /// The outcome of a request stayed unknown.
         UnknownRequest = "unknown-request",
         /// A process was killed.
         Crash = "crash",
-        /// Right after it told a vote.
+        /// A process was killed right after it sent a Raft vote.
         CrashAfterVote = "crash-after-vote",
-        /// Between two outputs of one turn.
+        /// A process was killed between two outputs of one turn.
         CrashBetweenOutputs = "crash-between-outputs",
-        /// A write under way was lost in a crash.
+        /// A pending write was lost in a crash.
         LostWrite = "lost-write",
-        /// A write under way was kept in a crash, though nobody was told.
+        /// A pending write survived a crash, although it was never acknowledged.
         KeptWrite = "kept-write",
-        /// An unsynced write below the store of production was lost whole.
+        /// An unsynced write of the production store was lost entirely.
         LostTail = "lost-tail",
-        /// One was written in part.
+        /// An unsynced write of the production store was applied in part.
         TornPage = "torn-page",
         /// A disk failed, and its node left consensus.
         FailedDisk = "failed-disk",
-        /// A sync below it failed.
+        /// A sync of the production store failed.
         FailedSync = "failed-sync",
-        /// One said "done" and was not.
+        /// A sync reported success without making the data durable.
         LyingSync = "lying-sync",
         /// A process was paused.
         Pause = "pause",
-        /// It was paused between reading the clock and using it.
+        /// A process was paused between reading the clock and using the value.
         PauseAfterRead = "pause-after-read",
         /// A link between members was cut both ways.
         Partition = "partition",
@@ -53,146 +53,149 @@ labelled! {
         OneWayCut = "one-way-cut",
         /// A message was lost.
         LostMessage = "lost-message",
-        /// A message came twice.
+        /// A message was delivered twice.
         DuplicateMessage = "duplicate-message",
-        /// An answer to a read round was held up.
+        /// A response to a Raft read-index request was delayed.
         HeldReadAnswer = "held-read-answer",
         /// A path of users led to the wrong plane.
         WrongWiring = "wrong-wiring",
         /// A path of users accepted no connections.
         BlockedPath = "blocked-path",
-        /// A gateway sent users to the other plane, because their own accepted no connection.
+        /// A gateway sent users to the other plane, because the active one accepted no connection.
         FallbackAtGateway = "fallback-at-gateway",
         /// A switchover was verified on every path of users.
         VerifiedSwitchover = "verified-switchover",
         /// A switchover ended with a broken path.
         BrokenSwitchover = "broken-switchover",
-        /// A service on a plane was sick.
+        /// A service on a plane was unhealthy.
         SickService = "sick-service",
-        /// A whole plane was sick.
+        /// A whole plane was unhealthy.
         SickPlane = "sick-plane",
-        /// Both planes were sick at once.
+        /// Both planes were unhealthy at once.
         BothPlanesSick = "both-planes-sick",
-        /// An observer could not see a plane.
+        /// An observer could not reach a plane.
         BlindObserver = "blind-observer",
         /// A wall clock jumped.
         WallStep = "wall-step",
-        /// A gateway went to another node.
+        /// A gateway switched to following another node.
         GatewayMoved = "gateway-moved",
-        /// A node took over a leader's snapshot.
+        /// A node installed a leader's snapshot.
         SnapshotInstalled = "snapshot-installed",
         /// A plane had more traffic than it could carry.
         OverloadedPlane = "overloaded-plane",
-        /// A plane said that all is well, and it was not.
+        /// A plane returned a successful status with the wrong content.
         LyingPlane = "lying-plane",
         /// A gateway, a client or a resolver could not reach a node.
         OutsiderShutOut = "outsider-shut-out",
         /// An agent died.
         AgentCrash = "agent-crash",
-        /// An agent stood still.
+        /// An agent was paused.
         AgentPaused = "agent-paused",
-        /// An agent that nobody hears and that hears nobody.
+        /// An agent could neither send nor receive.
         AgentCutOff = "agent-cut-off",
-        /// An agent that hears everything late.
+        /// Messages to an agent were delayed.
         AgentHearsLate = "agent-hears-late",
-        /// An agent of which every word comes again, seconds later.
+        /// An agent's requests were delivered again seconds later.
         AgentEchoed = "agent-echoed",
-        /// A host with an agent slept, and its clock counted on.
+        /// An agent's host was suspended, and its clock kept counting.
         HostSlept = "host-slept",
-        /// An exclusive group was taken out of the configuration, fenced, and is there again.
+        /// An exclusive group was removed from the configuration, fenced, and added again.
         GroupCameAgain = "group-came-again",
-        /// A renewal was refused.
+        /// A lease renewal was refused.
         RenewalRefused = "renewal-refused",
-        /// What an agent had started was not well, and the controllers were to hear it.
+        /// An agent's check of its service failed, which it must report to the controllers.
         CheckFailed = "check-failed",
         /// A lease ended.
         LeaseEnded = "lease-ended",
-        /// The lease of a gateway ended, and it let nobody through any more.
+        /// A gateway's lease ended, and it stopped admitting connections.
         WayShut = "way-shut",
-        /// A store refused a write of an older epoch than the newest that it had taken.
+        /// An application's store refused a write with an older epoch than the newest it had
+        /// accepted.
         OldWriteRefused = "old-write-refused",
-        /// A plane that may act wrote.
+        /// The active plane of an exclusive group made a write.
         ExclusiveWrite = "exclusive-write",
-        /// A fencing device was asked to cut off a host.
+        /// A fencing device was asked to fence a host.
         DeviceAsked = "device-asked",
-        /// It failed, hung, was late, stopped halfway, or lied.
+        /// A fencing device failed, hung, was late, stopped halfway or lied.
         DeviceFailed = "device-failed",
-        /// It cut off a host.
+        /// A fencing device fenced a host.
         HostCutOff = "host-cut-off",
         /// A disk was full.
         FullDisk = "full-disk",
-        /// Bits of a disk changed.
+        /// Bits on a disk were flipped.
         RottenDisk = "rotten-disk",
-        /// A store refused to open on it.
+        /// A store refused to open on a corrupted disk.
         RotNoticed = "rot-noticed",
-        /// A person answered an ask.
+        /// An operator answered an approval request.
         AskAnswered = "ask-answered",
-        /// A resolver gave an old answer, because no server was to be reached.
+        /// A resolver served a stale answer because it reached no server.
         StaleAnswer = "stale-answer",
-        /// A user arrived at a plane that does not serve.
+        /// A user arrived at a plane that was not serving.
         UserLost = "user-lost",
-        /// A user arrived at a plane that the gateway sends nobody to any more.
+        /// A user arrived at a plane to which the gateway had stopped routing.
         ResidualTraffic = "residual-traffic",
-        /// A leader died when the intent of a switchover was committed and its route had not changed.
+        /// A leader died after a switchover was committed but before its route changed.
         CrashBeforeEffect = "crash-before-effect",
-        /// An operator's switch stood in the log twice, and moved its group once.
+        /// An operator's switch was logged twice, and moved its group once.
         DuplicateSuppressed = "duplicate-suppressed",
-        /// A node without a quorum refused an operator's switch; or, as a leader, wrote a move that was never committed.
+        /// A node without a quorum refused an operator's switch, or as leader logged a move that
+        /// was never committed.
         MinorityRefused = "minority-refused",
-        /// A route of an older epoch was shown to a gateway and not taken; or a deposed leader wrote a move that was never
-        /// committed.
+        /// A gateway rejected a route with an older epoch, or a deposed leader logged a move that
+        /// was never committed.
         OldLeaderFenced = "old-leader-fenced",
-        /// A node took over a snapshot while a switchover was under way.
+        /// A node installed a snapshot during a switchover.
         SnapshotInMidSwitch = "snapshot-in-mid-switch",
-        /// A leader that was cut off from every quorum, or deposed, refused a read.
+        /// A deposed or partitioned leader refused a read.
         StaleReadRefused = "stale-read-refused",
-        /// An automatic switchover had the ballot of an observer beside the members.
+        /// An automatic switchover included the vote of a standalone observer.
         ObserverBallot = "observer-ballot",
-        /// An observer beside the members died.
+        /// A standalone observer died.
         ObserverCrash = "observer-crash",
-        /// Frames of one kind were held up or lost, and the others were not.
+        /// Frames of only one kind were delayed or lost.
         KindStruck = "kind-struck",
-        /// What an outsider sent to a node, or was sent by it, was lost or late.
+        /// A message between an outside party and a node was lost or delayed.
         RoughWay = "rough-way",
-        /// Another configuration came into force while a switchover was under way.
+        /// The configuration changed during a switchover.
         ConfiguredInMidSwitch = "configured-in-mid-switch",
         /// Two gateways sent the same group to different planes.
         GatewaysApart = "gateways-apart",
-        /// A machine slept, and its clock with it.
+        /// A machine was suspended, and its monotonic clock stopped.
         Suspend = "suspend",
-        /// A process was asked to stop.
+        /// A process was stopped gracefully.
         CleanStop = "clean-stop",
-        /// Two cuts lay on the same way at once.
+        /// Two cuts applied to the same link at once.
         CutsOverlap = "cuts-overlap",
-        /// Whatever travelled on a link of one member was held up, lost or doubled.
+        /// All frames on a link of one member were subject to delay, loss or duplication.
         LinkStruck = "link-struck",
-        /// An observer's way to a plane was lossy or slow.
+        /// An observer's link to a plane was lossy or slow.
         RoughSight = "rough-sight",
-        /// What passed between an outsider and a node came twice.
+        /// A message between an outside party and a node was delivered twice.
         DoubledFromOutside = "doubled-from-outside",
-        /// A drill went well.
+        /// A drill succeeded.
         DrillSucceeded = "drill-succeeded",
-        /// One did not, or something came in between.
+        /// A drill failed or was interrupted.
         DrillCutShort = "drill-cut-short",
-        /// One did not begin.
+        /// A drill was refused.
         DrillRefused = "drill-refused",
-        /// A shift took all users to the other plane.
+        /// A shift moved all users to the other plane.
         ShiftSucceeded = "shift-succeeded",
-        /// One did not, or something came in between.
+        /// A shift failed or was interrupted.
         ShiftTurnedBack = "shift-turned-back",
-        /// One did not begin.
+        /// A shift was refused.
         ShiftRefused = "shift-refused",
-        /// A group that an outage had moved went home by itself.
+        /// A group failed back automatically.
         WentHome = "went-home",
-        /// A program of a switchover, to run before or after it, ran once more.
+        /// A `before` or `after` hook ran a second time for one switchover.
         ProgramAgain = "program-again",
-        /// A DNS server answered with what others showed, because its own node was behind.
+        /// A DNS server answered with routes from other controllers, because its own node was
+        /// behind.
         FollowedAnswer = "followed-answer",
-        /// One deferred to another that knew better.
+        /// A DNS server withheld its answer in favour of a server with newer routes.
         DeferredAnswer = "deferred-answer",
-        /// The disk of a controller was lost for good.
+        /// A controller's disk was lost permanently.
         LostDisk = "lost-disk",
-        /// A disk that was lost or replaced started again.
+        /// A lost or replaced disk was started again.
         OldDiskReturned = "old-disk-returned",
         /// A controller was replaced.
         Replaced = "replaced",
@@ -206,7 +209,7 @@ labelled! {
         Upgraded = "upgraded",
         /// Controllers from before a restore ran again.
         OldControllerReturned = "old-controller-returned",
-        /// All three steps of `rotate-ca` were done.
+        /// All three steps of `rotate-ca` completed.
         AuthorityReplaced = "authority-replaced",
         /// A process had an expired certificate.
         CertificateExpired = "certificate-expired",
@@ -214,7 +217,7 @@ labelled! {
 }
 
 impl Class {
-    /// Whether only the store of production, over its simulated disk, can show it.
+    /// Returns whether this class can occur only with the production store on a simulated disk.
     pub const fn is_of_the_real_disk(self) -> bool {
         matches!(
             self,
@@ -228,7 +231,7 @@ impl Class {
     }
 }
 
-/// How often each class was seen in one run.
+/// The number of occurrences of each class in one run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Counts([u64; Class::ALL.len()]);
 
@@ -239,17 +242,17 @@ impl Default for Counts {
 }
 
 impl Counts {
-    /// Sees one.
+    /// Counts one occurrence.
     pub const fn see(&mut self, class: Class) {
         self.0[class as usize] += 1;
     }
 
-    /// Sees many.
+    /// Counts several occurrences.
     pub const fn add(&mut self, class: Class, count: u64) {
         self.0[class as usize] += count;
     }
 
-    /// How many.
+    /// Returns the number of occurrences.
     pub const fn of(&self, class: Class) -> u64 {
         self.0[class as usize]
     }

@@ -1,9 +1,10 @@
-//! A node's disk: writes under way, what is durable, and what a crash leaves.
+//! A node's simulated disk: pending writes, durable state, and what survives a crash.
 //!
-//! A batch's transaction runs when its write completes. A crash in between keeps the first few of the writes
-//! under way, or none: writes are done in order and each is atomic, which is what a store promises. Two stores
-//! stand behind it: the model log, and the store of production over a disk that loses, tears, fails and lies.
-//! What the latter holds after a start is compared with the model each time.
+//! A batch's transaction runs when its write completes. A crash before that keeps a prefix of the
+//! pending writes, possibly none, because a store promises ordered and atomic writes. The disk uses
+//! either the in-memory model or the production store on a device that loses, tears and fails
+//! writes and lies about syncs. After each start, the production store's contents are compared with
+//! the model.
 
 use std::collections::VecDeque;
 
@@ -17,24 +18,24 @@ use crate::edge::storage::{
 use crate::kernel::consensus::{PersistBatch, Recovered};
 use crate::kernel::domain::MemberId;
 
-/// How slow a disk is.
+/// The latency of a disk.
 #[derive(Clone, Copy, Debug)]
 pub struct Pace {
-    /// Shortest time of a write.
+    /// Minimum duration of a write.
     pub min: Micros,
-    /// What is added, mostly less than this.
+    /// Bound on the random extra latency, which is usually much smaller.
     pub spread: Micros,
-    /// Writes in a thousand that stall.
+    /// Stalled writes per thousand.
     pub stalls: u32,
-    /// For up to this long.
+    /// Maximum duration of a stall.
     pub stall: Micros,
 }
 
 impl Pace {
-    /// A good disk.
+    /// A healthy disk.
     pub const FAIR: Self = Self { min: 300, spread: 2 * MS, stalls: 0, stall: 0 };
 
-    /// Draws a disk.
+    /// Generates a random latency profile.
     pub fn draw(rng: &mut Rng, stalling: bool) -> Self {
         Self {
             min: rng.between(50, 2 * MS),
@@ -45,74 +46,75 @@ impl Pace {
     }
 }
 
-/// What a crash did to the writes under way.
+/// The effect of a crash on the pending writes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Left {
-    /// Written, though nobody was told.
+    /// Number of writes that became durable without being acknowledged.
     pub kept: usize,
-    /// Lost.
+    /// Number of writes that were lost.
     pub lost: usize,
 }
 
-/// Which store a disk has.
+/// The store implementation of a disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Storage {
-    /// The model log.
+    /// The in-memory model of the log.
     Model,
-    /// redb over a simulated disk, whose misfortunes follow from this seed.
+    /// redb on a simulated device, whose faults are derived from this seed.
     Redb(u64),
 }
 
-/// The store of production and the disk below it.
+/// The production store and its simulated device.
 #[derive(Debug)]
 struct Real {
     disk: SimDisk,
     store: Option<RedbStore>,
     identity: Identity,
-    /// The batch whose fate a crash left open.
+    /// The batch that may or may not be durable after a crash or an error.
     open: Option<PersistBatch>,
 }
 
-/// Bits that change at once: most of a file is room that nothing lies in.
+/// Number of bits flipped at once. It is this high because most of the file is unused space.
 const ROTTEN_BITS: usize = 24;
 
-/// Why a process does not start on a disk.
+/// An error that prevents a process from starting on a disk.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OpenError {
-    /// The store says that it is damaged, and gives nothing.
+    /// The store detected corruption and refused to open.
     #[error("{0}")]
     Refused(String),
-    /// The store gives something else than what must be durable.
+    /// The store's contents differ from what must be durable.
     #[error("{0}")]
     Lost(String),
 }
 
-/// The longest that a write waits.
+/// Maximum time that a write waits in the queue.
 const QUEUE_MAX: Micros = 6 * SECOND;
-/// Operations of a disk in one transaction, about: crashes are drawn among them.
+/// Approximate number of device operations in one transaction. The crash point is drawn among them.
 const OPERATIONS: u64 = 24;
 
 /// One node's disk.
 #[derive(Debug)]
 pub struct Disk {
-    /// How slow it is now.
+    /// The current latency.
     pub pace: Pace,
-    /// What must be durable; the store itself, when there is no real one.
+    /// The state that must be durable. Without `real`, this is the store itself.
     model: ModelStore,
     real: Option<Real>,
     under_way: VecDeque<PersistBatch>,
     busy_until: Micros,
-    /// Writes fail from now on.
+    /// Whether writes fail.
     failing: bool,
-    /// Because there is no room.
+    /// Whether they fail because the disk is full.
     full: bool,
-    /// The next syncs only pretend; nothing is lost unless power fails before an honest one.
+    /// Number of further syncs that only pretend. Data is lost only if power fails before a real
+    /// sync.
     lies: u32,
     unsynced_lie: bool,
 }
 
 impl Disk {
-    /// An empty disk.
+    /// Creates an empty disk.
     pub fn new(pace: Pace, storage: Storage, member: MemberId) -> Self {
         let real = match storage {
             Storage::Model => None,
@@ -148,23 +150,25 @@ impl Disk {
         self.crash(rng);
     }
 
-    /// Takes a write; says when it completes. Writes complete in order.
+    /// Queues a write and returns its completion time. Writes complete in order.
     pub fn order(&mut self, now: Micros, batch: PersistBatch, rng: &mut Rng) -> Micros {
         let mut takes = self.pace.min + rng.small(self.pace.spread);
         if rng.chance(self.pace.stalls) {
             takes += rng.below(self.pace.stall);
         }
-        // A queue of writes is not longer than this: a disk that is worse has failed.
+        // Cap the queueing delay, because a slower disk would count as failed.
         let at = (self.busy_until.max(now) + takes).min(self.busy_until.max(now + QUEUE_MAX));
         self.busy_until = at;
         self.under_way.push_back(batch);
         at
     }
 
-    /// The oldest write completes, or fails: then its fate is open until the next start.
+    /// Completes the oldest write. If it fails, it is unknown until the next start whether it is
+    /// durable.
     ///
     /// # Errors
-    /// What the disk says.
+    ///
+    /// Returns the disk's error message.
     pub fn complete(&mut self) -> Result<Option<PersistBatch>, String> {
         if self.real.as_ref().is_some_and(|real| real.open.is_some()) {
             return Err("the store takes nothing after an error".to_owned());
@@ -197,23 +201,23 @@ impl Disk {
         self.model.persist(batch).expect("the model takes every batch");
     }
 
-    /// Whether the last sync told the truth.
+    /// Returns whether the last sync really made its data durable.
     pub const fn honest(&self) -> bool {
         !self.unsynced_lie
     }
 
-    /// The disk takes no more writes until the next start.
+    /// Makes writes fail until the next start.
     pub const fn fail(&mut self) {
         self.failing = true;
     }
 
-    /// The disk is full until the next start.
+    /// Makes the disk full until the next start.
     pub const fn fill(&mut self) {
         self.failing = true;
         self.full = true;
     }
 
-    /// Some bits of what is durable change; whether there are bits.
+    /// Flips some durable bits. Returns `false` for the model, which has none.
     pub fn rot(&self) -> bool {
         if let Some(real) = &self.real {
             (0..ROTTEN_BITS).for_each(|_| real.disk.rot());
@@ -221,23 +225,23 @@ impl Disk {
         self.real.is_some()
     }
 
-    /// The next syncs lie.
+    /// Makes the next `syncs` syncs lie.
     pub const fn lie(&mut self, syncs: u32) {
         self.lies = syncs;
     }
 
-    /// Everything waits for this long.
+    /// Delays all further writes by `span`.
     pub fn stall(&mut self, now: Micros, span: Micros) {
         self.busy_until = self.busy_until.max(now) + span;
     }
 
-    /// The process dies: some of the writes under way were done, in order.
+    /// Simulates a crash, in which a random prefix of the pending writes becomes durable.
     pub fn crash(&mut self, rng: &mut Rng) -> Left {
         let under_way = self.under_way.len();
         let mut kept = rng.place(under_way + 1);
         if let Some(real) = &mut self.real {
-            // After a lie only the process may die: the machine goes on, and writes back what it holds. A loss
-            // of power here is beyond what a cluster can survive.
+            // After a lying sync only the process may die, while the machine writes back its cache.
+            // A power loss at this point is more than a cluster can survive.
             if self.unsynced_lie {
                 real.disk.set_faults(DiskFaults::default());
                 real.disk
@@ -264,10 +268,12 @@ impl Disk {
         Left { kept, lost: under_way - kept }
     }
 
-    /// The process starts: what the disk holds, the incarnation raised durably.
+    /// Opens the store for a new process, durably raising the incarnation, and returns its
+    /// contents.
     ///
     /// # Errors
-    /// When the store cannot be opened, or holds something else than what must be durable.
+    ///
+    /// Fails if the store cannot be opened, or if its contents differ from what must be durable.
     pub fn open(&mut self) -> Result<Recovered, OpenError> {
         self.failing = false;
         self.full = false;
@@ -280,7 +286,7 @@ impl Disk {
         if !same(&found, &wanted)
             && let Some(batch) = real.open.take()
         {
-            // Its fate was open: done is as good as not done.
+            // This batch was in doubt, so either outcome is correct.
             self.model.persist(&batch).map_err(|error| OpenError::Lost(error.to_string()))?;
             wanted = self.model.durable();
         }
@@ -301,7 +307,7 @@ impl Disk {
         )))
     }
 
-    /// What the disk below a real store did.
+    /// Returns the fault counts of the device under the production store.
     pub fn counts(&self) -> DiskCounts {
         self.real.as_ref().map(|real| real.disk.counts()).unwrap_or_default()
     }
@@ -317,7 +323,7 @@ impl Real {
         store.persist(batch).map_err(|error| error.to_string())
     }
 
-    /// Power goes, perhaps in the middle of a transaction.
+    /// Cuts the power, possibly in the middle of a transaction.
     fn lose_power(&mut self, next: Option<PersistBatch>, rng: &mut Rng) {
         self.disk.set_faults(DiskFaults::default());
         if let Some(batch) = next
@@ -382,7 +388,8 @@ mod tests {
         assert_eq!(disk.open().expect("a good disk").entries.len(), 1);
     }
 
-    /// The same crash test for both stores.
+    /// Runs the crash test on one kind of store, and returns the distinct numbers of writes that
+    /// survived.
     fn crashes(storage: impl Fn(u64) -> Storage) -> SortedSet<usize> {
         let mut held = SortedSet::new();
         for seed in 0..60 {
@@ -406,13 +413,13 @@ mod tests {
     }
 
     #[test]
-    fn a_crash_keeps_a_prefix_of_the_writes_under_way_in_both_stores() {
+    fn crash_keeps_prefix_of_pending_writes_in_both_stores() {
         assert_eq!(crashes(|_| Storage::Model).len(), 3);
         assert_eq!(crashes(Storage::Redb).len(), 3);
     }
 
     #[test]
-    fn a_failing_disk_takes_nothing_until_the_next_start() {
+    fn failing_disk_rejects_writes_until_restart() {
         for storage in [Storage::Model, Storage::Redb(5)] {
             let mut rng = Rng::stream(1, Stream::Disk);
             let mut disk = disk(storage);
@@ -431,7 +438,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lie_about_a_sync_is_harmless_while_only_the_process_dies() {
+    fn lying_sync_is_harmless_if_only_the_process_dies() {
         for seed in 0..20 {
             let mut rng = Rng::stream(seed, Stream::Disk);
             let mut disk = disk(Storage::Redb(seed));
@@ -446,7 +453,7 @@ mod tests {
     }
 
     #[test]
-    fn a_loss_of_power_after_a_lie_is_noticed() {
+    fn power_loss_after_lying_sync_is_detected() {
         let noticed = (0..40).filter(|seed| {
             let mut rng = Rng::stream(*seed, Stream::Disk);
             let mut disk = disk(Storage::Redb(*seed));

@@ -1,43 +1,43 @@
-//! What a frame between members or observers is, read from its first bytes by a reader of its own, as the oracle of votes
-//! does.
+//! Classifies a frame between members or observers by its first bytes. Like the oracle for votes,
+//! it uses its own parser.
 
 use crate::kernel::domain::labelled;
 
 labelled! {
-    /// Kinds of frame that the network can hold up or lose by themselves.
+    /// The kinds of frame that the network can delay or drop selectively.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
     pub enum Kind {
-        /// Votes, and requests for them.
+        /// Raft vote requests and responses.
         Votes = "votes",
-        /// Questions whether there would be a vote, and the answers.
+        /// Raft pre-vote requests and responses.
         PreVotes = "prevotes",
-        /// Entries for other logs, and the answers.
+        /// Raft appends and their responses.
         Appends = "appends",
-        /// Whole states for other nodes.
+        /// Raft snapshots.
         Snapshots = "snapshots",
-        /// A leader's sign of life, and the answers.
+        /// Raft heartbeats and their responses.
         Heartbeats = "heartbeats",
-        /// Questions to a leader: is what I hold the newest?
+        /// Read-index requests.
         Reads = "reads",
-        /// The answers to those.
+        /// Read-index responses.
         Answers = "answers",
-        /// Reports, ballots and requests on their way to a leader.
+        /// Reports, health votes and requests that are forwarded to the leader.
         Commands = "commands",
-        /// "Something began to speak against a plane."
+        /// Notices that a plane has begun to fail its checks.
         Suspicions = "suspicions",
-        /// What members and observers say of themselves.
+        /// Liveness and status messages of members and observers.
         Presence = "presence",
-        /// What observers beside the members are told.
+        /// Briefings for standalone observers.
         Briefs = "briefs",
-        /// What a gateway said, passed on.
+        /// Forwarded reports and hints of gateways.
         Gateways = "gateways",
-        /// Everything else: digests, leaders that hand over, what is asked for an explanation.
+        /// Everything else, such as digests, leadership transfers and requests for explanations.
         Others = "others",
     }
 }
 
 impl Kind {
-    /// The kind of a frame.
+    /// Returns the kind of a frame.
     pub fn of(frame: &[u8]) -> Self {
         match name_of(frame) {
             "vote request" | "vote" => Self::Votes,
@@ -57,12 +57,12 @@ impl Kind {
     }
 }
 
-/// A frame's first fields: format, kind of frame.
+/// A frame's first fields: its format and its kind.
 type Head = (u8, u32);
-/// What follows in a frame of consensus: length, raft's format, kind of message.
+/// The next fields of a Raft frame: length, Raft format and message type.
 type Raft = (u64, u8, u8);
 
-/// A fixed word for a frame; `frame` for one that this reader does not know.
+/// Returns a name for the frame's type, or `frame` if it is unknown.
 pub fn name_of(frame: &[u8]) -> &'static str {
     let Ok(((_, kind), rest)) = postcard::take_from_bytes::<Head>(frame) else { return "frame" };
     match kind {
@@ -94,7 +94,7 @@ pub fn name_of(frame: &[u8]) -> &'static str {
     }
 }
 
-/// Raft's numbers of its messages.
+/// Returns the name of a Raft message type.
 const fn raft(kind: u8) -> &'static str {
     match kind {
         3 => "append",

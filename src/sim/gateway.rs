@@ -1,5 +1,5 @@
-//! A gateway as the controllers see it: follows the route table of one node with some lag, goes to another when
-//! that one falls silent, never takes an older epoch, and says what it follows.
+//! A simulated gateway. It follows one node's route table with some lag, switches to another node
+//! when that one falls silent, rejects older epochs, and reports what it follows.
 
 use std::time::Duration;
 
@@ -9,20 +9,20 @@ use crate::kernel::domain::{Epoch, GatewayName, GroupName, Incarnation, PlaneNam
 use crate::kernel::mutants::{self, Mutant};
 use crate::kernel::shift::Traffic;
 
-/// Their names.
+/// The gateways' names.
 pub const NAMES: [&str; 2] = ["front", "back"];
 
-/// The name of the gateway at this place.
+/// Returns the name of the gateway with this index.
 pub fn name(place: usize) -> &'static str {
     NAMES.get(place).copied().unwrap_or("further")
 }
 
-/// What becomes of a connection.
+/// The outcome of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Served {
-    /// It is answered after this long.
+    /// The plane responds after this time.
     After(Duration),
-    /// It is not.
+    /// The connection fails.
     Failed,
 }
 
@@ -30,23 +30,23 @@ pub enum Served {
 #[derive(Clone, Debug)]
 pub struct Gateway {
     name: GatewayName,
-    /// The node that it follows.
+    /// Index of the node that the gateway follows.
     pub follows: usize,
     incarnation: Incarnation,
     routes: SortedMap<GroupName, (Epoch, PlaneName)>,
-    /// What it counted of groups that are shifted, and the share of each.
+    /// The share and the traffic counts of each group in a gradual shift.
     traffic: SortedMap<GroupName, (u8, Traffic)>,
     epochs: SortedMap<GroupName, Epoch>,
-    /// What the names of the zones follow, as a controller told it that was in touch.
+    /// The DNS name table, as last received from a controller with a quorum.
     names: Option<NameTable>,
-    /// Whether its process runs.
+    /// Whether the process is running.
     pub up: bool,
-    /// When the last table arrives that was sent to it.
+    /// Arrival time of the last table that was sent to this gateway.
     pub shown: Micros,
 }
 
 impl Gateway {
-    /// The gateway at this place, of a cluster of so many nodes; it has followed nothing yet.
+    /// Creates the gateway with index `place` for a cluster of `nodes` nodes. It has no routes yet.
     pub fn new(place: usize, nodes: usize) -> Self {
         Self {
             name: GatewayName::new(name(place)).expect("the simulator's own names are names"),
@@ -61,32 +61,30 @@ impl Gateway {
         }
     }
 
-    /// Its name.
     pub const fn name(&self) -> &GatewayName {
         &self.name
     }
 
-    /// Its process.
     pub const fn incarnation(&self) -> Incarnation {
         self.incarnation
     }
 
-    /// Which epochs it follows.
+    /// Returns the epoch that it follows for each group.
     pub const fn epochs(&self) -> &SortedMap<GroupName, Epoch> {
         &self.epochs
     }
 
-    /// What it tells controllers that are out of touch.
+    /// Returns the name table that it relays to controllers without a quorum.
     pub fn names(&self) -> Option<NameTable> {
         self.names.clone()
     }
 
-    /// Where it sends a group's traffic.
+    /// Returns the plane to which it sends a group's traffic.
     pub fn plane(&self, group: &GroupName) -> Option<&PlaneName> {
         self.routes.get(group).map(|(_, plane)| plane)
     }
 
-    /// Takes a node's table, as far as it is newer. True when something changed.
+    /// Adopts the newer routes of a node's view, and returns whether any changed.
     pub fn take(&mut self, view: &View) -> bool {
         if view.in_quorum {
             self.names.get_or_insert_default().take(&view.names());
@@ -109,7 +107,8 @@ impl Gateway {
         changed
     }
 
-    /// Carries a hundred connections of each group that is shifted: `well` says how a plane serves one.
+    /// Counts 100 connections for each group in a gradual shift. `well` gives the outcome on each
+    /// plane.
     pub fn carry(&mut self, planes: [&PlaneName; 2], well: impl Fn(&GroupName, usize) -> Served) {
         for (group, (share, traffic)) in &mut self.traffic {
             let Some((_, home)) = self.routes.get(group) else { continue };
@@ -128,14 +127,14 @@ impl Gateway {
         }
     }
 
-    /// Its process starts anew. The table that it kept on disk stays.
+    /// Restarts the process. The routes stored on disk survive.
     pub fn restart(&mut self) {
         self.traffic.clear();
         self.incarnation = Incarnation(self.incarnation.0 + 1);
         self.up = true;
     }
 
-    /// What it tells its node.
+    /// Returns the report for its node.
     pub fn report(&self) -> GatewayReport {
         GatewayReport {
             gateway: self.name.clone(),

@@ -1,5 +1,5 @@
-//! Takes whatever can be serialized into a digest, without making a text of it: each number, text and name, and where
-//! sequences, maps and structs begin and end.
+//! Hashes any encodable value into a digest without serialising it. The digest covers each number,
+//! text and name, and the boundaries of sequences, maps and structs.
 
 use std::fmt::{self, Write as _};
 use std::net::IpAddr;
@@ -9,20 +9,20 @@ use biplane_wire::{Data, Encode};
 
 use super::trace::Digest;
 
-/// What a value without a length of its own begins with.
+/// Marks the start of a value that has no length prefix.
 const BEGIN: u64 = 0xB1;
-/// And ends with.
+/// Marks the end of such a value.
 const END: u64 = 0xE1;
-/// In the place of a field that is left out.
+/// Marks an omitted field.
 const LEFT_OUT: u64 = 0x1E;
 
 impl Digest {
-    /// Takes a value in, to its last field.
+    /// Hashes a value with all its fields.
     pub fn value_of(&mut self, value: &dyn Encode) {
         value.encode(&mut |data| self.data(data));
     }
 
-    /// Takes a text in while it is written.
+    /// Hashes formatted text without allocating it.
     pub fn text_of(&mut self, text: fmt::Arguments<'_>) {
         self.write_fmt(text).expect("a digest takes every text");
     }
@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn values_of_one_kind_that_differ_have_different_digests() {
+    fn different_values_of_one_type_have_different_digests() {
         all_differ(&[0_i64, 1, -1, i64::MIN]);
         all_differ(&["", "one", "eno", "longer than a word"]);
         all_differ::<std::net::SocketAddr>(

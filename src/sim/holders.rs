@@ -1,5 +1,5 @@
-//! Who holds the leases of exclusive groups in a world: agents on the planes' hosts, and gateways. A gateway is one process that
-//! holds by two machines, one for each plane; they stand side by side.
+//! The indices of the simulated lease holders: agents on the planes' hosts, then gateways. A
+//! gateway is one process with two state machines, one per plane, at adjacent indices.
 
 use std::ops::Range;
 
@@ -7,17 +7,18 @@ use super::cluster::PLANES;
 use super::gateway;
 use crate::kernel::domain::{HolderName, HostName};
 
-/// Hosts with agents, where a group is exclusive: in turns on one plane and on the other. The gateways come after them.
+/// Number of agent hosts for an exclusive group. They alternate between the planes, and the
+/// gateways' indices follow theirs.
 pub const AGENTS: usize = 3;
 
 const PROOF: &str = "a fixed name in lower case";
 
-/// The place of what a gateway holds by, on the first plane.
+/// Returns the holder index of a gateway's state machine for the first plane.
 pub const fn gateway_at(gateway: usize) -> usize {
     AGENTS + PLANES.len() * gateway
 }
 
-/// Which gateway it is that holds at this place; none where an agent does.
+/// Returns the gateway at this holder index, or `None` for an agent.
 pub const fn gateway_of(which: usize) -> Option<usize> {
     match which.checked_sub(AGENTS) {
         Some(beyond) => Some(beyond / PLANES.len()),
@@ -25,13 +26,13 @@ pub const fn gateway_of(which: usize) -> Option<usize> {
     }
 }
 
-/// All that one process holds by, of which one stands at this place.
+/// Returns all holder indices that belong to the same process as `which`.
 pub fn one_process(which: usize) -> Range<usize> {
     gateway_of(which)
         .map_or(which..which + 1, |gateway| gateway_at(gateway)..gateway_at(gateway + 1))
 }
 
-/// The plane that it holds for.
+/// Returns the plane of a holder.
 pub const fn plane_of(which: usize) -> usize {
     match which.checked_sub(AGENTS) {
         Some(beyond) => beyond % PLANES.len(),
@@ -39,7 +40,7 @@ pub const fn plane_of(which: usize) -> usize {
     }
 }
 
-/// As what it is known to the controllers.
+/// Returns the name under which a holder registers.
 pub fn holder_name(which: usize) -> HolderName {
     let name = gateway_of(which).map_or_else(
         || format!("agent-{}-{}", PLANES[plane_of(which)], which + 1),
@@ -48,7 +49,7 @@ pub fn holder_name(which: usize) -> HolderName {
     HolderName::new(&name).expect(PROOF)
 }
 
-/// The host on which it runs.
+/// Returns the name of a holder's host.
 pub fn host_name(which: usize) -> HostName {
     let name = gateway_of(which).map_or_else(
         || format!("host-{}", which + 1),
@@ -62,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_gateway_holds_for_both_planes_as_one_process() {
+    fn gateway_holds_leases_for_both_planes_as_one_process() {
         let places: Vec<usize> = (0..7).map(plane_of).collect();
         assert_eq!(places, [0, 1, 0, 0, 1, 0, 1]);
         assert_eq!((one_process(2), one_process(3), one_process(4)), (2..3, 3..5, 3..5));

@@ -1,4 +1,5 @@
-//! A plane's host: an agent's process with a clock and a disk of its own, and the application that it starts and stops.
+//! A simulated host on a plane: an agent process with its own clock and disk, and the application
+//! that it starts and stops.
 
 use super::clock::Clock;
 use super::queue::{Micros, SECOND};
@@ -6,66 +7,68 @@ use super::rng::Rng;
 use crate::kernel::domain::{Epoch, GroupName, SortedMap, SortedSet};
 use crate::kernel::lease::{Agent, AgentInput, HookKind, Run};
 
-/// A refusal that is late may stray for so long beside.
+/// Maximum extra delay of a refusal after a delay fault has ended.
 const STRAYS: Micros = 6 * SECOND;
 
 /// One host.
 #[derive(Debug)]
 pub struct Host {
-    /// Which plane it stands on.
+    /// Index of the host's plane.
     pub plane: usize,
-    /// Boxed: it is taken out and put back each turn. None while the process is dead.
+    /// The agent's state machine, or `None` while the process is dead. It is boxed because it is
+    /// moved out and back each turn.
     pub machine: Option<Box<Agent>>,
-    /// Counts its processes.
+    /// Number of agent processes started so far.
     pub life: u32,
-    /// Its clock.
     pub clock: Clock,
-    /// What its disk has of fences.
+    /// The fenced epochs stored on disk.
     pub kept: SortedMap<GroupName, Epoch>,
-    /// The processes that ran here, as the disk has them.
+    /// The earlier runs recorded on disk.
     pub ran: SortedSet<Run>,
-    /// What runs, at the epoch at which it was started: the application, whatever became of the agent.
+    /// The running applications, each with the epoch at which it was started. They can outlive the
+    /// agent.
     pub runs: SortedMap<GroupName, Epoch>,
-    /// Of that, what nobody watches: its agent died, stood still, or its hooks did not end. An agent is only as good as that.
+    /// The running applications that are unsupervised, because the agent died, was paused, or its
+    /// hooks hung. An agent can guarantee nothing for them.
     pub unwatched: SortedSet<GroupName>,
-    /// The hooks under way: which, for which epoch, and a number of their own.
+    /// The running hooks, each with its kind, epoch and a unique number.
     pub hooks: SortedMap<GroupName, (HookKind, Option<Epoch>, u64)>,
-    /// Until when hooks do not end by themselves.
+    /// Hooks hang until this time.
     pub hang_until: Micros,
-    /// Until when hooks that stop something take all the time that they have.
+    /// Stop hooks use all their allowed time until this time.
     pub last_until: Micros,
-    /// Until when it hears nobody and nobody hears it.
+    /// The host can neither send nor receive until this time.
     pub cut_until: Micros,
-    /// Until when it hears everything late.
+    /// Incoming messages are delayed until this time.
     pub late_until: Micros,
-    /// Until when what it says comes again, and how much later.
+    /// The time until which requests are duplicated, and the delay of the duplicates.
     pub echo: (Micros, Micros),
-    /// Until when its clock is slow.
+    /// The clock runs slow until this time.
     pub slow_until: Micros,
-    /// Until when its clock stands still: never, but for mutants of the clock that an agent reads.
+    /// The clock is stopped until this time. Only mutants of the agent's clock use this.
     pub stands_until: Micros,
-    /// The clock's own rate, and that of the slowest clock of this world.
+    /// The clock's own drift, and that of the slowest clock in this simulation.
     pub rates: (i64, i64),
-    /// Until when it sleeps, if it does.
+    /// The end of the current suspend, if any.
     pub asleep: Option<Micros>,
-    /// How many more outputs it lives through, and for how long it is dead then.
+    /// A scheduled crash: the number of outputs until it happens, and the downtime after it.
     pub doom: Option<(u32, Micros)>,
-    /// What waits while the process stands still.
+    /// The inputs that queue up while the process is paused.
     pub pause: Option<Vec<AgentInput>>,
-    /// The node that it follows.
+    /// Index of the node that the agent follows.
     pub follows: usize,
-    /// The highest log index that its process knows of.
+    /// The highest log index that the process has seen.
     pub newest: u64,
-    /// What it shows came in order.
+    /// Arrival time of the last table sent to the agent, which keeps tables in order.
     pub shown: Micros,
-    /// When it wants to be woken, and when it will be.
+    /// The time at which the agent wants to be woken.
     pub wake: Micros,
-    /// See `wake`.
+    /// The time of the wake-up event that is queued.
     pub wake_queued: Micros,
 }
 
 impl Host {
-    /// A host on a plane, whose clock runs wrong by no more than this.
+    /// Creates a host on a plane, with a random clock drift of at most `drift_ppm`.
     pub fn new(plane: usize, follows: usize, rng: &mut Rng, drift_ppm: i64) -> Self {
         let range = drift_ppm.unsigned_abs();
         let ppm = i64::try_from(rng.between(0, 2 * range)).unwrap_or(0) - drift_ppm;
@@ -98,23 +101,23 @@ impl Host {
         }
     }
 
-    /// Whether the agent's process lives.
+    /// Returns whether the agent's process exists.
     pub const fn lives(&self) -> bool {
         self.machine.is_some()
     }
 
-    /// Whether the agent lives, and does not stand still.
+    /// Returns whether the agent's process exists and is not paused.
     pub const fn is_awake(&self) -> bool {
         self.machine.is_some() && self.pause.is_none()
     }
 
-    /// Whether nothing runs there, because the host sleeps.
+    /// Returns whether the host is suspended.
     pub fn sleeps(&self, now: Micros) -> bool {
         self.asleep.is_some_and(|until| until > now)
     }
 
-    /// How much later a word reaches it that would now. What would tell it of a fence comes no sooner than the table that does, and
-    /// perhaps when it has been told of more.
+    /// Returns the extra delay of a message that would arrive now. A refusal, which would reveal a
+    /// fence, arrives no earlier than the table that does, and possibly after later messages.
     pub fn late(&self, now: Micros, refusal: bool, rng: &mut Rng) -> Micros {
         match self.late_until.saturating_sub(now) {
             0 => 0,
@@ -123,21 +126,21 @@ impl Host {
         }
     }
 
-    /// It is well from now on, but for what its process and its applications do.
+    /// Ends all timed faults. The process and its applications are not affected.
     pub const fn mend(&mut self) {
         (self.hang_until, self.last_until, self.cut_until, self.late_until) = (0, 0, 0, 0);
         (self.echo, self.slow_until, self.stands_until) = ((0, 0), 0, 0);
         self.asleep = None;
     }
 
-    /// Its clock runs from now on as it should by what befell it.
+    /// Sets the clock's rate according to the current faults.
     pub fn set_clock(&mut self, now: Micros) {
         let (own, slowest) = self.rates;
         let slow = if self.slow_until > now { slowest } else { own };
         self.clock.set_rate(now, if self.stands_until > now { -1_000_000 } else { slow });
     }
 
-    /// From now on nobody watches what runs, until it is stopped and started again.
+    /// Marks all running applications as unsupervised, until they are stopped and started again.
     pub fn unwatch(&mut self) {
         self.unwatched = self.runs.keys().cloned().collect();
     }

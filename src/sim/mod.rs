@@ -1,9 +1,10 @@
-//! The simulator (F7): the same kernel, in a world of one seed. Single thread, one queue, virtual time; fake
-//! network, disks, clocks, planes, gateway and clients; oracles that see the truth.
+//! The deterministic simulator (layer F7). It runs the real kernel from one seed, on a single
+//! thread with one event queue and virtual time. The network, disks, clocks, planes, gateways and
+//! clients are fakes, and oracles check the kernel against the ground truth.
 //!
-//! `world` is the machine, `swarm` draws runs from seeds, `scenario` reads runs from text, `campaign` runs many
-//! seeds and counts what was seen, `picture` shows one run; `adopt` takes somebody's own cluster in, and `trial` says what
-//! can go wrong with its timers.
+//! `world` runs a simulation, `swarm` generates runs from seeds, and `scenario` parses runs from
+//! text. `campaign` runs many seeds and counts coverage, and `picture` renders one run. `adopt`
+//! imports a user's own cluster, and `trial` reports what can go wrong with its timers.
 
 pub mod action;
 pub mod adopt;

@@ -1,5 +1,6 @@
-//! The network between members, and between them and observers: one directed link for each pair. A message is dropped when
-//! it *arrives* at a cut link, so what was under way when a cut began is lost too.
+//! The simulated network among members and observers, with one directed link for each pair. A
+//! message is dropped if its link is cut when it *arrives*, so a cut also loses the messages in
+//! flight.
 
 use super::action::Frames;
 use super::cuts::Cuts;
@@ -8,27 +9,26 @@ use super::queue::{MS, Micros, SECOND};
 use super::rng::Rng;
 use crate::kernel::domain::SortedMap;
 
-/// How bad the network is.
+/// The delay, loss and duplication of all links.
 #[derive(Clone, Copy, Debug)]
 pub struct Weather {
-    /// Shortest delay of a message.
+    /// Minimum delay of a message.
     pub delay_min: Micros,
-    /// What is added, mostly less than this.
+    /// Bound on the random extra delay, which is usually much smaller.
     pub delay_spread: Micros,
-    /// Lost messages in a thousand.
+    /// Lost messages per thousand.
     pub loss: u32,
-    /// Messages in a thousand that arrive a second time, up to `replay` later.
+    /// Duplicated messages per thousand.
     pub duplicates: u32,
-    /// How late a duplicate may come.
+    /// Maximum extra delay of a duplicate.
     pub replay: Micros,
-    /// Messages in a thousand that are held up by `held_for`.
+    /// Messages per thousand that are delayed by `held_for`.
     pub held: u32,
-    /// See `held`.
     pub held_for: Micros,
 }
 
 impl Weather {
-    /// A local network on a good day.
+    /// A healthy local network.
     pub const FAIR: Self = Self {
         delay_min: 200,
         delay_spread: 800,
@@ -39,7 +39,7 @@ impl Weather {
         held_for: 0,
     };
 
-    /// Draws a bad day.
+    /// Generates random degraded conditions.
     pub fn draw(rng: &mut Rng, lossy: bool, replaying: bool, clogged: bool) -> Self {
         Self {
             delay_min: rng.between(100, 5 * MS),
@@ -53,32 +53,32 @@ impl Weather {
     }
 }
 
-/// What becomes of a message: when it arrives, and when once more.
+/// The delivery of one message and of its duplicate.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Fate {
-    /// Delay of the message; lost when absent.
+    /// Delay of the message, or `None` if it is lost.
     pub first: Option<Micros>,
-    /// Delay of its duplicate.
+    /// Delay of the duplicate, if there is one.
     pub again: Option<Micros>,
 }
 
 /// All links.
 #[derive(Clone, Debug)]
 pub struct Network {
-    /// In force now.
+    /// The current conditions.
     pub weather: Weather,
-    /// Kinds of frame that are held up by up to so long.
+    /// The maximum extra delay of matching frames.
     held: SortedMap<Frames, Micros>,
-    /// Kinds of frame of which so many in a thousand are lost.
+    /// The loss of matching frames, per thousand.
     lost: SortedMap<Frames, u32>,
-    /// Kinds of frame of which so many in a thousand come twice, and how much later at most.
+    /// The duplication of matching frames, per thousand, and the duplicate's maximum delay.
     doubled: SortedMap<Frames, (u32, Micros)>,
-    /// By sender, then receiver.
+    /// The cuts, indexed by sender and then receiver.
     cut: Vec<Vec<Cuts>>,
 }
 
 impl Network {
-    /// Nothing is cut.
+    /// Creates a network without cuts.
     pub fn new(nodes: usize, weather: Weather) -> Self {
         Self {
             weather,
@@ -89,7 +89,7 @@ impl Network {
         }
     }
 
-    /// Draws the fate of one message.
+    /// Draws the delivery of one message.
     pub fn fate(&self, rng: &mut Rng) -> Fate {
         let weather = &self.weather;
         let mut delay = weather.delay_min + rng.small(weather.delay_spread);
@@ -101,7 +101,7 @@ impl Network {
         Fate { first, again }
     }
 
-    /// Holds frames of a kind up by up to so long from now on; 0 ends it.
+    /// Delays matching frames by up to `by`. Zero ends the fault.
     pub fn hold(&mut self, frames: Frames, by: Micros) {
         if by == 0 {
             self.held.remove(&frames);
@@ -110,7 +110,7 @@ impl Network {
         }
     }
 
-    /// Loses so many in a thousand of the frames of a kind from now on; 0 ends it.
+    /// Drops `lost` per thousand of the matching frames. Zero ends the fault.
     pub fn lose(&mut self, frames: Frames, lost: u32) {
         if lost == 0 {
             self.lost.remove(&frames);
@@ -119,7 +119,8 @@ impl Network {
         }
     }
 
-    /// Lets so many in a thousand of the frames of a kind come a second time from now on, up to so much later; 0 ends it.
+    /// Duplicates `twice` per thousand of the matching frames, up to `within` later. Zero ends the
+    /// fault.
     pub fn double(&mut self, frames: Frames, twice: u32, within: Micros) {
         if twice == 0 {
             self.doubled.remove(&frames);
@@ -128,29 +129,30 @@ impl Network {
         }
     }
 
-    /// Frames travel as the weather has it, of whatever kind and link.
+    /// Ends all faults that select frames by kind or link. Only the general conditions remain.
     pub fn spare_kinds(&mut self) {
         self.held.clear();
         self.lost.clear();
         self.doubled.clear();
     }
 
-    /// What is held up, and by how much at most.
+    /// Returns the delay faults with their maximum delays.
     pub fn held(&self) -> impl Iterator<Item = (&Frames, Micros)> {
         self.held.iter().map(|(frames, by)| (frames, *by))
     }
 
-    /// What is lost, and how many in a thousand.
+    /// Returns the loss faults with their rates per thousand.
     pub fn lost(&self) -> impl Iterator<Item = (&Frames, u32)> {
         self.lost.iter().map(|(frames, lost)| (frames, *lost))
     }
 
-    /// What comes twice: how many in a thousand, and how much later at most.
+    /// Returns the duplication faults with their rates per thousand and maximum delays.
     pub fn doubled(&self) -> impl Iterator<Item = (&Frames, u32, Micros)> {
         self.doubled.iter().map(|(frames, (twice, within))| (frames, *twice, *within))
     }
 
-    /// What befalls a frame because of its kind or its link. The kind, if anything did.
+    /// Applies the faults that match a frame's kind and link to `fate`. Returns the frame's kind if
+    /// any fault matched.
     pub fn befall(
         &self,
         frame: &[u8],
@@ -174,7 +176,7 @@ impl Network {
         {
             fate.again = Some(delay + rng.below(within.max(1)));
         }
-        // A duplicate is a frame of this kind, too.
+        // The faults also apply to the duplicate.
         for arrives in [&mut fate.first, &mut fate.again] {
             if held > 0
                 && let Some(delay) = arrives
@@ -188,33 +190,34 @@ impl Network {
         (held > 0 || lost > 0 || doubled.is_some()).then_some(kind)
     }
 
-    /// Which of what was done strikes a frame of this kind on this link.
+    /// Returns the filters of the faults that match a frame of this kind on this link.
     pub fn struck(&self, kind: Kind, (from, to): (usize, usize)) -> impl Iterator<Item = &Frames> {
         let all = self.held.keys().chain(self.lost.keys()).chain(self.doubled.keys());
         all.filter(move |frames| frames.has(kind, from, to))
     }
 
-    /// Whether frames of any kind are held up, lost or doubled.
+    /// Returns whether any fault delays, drops or duplicates selected frames.
     pub fn is_struck(&self) -> bool {
         !(self.held.is_empty() && self.lost.is_empty() && self.doubled.is_empty())
     }
 
-    /// Whether what arrives now on this link is dropped.
+    /// Returns whether messages that arrive on this link are dropped.
     pub fn is_cut(&self, from: usize, to: usize) -> bool {
         self.cut[from][to].any()
     }
 
-    /// Cuts one direction, until this cut is lifted or all are. Whether it was cut already.
+    /// Cuts one direction until this cut is lifted or the network is healed. Returns whether it was
+    /// already cut.
     pub fn cut(&mut self, from: usize, to: usize, cut: u64) -> bool {
         from != to && self.cut[from][to].add(cut)
     }
 
-    /// What this cut has cut is open, unless another one cut it too.
+    /// Lifts a cut. Links stay cut if another cut also applies.
     pub fn lift(&mut self, cut: u64) {
         self.cut.iter_mut().flatten().for_each(|link| link.lift(cut));
     }
 
-    /// Whether any link is cut.
+    /// Returns whether any link is cut.
     pub fn any_cut(&self) -> bool {
         self.cut.iter().flatten().any(Cuts::any)
     }
@@ -231,7 +234,7 @@ mod tests {
     use crate::sim::rng::Stream;
 
     #[test]
-    fn fair_weather_loses_nothing_and_bad_weather_does() {
+    fn only_degraded_network_loses_and_duplicates_messages() {
         let mut rng = Rng::stream(3, Stream::Network);
         let fair = Network::new(3, Weather::FAIR);
         assert!((0..500).all(|_| fair.fate(&mut rng).first.is_some()));
@@ -243,9 +246,9 @@ mod tests {
     }
 
     #[test]
-    fn a_kind_of_frame_is_held_up_or_lost_on_its_link_only() {
+    fn frame_fault_applies_only_to_matching_kind_and_link() {
         let mut rng = Rng::stream(3, Stream::Network);
-        // Format, "commands", none of them.
+        // The format byte, the frame kind "commands", and an empty list.
         let commands = [1, 2, 0];
         let mut network = Network::new(3, Weather::FAIR);
         let frames = Frames { kind: Some(Kind::Commands), from: Some(0), to: None };
@@ -268,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn one_link_doubles_and_loses_whatever_travels_on_it_and_the_others_do_not() {
+    fn link_fault_applies_only_to_its_link() {
         let mut rng = Rng::stream(3, Stream::Network);
         let heartbeat = [1, 0, 0];
         let mut network = Network::new(3, Weather::FAIR);
@@ -288,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cut_has_a_direction_and_ends_by_itself_where_no_other_one_lies() {
+    fn cuts_are_directed_and_lifted_independently() {
         let mut network = Network::new(3, Weather::FAIR);
         assert!(!network.cut(0, 1, 1));
         assert!(network.is_cut(0, 1) && !network.is_cut(1, 0));
@@ -299,7 +302,7 @@ mod tests {
         assert!(!network.any_cut());
         network.cut(0, 1, 3);
         network.heal();
-        // A cut that was healed does not end again what came after it.
+        // Lifting an already healed cut must not end a later one.
         network.cut(0, 1, 4);
         network.lift(3);
         assert!(network.is_cut(0, 1));

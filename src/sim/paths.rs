@@ -1,32 +1,33 @@
-//! The true state of the paths from users to the planes: through each gateway, and to each plane's address in DNS answers.
+//! The true state of the paths from users to the planes: through each gateway, and to each plane's
+//! address in DNS answers.
 
 use crate::kernel::domain::{GroupName, SortedMap, labelled};
 
-/// How users travel to a plane.
+/// The way in which users reach a plane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Via {
-    /// Through the gateway at this place.
+    /// Through the gateway with this index.
     Gateway(usize),
-    /// Straight to the address in a DNS answer.
+    /// Directly to the address in a DNS answer.
     Dns,
 }
 
 labelled! {
-    /// What happens on a path. Health checks take other paths, and see none of this.
+    /// The state of a path. Health checks take other paths and are not affected.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
     pub enum PathState {
-        /// It leads to its plane.
+        /// The path leads to its plane.
         Open = "open",
         /// Nothing passes, as with a firewall or a wrong port.
         Blocked = "blocked",
-        /// It leads to the other plane, as with a wrong address.
+        /// The path leads to the other plane, as with a wrong address.
         Crossed = "crossed",
         /// Checks pass and users' connections are refused, as with a full connection table.
         Saturated = "saturated",
     }
 }
 
-/// The paths that are not open, by the plane for which they are meant.
+/// The paths that are not open, keyed by their intended plane.
 #[derive(Clone, Debug, Default)]
 pub struct Paths(SortedMap<(Via, usize), PathState>);
 
@@ -40,22 +41,22 @@ impl Paths {
         }
     }
 
-    /// The state of one path.
+    /// Returns the state of one path.
     pub fn state(&self, via: Via, plane: usize) -> PathState {
         self.0.get(&(via, plane)).copied().unwrap_or(PathState::Open)
     }
 
-    /// The paths that are not open.
+    /// Returns the paths that are not open.
     pub fn faulty(&self) -> Vec<(Via, usize)> {
         self.0.keys().copied().collect()
     }
 
-    /// Whether every path is open.
+    /// Returns whether every path is open.
     pub fn all_open(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// The plane at which a check of this path arrives.
+    /// Returns the plane that a check of this path reaches, if any.
     pub fn check_arrives(&self, via: Via, plane: usize) -> Option<usize> {
         match self.state(via, plane) {
             PathState::Open | PathState::Saturated => Some(plane),
@@ -64,7 +65,7 @@ impl Paths {
         }
     }
 
-    /// The plane at which a user on this path arrives.
+    /// Returns the plane that a user on this path reaches, if any.
     pub fn user_arrives(&self, via: Via, plane: usize) -> Option<usize> {
         self.check_arrives(via, plane).filter(|_| self.state(via, plane) != PathState::Saturated)
     }
@@ -75,7 +76,6 @@ impl Paths {
 pub struct Visit {
     /// The group that the user wanted.
     pub group: GroupName,
-    /// The path.
     pub via: Via,
     /// The plane that the gateway's route or the DNS answer named.
     pub sent_to: usize,

@@ -1,5 +1,5 @@
-//! The two planes as probes see them: every service on each plane is up, or sick in one of the ways of the
-//! world, and every observer's way to each plane can be cut by itself.
+//! The two simulated planes, as health checks see them. Each service on each plane is up or fails
+//! in one of several ways, and each observer's link to each plane can be cut separately.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -15,43 +15,45 @@ use crate::kernel::domain::{
 use crate::kernel::health::Service;
 use crate::kernel::ledger::Cluster;
 
-/// How a service on a plane answers.
+/// The behaviour of a service on a plane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ServiceState {
-    /// As it should.
+    /// Responds correctly.
     Up,
-    /// Nobody listens: refused.
+    /// Refuses connections.
     Dead,
-    /// Takes nothing, says nothing.
+    /// Never responds.
     Hang,
-    /// Connects, and answers with an error.
+    /// Accepts connections and responds with an error.
     Error,
-    /// Answers late, by this much.
+    /// Responds correctly, with this extra delay.
     Slow(Micros),
-    /// Says that all is well, with a body that is not its own: only a check that reads it can tell.
+    /// Responds with a successful status but the wrong body. Only a check that reads the body
+    /// detects this.
     Lies,
 }
 
-/// What a probe is sent to.
+/// The destination of a health check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Target {
-    /// A service (its place in the order of names) on a plane.
+    /// A service on a plane.
     Service {
-        /// 0 or 1.
+        /// Index of the plane.
         plane: usize,
-        /// Place in the cluster's services.
+        /// Index of the service, in order of names.
         service: usize,
     },
-    /// A member, by its place.
+    /// The member with this index.
     Member(usize),
-    /// A reference address, by the place of its site among those that have some.
+    /// A reference address, by the index of its site among the sites that have any.
     Reference(usize),
 }
 
 /// All services on both planes.
 #[derive(Clone, Debug)]
 pub struct Planes {
-    /// What speaks for a service, as a whole: services may share an endpoint, as those of one Prometheus do.
+    /// Maps whole checks to services, because services may share an endpoint, such as one
+    /// Prometheus.
     probes: SortedMap<Arc<ProbeTarget>, Target>,
     endpoints: SortedMap<Endpoint, Target>,
     names: Vec<ServiceName>,
@@ -61,28 +63,29 @@ pub struct Planes {
     sees_lies: Vec<bool>,
     longest_timeout: Micros,
     states: [Vec<ServiceState>; 2],
-    /// How many groups' traffic each plane can carry, and how many it has.
+    /// Number of groups that each plane can serve. `load` is the number that it currently serves.
     room: [usize; 2],
     load: [usize; 2],
-    /// By observer, then plane.
+    /// The cuts, indexed by observer and then plane.
     cut: Vec<[Cuts; 2]>,
-    /// Of a thousand probes so many are lost, and the others take up to so much longer; by observer, then plane.
+    /// Lost checks per thousand and the maximum extra delay of the others, indexed by observer and
+    /// then plane.
     rough: Vec<[(u32, Micros); 2]>,
     /// The paths that users take.
     pub paths: Paths,
 }
 
-/// What a probe meets at one instant.
+/// The outcome of a health check at one instant.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Met {
-    /// It ends after this long.
+    /// The check ends after this time, with this result.
     Answer(Micros, Result<(), ProbeFault>),
-    /// Nothing comes back.
+    /// No response arrives.
     Silence,
 }
 
 impl Planes {
-    /// Everything up, every way open.
+    /// Creates planes with all services up and all links open.
     pub fn new(cluster: &Cluster) -> Self {
         let mut probes = SortedMap::new();
         let mut endpoints = SortedMap::new();
@@ -127,8 +130,8 @@ impl Planes {
         planes
     }
 
-    /// Another configuration is in force: services may belong to other groups, and count for more or less. Probes and
-    /// endpoints are those of the first.
+    /// Adopts a new configuration, in which services may have other groups or criticality. Checks
+    /// and endpoints remain those of the first configuration.
     pub fn adopt(&mut self, cluster: &Cluster) {
         let group_of = |service: &ServiceName| {
             let mut groups = cluster.groups.iter();
@@ -139,7 +142,7 @@ impl Planes {
         self.critical = self.names.iter().map(critical).collect();
     }
 
-    /// How many groups' traffic a plane can carry from now on; any number, when absent.
+    /// Sets the number of groups that a plane can serve. `None` means no limit.
     pub const fn set_room(&mut self, plane: usize, groups: Option<usize>) {
         self.room[plane] = match groups {
             Some(groups) => groups,
@@ -147,19 +150,20 @@ impl Planes {
         };
     }
 
-    /// The groups whose traffic is sent to each plane now. True when that overloads one, or ends it.
+    /// Sets the number of groups routed to each plane. Returns whether an overload began or ended.
     pub fn carry(&mut self, load: [usize; 2]) -> bool {
         let before = [self.overloaded(0), self.overloaded(1)];
         self.load = load;
         before != [self.overloaded(0), self.overloaded(1)]
     }
 
-    /// Whether a plane has more traffic than it can carry: everything on it answers too late.
+    /// Returns whether a plane has more groups than it can serve, so that all its services respond
+    /// too late.
     pub const fn overloaded(&self, plane: usize) -> bool {
         self.load[plane] > self.room[plane]
     }
 
-    /// How a service answers now: what was done to it, or the load of its plane.
+    /// Returns a service's effective state, which includes an overload of its plane.
     fn state(&self, plane: usize, service: usize) -> ServiceState {
         match self.states[plane][service] {
             ServiceState::Up if self.overloaded(plane) => {
@@ -169,17 +173,17 @@ impl Planes {
         }
     }
 
-    /// What a probe meets; nothing at a foreign endpoint.
+    /// Returns the destination of a check, or `None` for an unknown endpoint.
     pub fn target(&self, probe: &ProbeTarget) -> Option<Target> {
         self.probes.get(probe).or_else(|| self.endpoints.get(&probe.endpoint)).copied()
     }
 
-    /// The services, in the order of their names.
+    /// Returns the services in order of names.
     pub fn services(&self) -> &[ServiceName] {
         &self.names
     }
 
-    /// Sets one service, or all of a plane.
+    /// Sets the state of one service, or with `None` of all services on the plane.
     pub fn set(&mut self, plane: usize, service: Option<usize>, state: ServiceState) {
         for (place, now) in self.states[plane].iter_mut().enumerate() {
             if service.is_none_or(|service| service == place) {
@@ -188,63 +192,65 @@ impl Planes {
         }
     }
 
-    /// Cuts an observer's way to a plane, until this cut is lifted or the way is opened. Whether it was cut already.
+    /// Cuts an observer's link to a plane until this cut is lifted or the link is opened. Returns
+    /// whether it was already cut.
     pub fn cut(&mut self, observer: usize, plane: usize, cut: u64) -> bool {
         self.cut[observer][plane].add(cut)
     }
 
-    /// Opens an observer's way to a plane, whoever cut it.
+    /// Removes all cuts of an observer's link to a plane.
     pub fn open(&mut self, observer: usize, plane: usize) {
         self.cut[observer][plane].clear();
     }
 
-    /// What this cut has cut is open, unless another one cut it too.
+    /// Lifts a cut. Links stay cut if another cut also applies.
     pub fn lift(&mut self, cut: u64) {
         self.cut.iter_mut().flatten().for_each(|way| way.lift(cut));
     }
 
-    /// Makes an observer's way to a plane lossy and slow, or smooth again.
+    /// Sets the loss per thousand and the maximum extra delay of an observer's link to a plane.
     pub fn roughen(&mut self, observer: usize, plane: usize, lost: u32, late: Micros) {
         self.rough[observer][plane] = (lost, late);
     }
 
-    /// How many probes of a thousand are lost on an observer's way to a plane, and how much longer the others take at most.
+    /// Returns the loss per thousand and the maximum extra delay of an observer's link to a plane.
     pub fn roughness(&self, observer: usize, plane: usize) -> (u32, Micros) {
         self.rough[observer][plane]
     }
 
-    /// Smooths every way.
+    /// Removes loss and delay from all links.
     pub fn smooth_all(&mut self) {
         self.rough.fill([(0, 0); 2]);
     }
 
-    /// Whether an observer's way to a plane is cut.
+    /// Returns whether an observer's link to a plane is cut.
     pub fn is_cut(&self, observer: usize, plane: usize) -> bool {
         self.cut[observer][plane].any()
     }
 
-    /// Whether any observer's way to a plane is cut.
+    /// Returns whether any observer's link to a plane is cut.
     pub fn any_cut(&self) -> bool {
         self.cut.iter().flatten().any(Cuts::any)
     }
 
-    /// How the services on a plane answer, in the order of their names.
+    /// Returns the states of a plane's services, in order of names.
     pub fn states(&self, plane: usize) -> &[ServiceState] {
         &self.states[plane]
     }
 
-    /// Opens every way.
+    /// Removes all cuts.
     pub fn open_all(&mut self) {
         self.cut.iter_mut().flatten().for_each(Cuts::clear);
     }
 
-    /// Whether a plane truly serves a group: every critical service of it is up.
+    /// Returns whether a plane really serves a group, that is, whether all its critical services
+    /// are up.
     pub fn serves(&self, group: &GroupName, plane: usize) -> bool {
         self.critical_of(group).all(|place| self.state(plane, place) == ServiceState::Up)
     }
 
-    /// The critical services of a group, by their places, each with whether it is so bad on a plane that no
-    /// observer can find it good.
+    /// Returns the index of each critical service of a group, and whether it fails on `plane` in a
+    /// way that every observer must detect.
     pub fn bad(&self, group: &GroupName, plane: usize) -> impl Iterator<Item = (usize, bool)> {
         let is_bad = move |place: usize| match self.state(plane, place) {
             ServiceState::Dead | ServiceState::Hang => true,
@@ -256,7 +262,8 @@ impl Planes {
         self.critical_of(group).map(move |place| (place, is_bad(place)))
     }
 
-    /// What becomes of a connection to a group's services on a plane: the worst of them tells.
+    /// Returns the outcome of a user's connection to a group on a plane. The worst critical service
+    /// determines it.
     pub fn served(&self, group: &GroupName, plane: usize) -> Served {
         let mut wait = 10 * MS;
         for place in self.critical_of(group) {
@@ -275,7 +282,7 @@ impl Planes {
         (0..self.names.len()).filter(concerned)
     }
 
-    /// Whether anything is wrong anywhere.
+    /// Returns whether no fault is active.
     pub fn all_well(&self) -> bool {
         self.states.iter().flatten().all(|state| *state == ServiceState::Up)
             && !self.overloaded(0)
@@ -285,7 +292,7 @@ impl Planes {
             && self.rough.iter().flatten().all(|rough| *rough == (0, 0))
     }
 
-    /// What a probe of a service meets now. `round_trip` is that of a well network.
+    /// Returns the outcome of checking a service now. `round_trip` is that of a healthy network.
     pub fn meet(
         &self,
         observer: usize,
@@ -313,7 +320,8 @@ fn targets(service: &Service) -> impl Iterator<Item = &Arc<ProbeTarget>> {
     service.checks.values().flat_map(|check| check.targets.values())
 }
 
-/// What a service in error shows to a kind of probe: those that ask for nothing but a connection pass.
+/// Returns the result of a check against a service that responds with errors. Checks that only
+/// connect still pass.
 fn answer_in_error(kind: &ProbeKind) -> Result<(), ProbeFault> {
     let what = match kind {
         ProbeKind::Tcp | ProbeKind::Tls(_) => return Ok(()),
@@ -326,7 +334,8 @@ fn answer_in_error(kind: &ProbeKind) -> Result<(), ProbeFault> {
     Err(ProbeFault::WrongAnswer(what.to_owned()))
 }
 
-/// What a service that lies shows: only who reads the body can tell.
+/// Returns the result of a check against a service with the wrong body. Only a check that reads the
+/// body fails.
 fn answer_with_a_lie(kind: &ProbeKind) -> Result<(), ProbeFault> {
     match kind {
         ProbeKind::Http(http) if !http.body_contains.is_empty() => {
@@ -350,12 +359,12 @@ fn longest_timeout(service: &Service) -> Micros {
     Micros::try_from(micros.unwrap_or(0)).unwrap_or(Micros::MAX)
 }
 
-/// A socket address as an endpoint.
+/// Converts a socket address to an endpoint.
 pub fn endpoint(address: SocketAddr) -> Endpoint {
     Endpoint { host: address.ip().to_string(), port: address.port() }
 }
 
-/// A probe's timeout in true time.
+/// Returns a check's timeout in true time.
 pub fn timeout_of(order: &ProbeOrder) -> Micros {
     Micros::try_from(order.target.timeout.as_micros()).unwrap_or(Micros::MAX).max(MS)
 }
@@ -366,7 +375,8 @@ mod tests {
     use crate::kernel::domain::{DnsProbe, DnsType, ExecProbe, ProbeId, TlsProbe};
     use crate::sim::cluster::{Shape, cluster};
 
-    /// Gives the check `tcp` of each service its own kind, at one endpoint that all share.
+    /// Returns a cluster in which the first check of each service has its own kind, but all share
+    /// one endpoint.
     fn sharing(kinds: &[ProbeKind]) -> Cluster {
         let mut cluster = cluster(&Shape::default());
         for (service, kind) in cluster.services.values_mut().zip(kinds) {
@@ -387,7 +397,7 @@ mod tests {
     }
 
     #[test]
-    fn services_that_share_an_endpoint_fail_by_themselves_and_each_kind_in_its_own_way() {
+    fn services_sharing_an_endpoint_fail_independently_by_check_kind() {
         let dns =
             DnsProbe { name: "a.test".to_owned(), record: DnsType::A, contains: String::new() };
         let tls = TlsProbe { tls_verify: true, days: 1, ..TlsProbe::default() };
@@ -411,7 +421,7 @@ mod tests {
         assert_eq!(all(&planes), [true; 3]);
         planes.set(0, Some(0), ServiceState::Error);
         assert_eq!(all(&planes), [false, true, true]);
-        // A certificate is good in a service that is in error.
+        // A TLS check still passes for a service that responds with errors.
         planes.set(0, None, ServiceState::Error);
         assert_eq!(all(&planes), [false, true, false]);
         planes.set(0, None, ServiceState::Dead);

@@ -1,28 +1,28 @@
-//! What comes of the programs that switchovers run: of each kind the same on every host.
+//! Simulates the hooks of switchovers. Each kind of hook behaves the same on every host.
 
 use super::queue::{MS, Micros};
 use crate::kernel::controller::{HookOrder, ReceiptOutcome};
 use crate::kernel::domain::{SortedMap, SortedSet, SwitchoverId};
 use crate::kernel::switchover::{Hook, lag_in_words};
 
-/// What a program does.
+/// The behaviour of a hook.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum Does {
-    /// It ends well; of `replication`: nothing is missing.
+    /// The hook succeeds. `replication` reports no lag.
     #[default]
     Passes,
-    /// It ends well and says that so many milliseconds are missing. Of `replication`.
+    /// The hook succeeds and reports this lag in milliseconds. For `replication` only.
     Lags(u64),
-    /// It ends badly.
+    /// The hook fails.
     Fails,
-    /// It does not end.
+    /// The hook never ends.
     Hangs,
 }
 
-/// How long one takes that ends.
+/// Duration of a hook that does not hang.
 const TAKES: Micros = 20 * MS;
 
-/// All of them.
+/// The behaviour of all hooks, and which have run.
 #[derive(Debug, Default)]
 pub struct Programs {
     does: SortedMap<Hook, Does>,
@@ -30,23 +30,24 @@ pub struct Programs {
 }
 
 impl Programs {
-    /// From now on a program does this.
+    /// Sets the behaviour of a hook.
     pub fn set(&mut self, hook: Hook, does: Does) {
         self.does.insert(hook, does);
     }
 
-    /// All of them end well.
+    /// Makes all hooks succeed.
     pub fn calm(&mut self) {
         self.does.clear();
     }
 
-    /// Whether this one ran before for its switchover. `replication` is asked again and again, and changes nothing.
+    /// Records a run, and returns whether this hook already ran for its switchover. `replication`
+    /// is exempt, because it is polled and changes nothing.
     pub fn again(&mut self, order: &HookOrder) -> bool {
         let acts = order.hook != Hook::Replication;
         order.switchover.is_some_and(|id| acts && !self.ran.insert((order.hook, id)))
     }
 
-    /// After how long a program that has so much time has ended, and how.
+    /// Returns the duration and the result of running `hook` with this timeout.
     pub fn run(&self, hook: Hook, timeout: Micros) -> (Micros, Result<ReceiptOutcome, String>) {
         let lag = |ms: u64| Ok(ReceiptOutcome::Hook(lag_in_words(ms.into())));
         let (after, outcome) = match self.does.get(&hook).copied().unwrap_or_default() {

@@ -1,9 +1,9 @@
-//! What will happen, in order of true time; equal times in the order in which they were put in.
+//! The event queue, ordered by true time. Events with equal times keep their insertion order.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-/// True time: microseconds since the run began. No node ever sees it.
+/// True time, in microseconds since the run began. No node ever sees it.
 pub type Micros = u64;
 
 /// Microseconds in a millisecond.
@@ -11,7 +11,7 @@ pub const MS: Micros = 1_000;
 /// Microseconds in a second.
 pub const SECOND: Micros = 1_000_000;
 
-/// A queue of events. Bodies lie in slots, so that the heap moves small things.
+/// A queue of events. The events are stored in slots, so that the heap moves only small keys.
 #[derive(Debug)]
 pub struct Queue<E> {
     heap: BinaryHeap<Reverse<(Micros, u64, usize)>>,
@@ -27,7 +27,7 @@ impl<E> Default for Queue<E> {
 }
 
 impl<E> Queue<E> {
-    /// Puts an event in.
+    /// Schedules an event.
     pub fn put(&mut self, at: Micros, event: E) {
         let slot = match self.free.pop() {
             Some(slot) => {
@@ -43,7 +43,7 @@ impl<E> Queue<E> {
         self.heap.push(Reverse((at, self.count, slot)));
     }
 
-    /// Takes the next event, if it comes no later than `until`.
+    /// Removes the next event, if it is due no later than `until`.
     pub fn take(&mut self, until: Micros) -> Option<(Micros, E)> {
         let Reverse((at, _, slot)) = *self.heap.peek()?;
         if at > until {
@@ -54,12 +54,10 @@ impl<E> Queue<E> {
         self.slots[slot].take().map(|event| (at, event))
     }
 
-    /// How many events wait.
     pub fn len(&self) -> usize {
         self.heap.len()
     }
 
-    /// Whether none does.
     pub fn is_empty(&self) -> bool {
         self.heap.is_empty()
     }
@@ -70,7 +68,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn events_come_in_order_of_time_then_of_arrival() {
+    fn events_are_ordered_by_time_then_insertion() {
         let mut queue = Queue::default();
         for (at, name) in [(5, "c"), (1, "a"), (5, "d"), (2, "b"), (9, "e")] {
             queue.put(at, name);

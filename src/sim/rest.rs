@@ -1,5 +1,5 @@
-//! Liveness: faults have ended, a quorum is healed, what is outside of it stays broken for good. Then the world must
-//! come to rest.
+//! The liveness check. After the faults end, a quorum (the core) is healed and the other members
+//! stay broken. The cluster must then come to rest: converge, and finish all work in progress.
 
 use super::gateway::Gateway;
 use super::queue::{Micros, SECOND};
@@ -11,20 +11,20 @@ use crate::kernel::policy::{Demand, Rule};
 use crate::kernel::shift;
 use crate::kernel::switchover::{Hooks, State, Switchover};
 
-/// Entries that may be under way between members at rest.
+/// Maximum difference between the applied indices of members at rest.
 pub const BEHIND: u64 = 64;
-/// What has not come to rest after this long, and a few elections and verifications, never will.
+/// Time allowed for coming to rest, in addition to a few elections and verifications.
 pub const PATIENCE: Micros = 90 * SECOND;
 
-/// Where somebody's own timers are long, so is the wait.
+/// Returns the time allowed for coming to rest, which grows with the cluster's timers.
 fn patience(cluster: &Cluster) -> Micros {
     let timing = &cluster.timing;
     let longest = 10 * timing.election_max + 3 * timing.verify_timeout;
     PATIENCE + Micros::try_from(longest.as_micros()).unwrap_or(PATIENCE)
 }
 
-/// Lets time pass until these members are at rest, or patience is over: then what keeps them from it. `after` is called after
-/// each event.
+/// Runs the simulation until the `core` members are at rest. On a timeout, returns what keeps them
+/// from it. `after` is called after each event.
 pub fn wait(
     world: &mut World,
     core: &[usize],
@@ -39,7 +39,8 @@ pub fn wait(
     unrest
 }
 
-/// Whether the policy of this run lets the quorum move a group at any time: then the world must end well.
+/// Returns whether the policy always allows an automatic failover. Only then must every group end
+/// on a healthy plane.
 fn free(cluster: &Cluster) -> bool {
     cluster.groups.values().all(|group| {
         let policy = &group.policy;
@@ -50,15 +51,16 @@ fn free(cluster: &Cluster) -> bool {
     })
 }
 
-/// Whether somebody froze a group, or drained the plane where it would go. Drawn runs lift both in the end; what is left of
-/// one after shrinking may not.
+/// Returns whether an operator froze the group or excluded its target. Generated runs lift both at
+/// the end, but a shrunk run may not.
 fn held_by_a_person(world: &World, view: &View, group: &GroupName, plane: usize) -> bool {
     let frozen = view.ledger.groups().get(group).is_some_and(|state| state.frozen.is_some());
     frozen || view.ledger.drained().contains_key(&world.cluster().planes[1 - plane].name)
 }
 
-/// Whether more should come of a switchover by itself. A paused one waits for a person; one whose target is dead, and whose source may
-/// not go on, waits for either, and an alarm says so.
+/// Returns whether a switchover should still progress by itself. A paused one waits for an
+/// operator. One that has fenced its source and has a dead target may wait too, if an alarm reports
+/// it.
 fn goes_on(world: &World, view: &View, s: &Switchover) -> bool {
     let told = || {
         let mut open = view.ledger.alarms_kept().open.values().map(|alarm| &alarm.condition);
@@ -70,7 +72,7 @@ fn goes_on(world: &World, view: &View, s: &Switchover) -> bool {
     };
     match s.state {
         State::Paused => false,
-        // The program that comes after it has still to run.
+        // The `after` hook may still have to run.
         State::Done => {
             let last = view.ledger.groups().get(&s.group).and_then(|group| group.switchover);
             let runs = |hooks: &Hooks| hooks.after.is_some();
@@ -83,7 +85,7 @@ fn goes_on(world: &World, view: &View, s: &Switchover) -> bool {
     }
 }
 
-/// Whether a rule keeps the group where it is, for want of room on the other plane.
+/// Returns whether a rule may keep the group on its plane because the other has no room.
 fn gives_way(world: &World, group: &GroupName) -> bool {
     let named = |rule: &Rule| matches!(&rule.demand, Demand::AtMost { yields, .. } if yields.contains(group));
     world.cluster().rules.values().any(named)
@@ -93,13 +95,14 @@ fn stays(world: &World, view: &View, group: &GroupName, plane: usize) -> bool {
     held_by_a_person(world, view, group, plane) || gives_way(world, group)
 }
 
-/// Whether a person is asked whether the group may move: whoever waits for the answer waits as long as the ask does.
+/// Returns whether the group has an open approval request, which may delay a move until it expires.
 fn asks_a_person(view: &View, group: &GroupName) -> bool {
     let ask = view.ledger.groups().get(group).and_then(|state| state.ask);
     ask.and_then(|id| view.ledger.asks().get(&id)).is_some_and(|ask| ask.state.live())
 }
 
-/// Whether more should come of a drill by itself: its group's way home is open, and nobody is asked.
+/// Returns whether a drill should still progress by itself: the group can return, and no approval
+/// is pending.
 fn practises(world: &World, view: &View, id: DrillId) -> bool {
     let Some(drill) = view.ledger.drills().kept.get(&id) else { return false };
     let planes = [&drill.home, &drill.to].map(|plane| world.cluster().plane_index(plane));
@@ -110,7 +113,8 @@ fn practises(world: &World, view: &View, id: DrillId) -> bool {
         && !asks_a_person(view, &drill.group)
 }
 
-/// Whether more should come of an evacuation by itself: none of its groups waits for a person.
+/// Returns whether an evacuation should still progress by itself: none of its groups waits for an
+/// operator.
 fn leaves(world: &World, view: &View, id: EvacuationId) -> bool {
     let Some(it) = view.ledger.evacuations().get(&id) else { return false };
     let waits = |id: &SwitchoverId| {
@@ -120,7 +124,8 @@ fn leaves(world: &World, view: &View, id: EvacuationId) -> bool {
     !it.moving.values().any(waits)
 }
 
-/// Whether more should come of a shift by itself: nobody is to look at it, and no switchover holds it up.
+/// Returns whether a shift should still progress by itself: it is not paused, frozen or blocked by
+/// a switchover.
 fn shifts(view: &View, id: ShiftId) -> bool {
     let Some(shift) = view.ledger.shifts().kept.get(&id) else { return false };
     let group = view.ledger.groups().get(&shift.group);
@@ -132,7 +137,7 @@ fn shifts(view: &View, id: ShiftId) -> bool {
     shift.state != shift::State::Paused && !held
 }
 
-/// A replacement must end, unless a person holds it.
+/// Returns a description of an unfinished replacement, unless an operator is holding it.
 fn replaces(world: &World, reference: &View, core: &[usize]) -> Option<String> {
     let members = reference.ledger.members();
     if let Some(change) = members.change.as_ref().filter(|change| !change.hold) {
@@ -149,7 +154,7 @@ fn replaces(world: &World, reference: &View, core: &[usize]) -> Option<String> {
     None
 }
 
-/// What keeps the members of the core from being at rest; nothing when they are.
+/// Returns what keeps the core's members from being at rest, or `None` if they are.
 fn keeps(world: &World, core: &[usize]) -> Option<String> {
     let mut views = Vec::new();
     for node in core {
@@ -195,14 +200,15 @@ fn keeps(world: &World, core: &[usize]) -> Option<String> {
     {
         return Some(format!("one is at index {least}, and another at {most}"));
     }
-    // By the configuration in force: an operator may have put another one in the place of the first.
+    // Use the active configuration, because an operator may have replaced the initial one.
     let free = free(reference.cluster.as_deref().unwrap_or_else(|| world.cluster()));
     for (group, route) in reference.routes.iter() {
         let plane = world.cluster().plane_index(&route.plane)?;
-        // What is slow within its bounds is found good, and nobody moves because of it.
+        // A service that is slow but within its timeout counts as healthy, and causes no failover.
         let is_bad = |plane| world.planes().bad(group, plane).any(|(_, bad)| bad);
         let bad = is_bad(plane) && !is_bad(1 - plane);
-        // Nor can an agent: where one does, nobody may be there to act on the other plane.
+        // An agent cannot know that it follows a broken node. If one does, the other plane may have
+        // no usable agent.
         let held = reference.ledger.tenure(group).is_none() || world.agents_follow(core);
         if free && bad && held && !stays(world, reference, group, plane) {
             return Some(format!(
@@ -210,7 +216,7 @@ fn keeps(world: &World, core: &[usize]) -> Option<String> {
                 route.plane
             ));
         }
-        // A gateway cannot know that the node it follows is one of those that are left behind.
+        // A gateway cannot know that it follows a node outside the core.
         let follows = |gateway: &&Gateway| core.contains(&gateway.follows);
         let mut gateways = world.gateways().iter().filter(follows);
         if let Some(gateway) = gateways.find(|g| g.plane(group) != Some(&route.plane)) {

@@ -1,95 +1,96 @@
-//! Randomness from a seed: SplitMix64 (Steele, Lea, Flood: "Fast splittable pseudorandom number generators",
-//! 2014), one stream for each concern, so that a change in one does not shift the others.
+//! Seeded random numbers by SplitMix64 (Steele, Lea, Flood: "Fast splittable pseudorandom number
+//! generators", 2014). Each concern has its own stream, so that a change in one does not shift the
+//! others.
 
 use crate::kernel::domain::bits::{mix, next_splitmix};
 
-/// Who draws.
+/// The concern that a stream of random numbers serves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u64)]
 pub enum Stream {
-    /// Which faults exist in this seed, and every parameter.
+    /// The kinds of fault in this seed, and all parameters.
     Swarm = 1,
-    /// Delays, loss, duplication between members.
+    /// Delay, loss and duplication between members.
     Network = 2,
-    /// Latencies and what a crash leaves.
+    /// Disk latencies, and the writes that survive a crash.
     Disk = 3,
     /// Offsets, rates and steps of clocks.
     Clock = 4,
-    /// When faults strike.
+    /// The timing of faults.
     Faults = 5,
-    /// How long requests and answers of clients travel.
+    /// The latency of clients' requests and responses.
     Workload = 6,
     /// Round trips to planes, DNS and gateways.
     Planes = 7,
-    /// What clients ask, and where.
+    /// The clients' requests and the nodes that they go to.
     Requests = 8,
-    /// What befalls agents.
+    /// Faults of agents.
     Agents = 9,
-    /// What becomes of fencing devices.
+    /// Faults of fencing devices.
     Devices = 10,
-    /// What befalls programs of switchovers.
+    /// Faults of switchover hooks.
     Programs = 11,
-    /// What befalls gateways that hold leases.
+    /// Faults of gateways that hold leases.
     Carriers = 12,
-    /// Which safety rule two groups keep to.
+    /// The safety rule over two groups.
     Rules = 13,
-    /// What a run is about.
+    /// The theme of a run, which focuses its faults.
     Themes = 14,
-    /// Which disks are lost, and which controllers are replaced.
+    /// Lost disks and replacements of controllers.
     Members = 15,
-    /// When the cluster is restored or upgraded.
+    /// Restores and upgrades.
     Lifecycle = 16,
-    /// Which paths of users fail.
+    /// Faults of users' paths.
     Paths = 17,
-    /// What befalls drivers and their targets.
+    /// Faults of drivers and their targets.
     Drivers = 35,
-    /// How far apart the sites are.
+    /// The distance between sites.
     Distance = 40,
 }
 
-/// One stream of numbers.
+/// One stream of random numbers.
 #[derive(Clone, Debug)]
 pub struct Rng(u64);
 
 impl Rng {
-    /// The stream of a seed for a concern.
+    /// Creates the stream for a seed and a concern.
     pub const fn stream(seed: u64, stream: Stream) -> Self {
         Self(mix(seed ^ mix(stream as u64)))
     }
 
-    /// The next 64 bits.
+    /// Returns the next 64 bits.
     pub const fn draw(&mut self) -> u64 {
         next_splitmix(&mut self.0)
     }
 
-    /// A number in `0..bound`; 0 when the bound is 0.
+    /// Returns a number in `0..bound`, or 0 if `bound` is 0.
     pub fn below(&mut self, bound: u64) -> u64 {
         let wide = u128::from(self.draw()) * u128::from(bound);
         u64::try_from(wide >> 64).unwrap_or(0)
     }
 
-    /// A place in a list of `len`.
+    /// Returns an index in `0..len`.
     pub fn place(&mut self, len: usize) -> usize {
         usize::try_from(self.below(len as u64)).unwrap_or(0)
     }
 
-    /// A number in `low..=high`.
+    /// Returns a number in `low..=high`.
     pub fn between(&mut self, low: u64, high: u64) -> u64 {
         low + self.below(high.saturating_sub(low).saturating_add(1))
     }
 
-    /// A number in `0..bound` that is mostly small.
+    /// Returns a number in `0..bound`, biased towards small values.
     pub fn small(&mut self, bound: u64) -> u64 {
         let first = self.below(bound);
         self.below(first.saturating_add(1))
     }
 
-    /// True `per_mille` times in a thousand.
+    /// Returns `true` with a probability of `per_mille` in 1,000.
     pub fn chance(&mut self, per_mille: u32) -> bool {
         per_mille > 0 && self.below(1000) < u64::from(per_mille)
     }
 
-    /// One of a list that is not empty.
+    /// Returns a random element of a non-empty slice.
     pub fn pick<'a, T>(&mut self, from: &'a [T]) -> &'a T {
         &from[self.place(from.len())]
     }

@@ -1,6 +1,7 @@
-//! Shrinking: delta debugging (Zeller, Hildebrandt: "Simplifying and isolating failure-inducing input", 2002) over the
-//! schedule of a run that failed: its faults and requests, then what the world was made of, then times. Each try is a
-//! run of the schedule itself, never of the generator, and counts only if the same oracle finds it.
+//! Shrinks a failing run by delta debugging (Zeller, Hildebrandt: "Simplifying and isolating
+//! failure-inducing input", 2002). It reduces the faults and requests, then the parameters, then
+//! the times. Each attempt runs the scenario itself, not the generator, and counts only if the same
+//! oracle fails.
 
 use super::action::Action;
 use super::queue::{MS, Micros, SECOND};
@@ -10,51 +11,52 @@ use super::world::Params;
 /// A smaller run that fails in the same way.
 #[derive(Clone, Debug)]
 pub struct Shrunk {
-    /// It.
     pub scenario: Scenario,
-    /// Who finds something in it.
+    /// The name of the oracle that fails.
     pub oracle: &'static str,
-    /// What is found in it.
+    /// The oracle's message.
     pub what: String,
-    /// When.
+    /// The time of the violation.
     pub at: Micros,
-    /// Runs that were tried.
+    /// Number of runs that were tried.
     pub tried: u64,
 }
 
-/// Why nothing was shrunk.
+/// The reason why a run cannot be shrunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ShrinkError {
-    /// Nothing is wrong with the run.
+    /// The run has no violation.
     #[error("the run passes: there is nothing to shrink")]
     Passes,
 }
 
-/// A run that fails, and what it takes to be sure that it still does.
+/// The smallest failing scenario so far, and its violation.
 struct Failing<'a> {
     best: Scenario,
     oracle: &'static str,
     what: String,
     at: Micros,
     tried: u64,
-    /// Told of each try: events left, tries. False: time is over.
+    /// Called before each attempt with the number of remaining actions and of attempts. `false`
+    /// ends the search.
     go_on: &'a mut dyn FnMut(usize, u64) -> bool,
     over: bool,
 }
 
-/// Shrinks a run that fails. `go_on` hears of each try (events left, tries so far) and ends the search with `false`; what
-/// was found until then stands.
+/// Shrinks a failing run. `go_on` is called before each attempt with the number of remaining
+/// actions and of attempts so far. If it returns `false`, the best result so far is returned.
 ///
 /// # Errors
-/// When the run passes.
+///
+/// Fails if the run passes.
 pub fn shrink(
     scenario: &Scenario,
     go_on: &mut dyn FnMut(usize, u64) -> bool,
 ) -> Result<Shrunk, ShrinkError> {
-    // As a file that is read would have it.
+    // Use the settings that the scenario would have when read from a file.
     let mut best = Scenario { promises: true, ..scenario.clone() };
     best.params.replay = true;
-    // Only what is found first is looked for again.
+    // Only the first violation is reproduced.
     best.params.first_only = true;
     let violation = best.run(false).violation.ok_or(ShrinkError::Passes)?;
     let mut failing = Failing {
@@ -82,7 +84,7 @@ pub fn shrink(
 }
 
 impl Failing<'_> {
-    /// Keeps the candidate if the same oracle finds it.
+    /// Adopts the candidate if the same oracle fails on it.
     fn try_it(&mut self, candidate: Scenario) -> bool {
         self.over |= !(self.go_on)(self.best.actions.len(), self.tried);
         if self.over {
@@ -99,10 +101,12 @@ impl Failing<'_> {
         true
     }
 
-    /// What comes after the finding has no part in it. Liveness is found after the run, and needs its healing.
+    /// Removes the actions after the violation. A liveness violation is found only after the run,
+    /// and needs the healing phase.
     fn cut_the_end(&mut self) {
         if self.at >= self.best.length {
-            // If it is found without the demand to rest, then what heals the world has no part in it.
+            // If the violation also occurs without the liveness check, the healing phase is
+            // irrelevant.
             if self.best.rest.is_some() {
                 let candidate = Scenario { rest: None, ..self.best.clone() };
                 self.try_it(candidate);
@@ -117,7 +121,7 @@ impl Failing<'_> {
         self.try_it(candidate);
     }
 
-    /// Leaves out halves, quarters, … single events, as long as that helps.
+    /// Removes halves, quarters, … and single actions, as long as the run still fails.
     fn fewer_events(&mut self) {
         let mut chunk = self.best.actions.len().div_ceil(2).max(1);
         loop {
@@ -145,7 +149,7 @@ impl Failing<'_> {
         }
     }
 
-    /// Leaves out what is done when something is seen.
+    /// Tries to remove each trigger.
     fn fewer_triggers(&mut self) {
         for place in (0..self.best.triggers.len()).rev() {
             let mut candidate = self.best.clone();
@@ -154,7 +158,7 @@ impl Failing<'_> {
         }
     }
 
-    /// Tries the usual in place of everything that was drawn.
+    /// Tries the default in place of each generated parameter.
     fn plainer_world(&mut self) {
         let usual = Params::fair(self.best.params.seed);
         let plainer: [fn(&mut Params, &Params); 17] = [
@@ -187,7 +191,7 @@ impl Failing<'_> {
         }
     }
 
-    /// Whole seconds are easier to read than microseconds.
+    /// Rounds times, because whole seconds are easier to read than microseconds.
     fn rounder_times(&mut self) {
         for place in 0..self.best.actions.len() {
             for unit in [SECOND, 100 * MS, MS] {
@@ -220,7 +224,7 @@ impl Failing<'_> {
     }
 }
 
-/// How long an action lasts.
+/// Returns the duration of an action, if it has one.
 const fn span_of(action: &mut Action) -> Option<&mut Micros> {
     match action {
         Action::Crash { down: Some(span), .. }
@@ -256,7 +260,8 @@ mod tests {
         Action::Pause { who: Who::Node(node), span, after_read: false }
     }
 
-    /// Two of three are dead for good, and some noise: no rest without them.
+    /// Returns a scenario that fails liveness: two of three nodes die permanently, among irrelevant
+    /// faults.
     fn failing() -> Scenario {
         let actions = vec![
             (SECOND, pause(0, 300 * MS)),
@@ -269,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn what_has_no_part_in_it_is_left_out_and_times_are_rounded() {
+    fn shrinking_drops_irrelevant_actions_and_rounds_times() {
         let mut told = Vec::new();
         let shrunk = shrink(&failing(), &mut |left, _| {
             told.push(left);
@@ -277,7 +282,7 @@ mod tests {
         })
         .expect("it fails");
         assert_eq!(shrunk.oracle, "liveness");
-        // One dead member of those that must rest is enough.
+        // One dead member of the core is enough.
         let left: Vec<_> = shrunk.scenario.actions.clone();
         assert_eq!(left, [(2 * SECOND, crash(1))], "{}", shrunk.what);
         assert_eq!(told.first(), Some(&5));
@@ -287,14 +292,14 @@ mod tests {
     }
 
     #[test]
-    fn a_run_that_passes_is_not_shrunk() {
+    fn run_that_passes_is_not_shrunk() {
         let calm = Scenario { length: SECOND, promises: true, ..Scenario::default() };
         let why = shrink(&calm, &mut |_, _| true).expect_err("it passes");
         assert_eq!(why, ShrinkError::Passes);
     }
 
     #[test]
-    fn when_time_is_over_what_was_found_stands() {
+    fn stopped_search_returns_best_result_so_far() {
         let shrunk = shrink(&failing(), &mut |_, tried| tried < 3).expect("it fails");
         assert!(shrunk.tried <= 3, "{}", shrunk.tried);
         assert!(shrunk.scenario.run(false).violation.is_some());

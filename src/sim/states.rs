@@ -1,4 +1,5 @@
-//! Digests of whole states, one after the other: of the parts that they share each is gone through once.
+//! Hashes successive ledger states. Parts that a state shares with the previous one are not hashed
+//! again.
 
 use std::any::Any;
 use std::sync::Arc;
@@ -8,28 +9,29 @@ use biplane_wire::Encode;
 use super::trace::Digest;
 use crate::kernel::ledger::{Ledger, Look};
 
-/// A part that was met last at its place, and its digest. While it is held nobody can change it: whoever wants to
-/// makes another one.
+/// The last value seen in one slot, and its digest. Holding the `Arc` keeps it immutable, because a
+/// writer must then make a copy.
 type Known = Option<(Arc<dyn Any + Send + Sync>, Digest)>;
 
-/// What is known of the state before.
+/// The cached digests of the previous state's parts.
 #[derive(Debug, Default)]
 pub(super) struct States {
     parts: Vec<Known>,
 }
 
 impl States {
-    /// Of a kernel that has shown nothing.
+    /// Creates an empty cache.
     pub(super) const fn new() -> Self {
         Self { parts: Vec::new() }
     }
 
-    /// Takes a state into a digest, to its last field.
+    /// Hashes a whole ledger into `into`.
     pub(super) fn digest(&mut self, into: &mut Digest, ledger: &Ledger) {
         ledger.look(&mut Looking { states: self, into });
     }
 
-    /// Takes in something that is seldom another one than at the last time. Places from [`Self::OTHERS`] on are free.
+    /// Hashes a shared value that rarely changes, using the cache slot `place`. Slots from
+    /// [`Self::OTHERS`] on are free.
     pub(super) fn digest_shared<T: Encode + Any + Send + Sync>(
         &mut self,
         into: &mut Digest,
@@ -52,7 +54,7 @@ impl States {
         into.word(digest.value());
     }
 
-    /// The first place that no part of a ledger has.
+    /// The first slot that no part of the ledger uses.
     pub(super) const OTHERS: usize = 32;
 }
 
@@ -83,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_known_of_an_older_state_makes_no_difference() {
+    fn cached_parts_do_not_change_digest() {
         let cluster = crate::sim::cluster::cluster(&crate::sim::cluster::Shape::default());
         let commands = vec![crate::kernel::ledger::Command::Configure(Box::new(cluster))];
         let by = crate::kernel::domain::MemberId(1);

@@ -1,32 +1,32 @@
-//! A store that refuses what comes at an older epoch than the newest that it took: with it a fence is strong, whatever stands
-//! still, goes on or comes late.
+//! A simulated application store that uses the epoch as a fencing token: it refuses writes with an
+//! older epoch than the newest it has accepted. This makes fencing safe despite pauses and late
+//! messages.
 
 use super::writers::Writers;
 use crate::kernel::domain::{Epoch, GroupName, SortedMap};
 
-/// What a world has of writes for exclusive groups.
+/// The application writes of exclusive groups in a simulation.
 #[derive(Debug, Default)]
 pub struct Written {
-    /// Where something acts.
+    /// The planes that are writing.
     pub writers: Writers,
-    /// What refuses those of older epochs.
     pub store: Store,
 }
 
-/// What became of a write.
+/// The outcome of a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Taken {
-    /// It was taken, like others of its epoch from its plane before.
+    /// Accepted, like earlier writes of its epoch and plane.
     Again,
-    /// It was taken, the first of its epoch from its plane.
+    /// Accepted, as the first write of its epoch and plane.
     First,
-    /// It was refused, like others of its epoch.
+    /// Refused, like the previous refused write, which had the same epoch.
     Refused,
-    /// It was refused, the first of its epoch.
+    /// Refused, with another epoch than the previous refused write.
     FirstRefused,
 }
 
-/// What the store knows of one group.
+/// The newest accepted write of one group, and the last refused epoch.
 #[derive(Clone, Copy, Debug)]
 struct Newest {
     epoch: Epoch,
@@ -39,7 +39,7 @@ struct Newest {
 pub struct Store(SortedMap<GroupName, Newest>);
 
 impl Store {
-    /// A write arrives.
+    /// Accepts or refuses a write.
     pub fn write(&mut self, group: &GroupName, plane: usize, epoch: Epoch) -> Taken {
         let Some(newest) = self.0.get_mut(group) else {
             self.0.insert(group.clone(), Newest { epoch, plane, refused: None });
@@ -63,7 +63,7 @@ mod tests {
     use crate::sim::cluster::group;
 
     #[test]
-    fn what_is_older_than_the_newest_is_refused_whoever_writes_it() {
+    fn write_with_older_epoch_is_refused_from_any_plane() {
         let epoch = |counter| Epoch { generation: 1, counter };
         let (mut store, shop) = (Store::default(), group("shop"));
         let mut write = |plane, counter| store.write(&shop, plane, epoch(counter));

@@ -1,6 +1,6 @@
-//! Swarm testing (Groce et al., "Swarm testing", ISSTA 2012): each seed draws its own parameters and which
-//! faults exist at all. Two phases: faults; then a quorum is healed, what is outside of it stays broken for
-//! good, and the world must come to rest.
+//! Swarm testing (Groce et al., "Swarm testing", ISSTA 2012): each seed selects its own parameters
+//! and kinds of fault. A run has two phases. First faults are injected. Then a quorum is healed,
+//! the other members stay broken, and the cluster must come to rest.
 
 mod around;
 mod carriers;
@@ -39,40 +39,39 @@ use crate::kernel::ledger::{Budget, Cluster, FlapLimit, Mode, WhenBothDown};
 use crate::kernel::policy::{Demand, Rule};
 use theme::Theme;
 
-/// Faults begin here: the cluster has a leader and knows both planes.
+/// Start of the faults. By then the cluster has a leader and has checked both planes.
 const FAULTS_FROM: Micros = 5 * SECOND;
-/// A quorum is healed here.
+/// The time at which a quorum is healed.
 pub const HEALED_AT: Micros = 40 * SECOND;
 /// The regular end of a run.
 pub const END: Micros = 60 * SECOND;
 
-/// A little less than what the settings of leases call the most that clocks run wrong by.
+/// A clock drift just below the bound in the lease settings, in parts per million.
 const AT_BOUND: i64 = 19_900;
 
-/// One run, drawn.
+/// One generated run.
 #[derive(Clone, Debug)]
 pub struct Plan {
-    /// The world's parameters.
     pub params: Params,
     /// The cluster under test.
     pub cluster: Arc<Cluster>,
-    /// Which faults exist.
+    /// The enabled kinds of fault.
     pub faults: SortedSet<Fault>,
-    /// How many faults: blows, and kinds of weather that last.
+    /// Number of faults, counting both single injections and lasting conditions.
     pub struck: u64,
-    /// What is done when.
+    /// The actions and their times.
     pub actions: Vec<(Micros, Action)>,
-    /// What is done the first time that something is seen.
+    /// The actions that run the first time that their trigger fires.
     pub triggers: Vec<(Trigger, Action)>,
-    /// Nodes of the healed quorum.
+    /// The nodes of the healed quorum.
     pub core: Vec<usize>,
-    /// A plane that is dead in the end, if any.
+    /// The plane that is dead at the end, if any.
     pub dead: Option<usize>,
 }
 
 impl Plan {
-    /// Draws the run of a seed, on the store of production or on the model; of the built-in cluster, whose settings are
-    /// drawn too, or of another one as it is.
+    /// Generates the run for a seed. `redb` selects the production store. It uses the cluster
+    /// `other` as it is, or else the built-in cluster with generated settings.
     pub fn draw(seed: u64, profile: Profile, redb: bool, other: Option<Arc<Cluster>>) -> Self {
         let mut rng = Rng::stream(seed, Stream::Swarm);
         let faults = fault::draw(&mut rng, profile);
@@ -113,7 +112,7 @@ impl Plan {
         if profile == Profile::Swarm && theme.is_wide() && params.cluster.is_none() {
             spread_sites(&mut params, &mut Rng::stream(seed, Stream::Distance));
         }
-        // Leases hold where clocks run as wrong as they may.
+        // Leases must hold even at the maximum clock drift.
         let at_bound = params.shape.exclusive.is_some() && rng.chance(300);
         let drift_ppm = if at_bound { AT_BOUND } else { params.drift_ppm };
         let params = Params { drift_ppm, ..params };
@@ -146,8 +145,8 @@ impl Plan {
         plan
     }
 
-    /// A run may replace controllers, or else restore or upgrade the cluster, or rotate its certificates.
-    /// Returns whether it replaces controllers.
+    /// A run may replace controllers, or else restore or upgrade the cluster, or rotate its
+    /// certificates. Returns whether it replaces controllers.
     fn draw_upkeep(&mut self, seed: u64) -> bool {
         let replaces = self.draw_members(&mut Rng::stream(seed, Stream::Members));
         if !replaces {
@@ -156,7 +155,8 @@ impl Plan {
         replaces
     }
 
-    /// `calm`: a few of them, beside what the run is about.
+    /// Generates the general faults. With `calm` there are only a few, in addition to those of the
+    /// run's theme.
     fn draw_faults(&mut self, rng: &mut Rng, calm: bool) {
         let weather = |fault: &Fault| fault.is_weather();
         let (lasting, kinds): (Vec<Fault>, Vec<Fault>) =
@@ -180,10 +180,11 @@ impl Plan {
         self.actions.push((at, action));
     }
 
-    /// The second phase: a quorum is healed, the rest is left broken for good. A replacement needs all members.
+    /// Generates the second phase, which heals a quorum and may leave one member broken. A
+    /// replacement needs all members.
     fn draw_rest(&mut self, rng: &mut Rng, replaces: bool) {
         let outside = rng.chance(500).then(|| rng.place(self.nodes()));
-        // Without its only member nothing would be left to heal.
+        // A cluster of one must keep its only member.
         let outside = outside.filter(|_| self.nodes() > 1 && !replaces);
         self.core = (0..self.nodes()).filter(|node| Some(*node) != outside).collect();
         self.dead = rng.chance(600).then(|| rng.place(2));
@@ -206,8 +207,8 @@ impl Plan {
         for node in self.core.clone() {
             self.put(at, Action::Start(Who::Node(node)));
         }
-        // Nothing that an operator left behind may hold the cluster back. They try until they must be heard: an election may take
-        // a while.
+        // Lift all freezes and exclusions, so that they cannot block the cluster. Repeat the
+        // requests, because an election may take a while.
         let core = self.core.clone();
         for (n, node) in (0..3).flat_map(|_| &core).enumerate() {
             let who = Who::Node(*node);
@@ -221,12 +222,13 @@ impl Plan {
         }
     }
 
-    /// Who is outside the healed quorum is dead, out of touch, slow, or started on a damaged disk, for good.
+    /// Leaves a node permanently dead, partitioned, slow, or restarted on a corrupted disk.
     fn leave_broken(&mut self, rng: &mut Rng, at: Micros, node: usize) {
         let who = Who::Node(node);
         let action = match rng.below(10) {
-            // It starts on what is damaged, and may refuse to. The model has no bits. Where that is noticed long before, the
-            // others bear all further troubles without it.
+            // The node restarts on a corrupted disk, and may refuse to. Only the production store
+            // can be corrupted. If this happens early, the others face all later faults without the
+            // node.
             6.. if self.params.redb => {
                 let early = FAULTS_FROM + rng.below(HEALED_AT - FAULTS_FROM);
                 let at = if rng.chance(500) { early } else { at };
@@ -242,7 +244,8 @@ impl Plan {
         self.put(at, action);
     }
 
-    /// Two members and an observer are enough; of two observers the second may stay away.
+    /// Restarts the observers. Two members and one observer are a quorum, so the second of two
+    /// observers may stay down.
     fn draw_rest_of_observers(&mut self, rng: &mut Rng, at: Micros) {
         let count = self.cluster.observers.len();
         let away = count == 2 && self.nodes() == 3 && rng.chance(300);
@@ -256,7 +259,7 @@ impl Plan {
         }
     }
 
-    /// The run itself: it must come to rest, and no oracle may find anything.
+    /// Returns the scenario, which must come to rest without any violation.
     pub fn scenario(self) -> Scenario {
         let mut scenario = Scenario {
             params: self.params,
@@ -266,13 +269,14 @@ impl Plan {
             rest: Some(self.core),
             ..Scenario::default()
         };
-        // A group may be asked for that no configuration of this run brings.
+        // Drop requests for groups that no configuration of this run has.
         keep_what_makes_sense(&mut scenario);
         scenario
     }
 }
 
-/// Puts distance between the sites of some runs. Their elections and leases are then at least as long as the defaults.
+/// Adds distance between the sites in some runs. Their election timeouts and leases are then at
+/// least the defaults.
 fn spread_sites(params: &mut Params, rng: &mut Rng) {
     if !rng.chance(250) {
         return;
@@ -284,7 +288,7 @@ fn spread_sites(params: &mut Params, rng: &mut Rng) {
     shape.exclusive = shape.exclusive.map(|lease| lease.max(Duration::from_secs(5)));
 }
 
-/// How long leases are.
+/// Returns a random lease duration.
 fn lease(rng: &mut Rng) -> Duration {
     Duration::from_millis(*rng.pick(&[1_000, 2_000, 4_000, 10_000]))
 }
@@ -328,7 +332,7 @@ fn shape(rng: &mut Rng, observers: bool) -> Shape {
     }
 }
 
-/// What people have arranged, in some runs.
+/// Enables optional policies in some runs.
 fn arranged(rng: &mut Rng) -> Arranged {
     let ms = Duration::from_millis;
     Arranged {
@@ -341,7 +345,7 @@ fn arranged(rng: &mut Rng) -> Arranged {
     }
 }
 
-/// A safety rule, in some runs.
+/// Returns a safety rule in some runs.
 fn rule(rng: &mut Rng) -> Option<Rule> {
     let names = [["mail", "shop"], ["shop", "mail"]];
     let [one, other] = rng.pick(&names).map(|name| SortedSet::from([group(name)]));

@@ -1,5 +1,5 @@
-//! What happened: a digest of everything, and the last events for a report. Nothing is formatted until somebody
-//! reads it.
+//! Records a run: a digest of all events, and the last events for a report. Events are formatted
+//! only when they are read.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -17,12 +17,12 @@ impl Default for Digest {
 }
 
 impl Digest {
-    /// Takes a number in.
+    /// Hashes a number.
     pub const fn word(&mut self, word: u64) {
         self.0 = (self.0 ^ word).wrapping_mul(0x9E37_79B9_7F4A_7C15).rotate_left(29);
     }
 
-    /// Takes bytes in.
+    /// Hashes bytes.
     pub fn bytes(&mut self, bytes: &[u8]) {
         self.word(bytes.len() as u64);
         let mut chunks = bytes.chunks_exact(8);
@@ -37,47 +37,47 @@ impl Digest {
         }
     }
 
-    /// The hash so far.
+    /// Returns the hash so far.
     pub const fn value(self) -> u64 {
         crate::kernel::domain::bits::mix(self.0)
     }
 }
 
-/// What happens to a process, as [`Note::Node`] says it.
+/// The [`Note::Node`] text for a process that starts.
 pub const STARTS: &str = "starts";
-/// It is killed.
+/// The text for a process that is killed.
 pub const DIES: &str = "dies";
-/// Its pause ends.
+/// The text for a process whose pause ends.
 pub const GOES_ON: &str = "goes on";
-/// A write of it failed.
+/// The text for a process whose disk write failed.
 pub const DISK_FAILED: &str = "has a failed disk";
 
-/// One event, in few words.
+/// One event of a trace.
 #[derive(Clone, Debug)]
 pub enum Note {
     /// A node took an input of this kind.
     Took(usize, &'static str),
-    /// A node published: applied index, term.
+    /// A node published a view: applied index and term.
     Published(usize, u64, u64),
-    /// A node ordered a write: number, entries.
+    /// A node ordered a write: batch number and number of entries.
     Ordered(usize, u64, usize),
-    /// A node spoke: kind, text.
+    /// A node logged an event: kind and text.
     Said(usize, &'static str, String),
     /// Something happened to a node.
     Node(usize, &'static str),
-    /// A fault, or what a scenario did.
+    /// A fault or another action of the scenario.
     Fault(String),
-    /// A client's word.
+    /// An event of the client request with this number.
     Client(u64, &'static str),
-    /// A gateway's word.
+    /// An event of a gateway.
     Gateway(String),
-    /// Something happened to an observer beside the members.
+    /// Something happened to a standalone observer.
     Beside(usize, &'static str),
-    /// An observer's word.
+    /// A standalone observer logged an event.
     Observer(usize, String),
 }
 
-/// The names of nodes are `node 1` and so on, as raft ids.
+/// Nodes are numbered from 1, like their Raft ids.
 impl fmt::Display for Note {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -103,18 +103,19 @@ thread_local! {
     static PANIC: std::cell::RefCell<String> = const { std::cell::RefCell::new(String::new()) };
 }
 
-/// The same of whichever thread was the last.
+/// The location of the last panic on any thread.
 static LAST_PANIC: std::sync::Mutex<String> = std::sync::Mutex::new(String::new());
 
-/// Where anything panicked last; empty without the hook. For the end of a process that nobody caught it in.
+/// Returns the location of the last panic on any thread, or an empty string without the hook. It
+/// serves to report an uncaught panic at exit.
 pub fn last_panic() -> String {
     LAST_PANIC.lock().unwrap_or_else(std::sync::PoisonError::into_inner).clone()
 }
 
-/// For a panic hook: keeps where this thread panicked, for the report, and prints nothing.
+/// A panic hook that stores the location for the report and prints nothing.
 pub fn remember_panic(info: &std::panic::PanicHookInfo<'_>) {
     let place = info.location().map_or_else(String::new, |place| {
-        // Where crates lie differs from machine to machine.
+        // The path of the crates differs between machines.
         let file = place.file().rsplit("src/").next().unwrap_or_default();
         format!("{file}:{}", place.line())
     });
@@ -122,45 +123,46 @@ pub fn remember_panic(info: &std::panic::PanicHookInfo<'_>) {
     PANIC.with_borrow_mut(|panic| *panic = place);
 }
 
-/// Where this thread panicked last; empty without the hook.
+/// Returns the location of this thread's last panic, or an empty string without the hook.
 pub fn panic_place() -> String {
     PANIC.with_borrow(Clone::clone)
 }
 
-/// What a panic said, and where.
+/// Returns a panic's message and location.
 pub fn panic_words(panic: &(dyn std::any::Any + Send)) -> String {
     let text = panic.downcast_ref::<String>().map(String::as_str);
     let text = text.or_else(|| panic.downcast_ref::<&str>().copied());
     format!("{} ({})", text.unwrap_or("no message"), panic_place())
 }
 
-/// How many events a report shows.
+/// Number of events that a report shows.
 pub const LAST_EVENTS: usize = 60;
 
-/// What is kept of a run.
+/// The record of a run.
 #[derive(Debug)]
 pub struct Trace {
-    /// Of everything.
+    /// The digest of all events.
     pub digest: Digest,
     last: VecDeque<(Micros, Note)>,
     keep: usize,
-    /// No more events are kept.
+    /// Whether recording of events has stopped.
     closed: bool,
 }
 
 impl Trace {
-    /// Keeps the last events, or (when asked to) all of them.
+    /// Creates a trace that retains the last events, or all of them with `everything`.
     pub fn new(everything: bool) -> Self {
         let keep = if everything { usize::MAX } else { LAST_EVENTS };
         Self { digest: Digest::default(), last: VecDeque::new(), keep, closed: false }
     }
 
-    /// An oracle has found something. The run continues for the other oracles, but the last events stay those that led here.
+    /// Marks a violation. The run continues for the other oracles, but the retained events remain
+    /// those that led here.
     pub const fn mark_finding(&mut self) {
         self.closed = self.keep == LAST_EVENTS;
     }
 
-    /// Keeps one event.
+    /// Records one event.
     pub fn note(&mut self, at: Micros, note: Note) {
         if self.closed {
             return;
@@ -171,7 +173,7 @@ impl Trace {
         self.last.push_back((at, note));
     }
 
-    /// The kept events, one a line.
+    /// Formats the retained events, one per line.
     pub fn lines(&self) -> Vec<String> {
         let line = |(at, note): &(Micros, Note)| {
             format!("{:>4}.{:06}  {note}", at / 1_000_000, at % 1_000_000)
@@ -185,7 +187,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_finding_ends_the_last_events_but_not_a_whole_trace() {
+    fn violation_freezes_last_events_but_not_full_trace() {
         for (everything, kept) in [(false, 1), (true, 2)] {
             let mut trace = Trace::new(everything);
             trace.note(1, Note::Node(0, "starts"));

@@ -1,22 +1,23 @@
-//! Users, as far as DNS leads them: resolvers that ask the nodes' servers and keep an answer for its time to live, and
-//! users who go where the kept answer says.
+//! Simulates users who follow DNS. Resolvers query the nodes' servers and cache each answer for its
+//! TTL, and users go where the cached answer points.
 
 use super::queue::{Micros, SECOND};
 use crate::kernel::controller::Served;
 use crate::kernel::domain::{Epoch, GroupName, SortedMap};
 use crate::kernel::zone::{EPOCH_LABEL, EpochRecord};
 
-/// How many resolvers there are.
+/// Number of resolvers.
 pub const RESOLVERS: usize = 2;
 
-/// What a resolver keeps.
+/// A resolver's cached answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Kept {
     plane: usize,
     until: Micros,
 }
 
-/// One resolver. It asks all servers in turn, and the next at once when one is silent or says SERVFAIL.
+/// One resolver. It queries the servers in turn, and moves on at once if one is silent or answers
+/// SERVFAIL.
 #[derive(Clone, Debug)]
 pub struct Resolver {
     /// The node whose server answered last.
@@ -24,43 +25,43 @@ pub struct Resolver {
     kept: SortedMap<GroupName, Kept>,
 }
 
-/// What a server says.
+/// A DNS server's answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Answer {
-    /// The addresses of this plane, to be kept for so long.
+    /// The addresses of this plane, with this TTL.
     Plane(usize, Micros),
-    /// The name has no address: nothing that a server may say.
+    /// The name has no address, which a server must never answer.
     Empty,
-    /// It does not know the name.
+    /// The server does not know the name.
     Unknown,
-    /// SERVFAIL: another one is to answer.
+    /// SERVFAIL, so another server must answer.
     Refused,
 }
 
 impl Resolver {
-    /// A resolver that knows nothing yet.
+    /// Creates a resolver with an empty cache.
     pub const fn new(server: usize) -> Self {
         Self { server, kept: SortedMap::new() }
     }
 
-    /// Where it sends users of a group now, if its answer is still good.
+    /// Returns the cached plane of a group, unless the answer has expired.
     pub fn fresh(&self, group: &GroupName, now: Micros) -> Option<usize> {
         self.kept.get(group).filter(|kept| kept.until > now).map(|kept| kept.plane)
     }
 
-    /// Where it sends them when no server answers: an old answer is better than none (RFC 8767).
+    /// Returns the cached plane even if it has expired, for when no server answers (RFC 8767).
     pub fn stale(&self, group: &GroupName) -> Option<usize> {
         self.kept.get(group).map(|kept| kept.plane)
     }
 
-    /// Keeps an answer. True when it leads elsewhere than before.
+    /// Caches an answer, and returns whether the plane changed.
     pub fn keep(&mut self, group: &GroupName, plane: usize, until: Micros) -> bool {
         let before = self.kept.insert(group.clone(), Kept { plane, until });
         before.map(|before| before.plane) != Some(plane)
     }
 }
 
-/// The epoch that a server shows for a group, whether or not it answers.
+/// Returns the epoch in a server's zones for a group, even if the server withholds its answer.
 pub fn epoch(served: &Served, group: &GroupName) -> Option<Epoch> {
     served.zones.iter().find_map(|(origin, zone)| {
         let set = zone.names.get(&format!("{EPOCH_LABEL}.{group}.{origin}"))?;
@@ -68,7 +69,7 @@ pub fn epoch(served: &Served, group: &GroupName) -> Option<Epoch> {
     })
 }
 
-/// What a DNS server that answers from this says of a group.
+/// Returns the answer of a DNS server with these zones for a group.
 pub fn answer(served: &Served, group: &GroupName) -> Answer {
     for (origin, zone) in served.zones.iter() {
         let Some(set) = zone.names.get(&format!("{group}.{origin}")) else { continue };

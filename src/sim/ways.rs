@@ -1,88 +1,89 @@
-//! The ways between nodes and outsiders: from gateways, clients, resolvers and agents to each node's API or DNS server, and from each node
-//! to the front door.
+//! The links (ways) between nodes and outside parties: from gateways, clients, resolvers and agents
+//! to each node's API or DNS server, and from each node to the public endpoint.
 
 use super::action::{Outsider, Rough};
 use super::cuts::Cuts;
 use super::queue::Micros;
 use super::rng::Rng;
 
-/// One way.
+/// One link.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct Way {
     cuts: Cuts,
     rough: Rough,
 }
 
-/// When something arrives that takes a way.
+/// The delivery of one message on a link.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Passage {
-    /// So much later than on a smooth way.
+    /// The extra delay, compared with a healthy link.
     pub late: Micros,
-    /// Once more, so much later.
+    /// The extra delay of a duplicate, if there is one.
     pub again: Option<Micros>,
 }
 
-/// All of them.
+/// All links, indexed by node and kind of outside party.
 #[derive(Clone, Debug)]
 pub struct Ways(Vec<[Way; 5]>);
 
 impl Ways {
-    /// All open and fast.
+    /// Creates links that are all open and fast.
     pub fn new(nodes: usize) -> Self {
         Self(vec![<[Way; 5]>::default(); nodes])
     }
 
-    /// Shuts a way, until this cut is lifted or the way is opened. Whether it was shut already.
+    /// Cuts a link until this cut is lifted or the link is opened. Returns whether it was already
+    /// cut.
     pub fn shut(&mut self, node: usize, from: Outsider, cut: u64) -> bool {
         self.0[node][from as usize].cuts.add(cut)
     }
 
-    /// Opens a way, whoever shut it.
+    /// Removes all cuts of a link.
     pub fn open(&mut self, node: usize, from: Outsider) {
         self.0[node][from as usize].cuts.clear();
     }
 
-    /// What this cut has shut is open, unless another one shut it too.
+    /// Lifts a cut. Links stay cut if another cut also applies.
     pub fn lift(&mut self, cut: u64) {
         self.0.iter_mut().flatten().for_each(|way| way.cuts.lift(cut));
     }
 
-    /// Whether it is shut.
+    /// Returns whether a link is cut.
     pub fn is_shut(&self, node: usize, from: Outsider) -> bool {
         self.0[node][from as usize].cuts.any()
     }
 
-    /// Whether any way is shut.
+    /// Returns whether any link is cut.
     pub fn any_shut(&self) -> bool {
         self.0.iter().flatten().any(|way| way.cuts.any())
     }
 
-    /// Makes a way lossy and slow, or smooth again.
+    /// Sets a link's loss, duplication and delay.
     pub fn roughen(&mut self, node: usize, from: Outsider, rough: Rough) {
         self.0[node][from as usize].rough = rough;
     }
 
-    /// Whether it is lossy or slow.
+    /// Returns whether a link has any loss, duplication or delay.
     pub fn is_rough(&self, node: usize, from: Outsider) -> bool {
         self.roughness(node, from) != Rough::default()
     }
 
-    /// How lossy and slow it is.
+    /// Returns a link's loss, duplication and delay.
     pub fn roughness(&self, node: usize, from: Outsider) -> Rough {
         self.0[node][from as usize].rough
     }
 
-    /// Opens every way.
+    /// Removes all cuts.
     pub fn open_all(&mut self) {
         self.0.iter_mut().flatten().for_each(|way| way.cuts.clear());
     }
 
-    /// Smooths every way.
+    /// Removes loss, duplication and delay from all links.
     pub fn smooth_all(&mut self) {
         self.0.iter_mut().flatten().for_each(|way| way.rough = Rough::default());
     }
 
-    /// When something arrives; nothing when it is lost.
+    /// Draws the delivery of one message. Returns `None` if it is lost.
     pub fn fate(&self, node: usize, from: Outsider, rng: &mut Rng) -> Option<Passage> {
         let rough = self.roughness(node, from);
         if rough.lost > 0 && rng.chance(rough.lost) {
@@ -102,7 +103,7 @@ mod tests {
     use crate::sim::rng::Stream;
 
     #[test]
-    fn a_rough_way_loses_doubles_and_delays_and_a_shut_one_is_another_matter() {
+    fn degraded_link_loses_duplicates_and_delays_only_its_own_messages() {
         let mut rng = Rng::stream(1, Stream::Workload);
         let mut ways = Ways::new(2);
         let smooth = Some(Passage::default());
@@ -122,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn a_way_opens_when_every_cut_of_it_is_lifted_or_by_one_word() {
+    fn link_opens_when_all_cuts_are_lifted_or_cleared() {
         let mut ways = Ways::new(2);
         assert!(!ways.shut(0, Outsider::Gateway, 1));
         assert!(ways.shut(0, Outsider::Gateway, 2));

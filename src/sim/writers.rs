@@ -1,22 +1,22 @@
-//! On which planes something acts for an exclusive group, as one sees it who looks at what is written.
+//! Infers from the observed writes on which planes an exclusive group is active.
 
 use super::queue::{MS, Micros};
 use crate::kernel::domain::{GroupName, SortedMap};
 
-/// A plane rests when nothing was written there for so long.
+/// A plane counts as idle after this long without a write.
 const PAUSE: Micros = 200 * MS;
 
-/// When something was last written for a group on a plane that acts.
+/// The time of the last write for each group and active plane.
 #[derive(Debug, Default)]
 pub struct Writers(SortedMap<(GroupName, usize), Micros>);
 
 impl Writers {
-    /// Something was written. Whether the plane had rested before.
+    /// Records a write, and returns whether the plane was idle before.
     pub fn wrote(&mut self, now: Micros, group: &GroupName, plane: usize) -> bool {
         self.0.insert((group.clone(), plane), now).is_none()
     }
 
-    /// One that rests since the last look.
+    /// Removes and returns one group and plane that has become idle.
     pub fn rests(&mut self, now: Micros) -> Option<(GroupName, usize)> {
         let rests = self.0.iter().find(|(_, last)| now - **last > PAUSE);
         let rests = rests.map(|(key, _)| key.clone());
@@ -25,7 +25,7 @@ impl Writers {
         })
     }
 
-    /// Whether something acts there.
+    /// Returns whether the group is writing on this plane.
     pub fn acts(&self, group: &GroupName, plane: usize) -> bool {
         self.0.contains_key(&(group.clone(), plane))
     }
@@ -37,7 +37,7 @@ mod tests {
     use crate::sim::cluster::group;
 
     #[test]
-    fn a_plane_rests_when_nothing_was_written_for_a_while() {
+    fn plane_becomes_idle_after_pause_without_writes() {
         let (mut writers, shop) = (Writers::default(), group("shop"));
         assert!(writers.wrote(5, &shop, 0) && !writers.wrote(6, &shop, 0));
         assert!(writers.acts(&shop, 0) && !writers.acts(&shop, 1));

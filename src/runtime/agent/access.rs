@@ -1,4 +1,5 @@
-//! How an agent reaches the controllers: its authorities and its token, kept equal to its files.
+//! An agent's credentials for the controllers: its CA certificates and token, reloaded when their
+//! files change.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +13,7 @@ use crate::runtime::holder_client::credential;
 use crate::runtime::limits::{REPORT_CONNECT, WATCH_SILENCE};
 use crate::runtime::reload::{Reload, off_thread};
 
-/// Reads the files, and makes a client that waits this long for an answer.
+/// Reads the files and returns a client with the response timeout `answer`.
 pub(super) fn client(settings: &AgentSettings, answer: Duration) -> Result<ApiClient, AgentError> {
     let no_token = |why: String| {
         let (file, name) = (settings.token.display().to_string(), settings.name.clone());
@@ -34,7 +35,7 @@ pub(super) fn client(settings: &AgentSettings, answer: Duration) -> Result<ApiCl
     Ok(client.with_times(times).with_credential(told).trusting(trust))
 }
 
-/// Gives changed files to the clients. Runs until it is dropped.
+/// Passes changed credentials to the clients. Runs until the future is dropped.
 pub(super) async fn keep_current(settings: Arc<AgentSettings>, clients: [Arc<ApiClient>; 2]) {
     let mut reload = Reload::new();
     loop {
@@ -43,7 +44,8 @@ pub(super) async fn keep_current(settings: Arc<AgentSettings>, clients: [Arc<Api
     }
 }
 
-/// Wrong files would cost the lease and stop the service, so they are tried first.
+/// Tests changed files before adopting them, because bad ones would lose the lease and stop the
+/// service.
 async fn load(settings: &Arc<AgentSettings>, clients: &[Arc<ApiClient>; 2]) -> Result<(), String> {
     let named = Arc::clone(settings);
     let read = move || client(&named, Duration::ZERO).map_err(|error| error.to_string());

@@ -10,7 +10,7 @@ use crate::edge::agent::{Watchdog, WatchdogError, WatchdogState, WatchdogStatus}
 use crate::edge::telemetry::names::{AGENT_WATCHDOG_FAILURES, AGENT_WATCHDOG_OPEN};
 use crate::kernel::domain::{Moment, whole_ms};
 
-/// It, if the agent's file names one.
+/// The watchdog device, if the agent's configuration names one.
 #[derive(Debug)]
 pub(super) struct Guard {
     settings: Option<(PathBuf, Duration)>,
@@ -23,7 +23,8 @@ impl Guard {
         Ok(Self { device: device.transpose()?.map(Mutex::new), settings })
     }
 
-    /// Sets it, unless this moment has passed: the host would be reset too late.
+    /// Resets the watchdog's timer, unless `by` has passed. After that, the host would be reset too
+    /// late.
     pub(super) fn pet(&self, by: Moment) {
         self.does("set", |device| {
             if Clock.now() > by {

@@ -1,4 +1,4 @@
-//! How an agent runs its hooks: what kills them, and what the disk has of them while they run.
+//! Runs an agent's hooks, kills them, and records running hooks on disk.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::sync::{Arc, Mutex};
@@ -15,7 +15,7 @@ use crate::edge::telemetry::names::AGENT_HOOK_FAILURES;
 use crate::kernel::domain::{Epoch, GroupName, Moment};
 use crate::kernel::lease::HookKind;
 
-/// A hook that the machine wants run.
+/// A request from the state machine to run a hook.
 #[derive(Clone, Debug)]
 pub(super) struct HookOrder {
     pub(super) group: GroupName,
@@ -25,7 +25,7 @@ pub(super) struct HookOrder {
     pub(super) by: Moment,
 }
 
-/// What hooks are run with.
+/// Runs the hooks of one agent.
 #[derive(Debug)]
 pub(super) struct HookHands {
     settings: Arc<AgentSettings>,
@@ -34,7 +34,7 @@ pub(super) struct HookHands {
 }
 
 impl HookHands {
-    /// Why a group could not be started or stopped here, as far as that is seen without trying.
+    /// Returns a problem if the group's `activate` or `fence` program is missing or not executable.
     pub(super) fn missing(&self, group: &GroupName) -> Option<String> {
         let Hooks { activate, fence, .. } = self.settings.groups.get(group)?;
         let runs = |program: &str| {
@@ -47,7 +47,8 @@ impl HookHands {
         })
     }
 
-    /// Kills first what an agent before left of its hooks: nothing of it may start a service when the first fence has ended.
+    /// Creates the runner. It first kills hooks left by an earlier agent, so that none can start a
+    /// service after the first fence has ended.
     pub(super) async fn open(settings: Arc<AgentSettings>) -> Result<Self, AgentError> {
         let mut begun = Begun::open(&settings.data_dir)?;
         for left in begun.end_left().await? {
@@ -80,7 +81,7 @@ impl HookHands {
         Ok(hands)
     }
 
-    /// What is killed with a hook: the word of the agent's file.
+    /// Returns the `kill_hooks_by` method in effect.
     pub(super) const fn kill_by(&self) -> &'static str {
         match self.cgroups {
             Some(_) => KillHooksBy::Cgroup.as_str(),
@@ -88,11 +89,11 @@ impl HookHands {
         }
     }
 
-    /// Runs a hook until it ends or is told to be killed.
+    /// Runs a hook until it ends or `kill` is cancelled.
     pub(super) async fn run(&self, order: HookOrder, kill: CancellationToken) -> HookEnd {
         let HookOrder { group, hook, epoch, reason, by } = order;
         let left = by.since(Clock.now());
-        // Of what is well and looked at again and again nothing is to be read.
+        // Checks run often, so their start and success are not logged at the info level.
         let often = hook == HookKind::Check;
         if !often {
             let left = (by != Moment::NEVER).then_some(tracing::field::debug(left));
@@ -126,7 +127,7 @@ impl HookHands {
         end
     }
 
-    /// Stops whatever runs for any group, one after the other.
+    /// Runs the `fence` hook of every group in turn.
     pub(super) async fn fence_all(&self) {
         for group in self.settings.groups.keys().cloned() {
             let (hook, epoch, reason) = (HookKind::Fence, None, "the agent cannot start");
@@ -148,7 +149,7 @@ impl HookHands {
             .ok()
     }
 
-    /// With its process on the disk before it does anything.
+    /// Runs a hook after recording its process on disk.
     async fn run_noted(
         &self,
         group: &GroupName,
@@ -158,7 +159,7 @@ impl HookHands {
     ) -> HookEnd {
         let hook = waiting.process().hook;
         if hook == HookKind::Check {
-            // It changes nothing: one that outlives its agent does no harm, and the disk is left alone.
+            // A check changes nothing, so it may outlive its agent and needs no record.
             return waiting.run(kill).await;
         }
         let end = match self.noted(group, waiting.process(), by, &kill).await {
@@ -173,7 +174,7 @@ impl HookHands {
         end
     }
 
-    /// Whether it may go on.
+    /// Records the hook's process on disk. An error means that the hook must not run.
     async fn noted(
         &self,
         group: &GroupName,
@@ -183,14 +184,14 @@ impl HookHands {
     ) -> Result<(), String> {
         let noted = self.begins(group.clone(), process.clone());
         if process.hook != HookKind::Activate {
-            // What stops something does not wait for a disk.
+            // A hook that stops a service must not be blocked by the disk.
             if let Ok(Err(why)) = tokio::time::timeout(HOOK_NOTED, noted).await {
                 let hook = process.hook.as_str();
                 tracing::warn!(%group, hook, "cannot record that the hook runs: {why}");
             }
             return Ok(());
         }
-        // It may have waited for long until it was begun: nothing is started that could not end in time.
+        // The write may have taken long. Do not start a service after the deadline.
         let noted = kill.run_until_cancelled(noted).await.filter(|_| Clock.now() < by);
         noted
             .ok_or_else(|| "its deadline has passed".to_owned())?
@@ -204,7 +205,7 @@ impl HookHands {
         written.map_err(|error| error.to_string())
     }
 
-    /// Nothing of the agent runs any more.
+    /// Removes the cgroups. No hook may be running.
     pub(super) fn close(&self) {
         if let Some(cgroups) = &self.cgroups {
             cgroups.remove();

@@ -1,4 +1,4 @@
-//! Where an agent is asked: an address, a Unix socket, and what to do about those that cannot be had.
+//! Binds an agent's TCP and Unix listeners, and gives advice if that fails.
 
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -41,7 +41,7 @@ pub(super) async fn listen(
     Ok(())
 }
 
-/// A socket that a process before left there is nobody's.
+/// Binds the socket, replacing a stale file left by an earlier process.
 fn bind_unix(path: &PathBuf) -> io::Result<UnixListener> {
     match std::os::unix::net::UnixStream::connect(path) {
         Ok(_) => return Err(ErrorKind::AddrInUse.into()),

@@ -1,4 +1,4 @@
-//! What an agent tells those who ask it.
+//! Answers the queries that applications and operators send to an agent.
 
 use std::sync::{Arc, Mutex};
 
@@ -16,7 +16,7 @@ use crate::kernel::domain::{GroupName, HolderName, PlaneName, whole_ms};
 use crate::kernel::lease::{Agent, Phase};
 use crate::runtime::holder_client::Unheard;
 
-/// Answers applications, each time by a clock that was just read.
+/// The source of an agent's responses. Each response uses a fresh clock reading.
 #[derive(Debug)]
 pub(super) struct Teller {
     pub(super) machine: Arc<Mutex<Agent>>,
@@ -58,7 +58,7 @@ impl Asked for Teller {
             let acts = machine.right(group, Clock.now()).is_some();
             (machine.readiness(group, Clock.now())?, acts)
         };
-        // What cannot be started would be found when the other plane has been left.
+        // Otherwise a missing program would be noticed only after the other plane has been left.
         let missing = self.hooks.missing(group).filter(|_| !acts);
         let why = match ready {
             Ok(()) => missing,

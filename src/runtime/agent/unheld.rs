@@ -1,4 +1,5 @@
-//! Groups of an agent's file that it will never hold: the cluster has no such exclusive group, or the disk knows newer epochs.
+//! Detects configured groups that an agent can never hold: the cluster has no such exclusive group,
+//! or the agent's disk has newer epochs.
 
 use std::path::Path;
 use std::sync::Mutex;
@@ -9,19 +10,22 @@ use crate::kernel::controller::RouteTable;
 use crate::kernel::domain::{Epoch, GroupName, Moment, SortedMap};
 use crate::kernel::lease::Agent;
 
-/// Those, each with the reason and what to do. Nobody else could say it: of a group that is not there no controller hears.
+/// The groups that the agent cannot hold, each with an explanation. Only the agent can report them,
+/// because no controller hears of a group that does not exist.
 #[derive(Debug, Default)]
 pub(super) struct Unheld {
     missing: Mutex<SortedMap<GroupName, String>>,
-    /// Since when the disk keeps a group from acting, and what was said of it.
+    /// For groups blocked by a newer epoch on disk: since when, and the message once it has been
+    /// logged.
     barred: Mutex<SortedMap<GroupName, (Moment, Option<String>)>>,
 }
 
-/// A controller that is behind shows old epochs, too, and not for so long.
+/// Time before an agent reports that its stored epoch is newer than the controllers'. A lagging
+/// controller also shows old epochs, but not for this long.
 const BARRED_STANDS: Duration = Duration::from_secs(30);
 
 impl Unheld {
-    /// Judges the groups of the file by what the controllers tell, and says what is new.
+    /// Compares the configured groups with the controllers' table, and logs changes.
     pub(super) fn judge(&self, groups: &[GroupName], table: &RouteTable) {
         let unheld = groups.iter().filter(|group| !table.leases.contains_key(*group));
         let unheld: SortedMap<_, _> =
@@ -36,13 +40,14 @@ impl Unheld {
         *before = unheld;
     }
 
-    /// Why this agent does not hold a group; nothing where it may.
+    /// Returns why this agent cannot hold `group`, or `None` if it can.
     pub(super) fn why(&self, group: &GroupName) -> Option<String> {
         let missing = locked(&self.missing).get(group).cloned();
         missing.or_else(|| locked(&self.barred).get(group)?.1.clone())
     }
 
-    /// Looks which groups the disk keeps from acting, and says so when that has stood for a while.
+    /// Finds groups blocked by a newer epoch on disk, and logs each once it has been blocked for a
+    /// while.
     pub(super) fn look(&self, machine: &Agent, data_dir: &Path, now: Moment) {
         let mut known = locked(&self.barred);
         known.retain(|group, _| machine.barred(group).is_some());
@@ -69,7 +74,7 @@ fn reason(group: &GroupName, table: &RouteTable) -> String {
     )
 }
 
-/// Why a group is never started here though its plane may act: the disk has these epochs as fenced, and the controllers' are older.
+/// Returns the message for a group whose fenced epoch on disk is newer than the controllers' epoch.
 fn barred(group: &GroupName, data_dir: &Path, (fenced, says): (Epoch, Epoch)) -> String {
     format!(
         "{group}: this host has seen epoch {fenced}, but the controllers are at the older {says}. The cluster is new or was restored. Make sure that {group} runs nowhere under the old cluster, then delete fenced.json in {} and restart this agent",
@@ -84,7 +89,7 @@ mod tests {
     use crate::kernel::lease::AgentInput;
 
     #[test]
-    fn a_group_that_is_not_there_and_one_that_is_shared_are_told_apart() {
+    fn missing_and_shared_groups_get_different_explanations() {
         let table = serde_json::json!({ "revision": 1, "routes": { "web": {
             "group": "shop", "plane": "east", "epoch": "1.1", "on_switch": "drain", "upstream": {},
         } } });
@@ -94,13 +99,13 @@ mod tests {
         unheld.judge(&[shop.clone(), db.clone()], &table);
         assert!(unheld.why(&shop).unwrap().starts_with("group shop is shared"));
         assert!(unheld.why(&db).unwrap().starts_with("the cluster has no exclusive group db"));
-        // What a later table has is held from then on.
+        // Each call replaces the previous findings.
         unheld.judge(&[shop], &table);
         assert_eq!(unheld.why(&db), None);
     }
 
     #[test]
-    fn what_the_disk_bars_is_told_when_it_has_stood_for_a_while_and_no_longer_than_it_stands() {
+    fn newer_stored_epoch_is_reported_after_grace_until_resolved() {
         let named = "0123456789abcdef0123456789abcdef";
         let holder =
             serde_json::from_value(serde_json::json!({ "name": "agent", "run": named })).unwrap();

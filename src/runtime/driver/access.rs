@@ -1,4 +1,5 @@
-//! How a driver reaches the controllers: its authorities and its token, kept equal to its files.
+//! A driver's credentials for the controllers: its CA certificates and token, reloaded when their
+//! files change.
 
 use std::sync::Arc;
 
@@ -11,7 +12,7 @@ use crate::runtime::holder_client::credential;
 use crate::runtime::limits::{REPORT_ANSWER, REPORT_CONNECT, WATCH_SILENCE};
 use crate::runtime::reload::{Reload, off_thread};
 
-/// Reads the files, and makes a client.
+/// Reads the files and returns a client.
 pub(super) fn client(settings: &DriverSettings) -> Result<ApiClient, String> {
     let told = credential(&settings.token, "driver.toml", settings.name.as_str());
     let text =
@@ -28,7 +29,7 @@ pub(super) fn client(settings: &DriverSettings) -> Result<ApiClient, String> {
     Ok(client.with_times(times).with_credential(told).trusting(trust))
 }
 
-/// One client for each target, under the target's name.
+/// Returns one client per target, each under the target's gateway name.
 pub(super) fn clients(settings: &DriverSettings) -> Result<Vec<Arc<ApiClient>>, String> {
     let newest = NewestLog::default();
     let of = |target: &TargetSettings| {
@@ -38,7 +39,8 @@ pub(super) fn clients(settings: &DriverSettings) -> Result<Vec<Arc<ApiClient>>, 
     settings.targets.iter().map(of).collect()
 }
 
-/// Gives changed files to the clients, once they are known to work. Runs until it is dropped.
+/// Passes changed credentials to the clients once they are known to work. Runs until the future is
+/// dropped.
 pub(super) async fn keep_current(settings: Arc<DriverSettings>, clients: Vec<Arc<ApiClient>>) {
     let mut reload = Reload::new();
     loop {

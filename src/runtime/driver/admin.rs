@@ -10,10 +10,10 @@ use crate::edge::actuate::{State, Status};
 use crate::edge::telemetry::Metrics;
 use crate::gateway::Page;
 
-/// What the pages are made from.
+/// The data behind the admin pages.
 pub(super) struct Pages {
     pub(super) settings: Arc<DriverSettings>,
-    /// In the order of the settings' targets.
+    /// The status of each target, in the order of `settings.targets`.
     pub(super) statuses: Vec<watch::Receiver<Status>>,
     pub(super) metrics: Metrics,
 }

@@ -1,4 +1,4 @@
-//! What the queue keeps, joins and drops.
+//! Tests of how the inbox orders, merges and refuses inputs.
 
 use std::time::Instant;
 
@@ -39,7 +39,7 @@ fn take(inbox: &Inbox) -> Input {
 }
 
 #[tokio::test]
-async fn the_wall_clock_comes_first_and_receipts_of_the_disk_are_one() {
+async fn wall_clock_comes_first_and_disk_receipts_are_merged() {
     let inbox = Inbox::new();
     inbox.peer(frame(1)).await;
     inbox.persisted(1);
@@ -56,7 +56,7 @@ async fn the_wall_clock_comes_first_and_receipts_of_the_disk_are_one() {
 }
 
 #[tokio::test]
-async fn a_flood_in_one_lane_does_not_starve_the_others() {
+async fn flood_in_one_lane_does_not_starve_the_others() {
     let inbox = Inbox::new();
     for _ in 0..100 {
         inbox.peer(frame(1)).await;
@@ -69,7 +69,7 @@ async fn a_flood_in_one_lane_does_not_starve_the_others() {
 }
 
 #[tokio::test]
-async fn a_full_lane_of_frames_makes_its_source_wait_until_there_is_room() {
+async fn full_peer_lane_blocks_producer_until_there_is_space() {
     let inbox = Inbox::new();
     for _ in 0..PEER_INPUTS {
         inbox.peer(frame(1)).await;
@@ -87,7 +87,7 @@ async fn a_full_lane_of_frames_makes_its_source_wait_until_there_is_room() {
 }
 
 #[tokio::test]
-async fn frames_are_bounded_by_bytes_too_but_a_single_long_one_passes() {
+async fn peer_lane_is_bounded_by_bytes_but_accepts_one_oversized_frame() {
     let inbox = Inbox::new();
     inbox.peer(frame(PEER_BYTES + 1)).await;
     let source = tokio::spawn({
@@ -124,7 +124,7 @@ fn requests_hints_and_gateways_are_refused_when_there_are_too_many() {
 }
 
 #[test]
-fn the_same_hint_waits_once() {
+fn duplicate_hint_is_queued_once() {
     let inbox = Inbox::new();
     assert!(inbox.hint(hint("shop")) && inbox.hint(hint("shop")));
     assert_eq!(take(&inbox), Input::Hint(hint("shop")));
@@ -132,7 +132,7 @@ fn the_same_hint_waits_once() {
 }
 
 #[test]
-fn an_input_ends_the_wait_and_so_does_the_close() {
+fn input_or_close_wakes_blocked_take() {
     let inbox = Inbox::new();
     let other = inbox.clone();
     let start = Instant::now();
@@ -149,11 +149,11 @@ fn an_input_ends_the_wait_and_so_does_the_close() {
 }
 
 #[test]
-fn a_wait_without_inputs_ends_by_itself() {
+fn take_times_out_without_input() {
     assert_eq!(Inbox::new().take(Duration::from_millis(5)), Taken::Nothing);
 }
 
-/// Whether a source is still waiting after it had its turn, and goes on once something was taken.
+/// Asserts that `source` is blocked, and that it continues once an input is taken.
 async fn waits_for_room(inbox: &Inbox, source: tokio::task::JoinHandle<()>) {
     for _ in 0..10 {
         tokio::task::yield_now().await;
@@ -164,7 +164,7 @@ async fn waits_for_room(inbox: &Inbox, source: tokio::task::JoinHandle<()>) {
 }
 
 #[tokio::test]
-async fn full_lanes_of_probes_and_receipts_make_their_sources_wait() {
+async fn full_probe_and_receipt_lanes_block_producers() {
     let inbox = Inbox::new();
     for id in 0..PROBE_INPUTS as u64 {
         inbox.probed(result(id)).await;

@@ -1,4 +1,5 @@
-//! Three whole nodes in one process: real disks, sockets, TLS, probes, DNS and API.
+//! Tests of three complete controllers in one process, with real disks, sockets, TLS, health
+//! checks, DNS and API.
 
 use std::net::{IpAddr, Ipv4Addr, TcpListener as StdListener, UdpSocket};
 use std::time::Duration;
@@ -26,7 +27,8 @@ use crate::kernel::ledger::GatewayRoute;
 const PATIENCE: Duration = Duration::from_secs(30);
 const TOKEN: &str = "s3cret";
 
-/// A port that is free for TCP and UDP. Another process may take it before it is used; that is rare enough.
+/// Returns a port that is free for TCP and UDP. Another process may take it before it is used, but
+/// that is rare.
 fn free_address() -> SocketAddr {
     loop {
         let tcp = StdListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
@@ -37,7 +39,7 @@ fn free_address() -> SocketAddr {
     }
 }
 
-/// A plane: tells whoever connects its name. Stopped, it refuses.
+/// A fake plane that sends its name to each client. Once stopped, it refuses connections.
 struct Plane {
     address: SocketAddr,
     task: AbortOnDropHandle<()>,
@@ -52,7 +54,8 @@ impl Plane {
                 tokio::spawn(async move {
                     let _ = guest.write_all(name.as_bytes()).await;
                     let _ = guest.shutdown().await;
-                    // Who closes with something unread resets, and the greeting may be lost.
+                    // Closing with unread data would reset the connection and might lose the
+                    // greeting.
                     let _ = tokio::io::copy(&mut guest, &mut tokio::io::sink()).await;
                 });
             }
@@ -62,7 +65,7 @@ impl Plane {
 
     async fn stop(self) {
         self.task.abort();
-        // Its port is closed only when the task is gone.
+        // The port is closed only when the task has ended.
         let _ = self.task.await;
     }
 
@@ -71,7 +74,7 @@ impl Plane {
     }
 }
 
-/// What is said at this address; nothing when nobody is there.
+/// Returns what the server at `address` sends, or `None` if the connection fails.
 async fn greeting(address: SocketAddr) -> Option<String> {
     let mut door = TcpStream::connect(address).await.ok()?;
     let mut said = String::new();
@@ -87,7 +90,7 @@ fn log() -> LogSettings {
     LogSettings { json: false, filter: "info".to_owned() }
 }
 
-/// Certificates, keys, tokens and data directories of all three.
+/// Creates the certificates, keys, tokens and data directories of all three controllers.
 fn write_files(cluster: &Cluster) -> TempDir {
     let home = tempfile::tempdir().unwrap();
     let write = |file: &str, text: &str| std::fs::write(home.path().join(file), text).unwrap();
@@ -112,7 +115,7 @@ fn addresses_of(cluster: &Cluster) -> Vec<SocketAddr> {
     cluster.members.values().filter_map(|member| member.api_address.as_ref()?.socket()).collect()
 }
 
-/// What `init` makes, and more of it than one node has.
+/// The files that `init` would create for the whole cluster, and an API client.
 struct World {
     cluster: Arc<Cluster>,
     home: TempDir,
@@ -208,7 +211,7 @@ impl World {
         self.try_start(&self.settings(id)).await.unwrap()
     }
 
-    /// Waits until every one of these nodes answers DNS with this address.
+    /// Waits until each of these controllers resolves the test name to `127.0.0.<last_octet>`.
     async fn resolves(&self, nodes: &[&Node], last_octet: u8) {
         let wanted = vec![IpAddr::V4(Ipv4Addr::new(127, 0, 0, last_octet))];
         for node in nodes {
@@ -225,7 +228,8 @@ impl World {
         }
     }
 
-    /// Waits until a member's status is as it should be: one may tell it a moment later than another.
+    /// Polls the status until `is_so` holds. One member may show a change slightly later than
+    /// another.
     async fn status(&self, wanted: &str, is_so: impl Fn(&Status) -> bool) -> Status {
         let end = Instant::now() + PATIENCE;
         loop {
@@ -255,7 +259,7 @@ impl World {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn three_nodes_serve_dns_and_api_survive_a_plane_and_a_member() {
+async fn cluster_serves_dns_and_api_through_plane_and_leader_loss() {
     let (east, west) = planes().await;
     let world = World::new(&east, &west);
     let (one, two) = (world.start(1).await, world.start(2).await);
@@ -275,7 +279,8 @@ async fn three_nodes_serve_dns_and_api_survive_a_plane_and_a_member() {
     let record = world.last_switchover().await;
     assert_eq!((record.kind.as_str(), record.state.as_str()), ("automatic", "done"), "{record:?}");
     assert_eq!(record.to.as_str(), "west");
-    // A majority of the members is enough; the gateway and the front door are asked for.
+    // Verification needs only a majority of the members, but it needs the gateway and the public
+    // endpoint.
     let late = record.converging.iter();
     assert!(
         late.clone().count() <= 1 && late.clone().all(|who| who.starts_with("member")),
@@ -287,7 +292,7 @@ async fn three_nodes_serve_dns_and_api_survive_a_plane_and_a_member() {
     };
     world.status("followed by the gateway", follows).await;
 
-    // The leader leaves; the others go on, and it comes back from its disk.
+    // The leader stops, the others continue, and it restarts from its disk.
     let mut nodes = vec![one, two, three];
     let leads = |node: &Node| {
         node.view().borrow().as_ref().is_some_and(|view| view.leader == Some(view.member))
@@ -319,7 +324,7 @@ async fn three_nodes_serve_dns_and_api_survive_a_plane_and_a_member() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_that_cannot_start_says_what_to_do() {
+async fn startup_errors_say_what_to_do() {
     let (east, west) = planes().await;
     let world = World::new(&east, &west);
 
@@ -342,12 +347,12 @@ async fn a_node_that_cannot_start_says_what_to_do() {
     let taken = NodeSettings { api_listen, ..world.settings(1) };
     let taken = world.try_start(&taken).await.unwrap_err().to_string();
     assert!(taken.contains("for the API"), "{taken}");
-    // It has let go of its store.
+    // The failed start has released the store.
     world.start(1).await.leave().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn run_ends_when_it_is_asked_to() {
+async fn run_returns_and_releases_store_when_cancelled() {
     let (east, west) = planes().await;
     let world = World::new(&east, &west);
     let stop = CancellationToken::new();
@@ -355,29 +360,29 @@ async fn run_ends_when_it_is_asked_to() {
     let settings = world.settings(1);
     let running = run(&settings, Arc::clone(&world.cluster), Arc::from(""), None, stop);
     timeout(PATIENCE, running).await.unwrap().unwrap();
-    // Its store is free again.
+    // The store has been released.
     let again = world.start(1).await;
     again.leave().await;
 }
 
-/// The nice values of this process's threads of this name.
+/// Returns the nice values of this process's threads with this name.
 fn nice_values(name: &str) -> Vec<i32> {
     let stat = |task: std::fs::DirEntry| std::fs::read_to_string(task.path().join("stat")).ok();
     let tasks = std::fs::read_dir("/proc/self/task").unwrap();
     let stats = tasks.filter_map(|task| stat(task.ok()?));
     let named = stats.filter(|stat| stat.contains(&format!("({name})")));
-    // The 19th word; the second is the name in brackets (proc(5)).
+    // Nice is the 19th field. The second is the name in parentheses (proc(5)).
     named.filter_map(|stat| stat.rsplit_once(") ")?.1.split(' ').nth(16)?.parse().ok()).collect()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_answers_stands_behind_who_decides() {
+async fn api_and_dns_threads_have_lower_priority_than_kernel() {
     let (east, west) = planes().await;
     let world = World::new(&east, &west);
     let own = rustix::process::getpriority_process(None).unwrap();
     let node = world.start(1).await;
     for (name, nice) in [("api", API_NICE), ("dns-udp-0", 5), ("kernel", 0), ("persist", 0)] {
-        // A thread that has just begun may not have come to it yet; and other tests start nodes, too.
+        // A new thread may not have set its priority yet, and other tests start controllers too.
         let wanted = (own + nice).min(19);
         let seen = async {
             while !nice_values(name).contains(&wanted) {

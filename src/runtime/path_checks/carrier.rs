@@ -1,4 +1,5 @@
-//! The loop in which a gateway or a driver's target checks both planes of its routes: regularly, and at once when a route changes.
+//! The loop in which a carrier of user traffic (a gateway or a driver's target) checks both planes
+//! of its routes, periodically and whenever a route changes.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -19,7 +20,7 @@ use crate::runtime::limits::{
     PATH_SETTLES,
 };
 
-/// What a carrier follows for one route.
+/// The epoch and upstreams that a carrier follows for one route.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::runtime) struct Followed {
     pub(super) epoch: Epoch,
@@ -29,12 +30,12 @@ pub(in crate::runtime) struct Followed {
 /// The result of one check, and the address that accepted its connection.
 pub(super) type Checked = (PathResult, Option<IpAddr>);
 
-/// A gateway, or a driver's target.
+/// A carrier of user traffic: a gateway or a driver's target.
 pub(in crate::runtime) trait Carrier: Send {
-    /// The routes that it is set up for. None for a route of which no controller has told.
+    /// Returns the configured routes. A route is `None` until a controller has sent it.
     fn routes(&self) -> SortedMap<ServiceName, Option<Followed>>;
 
-    /// Begins a check. None if this carrier runs no checks.
+    /// Starts a check. Returns `None` if this carrier runs no checks.
     fn check(
         &self,
         route: &ServiceName,
@@ -42,13 +43,13 @@ pub(in crate::runtime) trait Carrier: Send {
         check: PathCheck,
     ) -> Option<BoxFuture<'static, Checked>>;
 
-    /// The check of a plane passes after it had failed.
+    /// Called when a plane's check passes again after failing.
     fn repaired(&mut self, _route: &ServiceName, _plane: &PlaneName) {}
 
-    /// Its report, without the routes, the controllers and the sequence number.
+    /// Returns the carrier's report, without the routes, the controllers and the sequence number.
     fn describe(&mut self) -> CarrierReport;
 
-    /// Ends when the routes or the description may have changed.
+    /// Completes when the routes or the report may have changed.
     fn changed(&mut self) -> BoxFuture<'_, ()>;
 }
 
@@ -64,7 +65,7 @@ struct Slot {
     epoch: Epoch,
     upstream: Endpoint,
     check: PathCheck,
-    /// When one of these three last changed.
+    /// When the epoch, the upstream or the check last changed.
     since: Instant,
     due: Instant,
     running: Option<AbortHandle>,
@@ -88,7 +89,8 @@ impl Slot {
         }
     }
 
-    /// Starts over if the route or its check has changed. Results about an upstream stay valid for another epoch.
+    /// Restarts checking if the route or its check has changed. A new epoch alone keeps the results
+    /// for the upstream.
     fn follow(&mut self, epoch: Epoch, upstream: &Endpoint, check: &PathCheck, now: Instant) {
         if self.epoch == epoch && self.upstream == *upstream && self.check == *check {
             return;
@@ -100,7 +102,8 @@ impl Slot {
         (self.epoch, self.since, self.due) = (epoch, now, now);
     }
 
-    /// Takes a result. One lost packet must not make a path broken, so a failure counts only when it repeats.
+    /// Records a result. A failure counts only when it repeats, so that one lost packet does not
+    /// break a path.
     fn finish(&mut self, path: &Path, (result, peer): Checked, now: Instant) {
         self.running = None;
         self.has_passed |= result.passed();
@@ -138,7 +141,7 @@ struct Checker {
 }
 
 impl Checker {
-    /// Starts the checks that are due, and returns what is known of each route.
+    /// Starts the checks that are due, and returns the current results of each route.
     fn turn(
         &mut self,
         carrier: &dyn Carrier,
@@ -173,7 +176,7 @@ impl Checker {
         routes
     }
 
-    /// Waits for one check to end, and takes the results of all that have.
+    /// Waits for one check to end, and records the results of all that have ended.
     async fn collect(&mut self) {
         let Some(mut ended) = self.running.join_next_with_id().await else {
             return std::future::pending().await;
@@ -190,13 +193,14 @@ impl Checker {
         }
     }
 
-    /// Whether a route has just changed. A verification is then waiting for the first users.
+    /// Returns whether a route has just changed, in which case a verification is waiting for the
+    /// first users.
     fn is_settling(&self) -> bool {
         self.slots.values().any(|slot| slot.since.elapsed() < 2 * kernel::USERS_AWAITED)
     }
 }
 
-/// Checks and reports until it is dropped.
+/// Runs checks and sends reports until the future is dropped.
 pub(in crate::runtime) async fn run(mut carrier: impl Carrier, client: Arc<ApiClient>) {
     let reports = watch::Sender::<Option<Arc<CarrierReport>>>::new(None);
     let (mut checker, mut senders) =
@@ -229,7 +233,7 @@ pub(in crate::runtime) async fn run(mut carrier: impl Carrier, client: Arc<ApiCl
     }
 }
 
-/// The paths that failed before, and now pass or have another upstream.
+/// Returns the paths that failed before, and that now pass or have another upstream.
 fn repaired<'a>(
     before: &'a SortedMap<ServiceName, RoutePaths>,
     now: &'a SortedMap<ServiceName, RoutePaths>,
@@ -244,12 +248,13 @@ fn repaired<'a>(
     })
 }
 
-/// Whether a report could change a controller's judgement. Counts that merely grow wait for the next regular report.
+/// Returns whether `next` could change a controller's evaluation. Counts that merely grow wait for
+/// the next regular report.
 fn is_news(last: &CarrierReport, next: &CarrierReport) -> bool {
     let gist = |users: &GroupUsers| {
         let planes = users.planes.iter().map(|(plane, it)| {
             let mostly_fails = it.failed >= kernel::USERS_FAILED && it.failed > it.answered;
-            // So many cannot all be the controllers' checks of a public endpoint.
+            // This many connections cannot all be the controllers' checks of a public endpoint.
             let has_users = it.answered > 2 * kernel::OWN_REQUESTS;
             (plane.clone(), [it.answered > 0, has_users, it.failed > 0, mostly_fails])
         });
@@ -284,7 +289,7 @@ mod tests {
     }
 
     #[test]
-    fn a_failure_is_reported_only_when_it_repeats() {
+    fn failure_is_reported_only_when_it_repeats() {
         let mut slot = Slot::new(epoch(1), upstream(80), PathCheck::default(), Instant::now());
         finish(&mut slot, PathResult::Passed);
         for _ in 1..PATH_FAILURES {
@@ -295,7 +300,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_epoch_keeps_the_old_result_and_a_new_upstream_drops_it() {
+    fn new_epoch_keeps_result_and_new_upstream_drops_it() {
         let (check, now) = (PathCheck::default(), Instant::now());
         let mut slot = Slot::new(epoch(1), upstream(80), check.clone(), now);
         finish(&mut slot, PathResult::Passed);

@@ -1,5 +1,6 @@
-//! A controller's checks beside the planes' health: addresses in DNS answers, public endpoints, name servers, secondaries,
-//! receivers, the other controllers, and gateways that have signed off.
+//! A controller's checks other than plane health: addresses in DNS answers, public endpoints, name
+//! servers, secondaries, notification receivers, the other controllers, and gateways that have
+//! deregistered.
 //!
 //! Each kind has its own loop, so that a silent host delays no other kind.
 
@@ -31,7 +32,7 @@ use crate::runtime::limits::{
 
 pub(super) type Views = watch::Receiver<Option<Arc<View>>>;
 
-/// What the loops of one controller share.
+/// The state shared by one controller's check loops.
 pub(in crate::runtime) struct ControllerChecks {
     views: Views,
     tools: Tools,
@@ -51,7 +52,7 @@ impl ControllerChecks {
         Self { views, tools, transfers, report }
     }
 
-    /// Checks, and reports to the kernel, until it is dropped.
+    /// Runs all checks and reports to the kernel until the future is dropped.
     pub(in crate::runtime) async fn run(self, inbox: Inbox) {
         tokio::join!(
             self.tell_kernel(inbox),
@@ -70,14 +71,14 @@ impl ControllerChecks {
         let mut report = self.report.subscribe();
         loop {
             inbox.own_paths(report.borrow_and_update().clone());
-            // The sender is a field of this value.
+            // This cannot fail, because `self` owns the sender.
             let _ = timeout(PATH_CHECK_EVERY, report.changed()).await;
-            // Many checks end together.
+            // Many checks end together, so batch their results.
             sleep(Duration::from_millis(10)).await;
         }
     }
 
-    /// The newest view that has a configuration, and that configuration.
+    /// Waits for a view with a configuration, and returns both.
     async fn configured(&self) -> (Arc<View>, Arc<Cluster>) {
         let mut views = self.views.clone();
         let found =
@@ -88,7 +89,7 @@ impl ControllerChecks {
         }
     }
 
-    /// Waits for the next round, or for another configuration than that of `last`.
+    /// Sleeps for `span`, or until the configuration differs from that of `last`.
     async fn pause(&self, last: &View, span: Duration) {
         let (mut views, version) = (self.views.clone(), last.ledger.config_version());
         let other = views.wait_for(|view| {
@@ -120,7 +121,7 @@ impl ControllerChecks {
                 let all_pass = join_all(each).await.into_iter().all(|passed| passed);
                 self.pause(&view, if all_pass { PATH_CHECK_EVERY } else { PATH_RECHECK }).await;
             };
-            // A verification waits for checks that began after its route had changed.
+            // A verification needs checks that began after its route changed, so restart the round.
             let mut views = self.views.clone();
             let moved = |now: &Option<Arc<View>>| {
                 now.as_ref().is_some_and(|now| {
@@ -134,7 +135,7 @@ impl ControllerChecks {
         }
     }
 
-    /// Checks one address, and reports the result. Returns whether it passed.
+    /// Checks one address and reports the result. Returns whether it passed.
     async fn address(&self, prober: &PathProber, check: &AddressCheck, epoch: Epoch) -> bool {
         let attempt = || async {
             let result = check_address(prober, &self.tools.names, check).await;
@@ -184,7 +185,8 @@ impl ControllerChecks {
         }
     }
 
-    /// These checks pass through gateways like users, so they are rare while they pass.
+    /// Checks the public endpoints. These checks pass through gateways like users, so they run
+    /// rarely while they succeed.
     async fn public_endpoints(&self) {
         loop {
             let (view, config) = self.configured().await;
@@ -287,12 +289,13 @@ fn epoch(view: &View, group: &GroupName) -> Epoch {
     view.routes.get(group).map_or(Epoch { generation: 0, counter: 0 }, |route| route.epoch)
 }
 
-/// A repair should show soon.
+/// Returns the pause before the next round. It is short after a failure, so that a repair shows
+/// soon.
 fn pause_after<'a>(mut faults: impl Iterator<Item = &'a Option<String>>) -> Duration {
     if faults.any(Option::is_some) { 2 * PATH_RECHECK } else { RARE_CHECK_EVERY }
 }
 
-/// Repeats an attempt that fails: one lost packet must not make a group "not ready".
+/// Retries a failed attempt, so that one lost packet does not make a group "not ready".
 pub(super) async fn confirmed<T, E, F: Future<Output = Result<T, E>>>(
     attempt: impl Fn() -> F,
 ) -> Result<T, E> {
@@ -305,7 +308,7 @@ pub(super) async fn confirmed<T, E, F: Future<Output = Result<T, E>>>(
     attempt().await
 }
 
-/// Drops the results of addresses that are no longer published. Returns whether there were any.
+/// Drops the results of addresses that are not published. Returns whether there were any.
 fn forget_addresses(report: &mut ControllerReport, checks: &[AddressCheck]) -> bool {
     let before = report.addresses.clone();
     report.addresses.retain(|group, all| {
@@ -319,7 +322,7 @@ fn forget_addresses(report: &mut ControllerReport, checks: &[AddressCheck]) -> b
     before != report.addresses
 }
 
-/// Tries every port at which users may connect. The most telling result counts.
+/// Tries every port at which users may connect, and returns the most conclusive result.
 async fn check_address(prober: &PathProber, names: &Names, address: &AddressCheck) -> PathResult {
     let at = |port: &u16| Endpoint { host: address.host.clone(), port: *port };
     let endpoints: Vec<Endpoint> = address.ports.iter().map(at).collect();
@@ -346,11 +349,13 @@ async fn check_address(prober: &PathProber, names: &Names, address: &AddressChec
         }
         (failure, connects) = (result, connects || connected);
     }
-    // A load balancer may hide the health page. It answers, but does not show which plane it leads to.
+    // A load balancer may hide the health page. It then responds without revealing which plane it
+    // leads to.
     if connects { PathResult::Passed } else { at_ports(failure, &address.ports) }
 }
 
-/// The check as users of a well-known port would speak it, whatever the health port speaks.
+/// Adapts a check to the protocol of a well-known port: TLS on 443 and plain HTTP on 80, whatever
+/// the health port uses.
 fn on_port(check: &PathCheck, endpoint: &Endpoint) -> PathCheck {
     let adapt = |http: &HttpCheck| HttpCheck {
         tls: endpoint.port == 443 || (http.tls && endpoint.port != 80),
@@ -370,11 +375,13 @@ fn at_ports(failure: PathResult, ports: &[u16]) -> PathResult {
     PathResult::Unreachable(format!("{failure} (ports {})", ports.join(", ")))
 }
 
-/// The controllers' DNS servers and the zones' other name server addresses, each with a zone to ask for.
+/// Returns the controllers' DNS servers and the zones' other name server addresses, each with a
+/// zone to query.
 fn name_servers(config: &Cluster) -> SortedMap<Address, String> {
     let mut servers = SortedMap::new();
     let own = || config.serving().filter_map(|member| member.dns_address.clone());
-    // Resolvers ask only port 53. Controllers on other ports stand behind something that a check cannot know.
+    // Resolvers query only port 53. Controllers on other ports are behind a forwarder that a check
+    // cannot know about.
     let public = own().all(|address| address.to_string().ends_with(":53"));
     for (origin, zone) in &config.zones {
         let published =

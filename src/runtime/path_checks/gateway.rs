@@ -1,4 +1,4 @@
-//! A gateway as a carrier: its routes, its checks, and what its users got.
+//! Implements `Carrier` for a gateway: its routes, its checks and its users' connection counts.
 
 use std::sync::Arc;
 
@@ -22,17 +22,18 @@ pub(in crate::runtime) struct GatewayCarrier {
     gateway: Arc<Gateway>,
     changes: watch::Receiver<u64>,
     activity: SortedMap<GroupName, Activity>,
-    /// Where it listens, and until when that is taken as current.
+    /// The cached listen addresses and their expiry time.
     listeners: (Vec<Endpoint>, Instant),
 }
 
-/// When a group last had users, to tell whether more are to be expected after a switchover.
+/// A group's recent user traffic, which shows whether to expect more after a switchover.
 struct Activity {
     epoch: Epoch,
     count: u64,
     last_user: Option<Instant>,
     busy: bool,
-    /// The counts when the path to the active plane was last repaired. Users before that say nothing about it now.
+    /// The counts when the path to the active plane was last repaired. Earlier connections say
+    /// nothing about its current state.
     before_repair: SortedMap<PlaneName, UserCounts>,
 }
 

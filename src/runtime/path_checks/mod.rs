@@ -1,6 +1,8 @@
-//! Checks the paths by which users reach the planes, and reports the results to the kernel, which judges them.
+//! Checks the paths by which users reach the planes, and reports the results to the kernel, which
+//! evaluates them.
 //!
-//! Gateways and drivers check their upstreams (`carrier`). Controllers check the rest (`controller`).
+//! Gateways and drivers check their upstreams (`carrier`). Controllers check everything else
+//! (`controller`).
 
 pub(super) mod carrier;
 pub(super) mod controller;

@@ -1,4 +1,4 @@
-//! Asks a controller's secondaries for their serials: regularly, and often while one is behind.
+//! Polls a controller's secondary DNS servers for their serials, more often while one is behind.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use crate::kernel::controller::{ControllerReport, SecondaryChecked, View};
 use crate::kernel::zone::is_newer;
 use crate::runtime::limits::{PATH_CHECK_EVERY, PATH_QUERY, PATH_RECHECK, SECONDARY_STALE};
 
-/// Runs until it is dropped.
+/// Runs until the future is dropped.
 pub(super) async fn watch(
     transfers: Option<&Transfers>,
     views: Views,

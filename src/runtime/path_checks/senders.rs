@@ -1,6 +1,8 @@
-//! Sends a carrier's path reports to each controller, and keeps the checks with which they answer.
+//! Sends a carrier's path reports to each controller, and stores the check definitions in their
+//! responses.
 //!
-//! Each controller is asked separately. That shows which of them the carrier could follow after the loss of a site.
+//! Each controller is contacted separately, which shows which of them the carrier could follow
+//! after the loss of a site.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,7 +18,7 @@ use crate::kernel::domain::{Address, MemberName, SortedMap, SortedSet};
 
 type Reports = watch::Receiver<Option<Arc<CarrierReport>>>;
 
-/// The last answer of each controller, and when it came.
+/// The last response of each controller, and when it arrived.
 type Answers = SortedMap<MemberName, (Arc<CarrierChecks>, Instant)>;
 
 pub(super) struct Senders {
@@ -35,7 +37,8 @@ impl Senders {
         Self { client, started: None, tasks: JoinSet::new(), reports, answers, news }
     }
 
-    /// Starts the tasks, and starts them again after a reload of the client's controllers, authorities or token.
+    /// Starts the tasks, and restarts them when the client's controllers, CA certificates or token
+    /// have changed.
     pub(super) fn follow_client(&mut self) {
         let controllers = self.client.controllers();
         if self.started.as_ref().is_some_and(|(known, access)| {
@@ -53,7 +56,7 @@ impl Senders {
             .map(|access| (controllers, access));
     }
 
-    /// The controllers that have accepted a report lately.
+    /// Returns the controllers that have accepted a report recently.
     pub(super) fn reached(&self) -> SortedSet<MemberName> {
         let answers = self.answers.borrow();
         answers
@@ -63,7 +66,8 @@ impl Senders {
             .collect()
     }
 
-    /// The checks of the newest configuration that a controller has named lately. Without controllers, the last ones stay.
+    /// Returns the checks of the newest configuration that a controller has sent recently. If none
+    /// has, the last ones remain.
     pub(super) fn checks(&self) -> Option<Arc<CarrierChecks>> {
         let answers = self.answers.borrow();
         let newest = answers
@@ -72,9 +76,9 @@ impl Senders {
         newest.map(|(checks, _)| Arc::clone(checks))
     }
 
-    /// Ends when a controller has answered for the first time, or with other checks.
+    /// Completes when a controller responds for the first time, or with different checks.
     pub(super) async fn answered(&mut self) {
-        // The sender is a field of this value.
+        // This cannot fail, because `self` owns the sender.
         let _ = self.news.changed().await;
     }
 }
@@ -91,7 +95,8 @@ async fn send(client: ApiClient, mut reports: Reports, answers: watch::Sender<An
                     .insert(checks.controller.clone(), (Arc::clone(&checks), Instant::now()));
                 before.is_none_or(|(known, _)| known != checks)
             })),
-            // The report of the routes says when no controller is reached, and an older controller does not know this one.
+            // The route report already logs unreachable controllers, and older versions lack this
+            // endpoint.
             Err(error) => tracing::debug!("a controller did not take the report of paths: {error}"),
         }
     }

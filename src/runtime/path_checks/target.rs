@@ -1,4 +1,5 @@
-//! A driver's target as a carrier. The driver checks the planes only if the target runs on its own host.
+//! Implements `Carrier` for a driver's target. The driver checks the planes only if the target runs
+//! on the same host.
 
 use std::sync::Arc;
 

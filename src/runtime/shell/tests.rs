@@ -1,6 +1,7 @@
-//! Three shells with the real controller, real mutual TLS and real time; the disk and the planes are of the test.
+//! Tests of three kernel runtimes with the real controller, mutual TLS and real time, but fake
+//! disks and planes.
 
-// The certificates of the transport's own tests.
+// Reuses the certificates of the transport's tests.
 #[path = "../../edge/transport/fixture.rs"]
 mod fixture;
 
@@ -34,7 +35,7 @@ const PATIENCE: Duration = Duration::from_secs(30);
 
 type Views = Arc<Mutex<SortedMap<SocketAddr, watch::Receiver<Option<Arc<View>>>>>>;
 
-/// A disk that survives its shell.
+/// An in-memory disk that survives a restart.
 #[derive(Clone, Default)]
 struct Disk(Arc<Mutex<Recovered>>);
 
@@ -66,7 +67,7 @@ impl Disk {
     }
 }
 
-/// Everything that outlives a shell.
+/// The test state that outlives a restart of a controller.
 struct World {
     ca: Ca,
     cluster: Arc<Cluster>,
@@ -164,7 +165,7 @@ impl World {
         shell
     }
 
-    /// The planes of the test, reached without sockets.
+    /// Returns a prober that checks the fake planes without sockets.
     fn prober(&self) -> (Prober, mpsc::Receiver<ProbeResult>) {
         let east_is_up = Arc::clone(&self.east_is_up);
         let (sender, results) = mpsc::channel(64);
@@ -172,13 +173,13 @@ impl World {
             let up = order.target.endpoint.port != EAST || east_is_up.load(Ordering::SeqCst);
             let outcome = if up { Ok(()) } else { Err(ProbeFault::Refused) };
             let (began, timings) = (Clock.now(), ProbeTimings::default());
-            // A full channel loses it, as with the real prober.
+            // A full channel drops the result, as with the real prober.
             let _ = sender.try_send(ProbeResult { id: order.id, began, outcome, timings });
         };
         (Box::new(prober), results)
     }
 
-    /// The DNS servers of the test: what the asked node has published.
+    /// Returns a fake DNS client that answers from the queried controller's published view.
     fn ask_dns(&self) -> AskDns {
         let views = Arc::clone(&self.views);
         Arc::new(move |server, _name, _timeout| {
@@ -208,7 +209,7 @@ fn plane_of(view: &View) -> Option<&str> {
     view.routes.values().next().map(|route| route.plane.as_str())
 }
 
-/// Asks any node, as the API does: again when the answer is that it is not known.
+/// Sends a switch request with an idempotency key to any controller, as the API does.
 async fn switch(shell: &Shell, kind: SwitchKind) -> Response {
     let request = SwitchRequest {
         accept_loss: None,
@@ -227,7 +228,7 @@ async fn switch(shell: &Shell, kind: SwitchKind) -> Response {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn three_nodes_elect_switch_when_a_plane_dies_and_keep_it_over_a_restart() {
+async fn cluster_fails_over_and_keeps_route_across_restart() {
     let mut world = World::new().await;
     let (one, two) = (world.start(1).await, world.start(2).await);
     let three = world.start(3).await;
@@ -239,7 +240,7 @@ async fn three_nodes_elect_switch_when_a_plane_dies_and_keep_it_over_a_restart()
     world.east_is_up.store(false, Ordering::SeqCst);
     until("the switch", &all, |view| plane_of(view) == Some("west")).await;
 
-    // An operator's planned switch to a plane that is down is not carried out.
+    // A linearizable read succeeds after the failover.
     let answer = one.backend().ask("ann".to_owned(), Action::Read).await;
     assert!(matches!(answer, Response::Read(_)), "{answer:?}");
     world.east_is_up.store(true, Ordering::SeqCst);
@@ -251,7 +252,7 @@ async fn three_nodes_elect_switch_when_a_plane_dies_and_keep_it_over_a_restart()
     assert!(matches!(answer, Response::Accepted { .. }), "{answer:?}");
     until("the way back", &all, |view| plane_of(view) == Some("east")).await;
 
-    // All three stop, and come back from their disks.
+    // Stop all three, and restart two of them from their disks.
     let applied = one.view().borrow().as_ref().unwrap().applied;
     for shell in [one, two, three] {
         shell.stop().await;
@@ -267,7 +268,7 @@ async fn three_nodes_elect_switch_when_a_plane_dies_and_keep_it_over_a_restart()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_leader_that_stops_hands_over_first() {
+async fn stopping_leader_hands_over_first() {
     let mut world = World::new().await;
     let mut shells = Vec::new();
     for id in 1..=3 {
@@ -290,7 +291,7 @@ async fn a_leader_that_stops_hands_over_first() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_failed_disk_takes_a_node_out_of_consensus_and_leaves_its_view() {
+async fn node_with_failed_disk_leaves_consensus_but_keeps_its_view() {
     let mut world = World::new().await;
     let (one, two) = (world.start(1).await, world.start(2).await);
     let three = world.start(3).await;
@@ -306,9 +307,9 @@ async fn a_failed_disk_takes_a_node_out_of_consensus_and_leaves_its_view() {
     }
 }
 
-/// Every wake-up is to bring the machine on: one that asks for the present again and again would burn a processor.
+/// Each wake-up must make progress. A timer that stays due would keep a processor busy.
 #[test]
-fn a_fresh_node_that_nobody_answers_sleeps_between_its_timers() {
+fn isolated_new_node_sleeps_between_timers() {
     let addresses = [(Ipv4Addr::LOCALHOST, 9).into(); 3];
     let mut now = Moment::from_micros(1);
     let boot = Boot {

@@ -1,4 +1,4 @@
-//! Other configurations of a cluster, one of which operators put in force.
+//! Alternative configurations that simulated operators apply during a run.
 
 use std::time::Duration;
 
@@ -8,21 +8,28 @@ use crate::kernel::domain::{ServiceName, whole_ms};
 use crate::kernel::ledger::{Budget, Cluster, Mode};
 use crate::kernel::switchover::Hooks;
 
-/// How many other configurations there are.
+/// Number of alternative configurations.
 pub const OTHERS: u64 = 8;
-/// The group that one of them has beside the others.
+/// The name of the additional group in some of them.
 pub const EXTRA: &str = "extra";
-/// Which one.
+/// The configuration with the additional group.
 pub const WITH_EXTRA: u64 = 3;
-/// The one whose leases are shorter.
+/// The configuration with shorter leases.
 pub const SHORTER_LEASES: u64 = 6;
-/// The one with that group beside the others, of which both planes may act.
+/// The configuration in which the additional group is shared.
 pub const WITH_EXTRA_SHARED: u64 = 7;
 
-/// Another configuration of the same cluster, one of eight: the same, slower to rise, slower to verify, with a supporting
-/// service as the critical one of a group of its own that starts on the second plane, with people who decide in place of
-/// the quorum (or the other way round), with a longer dwell and a small budget, with shorter leases, or
-/// with that group as a shared one.
+/// Returns one of eight variants of `first`:
+///
+/// - 0: unchanged
+/// - 1: checks need one more success to rise
+/// - 2: a longer verification timeout
+/// - 3: a non-critical service becomes the critical service of a new group that prefers the second
+///   plane
+/// - 4: `auto` mode becomes `ask`, and other modes become `auto`
+/// - 5: a longer cooldown and a small budget
+/// - 6: shorter leases
+/// - 7: like 3, but the new group is shared
 pub fn another(first: &Cluster, which: u64) -> Cluster {
     let mut other = first.clone();
     match which {
@@ -52,7 +59,7 @@ pub fn another(first: &Cluster, which: u64) -> Cluster {
         }
         SHORTER_LEASES => {
             for terms in other.groups.values_mut().filter_map(|group| group.exclusive.as_mut()) {
-                // Settings have no parts of a millisecond.
+                // Settings are whole milliseconds.
                 let less = |span: Duration| {
                     let ms = whole_ms(span);
                     Duration::from_millis(ms / 3 * 2)
@@ -66,7 +73,7 @@ pub fn another(first: &Cluster, which: u64) -> Cluster {
     other
 }
 
-/// Puts the first supporting service into a group of its own, as long as it leaves its old one something.
+/// Moves the first non-critical service into a new group of its own.
 fn apart(cluster: &mut Cluster) {
     let moves =
         |service: &&ServiceName| cluster.services.get(*service).is_some_and(|s| !s.critical);

@@ -3,34 +3,35 @@
 use super::ONE;
 use crate::sim::rng::Rng;
 
-/// Windows in a day.
+/// Number of windows in a day.
 pub(super) const DAY: u32 = 8_640;
 
 /// The load in one window.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Load {
-    /// Requests a second as gateways report them, if they do.
+    /// Requests per second, if the gateways report them.
     pub(super) rate: Option<u64>,
-    /// By plane, the factor by which queues stretch all work.
+    /// For each plane, the factor by which queueing slows all work.
     pub(super) queueing: [u64; 2],
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct Demand {
     rng: Rng,
-    /// Requests a second at the top of the daily wave.
+    /// Requests per second at the top of the daily wave.
     peak: u64,
     /// The time of day at the first window.
     phase: u32,
     /// Each plane's share of the requests.
     shares: [u64; 2],
-    /// How busy a plane is that gets the whole peak.
+    /// The utilisation of a plane that gets the whole peak.
     utilisation: u64,
-    /// Whether the rate is reported. It always is where the shares differ: the comparison needs it there.
+    /// Whether the rate is reported. It always is if the shares differ, because the comparison then
+    /// needs it.
     reported: bool,
-    /// Windows between bursts, on average.
+    /// Mean number of windows between bursts.
     burst_every: u64,
-    /// The factor of the present burst, and the window at which it ends.
+    /// The factor of the current burst, and the window at which it ends.
     burst: (u64, u32),
 }
 
@@ -49,7 +50,7 @@ impl Demand {
         }
     }
 
-    /// The load of the next window. No burst begins unless `may_burst`.
+    /// Returns the load of the next window. No burst begins unless `may_burst`.
     pub(super) fn next(&mut self, window: u32, may_burst: bool) -> Load {
         if window >= self.burst.1 {
             self.burst.0 = ONE;

@@ -1,4 +1,4 @@
-//! The faults of one seed: a few episodes, one after the other.
+//! The faults of one seed, as a sequence of a few episodes.
 
 use std::ops::Range;
 
@@ -7,10 +7,10 @@ use biplane_wire::Encode;
 use super::ONE;
 use crate::sim::rng::Rng;
 
-/// Episodes in one seed.
+/// Number of episodes in one seed.
 const EPISODES: usize = 4;
 
-/// What happens in an episode.
+/// The kind of fault in an episode.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode)]
 #[serde(rename_all = "snake_case")]
 pub enum Kind {
@@ -28,14 +28,14 @@ pub enum Kind {
     SlowOnBoth,
     /// One service fails equally on both planes.
     FailingOnBoth,
-    /// One service, or all of them, get faster on one plane, and stay so.
+    /// One service, or all of them, become permanently faster on one plane.
     Faster,
     /// One plane is slow or failing from the start, while the comparison learns, and then recovers.
     BadWhileLearning,
 }
 
 impl Kind {
-    /// In words.
+    /// Returns the display name.
     pub const fn name(self) -> &'static str {
         match self {
             Self::SlowService => "slow service",
@@ -53,13 +53,13 @@ impl Kind {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Effect {
-    /// The service's own work takes longer, or less long, by this factor.
+    /// Multiplies the time of the service's own work by this factor.
     Work(u64),
-    /// The service gets more to do: the same on each plane, by this factor of its first work.
+    /// Adds work on each plane: this factor times the service's original work.
     Extra(u64),
-    /// The shared store takes longer by this factor.
+    /// Multiplies the shared store's latency by this factor.
     Store(u64),
-    /// So many parts per million of the requests fail.
+    /// Fails this many requests per million.
     Failing(u64),
 }
 
@@ -82,22 +82,23 @@ impl Fault {
 pub(super) struct Episode {
     pub(super) kind: Kind,
     pub(super) windows: Range<u32>,
-    /// The one that tells the episode's plane and service comes first.
+    /// The first fault determines the episode's plane and service.
     pub(super) faults: Vec<Fault>,
 }
 
 impl Episode {
-    /// The plane that the episode makes worse than the other.
+    /// Returns the plane that the episode makes worse than the other, if any.
     pub(super) fn harmed(&self) -> Option<usize> {
         self.faults[0].plane.filter(|_| self.kind != Kind::Faster)
     }
 
-    /// Whether its faults act in a window. A plane that got faster stays so: its return would be a slowdown.
+    /// Returns whether the faults apply in `window`. A speed-up is permanent, because its end would
+    /// look like a slowdown.
     pub(super) fn acts_in(&self, window: u32) -> bool {
         self.windows.contains(&window) || (self.kind == Kind::Faster && window >= self.windows.end)
     }
 
-    /// The window in which one plane gets better, if that is part of the episode.
+    /// Returns the window in which one plane improves, if that is part of the episode.
     pub(super) const fn improves_at(&self) -> Option<u32> {
         match self.kind {
             Kind::Faster => Some(self.windows.start),
@@ -132,7 +133,8 @@ impl Episode {
     }
 }
 
-/// The episodes of a seed, in order. The first fault strikes 10 to 60 minutes after the start; a fifth follow without a pause.
+/// Returns the episodes of a seed, in order. The first begins 10 to 60 minutes after the start, and
+/// a fifth of them follow the previous one without a pause.
 pub(super) fn draw(rng: &mut Rng, services: usize) -> Vec<Episode> {
     const KINDS: [Kind; 10] = [
         Kind::SlowService,

@@ -1,8 +1,10 @@
-//! Tests the plane comparison on a model: services that call each other on two planes, under noisy probes, load and faults.
+//! Tests the plane comparison on a model: services that call each other on two planes, under noisy
+//! health checks, load and faults.
 //!
-//! The model feeds the kernel's [`Window`](crate::kernel::insight::Window)s answer by answer, and its
-//! [`Comparison`](crate::kernel::insight::Comparison) window by window, as a controller does. It leaves out the cluster, so a
-//! simulated day takes a fraction of a second. Factors are in thousandths.
+//! The model feeds each response into the kernel's [`Window`](crate::kernel::insight::Window)s, and
+//! each window into its [`Comparison`](crate::kernel::insight::Comparison), as a controller does.
+//! It omits the cluster, so a simulated day takes a fraction of a second. Factors are in
+//! thousandths.
 
 mod demand;
 mod faults;

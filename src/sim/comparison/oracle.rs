@@ -1,4 +1,4 @@
-//! Judges the comparison's results against the faults that were injected.
+//! Scores the comparison's results against the injected faults.
 
 use biplane_wire::Encode;
 
@@ -6,41 +6,43 @@ use super::faults::{Episode, Kind};
 use crate::kernel::domain::SortedMap;
 use crate::kernel::insight::{Assessment, Signal, WINDOW_SECONDS};
 
-/// A plane that was named although it had no fault of its own.
+/// A false alarm: the comparison blamed a plane that had no fault of its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode)]
 pub struct Mistake {
     /// The seed of the run.
     pub seed: u64,
-    /// When the plane was first named, from the start of the run.
+    /// Seconds from the start of the run until the plane was first blamed.
     pub second: u64,
-    /// 0 or 1.
+    /// Index of the blamed plane.
     pub plane: usize,
-    /// By which signal.
+    /// The signal that triggered the finding.
     pub signal: Signal,
-    /// The episode that was under way or had ended last; `None` before the first.
+    /// The current or most recent episode, or `None` before the first.
     pub during: Option<Kind>,
 }
 
-/// How the episodes of one kind were answered.
+/// The detection results for one kind of episode.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Score {
-    /// Episodes in which some service was at least twice as slow, or at least 60 probes failed.
+    /// Number of episodes in which some service was at least twice as slow, or at least 60 checks
+    /// failed.
     pub episodes: u64,
-    /// Those that got the right result (their plane, or "shared"), counted by the seconds that it took.
+    /// The episodes with the right result (their plane, or "shared"), counted by detection time in
+    /// seconds.
     pub delays: SortedMap<u64, u64>,
-    /// Those found that have one service as their cause.
+    /// Number of detected episodes that a single service caused.
     pub with_culprit: u64,
-    /// Those of them in which it was the first culprit at once.
+    /// Number of those in which that service was ranked as the first culprit at once.
     pub culprit_first: u64,
 }
 
 impl Score {
-    /// Episodes that got the right result.
+    /// Returns the number of episodes with the right result.
     pub fn found(&self) -> u64 {
         self.delays.values().sum()
     }
 
-    /// The seconds within which so many of a hundred found episodes were found.
+    /// Returns the given percentile of the detection time, in seconds.
     pub fn delay(&self, percent: u64) -> Option<u64> {
         let (wanted, mut seen) = (self.found() * percent, 0);
         self.delays.iter().find_map(|(seconds, count)| {
@@ -50,14 +52,14 @@ impl Score {
     }
 }
 
-/// What one run or many showed.
+/// The results of one or more runs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Outcome {
     /// Simulated seconds.
     pub seconds: u64,
-    /// Each time that a plane without a fault was named.
+    /// The false alarms.
     pub mistakes: Vec<Mistake>,
-    /// By kind of episode.
+    /// The scores by kind of episode.
     pub scores: SortedMap<Kind, Score>,
 }
 
@@ -78,16 +80,16 @@ impl Outcome {
     }
 }
 
-/// Follows one run.
+/// Scores one run.
 #[derive(Debug)]
 pub(super) struct Oracle<'a> {
     seed: u64,
     episodes: &'a [Episode],
-    /// Probes of each service and plane in a window.
+    /// Number of checks per service, plane and window.
     answers: u64,
-    /// By episode: whether it counts, and whether it was found.
+    /// For each episode, whether it must be detected and whether it was.
     progress: Vec<(bool, bool)>,
-    /// The plane that was named by mistake in the last window.
+    /// The plane that was wrongly blamed in the last window.
     mistaken: Option<usize>,
     outcome: Outcome,
 }
@@ -98,13 +100,13 @@ impl<'a> Oracle<'a> {
         Self { seed, episodes, answers, progress, mistaken: None, outcome: Outcome::default() }
     }
 
-    /// Notes that the episode which begins in this window is large enough that the comparison should find it.
+    /// Marks an episode that begins in this window as large enough to be detected.
     pub(super) fn expect(&mut self, episode: usize) {
         self.progress[episode].0 = true;
         self.outcome.scores.entry(self.episodes[episode].kind).or_default().episodes += 1;
     }
 
-    /// Judges the result after a window.
+    /// Scores the assessment after a window.
     pub(super) fn see(&mut self, window: u32, assessment: &Assessment) {
         self.outcome.seconds += WINDOW_SECONDS;
         let before = self.mistaken.take();
@@ -124,7 +126,7 @@ impl<'a> Oracle<'a> {
             return;
         };
         let (episode, windows) = (&self.episodes[at], window + 1 - self.episodes[at].windows.start);
-        // A result in the first window is left over from the episode before.
+        // A result in the first window is left over from the previous episode.
         if self.progress[at] == (true, false)
             && windows > 1
             && assessment.worse_plane() == episode.harmed()
@@ -139,9 +141,11 @@ impl<'a> Oracle<'a> {
         }
     }
 
-    /// Whether a plane has a fault of its own, or had one too recently for the probes to show that it is over.
+    /// Returns whether a plane has a fault of its own, or had one too recently for the checks to
+    /// show that it is over.
     fn was_harmed(&self, plane: usize, window: u32, signal: Signal) -> bool {
-        // A dozen answers show that a service is fast again. That 5 % no longer fail takes 600.
+        // A dozen responses show that a service is fast again, but it takes 600 to show that a 5 %
+        // failure rate has ended.
         let answers: u64 = if signal == Signal::Latency { 12 } else { 600 };
         let grace = 3 + u32::try_from(answers / self.answers).unwrap_or(0);
         (self.episodes.iter().filter(|episode| episode.harmed() == Some(plane)))

@@ -1,19 +1,19 @@
-//! Probes: what observers measure of the truth, with the noise of real machines and networks.
+//! Simulates the observers' measurements, with the noise of real machines and networks.
 
 use super::ONE;
 use super::stack::Truth;
 use crate::kernel::insight::{Reading, Window};
 use crate::sim::rng::Rng;
 
-/// Windows after a stall in which the same plane has no other. Two in a row would be a slowdown.
+/// Minimum number of windows between two stalls of a plane. Two in a row would be a real slowdown.
 const STALLS_APART: u32 = 6;
 
-/// A factor that drifts around one, and takes about five windows to forget.
+/// A factor that drifts around one, with a memory of about five windows.
 #[derive(Clone, Copy, Debug, Default)]
 struct Drift(i64);
 
 impl Drift {
-    /// The next factor. Its standard deviation is about `size`.
+    /// Returns the next factor. Its standard deviation is about `size`.
     fn next(&mut self, rng: &mut Rng, size: u64) -> u64 {
         self.0 = self.0 * 4 / 5 + rng.between(0, 2 * size).cast_signed() - size.cast_signed();
         ONE.saturating_add_signed(self.0)
@@ -23,16 +23,16 @@ impl Drift {
 #[derive(Clone, Debug)]
 pub(super) struct Probes {
     rng: Rng,
-    /// Probes of each service and plane in a window.
+    /// Number of checks per service, plane and window.
     answers: u64,
-    /// The most that an ordinary answer takes longer than the truth.
+    /// Maximum relative extra latency of an ordinary response.
     jitter: u64,
-    /// How far each service on each plane drifts by itself.
+    /// The size of the independent drift of each service on each plane.
     drift: u64,
-    /// The observers' own speed, which both planes share.
+    /// The drift of the observers' own speed, which affects both planes.
     common: Drift,
     windows: Vec<[(Window, Drift); 2]>,
-    /// By plane, the window of the last stall.
+    /// For each plane, the window of the last stall.
     stalled: [u32; 2],
 }
 
@@ -49,17 +49,18 @@ impl Probes {
         }
     }
 
-    /// Probes of each service and plane in a window.
+    /// Returns the number of checks per service, plane and window.
     pub(super) const fn answers(&self) -> u64 {
         self.answers
     }
 
-    /// Probes every service for one window. `truths` is by plane and service.
+    /// Checks every service for one window. `truths` is indexed by plane and then service.
     pub(super) fn measure(&mut self, window: u32, truths: &[Vec<Truth>; 2]) -> Vec<[Reading; 2]> {
         let rng = &mut self.rng;
         let common = self.common.next(rng, 70);
         for (plane, truths) in truths.iter().enumerate() {
-            // Now and then a plane stalls for a window, drops all probes for up to five seconds, or is not heard of.
+            // Occasionally a plane stalls for a window, fails all checks for up to five seconds, or
+            // yields no results.
             let stalls = rng.chance(2) && window > self.stalled[plane] + STALLS_APART;
             let stall = if stalls { rng.between(1_500, 4_000) } else { ONE };
             if stalls {

@@ -1,4 +1,4 @@
-//! One run: the model drives the comparison, and the oracle watches.
+//! One run, in which the model drives the comparison and the oracle scores it.
 
 use super::demand::{DAY, Demand, Load};
 use super::faults::{self, Episode, Fault, Kind};
@@ -8,10 +8,10 @@ use super::stack::Stack;
 use crate::kernel::insight::{Assessment, Comparison, LEARNING_WINDOWS};
 use crate::sim::rng::{Rng, Stream};
 
-/// Windows after the last episode, in which its end must not be blamed on a plane.
+/// Number of windows after the last episode, in which its end must not be blamed on a plane.
 const AFTERMATH: u32 = 30;
-/// No burst begins within so many windows of the moment at which one plane gets better. Together, the two give the very same
-/// readings as a fault of the other plane.
+/// No burst begins within this many windows of the moment at which one plane improves. Together,
+/// the two give exactly the readings of a fault on the other plane.
 const APART: u32 = 3;
 
 /// Runs the faults of a seed: about an hour and a quarter with four or five episodes.
@@ -24,7 +24,8 @@ pub fn calm_day(seed: u64) -> Outcome {
     run(seed, false, Assessment::clone)
 }
 
-/// `shown` stands between the comparison and the oracle, so that tests can falsify results.
+/// Runs one seed. `shown` maps each assessment before the oracle sees it, so that tests can falsify
+/// results.
 fn run(seed: u64, faulty: bool, shown: impl Fn(&Assessment) -> Assessment) -> Outcome {
     let stack = Stack::draw(&mut Rng::stream(seed, Stream::Swarm));
     let mut episodes = Vec::new();
@@ -55,7 +56,8 @@ fn run(seed: u64, faulty: bool, shown: impl Fn(&Assessment) -> Assessment) -> Ou
     oracle.finish()
 }
 
-/// Whether an episode's first fault makes some service twice as slow, or fails 60 of its probes, on each plane that it touches.
+/// Returns whether an episode's first fault makes some service twice as slow, or fails 60 of its
+/// checks, on each plane that it affects.
 fn is_large(
     episode: &Episode,
     before: &[&Fault],
@@ -88,13 +90,13 @@ mod tests {
     }
 
     #[test]
-    fn a_seed_gives_the_same_outcome_again() {
+    fn seed_gives_the_same_outcome_again() {
         assert_eq!(with_faults(7), with_faults(7));
         assert_ne!(with_faults(7), with_faults(8));
     }
 
     #[test]
-    fn the_oracle_catches_a_comparison_that_swaps_the_planes() {
+    fn oracle_catches_a_comparison_that_swaps_the_planes() {
         let swapped = seeds(8, |assessment| match assessment.clone() {
             Assessment::Worse { plane, finding } => Assessment::Worse { plane: 1 - plane, finding },
             other => other,
@@ -103,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn the_oracle_gives_silence_no_credit() {
+    fn oracle_gives_no_credit_to_comparison_without_findings() {
         let silent = seeds(5, |_| Assessment::Normal);
         assert!(silent.scores.values().any(|score| score.episodes > 0));
         assert!(silent.scores.values().all(|score| score.found() == 0));

@@ -1,4 +1,4 @@
-//! The services of one group, and how they truly do on each plane.
+//! The services of one group, and their true performance on each plane.
 
 use super::ONE;
 use super::faults::{Effect, Fault};
@@ -9,17 +9,17 @@ const MILLION: u64 = 1_000_000;
 
 #[derive(Clone, Debug)]
 struct Service {
-    /// Its own work on each idle plane, in microseconds.
+    /// The service's own work on each idle plane, in microseconds.
     work: [u64; 2],
-    /// What it waits for the store that both planes share, in microseconds.
+    /// The time spent waiting for the store that both planes share, in microseconds.
     store: u64,
-    /// Services with a higher index, which it calls one after the other.
+    /// The services that it calls in sequence. All have higher indices.
     callees: Vec<usize>,
-    /// The share of its requests that always fail, in parts per million.
+    /// The baseline failure rate, in parts per million.
     failing: u64,
 }
 
-/// What a probe of one service on one plane would see without noise.
+/// The noise-free result of checking one service on one plane.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Truth {
     pub(super) micros: u64,
@@ -30,7 +30,7 @@ pub(super) struct Truth {
 #[derive(Clone, Debug)]
 pub(super) struct Stack {
     services: Vec<Service>,
-    /// From the observers to each plane and back, in microseconds.
+    /// The round-trip time from the observers to each plane, in microseconds.
     round_trip: [u64; 2],
 }
 
@@ -67,7 +67,8 @@ impl Stack {
             .collect()
     }
 
-    /// By service, how a plane does under these faults while queues stretch all work by `queueing`.
+    /// Returns each service's true performance on a plane under these faults, while queueing slows
+    /// all work by the factor `queueing`.
     pub(super) fn truth(&self, plane: usize, queueing: u64, faults: &[&Fault]) -> Vec<Truth> {
         let mut truths = vec![Truth::default(); self.services.len()];
         for (index, service) in self.services.iter().enumerate().rev() {

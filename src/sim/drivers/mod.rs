@@ -1,7 +1,9 @@
-//! Drivers against a target that answers late, twice, out of order, partially, or with an error after applying.
+//! Simulates drivers against a target that responds late, twice, out of order, partially, or with
+//! an error after applying a write.
 //!
-//! Up to three copies of the real [`Reconciler`] write to one target. They pause, restart, and hear of routes late and in any order.
-//! Two things are checked: no route goes back to an older epoch, and once the faults end, every copy confirms the newest route.
+//! Up to three copies of the real [`Reconciler`] write to one target. They pause, restart, and
+//! receive routes late and in any order. Two properties are checked: no route returns to an older
+//! epoch, and once the faults end, every copy confirms the newest route.
 
 mod target;
 
@@ -22,13 +24,13 @@ const TIMING: Timing = Timing {
     interval: Duration::from_secs(2),
     permission_interval: Duration::from_secs(7),
 };
-/// Faults begin until then.
+/// No new fault begins after this time.
 const STORM: Micros = 60 * SECOND;
-/// The longest delay of a message, and the longest pause of a copy: several timeouts.
+/// Maximum delay of a message and maximum pause of a copy. It spans several timeouts.
 const LATE: Micros = 5 * SECOND;
 const END: Micros = STORM + 30 * SECOND;
 
-/// How often each fault happened in a run, by name.
+/// The number of occurrences of each fault in a run, by name.
 pub type Faults = SortedMap<&'static str, u64>;
 
 #[derive(Debug)]
@@ -37,7 +39,7 @@ enum Event {
     Switch,
     /// A fault that is not part of a call.
     Trouble,
-    /// A call reaches the target. It comes from this copy, in this incarnation.
+    /// A call reaches the target, from this copy in this incarnation.
     Call(usize, u64, Call),
     To(usize, Input),
 }
@@ -60,7 +62,7 @@ struct Run {
     rng: Rng,
     queue: Queue<Event>,
     now: Micros,
-    /// How often a call meets each kind of fault, in a thousand.
+    /// Probability of each kind of fault per call, in thousandths.
     rate: u32,
     copies: Vec<Copy>,
     target: Target,
@@ -72,7 +74,8 @@ struct Run {
 /// Runs one seed against a target with this flaw, or with none.
 ///
 /// # Errors
-/// The violated property, with its time.
+///
+/// Returns the violated property and its time.
 pub fn run(seed: u64, flaw: Option<Flaw>) -> Result<Faults, String> {
     let mut rng = Rng::stream(seed, Stream::Drivers);
     let copy =
@@ -95,7 +98,8 @@ pub fn run(seed: u64, flaw: Option<Flaw>) -> Result<Faults, String> {
     Ok(run.faults)
 }
 
-/// The route with this counter. Two routes in a row can name the same plane, as the steps of a shift do.
+/// Returns the route with this counter. Two consecutive routes can name the same plane, as the
+/// steps of a shift do.
 fn route(counter: u64) -> Wanted {
     let planes = ["east", "west"].map(|name| PlaneName::new(name).expect("a name"));
     let plane = planes[usize::from(counter.is_multiple_of(3))].clone();
@@ -155,7 +159,7 @@ impl Run {
         *self.faults.entry(fault).or_default() += 1;
     }
 
-    /// Messages overtake each other, because each has its own delay.
+    /// Sends a message with its own random delay, so messages can overtake each other.
     fn send(&mut self, fault: &'static str, event: Event) {
         let most = if self.strikes(fault) { LATE } else { 20 * MS };
         self.queue.put(self.now + 1 + self.rng.below(most), event);
@@ -172,7 +176,7 @@ impl Run {
             }
             1 => {
                 (copy.machine, copy.incarnation) = (Reconciler::new(TIMING), copy.incarnation + 1);
-                // The first controller that it finds is behind.
+                // The first controller that the restarted copy reaches is behind.
                 self.queue.put(self.now, old);
                 let current = Event::To(index, Input::Route(self.newest));
                 self.queue.put(self.now + self.rng.below(LATE), current);
@@ -262,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn a_target_that_breaks_the_contract_is_found() {
+    fn target_that_breaks_the_contract_is_detected() {
         for flaw in [Flaw::NoPrecondition, Flaw::StampLast] {
             let found = (0..1_000).find_map(|seed| run(seed, Some(flaw)).err());
             assert!(found.as_ref().is_some_and(|what| what.contains("goes back")), "{found:?}");
@@ -270,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn a_seed_repeats() {
+    fn same_seed_gives_same_result() {
         assert_eq!(run(7, None), run(7, None));
     }
 }

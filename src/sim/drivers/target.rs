@@ -3,12 +3,12 @@
 use crate::edge::actuate::{Observed, Stamp, Wanted};
 use crate::kernel::domain::{Epoch, PlaneName};
 
-/// A breach of the contract of targets, which a run must find.
+/// A violation of the contract for targets, which a run must detect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Flaw {
-    /// It accepts every write.
+    /// The target accepts every write.
     NoPrecondition,
-    /// It stores the values before the stamp.
+    /// The target stores the values before the stamp.
     StampLast,
 }
 
@@ -39,12 +39,13 @@ impl Target {
         self.observe(wanted).matches && self.epoch() == Some(wanted.epoch)
     }
 
-    /// Compares stamps for equality only, as a DNS server does. It is the driver that must never write an older epoch.
+    /// Compares stamps for equality only, as a DNS server does. The driver is responsible for never
+    /// writing an older epoch.
     pub(super) fn admits(&self, expected: &Observed) -> bool {
         self.flaw == Some(Flaw::NoPrecondition) || self.stamp == expected.stamp
     }
 
-    /// Takes the first `steps` of the three steps of a write.
+    /// Performs the first `steps` of the three steps of a write.
     pub(super) fn apply(&mut self, wanted: &Wanted, steps: usize) -> Result<(), String> {
         let old = self.written.replace(wanted.epoch);
         if let Some(old) = old.filter(|old| *old > wanted.epoch) {
@@ -63,7 +64,7 @@ impl Target {
         Ok(())
     }
 
-    /// Somebody else changes a value, and leaves the stamp.
+    /// Simulates a third party that changes a value and leaves the stamp.
     pub(super) fn tamper(&mut self, value: usize) {
         self.values[value] = None;
     }

@@ -1,5 +1,6 @@
-//! The audit trail is one hash chain: the same link at the same index on every node and in every life of its process, each
-//! from the one before, nothing skipped, and one for every entry that was applied.
+//! Checks that the audit log is a single hash chain. Every node has the same link at each index,
+//! also across restarts. Each link follows from the previous one, none is skipped, and every
+//! applied entry has one.
 
 use std::sync::Arc;
 
@@ -12,19 +13,21 @@ use crate::kernel::domain::{SortedMap, SortedSet};
 use crate::kernel::ledger::AuditRecord;
 use crate::sim::queue::Micros;
 
-/// The chain as nodes gave it out.
+/// The chain as the nodes emitted it.
 #[derive(Debug, Default)]
 pub(super) struct Audit {
-    /// By index; with how many there are up to this one.
+    /// The links by index, each with the number of links up to and including it.
     links: SortedMap<u64, (AuditRecord, u64)>,
-    /// Up to which index each node gave out its links.
+    /// The last index for which each node emitted a link.
     last: SortedMap<usize, u64>,
-    /// Up to which indexes the snapshots that it wrote have them. What stood in the log before one is applied first, and
-    /// the next one may be written meanwhile.
+    /// The indices of the snapshots that each node wrote, which cover the links up to them. There
+    /// can be several, because earlier log entries are applied first and the next snapshot may be
+    /// written meanwhile.
     taken: SortedMap<usize, SortedSet<u64>>,
 }
 
-/// The head after an entry: SHA-256 of the head before, index, term and bytes, in hexadecimal digits.
+/// Returns the chain's head after an entry: the SHA-256 of the previous head, index, term and data,
+/// in hexadecimal.
 fn head(record: &AuditRecord) -> String {
     let mut hash = Sha256::new();
     hash.update(record.before.as_bytes());
@@ -36,7 +39,7 @@ fn head(record: &AuditRecord) -> String {
 }
 
 impl Audit {
-    /// The head, and how many links there are, up to an index.
+    /// Returns the head and the number of links at an index.
     fn stands(&self, index: u64) -> (Arc<str>, u64) {
         let last = self.links.range(..=index).next_back();
         last.map_or_else(
@@ -45,7 +48,7 @@ impl Audit {
         )
     }
 
-    /// A link that nobody gave out before.
+    /// Validates and adds a link that no node has emitted before.
     fn grow(&mut self, node: usize, record: &AuditRecord) -> Finding {
         let (node, index) = (node + 1, record.index);
         if let Some((later, _)) = self.links.range(index..).next() {

@@ -1,5 +1,6 @@
-//! What the oracles see: logs and disks as they were written, entries with their true times, the committed
-//! chain, every probe. Kept from observable things only; no decision of the kernel is asked for.
+//! The book: the ground truth that the oracles share. It has the logs and disks as written, the
+//! entries with their true times, the committed chain and the health checks. It is built from
+//! observations only, never from the kernel's decisions.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -15,26 +16,25 @@ use crate::sim::queue::Micros;
 /// One entry that some node wrote.
 #[derive(Clone, Debug)]
 pub struct Known {
-    /// Term of the entry before it.
+    /// The term of the preceding entry.
     pub before: u64,
     /// When some node first ordered its write.
     pub born: Micros,
-    /// Its bytes.
     pub data: bytes::Bytes,
 }
 
-/// The terms of a log: (index, term) names an entry.
+/// The terms of a log's entries. An index and a term identify an entry.
 #[derive(Clone, Debug, Default)]
 pub struct Terms {
-    /// The entry before the first.
+    /// The index and term of the entry before the first.
     base: (u64, u64),
     terms: VecDeque<u64>,
-    /// What compactions took away and nobody has shown as applied yet.
+    /// The terms of compacted entries that no node has published as applied yet.
     compacted: SortedMap<u64, u64>,
 }
 
 impl Terms {
-    /// The term at an index, if the log holds it (or its snapshot ends there).
+    /// Returns the term at an index, if the log has that entry or its snapshot ends there.
     pub fn at(&self, index: u64) -> Option<u64> {
         if index == self.base.0 {
             return Some(self.base.1);
@@ -43,12 +43,12 @@ impl Terms {
         self.terms.get(place).copied()
     }
 
-    /// Whether everything up to the index is there, in the log or in the snapshot below it.
+    /// Returns whether the log or its snapshot covers everything up to this entry.
     pub fn reaches(&self, index: u64, term: u64) -> bool {
         index < self.base.0 || self.at(index) == Some(term)
     }
 
-    /// The last index that is not in the log, but in the snapshot below it.
+    /// Returns the last index that is in the snapshot instead of the log.
     pub const fn begins(&self) -> u64 {
         self.base.0
     }
@@ -96,94 +96,93 @@ impl Terms {
 /// A committed entry.
 #[derive(Clone, Debug)]
 pub struct Committed {
-    /// Its index.
     pub index: u64,
-    /// Its term; 0 where no log shows it any more.
+    /// The entry's term, or 0 if no log has it any more.
     pub term: u64,
-    /// When its write was first ordered.
+    /// When the entry's write was first ordered.
     pub born: Micros,
-    /// Its commands; none in a leader's empty entry.
+    /// The entry's commands, or `None` for a leader's empty entry.
     pub envelope: Option<Envelope>,
 }
 
-/// One probe of a service that ended.
+/// One finished health check of a service.
 #[derive(Clone, Copy, Debug)]
 pub struct ProbeSeen {
-    /// True time at which it began.
+    /// The true start time.
     pub began: Micros,
-    /// True time at which it ended.
+    /// The true end time.
     pub ended: Micros,
-    /// Whether it passed.
     pub passed: bool,
 }
 
-/// Probes of one endpoint of a service that are remembered.
+/// Number of checks retained for each observer, service and plane.
 const PROBES_KEPT: usize = 400;
 
-/// A (observer, its process, service, plane).
+/// The key of a check history: observer, incarnation, service and plane.
 pub type Watched = (MemberId, Incarnation, usize, usize);
 
-/// One node's log as ordered, its disk as written, and how far it showed.
+/// One node's ordered log, durable log and published progress.
 #[derive(Clone, Debug, Default)]
 pub struct NodeBook {
-    /// The id that belongs to the disk; 0 where there is none.
+    /// The member id that belongs to the disk, or 0 if there is none.
     pub id: u64,
-    /// Everything ordered so far, done or not.
+    /// The log including all ordered writes, durable or not.
     pub ordered: Terms,
-    /// What is durable.
+    /// The durable log.
     pub durable: Terms,
-    /// The highest index that its disk knows to be committed: what a start would show at once.
+    /// The commit index on disk, which a restart would publish at once.
     pub commit: u64,
-    /// The last applied index that it published in this life.
+    /// The last applied index that the current process published.
     pub applied: u64,
 }
 
-/// The book.
+/// The ground truth of a run, shared by all oracles.
 #[derive(Debug, Default)]
 pub struct Book {
-    /// By (index, term).
+    /// All written entries, by (index, term).
     pub entries: SortedMap<(u64, u64), Known>,
-    /// By node.
     pub nodes: Vec<NodeBook>,
-    /// The index of the last restore; 0 before the first.
+    /// The index of the last restore, or 0 before the first.
     pub base: u64,
-    /// The committed chain since then: entry `i` stands at place `i - base - 1`.
+    /// The committed entries since then. Entry `i` is at position `i - base - 1`.
     pub chain: Vec<Committed>,
-    /// The configurations of the chain.
+    /// The configurations in the chain.
     pub settings: Settings,
-    /// Its memberships.
+    /// The memberships in the chain.
     pub memberships: Memberships,
-    /// The place of each member that joined later.
+    /// The node index of each member that joined later.
     pub seats: SortedMap<MemberId, usize>,
-    /// What observers report in it.
+    /// The observers' reports in the chain.
     pub reports: Reports,
-    /// What wall clocks showed at the beginning, in milliseconds; nothing once one of them has jumped.
+    /// The initial wall clock time, or `None` once any wall clock has jumped.
     pub wall_began: Option<WallTime>,
-    /// Probes by who, what and where.
+    /// The recent health checks.
     pub probes: SortedMap<Watched, VecDeque<ProbeSeen>>,
-    /// When each observer's process reached another site: probes that were answered, from when to when.
+    /// The start and end times of the checks by which each observer process reached another site.
     pub outside: SortedMap<(MemberId, Incarnation), VecDeque<(Micros, Micros)>>,
-    /// Since when all members run and hear each other at once.
+    /// Since when all members have been running with prompt links between them.
     pub calm_since: Option<Micros>,
-    /// Since when everybody has heard at once what gateways say, too.
+    /// Since when the gateways' reports have also reached all members promptly.
     pub heard_since: Option<Micros>,
-    /// Since when a critical service of a group has truly been bad on a plane: by group, plane, service.
+    /// Since when a critical service has really been failing, by group, plane and service.
     pub bad_since: SortedMap<(GroupName, usize, usize), Micros>,
-    /// Since when nothing at all speaks against any plane: no sick service, no cut way, no lost probe.
+    /// Since when there has been no sign against any plane: no unhealthy service, cut link or lost
+    /// check.
     pub well_since: Option<Micros>,
-    /// No clock of a member ran faster or slower by more, in millionths.
+    /// The largest drift of any member's clock, in parts per million.
     pub worst_ppm: u64,
-    /// When machines of members slept, their clocks with them, or processes stood still between their clock and what they do.
+    /// The periods in which a member's machine was suspended with its clock, or its process was
+    /// paused after reading the clock.
     pub sleeps: Vec<(Micros, Micros)>,
 }
 
 impl Book {
-    /// An empty book.
+    /// Creates an empty book.
     pub fn new(nodes: usize) -> Self {
         Self { nodes: vec![NodeBook::default(); nodes], ..Self::default() }
     }
 
-    /// Forgets the log: another one begins with this state.
+    /// Forgets the log, because a new one begins with the restored state.
     pub fn begin_again(&mut self, restored: &Ledger) {
         let config = restored.config().expect("a restored state has a configuration");
         self.base = restored.index();
@@ -193,12 +192,12 @@ impl Book {
         self.memberships = Memberships::of(config.voters());
     }
 
-    /// The index of the last committed entry.
+    /// Returns the index of the last committed entry.
     pub const fn last(&self) -> u64 {
         self.base + self.chain.len() as u64
     }
 
-    /// A node ordered a write.
+    /// Records that a node ordered a write.
     pub fn ordered(&mut self, at: Micros, node: usize, batch: &PersistBatch) {
         let log = &mut self.nodes[node].ordered;
         log.write(batch);
@@ -211,7 +210,7 @@ impl Book {
         }
     }
 
-    /// A write became durable.
+    /// Records that a write became durable.
     pub fn stored(&mut self, node: usize, batch: &PersistBatch) {
         let node = &mut self.nodes[node];
         node.durable.write(batch);
@@ -220,7 +219,7 @@ impl Book {
         node.commit = node.commit.max(commit).max(snapshot);
     }
 
-    /// A node started from this.
+    /// Records that a node started from `recovered`.
     pub fn started(&mut self, node: usize, MemberId(id): MemberId, recovered: &Recovered) {
         let terms = Terms::recover(recovered);
         let snapshot = recovered.snapshot.as_ref().map_or(0, |snapshot| snapshot.index);
@@ -229,19 +228,20 @@ impl Book {
             NodeBook { id, ordered: terms.clone(), durable: terms, commit, applied: 0 };
     }
 
-    /// The disk of a member, wherever it is.
+    /// Returns the node that has this member's disk.
     pub fn of(&self, id: u64) -> Option<&NodeBook> {
         self.nodes.iter().find(|node| node.id == id)
     }
 
-    /// The place that has the addresses of a member.
+    /// Returns the index of the node that has a member's addresses.
     pub fn seat_of(&self, id: MemberId) -> usize {
         let founded = || usize::try_from(id.0).unwrap_or(0).saturating_sub(1);
         self.seats.get(&id).copied().unwrap_or_else(founded)
     }
 
-    /// The term of an entry that a node applied: by its own log, or, where that is compacted, by another one that agrees with it
-    /// where it begins. Whoever was deposed may hold something else in its place.
+    /// Returns the term of an entry that a node applied. If its own log is compacted there, it uses
+    /// another log that agrees at the compaction point, because a deposed leader may have a
+    /// different entry.
     fn term_of(&self, node: usize, index: u64) -> Option<u64> {
         let own = &self.nodes[node].ordered;
         let (base, term) = own.base;
@@ -250,7 +250,8 @@ impl Book {
         own.at(index).or_else(compacted).or_else(|| alike.find_map(|n| n.ordered.at(index)))
     }
 
-    /// A node showed that it has applied up to an index: the places of what is new in the chain.
+    /// Records that a node has applied up to an index. Returns the positions of the new entries in
+    /// the chain.
     pub fn applied(&mut self, node: usize, applied: u64) -> std::ops::Range<usize> {
         let from = self.chain.len();
         for index in self.last() + 1..=applied {
@@ -280,8 +281,9 @@ impl Book {
         from..self.chain.len()
     }
 
-    /// The number of the configuration by which a switchover was decided, and itself: one entry may do both, and in it
-    /// the order of its commands counts. Nothing where an entry was never seen that may have changed it.
+    /// Returns the version and contents of the configuration under which a switchover was decided.
+    /// One entry may both reconfigure and decide, in which case the order of its commands counts.
+    /// Returns `None` if an entry that may have changed the configuration was never seen.
     pub fn decided_by(&self, s: &Switchover) -> Option<(u64, &Arc<Cluster>)> {
         if self.settings.blind() {
             return None;
@@ -290,20 +292,22 @@ impl Book {
         let commands = envelope.map_or(&[][..], |envelope| &envelope.commands);
         let decides = |command: &Command| match command {
             Command::Decide { moves, .. } => moves.iter().any(|moved| moved.group == s.group),
-            // Others may have asked for the same in this entry, and were refused. Reasons name requests.
+            // Other requests for the same move in this entry may have been refused. The reason text
+            // identifies the request.
             Command::Switch(switch) => switch.moved.group == s.group && s.cause == switch.reason,
-            // What comes later of a drill begins when all of an entry is done.
+            // A drill's later switchovers begin after all commands of an entry.
             Command::Drill(drill) => {
                 drill.group == s.group && s.drill.is_some_and(|drill| drill.index == s.id.index)
             }
-            // What another person approves of begins with that.
+            // An approved proposal begins at its approval.
             Command::Answer { approve: true, .. } => s.by.legacy().contains(", approved by "),
             Command::Compared { shift, .. } => s.shift == Some(*shift),
             Command::Steer(steer) => s.shift == Some(steer.shift),
             _ => false,
         };
         let number = self.settings.number_at(s.id.index.saturating_sub(1));
-        // Those that were refused have brought nothing: whatever is in force after the entry is not theirs.
+        // A refused reconfiguration changed nothing, and differs from the configuration in force
+        // after the entry.
         let now = self.settings.at(s.id.index);
         let brings = |command: &Command| match command {
             Command::Configure(_) => true,
@@ -316,13 +320,14 @@ impl Book {
             _ => false,
         };
         let first = commands.iter().find(|command| decides(command) || brings(command));
-        // Ways home begin before anything that the entry says.
+        // Failbacks begin before any command of the entry.
         let before = s.by == FAILBACK || first.is_some_and(decides);
         let index = if before { s.id.index.saturating_sub(1) } else { s.id.index };
         Some((self.settings.number_at(index), self.settings.at(index)?))
     }
 
-    /// How long most members slept at once: time that no clock of theirs can know of.
+    /// Returns the total time for which a majority of members slept at once. Their clocks cannot
+    /// account for that time.
     pub fn slept(&self) -> Micros {
         let falls = self.sleeps.iter().map(|(from, _)| (*from, 1_i32));
         let wakes = self.sleeps.iter().map(|(_, until)| (*until, -1));
@@ -338,19 +343,19 @@ impl Book {
         slept
     }
 
-    /// The configurations are known up to these entries: what observers report in them counts.
+    /// Counts the observers' reports in these entries. The configurations up to them must be known.
     pub fn judge(&mut self, new: std::ops::Range<usize>) {
         for entry in &self.chain[new] {
             self.reports.take(&self.settings, entry);
         }
     }
 
-    /// The committed entry at an index.
+    /// Returns the committed entry at an index.
     pub fn committed(&self, index: u64) -> Option<&Committed> {
         self.chain.get(usize::try_from(index.checked_sub(self.base + 1)?).ok()?)
     }
 
-    /// An observer's process has reached another site.
+    /// Records that an observer's process reached another site.
     pub fn reached(&mut self, who: (MemberId, Incarnation), probe: (Micros, Micros)) {
         let known = self.outside.entry(who).or_default();
         if known.len() >= PROBES_KEPT {
@@ -359,7 +364,7 @@ impl Book {
         known.push_back(probe);
     }
 
-    /// A probe ended.
+    /// Records a finished health check.
     pub fn probed(&mut self, who: Watched, seen: ProbeSeen) {
         let seen_before = self.probes.entry(who).or_default();
         if seen_before.len() >= PROBES_KEPT {
@@ -379,15 +384,16 @@ mod tests {
     }
 
     #[test]
-    fn whoever_was_deposed_is_not_asked_which_entry_a_compacted_log_held() {
+    fn terms_of_compacted_entries_are_not_taken_from_deposed_leader() {
         let mut book = Book::new(0);
-        // The first has compacted what it applied; the second led before, and nobody took its last entries.
+        // The first node has compacted what it applied. The second is a former leader whose last
+        // entries were never replicated.
         book.nodes =
             vec![log((5, 2), &[]), log((0, 0), &[1, 1, 1, 1, 1]), log((0, 0), &[1, 1, 1, 2, 2])];
         book.applied(0, 5);
         let terms: Vec<u64> = book.chain.iter().map(|entry| entry.term).collect();
         assert_eq!(terms, [1, 1, 1, 2, 2]);
-        // Nobody else holds what it took over: then nobody knows.
+        // Without another log that agrees, the terms are unknown.
         book.nodes.pop();
         book.chain.clear();
         book.applied(0, 5);
@@ -395,7 +401,7 @@ mod tests {
     }
 
     #[test]
-    fn what_most_members_slept_at_once_no_clock_of_theirs_knows() {
+    fn slept_counts_only_time_when_majority_was_suspended() {
         let mut book = Book::new(3);
         assert_eq!(book.slept(), 0);
         book.sleeps = vec![(10, 40), (60, 70)];
@@ -405,7 +411,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_single_member_compacts_before_it_shows_it_is_remembered() {
+    fn terms_compacted_before_publication_are_remembered() {
         let mut book = Book::new(0);
         book.nodes = vec![log((0, 0), &[1, 1, 2, 2, 2])];
         let compaction = PersistBatch { first_index: Some(5), ..PersistBatch::default() };

@@ -1,5 +1,5 @@
-//! Oracles: one file each, independent of the kernel. They see true time, true planes, what was written and what
-//! was shown, and say what must not be.
+//! The oracles, one per file, which check invariants independently of the kernel. They see true
+//! time, the true state of the planes, and everything that nodes write and publish.
 
 mod audit;
 mod book;
@@ -76,29 +76,29 @@ use crate::kernel::domain::{Endpoint, Epoch, EventId, GroupName, NotifyName, Sor
 use crate::kernel::lease::Renewal;
 use crate::kernel::ledger::{AuditRecord, Cluster, Ledger};
 
-/// What an oracle says: nothing, or what is wrong.
+/// An oracle's result: `Ok`, or a description of the violation.
 pub type Finding = Result<(), String>;
 
-/// How a run ended.
+/// The state at the end of a run.
 #[derive(Debug)]
 pub struct End<'a> {
-    /// What clients asked and heard.
+    /// The clients' requests and responses.
     pub history: &'a [Op],
-    /// The last view of each node that lives and can reach a quorum; empty when none can.
+    /// The last view of each running node that can reach a quorum. Empty if none can.
     pub healthy: Vec<Arc<View>>,
-    /// Whether the cluster was healed long enough ago that everything must have come to rest.
+    /// Whether the cluster was healed long enough ago that it must be at rest.
     pub rested: bool,
     /// True time.
     pub at: Micros,
 }
 
-/// One oracle. Each method takes what was just seen; the book is up to date with it.
+/// An invariant checker. Each method reports one event, which the book already includes.
 pub trait Oracle: Debug {
-    /// The name of its file.
+    /// Returns the oracle's name, which is that of its file.
     fn name(&self) -> &'static str;
 
-    /// Whether it hears of each turn: true for whoever takes [`Self::led`] or [`Self::turned`]. There are hundreds in a
-    /// simulated second, and most oracles would do nothing.
+    /// Returns whether to call [`Self::led`] and [`Self::turned`]. This is opt-in, because a
+    /// simulated second has hundreds of turns and most oracles ignore them.
     fn hears_turns(&self) -> bool {
         false
     }
@@ -113,27 +113,29 @@ pub trait Oracle: Debug {
         Ok(())
     }
 
-    /// A node's machine has another disk from now on, or none.
+    /// A node's disk was replaced or lost.
     fn disk_changed(&mut self, _node: usize) -> Finding {
         Ok(())
     }
 
-    /// The log that ended with `lost` is gone, and another one begins with `restored`.
+    /// The log that ended with `lost` is gone, and a new one begins with `restored`.
     fn restored(&mut self, _lost: &Ledger, _restored: &Ledger) -> Finding {
         Ok(())
     }
 
-    /// A controller from before the last restore runs at the site of this node, and has had a link to a restored one for so long.
+    /// A controller from before the last restore is running at this node's site, and has had a link
+    /// to a restored controller for `in_reach_for`.
     fn old_runs(&mut self, _seat: usize, _in_reach_for: Micros) -> Finding {
         Ok(())
     }
 
-    /// A person has changed certificate files.
+    /// An operator changed certificate files.
     fn trusts(&mut self, _parties: &[Party]) -> Finding {
         Ok(())
     }
 
-    /// A node has applied entries, and its Raft counts these members. Told only in runs that replace controllers.
+    /// A node applied entries, and its Raft has this membership. Called only in runs that replace
+    /// controllers.
     fn counts(
         &mut self,
         _book: &Book,
@@ -144,47 +146,48 @@ pub trait Oracle: Debug {
         Ok(())
     }
 
-    /// A node leads a term; told after each of its turns.
+    /// A node is the leader of `term`. Called after each of its turns.
     fn led(&mut self, _book: &Book, _node: usize, _term: u64) -> Finding {
         Ok(())
     }
 
-    /// What a node keeps of which there is too much; told after each of its turns.
+    /// Reports a node's collections that have grown too large. Called after each of its turns.
     fn turned(&mut self, _node: usize, _sizes: &[Size]) -> Finding {
         Ok(())
     }
 
-    /// A node applied an entry, and gave out its link of the audit trail.
+    /// A node applied an entry and emitted its audit record.
     fn audited(&mut self, _node: usize, _record: &AuditRecord) -> Finding {
         Ok(())
     }
 
-    /// A node does something to the outside. The view is what it showed last.
+    /// A node ordered an effect. `view` is the last one that it published.
     fn performed(&mut self, _node: usize, _view: Option<&View>, _effect: &Effect) -> Finding {
         Ok(())
     }
 
-    /// A vote left a process.
+    /// A process sent a Raft vote.
     fn voted(&mut self, _book: &Book, _vote: Vote) -> Finding {
         Ok(())
     }
 
-    /// An entry was shown as applied for the first time.
+    /// An entry was published as applied for the first time.
     fn committed(&mut self, _book: &Book, _entry: &Committed) -> Finding {
         Ok(())
     }
 
-    /// A node published.
+    /// A node published a view.
     fn published(&mut self, _book: &Book, _at: Micros, _node: usize, _view: &View) -> Finding {
         Ok(())
     }
 
-    /// A node's DNS server answered for a group: with the address of which plane, or with none.
+    /// A node's DNS server answered for a group, with the address of `plane` or with none.
     fn answered(&mut self, _node: usize, _group: &GroupName, _plane: Option<usize>) -> Finding {
         Ok(())
     }
 
-    /// A node's DNS server shows these epochs from now on, be they its own or what it follows.
+    /// A node's DNS server began to serve these epochs, whether its own or those it follows from
+    /// others.
     fn served(
         &mut self,
         _at: Micros,
@@ -194,18 +197,20 @@ pub trait Oracle: Debug {
         Ok(())
     }
 
-    /// A node's DNS server answered a resolver with an old route, so long after it could have known better.
+    /// A node's DNS server gave a resolver an old route, `late` after it could have known the new
+    /// one.
     fn sent_back(&mut self, _node: usize, _group: &GroupName, _late: Micros) -> Finding {
         Ok(())
     }
 
-    /// No DNS server answered a resolver; so many live in its reach, and have for so long.
+    /// No DNS server answered a resolver, although `lives` of them have been running and reachable
+    /// for `steady`.
     fn unanswered(&mut self, _group: &GroupName, _lives: usize, _steady: Micros) -> Finding {
         Ok(())
     }
 
-    /// A write of an exclusive group arrives from a plane.
-    /// At which epoch it was made, and whether whoever made it had asked its agent just before.
+    /// A write of an exclusive group arrived from a plane. `epoch` has the write's epoch, and
+    /// whether the writer had asked its agent just before.
     fn wrote(
         &mut self,
         _at: Micros,
@@ -216,12 +221,13 @@ pub trait Oracle: Debug {
         Ok(())
     }
 
-    /// A store that refuses older epochs took a write of an exclusive group: the first at this epoch from this plane.
+    /// The store that refuses older epochs accepted the first write of an exclusive group with this
+    /// epoch and plane.
     fn took(&mut self, _group: &GroupName, _plane: usize, _epoch: Epoch) -> Finding {
         Ok(())
     }
 
-    /// An agent asks for an epoch of a group, and its disk has it that another one was fenced.
+    /// An agent requests a renewal for `epoch`, and its disk records `kept` as fenced.
     fn renews(
         &mut self,
         _agent: usize,
@@ -232,12 +238,13 @@ pub trait Oracle: Debug {
         Ok(())
     }
 
-    /// A controller grants a renewal that its holder sent at this true time.
+    /// A controller granted a renewal that its holder sent at the true time `sent`.
     fn granted(&mut self, _sent: Micros, _renewal: &Renewal) -> Finding {
         Ok(())
     }
 
-    /// An agent that may act at one epoch was told that an older one was fenced. Whether it may still act.
+    /// An agent that holds one epoch learned that an older one was fenced. `goes_on` says whether
+    /// it still holds its lease.
     fn told(
         &mut self,
         _agent: usize,
@@ -248,22 +255,22 @@ pub trait Oracle: Debug {
         Ok(())
     }
 
-    /// A gateway follows other routes than before.
+    /// A gateway's routes changed.
     fn gateway(&mut self, _at: Micros, _gateway: &Gateway) -> Finding {
         Ok(())
     }
 
-    /// Somebody who is to be told of alarms has taken this notice.
+    /// A notification target accepted this notice.
     fn notified(&mut self, _target: &NotifyName, _notice: EventId) -> Finding {
         Ok(())
     }
 
-    /// A node knocked at a front door, and hears at this time that it is open.
+    /// A node's check of a public endpoint succeeded at this time.
     fn opened(&mut self, _at: Micros, _door: &Endpoint) -> Finding {
         Ok(())
     }
 
-    /// A user received an answer, or none.
+    /// A user's request was answered or failed.
     fn visited(&mut self, _book: &Book, _at: Micros, _visit: &Visit) -> Finding {
         Ok(())
     }
@@ -285,7 +292,8 @@ pub trait Oracle: Debug {
     }
 }
 
-/// All of them, for a cluster. Whole states are compared at every index that `compared` divides.
+/// Returns all oracles for a cluster. Whole states are compared at every index that is a multiple
+/// of `compared`.
 pub fn all(cluster: &Arc<Cluster>, compared: u64) -> Vec<Box<dyn Oracle>> {
     vec![
         Box::new(election_safety::ElectionSafety::default()),
@@ -336,7 +344,7 @@ pub fn all(cluster: &Arc<Cluster>, compared: u64) -> Vec<Box<dyn Oracle>> {
     ]
 }
 
-/// Oracles whose guarantee spans a restore: they remember what was before it.
+/// Oracles whose guarantee spans a restore, so they keep their state.
 const ACROSS_RESTORES: [&str; 9] = [
     "never_older",
     "single_writer",
@@ -348,7 +356,8 @@ const ACROSS_RESTORES: [&str; 9] = [
     "trust",
     "fail_static",
 ];
-/// Oracles that begin again. All others explain the state from the whole log, so they end at a restore.
+/// Oracles that start fresh after a restore. All others need the whole log, so they end at a
+/// restore.
 const AFTER_RESTORES: [&str; 14] = [
     "election_safety",
     "one_vote",
@@ -366,7 +375,7 @@ const AFTER_RESTORES: [&str; 14] = [
     "convergence",
 ];
 
-/// Which oracle goes on after a restore: the old one, a fresh one, or none.
+/// Returns the oracle to use after a restore: the old one, the fresh one, or none.
 pub fn after_restore(old: Box<dyn Oracle>, fresh: Box<dyn Oracle>) -> Option<Box<dyn Oracle>> {
     if ACROSS_RESTORES.contains(&old.name()) {
         return Some(old);
@@ -374,7 +383,8 @@ pub fn after_restore(old: Box<dyn Oracle>, fresh: Box<dyn Oracle>) -> Option<Box
     AFTER_RESTORES.contains(&old.name()).then_some(fresh)
 }
 
-/// Half of `configured`, and one more. The kernel's own arithmetic is under test and not used here.
+/// Returns the size of a majority. The kernel's own arithmetic is under test, so it is not used
+/// here.
 const fn majority(configured: usize) -> usize {
     configured / 2 + 1
 }
@@ -405,7 +415,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_takes_what_is_told_of_each_turn_says_so() {
+    fn oracles_with_per_turn_methods_opt_in_to_turns() {
         let files = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../src/sim/oracle"));
         let mut takers = 0;
         for file in files.expect("the oracles' sources") {
