@@ -1,4 +1,4 @@
-//! The traffic of one route to one plane, as `/metrics` and `/routes` show it.
+//! A lane: the traffic statistics of one route to one plane, as `/metrics` and `/routes` show them.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -11,24 +11,25 @@ use super::{limits, traffic};
 use crate::kernel::domain::{PlaneName, RoundTrip, ServiceName, whole_ms};
 use crate::kernel::shift::Tally;
 
-/// The values of the label `result` of requests.
+/// The values of the `result` label of the request counter.
 const RESULTS: [&str; 8] = ["1xx", "2xx", "3xx", "4xx", "5xx", "error", "timeout", "cancelled"];
 
-/// What became of an HTTP request at a plane.
+/// The outcome of an HTTP request to a plane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Served {
-    /// It answered with this status, after so long.
+    /// The plane responded with this status, after this time.
     Status(u16, Duration),
-    /// It accepted no connection, or broke it.
+    /// The plane did not accept the connection, or broke it.
     Error,
-    /// It did not answer in time.
+    /// The plane did not respond in time.
     Timeout,
-    /// The gateway stopped waiting: the client left, the other plane was faster, or the route moved.
+    /// The gateway stopped waiting: the client left, the other plane was faster, or the route
+    /// moved.
     Cancelled,
 }
 
 impl Served {
-    /// The time until a good answer; none for a failure.
+    /// Returns the response time, or `None` for a 5xx status or no response.
     pub(super) const fn wait(self) -> Option<Duration> {
         match self {
             Self::Status(..500, wait) => Some(wait),
@@ -36,7 +37,7 @@ impl Served {
         }
     }
 
-    /// Its place in [`RESULTS`].
+    /// Returns the index in [`RESULTS`].
     fn place(self) -> usize {
         match self {
             Self::Status(status, _) => usize::from(status / 100).clamp(1, 5) - 1,
@@ -47,17 +48,18 @@ impl Served {
     }
 }
 
-/// Counts for one route and plane. It keeps the series of its metrics: looking one up costs more than counting.
+/// The statistics of one route and plane. It caches its metric handles, because a lookup costs more
+/// than an increment.
 #[derive(Debug)]
 pub(super) struct Lane {
     pub(super) plane: PlaneName,
     labels: [Label; 2],
-    /// From its first connection on.
+    /// The number of open connections and its gauge. Created at the first connection.
     open: Mutex<Option<(usize, Gauge)>>,
     ended: Mutex<Vec<(&'static str, Counter)>>,
-    /// From its first HTTP request on.
+    /// Created at the first HTTP request.
     requests: OnceLock<Requests>,
-    /// Milliseconds that are added to `connect_timeout` for the distance to the plane.
+    /// The round-trip time to the plane, in milliseconds. It is added to `connect_timeout`.
     round_trip_ms: AtomicU64,
 }
 
@@ -102,22 +104,22 @@ impl Lane {
         Self { plane: plane.clone(), labels, open, ended, requests: OnceLock::new(), round_trip_ms }
     }
 
-    /// The time within which the plane must accept a connection: `configured`, plus the round trip to it.
+    /// Returns the connect timeout for this plane: `configured` plus the round-trip time.
     pub(super) fn connect_timeout(&self, configured: Duration) -> Duration {
         configured + Duration::from_millis(self.round_trip_ms.load(Ordering::Relaxed))
     }
 
-    /// The plane accepted a connection after this time.
+    /// Records the duration of a successful connect as the round-trip time.
     pub(super) fn connected_in(&self, took: Duration) {
         let measured = whole_ms(RoundTrip::allowance(took));
-        // All threads read it for each connection, so it is written only when it changes.
+        // All threads read this value for each connection, so write it only when it changes.
         if self.round_trip_ms.load(Ordering::Relaxed) != measured {
             self.round_trip_ms.store(measured, Ordering::Relaxed);
         }
     }
 
-    /// The plane did not accept a connection in time. The path to it may have become longer, so the next attempt allows for
-    /// any supported distance.
+    /// Records a connect timeout. The path may have become longer, so the next attempt allows for
+    /// the longest supported round trip.
     pub(super) fn connect_timed_out(&self) {
         self.round_trip_ms.fetch_max(whole_ms(RoundTrip::SUPPORTED), Ordering::Relaxed);
     }
@@ -127,7 +129,7 @@ impl Lane {
         self.labels.iter().cloned().chain(result).collect()
     }
 
-    /// Its open connections; none if it never had one.
+    /// Returns the number of open connections, or `None` if there never was one.
     pub(super) fn open(&self) -> Option<usize> {
         lock(&self.open).as_ref().map(|(open, _)| *open)
     }
@@ -147,7 +149,7 @@ impl Lane {
         gauge.set(f64::from(u32::try_from(*number).unwrap_or(u32::MAX)));
     }
 
-    /// Counts how a connection ended, or that it did not begin.
+    /// Counts a finished or failed connection under `result`.
     pub(super) fn ended(&self, result: &'static str) {
         let mut ended = lock(&self.ended);
         let place = ended.iter().position(|(known, _)| *known == result).unwrap_or_else(|| {
@@ -191,7 +193,8 @@ impl Lane {
         self.requests().retries.increment(1);
     }
 
-    /// Its HTTP requests of the last one to two periods of [`limits::RECENT`]; none if there were none.
+    /// Returns the HTTP requests of the last one to two periods of [`limits::RECENT`], or `None` if
+    /// there were none.
     pub(super) fn recent(&self, now: Instant) -> Option<Tally> {
         let mut all = Tally::default();
         lock(&self.requests.get()?.recent).at(now).iter().for_each(|period| all.add(period));
@@ -199,7 +202,7 @@ impl Lane {
     }
 }
 
-/// An open connection.
+/// A guard that counts a connection as open.
 #[derive(Debug)]
 pub(super) struct OpenGuard(Arc<Lane>);
 
@@ -214,7 +217,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_connect_timeout_allows_for_the_distance_to_the_plane() {
+    fn connect_timeout_includes_round_trip_time() {
         let route = ServiceName::new("web").expect("a good name");
         let lane = Lane::new(&route, &PlaneName::new("east").expect("a good name"));
         let timeout = || lane.connect_timeout(limits::CONNECT).as_millis();
@@ -228,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn old_and_cancelled_requests_are_not_in_the_recent_ones() {
+    fn recent_requests_exclude_old_and_cancelled_ones() {
         let route = ServiceName::new("web").expect("a good name");
         let lane = Lane::new(&route, &PlaneName::new("east").expect("a good name"));
         lane.served(Served::Status(503, Duration::ZERO), Instant::now());

@@ -1,4 +1,5 @@
-//! Opens a connection to a plane, and tells when the right to use it ends. Both modes of a listener use this.
+//! Opens connections to planes, and detects when one must be cut. Used by both `tcp` and `http`
+//! listeners.
 
 use std::sync::Arc;
 
@@ -21,22 +22,23 @@ use crate::kernel::ledger::OnSwitch;
 /// A connection to a plane.
 pub(super) struct Link {
     pub(super) stream: TcpStream,
-    /// Drop it after the stream: whoever shuts the gate then reports that the connection has ended.
+    /// Drop this after the stream, because a caller that shuts the gate waits for it and then
+    /// reports the connection as ended.
     pub(super) right: Right,
-    /// When connecting began. The wait for a lease comes before that.
+    /// When connecting began, after any wait for a lease.
     pub(super) began: Instant,
 }
 
-/// By what right a connection is carried.
+/// The permission under which a connection is proxied.
 pub(super) enum Right {
-    /// The group is exclusive: by the lease, as long as that lasts.
+    /// The group is exclusive. The permission ends with the lease.
     Lease(Pass),
-    /// It is shared: as long as it is.
+    /// The group is shared. The permission ends if it becomes exclusive.
     Shared { _guest: Guest },
 }
 
 impl Right {
-    /// Whether something may be passed on now.
+    /// Returns whether data may be forwarded at this moment.
     pub(super) fn allows(&self, clock: &Clock) -> bool {
         match self {
             Self::Lease(pass) => pass.allows(clock()),
@@ -45,20 +47,20 @@ impl Right {
     }
 }
 
-/// Why there is no link.
+/// The reason why no connection to a plane was opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Unlinked {
-    /// The route has changed meanwhile: begin anew.
+    /// The route changed meanwhile, so the caller must start over.
     Moved,
-    /// The group is exclusive, and this gateway has no lease at the plane.
+    /// The group is exclusive, and this gateway has no lease on the plane.
     NoLease,
-    /// This host cannot connect, which says nothing about the plane.
+    /// A local error, which does not count against the plane.
     Own,
     /// The plane did not accept the connection.
     Plane,
 }
 
-/// The entry that a route follows. Waits a while for the first table.
+/// Returns the route's current entry. Waits a limited time for the first route table.
 pub(super) async fn current(route: &CarriedRoute) -> Option<Arc<RouteEntry>> {
     let known = route.entry.borrow().clone();
     if known.is_some() {
@@ -72,7 +74,7 @@ pub(super) async fn current(route: &CarriedRoute) -> Option<Arc<RouteEntry>> {
     Box::pin(first).await
 }
 
-/// The plane to try first, and the one to try if that fails. An exclusive group has no second one.
+/// Returns the plane to try first, and the fallback. An exclusive group has no fallback.
 pub(super) fn planes<'a>(
     route: &CarriedRoute,
     entry: &'a RouteEntry,
@@ -83,7 +85,7 @@ pub(super) fn planes<'a>(
     }
     let first = traffic::plane_of(entry, client.address());
     match entry.upstream.keys().find(|plane| **plane != *first) {
-        // Where planes are compared each has its clients.
+        // While the planes are compared, each must keep its own clients, so none is skipped.
         Some(other) if !entry.counts() && route.passes_over(first, entry.epoch, Instant::now) => {
             (other, Some(first))
         }
@@ -104,7 +106,8 @@ pub(super) async fn open(
         link = enter_and_connect(shared, (route, entry), lane, client) => link,
         () = overtaken(&mut entries, entry.epoch) => Err(Unlinked::Moved),
     };
-    // While it connected the group may have become exclusive: whoever shut the way did not see this one.
+    // If the group became exclusive while connecting, the wait for the gate to empty may have
+    // missed this connection.
     let exclusive = entries.borrow().as_ref().is_some_and(|now| now.exclusive);
     if exclusive == entry.exclusive { link } else { Err(Unlinked::Moved) }
 }
@@ -118,7 +121,8 @@ async fn enter_and_connect(
     let plane = &lane.plane;
     let gate = shared.gates.of(&entry.group, plane);
     let right = if entry.exclusive {
-        // In a switchover it may be about to be opened: a client that waits need not come again.
+        // During a switchover the gate may be about to open, so wait instead of making the client
+        // reconnect.
         let Some(pass) = Box::pin(gate.enter(limits::GATE)).await else {
             lane.ended("no-lease");
             return Err(Unlinked::NoLease);
@@ -153,7 +157,7 @@ async fn enter_and_connect(
     if began.elapsed() >= patience {
         lane.connect_timed_out();
     }
-    // One that refuses costs no time: it is asked again.
+    // Skip only a plane that was slow to fail. Trying one that refuses at once costs no time.
     if began.elapsed() >= patience / 2 && plane == traffic::plane_of(entry, client.address()) {
         route.was_silent(plane, entry.epoch, Instant::now());
     }
@@ -164,8 +168,9 @@ async fn enter_and_connect(
     Err(Unlinked::Plane)
 }
 
-/// Ends when a link must be cut: the route has left its plane with `on_switch = "cut"`, its right is over, or the gateway stops.
-/// `epoch` is that of the entry that led there.
+/// Completes when a link must be cut: the route has left its plane with `on_switch = "cut"`, its
+/// permission has ended, or the gateway stops. `epoch` is the epoch of the entry that chose the
+/// plane.
 pub(super) async fn revoked(
     shared: &Shared,
     route: &CarriedRoute,
@@ -175,7 +180,8 @@ pub(super) async fn revoked(
     let mut entries = route.entry.subscribe();
     let is_cut = |entry: &Option<Arc<RouteEntry>>| {
         entry.as_ref().is_some_and(|entry| {
-            // The entry at `epoch` may have led here because its own plane did not answer: that alone is no reason.
+            // At `epoch` itself the link may be a fallback to the other plane, so only a newer
+            // epoch cuts it.
             let left = entry.epoch > epoch && !entry.leads_to(plane);
             epoch = entry.epoch;
             let shared_no_more = entry.exclusive && matches!(right, Right::Shared { .. });
@@ -190,16 +196,16 @@ pub(super) async fn revoked(
     };
     tokio::select! {
         biased;
-        // The sender lives as long as the route.
+        // This cannot fail, because the sender lives as long as the route.
         _ = entries.wait_for(is_cut) => {}
         () = shut => {}
         () = shared.stop.cancelled() => {}
     }
 }
 
-/// Ends when the route has an epoch above this one.
+/// Completes when the route has a higher epoch than `epoch`.
 async fn overtaken(entries: &mut watch::Receiver<Option<Arc<RouteEntry>>>, epoch: Epoch) {
     let newer = |entry: &Option<Arc<RouteEntry>>| entry.as_ref().is_some_and(|e| e.epoch > epoch);
-    // The sender lives as long as the route.
+    // This cannot fail, because the sender lives as long as the route.
     let _ = entries.wait_for(newer).await;
 }

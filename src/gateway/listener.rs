@@ -1,4 +1,5 @@
-//! Accepting connections, a bounded number at once.
+//! The gateway's listeners: binds them, reconfigures them and accepts a bounded number of
+//! connections.
 
 use std::io;
 use std::net::SocketAddr;
@@ -22,25 +23,26 @@ use super::when_woken::WhenWoken;
 use crate::edge::task;
 use crate::kernel::domain::ServiceName;
 
-/// One address that is listened on.
+/// A bound listener.
 struct OpenListener {
     listen: Listen,
-    /// What the files of an `http` listener held.
+    /// The TLS material that was read from the files of an `http` listener.
     tls: Tls,
     socket: Arc<TcpListener>,
-    /// Ends the task that accepts its connections; there is none before the gateway begins.
+    /// Cancels the accept task. `None` until the gateway starts accepting.
     accepting: Option<CancellationToken>,
 }
 
-/// All of them.
+/// All listeners of a gateway.
 #[derive(Default)]
 pub(super) struct Doors(Mutex<Vec<OpenListener>>);
 
 impl Doors {
-    /// Takes the ports, or those of the sockets given that are for them.
+    /// Binds the `wanted` listeners, reusing matching sockets from `given`.
     pub(super) fn open(wanted: &[Listen], given: &mut Sockets) -> Result<Self, GatewayError> {
         let mut doors = Vec::new();
-        // Each listener finds the socket at its address before a name leads to it.
+        // Match all sockets by address first, so that a match by name cannot take another
+        // listener's socket.
         let found: Vec<_> = wanted.iter().map(|listen| given.take(listen.address)).collect();
         for (listen, found) in wanted.iter().zip(found) {
             let how = Bind { free: listen.free_bind, beside: false };
@@ -57,8 +59,8 @@ impl Doors {
         Ok(Self(Mutex::new(doors)))
     }
 
-    /// Listens where these say instead. Nothing has changed when that fails. Those that are given up serve who waits in
-    /// their queue.
+    /// Replaces the listeners with `wanted`. On error nothing changes. A removed listener still
+    /// serves the connections in its accept queue.
     pub(super) fn change(&self, wanted: &[Listen]) -> Result<(), GatewayError> {
         let tls = wanted.iter().map(read_tls).collect::<Result<Vec<_>, _>>()?;
         let mut doors = self.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -95,7 +97,7 @@ impl Doors {
         Ok(())
     }
 
-    /// How the first listener of a route connects to its planes.
+    /// Returns how the first listener of a route connects to its planes.
     pub(super) fn dialing(&self, route: &ServiceName) -> Option<Dialing> {
         let doors = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let OpenListener { listen, tls, .. } =
@@ -104,7 +106,7 @@ impl Doors {
         Some(Dialing { proxy_protocol: listen.proxy_protocol, http })
     }
 
-    /// Accepts connections wherever nobody does yet.
+    /// Starts an accept task for each listener that has none.
     pub(super) fn begin(&self, shared: &Arc<Shared>) {
         let mut doors = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         for door in doors.iter_mut().filter(|door| door.accepting.is_none()) {
@@ -118,7 +120,7 @@ impl Doors {
         }
     }
 
-    /// Where it listens, for which route.
+    /// Returns the address and route of each listener.
     pub(super) fn listening(&self) -> Vec<(SocketAddr, ServiceName)> {
         let doors = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let at =
@@ -126,13 +128,13 @@ impl Doors {
         doors.iter().filter_map(at).collect()
     }
 
-    /// Gives all of them up.
+    /// Closes all listeners.
     pub(super) fn close(&self) {
         let doors = std::mem::take(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner));
         doors.iter().for_each(OpenListener::end);
     }
 
-    /// The sockets, for another process.
+    /// Returns the sockets, for a handover to another process.
     pub(super) fn sockets(&self) -> Vec<Arc<TcpListener>> {
         let doors = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         doors.iter().map(|door| Arc::clone(&door.socket)).collect()
@@ -158,7 +160,8 @@ fn read_tls(listen: &Listen) -> Result<Tls, GatewayError> {
         .map_err(|why| GatewayError::Tls { address: listen.address, why })
 }
 
-/// Takes a port that one of the doors may have, at another address: both have it until that one is given up.
+/// Binds a port that an existing listener may use on another address. Both share the port until the
+/// old listener closes.
 fn take_beside(doors: &[OpenListener], listen: &Listen) -> Result<TcpListener, GatewayError> {
     let port = listen.address.port();
     let beside: Vec<&OpenListener> =
@@ -166,7 +169,8 @@ fn take_beside(doors: &[OpenListener], listen: &Listen) -> Result<TcpListener, G
     let how = Bind { free: listen.free_bind, beside: !beside.is_empty() };
     let shared = |may| beside.iter().try_for_each(|door| share(&door.socket, may));
     let taken = shared(true).and_then(|()| bind(listen.address, how));
-    // Only for that moment: another gateway that is given this port by mistake shall hear that it is taken.
+    // Allow sharing only during the bind, so that another gateway that is given this port by
+    // mistake fails to bind it.
     let _ = shared(false);
     taken.map_err(|error| refused(listen, error))
 }
@@ -177,14 +181,15 @@ fn refused(listen: &Listen, source: io::Error) -> GatewayError {
     GatewayError::Bind { address: *address, what: route.to_string(), key, source }
 }
 
-/// By which listener a connection comes, for which route.
+/// The route and settings of a listener, shared by its connections.
 struct Entry {
     route: Arc<CarriedRoute>,
     listen: Listen,
     http: Option<Arc<Front>>,
 }
 
-/// Accepts until this listener is given up, or the gateway closes; then those who wait in its queue.
+/// Accepts connections until the listener is removed or the gateway closes, then drains the accept
+/// queue.
 async fn accept(
     shared: Arc<Shared>,
     entry: Arc<Entry>,
@@ -192,7 +197,7 @@ async fn accept(
     over: CancellationToken,
 ) {
     let mut told: Option<Instant> = None;
-    // These may have come before the socket had its options.
+    // These connections may have arrived before the socket's options were set.
     let queue = || std::iter::from_fn(|| waiting(&listener)).take(limits::BACKLOG as usize);
     queue().for_each(|client| take(&shared, &entry, client));
     let mut over = WhenWoken::new(Box::pin(over.cancelled()));
@@ -217,7 +222,7 @@ async fn accept(
     queue().for_each(|client| take(&shared, &entry, client));
 }
 
-/// One who waits in the queue, if anybody does.
+/// Accepts a queued connection without blocking, if there is one.
 fn waiting(listener: &TcpListener) -> Option<Accepted> {
     let (socket, peer) = socket2::SockRef::from(listener).accept().ok()?;
     socket.set_nonblocking(true).ok()?;

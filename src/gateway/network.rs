@@ -1,10 +1,10 @@
-//! Addresses that belong together: `192.0.2.0/24`, or one alone.
+//! IP networks in CIDR notation, such as `192.0.2.0/24`, or single addresses.
 
 use std::fmt;
 use std::net::{IpAddr, Ipv6Addr};
 use std::str::FromStr;
 
-/// An address and how many of its first bits count.
+/// An IP address with a prefix length.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Network {
     address: IpAddr,
@@ -12,19 +12,19 @@ pub struct Network {
 }
 
 impl Network {
-    /// Whether the address belongs to it. An IPv4 address is the same when it is written as an IPv6 one.
+    /// Returns whether the network contains `address`. An IPv4-mapped IPv6 address counts as IPv4.
     pub fn contains(&self, address: IpAddr) -> bool {
         let (own, other) = (self.address, address.to_canonical());
         own.is_ipv4() == other.is_ipv4() && (wide(own) ^ wide(other)) & self.mask() == 0
     }
 
-    /// The bits that count, of [`wide`].
+    /// Returns the prefix mask for the output of [`wide`].
     fn mask(&self) -> u128 {
         u128::MAX.checked_shl(128 - u32::from(self.bits)).unwrap_or(0)
     }
 }
 
-/// The bits of an address, from the first on.
+/// Returns the bits of an address, left-aligned in 128 bits.
 fn wide(address: IpAddr) -> u128 {
     match address {
         IpAddr::V4(address) => u128::from(address.to_bits()) << 96,
@@ -73,7 +73,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_network_holds_its_addresses_in_either_spelling() {
+    fn network_contains_plain_and_ipv4_mapped_addresses() {
         for (network, inside, outside) in [
             ("192.0.2.0/24", "192.0.2.255", "192.0.3.0"),
             ("192.0.2.7", "::ffff:192.0.2.7", "192.0.2.6"),

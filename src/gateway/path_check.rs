@@ -1,4 +1,5 @@
-//! The gateway tries a plane itself, on the path that its users would take. A check is not counted as a user, and needs no lease.
+//! Path checks: the gateway tests a plane over the path that users would take. A check is not
+//! counted as a user, and needs no lease.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -20,7 +21,7 @@ use crate::kernel::ledger::ProxyProtocol;
 pub(super) struct Dialing {
     /// The listener's own setting, which overrides the route's.
     pub(super) proxy_protocol: Option<ProxyProtocol>,
-    /// None for a `tcp` listener.
+    /// `None` for a `tcp` listener.
     pub(super) http: Option<PlaneProtocol>,
 }
 
@@ -41,7 +42,8 @@ pub(super) async fn check(
             None,
         );
     };
-    // The longest that a user's connection would wait: a plane without users has no measured round trip.
+    // Use the longest timeout that a user's connection could get, because a plane without users has
+    // no measured round trip.
     let patience = shared.settings.load().connect_timeout + RoundTrip::SUPPORTED;
     let peer = match knock(&shared.names, endpoint, patience).await {
         Ok(peer) => Some(peer),

@@ -1,4 +1,5 @@
-//! Pipes for splice(2), which moves bytes between two sockets without copying them into this process.
+//! Pipes for splice(2), which moves bytes between two sockets without copying them into this
+//! process.
 
 use std::io;
 use std::os::fd::{AsFd, OwnedFd};
@@ -8,7 +9,7 @@ use rustix::pipe::{PipeFlags, SpliceFlags, fcntl_setpipe_size, pipe_with, splice
 
 use super::limits;
 
-/// The pipes of one gateway: at most [`limits::PIPES`].
+/// The pipe pool of one gateway, with at most [`limits::PIPES`] pipes.
 #[derive(Debug, Default)]
 pub(super) struct Pipes(Mutex<Stock>);
 
@@ -20,14 +21,14 @@ struct Stock {
 }
 
 impl Pipes {
-    /// An empty pipe; none if all are in use, or the system refuses another one.
+    /// Returns an empty pipe, or `None` if all are in use or the system refuses another one.
     pub(super) fn take(&self) -> Option<Pipe<'_>> {
         let mut stock = self.stock();
         let ends = match stock.free.pop() {
             Some(ends) => ends,
             None if stock.in_use < limits::PIPES => {
                 let ends = pipe_with(PipeFlags::NONBLOCK | PipeFlags::CLOEXEC).ok()?;
-                // A pipe of the default size works too, with more calls.
+                // A pipe of the default size works too, with more system calls.
                 let _ = fcntl_setpipe_size(&ends.1, limits::PIPE_BYTES);
                 ends
             }
@@ -42,7 +43,8 @@ impl Pipes {
     }
 }
 
-/// A pipe in use. When dropped, it is used again only if it is empty: its bytes belong to one connection.
+/// A pipe in use. On drop it returns to the pool only if it is empty, so that its bytes cannot
+/// reach another connection.
 #[derive(Debug)]
 pub(super) struct Pipe<'a> {
     pipes: &'a Pipes,
@@ -51,19 +53,19 @@ pub(super) struct Pipe<'a> {
 }
 
 impl Pipe<'_> {
-    /// How many bytes it holds.
+    /// Returns the number of bytes in the pipe.
     pub(super) const fn bytes(&self) -> usize {
         self.bytes
     }
 
-    /// Moves what a socket has received into the pipe.
+    /// Moves received bytes from a socket into the pipe.
     pub(super) fn fill(&mut self, from: impl AsFd) -> io::Result<()> {
         let (_, input) = self.ends.as_ref().ok_or(io::ErrorKind::BrokenPipe)?;
         self.bytes += splice(from, None, input, None, limits::PIPE_BYTES, SpliceFlags::NONBLOCK)?;
         Ok(())
     }
 
-    /// Moves as much to a socket as it takes.
+    /// Moves as many bytes to a socket as it accepts.
     pub(super) fn drain(&mut self, to: impl AsFd) -> io::Result<()> {
         let (output, _) = self.ends.as_ref().ok_or(io::ErrorKind::BrokenPipe)?;
         match splice(output, None, to, None, self.bytes, SpliceFlags::NONBLOCK)? {
@@ -90,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_bytes_of_a_broken_connection_reach_no_other_one() {
+    fn non_empty_pipe_is_not_reused() {
         let pipes = Pipes::default();
         let (mut sender, from) = UnixStream::pair().expect("sockets");
         let (to, mut receiver) = UnixStream::pair().expect("sockets");
@@ -106,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn the_number_of_pipes_is_limited() {
+    fn number_of_pipes_is_limited() {
         let pipes = Pipes::default();
         let mut all: Vec<_> = (0..=limits::PIPES).filter_map(|_| pipes.take()).collect();
         assert_eq!(all.len(), limits::PIPES);

@@ -1,5 +1,5 @@
-//! The PROXY protocol, versions 1 and 2: a header before the first byte of a connection, by which a proxy tells whose connection it
-//! passes on. The specification is `proxy-protocol.txt` of HAProxy.
+//! The PROXY protocol, versions 1 and 2: a header at the start of a connection, in which a proxy
+//! passes on the client's address. The specification is HAProxy's `proxy-protocol.txt`.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -11,26 +11,26 @@ use tokio::net::TcpStream;
 use super::limits::PROXY_LINE;
 use crate::kernel::ledger::ProxyProtocol;
 
-/// How version 2 begins.
+/// The first bytes of a version 2 header.
 const SIGNATURE: [u8; 12] = *b"\r\n\r\n\0\r\nQUIT\n";
-/// How version 1 begins.
+/// The first bytes of a version 1 header.
 const WORD: &[u8] = b"PROXY ";
-/// Bytes of a header of version 2 before its addresses.
+/// Size of a version 2 PROXY header before its addresses, in bytes.
 const HEAD: usize = 16;
-/// Bytes that tell the versions apart; no header is shorter.
+/// Number of bytes that are read to tell the PROXY versions apart. No header is shorter.
 const START: usize = 8;
 
-/// Both ends of a connection, as a client has it.
+/// The two ends of the client's original connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Ends {
-    /// The client.
+    /// The client's address.
     pub(super) source: SocketAddr,
-    /// Where it connected to.
+    /// The address to which the client connected.
     pub(super) destination: SocketAddr,
 }
 
 impl Ends {
-    /// An IPv4 address that came through an IPv6 socket is an IPv4 one again.
+    /// Creates the pair, converting IPv4-mapped addresses to IPv4.
     pub(super) fn new(source: SocketAddr, destination: SocketAddr) -> Self {
         let plain =
             |address: SocketAddr| SocketAddr::new(address.ip().to_canonical(), address.port());
@@ -38,24 +38,25 @@ impl Ends {
     }
 }
 
-/// Why a connection that should begin with a header is not carried.
+/// The reason why no PROXY header could be read.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ProxyFault {
-    /// What came is none.
+    /// The connection starts with something else.
     #[error("it does not begin with a PROXY header")]
     None,
-    /// It is broken.
+    /// The header is malformed.
     #[error("its PROXY header is broken: {0}")]
     Broken(&'static str),
-    /// The connection ended, or broke.
+    /// The connection ended or failed.
     #[error("it ended before its PROXY header was complete")]
     Ended(#[from] io::Error),
-    /// It takes too long.
+    /// The header did not arrive within this time.
     #[error("its PROXY header did not come within {} s", .0.as_secs_f32())]
     Late(Duration),
 }
 
-/// Reads the header, and not a byte more. Nothing where it names no addresses: a proxy's own connection, or another kind of socket.
+/// Reads exactly the header. Returns `None` if it has no TCP addresses, as for the proxy's own
+/// connections or other socket types.
 pub(super) async fn read(
     stream: &mut TcpStream,
     patience: Duration,
@@ -74,7 +75,8 @@ pub(super) async fn read(
     tokio::time::timeout(patience, read).await.map_err(|_| ProxyFault::Late(patience))?
 }
 
-/// A line has no length: it is looked at before it is taken, for what follows it belongs to the client.
+/// Reads a version 1 line. It has no length field, so peek before reading: the bytes after it
+/// belong to the client.
 async fn read_v1(stream: &mut TcpStream, start: &[u8]) -> Result<Option<Ends>, ProxyFault> {
     let mut line = start.to_vec();
     loop {
@@ -123,7 +125,7 @@ fn parse_v1(line: &[u8]) -> Result<Option<Ends>, &'static str> {
     }
 }
 
-/// A number without a sign and without a zero before it.
+/// Parses a port that has no sign and no leading zero.
 fn port_of(text: &str) -> Option<u16> {
     let plain = text.bytes().all(|byte| byte.is_ascii_digit());
     let plain = plain && (text == "0" || !text.starts_with('0'));
@@ -141,7 +143,7 @@ async fn read_v2(stream: &mut TcpStream, start: &[u8]) -> Result<Option<Ends>, P
         .checked_sub(addresses.len())
         .ok_or(ProxyFault::Broken("it is too short for its addresses"))?;
     stream.read_exact(addresses).await?;
-    // What else it tells (TLVs) is passed over, in pieces.
+    // Skip the TLVs without buffering them.
     let rest = u64::try_from(rest).unwrap_or(u64::MAX);
     let passed = tokio::io::copy(&mut stream.take(rest), &mut tokio::io::sink()).await?;
     if passed < rest {
@@ -150,7 +152,7 @@ async fn read_v2(stream: &mut TcpStream, start: &[u8]) -> Result<Option<Ends>, P
     Ok(family.map(|family| family.ends(addresses)))
 }
 
-/// Whose addresses a header of version 2 has.
+/// The address family of a version 2 header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Family {
     V4,
@@ -158,7 +160,7 @@ enum Family {
 }
 
 impl Family {
-    /// Size of the longest addresses and ports, in bytes.
+    /// Size of the addresses and ports in a version 2 PROXY header for IPv6, in bytes.
     const LONGEST: usize = 36;
 
     const fn bytes(self) -> usize {
@@ -168,7 +170,7 @@ impl Family {
         }
     }
 
-    /// Both addresses, then both ports.
+    /// Parses both addresses, followed by both ports.
     fn ends(self, bytes: &[u8]) -> Ends {
         let (addresses, ports) = bytes.split_at(self.bytes() - 4);
         let (source, destination) = addresses.split_at(addresses.len() / 2);
@@ -177,7 +179,7 @@ impl Family {
             Self::V6 => <[u8; 16]>::try_from(bytes).map(IpAddr::from),
         };
         let end = |bytes, port: &[u8]| {
-            // The lengths are those of the family.
+            // The conversion cannot fail, because the slices have the family's lengths.
             let address = address(bytes).unwrap_or(IpAddr::V6(Ipv6Addr::UNSPECIFIED));
             SocketAddr::new(address.to_canonical(), u16::from_be_bytes([port[0], port[1]]))
         };
@@ -185,18 +187,19 @@ impl Family {
     }
 }
 
-/// The family, where addresses of TCP are told, and how many bytes follow.
+/// Returns the address family (`None` unless the header has TCP addresses) and the number of bytes
+/// that follow.
 fn parse_head(head: &[u8; HEAD]) -> Result<(Option<Family>, u16), &'static str> {
     if !head.starts_with(&SIGNATURE) {
         return Err("its signature is not that of version 2");
     }
     let length = u16::from_be_bytes([head[14], head[15]]);
     let family = match (head[12], head[13]) {
-        // LOCAL: the proxy's own connection, a health check of its.
+        // LOCAL: the proxy's own connection, such as a health check.
         (0x20, _) => None,
         (0x21, 0x11) => Some(Family::V4),
         (0x21, 0x21) => Some(Family::V6),
-        // Unknown, datagrams, sockets of a host.
+        // Unspecified, UDP or Unix sockets.
         (0x21, 0x00 | 0x12 | 0x22 | 0x31 | 0x32) => None,
         (0x21, _) => return Err("it names an unknown address family"),
         _ => return Err("it has an unknown version or command"),
@@ -204,10 +207,11 @@ fn parse_head(head: &[u8; HEAD]) -> Result<(Option<Family>, u16), &'static str> 
     Ok((family, length))
 }
 
-/// The header for a connection with these ends; that of a connection whose ends are not known where there are none.
+/// Encodes a header for these ends. For `None`, encodes `UNKNOWN` (version 1) or `LOCAL` (version
+/// 2).
 pub(super) fn header(version: ProxyProtocol, ends: Option<Ends>) -> Vec<u8> {
     let ends = ends.map(|Ends { source, destination }| {
-        // Of two families the wider one can write both.
+        // If the families differ, write both addresses as IPv6.
         let wide = |end: SocketAddr| match end.ip() {
             IpAddr::V4(ip) if source.is_ipv4() != destination.is_ipv4() => {
                 SocketAddr::new(ip.to_ipv6_mapped().into(), end.port())
@@ -262,7 +266,8 @@ mod tests {
         Ends { source: parse(source), destination: parse(destination) }
     }
 
-    /// What is read of these pieces, each sent by itself, and what is left of them for the plane.
+    /// Sends the pieces separately. Returns the parsed header and the bytes that remain for the
+    /// plane.
     async fn sent(pieces: &[&[u8]]) -> (Result<Option<Ends>, ProxyFault>, Vec<u8>) {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("an address");
@@ -279,7 +284,7 @@ mod tests {
         };
         let write = async {
             for piece in pieces {
-                // It may have been refused by now.
+                // The reader may already have refused the connection.
                 let _ = client.write_all(piece).await;
                 tokio::time::sleep(Duration::from_millis(2)).await;
             }
@@ -289,7 +294,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn both_versions_are_read_and_nothing_of_the_client_with_them() {
+    async fn both_versions_are_read_without_consuming_client_data() {
         let four = ends("203.0.113.7:51000", "192.0.2.1:443");
         let six = ends("[2001:db8::7]:51000", "[2001:db8::1]:443");
         for version in [ProxyProtocol::V1, ProxyProtocol::V2] {
@@ -306,7 +311,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_a_header_tells_beside_addresses_is_passed_over() {
+    async fn version_2_tlvs_are_skipped() {
         let client = ends("203.0.113.7:51000", "192.0.2.1:443");
         let mut header = header(ProxyProtocol::V2, Some(client));
         header[14..16].copy_from_slice(&60_012_u16.to_be_bytes());
@@ -317,7 +322,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_is_no_header_is_refused() {
+    async fn malformed_header_is_refused() {
         let long = [b"PROXY TCP4 ".as_slice(), &[b'1'; 200]].concat();
         for (bytes, says) in [
             (b"GET / HTTP/1.1\r\n\r\n".as_slice(), "does not begin"),
@@ -340,7 +345,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_ends_come_back(
+        fn any_addresses_round_trip(
             source: [u8; 16], destination: [u8; 16], ports: (u16, u16), four: (bool, bool), first: bool,
         ) {
             let address = |bytes: [u8; 16], four: bool, port| {
@@ -367,7 +372,7 @@ mod tests {
         }
 
         #[test]
-        fn no_bytes_do_harm(mut line: Vec<u8>, mut head: [u8; HEAD], known: bool) {
+        fn parsing_arbitrary_bytes_never_panics(mut line: Vec<u8>, mut head: [u8; HEAD], known: bool) {
             if known {
                 line.splice(..0, *b"PROXY TCP4 ");
                 line.extend(b"\r\n");

@@ -1,7 +1,8 @@
-//! Moves the bytes of one direction of a TCP connection.
+//! Forwards the bytes of one direction of a TCP connection.
 //!
-//! Each thread has one buffer. A connection holds memory of its own only while its receiver is slower than its sender. Bulk data goes
-//! through a pipe instead, unless a lease guards the connection.
+//! Each thread has one buffer. A connection allocates its own only while its receiver is slower
+//! than its sender. Bulk data is spliced through a pipe instead, unless the connection depends on a
+//! lease.
 
 use std::cell::RefCell;
 use std::io;
@@ -22,40 +23,40 @@ thread_local! {
 /// Why a direction ended early.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Stopped {
-    /// The socket that it reads from failed.
+    /// Reading from the sender failed.
     Sender,
-    /// The socket that it writes to failed.
+    /// Writing to the receiver failed.
     Receiver,
     /// The lease has ended.
     Expired,
 }
 
-/// How bytes may be passed on.
+/// The conditions for forwarding bytes.
 #[derive(Clone, Copy)]
 pub(super) enum Passing<'a> {
-    /// Freely, and through these pipes.
+    /// No conditions. Bulk data may be spliced through these pipes.
     Free(&'a Pipes),
-    /// Only if this returns true, which is asked before each write.
+    /// The function is called before each write, and must return `true`.
     Guarded(&'a (dyn Fn() -> bool + Sync)),
 }
 
-/// Bytes that were read and are not yet written.
+/// Bytes that were read but not yet written.
 enum Held<'a> {
     Nothing,
     Bytes(Vec<u8>),
     Pipe(Pipe<'a>),
 }
 
-/// One direction.
+/// The state of one direction of a connection.
 pub(super) struct Relay<'a> {
     passing: Passing<'a>,
     held: Held<'a>,
-    /// How the sender has ended. It counts after the held bytes are written.
+    /// How the sender ended. It takes effect after the pending bytes are written.
     end: Option<Result<(), Stopped>>,
     finished: bool,
-    /// Whether the receiver was told of the end.
+    /// Whether the receiver's write side has been shut down.
     told: bool,
-    /// Small reads that may still come before it stops splicing; 0 while it copies.
+    /// The number of small reads left before splicing stops. 0 while copying.
     splicing: u8,
 }
 
@@ -64,8 +65,8 @@ impl<'a> Relay<'a> {
         Self { passing, held: Held::Nothing, end: None, finished: false, told: false, splicing: 0 }
     }
 
-    /// Moves bytes until the sender has closed its side. `seen` gets the bytes that
-    /// are copied; the first ones always are.
+    /// Forwards bytes until the sender closes its side. `seen` receives the bytes that are copied
+    /// instead of spliced, which always include the first ones.
     pub(super) fn poll(
         &mut self,
         context: &mut Context<'_>,
@@ -95,10 +96,11 @@ impl<'a> Relay<'a> {
         Poll::Ready(Ok(()))
     }
 
-    /// Once it has finished, closes that side of the receiver. If the other direction has finished too, closing the socket is enough.
+    /// Shuts down writing to `to` once this direction has finished. Not needed if both directions
+    /// have finished, because the socket is then closed.
     pub(super) fn pass_on_end(&mut self, to: &TcpStream) {
         if self.finished && !std::mem::replace(&mut self.told, true) {
-            // It fails only if the receiver has gone, which the other direction reports.
+            // This fails only if the receiver is gone, which the other direction reports.
             let _ = shutdown(to, Shutdown::Write);
         }
     }
@@ -110,7 +112,8 @@ impl<'a> Relay<'a> {
         }
     }
 
-    /// Fills a pipe, and says whether that brought bytes. If not, a read has to tell why: splice(2) also stops at urgent data.
+    /// Splices into a pipe, and returns whether any bytes moved. If not, the caller must read to
+    /// find out why, because splice(2) also stops at urgent data.
     fn splice(&mut self, from: &TcpStream) -> Result<bool, Stopped> {
         let (Passing::Free(pipes), 1..) = (self.passing, self.splicing) else { return Ok(false) };
         let Some(mut pipe) = pipes.take() else { return Ok(false) };
@@ -130,7 +133,8 @@ impl<'a> Relay<'a> {
         self.splicing = if bulk { SMALL_READS } else { self.splicing.saturating_sub(1) };
     }
 
-    /// Reads into the thread's buffer, writes what the receiver takes at once, and holds the rest.
+    /// Reads into the thread's buffer, writes what the receiver accepts at once, and stores the
+    /// rest.
     fn copy(
         &mut self,
         context: &mut Context<'_>,
@@ -162,10 +166,10 @@ impl<'a> Relay<'a> {
         Poll::Ready(Ok(()))
     }
 
-    /// Writes without waiting, and says how many bytes the socket took.
+    /// Writes without blocking, and returns the number of bytes written.
     fn send(&self, to: &TcpStream, bytes: &[u8]) -> Result<usize, Stopped> {
         self.allowed()?;
-        // The last bytes and the FIN leave in one packet.
+        // Send the last bytes and the FIN in one packet.
         let more = if self.end == Some(Ok(())) { SendFlags::MORE } else { SendFlags::empty() };
         match to.try_io(Interest::WRITABLE, || Ok(send(to, bytes, more | SendFlags::NOSIGNAL)?)) {
             Ok(sent) => Ok(sent),
@@ -174,7 +178,7 @@ impl<'a> Relay<'a> {
         }
     }
 
-    /// Writes what is held.
+    /// Writes the pending bytes.
     fn poll_held(
         &mut self,
         context: &mut Context<'_>,
@@ -203,5 +207,6 @@ impl<'a> Relay<'a> {
     }
 }
 
-/// Small reads in a row after which a direction copies again: for those, splicing is slower.
+/// Number of consecutive small reads after which a direction returns from splicing to copying,
+/// which is faster for them.
 const SMALL_READS: u8 = 4;

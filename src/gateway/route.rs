@@ -1,4 +1,4 @@
-//! One route that this gateway carries, as its connections see it.
+//! The state of one route that this gateway serves, shared by its connections.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -11,42 +11,42 @@ use super::limits;
 use crate::kernel::controller::RouteEntry;
 use crate::kernel::domain::{Epoch, PlaneName, ServiceName, SortedMap};
 
-/// The entry to follow, and its traffic to each plane.
+/// A served route: its current entry and its traffic to each plane.
 #[derive(Debug)]
 pub(super) struct CarriedRoute {
     pub(super) name: ServiceName,
-    /// Nothing before the first table.
+    /// The current entry, or `None` before the first route table.
     pub(super) entry: watch::Sender<Option<Arc<RouteEntry>>>,
     lanes: Mutex<SortedMap<PlaneName, Arc<Lane>>>,
     silent: Mutex<Option<Silent>>,
-    /// Of clients that were refused.
+    /// Rate-limits the log of refused clients.
     pub(super) told: Told,
 }
 
-/// A plane that took no connection in time while the other one did.
+/// A plane that is skipped because connecting to it timed out.
 #[derive(Debug)]
 struct Silent {
     plane: PlaneName,
-    /// Of the route that led there: a newer one means it anew.
+    /// The route's epoch at the time. Under a newer epoch the plane is tried again.
     epoch: Epoch,
-    /// Until then nobody tries it.
+    /// The plane is skipped until this time.
     until: Instant,
 }
 
-/// Why clients are refused before any plane is asked.
+/// The `why` labels for clients that are refused before any plane is tried.
 const REFUSALS: [&str; 3] = ["sender", "no-header", "tls"];
 
 impl CarriedRoute {
     pub(super) fn new(name: ServiceName) -> Self {
         let (entry, lanes) = (watch::Sender::new(None), Mutex::default());
         let route = Self { name, entry, lanes, silent: Mutex::default(), told: Told::default() };
-        // A rate begins at a number.
+        // Initialise the counters, so that a rate includes the first refusal.
         REFUSALS.iter().for_each(|why| route.count_refused(why, 0));
         route
     }
 
-    /// Whether the other plane is asked first, because this one took no connection a moment ago. When that is over one client is told
-    /// no, and tries it for all others.
+    /// Returns whether to try the other plane first, because `plane` recently timed out. When that
+    /// period ends, one caller gets `false` and probes the plane for all others.
     pub(super) fn passes_over(
         &self,
         plane: &PlaneName,
@@ -64,14 +64,14 @@ impl CarriedRoute {
         passes
     }
 
-    /// A plane has taken no connection within the time for it, while the other one may.
+    /// Records that `plane` did not accept a connection in time, so that it is skipped for a while.
     pub(super) fn was_silent(&self, plane: &PlaneName, epoch: Epoch, now: Instant) {
         let until = now + limits::PASSED_OVER;
         let mut silent = self.silent.lock().unwrap_or_else(PoisonError::into_inner);
         *silent = Some(Silent { plane: plane.clone(), epoch, until });
     }
 
-    /// A plane has taken a connection.
+    /// Records that `plane` accepted a connection, so that it is not skipped.
     pub(super) fn answered(&self, plane: &PlaneName) {
         let mut silent = self.silent.lock().unwrap_or_else(PoisonError::into_inner);
         if silent.as_ref().is_some_and(|known| known.plane == *plane) {
@@ -79,19 +79,19 @@ impl CarriedRoute {
         }
     }
 
-    /// The planes that it has tried to reach.
+    /// Returns the lanes of the planes that this route has tried to reach.
     pub(super) fn lanes(&self) -> Vec<Arc<Lane>> {
         self.lanes.lock().unwrap_or_else(PoisonError::into_inner).values().cloned().collect()
     }
 
-    /// Its traffic to a plane.
+    /// Returns the lane to a plane, creating it if needed.
     pub(super) fn lane(&self, plane: &PlaneName) -> Arc<Lane> {
         let mut lanes = self.lanes.lock().unwrap_or_else(PoisonError::into_inner);
         let new = || Arc::new(Lane::new(&self.name, plane));
         Arc::clone(lanes.entry(plane.clone()).or_insert_with(new))
     }
 
-    /// Counts a client that was refused before any plane was asked.
+    /// Counts a client that was refused before any plane was tried.
     pub(super) fn refused(&self, why: &'static str) {
         self.count_refused(why, 1);
     }
@@ -107,7 +107,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_plane_that_takes_no_connection_is_tried_by_one_client_now_and_then() {
+    fn skipped_plane_is_retried_by_one_client_per_period() {
         let route = CarriedRoute::new(ServiceName::new("web").expect("a good name"));
         let plane = |name| PlaneName::new(name).expect("a good name");
         let (east, west) = (plane("east"), plane("west"));

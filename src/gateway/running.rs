@@ -1,4 +1,5 @@
-//! The gateway's life: start, follow, report, change, end.
+//! The gateway's lifecycle: starting, following the route table, reporting, reconfiguring and
+//! shutting down.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -43,12 +44,15 @@ impl std::fmt::Debug for Gateway {
 }
 
 impl Gateway {
-    /// Takes its ports and carries connections by `table`, until dropped. Hints go to `hints` and are lost
-    /// when it is full; `metrics` gives the text for `/metrics`, and `clock` reads the clock that leases go by. When `table`'s sender goes away, the last
-    /// table holds.
+    /// Binds the listeners and proxies connections according to `table`, until the gateway is
+    /// dropped.
+    ///
+    /// Hints go to `hints`, and are dropped when it is full. `metrics` renders `/metrics`, and
+    /// `clock` reads the clock on which leases are measured. If the sender of `table` is dropped,
+    /// the last table stays in force.
     ///
     /// # Panics
-    /// Outside of a tokio runtime.
+    /// Panics outside a tokio runtime.
     pub fn start(
         settings: GatewaySettings,
         table: watch::Receiver<Arc<RouteTable>>,
@@ -62,10 +66,11 @@ impl Gateway {
         Ok(begun)
     }
 
-    /// The same, with sockets that this process was given. Follows the table, and accepts no connection before [`Gateway::begin`].
+    /// Like `start`, but reuses the inherited sockets in `given`. Follows the table, but accepts no
+    /// connection before [`Gateway::begin`].
     ///
     /// # Panics
-    /// Outside of a tokio runtime.
+    /// Panics outside a tokio runtime.
     pub fn prepare(
         settings: GatewaySettings,
         given: &mut Sockets,
@@ -111,12 +116,12 @@ impl Gateway {
         })
     }
 
-    /// Finds planes by their names.
+    /// Returns the resolver for the planes' host names.
     pub fn names(&self) -> Names {
         self.shared.names.clone()
     }
 
-    /// Accepts connections from now on, and answers at its admin port.
+    /// Starts accepting connections and serving the admin port.
     pub fn begin(&self) {
         self.doors.begin(&self.shared);
         if let Some(socket) = self.admin_socket() {
@@ -124,11 +129,11 @@ impl Gateway {
         }
     }
 
-    /// Goes by other settings: listeners, and what holds for each connection. Its name, its incarnation and its admin port stay. Open
-    /// connections are left alone.
+    /// Applies new listeners and connection settings. The name, incarnation and admin port do not
+    /// change, and open connections are not affected.
     ///
     /// # Errors
-    /// When a port cannot be taken, or a certificate cannot be used: then nothing has changed.
+    /// Fails, without changing anything, if a port cannot be bound or a certificate cannot be used.
     pub fn change(&self, settings: GatewaySettings) -> Result<(), GatewayError> {
         self.doors.change(&settings.listeners)?;
         self.shared.listen_for(&settings.listeners);
@@ -140,12 +145,13 @@ impl Gateway {
         Ok(())
     }
 
-    /// Where it listens, for which route.
+    /// Returns the address and route of each listener.
     pub fn listening(&self) -> Vec<(SocketAddr, ServiceName)> {
         self.doors.listening()
     }
 
-    /// Its listening sockets, the admin port's too: for the process that takes over.
+    /// Returns all listening sockets, including the admin port's, for a handover to another
+    /// process.
     pub fn sockets(&self) -> Vec<Arc<TcpListener>> {
         let mut sockets = self.doors.sockets();
         sockets.extend(self.admin_socket());
@@ -156,17 +162,17 @@ impl Gateway {
         self.admin.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Who told the routes that it follows.
+    /// Returns the source of the current routes.
     pub fn source(&self) -> RoutesFrom {
         self.shared.source()
     }
 
-    /// Notes who told them.
+    /// Records the source of the current routes.
     pub fn told_by(&self, source: RoutesFrom) {
         *self.shared.source.lock().unwrap_or_else(PoisonError::into_inner) = source;
     }
 
-    /// The routes that it follows now, of those that it listens for.
+    /// Returns the current entries of the routes that this gateway serves.
     pub fn followed(&self) -> RouteTable {
         let routes = Arc::clone(&self.shared.routes.borrow());
         let entry = |(name, route): (&ServiceName, &Arc<super::route::CarriedRoute>)| {
@@ -176,13 +182,13 @@ impl Gateway {
         RouteTable { routes: routes.iter().filter_map(entry).collect(), ..RouteTable::default() }
     }
 
-    /// The routes that it listens for and knows nothing of yet.
+    /// Returns the served routes that have no entry yet.
     pub fn unknown_routes(&self) -> Vec<ServiceName> {
         self.shared.unknown_routes()
     }
 
-    /// Tries a plane of a route as a user's connection would. Gives the result and the address that accepted the connection. None
-    /// for a route that it does not know.
+    /// Checks a plane of a route as a user's connection would reach it. The future yields the
+    /// result and the address that accepted the connection. Returns `None` for an unknown route.
     pub fn check_path(
         &self,
         route: &ServiceName,
@@ -198,14 +204,15 @@ impl Gateway {
         }))
     }
 
-    /// The exclusive groups of the routes that it carries.
+    /// Returns the exclusive groups of the served routes.
     pub fn exclusive(&self) -> SortedSet<GroupName> {
         let followed = self.followed();
         let exclusive = followed.routes.into_values().filter(|entry| entry.exclusive);
         exclusive.map(|entry| entry.group).collect()
     }
 
-    /// Shows in `/routes` what the kernel gate does with a group's packets to a plane. The first one counts.
+    /// Sets the function that reports the state of the packet-filter fence (kernel gate) in
+    /// `/routes`. Only the first call has an effect.
     pub fn show_gate(
         &self,
         shown: impl Fn(&GroupName, &PlaneName) -> Option<&'static str> + Send + Sync + 'static,
@@ -213,13 +220,14 @@ impl Gateway {
         let _ = self.shared.kernel_gate.set(Box::new(shown));
     }
 
-    /// Lets connections of a group pass to a plane, until this moment of its clock; or for longer, when they pass already.
+    /// Lets a group's connections pass to a plane until `until` on the lease clock. Extends the
+    /// time if they already pass.
     pub fn open(&self, group: &GroupName, plane: &PlaneName, until: Moment) {
         self.shared.gates.of(group, plane).open(until);
     }
 
-    /// Resets connections of a group to a plane and refuses new ones; ends when there are none. They are refused at once, whether
-    /// this is waited for or not.
+    /// Resets a group's connections to a plane and refuses new ones. This takes effect at once; the
+    /// future completes when all connections have ended.
     pub fn shut(
         &self,
         group: &GroupName,
@@ -227,18 +235,19 @@ impl Gateway {
     ) -> impl Future<Output = ()> + Send + use<> {
         let gate = self.shared.gates.of(group, plane);
         gate.shut();
-        // Of one that is shared now whoever came since stays.
+        // If the group is shared at this point, its connections need no lease and may stay.
         let guests = self.exclusive().contains(group);
         async move { gate.empty(guests).await }
     }
 
-    /// Where its admin port is.
+    /// Returns the address of the admin port.
     pub fn admin_address(&self) -> Option<SocketAddr> {
         self.admin_socket()?.local_addr().ok()
     }
 
-    /// Which epoch of each group it has carried out: new connections go by it, and where the change said
-    /// so, old ones have been told to end.
+    /// Builds the report for the controllers, with the epoch applied for each group. Applied means
+    /// that new connections follow it, and that old ones have been told to end if the route
+    /// requires it.
     pub fn report(&self) -> GatewayReport {
         let carried = self.shared.carried.lock().unwrap_or_else(PoisonError::into_inner);
         let settings = self.shared.settings.load();
@@ -252,17 +261,19 @@ impl Gateway {
         }
     }
 
-    /// What it says when it leaves: it carries nothing.
+    /// Builds the final report of a gateway that leaves, which lists no groups.
     pub fn farewell(&self) -> GatewayReport {
         GatewayReport { groups: SortedMap::new(), ..self.report() }
     }
 
-    /// Changes whenever the epoch of a group in the report has risen: report at once.
+    /// Returns a watch that changes whenever a reported epoch rises, so that the caller can report
+    /// at once.
     pub fn changes(&self) -> watch::Receiver<u64> {
         self.shared.changes.subscribe()
     }
 
-    /// Accepts nothing more; whoever waits at a listener still comes in. Its admin port answers no more.
+    /// Stops accepting connections and closes the admin port. Connections already in an accept
+    /// queue are still served.
     pub async fn close(&self) {
         self.shared.silent.cancel();
         drop(self.admin.lock().unwrap_or_else(PoisonError::into_inner).take());
@@ -271,27 +282,26 @@ impl Gateway {
 
     async fn close_listeners(&self) {
         self.shared.closing.cancel();
-        // An open socket without anybody who accepts would let clients wait for nothing.
+        // Close the sockets, so that clients do not wait in a queue that is never served.
         self.doors.close();
         self.shared.accepting.close();
         self.shared.accepting.wait().await;
     }
 
-    /// Ends when the last connection has.
+    /// Completes when the last connection has ended.
     pub async fn drained(&self) {
         self.shared.connections.close();
         self.shared.connections.wait().await;
     }
 
-    /// How many connections it carries.
+    /// Returns the number of open client connections.
     pub fn connections(&self) -> usize {
         self.shared.carrying.load(Ordering::Relaxed)
     }
 
-    /// Accepts nothing more, gives connections `grace` to end, and cuts the rest.
+    /// Stops accepting connections, gives the open ones `grace` to end, and cuts the rest.
     pub async fn shut_down(self, grace: Duration) {
         self.close_listeners().await;
-        // Those that are still open after it are cut.
         let _ = tokio::time::timeout(grace, self.drained()).await;
         self.shared.stop.cancel();
         self.drained().await;
@@ -311,7 +321,7 @@ fn open_admin(address: SocketAddr, given: &mut Sockets) -> Result<Arc<TcpListene
     Ok(Arc::new(socket))
 }
 
-/// Carries out each table as it comes.
+/// Applies each route table as it arrives.
 async fn follow(shared: Arc<Shared>, mut table: watch::Receiver<Arc<RouteTable>>) {
     let (mut followed, mut routes) = (Followed::default(), shared.routes.subscribe());
     loop {
@@ -343,10 +353,11 @@ async fn follow(shared: Arc<Shared>, mut table: watch::Receiver<Arc<RouteTable>>
         }
         tokio::select! {
             () = shared.stop.cancelled() => return,
-            // The sender lives as long as the gateway.
+            // This cannot fail, because the sender lives as long as the gateway.
             _ = routes.changed() => {}
             changed = table.changed() => if changed.is_err() {
-                // The tasks that follow controllers have ended: this gateway is leaving.
+                // The tasks that follow the controllers have ended, so this gateway is shutting
+                // down.
                 return;
             },
         }

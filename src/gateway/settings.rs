@@ -1,4 +1,4 @@
-//! What a gateway is started with.
+//! The gateway's settings and start-up errors.
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -10,26 +10,26 @@ use super::network::Network;
 use crate::kernel::domain::{GatewayName, Incarnation, ServiceName};
 use crate::kernel::ledger::ProxyProtocol;
 
-/// One address at which a gateway takes connections.
+/// The settings of one listener.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Listen {
-    /// Where. Port 0 takes a free one.
+    /// The address to bind. Port 0 picks a free port.
     pub address: SocketAddr,
-    /// For which route. In `http` mode it gets the requests that match no rule.
+    /// The listener's route. In `http` mode it gets the requests that match no rule.
     pub route: ServiceName,
-    /// Proxies that stand before this listener: each of their connections begins with a PROXY header, and nobody else may connect.
-    /// Without any, everybody may, and no header is looked for.
+    /// The proxies in front of this listener. Only they may connect, and each connection must begin
+    /// with a PROXY header. If empty, any client may connect and no header is expected.
     pub proxies: Vec<Network>,
-    /// How the plane is told whose connection it is; as the route says where this is absent.
+    /// The PROXY protocol version to send to planes. If `None`, the route's setting applies.
     pub proxy_protocol: Option<ProxyProtocol>,
-    /// Whether it listens though this host does not have the address yet.
+    /// Whether to bind even if this host does not have the address yet.
     pub free_bind: bool,
-    /// The settings of `http` mode; none in `tcp` mode.
+    /// The settings of `http` mode, or `None` in `tcp` mode.
     pub http: Option<HttpMode>,
 }
 
 impl Listen {
-    /// Without a proxy before or behind it.
+    /// Creates a `tcp` listener with no PROXY protocol settings.
     pub const fn new(address: SocketAddr, route: ServiceName) -> Self {
         Self {
             address,
@@ -41,32 +41,31 @@ impl Listen {
         }
     }
 
-    /// Its own route, and those of its rules. One may come twice.
+    /// Returns the listener's route and the routes of its rules. May contain duplicates.
     pub fn routes(&self) -> impl Iterator<Item = &ServiceName> {
         let rules = self.http.iter().flat_map(|http| &http.rules);
         std::iter::once(&self.route).chain(rules.map(|rule| &rule.route))
     }
 }
 
-/// A gateway's own settings; what it carries where comes from the route table.
+/// A gateway's local settings. The upstreams come from the route table.
 #[derive(Clone, Debug)]
 pub struct GatewaySettings {
-    /// Its name, in hints and reports.
+    /// The gateway's name in hints and reports.
     pub name: GatewayName,
-    /// Of this process.
+    /// The incarnation of this process.
     pub incarnation: Incarnation,
-    /// Where it listens, and for which route.
     pub listeners: Vec<Listen>,
-    /// Where it answers `/healthz`, `/readyz`, `/routes` and `/metrics`; nowhere if absent.
+    /// The address that serves `/healthz`, `/readyz`, `/routes` and `/metrics`. `None` disables it.
     pub admin: Option<SocketAddr>,
-    /// A plane must take a connection within this, or the other one is tried.
+    /// Timeout for connecting to a plane, after which the other plane is tried.
     pub connect_timeout: Duration,
-    /// Connections carried at once.
+    /// Maximum number of concurrent connections.
     pub connections: usize,
 }
 
 impl GatewaySettings {
-    /// Defaults: no listener yet, admin port 127.0.0.1:7460.
+    /// Creates default settings: no listeners, and the admin port at 127.0.0.1:7460.
     pub fn new(name: GatewayName, incarnation: Incarnation) -> Self {
         Self {
             name,
@@ -79,43 +78,41 @@ impl GatewaySettings {
     }
 }
 
-/// Why a gateway did not start.
+/// An error in starting or reconfiguring a gateway.
 #[derive(Debug, thiserror::Error)]
 pub enum GatewayError {
-    /// A port could not be taken.
+    /// A port could not be bound.
     #[error("cannot listen on {address} for {what}: {source}; {}", next(source, key))]
     Bind {
-        /// Which address.
         address: SocketAddr,
-        /// A route's name, or `admin`.
+        /// The route's name, or a description of the admin port.
         what: String,
-        /// Where it is written.
+        /// The key in `gateway.toml` that sets the address.
         key: String,
-        /// What the system said.
         source: io::Error,
     },
     /// A certificate, key or authority of an `http` listener cannot be used.
     #[error("the listener at {address} cannot use TLS: {why}")]
     Tls {
-        /// Of the listener.
+        /// The listener's address.
         address: SocketAddr,
-        /// Which file, why, and what to do.
+        /// A message that names the file, the problem and the remedy.
         why: String,
     },
-    /// Whoever started this process gave it a socket that has the port, at another address.
+    /// The process inherited a socket with the same port but another address.
     #[error(
         "cannot listen on {wanted}: this process was given a socket at {address}, which has the port. Write {wanted} as \
          `ListenStream` into the socket unit, or {address} into gateway.toml"
     )]
     Given {
-        /// Where that socket is.
+        /// The address of the inherited socket.
         address: SocketAddr,
-        /// Which address gateway.toml names.
+        /// The address in `gateway.toml`.
         wanted: SocketAddr,
     },
 }
 
-/// What to do about it.
+/// Returns advice for a bind error.
 fn next(source: &io::Error, key: &str) -> String {
     match source.kind() {
         io::ErrorKind::AddrNotAvailable => format!(

@@ -1,4 +1,4 @@
-//! What the tasks of one gateway share.
+//! The state that the tasks of one gateway share.
 
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -19,7 +19,7 @@ use super::traffic::Counts;
 use crate::edge::names::Names;
 use crate::kernel::domain::{Epoch, GroupName, PlaneName, ServiceName, SortedMap};
 
-/// The routes that a gateway listens for.
+/// The routes that a gateway serves.
 pub(super) type Routes = SortedMap<ServiceName, Arc<CarriedRoute>>;
 
 pub(super) struct Shared {
@@ -27,75 +27,77 @@ pub(super) struct Shared {
     pub(super) routes: watch::Sender<Arc<Routes>>,
     pub(super) hints: Hints,
     pub(super) names: Names,
-    /// Ways of exclusive groups.
+    /// The lease gates of exclusive groups.
     pub(super) gates: Gates,
-    /// Reads the clock that leases go by.
+    /// Reads the clock on which leases are measured.
     pub(super) clock: Clock,
-    /// What the kernel gate says of a way, where there is one.
+    /// Reports the state of the packet-filter fence, if there is one.
     pub(super) kernel_gate: OnceLock<KernelGateShown>,
-    /// Connections that are carried now.
+    /// The number of open client connections.
     pub(super) carrying: AtomicUsize,
     pub(super) connections: TaskTracker,
     /// The connections of `http` listeners to planes.
     pub(super) upstreams: Upstreams,
     pub(super) pipes: Pipes,
     pub(super) accepting: TaskTracker,
-    /// No further connection is accepted.
+    /// Cancelled to stop accepting connections.
     pub(super) closing: CancellationToken,
-    /// The admin port answers no more.
+    /// Cancelled to stop serving the admin port.
     pub(super) silent: CancellationToken,
-    /// Every connection is cut.
+    /// Cancelled to cut every connection.
     pub(super) stop: CancellationToken,
-    /// Text for `/metrics`.
+    /// Renders `/metrics`.
     pub(super) metrics: Box<dyn Fn() -> String + Send + Sync>,
     pub(super) carried: Mutex<SortedMap<GroupName, Epoch>>,
     pub(super) changes: watch::Sender<u64>,
     pub(super) failed: AtomicU64,
-    /// The same by group.
+    /// The count in `failed`, by group.
     pub(super) lost: Mutex<SortedMap<GroupName, u64>>,
-    /// Of groups that are shifted.
+    /// The traffic counts of each group.
     pub(super) counts: Arc<Counts>,
     pub(super) source: Mutex<RoutesFrom>,
 }
 
-/// Connections to planes that belong to no single client.
+/// The connections of `http` listeners to planes, which may outlive a single client.
 #[derive(Default)]
 pub(super) struct Upstreams {
-    /// How many are open.
+    /// The number of open connections.
     pub(super) open: AtomicUsize,
-    /// The tasks that own them.
+    /// The tasks that own the connections.
     pub(super) tasks: TaskTracker,
 }
 
-/// Tells a word of a group's way to a plane.
+/// Returns the state of the packet-filter fence for a group and plane.
 type KernelGateShown = Box<dyn Fn(&GroupName, &PlaneName) -> Option<&'static str> + Send + Sync>;
 
-/// Who told the routes that a gateway follows.
+/// The source of the routes that a gateway follows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum RoutesFrom {
-    /// Nobody yet.
+    /// There are no routes yet.
     #[default]
     Nobody,
-    /// A controller, which tells of each change.
+    /// A controller, which reports each change.
     Controller,
-    /// A controller that answers no more since then; no other one does.
+    /// A controller, but none has been reachable since this time.
     Lost(SystemTime),
-    /// The disk, because no controller has answered since this process began; one confirmed them last at this time.
+    /// The disk, because no controller has responded since the process started. A controller last
+    /// confirmed the routes at this time.
     Disk(SystemTime),
 }
 
 impl RoutesFrom {
-    /// How long ago a controller confirmed them, where none does now.
+    /// Returns the time since a controller last confirmed the routes, or `None` if they are current
+    /// or there are none.
     pub fn age(self) -> Option<Duration> {
         match self {
             Self::Nobody | Self::Controller => None,
-            // A clock that was set back makes nothing older.
+            // If the clock was set back, report zero.
             Self::Lost(at) | Self::Disk(at) => Some(at.elapsed().unwrap_or_default()),
         }
     }
 }
 
-/// A client connection's place among those that are carried at once. A shutdown waits until it is dropped.
+/// A client connection's slot under the connection limit. A shutdown waits until it is dropped.
 pub(super) struct Place {
     pub(super) shared: Arc<Shared>,
     _tracked: TaskTrackerToken,
@@ -108,7 +110,7 @@ impl Drop for Place {
 }
 
 impl Shared {
-    /// A connection was lost; of which group, where a table has said that.
+    /// Counts a failed connection, also for the route's group if that is known.
     pub(super) fn count_failed(&self, route: &CarriedRoute) {
         self.failed.fetch_add(1, Ordering::Relaxed);
         let group = route.entry.borrow().as_ref().map(|entry| entry.group.clone());
@@ -118,19 +120,19 @@ impl Shared {
         }
     }
 
-    /// The route of this name, if it is listened for.
+    /// Returns the served route with this name.
     pub(super) fn route(&self, name: &ServiceName) -> Option<Arc<CarriedRoute>> {
         self.routes.borrow().get(name).cloned()
     }
 
-    /// The routes that it listens for and that no table has named yet.
+    /// Returns the served routes that no table has named yet.
     pub(super) fn unknown_routes(&self) -> Vec<ServiceName> {
         let routes = Arc::clone(&self.routes.borrow());
         let unknown = routes.values().filter(|route| route.entry.borrow().is_none());
         unknown.map(|route| route.name.clone()).collect()
     }
 
-    /// Listens for the routes of these; what is known of one stays.
+    /// Sets the served routes to those of `listeners`. Routes that remain keep their state.
     pub(super) fn listen_for(&self, listeners: &[Listen]) {
         let before = Arc::clone(&self.routes.borrow());
         let known = |name: &ServiceName| before.get(name).cloned();
@@ -142,20 +144,20 @@ impl Shared {
         self.routes.send_replace(Arc::new(names.map(route).collect()));
     }
 
-    /// A place for one more connection, if there is one.
+    /// Reserves a slot for a client connection, or returns `None` at the limit.
     pub(super) fn admit(self: &Arc<Self>) -> Option<Place> {
         let place = || Place { shared: Arc::clone(self), _tracked: self.connections.token() };
         self.raise(&self.carrying).then(place)
     }
 
-    /// Raises a number of connections by one, unless it is at the limit.
+    /// Increments `connections` unless it is at the limit, and returns whether it did.
     pub(super) fn raise(&self, connections: &AtomicUsize) -> bool {
         let most = self.settings.load().connections;
         let more = |now: usize| (now < most).then_some(now + 1);
         connections.fetch_update(Ordering::Relaxed, Ordering::Relaxed, more).is_ok()
     }
 
-    /// Notes the epochs that are carried out; whether they are others than before.
+    /// Records the applied epochs, and returns whether they changed.
     pub(super) fn carries(&self, epochs: SortedMap<GroupName, Epoch>) -> bool {
         let mut carried = self.carried.lock().unwrap_or_else(PoisonError::into_inner);
         let others = *carried != epochs;
@@ -163,7 +165,7 @@ impl Shared {
         others
     }
 
-    /// Who told the routes.
+    /// Returns the source of the current routes.
     pub(super) fn source(&self) -> RoutesFrom {
         *self.source.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -1,4 +1,4 @@
-//! Listening sockets: taken from the system, or given to this process by the one before it or by systemd.
+//! Listening sockets: newly bound, or inherited from the previous process or from systemd.
 
 use std::io;
 use std::net::{Ipv6Addr, SocketAddr};
@@ -8,17 +8,18 @@ use tokio::net::TcpListener;
 
 use super::limits;
 
-/// Listening sockets that this process was given, each with a name that may be empty.
+/// The listening sockets that this process inherited, each with a name that may be empty.
 #[derive(Debug, Default)]
 pub struct Sockets(Vec<(String, std::net::TcpListener)>);
 
 impl Sockets {
-    /// Those that the process before this one had, or systemd opened.
+    /// Wraps the sockets from the previous process or from systemd.
     pub const fn new(given: Vec<(String, std::net::TcpListener)>) -> Self {
         Self(given)
     }
 
-    /// The one at this address. One for all addresses of both families serves for those of IPv4, and not the other way round.
+    /// Takes the socket bound to `address`. A socket on `[::]` also matches `0.0.0.0`, but not the
+    /// reverse.
     pub(super) fn take(&mut self, address: SocketAddr) -> Option<TcpListener> {
         let at = |own: SocketAddr| {
             let everywhere = own.ip() == Ipv6Addr::UNSPECIFIED && address.ip().is_unspecified();
@@ -28,13 +29,13 @@ impl Sockets {
         self.remove(found)
     }
 
-    /// The one of this name, wherever it is.
+    /// Takes the socket with this name, whatever its address.
     pub(super) fn take_named(&mut self, name: &str) -> Option<TcpListener> {
         let found = self.0.iter().position(|(own, _)| own == name)?;
         self.remove(found)
     }
 
-    /// Whether one of them has this port, so that nobody else can take it.
+    /// Returns the address of a remaining socket that occupies `port`.
     pub(super) fn has_port(&self, port: u16) -> Option<SocketAddr> {
         self.left().into_iter().find(|left| left.port() == port)
     }
@@ -45,22 +46,23 @@ impl Sockets {
         TcpListener::from_std(socket).ok()
     }
 
-    /// Addresses of those that nobody took.
+    /// Returns the addresses of the sockets that were not taken.
     pub fn left(&self) -> Vec<SocketAddr> {
         self.0.iter().filter_map(|(_, socket)| socket.local_addr().ok()).collect()
     }
 }
 
-/// How an address is taken.
+/// Options for binding an address.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Bind {
-    /// Though this host does not have it yet.
+    /// Bind even if this host does not have the address yet.
     pub(super) free: bool,
-    /// Though another socket of this process, which says the same, has the port.
+    /// Share the port with another socket of this process that also allows it (`SO_REUSEPORT`).
     pub(super) beside: bool,
 }
 
-/// Takes an address. A gateway that is started anew takes it at once, though connections of the former process linger.
+/// Binds and listens. `SO_REUSEADDR` lets a restarted gateway bind at once, even while connections
+/// of the previous process linger.
 pub(super) fn bind(address: SocketAddr, how: Bind) -> io::Result<TcpListener> {
     let socket = Socket::new(Domain::for_address(address), Type::STREAM, Some(Protocol::TCP))?;
     socket.set_reuse_address(true)?;
@@ -77,7 +79,7 @@ pub(super) fn bind(address: SocketAddr, how: Bind) -> io::Result<TcpListener> {
     TcpListener::from_std(socket.into())
 }
 
-/// Whether another socket of this process may take the same port.
+/// Sets whether another socket of this process may bind the same port.
 pub(super) fn share(socket: &TcpListener, may: bool) -> io::Result<()> {
     SockRef::from(socket).set_reuse_port(may)
 }
@@ -87,7 +89,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_given_socket_is_found_by_its_address_or_its_name() {
+    async fn inherited_socket_is_found_by_address_or_name() {
         let socket = || std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
         let everywhere = std::net::TcpListener::bind("[::]:0").expect("a port");
         let (first, second) = (socket(), socket());

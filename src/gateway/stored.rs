@@ -1,5 +1,5 @@
-//! The routes as they were followed last, on the disk: a gateway that starts while no controller answers begins with them. Of shared
-//! groups alone: to a plane of an exclusive one it carries under a lease, which no disk can give.
+//! Stores the last routes on disk, so that a gateway can start while no controller is reachable.
+//! Only shared groups are stored: an exclusive group needs a lease, which a file cannot grant.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read as _, Write as _};
@@ -15,30 +15,31 @@ use crate::edge::identity::{Fingerprint, Trust};
 use crate::kernel::controller::RouteTable;
 use crate::kernel::domain::bits::hex;
 
-/// Its name in the gateway's directory.
+/// The file's name in the gateway's data directory.
 const NAME: &str = "routes.json";
-/// Of this number are the files that are read.
+/// The format version of the file of stored routes. No other version is read.
 const FORMAT: u32 = 1;
 
-/// What the file holds.
+/// The content of the file.
 #[derive(Encode, Decode)]
 struct Held {
     format: u32,
-    /// Whose routes they are: the SHA-256 of the authority's certificate.
+    /// Identifies the cluster: the SHA-256 of its CA file.
     cluster: String,
-    /// The authorities in that file. A bundle that has one of them belongs to the same cluster.
+    /// The authorities in the CA file. A bundle that contains one of them belongs to the same
+    /// cluster.
     #[serde(default)]
     authorities: Vec<Fingerprint>,
     table: RouteTable,
 }
 
-/// The format alone: what another one holds beside it is not known.
+/// Only the `format` field, because the other fields of another format are unknown.
 #[derive(Decode)]
 struct Format {
     format: u32,
 }
 
-/// The file of one gateway.
+/// The stored routes of one gateway.
 #[derive(Clone, Debug)]
 pub struct StoredRoutes {
     dir: PathBuf,
@@ -46,43 +47,44 @@ pub struct StoredRoutes {
     authorities: Vec<Fingerprint>,
 }
 
-/// Why the file is not used.
+/// The reason why the stored routes cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum StoredFault {
-    /// The disk.
+    /// The file cannot be read.
     #[error("{0}")]
     Disk(#[from] io::Error),
-    /// What it holds.
+    /// The content cannot be parsed.
     #[error("{0}")]
     Text(#[from] serde_json::Error),
-    /// Another version of this program wrote it.
+    /// Another version of Biplane wrote the file.
     #[error("it has format {0}, and this program reads format {FORMAT}")]
     Format(u32),
-    /// The certificate of the authority is another one.
+    /// The file was written under another certificate authority.
     #[error("its routes belong to another cluster: it was written with another `ca`")]
     Cluster,
-    /// No gateway wrote this.
+    /// The file exceeds the size limit, so no gateway wrote it.
     #[error("it has more than {STORED_BYTES} bytes")]
     Long,
 }
 
 impl StoredRoutes {
-    /// The file in this directory, for the cluster whose authority has this certificate.
+    /// Creates a handle to the file in `dir`, for the cluster with the CA file `authority`.
     pub fn new(dir: &Path, authority: &[u8]) -> Self {
         let cluster = hex(&Sha256::digest(authority));
         let authorities = Trust::parse(dir, authority).unwrap_or_default().fingerprints();
         Self { dir: dir.to_owned(), cluster, authorities }
     }
 
-    /// Where it is.
+    /// Returns the file's path.
     pub fn file(&self) -> PathBuf {
         self.dir.join(NAME)
     }
 
-    /// The routes, and when a controller confirmed them last; nothing where there is no file yet.
+    /// Returns the routes and the time at which a controller last confirmed them, or `None` if
+    /// there is no file yet.
     ///
     /// # Errors
-    /// When it cannot be read, or is not of this cluster.
+    /// Fails if the file cannot be read or belongs to another cluster.
     pub fn read(&self) -> Result<Option<(RouteTable, SystemTime)>, StoredFault> {
         let file = match File::open(self.file()) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -106,10 +108,10 @@ impl StoredRoutes {
         Ok(Some((shared(held.table), confirmed)))
     }
 
-    /// Puts these routes in the place of the former ones. When it returns, the disk has them.
+    /// Atomically and durably replaces the stored routes.
     ///
     /// # Errors
-    /// When it does not: then the file holds what it held, or these.
+    /// Fails on an I/O error. The file then holds either the old or the new routes.
     pub fn write(&self, table: RouteTable) -> io::Result<()> {
         std::fs::create_dir_all(&self.dir)?;
         let (cluster, authorities) = (self.cluster.clone(), self.authorities.clone());
@@ -123,16 +125,16 @@ impl StoredRoutes {
         File::open(&self.dir)?.sync_all()
     }
 
-    /// A controller has confirmed them just now.
+    /// Records that a controller has just confirmed the routes, as the file's modification time.
     ///
     /// # Errors
-    /// When the file does not take the time.
+    /// Fails if the time cannot be set.
     pub fn confirm(&self) -> io::Result<()> {
         OpenOptions::new().write(true).open(self.file())?.set_modified(SystemTime::now())
     }
 }
 
-/// Without what needs a lease, and with the revision of no controller.
+/// Removes the routes of exclusive groups, and resets the revision.
 fn shared(mut table: RouteTable) -> RouteTable {
     table.routes.retain(|_, entry| !entry.exclusive);
     RouteTable { routes: table.routes, ..RouteTable::default() }
@@ -168,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn shared_routes_come_back_with_the_time_at_which_they_were_confirmed() {
+    fn shared_routes_round_trip_with_confirmation_time() {
         let dir = tempfile::tempdir().expect("a directory");
         let stored = StoredRoutes::new(&dir.path().join("new"), b"ours");
         assert!(stored.read().expect("no file is no fault").is_none());
@@ -184,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_cannot_be_used_says_why() {
+    fn unusable_routes_file_is_refused_with_reason() {
         let dir = tempfile::tempdir().expect("a directory");
         let stored = StoredRoutes::new(dir.path(), b"ours");
         stored.write(table(&["web"])).expect("a disk");
@@ -200,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn routes_outlast_each_step_of_a_change_of_the_authority() {
+    fn stored_routes_survive_each_step_of_ca_rotation() {
         let dir = tempfile::tempdir().expect("a directory");
         let create = || crate::edge::identity::Authority::create("shop").expect("a key").issued;
         let (old, new) = (create().certificate, create().certificate);
@@ -214,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_of_the_limit_is_read_and_a_longer_one_is_not() {
+    fn routes_file_over_size_limit_is_refused() {
         let dir = tempfile::tempdir().expect("a directory");
         let stored = StoredRoutes::new(dir.path(), b"ours");
         stored.write(table(&["web"])).expect("a disk");

@@ -1,13 +1,14 @@
-//! A new process of a gateway takes its listening sockets over from the one that runs: both have them for a moment, and nobody who
-//! connects is turned away. They talk through a socket in the gateway's directory:
+//! Hands the listening sockets from a running gateway process to a new one. Both hold them for a
+//! moment, so no client is refused. The processes talk over a Unix socket in the gateway's data
+//! directory:
 //!
 //! | new process | running process |
 //! |---|---|
-//! | its name | how many sockets come, then each |
-//! | `ready`: it has routes | accepts nothing more, then `go`; it carries the connections that it has to their end |
+//! | sends its name | sends the number of sockets, then each socket |
+//! | sends `ready` once it has routes | stops accepting, sends `go`, and drains its connections |
 //! | accepts connections | |
 //!
-//! Until `ready` either may end, and the running process goes on as if nothing had been.
+//! Until `ready`, either side may give up, and the running process continues unaffected.
 
 use std::fs::File;
 use std::io::{self, IoSlice, IoSliceMut, Read as _, Write as _};
@@ -28,33 +29,34 @@ use super::limits::{SOCKETS, TAKEOVER_LINE, TAKEOVER_READY, TAKEOVER_WORD};
 use super::sockets::Sockets;
 use crate::kernel::domain::GatewayName;
 
-/// Its name in the gateway's directory.
+/// The socket's name in the gateway's data directory.
 const NAME: &str = "takeover.sock";
 
-/// Why no process took over from another.
+/// The reason why a takeover failed.
 #[derive(Debug, thiserror::Error)]
 pub enum TakeoverFault {
-    /// The other one is gone, or silent.
+    /// The other process is gone or does not respond.
     #[error("the other process does not answer: {0}")]
     Gone(#[from] io::Error),
-    /// It does not want to.
+    /// The running process refused.
     #[error("the running process reports: {0}")]
     Refused(String),
-    /// It says something else than it should.
+    /// The other process sent an unexpected message.
     #[error(
         "the other process says `{0}`, which this one does not understand: is it another version?"
     )]
     Word(String),
 }
 
-/// Where the next process of a gateway comes to.
+/// The Unix socket on which a running gateway waits for its successor.
 #[derive(Debug)]
 pub struct TakeoverDesk {
     listener: UnixListener,
     file: PathBuf,
 }
 
-/// The directory, open, and a short path of the socket in it: that of a socket may have 107 bytes, and a directory's may be longer.
+/// Opens `dir` and returns it with a short path to the socket in it. A socket path is limited to
+/// 107 bytes, which the directory's path may exceed.
 fn short(dir: &Path) -> io::Result<(File, PathBuf)> {
     let dir = File::open(dir)?;
     let path = format!("/proc/self/fd/{}/{NAME}", dir.as_raw_fd());
@@ -62,10 +64,11 @@ fn short(dir: &Path) -> io::Result<(File, PathBuf)> {
 }
 
 impl TakeoverDesk {
-    /// Opens it, in the place of a former process's. Needs a tokio runtime.
+    /// Binds the socket, replacing that of a previous process. Must be called within a tokio
+    /// runtime.
     ///
     /// # Errors
-    /// When the directory takes no socket.
+    /// Fails if the socket cannot be created in `dir`.
     pub fn open(dir: &Path) -> io::Result<Self> {
         std::fs::create_dir_all(dir)?;
         let file = dir.join(NAME);
@@ -79,7 +82,7 @@ impl TakeoverDesk {
         Ok(Self { listener, file })
     }
 
-    /// The next process that asks. Cancel-safe.
+    /// Waits for the next takeover request. Cancel-safe.
     pub async fn next(&self) -> io::Result<UnixStream> {
         let (stream, _) = self.listener.accept().await?;
         let stream = stream.into_std()?;
@@ -87,35 +90,36 @@ impl TakeoverDesk {
         Ok(stream)
     }
 
-    /// Nobody runs here any more.
+    /// Closes the socket and removes its file.
     pub fn close(self) {
-        // A file that is left behind is replaced by the next process.
+        // The next process replaces a file that is left behind.
         let _ = std::fs::remove_file(&self.file);
     }
 }
 
-/// A process that has the sockets, and is ready to carry connections.
+/// A new process that has the sockets and is ready to serve connections.
 #[derive(Debug)]
 pub struct Successor {
     stream: UnixStream,
-    /// Its process.
+    /// The successor's process id.
     pub pid: u32,
 }
 
 impl Successor {
-    /// Tells it that this process accepts nothing more.
+    /// Notifies the successor that this process has stopped accepting.
     ///
     /// # Errors
-    /// When it is gone.
+    /// Fails if the successor is gone.
     pub fn go(mut self) -> Result<(), TakeoverFault> {
         Ok(self.stream.write_all(b"go\n")?)
     }
 }
 
-/// Gives the sockets to a process that asked. Blocks until that is ready.
+/// Sends the sockets to a process that requested them, and blocks until it is ready.
 ///
 /// # Errors
-/// When it is not: then this process goes on.
+/// Fails if the request is invalid or the process does not become ready. This process must then
+/// keep running.
 pub fn hand_over(
     mut stream: UnixStream,
     gateway: &GatewayName,
@@ -152,23 +156,25 @@ pub fn hand_over(
     }
 }
 
-/// How many sockets a process offers.
+/// Parses the number of offered sockets. Returns `None` if the line is malformed or the number
+/// exceeds the limit.
 fn offered(answer: &str) -> Option<usize> {
     let count = answer.strip_prefix("sockets ")?.parse().ok()?;
     (count <= SOCKETS).then_some(count)
 }
 
-/// The process that runs, which has given its sockets.
+/// The running process, after it has sent its sockets.
 #[derive(Debug)]
 pub struct Predecessor {
     stream: UnixStream,
 }
 
 impl Predecessor {
-    /// Asks whoever runs on this directory; nothing where nobody does. Blocks for a moment.
+    /// Requests the sockets from the gateway that runs on `dir`, or returns `None` if none does.
+    /// Blocks briefly.
     ///
     /// # Errors
-    /// When somebody runs and does not give its sockets.
+    /// Fails if a gateway runs but does not send its sockets.
     pub fn ask(
         dir: &Path,
         gateway: &GatewayName,
@@ -195,10 +201,11 @@ impl Predecessor {
         Ok(Some((Self { stream }, sockets)))
     }
 
-    /// Says that this process can carry connections. Returns when the other one accepts no more.
+    /// Signals that this process can serve connections, and blocks until the predecessor has
+    /// stopped accepting.
     ///
     /// # Errors
-    /// When it does not say so: it may go on.
+    /// Fails if the predecessor does not confirm. It may then still be accepting.
     pub fn ready(mut self) -> Result<(), TakeoverFault> {
         self.stream.write_all(b"ready\n")?;
         match line(&mut self.stream)?.as_str() {
@@ -213,7 +220,7 @@ fn patient(stream: &UnixStream, patience: Duration) -> io::Result<()> {
     stream.set_write_timeout(Some(patience))
 }
 
-/// One line, and not a byte more: sockets come with the bytes that follow.
+/// Reads exactly one line, without buffering: the following bytes carry the sockets.
 fn line(stream: &mut UnixStream) -> io::Result<String> {
     let mut text = Vec::new();
     loop {
@@ -251,7 +258,7 @@ mod tests {
         GatewayName::new(text).expect("a good name")
     }
 
-    /// A directory whose name is longer than that of a socket may be.
+    /// Returns a directory whose path is too long for a socket address.
     fn long() -> (tempfile::TempDir, PathBuf) {
         let temp = tempfile::tempdir().expect("a directory");
         let dir = temp.path().join("d".repeat(200));
@@ -259,7 +266,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn sockets_go_to_the_next_process_and_it_begins_when_the_former_one_has_stopped() {
+    async fn sockets_are_handed_over_without_closing_port() {
         let (_temp, dir) = long();
         assert!(Predecessor::ask(&dir, &name("g1")).expect("nobody is no fault").is_none());
         let desk = TakeoverDesk::open(&dir).expect("a socket");
@@ -286,7 +293,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn another_gateway_gets_nothing() {
+    async fn takeover_by_differently_named_gateway_is_refused() {
         let (_temp, dir) = long();
         let desk = TakeoverDesk::open(&dir).expect("a socket");
         let ask = tokio::task::spawn_blocking(move || Predecessor::ask(&dir, &name("g2")));
@@ -298,7 +305,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_of_the_limit_is_read_and_a_longer_one_is_not() {
+    fn takeover_line_over_size_limit_is_refused() {
         let said = |length: usize| {
             let (mut one, mut other) = UnixStream::pair().expect("a pair");
             one.write_all(&vec![b'x'; length]).expect("room");
@@ -310,7 +317,7 @@ mod tests {
     }
 
     #[test]
-    fn so_many_sockets_are_handed_over_and_an_offer_of_more_is_refused() {
+    fn offer_of_too_many_sockets_is_refused() {
         assert_eq!(offered(&format!("sockets {SOCKETS}")), Some(SOCKETS));
         assert_eq!(offered(&format!("sockets {}", SOCKETS + 1)), None);
         assert_eq!(offered("sockets -1"), None);

@@ -1,4 +1,4 @@
-//! The gateway between real clients and real upstreams.
+//! Tests of the gateway with real clients and upstreams, and helpers for the submodules.
 
 mod bounds;
 mod exclusive;
@@ -23,7 +23,7 @@ use crate::kernel::domain::{
 };
 use crate::kernel::ledger::OnSwitch;
 
-/// Nothing here takes this long unless it is broken.
+/// A timeout that only a broken test reaches.
 const PATIENCE: Duration = Duration::from_secs(10);
 
 async fn in_time<T>(what: impl Future<Output = T>) -> T {
@@ -38,7 +38,7 @@ fn name<T, E: std::fmt::Debug>(parsed: Result<T, E>) -> T {
     parsed.expect("a good name")
 }
 
-/// A plane that tells its name and then echoes.
+/// Starts a plane that sends `greeting` and then echoes its input.
 async fn plane(greeting: &'static str) -> SocketAddr {
     let listener = TcpListener::bind(local()).await.expect("a port");
     let address = listener.local_addr().expect("an address");
@@ -55,13 +55,13 @@ async fn plane(greeting: &'static str) -> SocketAddr {
     address
 }
 
-/// A port where nobody listens.
+/// Returns a port with no listener.
 async fn nobody() -> SocketAddr {
     let listener = TcpListener::bind(local()).await.expect("a port");
     listener.local_addr().expect("an address")
 }
 
-/// A port whose queue is full: connects go unanswered while this lives.
+/// A port with a full accept queue. Connection attempts hang while this value lives.
 struct Hole {
     address: SocketAddr,
     _socket: socket2::Socket,
@@ -84,13 +84,13 @@ async fn hole() -> Hole {
 }
 
 struct World {
-    /// Number of the last table.
+    /// The number of tables published so far.
     told: AtomicU64,
     gateway: Option<Gateway>,
     table: watch::Sender<Arc<RouteTable>>,
     hints: mpsc::Receiver<DataPlaneHint>,
     planes: [SocketAddr; 2],
-    /// What the clock of leases shows.
+    /// The reading of the lease clock, in microseconds.
     clock: Arc<AtomicU64>,
 }
 
@@ -114,7 +114,7 @@ impl World {
         Self { told: AtomicU64::new(0), gateway, table, hints, planes, clock }
     }
 
-    /// A gateway that follows "east" at epoch 1.
+    /// Starts a gateway whose route leads to `east` at epoch 1.
     async fn start(planes: [SocketAddr; 2]) -> Self {
         let world = Self::start_with(planes, |_| {});
         world.publish(1, "east", OnSwitch::Drain).await;
@@ -125,12 +125,13 @@ impl World {
         self.gateway.as_ref().expect("runs")
     }
 
-    /// Tells a table and waits until the gateway has taken it: its second group counts the tables.
+    /// Publishes a table and waits until the gateway has applied it. The epoch of a second group,
+    /// `tables`, counts the tables for this purpose.
     async fn publish(&self, epoch: u64, plane: &str, on_switch: OnSwitch) {
         self.publish_as(epoch, plane, on_switch, false).await;
     }
 
-    /// The same, of a group that may be exclusive.
+    /// Like `publish`, but the group may be exclusive.
     async fn publish_as(&self, epoch: u64, plane: &str, on_switch: OnSwitch, exclusive: bool) {
         self.publish_entry(epoch, plane, |entry| {
             (entry.on_switch, entry.exclusive) = (on_switch, exclusive);
@@ -187,7 +188,7 @@ impl World {
         in_time(TcpStream::connect(address)).await.expect("connects")
     }
 
-    /// Connects and says which plane answered.
+    /// Connects, and returns the stream and the name of the plane that responded.
     async fn arrive(&self) -> (TcpStream, String) {
         let mut stream = self.connect().await;
         let mut greeting = [0; 4];
@@ -222,7 +223,7 @@ async fn echoes(stream: &mut TcpStream) -> bool {
         && back == *b"ping"
 }
 
-/// Waits for the end of a connection; true for a reset, false for an ordinary close.
+/// Waits for the end of a connection. Returns `true` for a reset and `false` for an ordinary close.
 async fn was_reset(stream: &mut TcpStream) -> bool {
     let mut rest = Vec::new();
     in_time(stream.read_to_end(&mut rest)).await.is_err()
@@ -241,7 +242,7 @@ async fn new_connections_follow_the_table() {
 }
 
 #[tokio::test]
-async fn an_older_epoch_is_never_followed() {
+async fn older_epoch_is_never_followed() {
     let world = World::start([plane("east").await, plane("west").await]).await;
     world.publish(5, "west", OnSwitch::Cut).await;
     let (mut stream, _) = world.arrive().await;
@@ -254,7 +255,7 @@ async fn an_older_epoch_is_never_followed() {
 }
 
 #[tokio::test]
-async fn a_client_idle_on_the_old_plane_is_cut_within_a_second() {
+async fn idle_client_on_old_plane_is_cut_within_a_second() {
     let world = World::start([plane("east").await, plane("west").await]).await;
     let (mut idle, greeting) = world.arrive().await;
     assert_eq!(greeting, "east");
@@ -281,7 +282,7 @@ async fn draining_leaves_old_connections_alone_until_a_later_cut() {
 }
 
 #[tokio::test]
-async fn when_a_plane_refuses_the_other_takes_the_client_and_a_hint_is_sent() {
+async fn refused_connect_falls_back_to_other_plane_and_sends_hint() {
     let mut world = World::start([nobody().await, plane("west").await]).await;
     let (mut stream, greeting) = world.arrive().await;
     assert_eq!(greeting, "west");
@@ -291,10 +292,10 @@ async fn when_a_plane_refuses_the_other_takes_the_client_and_a_hint_is_sent() {
 }
 
 #[tokio::test]
-async fn a_connection_that_went_ahead_to_the_other_plane_is_not_cut() {
+async fn fallback_connection_survives_switchover_to_its_plane() {
     let world = World::start([nobody().await, plane("west").await]).await;
     let (mut ahead, _) = world.arrive().await;
-    // The same epoch told again with another word on old connections is no switch.
+    // Repeating the epoch with another `on_switch` is not a switchover.
     world.publish(1, "east", OnSwitch::Cut).await;
     assert!(echoes(&mut ahead).await);
     world.publish(2, "west", OnSwitch::Cut).await;
@@ -302,7 +303,7 @@ async fn a_connection_that_went_ahead_to_the_other_plane_is_not_cut() {
 }
 
 #[tokio::test]
-async fn a_plane_that_takes_no_connection_in_time_is_passed_over() {
+async fn connect_timeout_falls_back_to_other_plane() {
     let hole = hole().await;
     let mut world = World::start([hole.address, plane("west").await]).await;
     assert_eq!(world.arrive().await.1, "west");
@@ -310,7 +311,7 @@ async fn a_plane_that_takes_no_connection_in_time_is_passed_over() {
 }
 
 #[tokio::test]
-async fn a_switch_while_connecting_leads_to_the_new_plane() {
+async fn switchover_while_connecting_leads_to_new_plane() {
     let hole = hole().await;
     let mut world = World::start_with([hole.address, plane("west").await], |settings| {
         settings.connect_timeout = PATIENCE * 2;
@@ -325,7 +326,7 @@ async fn a_switch_while_connecting_leads_to_the_new_plane() {
 }
 
 #[tokio::test]
-async fn when_both_planes_refuse_the_client_is_told_and_counted() {
+async fn client_is_reset_and_counted_when_both_planes_refuse() {
     let mut world = World::start([nobody().await, nobody().await]).await;
     let mut stream = world.connect().await;
     assert!(was_reset(&mut stream).await);
@@ -335,7 +336,7 @@ async fn when_both_planes_refuse_the_client_is_told_and_counted() {
 }
 
 #[tokio::test]
-async fn hints_are_few_and_never_waited_for() {
+async fn hints_are_rate_limited_and_do_not_block() {
     let mut world = World::start([nobody().await, plane("west").await]).await;
     let began = Instant::now();
     for _ in 0..40 {
@@ -350,7 +351,7 @@ async fn hints_are_few_and_never_waited_for() {
 }
 
 #[tokio::test]
-async fn a_reset_before_any_answer_is_a_hint_and_reaches_the_client() {
+async fn reset_before_response_sends_hint_and_resets_client() {
     let listener = TcpListener::bind(local()).await.expect("a port");
     let sick = listener.local_addr().expect("an address");
     let mut world = World::start([sick, plane("west").await]).await;
@@ -365,7 +366,7 @@ async fn a_reset_before_any_answer_is_a_hint_and_reaches_the_client() {
 }
 
 #[tokio::test]
-async fn a_reset_after_an_answer_is_no_hint() {
+async fn reset_after_response_sends_no_hint() {
     let listener = TcpListener::bind(local()).await.expect("a port");
     let rude = listener.local_addr().expect("an address");
     let mut world = World::start([rude, plane("west").await]).await;
@@ -399,7 +400,7 @@ async fn connections_over_the_limit_are_refused() {
 }
 
 #[tokio::test]
-async fn a_client_that_comes_before_the_first_table_waits_for_it() {
+async fn early_client_waits_for_first_table() {
     let world = World::start_with([plane("east").await, plane("west").await], |_| {});
     let mut early = world.connect().await;
     assert!(world.get("/readyz").await.starts_with("HTTP/1.1 503 "));
@@ -411,7 +412,7 @@ async fn a_client_that_comes_before_the_first_table_waits_for_it() {
 }
 
 #[tokio::test]
-async fn the_last_route_holds_when_nobody_tells_routes_any_more() {
+async fn last_route_holds_after_table_sender_is_dropped() {
     let mut world = World::start([plane("east").await, plane("west").await]).await;
     let (mut open, _) = world.arrive().await;
     world.table = watch::Sender::new(Arc::default());
@@ -420,7 +421,7 @@ async fn the_last_route_holds_when_nobody_tells_routes_any_more() {
 }
 
 #[tokio::test]
-async fn a_large_transfer_arrives_whole_after_the_client_has_closed_its_half() {
+async fn large_transfer_completes_after_client_half_close() {
     let world = World::start([plane("east").await, plane("west").await]).await;
     let (stream, _) = world.arrive().await;
     let sent: Vec<u8> = (0..4_000_000_u32).map(|n| n.to_le_bytes()[n as usize % 3]).collect();
@@ -438,7 +439,7 @@ async fn a_large_transfer_arrives_whole_after_the_client_has_closed_its_half() {
 }
 
 #[tokio::test]
-async fn the_admin_port_shows_what_the_gateway_does() {
+async fn admin_port_serves_health_metrics_and_routes() {
     let world = World::start([plane("east").await, plane("west").await]).await;
     let (_open, _) = world.arrive().await;
     assert!(world.get("/healthz").await.ends_with("\r\n\r\nok\n"));
@@ -462,7 +463,7 @@ async fn the_admin_port_shows_what_the_gateway_does() {
 }
 
 #[tokio::test]
-async fn the_admin_port_survives_what_it_does_not_understand() {
+async fn admin_port_survives_invalid_requests() {
     let world = World::start([plane("east").await, plane("west").await]).await;
     assert!(world.get("/nothing").await.starts_with("HTTP/1.1 404 "));
     let post = "POST /healthz HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n";
@@ -472,7 +473,7 @@ async fn the_admin_port_survives_what_it_does_not_understand() {
     let mut endless = in_time(TcpStream::connect(address)).await.expect("connects");
     let long = vec![b'a'; 64 * 1024];
     let _ = endless.write_all(&long).await;
-    // Answered or reset, but ended.
+    // The connection must end, with a response or a reset.
     let _ = was_reset(&mut endless).await;
     assert!(world.get("/healthz").await.starts_with("HTTP/1.1 200 "));
 }

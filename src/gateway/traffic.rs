@@ -1,5 +1,5 @@
-//! What becomes of each group's connections, counted anew for each epoch of its route. Controllers compare the planes by it, and
-//! learn the load.
+//! Counts the outcomes of each group's connections, restarting with each epoch of its route.
+//! Controllers use the counts to compare the planes and to learn the load.
 
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -16,16 +16,16 @@ use crate::kernel::shift::{Tally, Traffic};
 #[derive(Debug)]
 struct Counted {
     traffic: Traffic,
-    /// Whether a shift or a drill depends on them.
+    /// Whether a shift or a drill depends on the counts.
     needed: bool,
 }
 
-/// All counts.
+/// The counts of all groups.
 #[derive(Debug, Default)]
 pub(super) struct Counts(Mutex<SortedMap<GroupName, Counted>>);
 
 impl Counts {
-    /// A route is followed from now on.
+    /// Starts counting for a route entry. A higher epoch resets the group's counts.
     pub(super) fn follow(&self, entry: &RouteEntry) {
         let mut groups = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let fresh = || Traffic { epoch: entry.epoch, planes: SortedMap::new() };
@@ -37,7 +37,8 @@ impl Counts {
         }
     }
 
-    /// The counts of groups that are shifted or drilled, and of the first [`limits::COUNTED_GROUPS`] others with connections.
+    /// Returns the counts of groups in a shift or drill, and of the first
+    /// [`limits::COUNTED_GROUPS`] other groups with traffic.
     pub(super) fn all(&self) -> SortedMap<GroupName, Traffic> {
         let groups = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let needed = groups.iter().filter(|(_, it)| it.needed);
@@ -46,7 +47,7 @@ impl Counts {
         reported.map(|(group, it)| (group.clone(), it.traffic.clone())).collect()
     }
 
-    /// Counts an HTTP request to a plane: answered after so long, or failed.
+    /// Counts an HTTP request to a plane, with its response time or `None` for a failure.
     pub(super) fn count(&self, entry: &RouteEntry, plane: &PlaneName, wait: Option<Duration>) {
         self.add((&entry.group, entry.epoch), plane, wait);
     }
@@ -59,7 +60,7 @@ impl Counts {
         }
     }
 
-    /// Who counts a connection to a plane.
+    /// Returns a counter for one connection to a plane.
     pub(super) fn of(self: &Arc<Self>, entry: &RouteEntry, plane: &PlaneName) -> Counter {
         Counter {
             counts: Arc::clone(self),
@@ -73,7 +74,8 @@ impl Counts {
     }
 }
 
-/// Counts one connection, once. Dropped while it waits for an answer to what was asked, it counts a failure.
+/// Counts one connection, once. If it is dropped while a request awaits its response, it counts a
+/// failure.
 #[derive(Debug)]
 pub(super) struct Counter {
     counts: Arc<Counts>,
@@ -81,26 +83,26 @@ pub(super) struct Counter {
     plane: PlaneName,
     epoch: Epoch,
     began: Instant,
-    /// How long it took to connect.
+    /// The time that connecting took.
     connecting: Duration,
-    /// When the client began to ask: it may take its time before that.
+    /// When the client first sent data. Its idle time before that does not count against the plane.
     asked: Option<Instant>,
 }
 
 impl Counter {
-    /// The plane took the connection that was begun at this time.
+    /// Records that the plane accepted the connection that was started at `began`.
     pub(super) fn connected(&mut self, began: Instant) {
         (self.began, self.connecting) = (began, began.elapsed());
     }
 
-    /// The client asks for something.
+    /// Records that the client has sent data.
     pub(super) fn asks(&mut self) {
         self.asked.get_or_insert_with(Instant::now);
     }
 
-    /// The plane's first answer.
+    /// Counts the plane's first response. An HTTP 5xx counts as a failure.
     pub(super) fn answered(mut self, first: &[u8]) {
-        // Where the plane speaks first it was asked by the connection itself.
+        // If the plane speaks first, measure from the start of connecting.
         let wait = match self.asked.take() {
             Some(asked) => self.connecting + asked.elapsed(),
             None => self.began.elapsed(),
@@ -108,19 +110,19 @@ impl Counter {
         self.count(Some(wait).filter(|_| !is_server_error(first)));
     }
 
-    /// The plane did not take the connection.
+    /// Counts a connection that the plane did not accept.
     pub(super) fn refused(mut self) {
         self.asked = None;
         self.count(None);
     }
 
-    /// Answered after so long, or not at all.
+    /// Counts a response after `wait`, or a failure for `None`.
     fn count(&self, wait: Option<Duration>) {
         self.counts.add((&self.group, self.epoch), &self.plane, wait);
     }
 }
 
-/// Counts an answer after so long, or a failure.
+/// Adds a response after `wait` to the tally, or a failure for `None`.
 pub(super) fn note(tally: &mut Tally, wait: Option<Duration>) {
     match wait {
         Some(wait) => {
@@ -139,12 +141,14 @@ impl Drop for Counter {
     }
 }
 
-/// Whether an answer begins as an HTTP response with status 5xx does (RFC 9112, section 4). Other protocols are not looked into.
+/// Returns whether the bytes begin like an HTTP 5xx response (RFC 9112, section 4). Other protocols
+/// are not inspected.
 fn is_server_error(first: &[u8]) -> bool {
     first.starts_with(b"HTTP/1.") && first.get(8..10) == Some(b" 5")
 }
 
-/// Where a client is sent: to the other plane when its lot is below the share.
+/// Returns the plane for a client. During a shift, that is the other plane if the hash of its
+/// address (`lot`) falls within the share.
 pub(super) fn plane_of(entry: &RouteEntry, client: IpAddr) -> &PlaneName {
     let group = entry.group.as_str().as_bytes();
     let shifted = entry.share > 0 && lot(client, group) < u64::from(entry.share) * LOTS / 100;
@@ -157,7 +161,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_server_error_is_told_by_its_first_line() {
+    fn server_error_is_detected_from_status_line() {
         assert!(is_server_error(b"HTTP/1.1 503 Service Unavailable\r\n"));
         for other in [&b"HTTP/1.1 200 OK\r\n"[..], b"HTTP/1.1 404", b"HTTP/1.1", b"220 smtp 5", b""]
         {

@@ -1,4 +1,4 @@
-//! The socket of a connection to a plane.
+//! Connects to planes and sets socket options.
 
 use std::io;
 use std::net::IpAddr;
@@ -12,8 +12,8 @@ use super::limits;
 use crate::edge::names::{self, NameFault, Names, Unconnected};
 use crate::kernel::domain::Endpoint;
 
-/// Connects before `deadline`. The caller must write at once, or call [`complete_handshake`]: the last packet of the handshake may
-/// wait for the first bytes.
+/// Connects before `deadline`. The caller must write at once or call [`complete_handshake`],
+/// because the handshake's final ACK may be delayed until the first write.
 pub(super) async fn connect(
     names: &Names,
     endpoint: &Endpoint,
@@ -27,12 +27,13 @@ pub(super) async fn connect(
     } else {
         Box::pin(resolve_and_connect(names, endpoint, deadline)).await?
     };
-    // Where the system refuses, the connection still carries.
+    // The connection still works without this option.
     let _ = stream.set_nodelay(true);
     Ok(stream)
 }
 
-/// Where name servers say that the plane's name is gone, users are still taken to where it was.
+/// Resolves and connects. If the name servers report that the plane's name does not exist, uses its
+/// last known addresses.
 async fn resolve_and_connect(
     names: &Names,
     endpoint: &Endpoint,
@@ -45,34 +46,38 @@ async fn resolve_and_connect(
     Ok(names::connect(&addresses, deadline).await?)
 }
 
-/// Sends the last packet of the handshake now. A server that speaks first would otherwise wait for up to 200 ms.
+/// Sends the handshake's final ACK immediately. A server that speaks first would otherwise wait for
+/// up to 200 ms.
 pub(super) fn complete_handshake(stream: &TcpStream) {
     let _ = socket2::SockRef::from(stream).set_tcp_quickack(true);
 }
 
-/// What was written and not yet sent outlives a lease: little of it, and none where this process is killed.
+/// Limits the unsent data that can outlive a lease: shrinks the send buffer, and discards its
+/// content if the socket closes or the process is killed.
 pub(super) fn keep_little(stream: &TcpStream) {
-    // Where the system refuses, more may be under way.
+    // Without these options, more data may be in flight.
     let socket = socket2::SockRef::from(stream);
     let _ = socket.set_send_buffer_size(limits::COPY_BYTES);
     let _ = socket.set_linger(Some(Duration::ZERO));
 }
 
-/// Both sides have said all: what is not yet sent still is.
+/// Restores the normal close after both sides have finished, so that unsent data is still
+/// delivered.
 pub(super) fn keep_the_rest(stream: &TcpStream) {
     let _ = socket2::SockRef::from(stream).set_linger(None);
 }
 
-/// No delay, and dead peers are noticed. The connections of a listening socket inherit both.
+/// Sets `TCP_NODELAY` and keepalives. Connections accepted from a listening socket inherit both.
 pub(super) fn settle(socket: &impl AsFd) {
     let _ = socket2::SockRef::from(socket).set_tcp_nodelay(true);
     keep_alive(socket);
 }
 
-/// Makes the system notice a dead peer. Where it refuses, the connection still carries.
+/// Enables keepalives to detect a dead peer. The connection still works if that fails.
 ///
-/// `TCP_USER_TIMEOUT` stays unset. It would end a connection whose peer answers window probes but reads nothing for that long
-/// (RFC 9293, 3.8.6.1), and after one lost keepalive, whatever their number (RFC 9293, 3.8.4).
+/// `TCP_USER_TIMEOUT` stays unset. It would end a connection whose peer answers window probes but
+/// reads nothing for that long (RFC 9293, 3.8.6.1). It would also end one after a single lost
+/// keepalive, regardless of the retry count (RFC 9293, 3.8.4).
 pub(super) fn keep_alive(socket: &impl AsFd) {
     let alive = socket2::TcpKeepalive::new()
         .with_time(limits::KEEP_ALIVE)
@@ -81,13 +86,13 @@ pub(super) fn keep_alive(socket: &impl AsFd) {
     let _ = socket2::SockRef::from(socket).set_tcp_keepalive(&alive);
 }
 
-/// Closes with a reset, so that nobody takes what has come so far for the whole.
+/// Closes with a reset, so that the peer does not mistake partial data for a complete stream.
 pub(super) fn abort(stream: TcpStream) {
     reset_at_close(&stream);
     drop(stream);
 }
 
-/// Makes the coming close a reset. A socket that does not take the option is closed the ordinary way.
+/// Makes the next close a reset. If the option cannot be set, the socket closes normally.
 pub(super) fn reset_at_close(stream: &TcpStream) {
     let _ = socket2::SockRef::from(stream).set_linger(Some(Duration::ZERO));
 }
@@ -97,7 +102,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_slow_reader_and_a_lost_keepalive_end_no_connection() {
+    async fn accepted_socket_inherits_keepalive_without_user_timeout() {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("an address");
         settle(&listener);

@@ -1,14 +1,15 @@
-//! A future that is polled only after something has woken it.
+//! A future wrapper that polls its inner future only after that future was woken.
 //!
-//! A task that copies bytes is woken for each piece. `select!` would then also poll everything that watches for a switchover or a
-//! shutdown, and each of those takes a lock that all connections share.
+//! A task that copies bytes is woken for each chunk. `select!` would then also poll every future
+//! that watches for a switchover or a shutdown, and each of those takes a lock that all connections
+//! share.
 
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll, Wake, Waker};
 
-/// Remembers a wake-up, and passes it on to the task.
+/// Records a wake-up and forwards it to the task.
 struct Signal {
     woken: AtomicBool,
     task: Mutex<Waker>,
@@ -22,11 +23,11 @@ impl Wake for Signal {
     }
 }
 
-/// The future, with a waker of its own.
+/// A future with its own waker.
 pub(super) struct WhenWoken<F> {
     future: F,
     signal: Arc<Signal>,
-    /// The waker that the signal has.
+    /// A copy of the task's waker in `signal`, so that it can be compared without the lock.
     task: Waker,
 }
 
@@ -62,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_is_polled_at_first_and_after_each_wake_up() {
+    fn inner_future_is_polled_initially_and_after_each_wake() {
         let (polls, waker) = (Cell::new(0), RefCell::new(None));
         let mut future = WhenWoken::new(std::future::poll_fn(|context| {
             polls.set(polls.get() + 1);

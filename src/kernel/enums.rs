@@ -1,4 +1,5 @@
-//! Declares plain enums together with the list of their variants and their names, so that neither can miss a variant.
+//! Macros that declare a fieldless enum together with the list of its variants and their names, so
+//! that neither can miss a variant.
 
 /// Declares an enum and `ALL`.
 #[macro_export]
@@ -21,12 +22,12 @@ macro_rules! labelled {
         $crate::kernel::enums::listed! { $(#[$meta])* $vis enum $name { $($(#[$doc])* $variant,)* } }
 
         impl $name {
-            /// Its name, as programs read it.
+            /// Returns the variant's machine-readable name.
             $vis const fn as_str(self) -> &'static str {
                 match self { $(Self::$variant => $text,)* }
             }
 
-            /// The variant with exactly this name.
+            /// Returns the variant with exactly this name.
             $vis fn from_name(name: &str) -> Option<Self> {
                 Self::ALL.into_iter().find(|variant| variant.as_str() == name)
             }
@@ -40,7 +41,8 @@ macro_rules! labelled {
     };
 }
 
-/// Like [`labelled`], for an enum that derives `Encode` or `Decode`: it is stored and sent under the same names.
+/// Like [`labelled`], for an enum that derives `Encode` or `Decode`: the variants are serialised
+/// under the same names.
 #[macro_export]
 macro_rules! named {
     ($(#[$meta:meta])* $vis:vis enum $name:ident { $($(#[$doc:meta])* $variant:ident = $text:literal,)* }) => {
@@ -64,7 +66,7 @@ mod tests {
     }
 
     #[test]
-    fn people_programs_and_serde_see_the_same_name() {
+    fn display_from_name_and_serde_use_same_name() {
         assert_eq!(Light::ALL, [Light::Red, Light::Green]);
         assert_eq!(format!("{:>6}", Light::Red), "  stop");
         assert_eq!(serde_json::to_string(&Light::Green).unwrap(), r#""go-on""#);

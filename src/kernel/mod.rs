@@ -1,7 +1,8 @@
-//! The pure kernel: what the cluster believes and what it does about it, as a function of its inputs.
+//! The pure kernel: the cluster's state and decisions, as a deterministic function of its inputs.
 //!
-//! Floors, lowest first; a module imports only from a lower floor, and neighbours are strangers:
-//! `domain` (F0) · `health insight lease zone consensus` (F1) · `policy switchover drill shift` (F2) · `ledger` (F3) · `controller` (F4).
+//! The layers are listed lowest first. A module imports only from lower layers, and never from its
+//! own: `domain` (F0) · `health insight lease zone consensus` (F1) ·
+//! `policy switchover drill shift` (F2) · `ledger` (F3) · `controller` (F4).
 
 pub mod domain;
 pub mod mutants;

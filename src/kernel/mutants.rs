@@ -1,8 +1,9 @@
-//! Faults planted on purpose, one at a time, to measure whether the simulator finds them, or the model check of leases does.
+//! Mutants: bugs that are planted on purpose, one at a time, to measure whether the simulator or
+//! the model check of leases finds them.
 //!
-//! Debug builds have them, so that nothing is built a second time. In a release [`active`] is constantly false and nothing of this is
-//! compiled in, but with the Cargo feature `mutants`.
-//! The numbers are those of the mutant table in `docs/mutants.md`.
+//! Debug builds include them, so that no second build is needed. In a release build, [`active`] is
+//! always false and the faults are compiled out, unless the Cargo feature `mutants` is enabled. The
+//! numbers match the table in `docs/mutants.md`.
 
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU8, Ordering};
@@ -16,17 +17,17 @@ listed! {
     pub enum Mutant {
         /// The vote is not written to disk.
         M1VoteNotPersisted = 1,
-        /// The term is not written to disk: after a start it is that of the last entry.
+        /// The term is not written to disk; a restart takes it from the last entry.
         M2TermNotPersisted = 2,
-        /// Messages that promise durability leave before the disk's receipt.
+        /// Messages that promise durability are sent before the disk write is confirmed.
         M3SentBeforePersisted = 3,
-        /// Commands are applied before the entries that carry them are durable.
+        /// Commands are applied before their log entries are durable.
         M7AppliedBeforePersisted = 7,
-        /// A start tells raft that nothing is applied, though the snapshot holds it: entries kept below it come twice.
+        /// After a restart, Raft applies entries again that the snapshot already contains.
         M8AppliedFromZero = 8,
-        /// A commit index that comes without entries is not written, and what it commits is applied.
+        /// A commit index without new entries is not written, but its entries are applied.
         M9CommitNotPersisted = 9,
-        /// A new leader proposes between a ready and its advance.
+        /// A new leader proposes entries between a Raft `ready` and its `advance`.
         M10SteppedInReady = 10,
         /// Reads trust the leader's lease instead of asking a quorum.
         M11LeaseReads = 11,
@@ -34,185 +35,189 @@ listed! {
         M12ReadWithoutIndex = 12,
         /// A confirmed read is answered before the state has reached its index.
         M13ReadBeforeApplied = 13,
-        /// A read round that is tried again keeps its context, and so does a process that is started again.
+        /// A repeated read round reuses its context, and so does a restarted controller.
         M14ReadContextReused = 14,
-        /// A snapshot names the members that founded the cluster.
+        /// A snapshot carries the founders as its members.
         M15FoundersInSnapshot = 15,
-        /// A member whose disk was lost comes back empty under its old id.
+        /// A controller with an empty disk returns under its old id.
         M16WipedKeepsItsId = 16,
-        /// A snapshot claims the commit index, though it holds the applied state.
+        /// A snapshot is labelled with the commit index, but contains only the applied state.
         M17SnapshotAtCommit = 17,
-        /// A compaction forgets entries that are committed and not applied.
+        /// Log compaction deletes entries that are committed but not yet applied.
         M18CompactedTooFar = 18,
-        /// The other plane is opened at once: nobody is waited for.
+        /// The other plane opens at once, without waiting for leases to end.
         M19NobodyWaitedFor = 19,
-        /// The wait leaves no room for clocks that run wrong.
+        /// The wait for leases ignores clock drift.
         M20NoDriftInWait = 20,
-        /// A lease counts from when its grant was heard, not from when its renewal was sent.
+        /// A lease counts from the arrival of its grant, not from sending the renewal.
         M21LeaseFromReceipt = 21,
-        /// A lease goes by the wall clock, which people and time servers set back.
+        /// A lease uses the wall clock, which operators and time servers can set back.
         M22LeaseOnWallClock = 22,
-        /// A holder takes any grant of its group for its own: an old one, or one of another process.
+        /// An agent accepts any grant for its group: old, or for another process.
         M23AnyGrantTaken = 23,
-        /// A group that goes back to a plane keeps its epoch.
+        /// A group that returns to a plane keeps its epoch.
         M24EpochNotRaised = 24,
-        /// An agent that is started again does not know what was fenced before.
+        /// A restarted agent ignores the fences that are recorded on its disk.
         M25FencesForgotten = 25,
-        /// One observer's ballot is enough for a switch.
+        /// One health vote is enough for a switchover.
         M26OneBallotSwitches = 26,
-        /// A probe that began before the question answers it.
+        /// A health check that began before the confirmation round counts as an answer.
         M27OldProbesCounted = 27,
-        /// An observer counts twice: by its ballot and by its report.
+        /// An observer counts twice: by its health vote and by its regular report.
         M28CountedTwice = 28,
         /// The leader publishes a route that is not committed.
         M29ActsUncommitted = 29,
-        /// What a deposed leader's node still tells is followed, though newer routes are known: no epoch guards it.
+        /// Gateways follow the route of a deposed leader, although they know newer routes.
         M30OldRouteFollowed = 30,
-        /// A command that a node sends again, since nothing was heard of it, is carried out again.
+        /// If a controller resends an unanswered command, the command is carried out again.
         M31RepeatedNotKnown = 31,
-        /// The quorum is counted over the observers that answer, not over those configured.
+        /// The majority is counted from observers that answer, not from all configured observers.
         M32QuorumOfReachable = 32,
-        /// A leader answers reads at once: it was the leader a moment ago.
+        /// A leader answers reads without confirming that it is still the leader.
         M33LeaderAnswersAlone = 33,
-        /// A group may go back at once: nothing bars it for the time of its dwell.
+        /// The cooldown is ignored: a group may return at once.
         M34NoDwell = 34,
-        /// Apply reads the clock of the node that applies.
+        /// Applying an entry reads the controller's own clock.
         M35OwnClockInApply = 35,
-        /// Apply goes through lists in an order that differs from node to node.
+        /// While an entry is applied, list order differs between controllers.
         M36OwnOrderInApply = 36,
-        /// A client's retry under the same key is carried out again.
+        /// A client's retry with the same idempotency key is carried out again.
         M37RetryDoneAgain = 37,
         /// A frozen group is moved.
         M38FreezeIgnored = 38,
         /// Half of the observers count as a majority.
         M39HalfIsAMajority = 39,
-        /// A process that is started again counts its read rounds from the beginning, under the name of the one before.
+        /// A restarted controller reuses the read-round numbers and name of its previous process.
         M40ReadContextOfBefore = 40,
-        /// The wait is counted from when the fence was appended, not from when it was applied.
+        /// The wait counts from appending the fence to the log, not from applying it.
         M41WaitFromAppend = 41,
-        /// A plane that was fenced and is opened again, the other never having been, keeps its epoch.
+        /// A fenced plane that reopens before the other opens keeps its epoch.
         M42WayBackKeepsEpoch = 42,
-        /// What somebody says of an earlier fence counts for this one.
+        /// An agent's confirmation of an earlier fence counts for the current one.
         M43AnyReturnCounts = 43,
-        /// Whoever was removed, or followed by another one of its name, is not waited for.
+        /// The leader does not wait for an agent that was removed or replaced.
         M44RemovedForgotten = 44,
-        /// Leases that were made shorter are waited for as if all were as short.
+        /// After leases are shortened, the leader no longer waits for the longer ones.
         M45LongLeasesForgotten = 45,
-        /// A ballot of an earlier question is counted.
+        /// A health vote from an earlier confirmation round is counted.
         M46OldBallotCounted = 46,
-        /// A holder goes by a clock that stands still while its host sleeps.
+        /// An agent uses a clock that stops while its host sleeps.
         M47ClockSleeps = 47,
-        /// A holder begins to stop when its lease ends, not as long before as stopping takes.
+        /// An agent begins to stop when its lease ends, not early enough to finish.
         M48StopsTooLate = 48,
-        /// A grant is taken for the newest renewal, whichever it was given for.
+        /// A grant counts for the newest renewal, not for the one that it answers.
         M49GrantOfAnotherRenewal = 49,
-        /// Of nobody all have returned.
+        /// If a fenced plane has no registered agent, the other plane opens at once.
         M50NobodyHasReturned = 50,
-        /// A proof that names an earlier entry than the fence is made, and taken.
+        /// A completed wait for an earlier fence is offered and accepted as proof for the current
+        /// one.
         M51EarlierProofTaken = 51,
-        /// A request joins the read round that is under way.
+        /// A read request joins a read round that is already running.
         M52JoinsRoundUnderWay = 52,
-        /// A group that is created again begins at epoch 1.
+        /// A group that is deleted and created again starts at epoch 1.
         M53CreatedAtFirstEpoch = 53,
-        /// A fence of an epoch that is long over stops whoever holds a newer one.
+        /// A fence for an old epoch stops agents that hold a newer one.
         M54LateFenceStops = 54,
-        /// A device's answer counts, whenever and for whichever fence it was asked.
+        /// A fencing device's answer counts for any fence, however late it arrives.
         M55AnyAnswerOfDevice = 55,
-        /// One host that is cut off stands for all of its plane.
+        /// One host that a fencing device has cut off counts for its whole plane.
         M56OneHostForAll = 56,
-        /// A drill is over when its stay is, and its group stays where it is.
+        /// A drill ends after its stay without moving the group back.
         M57DrillStaysAway = 57,
-        /// Whoever ends a drill early leaves its group where it is.
+        /// A drill that is aborted leaves its group on the other plane.
         M58AbortStaysAway = 58,
-        /// A safety rule binds nobody.
+        /// Safety rules are ignored.
         M59RulesIgnored = 59,
-        /// A seat that was taken away is free when a lease would have ended, also where its holder goes on until it is fenced.
+        /// A removed agent's registration expires with its lease, even with `on_loss = "keep"`.
         M60RemovedSeatFreed = 60,
-        /// What a process finds fenced in its snapshot counts as waited for.
+        /// After a restart, fences in the snapshot count as already waited for.
         M61SnapshotCountsAsWaited = 61,
-        /// Freezes and drains bind the leader that proposes a switchover, and not the entry that decides it.
+        /// The leader checks freezes and excluded planes, but the deciding log entry does not.
         M62LeaderAloneAsksPeople = 62,
-        /// A question stays open when another configuration is in force, and its ballots decide.
+        /// A confirmation round stays open after a configuration change, and its votes decide.
         M63OldQuestionStays = 63,
-        /// A request that was refused is not remembered: when it comes again it is carried out.
+        /// A refused request is not remembered, so a repeat of it is carried out.
         M64RefusalForgotten = 64,
-        /// What one process says that it has stopped counts for every process of its name.
+        /// If one process has stopped, all processes with its name count as stopped.
         M65OneStandsForTwins = 65,
-        /// A drill brings its group home at once.
+        /// A drill moves its group back at once, without the planned stay.
         M66StayNotKept = 66,
-        /// A plane that serves users worse takes more of them.
+        /// In a gradual shift, a plane that serves users worse gets more of them.
         M67WorseIsFit = 67,
-        /// Whoever proposes a switch may approve it.
+        /// The operator who requests a switchover may also approve it.
         M68SamePersonTwice = 68,
-        /// A drill that succeeded once lets the quorum decide for ever.
+        /// One successful drill permits automatic failover forever.
         M69LicenceForEver = 69,
-        /// A drill that takes too long goes on.
+        /// A drill that takes too long continues.
         M70LateDrillGoesOn = 70,
-        /// A group is moved though what both planes use is down.
+        /// A group is moved although a service that both planes use is down.
         M71SharedIgnored = 71,
-        /// A time of a schedule is not noted as done with, and its drill begins again.
+        /// A scheduled drill is not marked as done, and starts again.
         M72TimeNotDone = 72,
-        /// A freeze window takes the place of a person's freeze, and ends it.
+        /// A freeze window replaces an operator's freeze, and ends it.
         M73WindowEndsFreeze = 73,
-        /// A reference address at an observer's own site shows that it reaches others.
+        /// A reference address at an observer's own site counts as proof of outside connectivity.
         M74OwnSiteIsOutside = 74,
-        /// A switchover that a person paused is driven on.
+        /// A switchover that an operator paused continues.
         M75PausedGoesOn = 75,
-        /// A planned switchover goes to a drained plane.
+        /// A planned switchover goes to an excluded plane.
         M76PlannedToDrained = 76,
-        /// No safety rule binds a group that is out.
+        /// Safety rules are ignored for a group that is down.
         M77OutageBreaksRules = 77,
-        /// Whatever comes of a knock at the front door, it counts as open.
+        /// Any result of a check of the public endpoint counts as success.
         M78AnyWordOfDoor = 78,
-        /// A switchover is done before any gateway follows it.
+        /// A switchover is complete before any gateway follows it.
         M79NoGatewayWaited = 79,
-        /// A route goes back to a plane that is down.
+        /// A rollback sends users to a plane that is down.
         M80WayBackNotLookedAt = 80,
-        /// A group whose switchover has ended counts as one that left the plane.
+        /// In an evacuation, every ended switchover counts as a group that left the plane.
         M81EndedMeansLeft = 81,
-        /// Nobody is told that a shift waits for a person.
+        /// No alarm is sent when a gradual shift waits for an operator.
         M82WaitingShiftSilent = 82,
-        /// A new leader does not run the program that comes after a switchover.
+        /// A new leader does not run the `after` hook of a switchover.
         M83AfterForgotten = 83,
-        /// Whoever was told of one alarm counts as told of those that came meanwhile.
+        /// Delivery of one alarm marks newer alarms as delivered, too.
         M84NewestCountsAsTold = 84,
-        /// DNS sends the other plane the share of a shift that is to stay.
+        /// DNS swaps the shares of the two planes in a gradual shift.
         M85ShareTurned = 85,
         /// A gradual shift takes its next step although too few connections were counted.
         M86TooFewAreFit = 86,
-        /// The hook `after` of an automatic switchover is never queued.
+        /// The `after` hook of an automatic switchover is never queued.
         M87AfterNotQueued = 87,
         /// An evacuation records a group that has left the plane as one that stayed.
         M88MovedMeansStayed = 88,
-        /// A leader that has left the cluster stays leader.
+        /// A leader that has been removed from the membership keeps leading.
         M89RemovedLeaderStays = 89,
-        /// A change of members reaches raft although a later snapshot is on its way to the disk.
+        /// A membership change reaches Raft although a later snapshot is being written.
         M90ChangeBelowSnapshot = 90,
-        /// A member ignores members that joined while it was away.
+        /// A controller ignores members that joined while it was away.
         M91UnknownNotHeard = 91,
-        /// A replaced member is told to stop as soon as the leader knows that it has left.
+        /// A replaced controller stops as soon as the leader knows that it has left.
         M92ReleasedTooEarly = 92,
-        /// A new member gets its vote before it has the log.
+        /// A new controller gets its vote before it has the log.
         M93VotesBeforeCaughtUp = 93,
-        /// The ballots of a learner count.
+        /// The health votes of a learner count.
         M94LearnerVotesOnHealth = 94,
         /// A restore leaves the old generation in the epochs of the routes.
         M95RestoreKeepsGeneration = 95,
         /// A restore keeps the member ids, and the outcomes of their requests.
         M96RestoreKeepsIds = 96,
-        /// A restored exclusive group opens after the wait for leases, though nobody has certified anything.
+        /// A restored exclusive group opens after the wait for leases, without certification by
+        /// operators.
         M97RestoredOpensUncertified = 97,
-        /// After a restore, a fence ends when the holders in the backup have returned.
+        /// After a restore, a fence ends when the agents in the backup have confirmed it.
         M98AccountedFromBackup = 98,
-        /// A new member takes the fences in its first snapshot as waited for.
+        /// A new controller treats the fences in its first snapshot as already waited for.
         M99NewcomerHasWaited = 99,
-        /// An upgrade is finished although a member that responds has the old version.
+        /// An upgrade is finished although a responding controller has the old version.
         M100OldMemberPassedOver = 100,
-        /// A controller takes one of another lineage for one of its own.
+        /// A controller accepts a peer of another lineage (from before a restore) as part of its
+        /// own cluster.
         M101LineageIgnored = 101,
-        /// The old authority is dropped while a controller still presents its certificate.
+        /// `rotate-ca finish` drops the old authority while a controller still presents its
+        /// certificate.
         M102OldAuthorityDropped = 102,
-        /// Raft is told that a change of members is applied some ticks before it takes effect.
+        /// Raft learns that a change of the membership is applied before it takes effect.
         M103AppliedBeforeChange = 103,
         /// Users whom a gateway sends back to the old plane do not count against the new one.
         M104FallbackIgnored = 104,
@@ -222,39 +227,42 @@ listed! {
 }
 
 impl Mutant {
-    /// The mutant called `M26` and so on.
+    /// Returns the mutant with an id such as `M26`.
     pub fn named(text: &str) -> Option<Self> {
         let number: u8 = text.strip_prefix('M')?.parse().ok()?;
         Self::ALL.into_iter().find(|mutant| *mutant as u8 == number)
     }
 }
 
-/// Whether this build has them.
+/// Whether this build includes the mutants.
 pub const PLANTABLE: bool = cfg!(any(feature = "mutants", debug_assertions));
 
-/// Which one was planted.
+/// The number of the planted mutant, or 0 for none.
 static CHOSEN: AtomicU8 = AtomicU8::new(0);
 
-/// Plants a mutant for the rest of this process, or until another is planted. False in a build without them.
+/// Plants a mutant for the rest of this process, or until another one is planted. Returns `false`
+/// in a build without mutants.
 pub fn plant(mutant: Mutant) -> bool {
     CHOSEN.store(mutant as u8, Ordering::Relaxed);
     PLANTABLE
 }
 
-/// The kernel is whole again.
+/// Removes the planted mutant.
 pub fn uproot() {
     CHOSEN.store(0, Ordering::Relaxed);
 }
 
-/// Hears of every call of [`active`].
+/// A callback for every call of [`active`].
 static WATCHER: OnceLock<fn(Mutant)> = OnceLock::new();
 
-/// Lets a search learn which runs reach which fault. Only the first call in a process counts.
+/// Registers a callback, so that a search can learn which runs reach which fault. Only the first
+/// call in a process has an effect.
 pub fn watch(reached: fn(Mutant)) {
     WATCHER.get_or_init(|| reached);
 }
 
-/// Whether this mutant was planted. Ask as the last part of a condition: a search skips the runs that never ask.
+/// Returns whether this mutant is planted. Call it last in a condition, because a search skips the
+/// runs that never call it.
 #[inline]
 pub fn active(mutant: Mutant) -> bool {
     if PLANTABLE && let Some(reached) = WATCHER.get() {

@@ -1,4 +1,4 @@
-//! One request to one plane.
+//! Sends one request to one plane, and counts its outcome.
 
 use std::error::Error as _;
 use std::pin::pin;
@@ -22,16 +22,16 @@ use crate::gateway::link::Unlinked;
 use crate::kernel::controller::RouteEntry;
 use crate::kernel::domain::PlaneName;
 
-/// The head of a plane's response, and the connection that its body comes on.
+/// The head of a plane's response, and the connection on which its body arrives.
 pub(super) struct Answer {
     pub(super) response: Response<Incoming>,
     pub(super) connection: Checkout,
 }
 
-/// How an attempt ends.
+/// The result of an attempt.
 pub(super) type Outcome = Result<Answer, Failure>;
 
-/// A request under one entry of its route.
+/// A request together with the route entry under which it is sent.
 pub(super) struct Exchange<'a> {
     pub(super) session: &'a Session,
     pub(super) backend: &'a Backend,
@@ -39,11 +39,11 @@ pub(super) struct Exchange<'a> {
     pub(super) request: &'a Outgoing,
     /// Whether the request depends on a login, which is valid on one plane only.
     pub(super) has_login: bool,
-    /// How the attempt that has lost a hedge counts.
+    /// The outcome to record for the attempt that loses a hedge.
     pub(super) loser: OnceLock<Served>,
 }
 
-/// Counts an attempt once, also if it is dropped.
+/// Counts an attempt exactly once, even if it is dropped.
 struct Count<'a> {
     exchange: &'a Exchange<'a>,
     lane: Arc<Lane>,
@@ -52,7 +52,7 @@ struct Count<'a> {
 }
 
 impl Count<'_> {
-    /// `None` is for an attempt that says nothing about the plane.
+    /// Records the outcome. `None` means that the attempt reveals nothing about the plane.
     fn finish(&mut self, served: Option<Served>, now: Instant) {
         self.counted = true;
         let Some(served) = served else { return };
@@ -103,18 +103,20 @@ impl Exchange<'_> {
         outcome
     }
 
-    /// The status that counts for a response. A gRPC server that fails at once answers 200, with the failure in `grpc-status`.
+    /// Returns the status to count for a response. A gRPC server that fails at once responds 200,
+    /// with the failure in `grpc-status`.
     fn status_of(&self, response: &Response<Incoming>) -> StatusCode {
         let grpc = self.request.kind == Kind::Grpc;
         let code = grpc.then(|| response.headers().get("grpc-status")).flatten();
         match code.map(|code| code.as_bytes()) {
-            // UNKNOWN, DEADLINE_EXCEEDED, INTERNAL, UNAVAILABLE, DATA_LOSS
+            // The gRPC codes UNKNOWN, DEADLINE_EXCEEDED, INTERNAL, UNAVAILABLE and DATA_LOSS.
             Some(b"2" | b"4" | b"13" | b"14" | b"15") => StatusCode::INTERNAL_SERVER_ERROR,
             _ => response.status(),
         }
     }
 
-    /// The time of an upload is not the plane's.
+    /// Returns when the wait for the plane began. Time spent uploading does not count against the
+    /// plane.
     fn waits_since(&self, began: Instant) -> Instant {
         self.request.upload.as_ref().map_or(began, |upload| upload.progress().at.max(began))
     }
@@ -129,7 +131,8 @@ impl Exchange<'_> {
         // A PROXY header ties a connection to one client.
         let proxied = session.client.proxy_protocol.or(entry.proxy_protocol).is_some();
         let pooled = !proxied && !request.logs_in && request.kind != Kind::WebSocket;
-        // The login of one HTTP/2 stream must not serve the next stream, which may be another user's.
+        // A login from one HTTP/2 stream must not serve the next stream, which may be another
+        // user's.
         let may_use_login = request.logs_in || !request.multiplexed;
         let own = may_use_login.then(|| session.logins.take(&backend.route, &lane.plane, http2));
         let reused = match own.flatten() {
@@ -139,7 +142,7 @@ impl Exchange<'_> {
         };
         if let Some(connection) = reused {
             match self.ask(connection, http2, (began, true)).await {
-                // The plane may have closed this connection for being idle, or old.
+                // The plane may have closed the reused connection because it was idle or old.
                 Err(Failure::Broken | Failure::Unreachable) if request.may_be_sent() => {}
                 outcome => return outcome,
             }
@@ -147,7 +150,8 @@ impl Exchange<'_> {
         Box::pin(self.send_on_new_connection(lane, http2, pooled)).await
     }
 
-    /// Waits for the client's own connection to finish its previous request: no other connection has the login.
+    /// Waits for the client's pinned connection to finish its previous request, because no other
+    /// connection has the login.
     async fn when_ready(&self, mut connection: Connection) -> Option<Checkout> {
         let patience = self.session.shared().settings.load().connect_timeout;
         let ready = timeout(patience, connection.ready()).await.unwrap_or(false);
@@ -184,8 +188,8 @@ impl Exchange<'_> {
         Err(Failure::Unreachable)
     }
 
-    /// Sends the request on a connection, and waits for the head of the response. `Unreachable` says that the plane has not
-    /// processed it.
+    /// Sends the request on a connection, and waits for the head of the response. `Unreachable`
+    /// means that the plane has not processed the request.
     async fn ask(
         &self,
         mut checkout: Checkout,
@@ -235,7 +239,8 @@ impl Exchange<'_> {
         Err(Failure::Broken)
     }
 
-    /// Waits for `response_timeout`, which begins anew with each piece of an upload.
+    /// Waits for the response for at most `response_timeout`, which restarts with each chunk of an
+    /// upload.
     async fn in_time<F: Future + Unpin>(
         &self,
         mut response: F,
@@ -258,8 +263,9 @@ impl Exchange<'_> {
     }
 }
 
-/// Whether an HTTP/2 server says that it has not processed the request (RFC 9113, section 8.7). It does so whenever it ends a connection
-/// that has served its number of requests.
+/// Returns whether an HTTP/2 server signalled that it has not processed the request (RFC 9113,
+/// section 8.7). A server does so whenever it closes a connection that has reached its request
+/// limit.
 fn is_refusal(error: &hyper::Error) -> bool {
     let cause = error.source().and_then(|cause| cause.downcast_ref::<h2::Error>());
     cause.filter(|cause| cause.is_remote()).is_some_and(|cause| match cause.reason() {

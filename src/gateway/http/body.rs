@@ -17,8 +17,9 @@ use crate::gateway::limits;
 type Broken = Box<dyn std::error::Error + Send + Sync>;
 type Polled = Poll<Option<Result<Frame<Bytes>, Broken>>>;
 
-/// The next piece of a body that came in this version of HTTP. hyper ends an HTTP/2 body quietly after a reset with `NO_ERROR`, and
-/// the part would be passed on as if it were whole.
+/// Polls the next frame of a body. hyper silently ends an HTTP/2 body after a reset with
+/// `NO_ERROR`; this function turns that into an error, so that a truncated body is not forwarded as
+/// complete.
 fn poll_whole(body: &mut Incoming, version: Version, context: &mut Context<'_>) -> Polled {
     Poll::Ready(match ready!(Pin::new(&mut *body).poll_frame(context)) {
         None if version == Version::HTTP_2 && !body.is_end_stream() => {
@@ -28,14 +29,15 @@ fn poll_whole(body: &mut Incoming, version: Version, context: &mut Context<'_>) 
     })
 }
 
-/// How far the body of a request has come. It tells whether the client or the plane is to blame for a delay or an error.
+/// The progress of a request body. It determines whether the client or the plane caused a delay or
+/// an error.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Progress {
-    /// When the last piece was passed on.
+    /// When the last chunk was forwarded.
     pub(super) at: Instant,
-    /// Whether the gateway waits for the client's next piece.
+    /// Whether the gateway is waiting for the client's next chunk.
     pub(super) waits: bool,
-    /// Whether the client broke it off.
+    /// Whether the client aborted the body.
     pub(super) broken: bool,
 }
 
@@ -45,9 +47,9 @@ struct State {
     version: Version,
     ended: bool,
     progress: Progress,
-    /// All that was read, while it can be sent again.
+    /// All bytes read so far, or `None` once the body cannot be replayed.
     kept: Option<Vec<u8>>,
-    /// Counts the rewinds. A body from before the last one gets nothing more.
+    /// The number of rewinds. A `RequestBody` from before the last rewind gets no more data.
     rewinds: u32,
 }
 
@@ -56,7 +58,7 @@ struct State {
 pub(super) struct Upload(Arc<Mutex<State>>);
 
 impl Upload {
-    /// None for an empty body.
+    /// Returns `None` for an empty body.
     pub(super) fn new(body: Incoming, version: Version) -> Option<Self> {
         (!body.is_end_stream()).then(|| {
             let progress = Progress { at: Instant::now(), waits: false, broken: false };
@@ -74,14 +76,16 @@ impl Upload {
         self.state().progress
     }
 
-    /// The body from its start. With `keeps`, up to [`limits::REPLAY_BYTES`] of it can be sent again.
+    /// Returns the body from its start. With `keeps`, up to [`limits::REPLAY_BYTES`] are retained
+    /// for a replay.
     pub(super) fn body(&self, keeps: bool) -> RequestBody {
         let state = self.state();
         let again = state.kept.as_deref().map(Bytes::copy_from_slice).unwrap_or_default();
         RequestBody { upload: Some(self.clone()), again, rewinds: state.rewinds, keeps }
     }
 
-    /// Takes the body back from its attempt. Says whether it can be sent from its start.
+    /// Detaches the body from the current attempt. Returns whether it can be replayed from its
+    /// start.
     pub(super) fn rewind(&self) -> bool {
         let mut state = self.state();
         state.rewinds += 1;
@@ -89,11 +93,11 @@ impl Upload {
     }
 }
 
-/// The body of a request to a plane; the default is empty.
+/// The body of a request to a plane. The default is empty.
 #[derive(Debug, Default)]
 pub(super) struct RequestBody {
     upload: Option<Upload>,
-    /// What an earlier attempt has read.
+    /// The bytes that an earlier attempt has read, which are sent first.
     again: Bytes,
     rewinds: u32,
     keeps: bool,
@@ -144,15 +148,15 @@ impl Body for RequestBody {
     }
 }
 
-/// Where the body of a response comes from.
+/// The source of a response body.
 pub(super) enum Source {
-    /// A plane. Its connection returns to the pool when the body is dropped.
+    /// A plane. The connection returns to the pool when the body is dropped.
     Plane { body: Incoming, version: Version, _connection: Checkout },
     /// The gateway itself.
     Gateway(Full<Bytes>),
 }
 
-/// The body of a response. Its request is under way until it is dropped.
+/// The body of a response. The request counts as in flight until it is dropped.
 pub(super) struct ResponseBody {
     pub(super) source: Source,
     pub(super) _busy: Busy,

@@ -1,38 +1,40 @@
-//! Why a request gets no response from a plane, and what its client is told.
+//! The reasons why a request gets no response from a plane, and the error responses for them.
 
 use hyper::StatusCode;
 
-/// The gateway answers the request itself.
+/// A failure for which the gateway generates the response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Failure {
-    /// It has no valid host, or several.
+    /// The request has no valid host, or several.
     Host,
-    /// It asks for a tunnel.
+    /// The request is a `CONNECT`.
     Connect,
-    /// Its body has a transfer coding other than `chunked`.
+    /// The request's body has a transfer coding other than `chunked`.
     Coding,
-    /// The client broke off its body.
+    /// The client aborted its body.
     BodyBroken,
     /// The client stopped sending its body.
     BodyStalled,
-    /// No controller has told the route yet.
+    /// No controller has sent the route yet.
     NoRoute,
     /// The group is exclusive, and this gateway has no lease.
     NoLease,
     /// This gateway cannot open another connection.
     Overloaded,
-    /// A switchover or the end of a lease cut the connection, or came while it was being opened.
+    /// A switchover or the end of a lease cut the connection, or happened while it was being
+    /// opened.
     Moved,
-    /// The plane accepted no connection, or refused the request unread.
+    /// The plane accepted no connection, or refused the request without processing it.
     Unreachable,
     /// The plane broke the connection, or its response is not HTTP.
     Broken,
-    /// The plane did not answer in time.
+    /// The plane did not respond in time.
     Timeout,
 }
 
 impl Failure {
-    /// The status and the text of the response. Anybody may read the text, so it names no address.
+    /// Returns the status and text of the error response. Any client may read the text, so it names
+    /// no address.
     pub(super) const fn response(self) -> (StatusCode, &'static str) {
         match self {
             Self::Host => {

@@ -1,7 +1,8 @@
 //! Decides which planes get a request.
 //!
-//! A request that a plane may have seen is sent again only if it is safe. A request of an exclusive group goes only to the plane of its
-//! route. A retry moves no route: only the controllers do that.
+//! A request that a plane may have seen is resent only if it is safe. A request of an exclusive
+//! group goes only to the active plane. A retry does not change the route; only the controllers do
+//! that.
 
 use std::pin::pin;
 use std::sync::OnceLock;
@@ -29,7 +30,7 @@ use crate::gateway::lane::Served;
 use crate::gateway::{limits, link};
 use crate::kernel::domain::PlaneName;
 
-/// Answers a request, with a plane's response or with an error.
+/// Handles a request, and returns a plane's response or an error response.
 pub(super) async fn handle(busy: Busy, request: Request<Incoming>) -> Response<ResponseBody> {
     let (session, version) = (&busy.0, request.version());
     let with_text = request.method() != Method::HEAD;
@@ -81,20 +82,23 @@ fn refuse(
     response
 }
 
-/// Copies between the client and the plane once both have switched to WebSocket. It ends like any connection to that plane.
+/// Copies between the client and the plane once both have switched to WebSocket. The tunnel is cut
+/// like any other connection to that plane.
 fn tunnel(client: OnUpgrade, answer: &mut Answer, busy: Busy) {
     headers::add_websocket(answer.response.headers_mut());
     let plane = hyper::upgrade::on(&mut answer.response);
     answer.connection.connection().tasks.execute(async move {
         if let Ok((client, plane)) = tokio::try_join!(client, plane) {
-            // After an error both are closed, and the WebSocket protocol tells that from an orderly end.
+            // On error both sides are closed. The WebSocket protocol can tell that from an orderly
+            // close.
             let _ = copy_bidirectional(&mut TokioIo::new(client), &mut TokioIo::new(plane)).await;
         }
         drop(busy);
     });
 }
 
-/// Follows the route. A request that a switchover interrupts begins anew, if it may.
+/// Sends a request according to its route. If a switchover interrupts it, starts over if resending
+/// is allowed.
 async fn forward(session: &Session, backend: &Backend, request: &Outgoing) -> Outcome {
     for _ in 0..=limits::ROUTE_CHANGES {
         let entry = &link::current(&backend.route).await.ok_or(Failure::NoRoute)?;
@@ -114,7 +118,7 @@ async fn on_planes(exchange: &Exchange<'_>) -> Outcome {
     let (first, other) = link::planes(&backend.route, entry, &session.client);
     let mut attempt = pin!(exchange.attempt(first));
     let Some(other) = other else { return attempt.await };
-    // The other plane would win with a quick 401.
+    // Do not hedge a logged-in request: the other plane would win with a quick 401.
     let may_hedge = request.is_safe() && !exchange.has_login;
     let outcome = match backend.settings.hedge_after.filter(|_| may_hedge) {
         None => attempt.await,
@@ -130,7 +134,7 @@ async fn on_planes(exchange: &Exchange<'_>) -> Outcome {
     Box::pin(or_else(exchange, (first, outcome), exchange.attempt(other))).await
 }
 
-/// Whether the other plane should get the request after this outcome.
+/// Returns whether to retry on the other plane after this outcome.
 fn deserves_retry(exchange: &Exchange<'_>, outcome: &Outcome) -> bool {
     let (settings, request) = (&exchange.backend.settings, exchange.request);
     match outcome {
@@ -144,7 +148,7 @@ fn deserves_retry(exchange: &Exchange<'_>, outcome: &Outcome) -> bool {
     }
 }
 
-/// The outcome of the second attempt if it is better than that of the failed one.
+/// Returns the outcome of the second attempt if it is better than that of the failed first one.
 async fn or_else(
     exchange: &Exchange<'_>,
     (plane, failed): (&PlaneName, Outcome),
@@ -153,7 +157,7 @@ async fn or_else(
     let Ok(failed) = failed else { return second.await };
     match timeout(limits::RETRY_WAIT, second).await {
         Ok(outcome) if outcome.is_ok() && !deserves_retry(exchange, &outcome) => {
-            // The error was the plane's, not the request's.
+            // The other plane succeeded, so the first plane was at fault, not the request.
             exchange.session.shared().hints.send(&exchange.backend.route.name, plane);
             outcome
         }
@@ -161,7 +165,8 @@ async fn or_else(
     }
 }
 
-/// Asks the other plane while the first attempt goes on. The first good answer wins.
+/// Sends the request to the other plane while the first attempt continues. The first good response
+/// wins.
 async fn hedge(
     exchange: &Exchange<'_>,
     slow: impl Future<Output = Outcome> + Unpin,
@@ -176,7 +181,7 @@ async fn hedge(
             or_else(exchange, (first, outcome), second).await
         }
         Either::Left((outcome, _)) => {
-            // The other plane had less time, so it has not failed.
+            // The other plane had less time, so do not count it as failed.
             exchange.loser.get_or_init(|| Served::Cancelled);
             outcome
         }

@@ -25,24 +25,26 @@ pub(super) struct Backend {
     pub(super) settings: UpstreamSettings,
     pub(super) tls: Option<PlaneTls>,
     pub(super) pool: Arc<Pool>,
-    /// Of failed requests.
+    /// Rate-limits the log of failed requests.
     pub(super) told: Told,
 }
 
-/// What all connections of a listener share.
+/// The state shared by all connections of an `http` listener.
 pub(in crate::gateway) struct Front {
-    /// In the order of precedence.
+    /// The rules, in order of precedence.
     rules: Vec<(Rule, Arc<Backend>)>,
-    /// For requests that match no rule.
+    /// The backend for requests that match no rule.
     pub(super) default: Arc<Backend>,
     pub(super) tls: Option<TlsAcceptor>,
     pub(super) idle_timeout: Duration,
-    /// The listener has closed or has new settings: its connections end when their requests have.
+    /// Cancelled when the listener closes or gets new settings. Its connections then end after
+    /// their current requests.
     pub(super) over: CancellationToken,
 }
 
 impl Front {
-    /// None for a `tcp` listener. The gateway must already listen for its routes.
+    /// Returns `None` for a `tcp` listener. The listener's routes must already be registered in
+    /// `shared`.
     pub(in crate::gateway) fn start(
         shared: &Shared,
         listen: &Listen,
@@ -76,14 +78,14 @@ impl Front {
         }))
     }
 
-    /// The backend for a request.
+    /// Returns the backend for a request.
     pub(super) fn backend(&self, host: &str, path: &str) -> &Backend {
         let found = self.rules.iter().find(|(rule, _)| rule.matches(host, path));
         found.map_or(&self.default, |(_, backend)| backend)
     }
 }
 
-/// Closes unused connections to planes, as long as the pools exist.
+/// Periodically closes idle connections to planes, until the pools are dropped.
 async fn close_idle(mut pools: Vec<Weak<Pool>>) {
     while !pools.is_empty() {
         tokio::time::sleep(Duration::from_secs(1)).await;

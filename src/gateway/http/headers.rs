@@ -7,11 +7,12 @@ use hyper::header::{
 
 const FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
 const FORWARDED_PROTO: HeaderName = HeaderName::from_static("x-forwarded-proto");
-/// Headers that are for one connection only, even if `Connection` does not name them (RFC 9110, section 7.6.1).
+/// The hop-by-hop headers, which are removed even if `Connection` does not name them (RFC 9110,
+/// section 7.6.1).
 const HOP_BY_HOP: [&str; 6] =
     ["connection", "keep-alive", "proxy-connection", "te", "transfer-encoding", "upgrade"];
 
-/// The items of a header that is a list.
+/// Returns the items of a comma-separated header.
 pub(super) fn items(headers: &HeaderMap, name: HeaderName) -> impl Iterator<Item = &[u8]> {
     let lines = headers.get_all(name).into_iter();
     lines.flat_map(|line| line.as_bytes().split(|byte| *byte == b',')).map(<[u8]>::trim_ascii)
@@ -21,18 +22,19 @@ fn lists(headers: &HeaderMap, name: HeaderName, item: &str) -> bool {
     items(headers, name).any(|listed| listed.eq_ignore_ascii_case(item.as_bytes()))
 }
 
-/// What the removed headers of a message said.
+/// The information from a message's removed hop-by-hop headers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Hop {
-    /// It asks for a WebSocket, or accepts one. Other upgrades are dropped: after `h2c`, a client could bypass the rules.
+    /// The message requests or accepts a WebSocket. Other upgrades are dropped, because after `h2c`
+    /// a client could bypass the rules.
     pub(super) websocket: bool,
-    /// Its sender accepts trailers, which gRPC requires.
+    /// The sender accepts trailers, which gRPC requires.
     pub(super) trailers: bool,
-    /// Its body has a transfer coding that the gateway cannot remove.
+    /// The body has a transfer coding that the gateway cannot remove.
     pub(super) unknown_coding: bool,
 }
 
-/// Removes the headers that are for one connection only.
+/// Removes the hop-by-hop headers.
 pub(super) fn remove_hop_by_hop(headers: &mut HeaderMap) -> Hop {
     let found = headers.keys().filter(|name| HOP_BY_HOP.contains(&name.as_str()));
     let mut names: Vec<HeaderName> = found.cloned().collect();
@@ -61,13 +63,13 @@ pub(super) fn remove_hop_by_hop(headers: &mut HeaderMap) -> Hop {
     hop
 }
 
-/// Asks for a WebSocket, or accepts one.
+/// Adds the headers that request or accept a WebSocket.
 pub(super) fn add_websocket(headers: &mut HeaderMap) {
     headers.insert(CONNECTION, HeaderValue::from_static("upgrade"));
     headers.insert(UPGRADE, HeaderValue::from_static("websocket"));
 }
 
-/// Tells the plane the client's address and whether it used TLS.
+/// Adds `X-Forwarded-For` and `X-Forwarded-Proto`.
 pub(super) fn add_forwarded(headers: &mut HeaderMap, client: &HeaderValue, tls: bool) {
     if headers.append(FORWARDED_FOR, client.clone()) {
         join(headers, FORWARDED_FOR, b", ");
@@ -75,7 +77,8 @@ pub(super) fn add_forwarded(headers: &mut HeaderMap, client: &HeaderValue, tls: 
     headers.insert(FORWARDED_PROTO, HeaderValue::from_static(if tls { "https" } else { "http" }));
 }
 
-/// HTTP/2 clients send each cookie by itself; HTTP/1 servers expect one line (RFC 9113, section 8.2.3).
+/// Joins the `Cookie` headers. HTTP/2 clients send each cookie separately, but HTTP/1 servers
+/// expect one line (RFC 9113, section 8.2.3).
 pub(super) fn join_cookies(headers: &mut HeaderMap) {
     join(headers, COOKIE, b"; ");
 }

@@ -1,5 +1,8 @@
-//! Connections to planes that carry a login. NTLM and Negotiate authenticate a connection, not a request: the plane serves every
-//! later request on it as that user. So such a connection belongs to one client connection, and never enters the shared pool.
+//! Connections to planes that carry a login.
+//!
+//! NTLM and Negotiate authenticate a connection, not a request: the plane serves every later
+//! request on it as that user. Such a connection is therefore pinned to one client connection, and
+//! never enters the shared pool.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -16,7 +19,7 @@ use crate::kernel::domain::PlaneName;
 /// The authentication schemes that servers may apply to a whole connection.
 const SCHEMES: [&str; 4] = ["NTLM", "Negotiate", "Nego2", "Kerberos"];
 
-/// What follows one of the [`SCHEMES`] in these headers.
+/// Returns the tokens that follow one of the [`SCHEMES`] in the headers `names`.
 fn tokens(all: &HeaderMap, names: [HeaderName; 2]) -> impl Iterator<Item = &[u8]> {
     names.into_iter().flat_map(|name| headers::items(all, name)).filter_map(|item| {
         SCHEMES.iter().find_map(|scheme| {
@@ -26,12 +29,13 @@ fn tokens(all: &HeaderMap, names: [HeaderName; 2]) -> impl Iterator<Item = &[u8]
     })
 }
 
-/// Whether a request with these headers may log in its connection.
+/// Returns whether a request with these headers may authenticate its connection.
 pub(super) fn is_attempted(headers: &HeaderMap) -> bool {
     tokens(headers, [AUTHORIZATION, PROXY_AUTHORIZATION]).next().is_some()
 }
 
-/// Whether the plane has sent a challenge, and expects the client's reply on the same connection.
+/// Returns whether the response is a challenge, whose reply the plane expects on the same
+/// connection.
 pub(super) fn is_challenge<B>(response: &Response<B>) -> bool {
     let refusals = [StatusCode::UNAUTHORIZED, StatusCode::PROXY_AUTHENTICATION_REQUIRED];
     let mut tokens = tokens(response.headers(), [WWW_AUTHENTICATE, PROXY_AUTHENTICATE]);
@@ -49,7 +53,7 @@ impl Idle {
         self.route.name == route.name && self.connection.plane == *plane
     }
 
-    /// Whether it is open, and its route has not changed since it was opened.
+    /// Returns whether the connection is open and its route has not changed since it was opened.
     fn is_usable(&self) -> bool {
         let current = self.route.entry.borrow();
         current.as_ref().is_some_and(|entry| Arc::ptr_eq(entry, &self.connection.entry))
@@ -57,7 +61,8 @@ impl Idle {
     }
 }
 
-/// The logged-in connections of one client connection: at most one for each route and plane. They close when it does.
+/// The logged-in connections of one client connection, at most one for each route and plane. They
+/// close with the client's connection.
 #[derive(Default)]
 pub(super) struct Logins(Mutex<Vec<Idle>>);
 
@@ -73,12 +78,12 @@ impl Logins {
         drop(self.usable());
     }
 
-    /// Whether the client has logged in at a plane of this route.
+    /// Returns whether the client has logged in on a plane of this route.
     pub(super) fn has(&self, route: &CarriedRoute) -> bool {
         self.usable().iter().any(|idle| idle.route.name == route.name)
     }
 
-    /// The client's connection to this plane, if it speaks the wanted version of HTTP.
+    /// Takes the client's connection to this plane, if it uses the wanted HTTP version.
     pub(super) fn take(
         &self,
         route: &CarriedRoute,
@@ -91,7 +96,7 @@ impl Logins {
         Some(idle.swap_remove(at).connection)
     }
 
-    /// Keeps a connection for the client's next request.
+    /// Stores a connection for the client's next request.
     pub(super) fn keep(&self, route: Arc<CarriedRoute>, connection: Connection) {
         let mut idle = self.usable();
         idle.retain(|it| !it.leads_to(&route, &connection.plane));

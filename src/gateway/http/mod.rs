@@ -1,14 +1,15 @@
-//! The `http` mode of a listener: each request is routed by itself, so keep-alive clients follow a switchover with their next request.
+//! The `http` mode of a listener. Each request is routed separately, so keep-alive clients follow a
+//! switchover with their next request.
 //!
-//! | file | job |
+//! | file | responsibility |
 //! |---|---|
-//! | `server`, `session` | a client's connection: TLS, HTTP/1.1 or HTTP/2, idle time |
-//! | `front`, `rules` | host and path select a route |
-//! | `request`, `headers`, `body` | the request and the response, as they are passed on |
-//! | `forward` | which planes get a request: retries and hedging |
+//! | `server`, `session` | a client's connection: TLS, HTTP/1.1 or HTTP/2, idle timeout |
+//! | `front`, `rules` | selecting a route by host and path |
+//! | `request`, `headers`, `body` | the forwarded request and response |
+//! | `forward` | choosing the planes for a request: retries and hedging |
 //! | `attempt` | one request to one plane |
 //! | `pool`, `plane` | connections to planes, under the same leases and cuts as in `tcp` mode |
-//! | `login` | connections to planes that belong to one client, because it has logged in on them |
+//! | `login` | connections to planes that are pinned to the client that authenticated on them |
 
 mod attempt;
 mod body;

@@ -1,4 +1,5 @@
-//! Opens an HTTP connection to a plane. A lease guards each write, and a switchover cuts it, as in `tcp` mode.
+//! Opens an HTTP connection to a plane. As in `tcp` mode, the lease is checked before each write,
+//! and a switchover can cut the connection.
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
@@ -27,7 +28,7 @@ use crate::gateway::shared::Shared;
 use crate::gateway::{limits, upstream};
 use crate::kernel::controller::RouteEntry;
 
-/// A connection's place among the gateway's connections to planes.
+/// A slot under the limit on connections to planes.
 struct Slot(Arc<Shared>);
 
 impl Drop for Slot {
@@ -36,7 +37,8 @@ impl Drop for Slot {
     }
 }
 
-/// What a socket and its watcher share. It is dropped after the socket.
+/// The state shared by a socket and the task that watches for its revocation. It is dropped after
+/// the socket.
 struct Held {
     right: Right,
     slot: Slot,
@@ -124,7 +126,8 @@ impl AsyncWrite for Socket {
         self.allowed()?;
         let (leased, stream) = (matches!(self.held.right, Right::Lease(_)), &mut self.stream);
         let written = match pieces.iter().find(|piece| !piece.is_empty()) {
-            // A process that is paused after the check can still write one piece, so that is kept small.
+            // A process that is paused after the lease check can still complete one write, so keep
+            // that write small.
             Some(first) if leased || pieces.len() == 1 => {
                 let most = if leased { limits::COPY_BYTES } else { first.len() };
                 Pin::new(stream).poll_write(context, &first[..most.min(first.len())])
@@ -215,7 +218,7 @@ async fn handshake(
             Either::Right(Box::new(Box::pin(TlsConnector::from(tls).connect(name, socket)).await?))
         }
     };
-    // An error of a connection reaches the requests that use it.
+    // Connection errors can be ignored here, because they also fail the connection's requests.
     if http2 {
         let mut builder = http2::Builder::new(tasks.clone());
         builder

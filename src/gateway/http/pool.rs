@@ -1,4 +1,4 @@
-//! Connections to planes that further requests may use.
+//! The pool of reusable connections to planes.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -21,10 +21,12 @@ use crate::gateway::when_woken::WhenWoken;
 use crate::kernel::controller::RouteEntry;
 use crate::kernel::domain::{PlaneName, SortedMap};
 
-/// Connections that are looked at for one request. An HTTP/1 connection that has just come back may not be ready yet.
+/// Maximum number of pooled connections that are examined for one request. An HTTP/1 connection
+/// that was just returned may not be ready yet.
 const LOOKED_AT: usize = 8;
 
-/// Runs the tasks of one connection to a plane. They own its socket, and end when it is cut.
+/// Runs the tasks of one connection to a plane. They own its socket, and end when the connection is
+/// cut.
 #[derive(Clone, Debug)]
 pub(super) struct Tasks {
     pub(super) cut: CancellationToken,
@@ -41,22 +43,23 @@ impl<F: Future<Output = ()> + Send + 'static> Executor<F> for Tasks {
 /// Sends requests on a connection.
 pub(super) enum Sender {
     Http1(http1::SendRequest<RequestBody>),
-    /// Each request under way holds a clone of the `Arc`. It is set after a request got no response: the connection may be dead, so
-    /// new requests avoid it.
+    /// Each request in flight holds a clone of the `Arc`. The flag is set after a request got no
+    /// response: the connection may be dead, so new requests avoid it.
     Http2(http2::SendRequest<RequestBody>, Arc<AtomicBool>),
 }
 
-/// A handle of a connection to a plane.
+/// A handle to a connection to a plane.
 pub(super) struct Connection {
     pub(super) sender: Sender,
-    /// The entry that led there. After any change of the route, new requests get new connections.
+    /// The route entry under which the connection was opened. After any change of the route, new
+    /// requests get new connections.
     pub(super) entry: Arc<RouteEntry>,
     pub(super) plane: PlaneName,
     pub(super) tasks: Tasks,
 }
 
 impl Connection {
-    /// Waits for the head of the response.
+    /// Sends a request and waits for the head of the response.
     pub(super) async fn send(
         &mut self,
         request: Request<RequestBody>,
@@ -67,7 +70,8 @@ impl Connection {
         }
     }
 
-    /// Waits until the previous request has ended. Says whether the connection can take another one.
+    /// Waits until the previous request has ended. Returns whether the connection can take another
+    /// one.
     pub(super) async fn ready(&mut self) -> bool {
         match &mut self.sender {
             Sender::Http1(sender) => sender.ready().await.is_ok(),
@@ -86,7 +90,7 @@ impl Connection {
         }
     }
 
-    /// Requests under way on an HTTP/2 connection of the pool.
+    /// Returns the number of requests in flight on a pooled HTTP/2 connection.
     fn streams(&self) -> usize {
         match &self.sender {
             Sender::Http1(_) => 0,
@@ -94,7 +98,7 @@ impl Connection {
         }
     }
 
-    /// Another handle, for one more request on an HTTP/2 connection.
+    /// Returns another handle for a concurrent request, or `None` for HTTP/1.
     fn share(&self) -> Option<Self> {
         let Sender::Http2(sender, streams) = &self.sender else { return None };
         let sender = Sender::Http2(sender.clone(), Arc::clone(streams));
@@ -103,16 +107,17 @@ impl Connection {
     }
 }
 
-/// The connections to one plane, each with the time of its last use. The latest comes last.
+/// The pooled connections to one plane, each with the time of its last use. The most recent is
+/// last.
 #[derive(Default)]
 struct Kept {
-    /// Without a request.
+    /// Idle HTTP/1 connections.
     http1: Vec<(Connection, Instant)>,
-    /// With or without requests.
+    /// HTTP/2 connections, idle or in use.
     http2: Vec<(Connection, Instant)>,
 }
 
-/// The connections of one route. The gateway's `connections` limits their number.
+/// The pooled connections of one route. The gateway's `connections` setting limits their number.
 #[derive(Default)]
 pub(super) struct Pool(Mutex<SortedMap<PlaneName, Kept>>);
 
@@ -121,7 +126,7 @@ impl Pool {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A connection that was opened under this entry and can take a request now.
+    /// Returns a connection that was opened under `entry` and can take a request immediately.
     pub(super) fn take(
         self: &Arc<Self>,
         (entry, plane): (&Arc<RouteEntry>, &PlaneName),
@@ -148,7 +153,7 @@ impl Pool {
         Some(Checkout::new(connection, Owner::Pool(Arc::clone(self))))
     }
 
-    /// Makes a new connection one of the pool's.
+    /// Checks out a new connection, which will then belong to the pool.
     pub(super) fn adopt(self: &Arc<Self>, connection: Connection) -> Checkout {
         if let Some(shared) = connection.share() {
             let plane = shared.plane.clone();
@@ -170,17 +175,18 @@ impl Pool {
     }
 }
 
-/// Who gets a connection back after a request.
+/// The owner to which a connection returns after a request.
 pub(super) enum Owner {
-    /// Nobody: it closes.
+    /// None: the connection closes after the request.
     Request,
-    /// All clients of the route.
+    /// The pool that all clients of the route share.
     Pool(Arc<Pool>),
-    /// The client that has logged in on it.
+    /// The client that has logged in on the connection.
     Client(Arc<Logins>, Arc<CarriedRoute>),
 }
 
-/// A connection that serves a request. If the request is dropped half-way, hyper closes an HTTP/1 connection, and the pool drops it.
+/// A connection that is in use by a request. If the request is dropped midway, hyper closes an
+/// HTTP/1 connection, and the pool discards it.
 pub(super) struct Checkout {
     connection: Option<Connection>,
     owner: Owner,
@@ -197,7 +203,7 @@ impl Checkout {
         self.owner = Owner::Request;
     }
 
-    /// The head of the response has come.
+    /// Records that the head of the response has arrived.
     pub(super) const fn answered(&mut self) {
         self.answered = true;
     }

@@ -1,4 +1,5 @@
-//! The protocol in which an `http` listener speaks to the planes of one route, for the gateway's own checks.
+//! The protocol that an `http` listener uses towards the planes of one route, for the gateway's
+//! path checks.
 
 use std::io;
 use std::sync::Arc;
@@ -30,7 +31,8 @@ impl PlaneProtocol {
         self.tls.is_some()
     }
 
-    /// Completes the TLS handshake, if the route has one, with the authority and the name that users' requests would use.
+    /// Performs the TLS handshake if the route uses TLS, with the same authority and server name as
+    /// users' requests.
     pub(in crate::gateway) async fn secure(
         &self,
         stream: TcpStream,

@@ -14,35 +14,37 @@ use super::session::Session;
 use super::{headers, login};
 use crate::kernel::domain::Endpoint;
 
-/// What a request asks for.
+/// The kind of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
     Plain,
-    /// Needs HTTP/2, and has a deadline of its own.
+    /// Needs HTTP/2, and has its own deadline.
     Grpc,
-    /// Needs HTTP/1.1, and a connection of its own.
+    /// Needs HTTP/1.1 and a dedicated connection.
     WebSocket,
 }
 
-/// A request without the headers of its connection.
+/// A request without its hop-by-hop headers.
 pub(super) struct Outgoing {
     method: Method,
-    /// An HTTP/1.0 client may name none.
+    /// `None` only for an HTTP/1.0 request without a host.
     host: Option<Authority>,
     path: PathAndQuery,
     headers: HeaderMap,
-    /// Whether a plane may have seen it.
+    /// Whether a plane may have seen the request.
     sent: AtomicBool,
     pub(super) upload: Option<Upload>,
     pub(super) kind: Kind,
-    /// Whether it has credentials that log in the connection to the plane.
+    /// Whether the request has credentials that authenticate the connection to the plane.
     pub(super) logs_in: bool,
-    /// Whether it came over HTTP/2, where a proxy may send the requests of many users on one connection.
+    /// Whether the request arrived over HTTP/2, where a proxy may send the requests of many users
+    /// on one connection.
     pub(super) multiplexed: bool,
 }
 
 impl Outgoing {
-    /// Checks a request. The second result gives the client's connection once it has become a WebSocket.
+    /// Validates a request. For a WebSocket, also returns the future that yields the client's
+    /// upgraded connection.
     pub(super) fn new(
         request: Request<Incoming>,
         session: &Session,
@@ -60,7 +62,7 @@ impl Outgoing {
         }
         let upload = Upload::new(body, head.version);
         if upload.is_some() {
-            // The gateway itself answers `100 Continue`, once it has a connection to a plane.
+            // The gateway itself sends `100 Continue`, once it has a connection to a plane.
             headers.remove(EXPECT);
         }
         if hop.trailers {
@@ -97,30 +99,32 @@ impl Outgoing {
         ))
     }
 
-    /// Its host without the port, and its path without the query.
+    /// Returns the host without its port, and the path without its query.
     pub(super) fn target(&self) -> (&str, &str) {
         (self.host.as_ref().map_or("", Authority::host), self.path.path())
     }
 
-    /// Whether sending it twice does no harm: a safe method (RFC 9110, section 9.2.1), and no body.
+    /// Returns whether sending the request twice is harmless: it has a safe method (RFC 9110,
+    /// section 9.2.1) and no body.
     pub(super) fn is_safe(&self) -> bool {
         let methods = [Method::GET, Method::HEAD, Method::OPTIONS, Method::TRACE];
         self.upload.is_none() && methods.contains(&self.method)
     }
 
-    /// Whether it is safe, or no plane has seen it.
+    /// Returns whether the request is safe or has not been seen by any plane.
     pub(super) fn may_be_sent(&self) -> bool {
         self.is_safe() || !self.sent.load(Ordering::SeqCst)
     }
 
-    /// Notes that the plane has not processed it. Says whether it can be sent again.
+    /// Records that the plane has not processed the request. Returns whether it can be resent.
     pub(super) fn take_back(&self) -> bool {
         let whole = self.upload.as_ref().is_none_or(Upload::rewind);
         self.sent.store(!whole, Ordering::SeqCst);
         whole
     }
 
-    /// The request for a plane at `endpoint`: in HTTP/2 with this scheme, or else in HTTP/1.1.
+    /// Builds the request for the plane at `endpoint`: in HTTP/2 if `http2` gives a scheme,
+    /// otherwise in HTTP/1.1.
     pub(super) fn for_plane(
         &self,
         endpoint: &Endpoint,
@@ -153,7 +157,8 @@ impl Outgoing {
     }
 }
 
-/// The host that selects the rule, and that the plane is told. That of the target comes first (RFC 9112, section 3.2).
+/// Returns the host that selects the rule and is sent to the plane. The request target's host takes
+/// precedence over `Host` (RFC 9112, section 3.2).
 fn host_of(
     of_target: Option<Authority>,
     headers: &HeaderMap,
@@ -169,7 +174,7 @@ fn host_of(
     if host.as_str().contains('@') { Err(Failure::Host) } else { Ok(Some(host)) }
 }
 
-/// gRPC-Web has another type, and is plain HTTP.
+/// Returns whether the content type is gRPC. gRPC-Web has another type, and is plain HTTP.
 fn is_grpc(content_type: &HeaderValue) -> bool {
     let rest = content_type.as_bytes().strip_prefix(b"application/grpc");
     rest.is_some_and(|rest| matches!(rest.first(), None | Some(b'+' | b';')))

@@ -5,14 +5,14 @@ use std::str::FromStr;
 
 use crate::kernel::domain::ServiceName;
 
-/// The hosts that a rule is for. Names are in ASCII and in lower case.
+/// The hosts that a rule matches. Names are lower-case ASCII.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum HostPattern {
-    /// This one.
+    /// Exactly this host.
     Exact(String),
-    /// All below this one, at any depth: `*.NAME`.
+    /// All subdomains of this name, at any depth: `*.NAME`.
     Below(String),
-    /// All.
+    /// Every host.
     Any,
 }
 
@@ -32,7 +32,8 @@ impl HostPattern {
     }
 }
 
-/// Whole segments at the start of a path: `/api` matches `/api` and `/api/v1`, but not `/apis`. The default matches every path.
+/// Whole segments at the start of a path: `/api` matches `/api` and `/api/v1`, but not `/apis`. The
+/// default matches every path.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct PathPrefix(String);
 
@@ -67,16 +68,15 @@ impl FromStr for PathPrefix {
 /// Sends the requests for some hosts and paths to a route.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rule {
-    /// Which hosts.
     pub host: HostPattern,
-    /// Which paths.
     pub path: PathPrefix,
-    /// Where to.
+    /// The route that gets the matching requests.
     pub route: ServiceName,
 }
 
 impl Rule {
-    /// Of the rules that match, the one with the lowest rank wins: the most specific host, then the longest path.
+    /// Returns the rule's precedence. Among matching rules the lowest rank wins: the most specific
+    /// host, then the longest path.
     pub(super) const fn rank(&self) -> (Reverse<usize>, Reverse<usize>) {
         let host = match &self.host {
             HostPattern::Exact(_) => usize::MAX,
@@ -86,7 +86,7 @@ impl Rule {
         (Reverse(host), Reverse(self.path.0.len()))
     }
 
-    /// Whether it is for this host, which has no port, and this path.
+    /// Returns whether the rule matches `host` (without a port) and `path`.
     pub(super) fn matches(&self, host: &str, path: &str) -> bool {
         self.host.matches(host.strip_suffix('.').unwrap_or(host)) && self.path.matches(path)
     }
@@ -97,7 +97,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_most_specific_host_wins_and_then_the_longest_path() {
+    fn most_specific_host_wins_then_longest_path() {
         let rule = |host, path: &str, route| Rule {
             host,
             path: path.parse().expect("a path"),

@@ -1,4 +1,4 @@
-//! A client's connection to an `http` listener.
+//! Serves a client's connection to an `http` listener.
 
 use std::convert::Infallible;
 use std::pin::{Pin, pin};
@@ -29,13 +29,14 @@ use crate::gateway::shared::Place;
 use crate::gateway::when_woken::WhenWoken;
 use crate::gateway::{limits, upstream};
 
-/// A connection with or without TLS. With one type for both, hyper is compiled once.
+/// A connection with or without TLS. Using one type for both means that hyper is compiled only
+/// once.
 type Stream = Either<TcpStream, Box<TlsStream<TcpStream>>>;
 
-/// How the connection of an HTTP/2 client begins (RFC 9113, section 3.4).
+/// The start of the HTTP/2 client preface (RFC 9113, section 3.4).
 const PREFACE: &[u8; 4] = b"PRI ";
 
-/// Serves requests until the client leaves, the connection is idle, or the gateway stops.
+/// Serves requests until the client disconnects, the connection is idle, or the gateway stops.
 pub(in crate::gateway) async fn serve(
     front: Arc<Front>,
     (route, listen): (&CarriedRoute, &Listen),
@@ -55,7 +56,8 @@ pub(in crate::gateway) async fn serve(
     }
 }
 
-/// Makes the TLS handshake, if the listener has certificates. Says whether the client speaks HTTP/2.
+/// Performs the TLS handshake if the listener has certificates. Returns the stream and whether the
+/// client speaks HTTP/2.
 async fn negotiate(session: &Session, stream: TcpStream) -> Option<(Stream, bool)> {
     let front = &session.front;
     let Some(acceptor) = &front.tls else {
@@ -67,7 +69,7 @@ async fn negotiate(session: &Session, stream: TcpStream) -> Option<(Stream, bool
             let http2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
             Some((Either::Right(Box::new(stream)), http2))
         }
-        // Other errors come from clients that only look whether the port is open.
+        // Other errors come from port checks, and are not logged.
         Err(error) if error.kind() == std::io::ErrorKind::InvalidData => {
             let (route, from) = (&front.default.route, session.client.address());
             route.refused("tls");
@@ -80,7 +82,8 @@ async fn negotiate(session: &Session, stream: TcpStream) -> Option<(Stream, bool
     }
 }
 
-/// None if the connection ends first.
+/// Returns whether the client starts with the HTTP/2 preface, or `None` if the connection ends
+/// first.
 async fn begins_with_preface(stream: &TcpStream) -> Option<bool> {
     let mut first = [0; PREFACE.len()];
     loop {
@@ -88,12 +91,12 @@ async fn begins_with_preface(stream: &TcpStream) -> Option<bool> {
         if seen == first.len() || !PREFACE.starts_with(&first[..seen]) {
             return Some(first == *PREFACE);
         }
-        // Bytes that were only looked at keep the socket readable.
+        // Peeked bytes keep the socket readable, so sleep to avoid a busy loop.
         sleep(limits::ACCEPT_PAUSE).await;
     }
 }
 
-/// Answers the requests of one connection.
+/// The hyper service that handles the requests of one connection.
 struct Requests(Arc<Session>);
 
 impl Service<Request<Incoming>> for Requests {
@@ -109,7 +112,7 @@ impl Service<Request<Incoming>> for Requests {
 async fn serve_http1(session: &Arc<Session>, stream: Stream) {
     let service = Requests(Arc::clone(session));
     let mut connection = http1::Builder::new()
-        // `idle_timeout` covers this, without a timer for each request.
+        // No header timeout: `idle_timeout` covers slow headers, without a timer for each request.
         .header_read_timeout(None)
         .max_header_size(limits::HEAD_BYTES as usize)
         .max_buf_size(limits::HTTP_BUFFER)
@@ -118,7 +121,8 @@ async fn serve_http1(session: &Arc<Session>, stream: Stream) {
     let ended = drive(session, Pin::new(&mut connection), limits::LAST_REQUEST, |it| {
         it.graceful_shutdown()
     });
-    // An HTTP/1.0 client takes an orderly close for the end of the body. hyper calls a body that failed a user's error.
+    // Reset the connection if it was aborted or a body failed, which hyper reports as a user error.
+    // An HTTP/1.0 client would take an orderly close for the end of the body.
     if ended.await.is_none_or(|ended| ended.is_err_and(|error| error.is_user()))
         && let Some(parts) = connection.into_parts()
     {
@@ -138,12 +142,15 @@ async fn serve_http2(session: &Arc<Session>, stream: Stream) {
         .initial_stream_window_size(limits::STREAM_WINDOW)
         .initial_connection_window_size(limits::STREAM_WINDOW * limits::STREAMS)
         .serve_connection(TokioIo::new(stream), service);
-    // GOAWAY tells the client which requests were not served, so it needs no time to send a last one.
+    // GOAWAY tells the client which requests were not served, so no grace period for a last request
+    // is needed.
     drive(session, pin!(connection), Duration::ZERO, |it| it.graceful_shutdown()).await;
 }
 
-/// Runs a connection; none if the gateway breaks it off. When its listener is over, an HTTP/1 client gets `Connection: close` with its
-/// next response: closing at once would lose a request that is on its way.
+/// Drives a connection to its end, or returns `None` if the gateway aborts it.
+///
+/// After its listener has closed, an HTTP/1 client gets `Connection: close` with its next response.
+/// Closing at once would lose a request that is in transit.
 async fn drive<C: Future>(
     session: &Session,
     mut connection: Pin<&mut C>,

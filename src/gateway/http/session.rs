@@ -1,4 +1,4 @@
-//! What the requests of one client connection share.
+//! The state shared by the requests of one client connection.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -10,7 +10,7 @@ use super::login::Logins;
 use crate::gateway::client::Client;
 use crate::gateway::shared::{Place, Shared};
 
-/// Times in one `idle_timeout` that a connection looks whether it was used.
+/// Number of times per `idle_timeout` that a connection checks whether it was used.
 const LOOKS: u32 = 8;
 
 /// One client connection. It counts as open until its last request or its WebSocket has ended.
@@ -21,9 +21,9 @@ pub(super) struct Session {
     pub(super) address: HeaderValue,
     pub(super) logins: Arc<Logins>,
     place: Place,
-    /// Requests that are under way.
+    /// The number of requests in flight.
     busy: AtomicUsize,
-    /// Whether a request has ended since the last look.
+    /// Whether a request has ended since the last idle check.
     used: AtomicBool,
     /// Whether the next response is the last one.
     pub(super) closing: AtomicBool,
@@ -41,13 +41,14 @@ impl Session {
         &self.place.shared
     }
 
-    /// Counts a request as under way until the result is dropped.
+    /// Counts a request as in flight until the guard is dropped.
     pub(super) fn begin(self: &Arc<Self>) -> Busy {
         self.busy.fetch_add(1, Ordering::SeqCst);
         Busy(Arc::clone(self))
     }
 
-    /// Ends when no request was under way for `idle_timeout`. A request begins when its head is complete.
+    /// Completes when no request has been in flight for `idle_timeout`. A request counts only once
+    /// its head is complete.
     pub(super) async fn idle(&self) {
         let mut quiet = 0;
         while quiet < LOOKS {
@@ -59,7 +60,7 @@ impl Session {
     }
 }
 
-/// A request that is under way.
+/// A guard for a request in flight.
 pub(super) struct Busy(pub(super) Arc<Session>);
 
 impl Drop for Busy {

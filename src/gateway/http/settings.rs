@@ -8,21 +8,21 @@ use crate::edge::identity::CompanyFiles;
 use crate::gateway::limits;
 use crate::kernel::domain::{ServiceName, SortedMap};
 
-/// What an `http` listener has beyond a `tcp` one.
+/// The settings that an `http` listener has in addition to those of a `tcp` listener.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HttpMode {
-    /// Routes for some hosts and paths, in any order.
+    /// Rules that select routes by host and path, in any order.
     pub rules: Vec<Rule>,
-    /// With any, clients must use TLS.
+    /// The server certificates. If there are any, clients must use TLS.
     pub certificates: Vec<CompanyFiles>,
     /// A client's connection is closed after this long without a request.
     pub idle_timeout: Duration,
-    /// For those of its routes that differ from the default.
+    /// Upstream settings for the routes that do not use the defaults.
     pub upstreams: SortedMap<ServiceName, UpstreamSettings>,
 }
 
 impl HttpMode {
-    /// The certificates, keys and authorities that it reads.
+    /// Returns the paths of all certificates, keys and CA files.
     pub fn files(&self) -> impl Iterator<Item = &Path> {
         let own = self.certificates.iter().flat_map(|it| [it.certificate.as_path(), &it.key]);
         own.chain(self.upstreams.values().filter_map(|it| it.tls.as_ref()?.ca.as_deref()))
@@ -34,15 +34,15 @@ impl HttpMode {
 pub struct UpstreamSettings {
     /// Whether all requests use HTTP/2. gRPC calls always do.
     pub http2: bool,
-    /// None for plain TCP.
+    /// `None` for plain TCP.
     pub tls: Option<UpstreamTls>,
     /// A plane must begin its response within this time.
     pub response_timeout: Duration,
-    /// Whether a safe request that failed goes to the other plane.
+    /// Whether a safe request that failed is retried on the other plane.
     pub retry: bool,
-    /// Statuses that count as such a failure.
+    /// The statuses that count as a failure for `retry`.
     pub retry_statuses: Vec<u16>,
-    /// A safe request that has no response after this time goes to the other plane too.
+    /// A safe request that has no response after this time is also sent to the other plane.
     pub hedge_after: Option<Duration>,
 }
 
@@ -62,8 +62,8 @@ impl Default for UpstreamSettings {
 /// How the certificate of a plane is verified.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct UpstreamTls {
-    /// Its authority; those of the system if absent.
+    /// The CA file. `None` uses the system's authorities.
     pub ca: Option<PathBuf>,
-    /// The name that it must have; the host of the plane's upstream if absent.
+    /// The name that the certificate must match. `None` uses the upstream's host.
     pub server_name: Option<String>,
 }

@@ -12,14 +12,15 @@ use crate::edge::identity::{sites_tls, webhook_tls};
 use crate::gateway::limits;
 use crate::kernel::domain::{ServiceName, SortedMap};
 
-/// TLS towards planes.
+/// The TLS client configurations for a route's planes.
 #[derive(Clone, Debug)]
 pub(super) struct PlaneTls {
     pub(super) http1: Arc<ClientConfig>,
     pub(super) http2: Arc<ClientConfig>,
 }
 
-/// What the files of a listener held. Two are equal if the files were.
+/// The TLS configurations read from a listener's files. Two values are equal if the files had the
+/// same content.
 #[derive(Clone, Debug, Default)]
 pub struct Tls {
     pub(super) clients: Option<Arc<ServerConfig>>,
@@ -37,7 +38,7 @@ impl Tls {
     /// Reads the files.
     ///
     /// # Errors
-    /// One of them cannot be used: in words, with what to do.
+    /// Returns a message with advice if a file cannot be used.
     pub fn read(mode: &HttpMode) -> Result<Self, String> {
         let mut digest = Sha256::new();
         for path in mode.files() {

@@ -1,11 +1,11 @@
-//! Bounds of the admin port, each at its last value and one beyond.
+//! Tests the limits of the admin port, each at its value and one beyond.
 
 use super::super::limits::{ADMIN_CONNECTIONS, ADMIN_HEADER_BYTES, ADMIN_PATIENCE};
 use super::*;
 
 const HEALTH: &str = "GET /healthz HTTP/1.1\r\nhost: x\r\n";
 
-/// What comes back for these bytes until the connection ends, however it ends.
+/// Sends `bytes` and returns everything received until the connection is closed or reset.
 async fn said(mut stream: TcpStream, bytes: &str) -> String {
     let _ = stream.write_all(bytes.as_bytes()).await;
     let mut answer = Vec::new();
@@ -20,7 +20,7 @@ async fn started() -> (World, SocketAddr) {
 }
 
 #[tokio::test]
-async fn so_many_admin_connections_are_served_and_one_more_is_closed() {
+async fn admin_connection_over_limit_is_closed() {
     let ask = format!("{HEALTH}\r\n");
     loop {
         let (_world, admin) = started().await;
@@ -32,7 +32,8 @@ async fn so_many_admin_connections_are_served_and_one_more_is_closed() {
         }
         let beyond = said(connect().await, &ask).await;
         let last = said(held.pop().expect("the last one"), &ask).await;
-        // Who says nothing for that long gives its place back: on a machine so slow this shows nothing.
+        // On a machine this slow, the idle connections have timed out and freed their slots, so try
+        // again.
         if began.elapsed() >= ADMIN_PATIENCE {
             continue;
         }
@@ -48,7 +49,7 @@ async fn so_many_admin_connections_are_served_and_one_more_is_closed() {
 }
 
 #[tokio::test]
-async fn an_admin_request_of_the_limit_is_answered_and_a_longer_one_is_not() {
+async fn admin_request_over_size_limit_is_refused() {
     let (_world, admin) = started().await;
     let ask = async |text: &str| {
         let answer = said(in_time(TcpStream::connect(admin)).await.expect("connects"), text).await;
@@ -59,9 +60,9 @@ async fn an_admin_request_of_the_limit_is_answered_and_a_longer_one_is_not() {
         format!("{HEALTH}x: {value}\r\n\r\n")
     };
     assert_eq!(ask(&head(ADMIN_HEADER_BYTES)).await, "200");
-    // So many bytes and no end: nothing more is waited for.
+    // An unfinished head of the maximum size is refused without waiting for more.
     assert_eq!(ask(&head(ADMIN_HEADER_BYTES + 1)[..ADMIN_HEADER_BYTES]).await, "431");
-    // What the gateway leaves unread may take its answer away.
+    // Unread input may make the gateway reset the connection, which can discard its response.
     let whole = ask(&head(ADMIN_HEADER_BYTES + 1)).await;
     assert!(["431", ""].contains(&whole.as_str()), "{whole}");
 }

@@ -1,4 +1,4 @@
-//! Routes of an exclusive group: carried while the way is open.
+//! Tests the routes of exclusive groups, which are served only while their gate is open.
 
 use super::super::limits::GATE;
 use super::*;
@@ -18,7 +18,7 @@ fn at(plane: &str) -> PlaneName {
 }
 
 #[tokio::test]
-async fn nothing_is_carried_before_the_way_is_open_and_a_client_waits_a_while_for_that() {
+async fn client_waits_limited_time_for_gate_to_open() {
     let world = exclusive([plane("east").await, plane("west").await]).await;
     assert_eq!(world.gateway().exclusive(), [shop()].into());
     assert!(world.get("/routes").await.contains("\"lease\":false"));
@@ -26,7 +26,7 @@ async fn nothing_is_carried_before_the_way_is_open_and_a_client_waits_a_while_fo
     let mut refused = world.connect().await;
     assert!(was_reset(&mut refused).await);
     assert!(began.elapsed() >= GATE, "it is waited for");
-    // It is opened while a client waits.
+    // Open the gate while a client waits.
     let mut waits = world.connect().await;
     world.gateway().open(&shop(), &at("east"), Moment::from_micros(100));
     let mut greeting = [0; 4];
@@ -37,7 +37,7 @@ async fn nothing_is_carried_before_the_way_is_open_and_a_client_waits_a_while_fo
 }
 
 #[tokio::test]
-async fn after_its_end_a_way_passes_nothing_though_nobody_has_shut_it() {
+async fn expired_lease_stops_traffic_without_explicit_shut() {
     let world = exclusive([plane("east").await, plane("west").await]).await;
     world.gateway().open(&shop(), &at("east"), Moment::from_micros(100));
     let (mut stream, _) = world.arrive().await;
@@ -48,20 +48,20 @@ async fn after_its_end_a_way_passes_nothing_though_nobody_has_shut_it() {
 }
 
 #[tokio::test]
-async fn whoever_shuts_a_way_has_cut_all_connections_when_that_has_ended() {
+async fn shut_completes_after_all_connections_are_cut() {
     let world = exclusive([plane("east").await, plane("west").await]).await;
     world.gateway().open(&shop(), &at("east"), Moment::from_micros(100));
     let (mut stream, _) = world.arrive().await;
     in_time(world.gateway().shut(&shop(), &at("east"))).await;
     assert!(was_reset(&mut stream).await);
-    // The way to the other plane is another one.
+    // The other plane has its own gate.
     world.publish_as(2, "west", OnSwitch::Cut, true).await;
     world.gateway().open(&shop(), &at("west"), Moment::from_micros(100));
     assert_eq!(world.arrive().await.1, "west");
 }
 
 #[tokio::test]
-async fn the_other_plane_is_not_tried_because_the_one_of_the_route_takes_no_connection() {
+async fn exclusive_group_never_falls_back_to_other_plane() {
     let mut world = exclusive([nobody().await, plane("west").await]).await;
     for plane in ["east", "west"] {
         world.gateway().open(&shop(), &at(plane), Moment::from_micros(100));

@@ -1,4 +1,4 @@
-//! `http` listeners, between real clients and real servers.
+//! Tests of `http` listeners with real clients and servers, and helpers for the submodules.
 
 mod connections;
 mod logins;
@@ -17,7 +17,7 @@ use super::super::{HostPattern, HttpMode, Rule, UpstreamSettings};
 use super::*;
 use server::{Behaviour, Server};
 
-/// A gateway whose first listener is in `http` mode, and follows east.
+/// Two test servers and a gateway whose first listener is in `http` mode and routes to east.
 struct Site {
     world: World,
     east: Server,
@@ -50,7 +50,7 @@ impl Site {
     }
 }
 
-/// A keep-alive connection in HTTP/1.1.
+/// An HTTP/1.1 keep-alive client.
 struct Client(SendRequest<Full<Bytes>>);
 
 impl Client {
@@ -63,7 +63,7 @@ impl Client {
         Self(sender)
     }
 
-    /// `line` is such as `GET /`.
+    /// Sends a request. `line` is a method and a path, such as `GET /`.
     async fn send(&mut self, line: &str, body: &str) -> Response<hyper::body::Incoming> {
         let (method, path) = line.split_once(' ').expect("a method and a path");
         let request = Request::builder().method(method).uri(path).header("host", "shop.test");
@@ -72,7 +72,7 @@ impl Client {
         in_time(self.0.send_request(request)).await.expect("a response")
     }
 
-    /// The status, and the plane that answered: `200 east`, or `502 gateway`.
+    /// Sends a request and returns its status and responder, such as `200 east` or `502 gateway`.
     async fn ask(&mut self, line: &str, body: &str) -> String {
         let (head, body) = self.send(line, body).await.into_parts();
         in_time(body.collect()).await.expect("a whole body");
@@ -94,7 +94,8 @@ impl World {
         Client::on(self.connect().await).await
     }
 
-    /// All that the gateway sends for these bytes, until it closes the connection.
+    /// Sends raw bytes and returns everything that the gateway sends until it closes the
+    /// connection.
     async fn exchange(&self, request: &str) -> String {
         let (mut stream, mut answer) = (self.connect().await, Vec::new());
         stream.write_all(request.as_bytes()).await.expect("sends");
@@ -103,7 +104,7 @@ impl World {
         String::from_utf8_lossy(&answer).into_owned()
     }
 
-    /// `requests` of a plane in `/routes`.
+    /// Returns a plane's `requests` object from `/routes`.
     async fn requests(&self, plane: &str) -> serde_json::Value {
         let page = self.get("/routes").await;
         let (_, json) = page.split_once("\r\n\r\n").expect("a body");

@@ -1,4 +1,4 @@
-//! Listeners that change while connections go on, and proxies before and behind them.
+//! Tests reconfiguring listeners while connections are open, and the PROXY protocol on both sides.
 
 use super::super::Network;
 use super::*;
@@ -21,11 +21,12 @@ async fn greeting(at: SocketAddr) -> std::io::Result<String> {
 }
 
 #[tokio::test]
-async fn listeners_come_and_go_and_open_connections_stay() {
+async fn changing_listeners_keeps_open_connections() {
     let world = World::start([plane("east").await, plane("west").await]).await;
     let (mut open, _) = world.arrive().await;
     let (old, _) = world.gateway().listening()[0].clone();
-    // Free at all addresses: a closed connection of another test may still hold a port at one of them.
+    // Find a port that is free on all addresses. A closed connection of another test may still hold
+    // it on one of them.
     let free = TcpListener::bind("0.0.0.0:0").await.and_then(|listener| listener.local_addr());
     let new = SocketAddr::from(([127, 0, 0, 1], free.expect("a port").port()));
     let beside = SocketAddr::from(([127, 0, 0, 2], new.port()));
@@ -37,11 +38,11 @@ async fn listeners_come_and_go_and_open_connections_stay() {
     assert_eq!(greeting(new).await.expect("it listens there"), "east");
     assert!(greeting(old).await.is_err(), "and no more here");
     assert!(echoes(&mut open).await);
-    // The same port at all addresses, while the one address has it.
+    // Move to the same port on all addresses, while the old listener still holds it.
     let everywhere = SocketAddr::from(([0, 0, 0, 0], new.port()));
     change(&[everywhere]).expect("it is its own");
     assert_eq!(greeting(beside).await.expect("it listens everywhere"), "east");
-    // One that is taken by somebody else: nothing changes.
+    // If one port is taken by another socket, nothing changes.
     let taken = TcpListener::bind(local()).await.expect("a port");
     let taken = taken.local_addr().map(|at| (taken, at)).expect("an address");
     change(&[beside, taken.1]).expect_err("the second is taken");
@@ -52,7 +53,7 @@ async fn listeners_come_and_go_and_open_connections_stay() {
 }
 
 #[tokio::test]
-async fn a_plane_hears_whose_connection_it_is_before_the_first_byte() {
+async fn plane_receives_proxy_header_before_client_data() {
     let listener = TcpListener::bind(local()).await.expect("a port");
     let east = listener.local_addr().expect("an address");
     let world = World::start_with([east, nobody().await], |_| {});
@@ -79,7 +80,7 @@ async fn a_plane_hears_whose_connection_it_is_before_the_first_byte() {
 }
 
 #[tokio::test]
-async fn a_listener_behind_proxies_believes_them_and_nobody_else() {
+async fn listener_accepts_proxy_headers_only_from_listed_proxies() {
     let listener = TcpListener::bind(local()).await.expect("a port");
     let east = listener.local_addr().expect("an address");
     let world = World::start_with([east, nobody().await], |settings| {
@@ -95,7 +96,7 @@ async fn a_listener_behind_proxies_believes_them_and_nobody_else() {
     let mut heard = [0; 42];
     in_time(plane.read_exact(&mut heard)).await.expect("reads");
     assert_eq!(&heard, b"PROXY TCP4 203.0.113.7 192.0.2.1 5 443\r\nhi");
-    // A client that comes without a header, and a stranger with one.
+    // Refuse a client without a header, and a header from an address outside `proxies`.
     let mut bare = world.connect().await;
     bare.write_all(b"GET / HTTP/1.1\r\n\r\n").await.expect("writes");
     assert!(was_reset(&mut bare).await);
@@ -108,7 +109,7 @@ async fn a_listener_behind_proxies_believes_them_and_nobody_else() {
 }
 
 #[tokio::test]
-async fn while_a_plane_is_silent_one_client_waits_for_it_and_the_others_do_not() {
+async fn only_first_client_waits_for_unresponsive_plane() {
     let hole = hole().await;
     let world = World::start_with([hole.address, plane("west").await], |settings| {
         settings.connect_timeout = Duration::from_secs(1);
@@ -125,7 +126,7 @@ async fn while_a_plane_is_silent_one_client_waits_for_it_and_the_others_do_not()
 }
 
 #[tokio::test]
-async fn a_load_balancer_hears_where_a_route_leads() {
+async fn route_health_url_reports_active_plane() {
     let world = World::start([plane("east").await, plane("west").await]).await;
     let status = async |path: &str| {
         let answer = world.get(path).await;
@@ -145,7 +146,7 @@ async fn a_load_balancer_hears_where_a_route_leads() {
 }
 
 #[tokio::test]
-async fn a_taken_port_is_named() {
+async fn bind_error_names_address_and_route() {
     let taken = TcpListener::bind(local()).await.expect("a port");
     let address = taken.local_addr().expect("an address");
     let mut settings = GatewaySettings::new(name(GatewayName::new("g1")), Incarnation(1));

@@ -1,16 +1,17 @@
-//! The bytes of a `tcp` listener arrive whole and in order, whether they are copied or spliced.
+//! Tests that a `tcp` listener delivers bytes completely and in order, whether they are copied or
+//! spliced.
 
 use super::super::limits::PIPES;
 use super::*;
 
-/// No two stretches of it are alike.
+/// Returns test data in which no part repeats.
 fn data(seed: usize, bytes: usize) -> Vec<u8> {
     let word = |n: usize| u32::try_from(n + (seed << 24)).expect("small").to_le_bytes();
     (0..bytes / 4).flat_map(word).collect()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn more_bulk_transfers_than_pipes_arrive_whole_at_clients_that_read_late() {
+async fn more_bulk_transfers_than_pipes_reach_slow_readers_intact() {
     let world = World::start([plane("east").await, plane("west").await]).await;
     let mut transfers = tokio::task::JoinSet::new();
     for seed in 0..PIPES + 4 {
@@ -46,9 +47,10 @@ async fn urgent_data_does_not_stall_a_spliced_connection() {
     assert!(echoes(&mut stream).await);
 }
 
-/// A handshake that waited for the client's first bytes would take 200 ms each time.
+/// If the handshake's final ACK waited for the client's first bytes, each connection would take 200
+/// ms.
 #[tokio::test]
-async fn a_server_that_speaks_first_does_not_wait_for_the_client() {
+async fn server_that_speaks_first_is_not_delayed() {
     let world = World::start([plane("east").await, plane("west").await]).await;
     let mut fastest = PATIENCE;
     for _ in 0..50 {

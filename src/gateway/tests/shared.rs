@@ -1,4 +1,4 @@
-//! Groups that are shifted: who is sent where, and what is counted.
+//! Tests gradual shifts: which clients go to which plane, and what is counted.
 
 use std::net::Ipv4Addr;
 
@@ -6,7 +6,7 @@ use tokio::net::TcpSocket;
 
 use super::*;
 
-/// A plane that waits for a question, and answers it so.
+/// Starts a plane that waits for a request and responds with `with`.
 async fn answers(with: &'static str) -> SocketAddr {
     let listener = TcpListener::bind(local()).await.expect("a port");
     let address = listener.local_addr().expect("an address");
@@ -26,7 +26,8 @@ const EAST: &str = "HTTP/1.1 200 OK east";
 const WEST: &str = "HTTP/1.1 200 OK west";
 
 impl World {
-    /// What a client of this address is answered.
+    /// Sends a request from the loopback address with the number `client`, and returns the
+    /// response.
     async fn ask_from(&self, client: u32) -> String {
         let (address, _) = &self.gateway().listening()[0];
         let socket = TcpSocket::new_v4().expect("a socket");
@@ -43,7 +44,7 @@ impl World {
         self.publish_entry(epoch, "east", |entry| entry.share = share).await;
     }
 
-    /// Answered and failed, of the plane.
+    /// Returns a plane's counts of responses and failures.
     fn counted(&self, plane: &str) -> (u64, u64) {
         let report = self.gateway().report();
         let tally = report.traffic.get("shop").and_then(|traffic| traffic.planes.get(plane));
@@ -52,7 +53,7 @@ impl World {
 }
 
 #[tokio::test]
-async fn a_share_of_the_clients_goes_to_the_other_plane_and_whoever_went_there_goes_there_at_a_greater_one()
+async fn shifted_clients_match_share_and_stay_as_it_grows()
  {
     let world = World::start([answers(EAST).await, answers(WEST).await]).await;
     assert!(world.gateway().report().traffic.is_empty(), "nothing is counted yet");
@@ -83,7 +84,7 @@ async fn a_share_of_the_clients_goes_to_the_other_plane_and_whoever_went_there_g
 }
 
 #[tokio::test]
-async fn a_server_error_silence_and_a_refusal_count_against_a_plane_and_a_refusal_costs_no_client()
+async fn server_errors_silence_and_refusals_count_against_plane()
 {
     let error = "HTTP/1.1 503 Service Unavailable";
     for (west, heard) in
@@ -101,7 +102,7 @@ async fn a_server_error_silence_and_a_refusal_count_against_a_plane_and_a_refusa
 }
 
 #[tokio::test]
-async fn who_is_on_the_other_plane_is_not_cut_while_a_share_is_sent_there() {
+async fn shifted_connection_is_not_cut_until_share_is_zero() {
     let world = World::start([plane("east").await, plane("west").await]).await;
     world
         .publish_entry(2, "east", |entry| {

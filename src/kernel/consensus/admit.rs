@@ -1,5 +1,5 @@
-//! What is let through to raft. Raft takes its peers' messages for those of a correct raft and panics, or silently
-//! breaks, where they are not; what it takes for granted is checked here.
+//! Validates messages before Raft sees them. The `raft` crate assumes that its peers are correct,
+//! and panics or silently breaks if they are not, so its assumptions are checked here.
 
 use raft::eraftpb::MessageType as Kind;
 use raft::{Raft, StateRole, eraftpb as pb};
@@ -9,7 +9,7 @@ use super::log::{MemoryLog, from_conf_state};
 use super::wire_error::WireError;
 use crate::kernel::mutants::{self, Mutant};
 
-/// Whether a correct raft could have sent this message at all.
+/// Checks that a correct Raft peer could have sent this message, regardless of local state.
 pub(super) fn possible(message: &pb::Message) -> Result<(), WireError> {
     let kind = message.get_msg_type();
     let numbers = [
@@ -23,8 +23,8 @@ pub(super) fn possible(message: &pb::Message) -> Result<(), WireError> {
     if numbers.into_iter().any(|number| number >= limits::NUMBER) {
         return Err(WireError::Impossible("a number out of range"));
     }
-    // A term of 0 marks raft's local messages, which pass by every check of terms; and a read request that
-    // carries one makes a follower panic when it forwards it.
+    // Term 0 marks Raft's local messages, which bypass all term checks. Only a read request has
+    // term 0: one with a term makes a follower panic when it forwards it.
     if (message.term == 0) != (kind == Kind::MsgReadIndex) {
         return Err(WireError::Impossible("a term that its kind cannot have"));
     }
@@ -82,9 +82,10 @@ fn whole_snapshot(message: &pb::Message) -> Result<(), WireError> {
     }
 }
 
-/// Whether this message can be true beside what this member knows.
+/// Checks that the message is consistent with this member's state.
 pub(super) fn consistent(message: &pb::Message, raft: &Raft<MemoryLog>) -> Result<(), WireError> {
-    // Whoever has missed a change needs the votes of members that it does not know, and they need its vote.
+    // A member that missed a membership change needs the votes of members that it does not know,
+    // and they need its vote.
     if mutants::active(Mutant::M91UnknownNotHeard)
         && raft.promotable()
         && raft.prs().get(message.from).is_none()
@@ -96,12 +97,14 @@ pub(super) fn consistent(message: &pb::Message, raft: &Raft<MemoryLog>) -> Resul
     }
     let last = raft.raft_log.last_index();
     match message.get_msg_type() {
-        // The leader counts only what this member acknowledged in the leader's own term, so it is durable here
-        // unless the disk lost it: raft would panic.
+        // The leader's commit index covers only entries that this member acknowledged in the
+        // leader's term. They are durable here unless the disk lost them, in which case Raft would
+        // panic.
         Kind::MsgHeartbeat if message.commit > last => {
             Err(WireError::Forgotten { acknowledged: message.commit, last })
         }
-        // Whatever was committed before its term a leader holds, and nothing of its term is committed elsewhere first.
+        // A leader has every entry committed before its term, and is the first to commit those of
+        // its own term. No follower can be ahead of its log.
         Kind::MsgAppendResponse | Kind::MsgHeartbeatResponse
             if raft.state == StateRole::Leader
                 && message.term == raft.term
@@ -131,9 +134,11 @@ pub(super) fn consistent(message: &pb::Message, raft: &Raft<MemoryLog>) -> Resul
     }
 }
 
-/// A leader holds everything that was ever committed (Raft's leader completeness), and the terms of a log never fall:
-/// an entry within what is committed here can neither be of another term than it is here, nor of a newer one than
-/// the last committed one. Raft would not even look at it, and go on with a log that others do not have.
+/// Checks an append against the committed entries.
+///
+/// A leader has every committed entry (leader completeness), and terms in a log never decrease. So
+/// an entry at or below the commit index must have the same term as here, and no newer one than the
+/// last committed entry. Raft would not check this, and would continue with a diverged log.
 fn agrees(message: &pb::Message, raft: &Raft<MemoryLog>) -> Result<(), WireError> {
     let log = &raft.raft_log;
     let committed = log.committed;
@@ -141,7 +146,7 @@ fn agrees(message: &pb::Message, raft: &Raft<MemoryLog>) -> Result<(), WireError
     let of_message = std::iter::once((message.index, message.log_term))
         .chain(message.entries.iter().map(|entry| (entry.index, entry.term)));
     for (index, theirs) in of_message.take_while(|(index, _)| *index <= committed) {
-        // What was compacted away has a term of 0, or none.
+        // A compacted entry has term 0 or no term.
         let here = log.term(index).unwrap_or_default();
         if theirs > ours || (here > 0 && theirs != here) {
             return Err(WireError::Contradicts { index, theirs, committed, ours });

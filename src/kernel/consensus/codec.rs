@@ -1,5 +1,6 @@
-//! Raft messages as bytes: own mirror records in postcard behind a format number. No protobuf is ever parsed
-//! from a wire, so a hostile member meets a small, total decoder.
+//! Encodes Raft messages as a format number followed by postcard records that mirror them. Protobuf
+//! is never parsed from the network, so a hostile member faces only a small decoder that handles
+//! every input.
 
 use std::fmt;
 use std::marker::PhantomData;
@@ -15,7 +16,8 @@ use super::wire_error::{FORMAT, WireError};
 use super::{admit, limits};
 use crate::kernel::domain::MemberId;
 
-/// What the numbers of a message or an entry mostly take at the most: a buffer that is large enough is not copied.
+/// Typical upper bound on the encoded header of a message or entry, in bytes. Used to size the
+/// buffer so that it need not grow.
 const HEAD_ROOM: usize = 40;
 
 #[derive(Serialize, Deserialize)]
@@ -73,7 +75,8 @@ struct MessageFrame<'a> {
     priority: i64,
 }
 
-/// A list of at most `most` items: a few bytes on the wire must not become many in memory.
+/// A visitor for a list of at most `most` items, so that a few bytes on the wire cannot allocate
+/// much memory.
 struct Few<T> {
     most: usize,
     item: PhantomData<T>,
@@ -87,7 +90,7 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for Few<T> {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<Vec<T>, A::Error> {
-        // The announced length is a claim: memory is taken as items arrive.
+        // The announced length is untrusted, so allocate as items arrive.
         let mut items = Vec::new();
         while let Some(item) = list.next_element()? {
             if items.len() == self.most {
@@ -107,8 +110,10 @@ fn entries<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<EntryFrame<'de>>, D
     from.deserialize_seq(Few { most: limits::MESSAGE_ENTRIES, item: PhantomData })
 }
 
-/// The kinds that members exchange. Proposals travel in the controller's own frames, so that raft never sees
-/// foreign membership changes; leadership is handed over by its leader only; local messages never travel.
+/// Maps a wire number to a message type that members may exchange.
+///
+/// Proposals travel in the controller's own frames, so Raft never sees a foreign membership change.
+/// Only the leader starts a leadership transfer, and local messages are never sent.
 const fn kind(kind: u8) -> Option<pb::MessageType> {
     use pb::MessageType as T;
     Some(match kind {
@@ -134,16 +139,16 @@ fn kind_number(message_type: pb::MessageType) -> u8 {
         .expect("raft's outgoing messages are of the kinds above: only a leader is asked for more")
 }
 
-/// Whether a message that was taken answers one of the leader's.
+/// Returns whether an accepted message is a response to a leader's append or heartbeat.
 pub fn is_answer(message: &Bytes) -> bool {
     use pb::MessageType as T;
     let kind = message.get(1).and_then(|number| kind(*number));
     matches!(kind, Some(T::MsgAppendResponse | T::MsgHeartbeatResponse))
 }
 
-/// A message as bytes.
+/// Encodes a message.
 pub(super) fn encode(message: &pb::Message) -> Bytes {
-    // Destructured whole: a field that a later raft adds is a compile error here.
+    // Destructure exhaustively, so that a field added by a later `raft` is a compile error.
     let pb::Message {
         msg_type,
         to,
@@ -220,8 +225,7 @@ fn to_membership(frame: MembershipFrame) -> Membership {
     Membership { voters, learners, voters_outgoing, learners_next, auto_leave }
 }
 
-/// The message in `bytes`, which came from `from` and must be for `me`; only one that a correct raft could have
-/// sent.
+/// Decodes a message, and checks that it is from `from`, is addressed to `me`, and is well-formed.
 pub(super) fn decode(
     bytes: &Bytes,
     from: MemberId,
@@ -245,7 +249,7 @@ pub(super) fn decode(
     Ok(message)
 }
 
-/// Payloads become slices of the received bytes: nothing is copied.
+/// Returns `part` as a slice of the received bytes, without copying.
 fn slice(bytes: &Bytes, part: &[u8]) -> Bytes {
     if part.is_empty() { Bytes::new() } else { bytes.slice_ref(part) }
 }

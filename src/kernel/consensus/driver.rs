@@ -1,10 +1,11 @@
-//! The driver of raft's asynchronous ready loop.
+//! The driver of Raft's asynchronous ready loop.
 //!
-//! Grammar: call any of the `&mut self` methods, then [`Consensus::poll`] until it returns `None`.
+//! Call any of the `&mut self` methods, then [`Consensus::poll`] until it returns `None`.
 //!
-//! A ready leaves in two halves. At once: a leader's messages, confirmed reads, and one [`PersistBatch`]. After
-//! the receipt of that batch ([`Consensus::persisted`]): the messages that promise durability, the committed
-//! entries (their commit index is durable then), a leader's snapshot. Halves are released in order.
+//! Each `Ready` is emitted in two halves. The first leaves at once: a leader's messages, confirmed
+//! reads, and one [`PersistBatch`]. The second waits until that batch is durable
+//! ([`Consensus::persisted`]): the messages that promise durability, the committed entries (whose
+//! commit index is then durable), and a leader's snapshot. Second halves are released in order.
 
 mod members;
 mod saved;
@@ -28,9 +29,9 @@ use crate::kernel::domain::Order as _;
 use crate::kernel::domain::{Incarnation, MemberId, SortedMap};
 use crate::kernel::mutants::{self, Mutant};
 
-/// The second half of a ready: what waits for the disk.
+/// The second half of a `Ready`, which waits for the disk.
 struct Half {
-    /// The batch it waits for; none when there was nothing to write.
+    /// The batch to wait for, or `None` if there was nothing to write.
     batch: Option<u64>,
     ready: u64,
     messages: Vec<pb::Message>,
@@ -38,7 +39,7 @@ struct Half {
     snapshot: Option<SnapshotRecord>,
 }
 
-/// Consensus of one member.
+/// The Raft state machine of one member.
 pub struct Consensus {
     raw: RawNode<MemoryLog>,
     settings: ConsensusSettings,
@@ -47,17 +48,19 @@ pub struct Consensus {
     batches: u64,
     durable: u64,
     applied: u64,
-    /// Changes of the membership that were handed out, and that the state machine has not judged yet.
+    /// The indexes of membership changes that were handed out, but for which `changed` has not been
+    /// called yet.
     unjudged: VecDeque<u64>,
-    /// Term, leader (0 for none), whether this member leads: as last told.
+    /// The last reported role: the term, the leader (0 for none), and whether this member leads.
     role: (u64, u64, bool),
     ticks: u64,
-    /// When, in ticks, each peer was last heard.
+    /// The tick at which a message from each peer last arrived.
     heard: SortedMap<u64, u64>,
     /// The last tick at which a leader was known.
     leader_known_at: u64,
     outputs: VecDeque<ConsensusOutput>,
-    /// Nothing was done since [`Self::poll`] found that nothing is wanted: to ask raft costs more than to remember it.
+    /// Set when [`Self::poll`] found no output and nothing has happened since. Caching this is
+    /// cheaper than asking Raft.
     settled: bool,
 }
 
@@ -73,7 +76,7 @@ impl fmt::Debug for Consensus {
 }
 
 impl Consensus {
-    /// Starts from what the disk held. Entries above the snapshot are applied anew.
+    /// Starts from the recovered state. Entries above the snapshot are applied again.
     pub fn start(
         settings: ConsensusSettings,
         recovered: &Recovered,
@@ -82,8 +85,8 @@ impl Consensus {
         Self::start_logged(settings, recovered, &silent)
     }
 
-    /// The same, with a logger for raft's own words. They name numbers that raft draws and nothing reads, so they
-    /// are no part of what a replay repeats.
+    /// Like `start`, with a logger for the `raft` crate. Its lines contain random timeouts that are
+    /// never used, so a replay does not reproduce them.
     pub fn start_logged(
         settings: ConsensusSettings,
         recovered: &Recovered,
@@ -119,15 +122,16 @@ impl Consensus {
         })
     }
 
-    /// Counts time. The election timeout is set before every tick: raft's own draw is never read.
+    /// Advances time by one tick. The election timeout is set before every tick, so Raft's own
+    /// random one is never used.
     pub fn tick(&mut self) {
         self.settled = false;
         self.ticks += 1;
         if self.leader().is_some() {
             self.leader_known_at = self.ticks;
         }
-        // While a leader's snapshot is on its way to the disk, the log below it is gone and the applied state has
-        // not got there: raft would panic if it campaigned.
+        // While a leader's snapshot is being written, the log below it is gone and the applied
+        // state is still behind it. Raft would panic if it campaigned.
         if self.restoring() {
             return;
         }
@@ -150,9 +154,11 @@ impl Consensus {
         self.raw.snap().is_some() || self.halves.iter().any(|half| half.snapshot.is_some())
     }
 
-    /// Takes a message of a peer. `readable` looks at a leader's snapshot before anything is kept of it: once
-    /// it is durable there is no way back to a log that can be read. After [`WireError::Forgotten`] and
-    /// [`WireError::Contradicts`] this member must leave consensus.
+    /// Handles a message from a peer.
+    ///
+    /// `readable` validates a leader's snapshot before any of it is stored, because a durable
+    /// snapshot cannot be undone. After [`WireError::Forgotten`] or [`WireError::Contradicts`],
+    /// this member must leave consensus.
     pub fn step(
         &mut self,
         from: MemberId,
@@ -168,7 +174,8 @@ impl Consensus {
         if self.raw.raft.prs().get(from.0).is_some() || self.leader() == Some(from) {
             self.heard.insert(from.0, self.ticks);
         }
-        // A new member cannot know who founded the cluster, so it begins with a snapshot instead of the first entry.
+        // A new member does not know the founding members, so it must start from a snapshot instead
+        // of the first entry.
         let from_the_start =
             message.get_msg_type() == pb::MessageType::MsgAppend && message.index == 0;
         if !self.has_room_for(&message) || (from_the_start && self.is_joining()) {
@@ -178,12 +185,13 @@ impl Consensus {
             self.ask_rival_again(&message);
             return Ok(());
         }
-        // What raft refuses (a stale or foreign response) is nobody's fault and needs no answer.
+        // Raft refuses stale and foreign responses. That is harmless and needs no reply.
         let _ = self.raw.step(message);
         Ok(())
     }
 
-    /// Whether a message fits; else it is dropped as a network would drop it, and raft's peers try again.
+    /// Returns whether there is room for a message. If not, it is dropped as the network might drop
+    /// it, and the peer retries.
     fn has_room_for(&self, message: &pb::Message) -> bool {
         match message.get_msg_type() {
             pb::MessageType::MsgTimeoutNow if self.restoring() => return false,
@@ -196,7 +204,8 @@ impl Consensus {
                 && raft.raft_log.unstable().entries_size < limits::HELD_BYTES)
     }
 
-    /// Whether as much waits for the disk as may: writes, or readies that wait behind a write.
+    /// Returns whether the limit on pending writes, or on readies that wait behind them, is
+    /// reached.
     fn disk_is_behind(&self) -> bool {
         let writes = self.halves.iter().filter(|half| half.batch.is_some()).count();
         writes >= limits::PERSISTS || self.halves.len() >= limits::READIES
@@ -206,7 +215,7 @@ impl Consensus {
         self.reads_under_way() < limits::READS
     }
 
-    /// Appends bytes to the log, if this member leads. Taken does not mean committed.
+    /// Appends a command to the log, if this member leads. `Ok` does not mean that it is committed.
     pub fn propose(&mut self, data: Vec<u8>) -> Result<(), NotProposed> {
         self.settled = false;
         if !self.is_leader() {
@@ -221,7 +230,8 @@ impl Consensus {
         self.raw.propose(Vec::new(), data).map_err(|_| NotProposed::Busy)
     }
 
-    /// Begins a read round. It may be lost silently: time out, and begin another under a new context.
+    /// Starts a read round (ReadIndex). It may be lost silently, so the caller must time out and
+    /// retry with a new context.
     pub fn read_index(&mut self, context: ReadContext) {
         self.settled = false;
         if self.has_room_for_reads() {
@@ -229,8 +239,8 @@ impl Consensus {
         }
     }
 
-    /// Hands leadership to the most advanced follower that was heard of late. False when there is none, or
-    /// this member does not lead.
+    /// Transfers leadership to the most up-to-date follower that was recently heard from. Returns
+    /// `false` if there is none, if this member does not lead, or if a transfer is in progress.
     pub fn transfer_leadership(&mut self) -> bool {
         self.settled = false;
         if !self.is_leader() || self.raw.raft.lead_transferee.is_some() {
@@ -249,20 +259,20 @@ impl Consensus {
         true
     }
 
-    /// A message to this member was lost.
+    /// Reports that a message to `to` was lost.
     pub fn unreachable(&mut self, to: MemberId) {
         self.settled = false;
         self.raw.report_unreachable(to.0);
     }
 
-    /// A snapshot to this member arrived, or was lost.
+    /// Reports whether a snapshot reached `to`.
     pub fn snapshot_sent(&mut self, to: MemberId, delivered: bool) {
         self.settled = false;
         let status = if delivered { SnapshotStatus::Finish } else { SnapshotStatus::Failure };
         self.raw.report_snapshot(to.0, status);
     }
 
-    /// This batch, and every one before it, is durable.
+    /// Reports that this batch and all earlier ones are durable.
     pub fn persisted(&mut self, number: u64) {
         self.settled = false;
         assert!(number <= self.batches, "a receipt for a batch that was never ordered");
@@ -270,8 +280,8 @@ impl Consensus {
         self.release();
     }
 
-    /// The applied state at `index` takes the place of the log below it, but for the last `tail` entries, or fewer
-    /// where they are large. Nothing happens where a snapshot is already that far.
+    /// Replaces the log up to `index` with the snapshot `data`, retaining the last `tail` entries,
+    /// or fewer if they are large. Does nothing if a snapshot already covers `index`.
     pub fn compact(&mut self, index: u64, data: Bytes, tail: u64) {
         self.settled = false;
         let store = self.raw.store();
@@ -295,7 +305,7 @@ impl Consensus {
         }));
     }
 
-    /// The next thing that consensus wants.
+    /// Returns the next output, if there is one.
     pub fn poll(&mut self) -> Option<ConsensusOutput> {
         while self.outputs.is_empty() && !self.settled {
             self.note_role();
@@ -343,7 +353,8 @@ impl Consensus {
         self.release();
     }
 
-    /// Puts a ready into the log in memory and makes the batch for the disk: hard state and entries in one.
+    /// Applies a `Ready` to the in-memory log, and builds one batch with its hard state and entries
+    /// for the disk.
     fn store(&mut self, ready: &mut Ready) -> (PersistBatch, Option<SnapshotRecord>) {
         let mut batch = PersistBatch::default();
         let snapshot = ready.snapshot();
@@ -375,7 +386,7 @@ impl Consensus {
         (batch, snapshot)
     }
 
-    /// Lets go of every half whose batch is durable, in order.
+    /// Releases, in order, every second half whose batch is durable.
     fn release(&mut self) {
         while self.halves.front().is_some_and(|half| half.batch.is_none_or(|b| b <= self.durable)) {
             let Some(half) = self.halves.pop_front() else { return };
@@ -401,10 +412,11 @@ impl Consensus {
         self.tell_applied();
     }
 
-    /// Messages in a fixed order of receivers: raft's own order is that of a hash map.
+    /// Emits messages sorted by receiver, because Raft's own order comes from a hash map.
     fn send(&mut self, mut messages: Vec<pb::Message>) {
         messages.order_by_key(|message| message.to);
-        // A read that a member forwards for another one would arrive under a false name: it is lost, as reads may.
+        // A read forwarded on behalf of another member would arrive with the wrong sender. Drop it,
+        // since reads may be lost.
         messages.retain(|message| message.from == self.settings.id.0);
         for message in messages {
             let bulk = message.get_msg_type() == pb::MessageType::MsgSnapshot;

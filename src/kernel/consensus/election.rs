@@ -1,9 +1,10 @@
-//! Election timeouts as a function: the one place where raft would roll dice.
+//! Deterministic election timeouts. This is the only place where Raft would use randomness.
 
 use crate::kernel::domain::bits::splitmix;
 
-/// A timeout in `min..max` ticks: a hash of who, in which term and process. It changes with each real election,
-/// so split votes do not repeat, and it is the same in every run with the same seed.
+/// Returns a timeout in `min..max` ticks, hashed from the seed, member, term and incarnation. It
+/// changes with each real election, so split votes do not repeat, and it is the same in every run
+/// with the same seed.
 pub(super) fn timeout(
     seed: u64,
     id: u64,
@@ -23,7 +24,7 @@ mod tests {
     use crate::kernel::domain::SortedSet;
 
     #[test]
-    fn a_timeout_stays_in_its_range_and_differs_between_members_and_terms() {
+    fn timeout_stays_in_range_and_varies_by_member_and_term() {
         let mut seen = SortedSet::new();
         for id in 1..=3 {
             for term in 0..20 {

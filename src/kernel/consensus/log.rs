@@ -1,4 +1,5 @@
-//! The log since the last snapshot, in memory: raft reads it synchronously, the disk is read at boot only.
+//! The in-memory log since the last snapshot. Raft reads it synchronously, so the disk is read only
+//! at start.
 
 mod saved;
 
@@ -14,20 +15,20 @@ use super::record::{HardState, LogEntry, Membership, Recovered, SnapshotRecord};
 use crate::kernel::mutants::{self, Mutant};
 pub(super) use saved::SavedLog;
 
-/// Raft's storage.
+/// The `Storage` implementation for Raft.
 pub(super) struct MemoryLog {
     hard_state: HardState,
     membership: Membership,
     /// The newest snapshot, for followers that need it.
     snapshot: Option<SnapshotRecord>,
-    /// (index, term) of the last entry that is no longer here.
+    /// The index and term of the last compacted entry.
     before: (u64, u64),
     entries: VecDeque<pb::Entry>,
     bytes: usize,
 }
 
 impl MemoryLog {
-    /// What the disk held. `voters` is used only where there is no snapshot yet.
+    /// Builds the log from the recovered state. `voters` is used only if there is no snapshot yet.
     pub(super) fn recover(recovered: &Recovered, voters: &[u64]) -> Result<Self, String> {
         recovered.check()?;
         let membership = recovered.snapshot.as_ref().map_or_else(
@@ -47,7 +48,8 @@ impl MemoryLog {
         if recovered.entries.last().is_some_and(|last| last.index < floor.0) {
             return Ok(log);
         }
-        // Entries kept below the snapshot: the first of them only tells the term before the second.
+        // If entries below the snapshot were retained, the first one only supplies the term that
+        // precedes the second.
         if let Some(first) = recovered.entries.first().filter(|first| first.index <= floor.0) {
             log.before = (first.index, first.term);
             entries.next();
@@ -63,7 +65,7 @@ impl MemoryLog {
         self.entries.push_back(entry);
     }
 
-    /// (index, term) of the last entry.
+    /// Returns the index and term of the last entry.
     pub(super) fn last(&self) -> (u64, u64) {
         self.entries.back().map_or(self.before, |entry| (entry.index, entry.term))
     }
@@ -84,14 +86,14 @@ impl MemoryLog {
         &self.membership
     }
 
-    /// The members at the applied index, for the next snapshot.
+    /// Sets the membership at the applied index, for the next snapshot.
     pub(super) fn set_membership(&mut self, membership: Membership) {
         if !mutants::active(Mutant::M15FoundersInSnapshot) {
             self.membership = membership;
         }
     }
 
-    /// Appends; what stood at or after the first of them is forgotten.
+    /// Appends entries, replacing any at or after the first one's index.
     pub(super) fn append(&mut self, entries: &[pb::Entry]) {
         let Some(first) = entries.first() else { return };
         assert!(first.index > self.before.0, "what a snapshot holds is never written again");
@@ -106,7 +108,7 @@ impl MemoryLog {
         }
     }
 
-    /// A leader's snapshot takes the place of everything.
+    /// Replaces the whole log with a leader's snapshot.
     pub(super) fn restore(&mut self, snapshot: SnapshotRecord) {
         self.before = (snapshot.index, snapshot.term);
         self.entries.clear();
@@ -116,13 +118,13 @@ impl MemoryLog {
         self.snapshot = Some(snapshot);
     }
 
-    /// Index of the snapshot; 0 where there is none.
+    /// Returns the snapshot's index, or 0 if there is none.
     pub(super) fn snapshot_index(&self) -> u64 {
         self.snapshot.as_ref().map_or(0, |snapshot| snapshot.index)
     }
 
-    /// The first entry that stays when the log is compacted at `index`: a tail for followers that are a little
-    /// behind, at most `tail` entries, bounded in bytes.
+    /// Returns the first index to retain when compacting at `index`. The retained tail, for
+    /// followers that are slightly behind, has at most `tail` entries and is limited in bytes.
     pub(super) fn keep_from(&self, index: u64, tail: u64) -> u64 {
         let mut from = index + 1;
         let mut bytes = 0;
@@ -137,13 +139,13 @@ impl MemoryLog {
         from
     }
 
-    /// Entries below an index, and their bytes.
+    /// Returns the number and total size of the entries below `index`.
     pub(super) fn below(&self, index: u64) -> (usize, usize) {
         let older = self.entries.iter().take_while(|entry| entry.index < index);
         older.fold((0, 0), |(entries, bytes), entry| (entries + 1, bytes + weight(entry)))
     }
 
-    /// An own snapshot; entries below `keep_from` are forgotten.
+    /// Stores a local snapshot, and drops the entries below `keep_from`.
     pub(super) fn compact(&mut self, snapshot: SnapshotRecord, keep_from: u64) {
         while self.entries.front().is_some_and(|entry| entry.index < keep_from) {
             if let Some(gone) = self.entries.pop_front() {
@@ -163,7 +165,7 @@ impl MemoryLog {
     }
 }
 
-/// Bytes that an entry takes in memory.
+/// Returns the size of an entry in memory, in bytes.
 fn weight(entry: &pb::Entry) -> usize {
     size_of::<pb::Entry>() + entry.data.len() + entry.context.len()
 }
@@ -209,7 +211,8 @@ impl Storage for MemoryLog {
 
     fn snapshot(&self, request_index: u64, to: u64) -> raft::Result<pb::Snapshot> {
         match &self.snapshot {
-            // Raft drops a snapshot that does not name its receiver, and would be sent it again without end.
+            // Raft drops a snapshot that does not list its receiver, so the leader would resend it
+            // forever.
             Some(snapshot) if snapshot.index >= request_index && snapshot.membership.names(to) => {
                 Ok(to_snapshot(snapshot))
             }
@@ -273,7 +276,7 @@ pub(super) fn from_snapshot(snapshot: &pb::Snapshot) -> SnapshotRecord {
     }
 }
 
-/// Raft's kinds of entries, as numbers.
+/// Maps a stored number to Raft's entry type.
 pub(super) const fn entry_type(kind: u8) -> Option<pb::EntryType> {
     match kind {
         0 => Some(pb::EntryType::EntryNormal),
@@ -291,7 +294,8 @@ pub(super) const fn kind_of(entry_type: pb::EntryType) -> u8 {
     }
 }
 
-/// In a change, raft keeps its own bytes in `data` and ours in `context`. A [`LogEntry`] always has ours in `data`.
+/// Swaps `data` and `context` for a membership change. There Raft uses `data` itself and puts our
+/// command in `context`, whereas a [`LogEntry`] always has the command in `data`.
 fn ours_first(kind: u8, first: &Bytes, second: &Bytes) -> (Bytes, Bytes) {
     let (first, second) = if kind == LogEntry::CHANGE { (second, first) } else { (first, second) };
     (first.clone(), second.clone())

@@ -1,4 +1,4 @@
-//! What consensus wants, and what it refuses.
+//! The outputs of consensus, and its reasons for refusing a proposal.
 
 use bytes::Bytes;
 
@@ -7,19 +7,20 @@ use biplane_wire::{Decode, Encode};
 
 use crate::kernel::domain::{Incarnation, MemberId};
 
-/// Names one round of reads for ever: an answer to another round, or to another process, is not taken for it.
+/// A globally unique id of a read round, so that a response to another round or another process
+/// cannot be mistaken for it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 pub struct ReadContext {
-    /// The member that asks.
+    /// The member that requests the read.
     pub member: MemberId,
-    /// Of its process.
+    /// The incarnation of that member's process.
     pub incarnation: Incarnation,
-    /// Counts that process's rounds.
+    /// The number of the round within that process.
     pub counter: u64,
 }
 
 impl ReadContext {
-    /// Length in bytes: three numbers, big end first.
+    /// Size of an encoded read context, in bytes: three big-endian numbers.
     const LEN: usize = 24;
 
     pub(super) fn to_bytes(self) -> Vec<u8> {
@@ -45,53 +46,50 @@ impl ReadContext {
     }
 }
 
-/// What consensus wants.
+/// An action that consensus requests from its caller.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ConsensusOutput {
-    /// Send a message; `bulk` when it carries a snapshot.
+    /// Send a message.
     Send {
-        /// The receiver.
         to: MemberId,
-        /// The bytes.
+        /// The encoded message.
         message: Bytes,
-        /// Whether it is large.
+        /// Whether the message carries a snapshot.
         bulk: bool,
     },
-    /// Write, then call [`super::Consensus::persisted`].
+    /// Write this batch, then call [`super::Consensus::persisted`].
     Persist(PersistBatch),
-    /// A leader's snapshot, durable here: it replaces the applied state.
+    /// Replace the applied state with this leader's snapshot, which is already durable here.
     Restore(SnapshotRecord),
-    /// Committed entries, in order and without gaps; they and their commit index are durable here. A new
-    /// leader's empty entry is among them. After each change of the membership, call [`super::Consensus::changed`].
+    /// Apply these committed entries. They are in order, have no gaps, and are durable here with
+    /// their commit index. They include a new leader's empty entry. After each membership change,
+    /// call [`super::Consensus::changed`].
     Apply(Vec<LogEntry>),
-    /// A read round is confirmed: the state at `applied >= index` is fresh enough.
+    /// A read round is confirmed: the read may be served once `applied >= index`.
     Readable {
-        /// Which round.
         context: ReadContext,
-        /// The index.
         index: u64,
     },
-    /// Who leads, as far as this member knows, has changed.
+    /// The term or the known leader has changed.
     Role {
-        /// Raft term.
         term: u64,
         /// The leader, if one is known.
         leader: Option<MemberId>,
-        /// Whether it is this member.
+        /// Whether this member is the leader.
         is_leader: bool,
     },
 }
 
-/// Why a proposal was not taken.
+/// The reason why a proposal was refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotProposed {
-    /// This member does not lead.
+    /// This member is not the leader. Holds the leader, if one is known.
     #[error("not the leader")]
     NotLeader(Option<MemberId>),
-    /// Too much is uncommitted, or leadership is being handed over: try again later.
+    /// Too much is uncommitted, or leadership is being transferred. Retry later.
     #[error("busy: too much is uncommitted, or leadership is being handed over")]
     Busy,
-    /// It would never fit a frame between members: split it.
+    /// The proposal, of this size, would never fit into a frame between members. Split it.
     #[error("{0} bytes are more than the {max} of an entry", max = super::limits::PROPOSAL_BYTES)]
     TooLarge(usize),
 }

@@ -1,4 +1,4 @@
-//! What consensus asks of a disk: own records, with no protobuf in them.
+//! The records that consensus stores on disk. They contain no protobuf types.
 
 use std::fmt;
 
@@ -12,7 +12,7 @@ use crate::kernel::domain::{Incarnation, SortedSet};
 pub struct HardState {
     /// The latest term this member has seen.
     pub term: u64,
-    /// Whom it voted for in that term; 0 for nobody.
+    /// The member that it voted for in that term, or 0 for none.
     pub vote: u64,
     /// Highest index known to be committed.
     pub commit: u64,
@@ -21,27 +21,27 @@ pub struct HardState {
 /// One entry of the log.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct LogEntry {
-    /// Position, from 1.
+    /// The position in the log, starting at 1.
     pub index: u64,
-    /// Term of the leader that made it.
+    /// The term of the leader that created the entry.
     pub term: u64,
-    /// 0, or [`Self::CHANGE`].
+    /// 0 for a normal entry, or [`Self::CHANGE`].
     pub kind: u8,
     /// The command bytes; empty in a new leader's first entry.
     pub data: Bytes,
-    /// Of a change: what raft wrote into it. Nobody reads that.
+    /// For a membership change, the bytes that Raft generated. They are never parsed.
     pub context: Bytes,
 }
 
 impl LogEntry {
-    /// The kind of an entry after which the members may be others.
+    /// The kind of a log entry that may change the membership.
     pub const CHANGE: u8 = 2;
 }
 
-/// Who votes, as of a snapshot. Compared by meaning, never by bytes.
+/// The voters and learners of the cluster. Compare with `same_as`, because the order of ids is
+/// irrelevant.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Membership {
-    /// Voters.
     pub voters: Vec<u64>,
     /// Members that receive the log and do not vote.
     pub learners: Vec<u64>,
@@ -54,7 +54,7 @@ pub struct Membership {
 }
 
 impl Membership {
-    /// Whether both mean the same: raft keeps members in sets, whose order means nothing.
+    /// Returns whether both have the same members. Raft keeps them in sets, so order is ignored.
     pub fn same_as(&self, other: &Self) -> bool {
         let Self { voters, learners, voters_outgoing, learners_next, auto_leave } = other;
         let same = |mine: &[u64], theirs: &[u64]| {
@@ -67,17 +67,17 @@ impl Membership {
             && self.auto_leave == *auto_leave
     }
 
-    /// Whether this member votes, in either half of a joint membership.
+    /// Returns whether `id` is a voter, in either half of a joint membership.
     pub fn has_voter(&self, id: u64) -> bool {
         self.voters.contains(&id) || self.voters_outgoing.contains(&id)
     }
 
-    /// Whether this member votes or learns.
+    /// Returns whether `id` is a voter or a learner.
     pub fn names(&self, id: u64) -> bool {
         self.has_voter(id) || self.learners.contains(&id)
     }
 
-    /// Whether a correct leader could have made it. Raft panics at others.
+    /// Returns whether a correct leader could have produced this membership. Raft panics on others.
     pub(super) fn is_sound(&self) -> bool {
         let distinct = |ids: &[u64]| {
             !ids.contains(&0) && ids.iter().collect::<SortedSet<_>>().len() == ids.len()
@@ -104,39 +104,39 @@ impl fmt::Display for Membership {
     }
 }
 
-/// The applied state at an index: what a log below it may be forgotten for.
+/// The applied state at an index, which replaces the log up to that index.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct SnapshotRecord {
     /// Index of the last entry in the state.
     pub index: u64,
     /// Term of that entry.
     pub term: u64,
-    /// Who voted then.
+    /// The membership at that index.
     pub membership: Membership,
-    /// The state, opaque here.
+    /// The state, opaque to consensus.
     pub data: Bytes,
 }
 
-/// One atomic, durable write. A store carries out the fields in the order in which they stand here, in one
-/// transaction, and answers with `number` once it is durable.
+/// One atomic, durable write. A store applies the fields in the order of their declaration, in one
+/// transaction, and acknowledges with `number` once it is durable.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PersistBatch {
-    /// Echoed by the receipt; grows by one with each batch of a process.
+    /// Echoed in the acknowledgement. Increases by one with each batch of a process.
     pub number: u64,
     /// Replaces the stored snapshot.
     pub snapshot: Option<SnapshotRecord>,
-    /// Forget the whole log first (a snapshot from the leader replaces it).
+    /// Whether to delete the whole log first, because a leader's snapshot replaces it.
     pub reset_log: bool,
-    /// Forget entries below this index.
+    /// Delete the entries below this index.
     pub first_index: Option<u64>,
-    /// Entries to append; what is stored at or after the first of them is forgotten.
+    /// Entries to append. They replace any stored at or after the first one's index.
     pub entries: Vec<LogEntry>,
     /// Replaces the stored hard state.
     pub hard_state: Option<HardState>,
 }
 
 impl PersistBatch {
-    /// Whether there is nothing to write.
+    /// Returns whether there is nothing to write.
     pub const fn is_empty(&self) -> bool {
         self.snapshot.is_none()
             && !self.reset_log
@@ -145,34 +145,34 @@ impl PersistBatch {
             && self.hard_state.is_none()
     }
 
-    /// Bytes of payload, for limits and metrics.
+    /// Returns the payload size in bytes, for limits and metrics.
     pub fn payload_bytes(&self) -> usize {
         let entries: usize = self.entries.iter().map(|entry| entry.data.len()).sum();
         entries + self.snapshot.as_ref().map_or(0, |snapshot| snapshot.data.len())
     }
 }
 
-/// What a store holds when a process starts.
+/// The content of a store when a process starts.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Recovered {
-    /// Of this start: already raised, durably.
+    /// The incarnation of this start, already incremented durably.
     pub incarnation: Incarnation,
-    /// The last hard state; default in a fresh store.
+    /// The last hard state, or the default in a new store.
     pub hard_state: HardState,
     /// The last snapshot.
     pub snapshot: Option<SnapshotRecord>,
-    /// The log above the snapshot, without gaps.
+    /// The log, without gaps. It may begin with entries retained below the snapshot.
     pub entries: Vec<LogEntry>,
 }
 
 impl Recovered {
-    /// Index and term at which the snapshot ends; zeros where there is none.
+    /// Returns the snapshot's index and term, or zeros if there is none.
     pub fn floor(&self) -> (u64, u64) {
         self.snapshot.as_ref().map_or((0, 0), |snapshot| (snapshot.index, snapshot.term))
     }
 
-    /// Checks what raft takes for granted of a log: no gap, terms that never fall, a commit index within it. The
-    /// error says what is wrong.
+    /// Checks Raft's assumptions about a log: no gaps, terms that never decrease, and a commit
+    /// index within the log. The error describes the violation.
     pub fn check(&self) -> Result<(), String> {
         let floor = self.floor();
         let first = self.entries.first().map_or(floor.0 + 1, |entry| entry.index);

@@ -1,4 +1,4 @@
-//! Who takes part in consensus, and the rhythm.
+//! The settings of consensus, and its start-up errors.
 
 use biplane_wire::{Decode, Encode};
 use raft::{Config, ReadOnlyOption};
@@ -8,38 +8,39 @@ use crate::kernel::domain::MemberId;
 use crate::kernel::domain::Order as _;
 use crate::kernel::mutants::{self, Mutant};
 
-/// Who takes part, and the rhythm.
+/// The members and timing of consensus.
 #[derive(Clone, Debug, Encode, Decode)]
 pub struct ConsensusSettings {
-    /// This member.
+    /// This member's id.
     pub id: MemberId,
-    /// Who votes while there is no snapshot that says so. Empty at a member that joins a running cluster.
+    /// The voters until a snapshot defines them. Empty on a member that joins a running cluster.
     pub voters: Vec<u64>,
-    /// Spreads election timeouts.
+    /// The seed for election timeouts.
     pub seed: u64,
     /// Ticks between a leader's heartbeats.
     pub heartbeat_ticks: usize,
     /// Shortest election timeout in ticks.
     pub election_min_ticks: usize,
-    /// Longest, exclusive.
+    /// Upper bound of the election timeout in ticks, exclusive.
     pub election_max_ticks: usize,
 }
 
-/// Why consensus cannot start.
+/// The reason why consensus cannot start.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ConsensusError {
-    /// The store contradicts itself.
+    /// The store is inconsistent.
     #[error(
         "the store contradicts itself: {0}. Leave this member stopped and keep its data directory for analysis; the other two continue without it"
     )]
     Store(String),
-    /// The settings do.
+    /// The settings are invalid.
     #[error("consensus refuses its settings: {0}")]
     Settings(String),
 }
 
 impl ConsensusSettings {
-    /// Raft's configuration. Safe reads always: the other kind served stale ones to cut off clients.
+    /// Builds Raft's configuration. Reads always use `Safe`, because lease-based reads can serve
+    /// stale data in a partition.
     pub(super) fn raft_config(&self, applied: u64) -> Result<Config, ConsensusError> {
         let mut distinct = self.voters.clone();
         distinct.order();

@@ -1,4 +1,5 @@
-//! What every part of a controller may read: the ledger, the time, and who this member is.
+//! The state that every part of a controller may read: the ledger, the time and this member's
+//! identity.
 
 use std::sync::Arc;
 
@@ -8,7 +9,7 @@ use super::member::distances::Distances;
 use crate::kernel::domain::{Incarnation, MemberId, Moment, WallTime, whole_ms};
 use crate::kernel::ledger::{Cluster, Ledger, Roster, Timing};
 
-/// Parts receive it by shared reference. Only the controller moves the time and applies entries.
+/// The read-only context of the parts. Only the controller advances the time and applies entries.
 #[derive(Clone, Debug, Encode, Decode)]
 pub(crate) struct Context {
     pub(crate) me: MemberId,
@@ -21,7 +22,7 @@ pub(crate) struct Context {
     pub(crate) wall: (WallTime, Moment),
     #[serde(with = "crate::kernel::ledger::indexed")]
     pub(crate) ledger: Ledger,
-    /// Round trips to the others, for timeouts that must allow for them.
+    /// The round-trip times to the other members, for timeouts that must allow for them.
     #[serde(default)]
     pub(crate) distances: Distances,
 }
@@ -37,17 +38,18 @@ impl Context {
         WallTime(wall.0.saturating_add(since))
     }
 
-    /// The other members, in the order of their ids.
+    /// Returns the other members, ordered by id.
     pub(crate) fn others(&self) -> impl Iterator<Item = MemberId> {
         self.roster().ids().filter(|id| *id != self.me)
     }
 
-    /// Who the controllers are, and where this one reaches them.
+    /// Returns the controllers and the addresses at which this one reaches them.
     pub(crate) fn roster(&self) -> Roster<'_> {
         Roster { ledger: &self.ledger, file: &self.file }
     }
 
-    /// How many controllers and observers there are, with one that is joining.
+    /// Returns the number of controllers and standalone observers, including a controller that is
+    /// joining.
     pub(crate) fn everybody(&self) -> usize {
         self.roster().ids().count() + self.roster().config().observers.len()
     }

@@ -1,4 +1,5 @@
-//! What a controller knows about certificates and tokens: an input, and a frame to the others.
+//! A controller's report on certificates and tokens. It is both an input and a message to the other
+//! members.
 
 use biplane_wire::{Decode, Encode};
 
@@ -7,20 +8,20 @@ use crate::kernel::domain::{PrincipalName, WallTime};
 /// The certificate or token with which a gateway, an agent or a client last logged in.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Login {
-    /// Who logged in, such as `gateway edge-1`.
+    /// The party that logged in, such as `gateway edge-1`.
     pub party: String,
     /// The name of the certificate or token.
     pub name: PrincipalName,
-    /// Whether it is a certificate.
+    /// Whether the credential is a certificate rather than a token.
     pub certificate: bool,
-    /// When the alarm begins, and when it expires. Absent if it needs no alarm.
+    /// When the expiry alarm begins, and when the credential expires. `None` if it needs no alarm.
     pub expiry: Option<(WallTime, WallTime)>,
 }
 
-/// What one controller knows about certificates and tokens.
+/// One controller's report on certificates and tokens.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct CredentialReport {
-    /// Why it does not use its changed certificate files.
+    /// The reason why the controller could not load its changed certificate files.
     pub fault: Option<String>,
     /// The last login of each party; at most [`super::limits::LOGINS_REPORTED`].
     pub logins: Vec<Login>,

@@ -1,9 +1,10 @@
-//! What came of an input, in a few bytes: a journal keeps these, and a replay compares them.
+//! A short hash of the outputs for an input. The replay journal stores these hashes, and a replay
+//! compares them.
 
 use super::{Output, Response, View};
 use crate::kernel::lease::Answer;
 
-/// A running hash of outputs. It tells runs of one kernel apart; it is no guard against forgery.
+/// A running hash of outputs. It detects diverging runs, but is not cryptographic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OutputDigest(u64);
 
@@ -14,7 +15,7 @@ impl Default for OutputDigest {
 }
 
 impl OutputDigest {
-    /// The hash so far.
+    /// Returns the hash so far.
     pub const fn value(self) -> u64 {
         let mixed = (self.0 ^ (self.0 >> 31)).wrapping_mul(0x9E37_79B9_7F4A_7C15);
         mixed ^ (mixed >> 29)
@@ -41,13 +42,13 @@ impl OutputDigest {
         self.bytes(text.as_bytes());
     }
 
-    /// Takes another hash in.
+    /// Mixes another digest into this one.
     pub const fn join(&mut self, other: Self) {
         self.word(other.0);
     }
 
-    /// The hash of one output. It costs what the output's bytes cost: of a published view, whose parts are as large as
-    /// the state, it takes what names them.
+    /// Returns the hash of one output, in time proportional to its size. A published view is as
+    /// large as the state, so only the fields that identify it are hashed.
     pub fn of(output: &Output) -> Self {
         let mut digest = Self::default();
         digest.word(u64::from(output.kind() as u8));
@@ -77,7 +78,7 @@ impl OutputDigest {
                 digest.text(&event.text);
                 digest.text(event.group.as_ref().map_or("", |group| group.as_str()));
             }
-            // Its bytes were digested when they were persisted.
+            // The entry's bytes were hashed when they were persisted.
             Output::Audit(record) => digest.text(&record.head),
             Output::Measured { took, .. } => {
                 digest.word(u64::try_from(took.as_micros()).unwrap_or(u64::MAX));

@@ -1,4 +1,4 @@
-//! The log lines that every member writes when the ledger changes.
+//! The events that every member logs when the ledger changes.
 
 use super::{Level, Sink};
 use crate::kernel::domain::{AlarmId, AskId, DrillId, ShiftId, SwitchoverId};
@@ -7,13 +7,13 @@ use crate::kernel::ledger::{AskState, Ledger, Phase};
 use crate::kernel::shift::Shift;
 use crate::kernel::switchover::State;
 
-/// Tells people that a switchover took a step.
+/// Logs a switchover's new state.
 pub(crate) fn tell_switchover(ledger: &Ledger, out: &mut Sink, id: SwitchoverId) {
     let Some(s) = ledger.switchovers().get(&id).cloned() else { return };
     let level = if s.state == State::Stuck { Level::Error } else { Level::Info };
     let drill = s.drill.map_or_else(String::new, |drill| format!(" for {drill}"));
     let mut text = format!("{id} {}{drill}: {} → {}, {}", s.kind, s.from, s.to, s.state);
-    // The first line of a failover says what caused it.
+    // The first line of a failover names the checks that caused it.
     if s.state == State::Prechecking {
         s.impact.failed_checks.iter().for_each(|check| text.extend(["; ", &check.to_string()]));
     }
@@ -22,7 +22,7 @@ pub(crate) fn tell_switchover(ledger: &Ledger, out: &mut Sink, id: SwitchoverId)
         text.push_str(&s.outcome.to_string());
     }
     let kind = match s.state {
-        // What is practised is counted as a drill.
+        // A drill's switchover is counted as a drill, not in the switchover metric.
         State::Done | State::Undone | State::Overtaken if s.drill.is_some() => "switchover",
         State::Done => "switchover-done",
         State::Undone => "switchover-undone",
@@ -41,7 +41,7 @@ pub(crate) fn tell_switchover(ledger: &Ledger, out: &mut Sink, id: SwitchoverId)
     out.event(level, kind, Some(s.group.clone()), text);
 }
 
-/// Another configuration is in force here.
+/// Logs that a new configuration is in force.
 pub(crate) fn tell_config(ledger: &Ledger, out: &mut Sink) {
     let version = ledger.config_version();
     let text = match ledger.configs().get(&version) {
@@ -54,7 +54,7 @@ pub(crate) fn tell_config(ledger: &Ledger, out: &mut Sink) {
     out.event(Level::Info, "config", None, text);
 }
 
-/// A person was asked, or an ask took a step.
+/// Logs that an approval request (ask) was opened or changed its state.
 pub(crate) fn tell_ask(ledger: &Ledger, out: &mut Sink, id: AskId) {
     let Some(ask) = ledger.asks().get(&id).cloned() else { return };
     let text = match &ask.state {
@@ -74,7 +74,7 @@ pub(crate) fn tell_alarm(ledger: &Ledger, out: &mut Sink, id: AlarmId, phase: Ph
     out.event(level, "alarm", None, text);
 }
 
-/// A drill took a step.
+/// Logs a drill's new state.
 pub(crate) fn tell_drill(ledger: &Ledger, out: &mut Sink, id: DrillId) {
     let Some(drill) = ledger.drills().kept.get(&id).cloned() else { return };
     let Drill { kind, group, state, verdict, why, .. } = drill.as_ref();
@@ -87,7 +87,7 @@ pub(crate) fn tell_drill(ledger: &Ledger, out: &mut Sink, id: DrillId) {
     out.event(Level::Info, "drill", Some(group.clone()), text);
 }
 
-/// A shift took a step.
+/// Logs a gradual shift's new state.
 pub(crate) fn tell_shift(ledger: &Ledger, out: &mut Sink, id: ShiftId) {
     let Some(shift) = ledger.shifts().kept.get(&id).cloned() else { return };
     let Shift { group, state, verdict, why, to, .. } = shift.as_ref();

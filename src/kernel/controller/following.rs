@@ -1,20 +1,20 @@
-//! What a controller's DNS server answers while its own state may be old.
+//! Decides what a controller's DNS server serves while its own state may be stale.
 //!
-//! A controller that is out of touch with the quorum does not learn of a switch, and resolvers ask it like any other. So it
-//! follows the routes that other controllers show, over the API or through gateways, and asks the other DNS servers for
-//! the serials of the zones. It answers from the newest of what it knows. Where another server answers with a newer zone it
-//! says SERVFAIL, and resolvers turn to that one. Of several servers the newest never does, so there is always one that
-//! answers.
+//! A controller without contact to the quorum misses switchovers, but resolvers still query it. It
+//! therefore follows the routes that other controllers publish, through their API or through
+//! gateways, and queries the other DNS servers for their zone serials. It serves the newest data
+//! that it has. If another server has a newer zone, it responds SERVFAIL, so that resolvers turn to
+//! that server. The server with the newest zone never does, so one server always responds.
 //!
-//! | this controller | another server answers with a newer zone | answer |
+//! | this controller | another server has a newer zone | response |
 //! |---|---|---|
-//! | is in touch | | its own state |
-//! | is out of touch | no | the newest routes that it knows |
-//! | is out of touch | yes | SERVFAIL |
-//! | has just started, or stood still | not asked yet | SERVFAIL, until the others have answered or their time is over |
+//! | is in contact with the quorum | | its own state |
+//! | is out of contact | no | the newest routes that it knows |
+//! | is out of contact | yes | SERVFAIL |
+//! | has just started or resumed | not queried yet | SERVFAIL, until the others have responded or timed out |
 //!
-//! This machine is as pure as the kernel, and beside it: it works when the kernel's disk is full and when the kernel does
-//! not answer. Its shell (`runtime::following`, or the simulator) feeds it.
+//! This state machine is pure like the kernel, but separate from it, so it works when the kernel's
+//! disk is full or the kernel hangs. `runtime::following` or the simulator drives it.
 
 use std::sync::Arc;
 
@@ -30,38 +30,39 @@ use crate::kernel::zone::{Zone, is_newer, render};
 /// Zones by origin.
 type Zones = Arc<SortedMap<String, Arc<Zone>>>;
 
-/// What a DNS server answers from.
+/// The zones that a DNS server serves.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Served {
     /// Zones by origin.
     pub zones: Zones,
-    /// The origins of those for which it says SERVFAIL.
+    /// The origins of the zones for which the server responds SERVFAIL.
     pub withheld: Arc<SortedSet<String>>,
 }
 
-/// One question to another DNS server: the serial of a zone.
+/// A query to another DNS server for the serial of a zone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SerialQuestion {
-    /// The member asked.
+    /// The member to query.
     pub member: MemberId,
-    /// Its DNS address.
+    /// The member's DNS address.
     pub server: Address,
-    /// The zone.
+    /// The zone's origin.
     pub origin: String,
 }
 
-/// What becomes of a gateway's offer to tell what it follows.
+/// The reply to a gateway's offer to send the routes that it follows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Offer {
-    /// It is to tell the whole of it.
+    /// The gateway should send its whole table.
     Wanted,
-    /// This controller is in touch, as far as it knows, and has not come so far: it may have lost touch a moment ago.
+    /// The table is newer, but this controller believes that it is in contact with the quorum. It
+    /// may have just lost contact, so the gateway should offer again.
     Later,
-    /// It is no news.
+    /// The table holds nothing new.
     Known,
 }
 
-/// What the kernel showed last.
+/// The relevant parts of the kernel's last published view.
 #[derive(Clone, Debug, Default)]
 struct Own {
     in_quorum: bool,
@@ -73,34 +74,35 @@ struct Own {
     ruleset: u32,
 }
 
-/// The machine: see the module.
+/// The state machine that the module documentation describes.
 #[derive(Clone, Debug)]
 pub struct Following {
     me: MemberId,
     own: Own,
-    /// Whether the kernel does not answer.
+    /// Whether the kernel is unresponsive.
     stuck: bool,
-    /// Since when it has been in touch; nothing while it is not.
+    /// Since when this controller has been in contact with the quorum, or `None` while it is not.
     in_touch: Option<Moment>,
-    /// Whether its own state may be old.
+    /// Whether this controller's own state may be stale.
     doubts: bool,
-    /// Whether nothing is known yet of the others: what it would say may be very old.
+    /// Whether nothing is known about the others yet, so that the own state may be very old.
     blank: bool,
-    /// The newest that others told.
+    /// The newest routes received from others.
     learned: Option<NameTable>,
-    /// The zones by that, where they are newer than its own, and of which revision and own zones they were made.
+    /// The zones rendered from `learned`, where they are newer than the own ones. `made_of` records
+    /// the revision and own zones from which they were rendered.
     followed: Zones,
     made_of: Option<(u64, Zones)>,
-    /// The newest serial that another server answered with, by zone.
+    /// The newest serial that another server responded with, by zone.
     elsewhere: SortedMap<String, u32>,
-    /// The controllers that are followed now.
+    /// The controllers that are currently followed.
     followees: SortedSet<MemberId>,
-    /// When a gateway last told what it follows.
+    /// When a gateway last relayed or confirmed the routes.
     relayed: Option<Moment>,
 }
 
 impl Following {
-    /// Of a process that starts: what its disk holds may be old.
+    /// Creates the state for a starting process, whose stored state may be stale.
     pub fn new(me: MemberId) -> Self {
         Self {
             me,
@@ -118,7 +120,7 @@ impl Following {
         }
     }
 
-    /// The kernel shows this now.
+    /// Records the kernel's latest view.
     pub fn shown(&mut self, now: Moment, view: &View) {
         self.own = Own {
             in_quorum: view.in_quorum,
@@ -132,7 +134,7 @@ impl Following {
         self.look(now);
     }
 
-    /// Whether the kernel does not answer.
+    /// Records whether the kernel is unresponsive.
     pub fn stuck(&mut self, now: Moment, stuck: bool) {
         if self.stuck != stuck {
             self.stuck = stuck;
@@ -140,7 +142,8 @@ impl Following {
         }
     }
 
-    /// The process stood still for a while, and its machine perhaps with it. How long it was in touch before says nothing.
+    /// Records that the process, and perhaps its host, was suspended. Contact with the quorum
+    /// before that does not count.
     pub fn woke(&mut self, now: Moment) {
         self.in_touch = self.in_touch.map(|_| now);
         self.doubts = true;
@@ -160,17 +163,18 @@ impl Following {
         }
     }
 
-    /// Whether others are to be asked and followed.
+    /// Returns whether the own state may be stale, so that others must be queried and followed.
     pub const fn doubts(&self) -> bool {
         self.doubts
     }
 
-    /// Whether nothing is known of the others yet.
+    /// Returns whether nothing is known about the others yet.
     pub const fn is_blank(&self) -> bool {
         self.blank
     }
 
-    /// Whether what it answers is as new as what the quorum agrees on: it is in touch itself, or follows who is.
+    /// Returns whether the served routes are up to date: this controller is in contact with the
+    /// quorum, or follows one that is.
     pub fn is_current(&self, now: Moment) -> bool {
         self.in_touch.is_some()
             || !self.followees.is_empty()
@@ -182,29 +186,30 @@ impl Following {
         members.filter(|member| member.id != self.me)
     }
 
-    /// Whether another controller answers DNS, too.
+    /// Returns whether another controller also serves DNS.
     pub fn has_others(&self) -> bool {
         self.others().next().is_some()
     }
 
-    /// Whether the settings of the zones are known yet.
+    /// Returns whether the zone settings are known yet.
     pub const fn knows_settings(&self) -> bool {
         self.own.cluster.is_some()
     }
 
-    /// Whether it is known that no other controller answers DNS.
+    /// Returns whether it is known that no other controller serves DNS.
     pub fn is_alone(&self) -> bool {
         self.own.cluster.is_some() && !self.has_others()
     }
 
-    /// The controllers to follow, and where their API is. None where a member is older than this way to ask.
+    /// Returns the controllers to follow, with their API addresses. Empty if the own state is
+    /// trusted, or if the ruleset is too old for following.
     pub fn followees(&self) -> Vec<(MemberId, Address)> {
         let known = self.doubts && self.own.ruleset >= WATCHED_SINCE;
         let others = self.others().filter(|_| known);
         others.filter_map(|member| Some((member.id, member.api_address.clone()?))).collect()
     }
 
-    /// What to ask the other DNS servers, all at once.
+    /// Returns the serial queries to send to the other DNS servers, all at once.
     pub fn questions(&self) -> Vec<SerialQuestion> {
         if !self.doubts {
             return Vec::new();
@@ -223,7 +228,7 @@ impl Following {
         others.flat_map(ask).collect()
     }
 
-    /// What came of a round of questions that began then: the serials of those who answered.
+    /// Records the serials received in a round of queries that started at `began`.
     pub fn answered(
         &mut self,
         now: Moment,
@@ -243,7 +248,8 @@ impl Following {
             self.own.zones.get(origin).is_some_and(|zone| is_newer(*serial, zone.serial))
         };
         let caught_up = since <= began && !self.elsewhere.iter().any(behind);
-        // What the quorum agrees on is right, whatever others say for long.
+        // After long enough in the quorum, trust the own state regardless of what other servers
+        // report.
         if caught_up || now.since(since) >= IN_TOUCH_WINS {
             *self = Self {
                 own: std::mem::take(&mut self.own),
@@ -255,7 +261,7 @@ impl Following {
         }
     }
 
-    /// Another controller, which is in touch, tells what its names follow.
+    /// Records the routes from another controller that is in contact with the quorum.
     pub fn told(&mut self, member: MemberId, names: &NameTable) {
         if is_before_restore(names.revision, self.own.revision) {
             return;
@@ -264,16 +270,18 @@ impl Following {
         self.learn(names);
     }
 
-    /// That controller is not followed any more.
+    /// Records that `member` is not followed any more.
     pub fn lost(&mut self, member: MemberId) {
         self.followees.remove(&member);
     }
 
-    /// A gateway has a table of this revision from a controller that is in touch.
+    /// Handles a gateway's offer of a table with this revision, which it has from a controller in
+    /// contact with the quorum.
     pub fn offered(&mut self, now: Moment, revision: u64) -> Offer {
         let known = self.learned.as_ref().map_or(0, |learned| learned.revision);
         if is_before_restore(revision, self.own.revision) {
-            // It follows an old controller, which proves nothing about this cluster's routes.
+            // The gateway follows a controller from before a restore, which proves nothing about
+            // this cluster's routes.
             Offer::Known
         } else if revision <= known.max(self.own.revision) {
             self.relayed = self.doubts.then_some(now);
@@ -285,7 +293,7 @@ impl Following {
         }
     }
 
-    /// A gateway tells the whole of what it follows.
+    /// Records the whole table that a gateway relayed.
     pub fn relayed(&mut self, now: Moment, names: &NameTable) {
         if self.doubts && !names.change && !is_before_restore(names.revision, self.own.revision) {
             self.relayed = Some(now);
@@ -299,7 +307,7 @@ impl Following {
         }
         let taken = match &mut self.learned {
             Some(learned) => learned.take(names),
-            // A change says nothing without what was before.
+            // An incremental change is useless without its base.
             None if names.change => return,
             None => {
                 self.learned = Some(names.clone());
@@ -312,7 +320,7 @@ impl Following {
         }
     }
 
-    /// Renders what others told, where that is newer.
+    /// Renders the zones for which the learned routes are newer than the own state.
     fn make_zones(&mut self) {
         let (Some(learned), Some(cluster)) = (&self.learned, &self.own.cluster) else { return };
         let made = self.made_of.as_ref();
@@ -322,7 +330,7 @@ impl Following {
             return;
         }
         self.made_of = Some((learned.revision, Arc::clone(&self.own.zones)));
-        // An epoch never goes back, whoever tells.
+        // Never go back to an older epoch, whatever the source.
         let newest = |group: &GroupName| {
             let (own, told) = (self.own.routes.get(group), learned.groups.get(group));
             let newer = |told: &&Route| own.is_none_or(|own| own.epoch <= told.epoch);
@@ -333,7 +341,8 @@ impl Following {
             let own = self.own.zones.get(origin).map_or(0, |zone| zone.serial);
             let told = learned.serials.get(origin).copied().unwrap_or(own);
             if is_newer(told, own) {
-                // By other settings it is not what the others show: a server that shows it goes first.
+                // With another configuration, the rendered zone differs from the others'. Keep the
+                // old serial, so that a server with the real zone takes precedence.
                 let serial = if learned.config == self.own.config { told } else { own };
                 let zone = render(settings, serial, newest);
                 zones.insert(origin.clone(), Arc::new(zone));
@@ -342,7 +351,7 @@ impl Following {
         self.followed = Arc::new(zones);
     }
 
-    /// What to answer from now on.
+    /// Returns the zones to serve, and those to withhold.
     pub fn served(&self) -> Served {
         if !self.doubts {
             return Served { zones: Arc::clone(&self.own.zones), withheld: Arc::default() };

@@ -1,13 +1,13 @@
-//! Numbers that tie a receipt to its effect, and an answer to its request.
+//! Ids that match a receipt to its effect, and a response to its request.
 
 use biplane_wire::{Decode, Encode};
 
-/// Numbers the effects that one process ordered; never reused in a process.
+/// The id of an effect. Unique within one process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 #[serde(transparent)]
 pub struct EffectId(pub u64);
 
-/// Numbers the requests that one process took; never reused in a process.
+/// The id of a client request. Unique within one process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 #[serde(transparent)]
 pub struct RequestId(pub u64);

@@ -1,4 +1,4 @@
-//! What can happen to a controller.
+//! The inputs of a controller.
 
 use std::sync::Arc;
 
@@ -22,65 +22,65 @@ use crate::kernel::shift::Traffic;
 use crate::kernel::switchover::{AcceptedLoss, Intervention};
 use crate::kernel::zone::EpochRecord;
 
-/// One event. `now` is read after the input was taken from the queue, anew for each input.
+/// One input. The runtime reads `now` for each input, after taking it from the queue.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum Input {
-    /// Time passed: the moment of the last `WaitUntil` has come (or it is called early; no harm).
+    /// The time of the last `WaitUntil` has come. Sending this early is harmless.
     TimePassed,
     /// A frame from an authenticated member.
     Peer {
-        /// The member, as its certificate says.
+        /// The sender, as identified by its certificate.
         from: MemberId,
         /// The bytes of one `Output::Send`.
         frame: Bytes,
     },
     /// A frame to this member could not be delivered.
     PeerUnreachable(MemberId),
-    /// A bulk frame to this member was delivered, or was not.
+    /// The outcome of sending a bulk frame.
     BulkSent {
-        /// The receiver.
         to: MemberId,
-        /// Whether all of it arrived.
+        /// Whether the whole frame arrived.
         delivered: bool,
     },
-    /// This persist, and every one before it, is durable.
+    /// This batch and all earlier ones are durable.
     Persisted {
-        /// Number of the batch.
+        /// The batch's number.
         number: u64,
     },
-    /// The disk failed: the store takes no more writes until the process starts again.
+    /// The disk failed. The store accepts no more writes until the process restarts.
     DiskFailed(String),
-    /// A probe ended.
+    /// A probe finished.
     Probed(ProbeResult),
-    /// An effect ended.
+    /// An effect finished.
     Receipt(Receipt),
-    /// A client asks.
+    /// A client's request.
     Request(#[serde(with = "as_text")] ClientRequest),
-    /// The data plane saw something that speaks against a route.
+    /// A gateway saw a failure on the way to a plane.
     Hint(DataPlaneHint),
-    /// A gateway says which routes it follows.
+    /// A gateway reports the routes that it follows.
     Gateway(GatewayReport),
-    /// Logins that this node's API turned away since it last said so.
+    /// Logins that this node's API has refused since the last such input.
     LoginsFailed {
-        /// How many.
         count: u64,
-        /// The address of the last one.
+        /// The source address of the last failed login.
         from: String,
     },
-    /// What the wall clock says. The shell tells it before the first other input and every second.
+    /// A reading of the wall clock. The runtime sends one before any other input, and then every
+    /// second.
     WallClock(WallTime),
-    /// The process is asked to stop: hand leadership over.
+    /// The process is shutting down, and should transfer leadership.
     Stopping,
-    /// This node's cluster file has changed. It is compared with what is in force, and nothing else comes of it.
+    /// This node's cluster file has changed. It is only compared with the configuration in force,
+    /// not applied.
     ClusterFile(#[serde(with = "as_text")] Arc<Cluster>),
-    /// This node's certificate has changed, or what it knows about the certificates and tokens of others.
+    /// This node's certificate, or its report on the certificates and tokens of others, has
+    /// changed.
     Credentials {
-        /// When its own certificate expires, if that is known.
+        /// The expiry of this node's certificate, if known.
         until: Option<WallTime>,
-        /// The rest.
         report: CredentialReport,
     },
-    /// What this node knows about its backups and about old controllers has changed.
+    /// This node's report on its backups and on controllers from before a restore has changed.
     Upkeep(UpkeepReport),
     /// A gateway or a driver has checked its paths to the planes.
     CarrierPaths(#[serde(with = "as_text")] Arc<CarrierReport>),
@@ -89,7 +89,7 @@ pub enum Input {
 }
 
 impl Input {
-    /// Its kind, in a word: a label of metrics.
+    /// Returns the input's kind, as a metric label.
     pub const fn kind(&self) -> &'static str {
         match self {
             Self::TimePassed => "time",
@@ -114,227 +114,196 @@ impl Input {
     }
 }
 
-/// A client's request, authenticated.
+/// An authenticated client request.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ClientRequest {
-    /// Echoed by the reply.
+    /// Echoed in the reply.
     pub id: RequestId,
-    /// Who asks: a token's name.
+    /// The name of the client's token or certificate.
     pub principal: String,
-    /// What for.
     pub action: Action,
-    /// Its idempotency key. A switch has its own in [`SwitchRequest`].
+    /// The idempotency key. A switch has its own in [`SwitchRequest`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,
 }
 
 impl ClientRequest {
-    /// A request without an idempotency key.
+    /// Creates a request without an idempotency key.
     pub const fn new(id: RequestId, principal: String, action: Action) -> Self {
         Self { id, principal, action, key: None }
     }
 }
 
-/// What a client may ask.
+/// The operation that a client requests.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum Action {
-    /// A linearizable read: the reply's view holds everything acknowledged before the request arrived.
+    /// A linearizable read: the reply's view includes everything acknowledged before the request
+    /// arrived.
     Read,
-    /// What this node knows now, without asking the others: works without a quorum, and may be old.
+    /// A local read. It needs no quorum, and may be stale.
     Look,
-    /// The same as a read, with what every observer has seen of this group's services.
+    /// Like `Read`, but also gathers every observer's samples of this group's services.
     Explain(GroupName),
-    /// Move groups.
+    /// Move a group to the other plane.
     Switch(SwitchRequest),
     /// Retry, skip, abort, pause or resume a switchover.
     Intervene {
-        /// Which: `last` is the newest of all.
+        /// The switchover. `last` means the newest of all.
         switchover: SwitchoverId,
-        /// What.
         what: Intervention,
-        /// To skip the wait for a target that is behind: how much may be lost.
+        /// The data loss that is accepted when skipping the wait for a lagging target.
         accept_loss: Option<AcceptedLoss>,
-        /// Why.
         reason: String,
     },
-    /// Nothing automatic for these groups (all, when empty) until thawed.
+    /// Freeze or thaw groups. A frozen group has no automatic switchovers.
     Freeze {
-        /// Which groups.
+        /// The groups. Empty means all.
         groups: Vec<GroupName>,
-        /// On or off.
+        /// `true` to freeze, `false` to thaw.
         on: bool,
-        /// Why.
         reason: String,
-        /// For how long, in milliseconds; until thawed when absent.
+        /// The duration in milliseconds. `None` means until thawed.
         for_ms: Option<u64>,
-        /// Whether switchovers under way turn back, as far as their route has not changed.
+        /// Whether to roll back running switchovers that have not changed their route yet.
         abort: bool,
     },
-    /// Answer an ask.
+    /// Approve or reject an approval request (ask).
     Answer {
-        /// Which.
         ask: AskId,
-        /// Yes or no.
         approve: bool,
-        /// Why.
         reason: String,
     },
-    /// A person has seen an alarm.
+    /// Acknowledge an alarm.
     Acknowledge {
-        /// Which.
         alarm: AlarmId,
-        /// What is done about it.
+        /// The operator's note on what is being done.
         reason: String,
     },
-    /// Another configuration takes the place of the one in force.
+    /// Replace the configuration in force.
     Configure(Arc<ConfigRequest>),
-    /// Make or revoke a token.
+    /// Create or revoke a token.
     Token {
-        /// Whose.
         name: PrincipalName,
-        /// What happens to it.
         change: TokenChange,
     },
-    /// A plane is not to be chosen.
+    /// Exclude a plane as a target of switchovers, or include it again.
     Drain {
-        /// Which plane.
         plane: PlaneName,
-        /// On or off.
+        /// `true` to exclude, `false` to include.
         on: bool,
-        /// Why.
         reason: String,
-        /// For how long, in milliseconds; until lifted when absent.
+        /// The duration in milliseconds. `None` means until lifted.
         for_ms: Option<u64>,
     },
-    /// A holder of exclusive groups wants to be granted leases from now on.
+    /// Register an agent or gateway (holder) for the leases of exclusive groups.
     Register {
-        /// Who.
         holder: Holder,
-        /// On which host it runs.
+        /// The host on which the holder runs.
         host: HostName,
-        /// On which planes.
         planes: SortedSet<PlaneName>,
-        /// Of which groups.
         groups: SortedSet<GroupName>,
-        /// Processes of its name that ran before it on its disk, and have ended.
+        /// Earlier processes with the same name and disk, which have ended.
         after: SortedSet<Run>,
-        /// Whether it is a gateway.
+        /// Whether the holder is a gateway.
         gateway: bool,
     },
-    /// Practise a move.
+    /// Start a drill.
     Drill(DrillRequest),
     /// End a drill early.
     AbortDrill {
-        /// Which.
         drill: DrillId,
-        /// Why.
         reason: String,
     },
-    /// Let all groups leave a plane.
+    /// Move all groups off a plane.
     Evacuate {
-        /// Which.
         plane: PlaneName,
-        /// So many at a time.
+        /// The number of groups that move at a time.
         at_once: u32,
-        /// Why.
         reason: String,
     },
-    /// Let no further one leave it.
+    /// Stop an evacuation, so that no further group leaves.
     AbortEvacuation {
-        /// Why.
         reason: String,
     },
-    /// Move users by and by.
+    /// Start a gradual shift.
     Shift(ShiftRequest),
-    /// Pause a shift, let it go on, or end it early.
+    /// Pause, resume or abort a gradual shift.
     Steer {
-        /// Which.
         shift: ShiftId,
-        /// What.
         what: ShiftControl,
-        /// Why.
         reason: String,
     },
-    /// A holder asks to go on.
+    /// A holder renews its leases.
     Renew(Arc<[Renewal]>),
-    /// A holder acts.
+    /// A holder reports that it runs its services.
     Started {
-        /// Who.
         holder: Holder,
-        /// For which groups, on which plane, at which epoch.
+        /// The plane and epoch on which it runs each group.
         acts: SortedMap<GroupName, (PlaneName, Epoch)>,
-        /// For which groups what it started is not well.
+        /// The groups whose started service is unhealthy.
         unwell: SortedMap<GroupName, Unwell>,
     },
-    /// A holder has stopped, for these fences.
+    /// A holder confirms that it has stopped, for these fences.
     Return {
-        /// Who.
         holder: Holder,
-        /// The entries that fenced, by group.
+        /// The log index of each group's fence.
         fences: SortedMap<GroupName, u64>,
-        /// Processes of its name that ran before it on its disk, and have ended.
+        /// Earlier processes with the same name and disk, which have ended.
         after: SortedSet<Run>,
-        /// For these groups whatever fence stands or comes: it ends.
+        /// The groups that the holder gives up because it is exiting. For them, the confirmation
+        /// covers any current or future fence.
         resigns: SortedSet<GroupName>,
     },
-    /// A person says that nobody acts any more on any host of a plane that is fenced. Another one has to approve.
+    /// An operator certifies that the service has stopped on every host of a fenced plane. A second
+    /// operator must approve.
     Certify {
-        /// Of this group.
         group: GroupName,
-        /// Which plane.
         plane: PlaneName,
-        /// The entry that fenced, which the person saw; the one that stands when absent.
+        /// The log index of the fence that the operator saw. `None` means the current fence.
         fence: Option<u64>,
-        /// How it is known.
+        /// How the operator knows.
         reason: String,
     },
     /// Replace or move a controller.
     Members {
-        /// What.
         wish: MemberWish,
-        /// Why.
         reason: String,
     },
-    /// A gateway is gone for good.
+    /// Permanently remove a gateway.
     RemoveGateway {
-        /// Which.
         name: GatewayName,
-        /// Why.
         reason: String,
     },
-    /// Put a newer ruleset in force now.
+    /// Put a newer ruleset in force immediately.
     FinishUpgrade {
-        /// Which.
         ruleset: u32,
-        /// The members that cannot say whether they know it.
+        /// The lost members, which cannot report whether they know the ruleset.
         lost: SortedSet<MemberName>,
     },
-    /// Whoever is called so is granted nothing any more.
+    /// Remove a holder, so that no process of this name gets leases any more.
     RemoveHolder {
-        /// Whom.
         name: HolderName,
-        /// Why.
         reason: String,
     },
 }
 
-/// A configuration for the whole cluster.
+/// A request to replace the cluster's configuration.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ConfigRequest {
-    /// The cluster file, as it was written.
+    /// The text of the cluster file.
     pub text: String,
-    /// The same, checked.
+    /// The validated settings from that text.
     pub cluster: Arc<Cluster>,
-    /// The number of the configuration that its author saw; refused when it is no longer in force. Only a dry run may
-    /// leave it out.
+    /// The number of the configuration that the author saw. The request is refused if another one
+    /// is in force. Only a dry run may omit it.
     pub base: Option<u64>,
-    /// Only say what would change.
+    /// Only report what would change.
     pub dry_run: bool,
-    /// Why.
     pub reason: String,
 }
 
-/// Planned: graceful, prechecked. Forced: the source is given up, prechecks are skipped and listed.
+/// A planned switchover is graceful and runs prechecks. A forced one gives up the source plane, and
+/// skips and lists the prechecks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum SwitchKind {
@@ -345,30 +314,27 @@ pub enum SwitchKind {
     Forced,
 }
 
-/// An operator's switch of one group.
+/// An operator's request to switch one group.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct SwitchRequest {
-    /// The group.
     pub group: GroupName,
-    /// To where; the other plane when absent.
+    /// The target plane. `None` means the standby plane.
     pub to: Option<PlaneName>,
-    /// Planned or forced.
     pub kind: SwitchKind,
-    /// The epoch that the operator saw; refused when it is no longer current.
+    /// The epoch that the operator saw. The request is refused if it is not the current one.
     pub epoch: Option<Epoch>,
-    /// Only say what would happen.
+    /// Only report what would happen.
     pub dry_run: bool,
-    /// Why.
     pub reason: String,
-    /// Repeating a request with the same key (same principal, same body) is the same request.
+    /// A repeated request with the same key, principal and body is carried out only once.
     pub idempotency_key: Option<String>,
-    /// By force: how much of what the source wrote may be lost.
+    /// For a forced switchover: how much of the source's data may be lost.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub accept_loss: Option<AcceptedLoss>,
-    /// Safety rules that are not to stand in the way.
+    /// The safety rules to override.
     #[serde(default)]
     pub overrides: Arc<SortedSet<RuleName>>,
-    /// It begins when another person has approved.
+    /// Whether the switchover begins only after another operator approves it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub proposed: bool,
     /// Whether the client has the role `proposer`. Only with `proposed`.
@@ -376,115 +342,114 @@ pub struct SwitchRequest {
     pub proposer: bool,
 }
 
-/// A drill of one group.
+/// A request for a drill of one group.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct DrillRequest {
-    /// The group.
     pub group: GroupName,
-    /// What is practised.
     pub kind: DrillKind,
-    /// Users are to be served by the other plane after so many milliseconds.
+    /// The goal for the time until the other plane serves users, in milliseconds.
     pub goal_ms: Option<u64>,
-    /// For so many milliseconds the group stays there.
+    /// The time for which the group stays on the other plane, in milliseconds.
     pub stay_ms: u64,
-    /// Safety rules that are not to stand in its way.
+    /// The safety rules to override.
     #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
     pub overrides: SortedSet<RuleName>,
-    /// Why.
     pub reason: String,
 }
 
-/// A shift of one group.
+/// A request for a gradual shift of one group.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ShiftRequest {
-    /// The group.
     pub group: GroupName,
-    /// Of a hundred users so many, one step after the other; then all.
+    /// The percentage of users on the other plane at each step. After the last step, all users
+    /// move.
     pub steps: Vec<u8>,
-    /// Each step lasts so many milliseconds at least.
+    /// The minimum duration of each step, in milliseconds.
     pub bake_ms: u64,
-    /// Each plane has answered so many connections before a step is over.
+    /// The number of connections that each plane must have served before a step ends.
     pub answers: u64,
-    /// More users are admitted to the other plane only while it answers so many of a thousand connections well.
+    /// The success rate, per thousand connections, that the other plane needs before it gets more
+    /// users.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub admit_permille: Option<u16>,
-    /// Whether its users come home after the last step, as good as it went: it was to show that the other plane serves them.
+    /// Whether users return after the last step even if it went well. A trial only shows that the
+    /// other plane can serve them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub trial: bool,
-    /// Why.
     pub reason: String,
 }
 
-/// A connect failure or a reset that a gateway saw. It asks; it never votes.
+/// A connect failure or a reset that a gateway saw. It triggers health checks, but never counts as
+/// a vote.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct DataPlaneHint {
-    /// Who saw it.
+    /// The gateway that saw the failure.
     pub gateway: GatewayName,
-    /// On the way to which route.
+    /// The route of the failed connection.
     pub route: ServiceName,
-    /// At which plane.
+    /// The plane that failed.
     pub plane: PlaneName,
 }
 
-/// What a gateway follows now. Sent on every change and every second.
+/// A gateway's report of the routes that it follows. Sent on every change and every second.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct GatewayReport {
-    /// Its name.
+    /// The gateway's name.
     pub gateway: GatewayName,
-    /// Of its process.
+    /// The incarnation of the gateway's process.
     pub incarnation: Incarnation,
-    /// Which epoch of each group it has carried out.
+    /// The epoch that the gateway has applied for each group.
     pub groups: SortedMap<GroupName, Epoch>,
-    /// Connections lost since the process started: neither plane took them, or they broke before an answer, or were cut.
+    /// Connections lost since the process started: neither plane accepted them, they broke before a
+    /// response, or they were cut.
     pub connections_failed: u64,
-    /// The same by group; groups that lost none are left out.
+    /// Lost connections by group. Groups that lost none are omitted.
     #[serde(default)]
     pub lost: SortedMap<GroupName, u64>,
-    /// What became of the connections of each group since its route changed.
+    /// The outcomes of each group's connections since its route last changed.
     #[serde(default)]
     pub traffic: SortedMap<GroupName, Traffic>,
 }
 
-/// What came of an effect.
+/// The result of an effect.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Receipt {
-    /// Of the order.
+    /// The id from the `EffectOrder`.
     pub id: super::ids::EffectId,
-    /// What was seen, or why nothing was.
+    /// The outcome, or the reason why the effect failed.
     pub outcome: Result<ReceiptOutcome, String>,
 }
 
-/// What an effect saw.
+/// The outcome of an effect.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum ReceiptOutcome {
-    /// The epoch record that a DNS server answered.
+    /// The epoch record that a DNS server returned.
     Dns(EpochRecord),
-    /// The front door answered.
+    /// The public endpoint (front door) passed its check.
     FrontDoor,
-    /// Somebody took what he was told.
+    /// The receiver accepted the notification.
     Told,
-    /// Whoever was told will never take this message, and says why: it is not sent again.
+    /// The receiver permanently rejected the notification, for this reason. It is not resent.
     Refused(String),
-    /// Whoever was told answered that he cannot take it now.
+    /// The receiver cannot accept the notification at the moment.
     Busy {
-        /// In his words.
+        /// The receiver's message.
         why: String,
-        /// When he wants to be told again, if he says so.
+        /// The retry delay that the receiver requested, if any.
         after_ms: Option<u64>,
     },
-    /// A check passes.
+    /// A check passed.
     Passed,
-    /// A program ended well; what it wrote, as far as it is kept.
+    /// A hook succeeded, with the retained part of its output.
     Hook(String),
-    /// A device has cut off a host, and has seen that it is.
+    /// A fencing device has cut off a host, and has verified that.
     CutOff {
-        /// Which host.
         host: HostName,
-        /// The newest of what it wrote.
+        /// The end of the device's output.
         said: String,
     },
-    /// Nobody listens where a DNS server was asked.
+    /// Nothing listens at the address of the queried DNS server.
     Absent,
-    /// The result of a query.
+    /// The result of a Prometheus query.
     Samples(Vec<MetricSample>),
 }

@@ -1,4 +1,4 @@
-//! This member's role in consensus: when it takes office, hands over, or leaves.
+//! This member's role in consensus: becoming leader, transferring leadership and leaving consensus.
 
 use super::sink::LeaderAt;
 use super::{Controller, Level};
@@ -9,7 +9,8 @@ use crate::kernel::mutants::{self, Mutant};
 use crate::kernel::switchover::Event;
 
 impl Controller {
-    /// The role changed, or an entry was applied: take office or leave it.
+    /// Starts or stops the leader's parts after a role change or an applied entry. They start only
+    /// once an entry of the current term is applied.
     pub(super) fn check_office(&mut self) {
         let own_term = self.consensus.term() == self.cx.ledger.term();
         if !self.consensus.is_leader() || self.participation.stands_apart() {
@@ -29,7 +30,7 @@ impl Controller {
         }
     }
 
-    /// The leader's part of a turn.
+    /// Runs the leader's part of a turn.
     pub(super) fn leader_turn(&mut self) {
         self.check_office();
         if !self.leader.leads() {
@@ -52,7 +53,8 @@ impl Controller {
         self.hand_over_when_stalled();
     }
 
-    /// A leader that loses most answers still hears enough to keep its office, and commits too slowly to fail a group over.
+    /// Transfers leadership if commits stall. A leader that loses most responses still receives
+    /// enough to stay leader, but commits too slowly for a failover.
     fn hand_over_when_stalled(&mut self) {
         let waits_for_others = self.consensus.commit() <= self.cx.ledger.index();
         if waits_for_others
@@ -64,7 +66,8 @@ impl Controller {
         }
     }
 
-    /// A drill wants this leader to hand over. It is tried again for as long as nobody takes over.
+    /// Transfers leadership if a drill requires it. Retried each turn until another member takes
+    /// over.
     fn hand_over_for_drills(&mut self) {
         let drills = self.cx.ledger.drills();
         let mut live = drills.running();
@@ -80,7 +83,7 @@ impl Controller {
         }
     }
 
-    /// Hands over when the disk is slow, and stands apart while it is stuck.
+    /// Transfers leadership if the disk is slow, and stays out of consensus while it is stuck.
     pub(super) fn watch_disk(&mut self) {
         if self.participation.watch_disk(&self.cx, &mut self.out) {
             self.check_office();
@@ -95,7 +98,7 @@ impl Controller {
         }
     }
 
-    /// Leaves until the process starts again.
+    /// Leaves consensus until the process restarts.
     pub(super) fn leave_consensus(&mut self, kind: &'static str, why: String) {
         self.participation.leave(&mut self.out, kind, why);
         self.check_office();

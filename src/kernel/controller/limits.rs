@@ -1,16 +1,17 @@
-//! Limits and rhythms of the controller.
+//! Limits and intervals of the controller.
 
 use std::time::Duration;
 
 use crate::kernel::consensus::limits::PROPOSAL_BYTES;
 
-/// An observer's message or a request to the leader is sent again after this time without effect.
+/// An observer's message or a request to the leader is resent after this time without effect.
 pub const RESEND: Duration = Duration::from_millis(500);
-/// A configuration is sent to the leader again after this time without effect.
+/// A configuration is resent to the leader after this time without effect.
 pub const RESEND_CONFIG: Duration = Duration::from_secs(3);
-/// Largest command of a configuration, in bytes. A log entry holds slightly more.
+/// Maximum size of the command that carries a configuration, in bytes. A log entry holds slightly
+/// more.
 pub const COMMAND_BYTES: usize = PROPOSAL_BYTES - (64 << 10);
-/// Number of repetitions that each wait twice as long as the one before. Later pauses stay the same.
+/// Maximum number of times that the pause between resends is doubled.
 pub const RESEND_DOUBLINGS: u32 = 4;
 /// Large health votes and reports are collected for this time before they are sent.
 pub const GATHER: Duration = Duration::from_millis(10);
@@ -18,67 +19,78 @@ pub const GATHER: Duration = Duration::from_millis(10);
 pub const GATHER_FROM: usize = 64;
 /// Time between two ticks of the replicated log while one of its timers is open.
 pub const LEDGER_TICK: Duration = Duration::from_secs(1);
-/// Time between two ticks of the replicated log while only a cooldown runs. `explain` shows the remaining cooldown.
+/// Time between two ticks of the replicated log while only a cooldown runs. `explain` shows the
+/// remaining cooldown.
 pub const DWELL_TICK: Duration = Duration::from_secs(3);
 /// A decision that is held only because health votes are missing is not reported before this time.
 pub const VOTING: Duration = Duration::from_secs(2);
 /// Shortest pause between two confirmation rounds about a group.
 pub const ASK_BACKOFF_MIN: Duration = Duration::from_secs(1);
-/// Longest pause between two confirmation rounds about a group, while no new evidence speaks against its route.
+/// Longest pause between two confirmation rounds about a group, while there is no new evidence of a
+/// failure on its active plane.
 pub const ASK_BACKOFF_MAX: Duration = Duration::from_secs(60);
-/// Most commands of observers and clients that a leader holds. Further ones are dropped. The number of groups limits its own
-/// commands.
+/// Maximum number of commands from observers and clients that a leader queues. Further ones are
+/// dropped. The leader's own commands are bounded by the number of groups.
 pub const OUTBOX: usize = 10_000;
-/// Most services in the commands of observers and clients that a leader holds. Further commands are dropped.
+/// Maximum total number of services in the queued commands from observers and clients. Further
+/// commands are dropped.
 pub const OUTBOX_WEIGHT: usize = 400_000;
-/// Most entries under way for which the time until they are applied is measured.
+/// Maximum number of pending entries whose commit latency is measured.
 pub const PROPOSED: usize = 10_000;
-/// Most groups or moves in one command.
+/// Maximum number of groups or moves in one command.
 pub const BATCH: usize = 500;
-/// Most services in the commands of one log entry. This keeps an entry well below the message size of consensus.
+/// Maximum number of services in the commands of one log entry. This keeps an entry well below the
+/// message size of consensus.
 pub const ENTRY_WEIGHT: usize = 4_000;
-/// Most requests under way at once. Further ones are refused.
+/// Maximum number of client requests in progress. Further ones are refused.
 pub const REQUESTS: usize = 1_024;
-/// Most effects under way at once. Further ones wait.
+/// Maximum number of effects in progress. Further ones wait.
 pub const EFFECTS: usize = 256;
 /// Pause between two checks of a new route at the same place, and the timeout of one check.
 pub const VERIFY_PAUSE: Duration = Duration::from_millis(100);
-/// Most DNS names of a group that are checked after a switchover.
+/// Maximum number of DNS names of a group that are checked after a switchover.
 pub const VERIFY_NAMES: usize = 4;
-/// An effect without an answer after this time is requested again. This is several times the timeout of an effect.
+/// An effect without a receipt after this time is requested again. This is several times the
+/// timeout of an effect.
 pub const RECEIPT_LOST: Duration = Duration::from_secs(5);
-/// An alert is sent if no agent acts on either plane of an exclusive group for this time. It is sent only if no process is
-/// waited for.
+/// An alert is sent if no agent runs an exclusive group on either plane for this time. It is sent
+/// only if the cluster is not waiting for any process.
 pub const NOBODY_ACTS: Duration = Duration::from_secs(3);
-/// When enough DNS servers show a new route, the others get this much time to follow. They then count as following.
+/// When enough DNS servers show a new route, the others get this much time to follow. They then
+/// count as following.
 pub const VERIFY_LINGERS: Duration = Duration::from_millis(300);
-/// Timeout for a DNS server that did not follow a switchover and is asked again.
+/// Timeout for querying again a DNS server that did not follow a switchover.
 pub const DNS_ASKED: Duration = Duration::from_secs(1);
-/// Pause before a DNS server that did not follow a switchover is asked again.
+/// Pause before a DNS server that did not follow a switchover is queried again.
 pub const DNS_BEHIND_PAUSE: Duration = Duration::from_secs(2);
-/// Most zones whose serials a controller without contact to the quorum requests from each other DNS server.
+/// Maximum number of zones whose serials a controller without contact to the quorum requests from
+/// each other DNS server.
 pub const ZONES_ASKED: usize = 64;
-/// Reports from gateways count as current for this time. Gateways report every few seconds that they follow.
+/// Routes that a gateway relayed count as current for this time. Gateways confirm them every few
+/// seconds.
 pub const RELAYED: Duration = Duration::from_secs(12);
-/// After this time in contact with the quorum, a controller answers DNS from its own state, whatever others report.
+/// After this time in contact with the quorum, a controller answers DNS from its own state,
+/// whatever others report.
 pub const IN_TOUCH_WINS: Duration = Duration::from_secs(10);
-/// Pause between two runs of the same program of a switchover.
+/// Pause between two runs of the same switchover hook.
 pub const HOOK_PAUSE: Duration = Duration::from_secs(1);
-/// Number of runs after which the program that follows a switchover counts as failed.
+/// Number of runs after which the hook that follows a switchover counts as failed.
 pub const HOOK_TRIES: u32 = 3;
 /// Time between two checks by the leader for groups whose replication lag must be measured.
 pub const LAG_LOOK: Duration = Duration::from_secs(1);
-/// Most groups whose replication lag is measured at once. The others wait.
+/// Maximum number of groups whose replication lag is measured at once. The others wait.
 pub const LAGS_AT_ONCE: usize = 8;
-/// An unchanged replication lag is logged again only after this time, measured by the replicated log.
+/// An unchanged replication lag is logged again only after this time, measured by the replicated
+/// log.
 pub const LAG_KEPT: Duration = Duration::from_secs(60);
 /// Number of failed measurements of the replication lag after which an alert is sent.
 pub const LAG_FAILURES: u32 = 3;
 /// An older gateway process is ignored if a newer one with the same name reported within this time.
 pub const GATEWAY_SILENCE: Duration = Duration::from_secs(3);
-/// A gateway that is silent for this time is forgotten when its place is needed. The alarm about it remains.
+/// A gateway that is silent for this time is forgotten when its slot is needed. The alarm about it
+/// remains.
 pub const GATEWAY_FORGOTTEN: Duration = Duration::from_secs(300);
-/// Most gateways that are remembered. Further ones are not.
+/// Maximum number of gateways that are remembered.
 pub const GATEWAYS: usize = 1_000;
 /// The log is compacted when it exceeds this many bytes or [`LOG_ENTRIES`].
 pub const LOG_BYTES: usize = 16 << 20;
@@ -88,178 +100,216 @@ pub const LOG_ENTRIES: usize = 4_096;
 pub const COMPACTED_ENTRIES: usize = 1_024;
 /// A compaction waits until it can free this many bytes or [`COMPACTED_ENTRIES`].
 pub const COMPACTED_BYTES: usize = 4 << 20;
-/// Controllers compare their states each time this many entries are applied. With many groups, the interval is longer.
+/// Controllers compare their states each time this many entries are applied. With many groups, the
+/// interval is longer.
 pub const DIGEST_ENTRIES: u64 = 64;
-/// Most log indices for which digests are remembered.
+/// Maximum number of log indices for which state digests are remembered.
 pub const DIGESTS_KEPT: u64 = 8;
 /// A controller that explains a group waits at most this time for the other observers.
 pub const EXPLAIN_WAITS: Duration = Duration::from_millis(400);
-/// Most services of a group for which an observer reports its samples.
+/// Maximum number of services of a group for which an observer reports its samples.
 pub const EXPLAINED_SERVICES: usize = 50;
 /// Time between two checks by the leader for problems of the cluster.
 pub const ALARM_LOOK: Duration = Duration::from_secs(1);
-/// Most approval requests that the leader examines in one check. The others follow in the next check.
+/// Maximum number of approval requests that the leader examines in one check. The others follow in
+/// the next check.
 pub const ASKS_LOOKED_AT: usize = 500;
-/// A condition must last for this time to raise an alarm. Approval requests and stuck operations raise one at once.
+/// A condition must last for this time to raise an alarm. Approval requests and stuck operations
+/// raise one at once.
 pub const ALARM_STANDS: Duration = Duration::from_secs(2);
-/// Shortest time between two changes to the text of open alarms.
+/// Minimum interval between two changes to the text of open alarms.
 pub const ALARM_REWORDED: Duration = Duration::from_secs(5);
-/// An alarm is cleared when its condition is absent for this time. Alarms about approval requests are cleared at once.
+/// An alarm is cleared when its condition is absent for this time. Alarms about approval requests
+/// are cleared at once.
 pub const ALARM_CLEARS: Duration = Duration::from_secs(6);
 /// Failed logins remain an alarm for this time after the last one.
 pub const LOGINS_STAND: Duration = Duration::from_secs(300);
-/// Connections that gateways lost this long before a switchover count towards it. Their cause may be older than the
-/// switchover.
+/// Connections that gateways lost this long before a switchover count towards it. Their cause may
+/// be older than the switchover.
 pub const LOSSES_BEFORE: Duration = Duration::from_secs(10);
 /// Connections that gateways lost up to this time after the end of a switchover count towards it.
 pub const LOSSES_AFTER: Duration = Duration::from_secs(3);
 /// Lost connections that are not logged within this time after a switchover are forgotten.
 pub const LOSSES_FORGOTTEN: Duration = Duration::from_secs(60);
-/// The comparison of the planes in a gradual shift is sent again after this time without effect.
+/// The comparison of the planes in a gradual shift is resent after this time without effect.
 pub const COMPARED_AGAIN: Duration = Duration::from_secs(5);
 /// Lost connections of one group within this time are counted together.
 pub const LOSSES_STEP: Duration = Duration::from_secs(1);
-/// Pause between two runs of the check in a group's `abort` table, while a drill keeps the group away.
+/// Pause between two runs of the check in a group's `abort` table, while a drill keeps the group on
+/// the other plane.
 pub const ABORT_PAUSE: Duration = Duration::from_secs(2);
-/// Fewest connections for which a percentage of failures is calculated.
+/// Minimum number of connections for which a percentage of failures is calculated.
 pub const ABORT_COUNTED: u64 = 100;
-/// Number of consecutive failures of the `abort` check after which the group returns to its preferred plane.
+/// Number of consecutive failures of the `abort` check after which the group returns to its
+/// preferred plane.
 pub const ABORT_FAILURES: u32 = 3;
 /// A gateway that is silent for this time counts as lost.
 pub const GATEWAY_LOST: Duration = Duration::from_secs(10);
 /// A gateway that reports, but follows an older route for this time, counts as behind.
 pub const GATEWAY_BEHIND: Duration = Duration::from_secs(10);
-/// Most gateways that a switchover's record names as converging. Further ones are only counted.
+/// Maximum number of gateways that a switchover's record names as converging. Further ones are only
+/// counted.
 pub const CONVERGING_NAMED: usize = 20;
-/// Most groups without an alarm that the leader checks at once for a held decision. The limit applies separately to open
-/// confirmation rounds and to those that ended without a move.
+/// Maximum number of groups without an alarm that the leader checks at once for a held decision.
+/// The limit applies separately to open confirmation rounds and to those that ended without a move.
 pub const HELD_LOOKED_AT: usize = 500;
-/// While a site may be lost, its alarms wait to be sent as one: at most `observer_silence` plus this time.
+/// While a whole site may be lost, its alarms are delayed so that they can be sent as one. The
+/// delay is at most `observer_silence` plus this time.
 pub const SITE_WAIT: Duration = Duration::from_secs(10);
-/// If more than [`HELD_LOOKED_AT`] groups are held, all are checked again after this time, measured by the replicated log.
+/// If more than [`HELD_LOOKED_AT`] groups have a held decision, all are checked again after this
+/// time, measured by the replicated log.
 pub const HELD_PAUSE: Duration = Duration::from_millis(200);
-/// Number of consecutive failures to deliver alarms to a receiver after which this is an alarm itself.
+/// Number of consecutive failures to deliver alarms to a receiver after which that raises an alarm
+/// itself.
 pub const NOTIFY_FAILS: u32 = 3;
 /// Pause after the first failure to notify a receiver. Each further failure doubles it.
 pub const NOTIFY_PAUSE: Duration = Duration::from_secs(1);
-/// Most times that [`NOTIFY_PAUSE`] is doubled.
+/// Maximum number of times that [`NOTIFY_PAUSE`] is doubled.
 pub const NOTIFY_DOUBLINGS: u32 = 6;
 /// Longest pause after a failure to notify a receiver.
 pub const NOTIFY_PAUSE_MAX: Duration = Duration::from_secs(60);
 /// Longest delay that a receiver can request before the next message.
 pub const NOTIFY_BUSY_MAX: Duration = Duration::from_secs(300);
-/// After this many error answers to a message, every second attempt sends the next message first.
+/// After this many error responses to a message, every second attempt sends the next message first.
 pub const NOTIFY_ASIDE: u32 = 8;
-/// A refused message remains an alarm for at least this time, and until the receiver accepts another message.
+/// A refused message remains an alarm for at least this time, and until the receiver accepts
+/// another message.
 pub const NOTIFY_REFUSED_STANDS: Duration = Duration::from_secs(600);
-/// Most notices in one message to a receiver whose format allows several. The others follow.
+/// Maximum number of notices in one message to a receiver whose format allows several. The others
+/// follow.
 pub const NOTICES_TOGETHER: usize = 100;
-/// Most open alarms that are repeated at once to a receiver that forgets them. The others follow the next time.
+/// Maximum number of open alarms that are repeated at once to a receiver that expires them. The
+/// others follow the next time.
 pub const REPEATED: usize = 1_000;
-/// Most requests to fencing devices under way at once. Further ones wait.
+/// Maximum number of concurrent requests to fencing devices. Further ones wait.
 pub const DEVICES_AT_ONCE: usize = 8;
-/// Pause before a device that did not cut off a host is asked again. Each further failure doubles it.
+/// Pause before retrying a fencing device that did not cut off a host. Each further failure doubles
+/// it.
 pub const DEVICE_PAUSE: Duration = Duration::from_secs(1);
-/// Most times that [`DEVICE_PAUSE`] is doubled.
+/// Maximum number of times that [`DEVICE_PAUSE`] is doubled.
 pub const DEVICE_DOUBLINGS: u32 = 5;
-/// Longest pause before a fencing device is asked again.
+/// Longest pause before retrying a fencing device.
 pub const DEVICE_PAUSE_MAX: Duration = Duration::from_secs(30);
-/// Time after its deadline in which the error text of a failed fencing device is still accepted. A late answer that the host
-/// is cut off does not count.
+/// Time after its deadline in which the error text of a failed fencing device is still accepted. A
+/// late confirmation that the host is cut off does not count.
 pub const DEVICE_LOST: Duration = Duration::from_secs(1);
 /// Time between two commands that report the number of failed logins.
 pub const LOGINS_TOLD: Duration = Duration::from_secs(10);
-/// Largest clock difference, in milliseconds, at which scheduled drills begin. A quorum of controllers must be within it.
+/// Largest clock difference, in milliseconds, at which scheduled drills begin. A quorum of
+/// controllers must be within it.
 pub const SCHEDULE_CLOCKS_MS: u64 = 60_000;
-/// An agent counts as silent if no controller received a request from it for this time plus its renewal interval.
+/// An agent counts as silent if no controller received a request from it for this time plus its
+/// renewal interval.
 pub const AGENT_SILENT: Duration = Duration::from_secs(15);
-/// A problem with an agent must last for this time to raise an alarm. A restarted agent is back by then.
+/// A problem with an agent must last for this time to raise an alarm. A restarted agent is back by
+/// then.
 pub const AGENT_AWAY: Duration = Duration::from_secs(10);
-/// An unhealthy other plane of a group raises an alarm after this time. A release may take that plane down briefly.
+/// An unhealthy standby plane of a group raises an alarm after this time. A software release may
+/// take that plane down briefly.
 pub const STANDBY_AWAY: Duration = Duration::from_secs(60);
-/// An agent keeps its name for this time plus its renewal interval. This is longer than [`CARD`].
+/// An agent's name stays reserved for this time plus its renewal interval. This is longer than
+/// [`CARD`].
 pub const NAME_HELD: Duration = Duration::from_secs(7);
-/// Most agents and gateways whose last renewals are remembered.
+/// Maximum number of agents and gateways whose last renewals are remembered.
 pub const HOLDERS_HEARD: usize = 10_000;
-/// Time between two status messages of a controller, which contain its clock and its certificate's expiry.
+/// Time between two status messages of a controller, which contain its clock and its certificate's
+/// expiry.
 pub const CARD: Duration = Duration::from_secs(5);
-/// Number of [`CARD`] intervals over which a controller's clock is judged. The smallest difference counts, because a late
-/// message looks like a clock difference.
+/// Number of [`CARD`] intervals over which a controller's clock is judged. The smallest difference
+/// counts, because a late message looks like a clock difference.
 pub const CLOCK_SPANS: usize = 4;
-/// A clock difference above this many milliseconds is reported to people.
+/// A clock difference above this many milliseconds is reported to operators.
 pub const CLOCK_DIFFERENCE_MS: i64 = 1_000;
-/// A certificate that expires within this many days is reported to people.
+/// A certificate that expires within this many days is reported to operators.
 pub const CERTIFICATE_DAYS: i64 = 30;
-/// Most logins that a controller reports for expiry alarms.
+/// Maximum number of logins that a controller reports for expiry alarms.
 pub const LOGINS_REPORTED: usize = 1_000;
 /// A controller's report of certificates and tokens counts for this long, unless it is repeated.
 pub const CREDENTIAL_REPORT_LIFE: Duration = Duration::from_secs(20);
-/// Most checks that an observer reports as impossible to run. An observer that reaches this number is reported as blind.
+/// Maximum number of checks that an observer reports as impossible to run. An observer that reaches
+/// this number is reported as blind.
 pub const UNMADE_TOLD: usize = 20;
-/// Most warnings in `status` about checks that cannot run. Further ones are only counted.
+/// Maximum number of warnings in `status` about checks that cannot run. Further ones are only
+/// counted.
 pub const UNMADE_SHOWN: usize = 5;
-/// An observer's report of checks that cannot run expires after this many [`CARD`] intervals without a repetition.
+/// An observer's report of checks that cannot run expires after this many [`CARD`] intervals
+/// without a repetition.
 pub const UNMADE_CARDS: u32 = 3;
-/// A controller takes no part in consensus if it sends messages, but does not answer the leader for this time. The same
-/// applies if it does not apply its entries for this time.
+/// A controller counts as out of consensus if it sends messages but does not respond to the leader
+/// for this time, or if it does not apply its entries for this time.
 pub const UNREACHED: Duration = Duration::from_secs(15);
 /// Time between two heartbeats of an observer.
 pub const HEARTBEAT: Duration = Duration::from_millis(500);
-/// A controller's report about its backups and about old controllers counts for this time.
+/// A controller's report on its backups and on controllers from before a restore is valid for this
+/// time.
 pub const UPKEEP_REPORT_LIFE: Duration = Duration::from_secs(20);
-/// Most addresses of old controllers in the report of one controller. Further ones are left out.
+/// Maximum number of addresses of controllers from before a restore in one controller's report.
+/// Further ones are omitted.
 pub const OLD_CONTROLLERS: usize = 9;
 /// Controllers that have run different versions for this time raise an alarm.
 pub const VERSIONS_MIXED: Duration = Duration::from_secs(7 * 24 * 3600);
-/// A controller takes part in a replacement only if it was heard within this time. A learner must also apply each entry within it.
+/// A controller takes part in a replacement only if a message from it arrived within this time. A
+/// learner must also apply each entry within it.
 pub const KEEPS_UP: Duration = Duration::from_secs(2);
 /// Time for which a learner must keep up with the log before it gets its vote.
 pub const LEARNER_STEADY: Duration = Duration::from_secs(5);
-/// Longest time for which switchovers and votes on health keep a learner from its vote.
+/// Longest time for which switchovers and confirmation rounds delay a learner's promotion to voter.
 pub const LEARNER_PATIENCE: Duration = Duration::from_secs(5 * 60);
 /// A replacement of a controller that has not ended after this time raises an alarm.
 pub const REPLACEMENT_RESTS: Duration = Duration::from_secs(24 * 3600);
-/// Interval at which the leader tells whom verifications wait for.
+/// Interval at which the leader reports to the other controllers what verifications are waiting
+/// for.
 pub const AWAITED_EVERY: Duration = Duration::from_millis(500);
-/// Most verifications of which it tells that: the oldest.
+/// Maximum number of verifications in the leader's report of what they wait for. The oldest are
+/// included.
 pub const AWAITED_TOLD: usize = 64;
-/// Most groups on one page of the overview.
+/// Maximum number of groups on one page of the overview.
 pub const OVERVIEW_GROUPS: usize = 50;
-/// Most warnings, gateways, approval requests, alarms and events in the overview, each.
+/// Maximum number of items in each list of the overview: warnings, gateways, approval requests,
+/// alarms and events.
 pub const OVERVIEW_ITEMS: usize = 12;
-/// Most switchovers in the overview.
+/// Maximum number of switchovers in the overview.
 pub const OVERVIEW_SWITCHOVERS: usize = 6;
 /// Time for which a switchover stays in the overview after it has ended.
 pub const OVERVIEW_RECENT: Duration = Duration::from_secs(10 * 60);
 
-/// Services whose planes are compared in one turn, in whole groups. The others follow in the next turns, so that no decision waits.
+/// Number of services whose planes are compared in one turn, in whole groups. The others follow in
+/// later turns, so that no decision is delayed.
 pub const COMPARED_AT_ONCE: usize = 200;
 
-/// The path report of a gateway, driver or controller counts for this time. They report every five seconds.
+/// The path report of a gateway, driver or controller is valid for this time. They report every
+/// five seconds.
 pub const PATH_REPORT_LIFE: Duration = Duration::from_secs(20);
-/// Most routes whose paths one gateway checks. Further ones stay unproven.
+/// Maximum number of routes whose paths one gateway checks. Further ones stay unproven.
 pub const ROUTES_CHECKED: usize = 500;
-/// Most listening addresses in the report of one gateway.
+/// Maximum number of listening addresses in the report of one gateway.
 pub const LISTENERS_REPORTED: usize = 64;
-/// Most characters of the cause of a failed path check.
+/// Maximum number of characters in the cause of a failed path check.
 pub const PATH_FAULT_CHARS: usize = 200;
-/// Most addresses in DNS answers that controllers check because no health check does. Further ones stay unproven.
+/// Maximum number of addresses in DNS responses that controllers check because no health check
+/// covers them. Further ones stay unproven.
 pub const ADDRESSES_CHECKED: usize = 200;
-/// Most ports of a group's routes and checks at which such an address is tried, beside 80 and 443.
+/// Maximum number of ports from a group's routes and checks on which an address in a DNS response
+/// is tried, in addition to 80 and 443.
 pub const PORTS_CHECKED: usize = 4;
-/// Most host names that a controller resolves to tell which plane an address belongs to.
+/// Maximum number of host names that a controller resolves to determine which plane an address
+/// belongs to.
 pub const HOSTS_RESOLVED: usize = 1_000;
-/// Most paths that a record or an alarm names. Further ones are only counted.
+/// Maximum number of paths that a record or an alarm names. Further ones are only counted.
 pub const PATHS_NAMED: usize = 5;
 /// A verification waits this long for the first users at a gateway that had users before.
 pub const USERS_AWAITED: Duration = Duration::from_millis(500);
-/// Fewest failed requests or connections that make a path broken, if they are the majority at their gateway.
+/// Minimum number of failed requests or connections that mark a path as broken, if they are the
+/// majority at their gateway.
 pub const USERS_FAILED: u64 = 3;
-/// For each public endpoint, this many requests between two reports of a gateway may be the controllers' checks, not users.
+/// For each public endpoint, this many requests between two reports of a gateway may be the
+/// controllers' checks, not users.
 pub const OWN_REQUESTS: u64 = 8;
-/// A planned switchover waits this long for a broken path to its target. The path may have been repaired since its last check.
+/// A planned switchover waits this long for a broken path to its target. The path may have been
+/// repaired since its last check.
 pub const PATHS_RECHECKED: Duration = Duration::from_secs(3);
-/// Most groups whose readiness the leader inspects in one look, beside those with an open alarm.
+/// Maximum number of groups whose readiness the leader inspects in one check, in addition to those
+/// with an open alarm.
 pub const GROUPS_INSPECTED: usize = 200;
 /// A group that could not fail over raises an alarm after this time.
 pub const NOT_READY: Duration = Duration::from_secs(30);

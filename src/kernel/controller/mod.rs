@@ -1,16 +1,19 @@
-//! The controller (F4): the one machine.
+//! The controller (layer F4): the state machine of one member.
 //!
-//! Grammar: `handle(now, input)`, then `poll()` until it returns `None`; the last output is
-//! [`Output::WaitUntil`]. `on_*` files take one kind of input each; then one *turn* runs, always the same
-//! stations in the same order (see [`Controller::handle`]):
+//! Call `handle(now, input)`, then `poll()` until it returns `None`. The last output is
+//! [`Output::WaitUntil`]. The `on_*` files handle the inputs. After each input, one *turn* runs the
+//! same stages in the same order (see [`Controller::handle`]):
 //!
 //! ```text
-//! input → consensus → applied commands → observe (probes, reports, ballots) → lead (questions,
-//!         decisions, switchovers) → propose → consensus → reads, requests → publish → wait-until
+//! input → consensus → applied commands → observe (probes, reports, health votes)
+//!       → lead (confirmation rounds, decisions, switchovers) → propose → consensus
+//!       → reads, requests → publish → wait-until
 //! ```
 //!
-//! Each part is a small type with private state. It reads the ledger and the time from a `Context`, and puts commands and effects into a
-//! `Sink`. Its signatures name the other parts that it uses. `SoftState` holds parts of every member, `Leader` those of the leader.
+//! Each part is a small type with private state. It reads the ledger and the time from a `Context`,
+//! and writes commands and effects to a `Sink`. Its signatures name the other parts that it uses.
+//! `SoftState` holds the parts that every member runs, and `Leader` those that only the leader
+//! runs.
 
 mod alarm;
 mod compare;
@@ -130,39 +133,44 @@ use crate::kernel::consensus::{Consensus, ConsensusSettings, Membership, Recover
 use crate::kernel::domain::{MemberId, Moment, Timer, WallTime, packed};
 use crate::kernel::ledger::{Cluster, Ledger};
 
-/// What a controller is started with.
+/// The parameters with which a controller starts.
 #[derive(Clone, Debug, Encode, Decode)]
 pub struct Boot {
-    /// Who it is.
+    /// This member's id.
     pub me: MemberId,
-    /// Its cluster file. The first leader logs it as configuration 1; afterwards the log's is in force.
+    /// The cluster file. The first leader logs it as configuration 1; after that, the logged
+    /// configuration applies.
     pub cluster: Arc<Cluster>,
-    /// Who voted when its store was made; nobody if it joined a running cluster. Absent means the members of the file.
+    /// The voters when the store was created, or an empty list if this member joined a running
+    /// cluster. `None` means the members in the cluster file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub founders: Option<Vec<MemberId>>,
-    /// The text of that file; empty where there is none. The first leader logs it beside the settings.
+    /// The text of the cluster file, or empty if there is none. The first leader logs it with the
+    /// settings.
     pub text: Arc<str>,
-    /// Until when its certificate is good, if that is known.
+    /// The expiry of this member's certificate, if known.
     pub certificate_until: Option<WallTime>,
-    /// What its disk held.
+    /// The state recovered from the disk.
     #[serde(with = "packed")]
     pub recovered: Recovered,
-    /// Spreads election timeouts and probe times. Equal seeds give equal runs.
+    /// The seed for election timeouts and probe times. Equal seeds give equal runs.
     pub seed: u64,
-    /// Entries above which the log is compacted: [`limits::LOG_ENTRIES`], or fewer in a simulation.
+    /// The number of entries above which the log is compacted: [`limits::LOG_ENTRIES`], or fewer in
+    /// a simulation.
     pub log_entries: usize,
-    /// The newest ruleset that it says it knows: [`crate::kernel::ledger::RULESET`], or less to stand for an older version.
+    /// The newest ruleset that this member announces: [`crate::kernel::ledger::RULESET`], or a
+    /// lower one to simulate an older version.
     #[serde(default = "newest_ruleset")]
     pub ruleset: u32,
-    /// When it raises the ruleset, as the leader.
+    /// The policy for raising the ruleset when this member leads.
     #[serde(default)]
     pub raise: Raise,
-    /// What an earlier process has learned by comparing the planes.
+    /// The data that an earlier process learned from comparing the planes.
     #[serde(default)]
     pub learned: Arc<Learned>,
 }
 
-/// One member of a cluster. It owns the parts, and passes each input to those that it concerns.
+/// One member of a cluster. It owns the parts, and passes each input to those that need it.
 #[derive(Clone, Debug, Encode, Decode)]
 pub struct Controller {
     cx: Context,
@@ -180,7 +188,7 @@ pub struct Controller {
     committed: Committed,
     tick_due: Moment,
     heartbeat_due: Moment,
-    /// The log up to here was committed before this process started: applying it again is no news.
+    /// The commit index at process start. Entries up to it are replays, not new events.
     history: u64,
     log_entries: usize,
 }
@@ -202,7 +210,7 @@ fn consensus_settings(id: MemberId, cluster: &Cluster, seed: u64) -> ConsensusSe
 }
 
 impl Controller {
-    /// Starts from what the disk held. Fails only when that contradicts itself.
+    /// Starts from the recovered state. Fails if that state or the consensus settings are invalid.
     pub fn start(now: Moment, boot: Boot) -> Result<Self, String> {
         let Boot { me, cluster, text, certificate_until, recovered, seed, log_entries, .. } = boot;
         let mut settings = consensus_settings(me, &cluster, seed);
@@ -242,7 +250,7 @@ impl Controller {
         Ok(controller)
     }
 
-    /// Takes one input, then runs one turn.
+    /// Handles one input, then runs one turn.
     pub fn handle(&mut self, now: Moment, input: Input) {
         assert!(now >= self.cx.now, "one process's clock never goes back");
         self.cx.now = now;
@@ -260,7 +268,7 @@ impl Controller {
         self.serve_requests();
         self.run_consensus();
         self.compact();
-        // The ledger of a member that stands apart is stale.
+        // A member that is out of consensus has a stale ledger, so it must not brief observers.
         if !self.participation.stands_apart() {
             self.briefs.send(&self.cx, &mut self.out, &self.soft.peers);
         }
@@ -269,48 +277,49 @@ impl Controller {
         self.out.push(Output::WaitUntil(moment, timer));
     }
 
-    /// The next output; `None` after the `WaitUntil` that ends a turn.
+    /// Returns the next output, or `None` after the `WaitUntil` that ends a turn.
     pub fn poll(&mut self) -> Option<Output> {
         self.out.outputs().pop_front()
     }
 
-    /// All that [`Self::poll`] would return, at once. The next turn fills the room of `spare`, an empty list.
+    /// Returns all outputs that [`Self::poll`] would return. `spare` must be empty; the next turn
+    /// reuses its allocation.
     pub const fn take_outputs(&mut self, spare: VecDeque<Output>) -> VecDeque<Output> {
         std::mem::replace(self.out.outputs(), spare)
     }
 
-    /// What the cluster has agreed, as far as this node knows.
+    /// Returns the replicated state, as far as this node has applied it.
     pub const fn ledger(&self) -> &Ledger {
         &self.cx.ledger
     }
 
-    /// Whether it leads.
+    /// Returns whether this member is the Raft leader.
     pub fn is_leader(&self) -> bool {
         self.consensus.is_leader()
     }
 
-    /// The members that its Raft counts.
+    /// Returns Raft's current membership.
     pub fn membership(&self) -> Membership {
         self.consensus.membership()
     }
 
-    /// Its Raft term.
+    /// Returns the current Raft term.
     pub fn term(&self) -> u64 {
         self.consensus.term()
     }
 
-    /// A copy to start a replay from: this kernel in mid-life. None while something of consensus is under way, or an
-    /// output is still to be polled; it comes many times a second.
+    /// Returns a copy of the running kernel, from which a replay can start. Returns `None` while
+    /// consensus is busy or outputs are still to be polled; a copy is possible many times a second.
     pub fn copy(&self) -> Option<Self> {
         (self.out.is_drained() && self.consensus.is_quiet()).then(|| self.clone())
     }
 
-    /// What this node says of itself.
+    /// Returns this node's current view of itself and the cluster.
     pub fn view(&self) -> View {
         self.make_view(None)
     }
 
-    /// Every wake-up has its reason.
+    /// Returns the earliest due time, and the timer that causes it.
     fn next_wake(&self) -> (Moment, Timer) {
         let timers = [
             (self.tick_due, Timer::ConsensusTick),

@@ -1,4 +1,5 @@
-//! What a member tells the others in each turn: failed probes, its heartbeat, its reports and ballots.
+//! The observer stage of a turn: sends this member's failed probes, heartbeat, health reports and
+//! health votes to the others.
 
 use super::member::echo;
 use super::observer::turn::Suspects;

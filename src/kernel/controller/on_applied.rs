@@ -1,4 +1,4 @@
-//! Consensus' outputs and what applied commands set off.
+//! Handles the outputs of consensus, and the reactions to applied commands.
 
 use std::sync::Arc;
 
@@ -11,8 +11,8 @@ use crate::kernel::ledger::{Applied, AuditRecord, Ledger};
 use crate::kernel::mutants::{self, Mutant};
 
 impl Controller {
-    /// Counts consensus' time. Ticks that were missed are not made up for: a paused process must not think
-    /// that its peers were silent.
+    /// Ticks consensus if a tick is due. Missed ticks are skipped, so that a paused process does
+    /// not conclude that its peers were silent.
     pub(super) fn tick(&mut self) {
         if self.cx.now >= self.tick_due {
             self.tick_due = self.cx.now + self.cx.timing().tick;
@@ -23,7 +23,7 @@ impl Controller {
         }
     }
 
-    /// Carries out what consensus wants until it wants no more.
+    /// Handles all pending outputs of consensus.
     pub(super) fn run_consensus(&mut self) {
         self.committed.known(self.consensus.commit(), self.cx.now);
         while let Some(output) = self.consensus.poll() {
@@ -79,7 +79,7 @@ impl Controller {
         }
     }
 
-    /// The ledger has judged a change of the membership: Raft counts whom it names from here on.
+    /// Passes the membership to Raft after the ledger has accepted or refused a change.
     fn change_members(&mut self, index: u64) {
         let ledger = &self.cx.ledger;
         let members = ledger.config().map(|config| ledger.members().membership(config));
@@ -87,7 +87,8 @@ impl Controller {
         if let Err(why) = self.consensus.changed(index, members) {
             return self.leave_consensus("state", why);
         }
-        // A learner begins with a snapshot that names it. It is sent one only when the first entry of the log is gone.
+        // A learner must start from a snapshot that lists it. Raft sends one only once the log's
+        // first entry is compacted.
         if has_learner {
             let tail = self.tail().min(index - 1);
             self.consensus.compact(index, self.cx.ledger.pack().into(), tail);
@@ -95,7 +96,7 @@ impl Controller {
         self.check_office();
     }
 
-    /// Entries that stay below a snapshot.
+    /// Returns the number of entries to retain below a snapshot.
     fn tail(&self) -> u64 {
         u64::try_from(self.log_entries / 8).unwrap_or(u64::MAX).min(TAIL)
     }
@@ -228,7 +229,8 @@ impl Controller {
         self.out.event(Level::Info, "snapshot", None, format!("took over at {}", snapshot.index));
     }
 
-    /// The ledger was replaced as a whole: at start, or by a leader's snapshot.
+    /// Rebuilds the derived state after the whole ledger was replaced, at start or by a leader's
+    /// snapshot.
     pub(super) fn take_over_ledger(&mut self) {
         self.out.view_changed();
         if let Err(why) = self.soft.agreement.check_rules(&self.cx.ledger) {
@@ -244,7 +246,7 @@ impl Controller {
         self.requests.settle_from_ledger(&self.cx.ledger, &mut self.out);
     }
 
-    /// The log is bounded: the applied state takes its place.
+    /// Compacts the log into a snapshot of the ledger if it exceeds its limits.
     pub(super) fn compact(&mut self) {
         let long = self.consensus.log_entries() > self.log_entries;
         if !long && self.consensus.log_bytes() <= limits::LOG_BYTES {
@@ -253,7 +255,8 @@ impl Controller {
         if self.participation.stands_apart() || self.cx.ledger.index() == 0 {
             return;
         }
-        // What is not applied stays: a snapshot that frees little would be written again in every turn.
+        // Unapplied entries cannot be compacted. A snapshot that frees little would be rewritten in
+        // every turn.
         let tail = self.tail();
         let (entries, bytes) = self.consensus.reclaimable(self.cx.ledger.index(), tail);
         let enough = limits::COMPACTED_ENTRIES.min(self.log_entries / 4);

@@ -1,4 +1,5 @@
-//! One arm per kind of input; each is short and leaves the work to the turn.
+//! Dispatches each input and peer message to the parts. The handlers are short, and leave most work
+//! to the turn.
 
 use std::sync::Arc;
 
@@ -15,7 +16,7 @@ use crate::kernel::consensus::{FORGOTTEN, SnapshotRecord, WireError, is_answer};
 use crate::kernel::domain::{MemberId, ServiceName, SortedMap, read_json, reasons};
 use crate::kernel::ledger::{Command, Ledger, MemberCommand};
 
-/// Whether a leader's snapshot can take the place of this node's ledger.
+/// Checks that a leader's snapshot can replace this node's ledger.
 fn readable(snapshot: &SnapshotRecord) -> Result<(), String> {
     let ledger = Ledger::from_bytes(&snapshot.data).map_err(|error| error.to_string())?;
     if ledger.index() == snapshot.index {
@@ -165,15 +166,16 @@ impl Controller {
             PeerMessage::OwnPaths(json) => self.on_controller_paths(from, &json),
             PeerMessage::RoundTrips(row) => self.on_round_trips(from, row),
             PeerMessage::Hint(hint) => self.on_hint(&hint),
-            // Members tell each other neither.
+            // Only standalone observers send `Present`, and only they receive `Brief`.
             PeerMessage::Present(_) | PeerMessage::Brief(_) => {}
         }
     }
 
-    /// A member or an observer lives.
+    /// Records that a message arrived from a member or an observer.
     fn hears(&mut self, from: MemberId) {
         self.soft.peers.hear(from, self.cx.now);
-        // As an observer, who stands apart is silent: it does not hear what it is asked.
+        // A member that is out of consensus receives no confirmation rounds, so it does not count
+        // as a live observer.
         if !self.soft.peers.apart().contains(&from) {
             self.leader.on_observer_heard(from, self.cx.now);
         }
@@ -204,8 +206,8 @@ impl Controller {
         }
     }
 
-    /// A frame from a controller that the ledger does not name. One that has left is ignored. One that joined while this one was
-    /// away may lead by now, or need its vote.
+    /// Handles a frame from a controller that the ledger does not list. One that has left is
+    /// ignored. One that joined while this one was away may be the leader, or need its vote.
     fn on_stranger(&mut self, from: MemberId, frame: &Bytes) {
         let is_newer = from > self.cx.roster().highest_id() || self.consensus.is_joining();
         if let Some(message) = PeerMessage::raft_in(frame).filter(|_| is_newer) {
@@ -213,12 +215,14 @@ impl Controller {
         } else if self.consensus.is_joining()
             && let Some(PeerMessage::Heartbeat { applied: 1.., .. }) = PeerMessage::decode(frame)
         {
-            // The file of a new controller lacks the one that it replaces. If that one leads, it waits to hear the new one.
+            // A new controller's cluster file lacks the member that it replaces. If that member
+            // leads, it waits for a heartbeat from the new one.
             self.out.send(from, self.heartbeat().encode());
         }
     }
 
-    /// A frame from somebody who is no member: an observer of the configuration in force, or a stranger.
+    /// Handles a frame from a non-member: a configured standalone observer, or an unknown
+    /// controller.
     fn on_visitor(&mut self, from: MemberId, frame: &Bytes) {
         if !self.briefs.knows(from) {
             return self.on_stranger(from, frame);
@@ -250,7 +254,8 @@ impl Controller {
         }
     }
 
-    /// A hint asks; it never votes: every observer probes the group's services at once.
+    /// Handles a gateway's hint. It makes every observer probe the group's services at once, but
+    /// never counts as a vote.
     fn on_hint(&mut self, hint: &DataPlaneHint) {
         let Some(config) = self.cx.ledger.config().cloned() else { return };
         let Some(route) = config.routes.get(&hint.route) else { return };
@@ -295,7 +300,7 @@ impl Controller {
         }
     }
 
-    /// Returns the report as it is kept, if it is news.
+    /// Stores a gateway's or driver's path report. Returns the stored report if it is new.
     fn on_carrier_paths(&mut self, report: CarrierReport) -> Option<Arc<CarrierReport>> {
         let kept = self.soft.paths.on_carrier(&self.cx, &mut self.out, report)?;
         let routes = &self.cx.ledger.config()?.routes;
@@ -311,7 +316,8 @@ impl Controller {
     }
 }
 
-/// Commands of another member: it may speak for itself only.
+/// Queues the commands that another member forwarded. Accepts only those that it issues in its own
+/// name.
 fn take_forwarded(out: &mut Sink, from: MemberId, commands: Vec<Bytes>) {
     for bytes in commands {
         let Ok(command) = read_json::<Command>(&bytes) else { continue };

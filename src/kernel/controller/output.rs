@@ -1,5 +1,5 @@
-//! What a controller wants done. The shell makes no choices: it does what an output says and returns a
-//! receipt as an input.
+//! The outputs of a controller. The runtime makes no decisions: it carries out each output and
+//! returns a receipt as an input.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,111 +21,96 @@ use crate::kernel::ledger::{AuditRecord, Change, Notify, RefusalReason};
 use crate::kernel::schema::JsonSchema;
 use crate::kernel::switchover::Hook;
 
-/// What a program is told of the switchover that runs it.
+/// A hook to run, with the details of its switchover that the program receives.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HookOrder {
-    /// Which.
     pub hook: Hook,
-    /// An absolute path and arguments.
+    /// The program's absolute path and its arguments.
     pub program: Vec<String>,
-    /// Of which switchover; of `replication`, none while none is under way.
+    /// The switchover. `None` for a `replication` hook that runs outside of one.
     pub switchover: Option<SwitchoverId>,
-    /// Its group.
     pub group: String,
-    /// From this plane.
+    /// The source plane.
     pub from: String,
-    /// To this one.
+    /// The target plane.
     pub to: String,
-    /// Planned, forced, automatic or approved.
+    /// The kind of switchover: planned, forced, automatic or approved.
     pub kind: String,
-    /// The epoch of the route that it made, or that it began with.
+    /// The epoch of the route that the switchover created, or the one that it began with.
     pub epoch: Epoch,
-    /// Why it was begun.
+    /// The reason for the switchover.
     pub reason: String,
-    /// The drill that it belongs to.
+    /// The drill that the switchover belongs to.
     pub drill: Option<DrillId>,
 }
 
-/// One wish.
+/// An action for the runtime to carry out.
 #[derive(Clone, Debug)]
 pub enum Output {
-    /// Write this atomically and durably, then say [`super::Input::Persisted`]. Batches are written in order.
+    /// Write this batch atomically and durably, then send [`super::Input::Persisted`]. Batches must
+    /// be written in order.
     Persist(PersistBatch),
-    /// Send a frame to a member. It may be lost; if the shell knows that it was, it says so.
+    /// Send a frame to a member. It may be lost; the runtime reports a loss if it notices one.
     Send {
-        /// The receiver.
         to: MemberId,
-        /// The bytes.
         frame: Bytes,
-        /// Which connection.
+        /// The connection to use.
         traffic: Traffic,
     },
     /// Start a probe.
     Probe(ProbeOrder),
-    /// Carry out an effect on the world.
+    /// Carry out an external effect.
     Perform(EffectOrder),
-    /// Answer a client.
+    /// Reply to a client.
     Reply {
-        /// The request.
         id: RequestId,
-        /// The answer.
         response: Response,
     },
-    /// The published state changed: routes, zones, status. Everything in it is committed and durable.
+    /// The published state changed: routes, zones, status. Everything in it is committed and
+    /// durable.
     Publish(Arc<View>),
-    /// An entry was applied: keep it for those who ask later.
+    /// An entry was applied. Store it in the audit log.
     Audit(AuditRecord),
-    /// Something worth telling: logs and metrics.
+    /// An event for the log and the metrics.
     Event(Event),
-    /// How long something took: metrics.
+    /// A duration for the metrics.
     Measured {
-        /// What.
         what: Measure,
-        /// How long.
         took: Duration,
     },
-    /// Nothing to do until then, and why. Always the last output.
+    /// The next time at which the controller has work, and the timer that causes it. Always the
+    /// last output.
     WaitUntil(Moment, Timer),
 }
 
-/// What is measured.
+/// The kind of a measured duration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Measure {
-    /// From a proposal of this leader to its entry's apply here.
+    /// From a proposal of this leader until its entry is applied here.
     Commit,
-    /// From when this node knew an entry to be committed to its apply here.
+    /// From learning that an entry is committed until it is applied here.
     Apply,
-    /// One step of a switchover that ended, by ledger time: its name as in the record.
+    /// A finished step of a switchover, measured in ledger time. Holds the step's name from the
+    /// record.
     Step(String),
 }
 
-/// The kinds of [`Output`]: a journal names them by number.
+/// The kinds of [`Output`]. The replay journal stores their numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OutputKind {
-    /// [`Output::Persist`].
     Persist = 1,
-    /// [`Output::Send`].
     Send = 2,
-    /// [`Output::Probe`].
     Probe = 3,
-    /// [`Output::Perform`].
     Perform = 4,
-    /// [`Output::Reply`].
     Reply = 5,
-    /// [`Output::Publish`].
     Publish = 6,
-    /// [`Output::Event`].
     Event = 7,
-    /// [`Output::WaitUntil`].
     WaitUntil = 8,
-    /// [`Output::Measured`].
     Measured = 9,
-    /// [`Output::Audit`].
     Audit = 10,
 }
 
 impl Output {
-    /// Which kind this is.
     pub const fn kind(&self) -> OutputKind {
         match self {
             Self::Persist(_) => OutputKind::Persist,
@@ -142,243 +127,232 @@ impl Output {
     }
 }
 
-/// Which of the two connections to a member a frame takes.
+/// The connection to a member that carries a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Traffic {
-    /// Small, urgent.
+    /// Small, urgent messages.
     Normal,
-    /// Snapshots. The shell answers with [`super::Input::BulkSent`].
+    /// Snapshots. The runtime reports each outcome with [`super::Input::BulkSent`].
     Bulk,
 }
 
-/// "Do this."
+/// An effect to carry out, with its id and timeout.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EffectOrder {
-    /// Echoed by the receipt.
+    /// Echoed in the receipt.
     pub id: EffectId,
-    /// What to do.
     pub effect: Effect,
-    /// The receipt says "timed out" after this long.
+    /// After this time, the receipt reports a timeout.
     pub timeout: Duration,
 }
 
-/// The effects on the world: verification, asked from outside; programs; notices.
+/// The external effects: verification queries, checks, programs and notifications.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// Ask a member's DNS server, over the network, for the TXT record `_biplane.NAME`.
+    /// Query a member's DNS server over the network for the TXT record `_biplane.NAME`.
     AskDns {
-        /// The member asked.
+        /// The member to query.
         member: MemberId,
-        /// Its DNS address.
+        /// The member's DNS address.
         server: Address,
-        /// NAME, without the `_biplane` label.
+        /// The `NAME` to query, without the `_biplane` label.
         name: String,
     },
-    /// Check the front door of a route.
+    /// Check the public endpoint (front door) of a route.
     KnockFrontDoor {
-        /// Where.
         endpoint: Endpoint,
-        /// How: one that passes is enough.
+        /// The checks to run. One that passes is enough.
         checks: Vec<ProbeTarget>,
     },
-    /// Run a program of a switchover.
+    /// Run a hook of a switchover.
     Hook(Box<HookOrder>),
-    /// Run a check by itself: whether something speaks against a drill.
+    /// Run a single check, to find out whether a drill must be aborted.
     Check(ProbeTarget),
-    /// Run an instant query of Prometheus for the comparison of the planes.
+    /// Run a Prometheus instant query for the plane comparison.
     Query {
-        /// Where and what.
+        /// The server and the query.
         target: ProbeTarget,
-        /// The labels whose values are wanted of each sample.
+        /// The labels whose values to return for each sample.
         labels: [String; 2],
     },
-    /// Tell somebody of an alarm, or that the cluster lives.
+    /// Send a receiver an alarm notice, or a heartbeat that shows that the cluster is alive.
     Notify {
-        /// Whom: this node's own file holds the secret or the program.
+        /// The receiver. This node's own file holds its secret or program.
         target: NotifyName,
-        /// How.
         settings: Notify,
-        /// The notice's id; none for a sign of life.
+        /// The notice's id, or `None` for a heartbeat.
         id: Option<EventId>,
-        /// What, as JSON.
+        /// The message, as JSON.
         body: String,
     },
-    /// Have a fencing device cut off a host: this node's own file holds its program.
+    /// Make a fencing device cut off a host. This node's own file holds the device's program.
     CutOff {
-        /// Which device.
         device: DeviceName,
-        /// Which host.
         host: HostName,
-        /// For which fences.
+        /// The fences for which the host is cut off.
         orders: Vec<FenceOrder>,
     },
 }
 
-/// One fence for which a device is asked.
+/// One fence for which a fencing device is called.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct FenceOrder {
-    /// The group.
     pub group: GroupName,
     /// The plane that was fenced.
     pub plane: PlaneName,
-    /// At this epoch.
+    /// The epoch that was fenced.
     pub epoch: Epoch,
-    /// The entry that fenced.
+    /// The log index of the fence.
     pub fence: u64,
 }
 
-/// The answer to a client.
+/// The response to a client.
 #[derive(Clone, Debug)]
 pub enum Response {
-    /// The state, linearizable.
+    /// The result of a read.
     Read(Arc<View>),
-    /// Committed: the switchover with this id stands in the ledger.
+    /// Committed: the switchover with this id is in the ledger.
     Accepted {
-        /// Its id, as in `/v1/switchovers/{id}`.
+        /// The switchover's id, as in `/v1/switchovers/{id}`.
         switchover: String,
-        /// Whether an earlier request with the same idempotency key made it.
+        /// Whether an earlier request with the same idempotency key created it.
         repeated: bool,
     },
-    /// Committed, and there is nothing to follow.
+    /// Committed, with no operation to track.
     Done,
-    /// Committed for a holder's groups, but for those that are named, each with the reason.
+    /// Committed for all of a holder's groups except the refused ones.
     Leases {
-        /// Those.
+        /// The refused groups, each with the reason.
         refused: SortedMap<GroupName, RefusalReason>,
     },
-    /// What a holder's renewals come to, each with the renewal itself.
+    /// The result of each of a holder's renewals, together with the renewal.
     Renewed(Vec<Answer>),
-    /// Committed: people are asked.
+    /// Committed: an approval request is open.
     Asked {
-        /// The ask.
         ask: AskId,
     },
-    /// Committed: the drill stands in the ledger; it may have been refused already.
+    /// Committed: the drill is in the ledger. It may already have been refused.
     Drill {
-        /// The drill.
         drill: DrillId,
     },
-    /// Committed: all begin to leave a plane.
+    /// Committed: the evacuation has begun.
     Evacuation {
-        /// Its id.
         evacuation: EvacuationId,
     },
-    /// Committed: the shift stands in the ledger; it may have been refused already.
+    /// Committed: the shift is in the ledger. It may already have been refused.
     Shift {
-        /// The shift.
         shift: ShiftId,
     },
     /// Committed: the configuration with this number is in force.
     Configured {
-        /// Its number.
         version: u64,
-        /// Whether it took the place of another; not when the same text was in force already.
+        /// Whether it replaced another one. `false` if the same text was already in force.
         changed: bool,
     },
-    /// What a configuration would change.
+    /// The result of a configuration's dry run.
     ConfigPlan(ConfigPlan),
-    /// What a switch would do: the steps, each precheck with what is known of it now.
+    /// The result of a switchover's dry run: its steps, and the current state of each precheck.
     Plan(Plan),
-    /// Understood and not done.
+    /// The request was understood but refused.
     Refused(Refusal),
-    /// It may or may not have happened. Never "failed".
+    /// The request may or may not have taken effect. It must not be reported as failed.
     Unknown {
-        /// What to do: the URL that settles it.
+        /// The URL at which the client can find out the outcome.
         settle: String,
     },
 }
 
-/// What a dry run shows.
+/// The result of a switchover's dry run.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Plan {
     /// The group.
     pub group: GroupName,
-    /// The epoch it is based on.
+    /// The epoch on which the plan is based.
     pub epoch: Epoch,
-    /// From this plane.
+    /// The source plane.
     pub from: String,
-    /// To this one.
+    /// The target plane.
     pub to: String,
     /// The steps, in order.
     pub steps: Vec<String>,
-    /// What would stop it now; empty when nothing would.
+    /// The obstacles that would stop the switchover at present. Empty if there are none.
     pub obstacles: Vec<String>,
-    /// What would not stop it, and should be known before.
+    /// Problems that would not stop the switchover, but that the operator should know first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
-    /// Whether it would help the users.
+    /// Advice on whether the switchover would help users.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub advice: Option<Advice>,
 }
 
-/// What a dry run of a configuration shows.
+/// The result of a configuration's dry run.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct ConfigPlan {
-    /// The number of the configuration that it is compared with: the one in force.
+    /// The number of the configuration in force, with which the new one is compared.
     pub version: u64,
-    /// What would change.
+    /// The changes that the new configuration would make.
     pub changes: Vec<Change>,
-    /// How many changes there are; more than are listed, if there are very many.
+    /// The total number of changes. If there are very many, it exceeds the number listed.
     pub all: usize,
-    /// Whether this very text is in force already: putting it in force again changes nothing.
+    /// Whether exactly this text is already in force, so that applying it changes nothing.
     #[serde(default)]
     pub in_force: bool,
-    /// Why it would be refused now, if it would be.
+    /// The reason why the configuration would be refused at present, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub obstacle: Option<String>,
 }
 
-/// Why a request was refused, and what to do next.
+/// The reason why a request was refused, and what to do next.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Refusal {
-    /// For programs.
+    /// The machine-readable class.
     pub kind: RefusalKind,
-    /// For people: what is wrong.
+    /// The problem, for the operator.
     pub why: Reason,
-    /// For people: what to do.
+    /// The advice, for the operator.
     pub next: String,
 }
 
-/// Classes of refusal; the API maps each to a status.
+/// The classes of refusal. The API maps each to an HTTP status.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 #[serde(rename_all = "kebab-case")]
 pub enum RefusalKind {
     /// 404: no such group, plane or switchover.
     NotFound,
-    /// 412: the epoch is no longer current.
+    /// 412: the request's epoch is not the current one.
     StaleEpoch,
-    /// 412: the configuration is no longer in force.
+    /// 412: the request's base configuration is not the one in force.
     StaleConfiguration,
-    /// 409: a guard forbids it now.
+    /// 409: a condition (guard) currently forbids the request.
     Conflict,
-    /// 422: the same idempotency key with another body, or a senseless request.
+    /// 422: the idempotency key was used with another body, or the request is invalid.
     Unprocessable,
     /// 503: no leader, no quorum, or too many requests at once.
     Unavailable,
 }
 
-/// How loud an event is: would you wake someone?
+/// The severity of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
-    /// For the curious.
+    /// Diagnostic detail.
     Debug,
-    /// A change that users may see.
+    /// A change that users may notice.
     Info,
-    /// Would you wake someone at 3 a.m.?
+    /// A problem that may justify waking an operator.
     Warn,
-    /// This node cannot go on.
+    /// This node, or an operation, cannot continue.
     Error,
 }
 
-/// Something worth telling. `kind` is a fixed word for programs, `text` a sentence for people.
+/// An event for the log and the metrics.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Event {
-    /// How loud.
     pub level: Level,
-    /// A fixed word: `leader`, `question`, `decision`, `switchover`, `observer`, …
+    /// A stable, machine-readable kind: `leader`, `question`, `decision`, `switchover`, `observer`,
+    /// …
     pub kind: &'static str,
-    /// A sentence.
+    /// A human-readable sentence.
     pub text: String,
-    /// The group it concerns.
+    /// The group that the event concerns.
     pub group: Option<GroupName>,
 }

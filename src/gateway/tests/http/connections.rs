@@ -1,10 +1,10 @@
-//! The connections of an `http` listener: reuse, switchovers, leases, limits, and their end.
+//! Tests the connections of an `http` listener: reuse, switchovers, leases, limits and closing.
 
 use super::*;
 use crate::kernel::ledger::ProxyProtocol;
 
 #[tokio::test]
-async fn clients_share_a_connection_to_the_plane_and_follow_a_switchover_on_their_own() {
+async fn keep_alive_clients_share_pool_and_follow_switchover() {
     let site = Site::start().await;
     let (mut one, mut other) = (site.world.client().await, site.world.client().await);
     assert_eq!([one.get().await, other.post().await, one.get().await], ["200 east"; 3]);
@@ -22,7 +22,7 @@ async fn clients_share_a_connection_to_the_plane_and_follow_a_switchover_on_thei
 }
 
 #[tokio::test]
-async fn a_response_that_is_cut_does_not_look_whole() {
+async fn cut_response_is_an_error_for_client() {
     for http2 in [false, true] {
         let site = Site::start_with(|_, it| it.http2 = http2).await;
         let mut body = site.world.client().await.send("GET /endless", "").await.into_body();
@@ -34,7 +34,7 @@ async fn a_response_that_is_cut_does_not_look_whole() {
 }
 
 #[tokio::test]
-async fn an_http_1_0_client_gets_a_reset_when_its_response_is_cut_or_the_gateway_stops() {
+async fn http_1_0_client_is_reset_on_cut_or_shutdown() {
     for stops in [false, true] {
         let mut site = Site::start().await;
         let mut stream = site.world.connect().await;
@@ -50,7 +50,7 @@ async fn an_http_1_0_client_gets_a_reset_when_its_response_is_cut_or_the_gateway
 }
 
 #[tokio::test]
-async fn an_http2_connection_that_left_a_request_unanswered_gets_no_new_ones() {
+async fn http2_connection_is_retired_after_unanswered_request() {
     let hedge = Some(Duration::from_millis(500));
     let site = Site::start_with(|_, it| (it.http2, it.hedge_after) = (true, hedge)).await;
     let mut client = site.world.client().await;
@@ -62,7 +62,7 @@ async fn an_http2_connection_that_left_a_request_unanswered_gets_no_new_ones() {
 }
 
 #[tokio::test]
-async fn an_exclusive_group_gets_requests_only_under_the_lease_and_only_on_its_plane() {
+async fn exclusive_group_gets_requests_only_on_leased_active_plane() {
     let (shop, east) = (name(GroupName::new("shop")), name(PlaneName::new("east")));
     for http2 in [false, true] {
         let site = Site::start_with(|_, it| it.http2 = http2).await;
@@ -89,7 +89,7 @@ async fn an_exclusive_group_gets_requests_only_under_the_lease_and_only_on_its_p
 }
 
 #[tokio::test]
-async fn a_connection_with_a_proxy_header_serves_one_client() {
+async fn connection_with_proxy_header_is_not_shared() {
     let site = Site::start().await;
     site.world.publish_entry(1, "east", |it| it.proxy_protocol = Some(ProxyProtocol::V1)).await;
     for _ in 0..2 {
@@ -103,7 +103,7 @@ async fn a_connection_with_a_proxy_header_serves_one_client() {
 }
 
 #[tokio::test]
-async fn idle_clients_and_unfinished_heads_are_closed_and_a_waiting_request_is_not() {
+async fn idle_timeout_closes_idle_clients_but_not_waiting_requests() {
     let site = Site::start_with(|it, _| it.idle_timeout = Duration::from_millis(500)).await;
     let mut waiting = site.world.client().await;
     site.east.set(Behaviour::Hang);
@@ -118,7 +118,7 @@ async fn idle_clients_and_unfinished_heads_are_closed_and_a_waiting_request_is_n
 }
 
 #[tokio::test]
-async fn after_its_listener_has_closed_a_client_is_told_with_one_more_response() {
+async fn closed_listener_sends_connection_close_with_last_response() {
     let site = Site::start().await;
     let (mut busy, mut idle) = (site.world.client().await, site.world.client().await);
     assert_eq!([busy.get().await, idle.get().await], ["200 east"; 2]);
@@ -132,7 +132,7 @@ async fn after_its_listener_has_closed_a_client_is_told_with_one_more_response()
 }
 
 #[tokio::test]
-async fn the_streams_of_one_client_open_no_more_connections_than_the_limit() {
+async fn http2_streams_respect_upstream_connection_limit() {
     let east = Server::start("east", None).await;
     let world = World::start_with([east.address; 2], |settings| {
         (settings.connections, settings.listeners[0].http) = (2, Some(mode(|_, _| {})));

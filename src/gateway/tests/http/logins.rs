@@ -1,4 +1,4 @@
-//! NTLM and Negotiate: a connection that carries a login belongs to its client.
+//! Tests NTLM and Negotiate: a connection that carries a login is pinned to its client.
 
 use super::*;
 use crate::kernel::ledger::ProxyProtocol;
@@ -6,7 +6,7 @@ use crate::kernel::ledger::ProxyProtocol;
 /// The first and the last message of a login at the test server.
 const LOGIN: [&str; 2] = ["NTLM hello", "NTLM alice"];
 
-/// The status, the plane, and the user that the plane has served: `200 east alice`.
+/// Returns the status, the plane and the authenticated user, such as `200 east alice`.
 fn served<B>(response: &Response<B>) -> String {
     let header = |name| response.headers().get(name).map_or("-", |it| it.to_str().expect("text"));
     format!("{} {} {}", response.status().as_u16(), header("plane"), header("user"))
@@ -34,7 +34,7 @@ impl Client {
 }
 
 #[tokio::test]
-async fn a_login_serves_only_its_client_and_ends_with_that_connection() {
+async fn login_serves_only_its_client_and_ends_with_its_connection() {
     for (http2, proxy) in [(false, None), (true, None), (false, Some(ProxyProtocol::V1))] {
         let site = Site::start_with(|_, it| it.http2 = http2).await;
         site.world.publish_entry(1, "east", |it| it.proxy_protocol = proxy).await;
@@ -55,7 +55,7 @@ async fn a_login_serves_only_its_client_and_ends_with_that_connection() {
 }
 
 #[tokio::test]
-async fn a_login_in_one_step_is_private_too_and_other_schemes_share_connections() {
+async fn one_step_login_is_pinned_but_basic_and_bearer_are_pooled() {
     let site = Site::start().await;
     for scheme in ["Basic x", "Bearer x"] {
         assert_eq!(site.world.client().await.mail(Some(scheme)).await, "401 east -");
@@ -67,7 +67,7 @@ async fn a_login_in_one_step_is_private_too_and_other_schemes_share_connections(
 }
 
 #[tokio::test]
-async fn a_login_of_an_http2_client_serves_no_other_stream() {
+async fn http2_login_serves_no_other_stream() {
     let site = Site::start().await;
     let mut proxy = protocols::http2_client(site.world.connect().await).await;
     for (authorization, wanted) in [
@@ -85,7 +85,7 @@ async fn a_login_of_an_http2_client_serves_no_other_stream() {
 }
 
 #[tokio::test]
-async fn a_client_logs_in_again_after_each_switchover() {
+async fn client_must_log_in_again_after_switchover() {
     let site = Site::start().await;
     let mut alice = site.world.client().await;
     assert_eq!(alice.log_in().await, "200 east alice");
@@ -98,7 +98,7 @@ async fn a_client_logs_in_again_after_each_switchover() {
 }
 
 #[tokio::test]
-async fn a_request_with_a_login_is_not_hedged_and_keeps_the_error_of_its_plane() {
+async fn logged_in_request_is_neither_hedged_nor_retried_on_5xx() {
     let hedge = Duration::from_millis(20);
     let site = Site::start_with(|_, it| it.hedge_after = Some(hedge)).await;
     let mut alice = site.world.client().await;
@@ -114,7 +114,7 @@ async fn a_request_with_a_login_is_not_hedged_and_keeps_the_error_of_its_plane()
 }
 
 #[tokio::test]
-async fn a_login_on_the_fallback_plane_is_private_too() {
+async fn login_on_fallback_plane_is_pinned() {
     let site = Site::start().await;
     site.east.set(Behaviour::Close);
     let mut alice = site.world.client().await;

@@ -1,10 +1,10 @@
-//! What a plane receives of a request, and which requests are refused.
+//! Tests how requests are rewritten for a plane, and which ones are refused.
 
 use super::super::super::limits::HEAD_BYTES;
 use super::*;
 
 #[tokio::test]
-async fn headers_of_one_connection_are_removed_and_the_client_is_named() {
+async fn hop_by_hop_headers_are_removed_and_forwarded_headers_added() {
     let site = Site::start().await;
     let request = "GET /hop?a=%20 HTTP/1.1\r\nHost: Shop.test:80\r\nConnection: close, X-Own, upgrade, host\r\nX-Own: 1\r\n\
         Upgrade: h2c\r\nKeep-Alive: 5\r\nX-Forwarded-For: 192.0.2.7\r\nX-Forwarded-Proto: https\r\nAccept: a\r\n\r\n";
@@ -19,7 +19,7 @@ async fn headers_of_one_connection_are_removed_and_the_client_is_named() {
 }
 
 #[tokio::test]
-async fn a_plane_sees_one_unambiguous_request() {
+async fn ambiguous_framing_and_host_are_normalised() {
     let site = Site::start().await;
     let (chunked, endpoint) =
         ("transfer-encoding: chunked\r\n\r\n2\r\nab\r\n0\r\n\r\n", site.east.address);
@@ -41,7 +41,7 @@ async fn a_plane_sees_one_unambiguous_request() {
 }
 
 #[tokio::test]
-async fn a_request_that_cannot_be_passed_on_is_refused_and_reaches_no_plane() {
+async fn invalid_request_is_refused_without_reaching_plane() {
     let site = Site::start().await;
     let large = format!("GET / HTTP/1.1\r\nhost: a\r\nx: {}", "x".repeat(HEAD_BYTES as usize));
     for (head, status) in [

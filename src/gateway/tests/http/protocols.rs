@@ -1,4 +1,4 @@
-//! TLS, HTTP/2, gRPC and WebSocket.
+//! Tests TLS, HTTP/2, gRPC and WebSocket.
 
 use std::path::Path;
 
@@ -23,7 +23,7 @@ pub(super) async fn http2_client(
     sender
 }
 
-/// A certificate for this name that is its own authority.
+/// Writes a self-signed certificate for `host`, and its key.
 fn certificate(dir: &Path, file: &str, host: &str) -> CompanyFiles {
     let made = rcgen::generate_simple_self_signed([host.to_owned()]).expect("a certificate");
     let files = CompanyFiles {
@@ -57,7 +57,7 @@ async fn text(mut body: h2::RecvStream) -> String {
 }
 
 #[tokio::test]
-async fn the_name_selects_the_certificate_and_a_renewed_one_is_used_after_a_change() {
+async fn sni_selects_certificate_and_reload_picks_up_renewal() {
     let dir = tempfile::tempdir().expect("a directory");
     let [first, below, exact] =
         [("first", "127.0.0.1"), ("below", "*.shop.test"), ("exact", "www.shop.test")]
@@ -82,13 +82,13 @@ async fn the_name_selects_the_certificate_and_a_renewed_one_is_used_after_a_chan
     certificate(dir.path(), "exact", "www.shop.test");
     secure(&site.world, (&exact, "www.shop.test"), "h2").await.expect_err("it is not read yet");
     site.world.gateway().change(settings).expect("it is whole");
-    // The former listener still serves those who wait in its queue.
+    // Retry, because the old listener still serves the connections in its accept queue.
     in_time(async { while secure(&site.world, (&exact, "www.shop.test"), "h2").await.is_err() {} })
         .await;
 }
 
 #[tokio::test]
-async fn an_http2_request_reaches_a_plane_in_either_protocol() {
+async fn http2_request_reaches_plane_over_http1_or_http2() {
     let dir = tempfile::tempdir().expect("a directory");
     let own = certificate(dir.path(), "own", "shop.test");
     for (http2, line) in [(false, "PUT /a HTTP/1.1\n"), (true, "PUT http://shop.test/a HTTP/2.0\n")]
@@ -126,7 +126,7 @@ async fn an_http2_request_reaches_a_plane_in_either_protocol() {
 }
 
 #[tokio::test]
-async fn a_plane_with_tls_needs_a_trusted_certificate_with_the_right_name() {
+async fn tls_plane_needs_trusted_certificate_with_matching_name() {
     let dir = tempfile::tempdir().expect("a directory");
     let [own, other] = ["own", "other"].map(|file| certificate(dir.path(), file, "plane.test"));
     let acceptor = TlsAcceptor::from(sites_tls(std::slice::from_ref(&own)).expect("TLS"));
@@ -149,7 +149,7 @@ async fn a_plane_with_tls_needs_a_trusted_certificate_with_the_right_name() {
 }
 
 #[tokio::test]
-async fn grpc_calls_have_their_trailers_and_streams_outlast_the_response_timeout() {
+async fn grpc_keeps_trailers_and_ignores_response_timeout() {
     let (reporter, service) = tonic_health::server::health_reporter();
     let listener = TcpListener::bind(local()).await.expect("a port");
     let address = listener.local_addr().expect("an address");
@@ -170,7 +170,7 @@ async fn grpc_calls_have_their_trailers_and_streams_outlast_the_response_timeout
         let (response, mut upload) =
             client.send_request(request.body(()).expect("a request"), false).expect("sends");
         tokio::time::sleep(5 * brief).await;
-        // An unknown method is refused before its message.
+        // Sending may fail, because an unknown method is refused before its message is read.
         let _ = upload.send_data(vec![0; 5].into(), true);
         in_time(response).await.expect("a response")
     };
@@ -191,7 +191,7 @@ async fn grpc_calls_have_their_trailers_and_streams_outlast_the_response_timeout
 }
 
 #[tokio::test]
-async fn a_websocket_counts_as_a_connection_outlasts_a_drain_and_ends_with_a_cut() {
+async fn websocket_survives_drain_and_ends_with_cut() {
     let site = Site::start_with(|it, _| it.idle_timeout = Duration::from_millis(500)).await;
     let mut stream = site.world.connect().await;
     let request = "GET /socket HTTP/1.1\r\nhost: a\r\nconnection: keep-alive, Upgrade\r\nupgrade: WebSocket\r\n\r\n";
@@ -212,8 +212,8 @@ async fn a_websocket_counts_as_a_connection_outlasts_a_drain_and_ends_with_a_cut
     assert_eq!(unasked, "502 gateway", "a plane cannot switch protocols by itself");
 }
 
-/// An HTTP/2 plane. On its first connection it reads each body and refuses the request. Later it echoes the body, but ends the
-/// response to `/half` with a reset.
+/// Starts an HTTP/2 plane. On its first connection it reads each body and refuses the request. On
+/// later ones it echoes the body, but ends the response to `/half` with a reset.
 async fn refusing_plane() -> SocketAddr {
     let listener = TcpListener::bind(local()).await.expect("a port");
     let address = listener.local_addr().expect("an address");
@@ -254,7 +254,7 @@ async fn refusing_plane() -> SocketAddr {
 }
 
 #[tokio::test]
-async fn a_request_that_an_http2_plane_refuses_is_sent_again_unless_its_body_is_large() {
+async fn refused_http2_request_is_replayed_unless_body_is_large() {
     for bytes in [0, REPLAY_BYTES, REPLAY_BYTES + 1] {
         let planes = [refusing_plane().await, nobody().await];
         let world = http_world(planes, mode(|_, it| it.http2 = true)).await;

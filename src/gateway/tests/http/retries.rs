@@ -1,10 +1,10 @@
-//! Which planes get a request when one fails.
+//! Tests retries and hedging: which planes get a request when one fails.
 
 use super::super::super::limits::GAVE_UP;
 use super::*;
 
 #[tokio::test]
-async fn a_safe_request_goes_to_the_other_plane_and_no_other_request_is_sent_twice() {
+async fn only_safe_requests_are_retried_on_other_plane() {
     for (fault, told) in [
         (Behaviour::Status(500), "500 east"),
         (Behaviour::Close, "502 gateway"),
@@ -24,7 +24,7 @@ async fn a_safe_request_goes_to_the_other_plane_and_no_other_request_is_sent_twi
 }
 
 #[tokio::test]
-async fn any_request_goes_to_the_other_plane_if_the_first_accepts_no_connection() {
+async fn any_request_falls_back_if_connect_fails() {
     let (hole, west) = (hole().await, Server::start("west", None).await);
     for east in [nobody().await, hole.address] {
         let world = http_world([east, west.address], mode(|_, it| it.retry = false)).await;
@@ -38,7 +38,7 @@ async fn any_request_goes_to_the_other_plane_if_the_first_accepts_no_connection(
 }
 
 #[tokio::test]
-async fn if_both_planes_fail_the_client_gets_the_first_answer() {
+async fn client_gets_first_response_if_both_planes_fail() {
     let site = Site::start().await;
     let mut client = site.world.client().await;
     site.east.set(Behaviour::Status(503));
@@ -49,7 +49,7 @@ async fn if_both_planes_fail_the_client_gets_the_first_answer() {
 }
 
 #[tokio::test]
-async fn only_the_listed_statuses_are_retried_and_none_if_retries_are_off() {
+async fn only_listed_statuses_are_retried_and_only_if_enabled() {
     let listed = Site::start_with(|_, it| it.retry_statuses = vec![404]).await;
     let off = Site::start_with(|_, it| it.retry = false).await;
     for (site, fault, told) in [
@@ -64,7 +64,7 @@ async fn only_the_listed_statuses_are_retried_and_none_if_retries_are_off() {
 }
 
 #[tokio::test]
-async fn a_connection_of_the_pool_that_breaks_is_replaced_only_for_a_safe_request() {
+async fn broken_pooled_connection_is_retried_only_for_safe_request() {
     let site = Site::start_with(|_, it| it.retry = false).await;
     let mut client = site.world.client().await;
     for (line, sent) in [("GET /", 2), ("POST /", 1)] {
@@ -78,7 +78,7 @@ async fn a_connection_of_the_pool_that_breaks_is_replaced_only_for_a_safe_reques
 }
 
 #[tokio::test]
-async fn a_slow_safe_request_goes_to_both_planes_and_the_first_good_answer_wins() {
+async fn slow_safe_request_is_hedged_and_first_good_response_wins() {
     let site = Site::start_with(|_, it| it.hedge_after = Some(Duration::from_millis(20))).await;
     let mut client = site.world.client().await;
     site.east.set(Behaviour::Hang);
@@ -102,7 +102,7 @@ async fn a_slow_safe_request_goes_to_both_planes_and_the_first_good_answer_wins(
 }
 
 #[tokio::test]
-async fn a_cut_moves_a_waiting_safe_request_and_fails_another_one() {
+async fn cut_retries_waiting_safe_request_and_fails_unsafe_one() {
     let site = Site::start().await;
     let (mut reader, mut writer) = (site.world.client().await, site.world.client().await);
     site.east.set(Behaviour::Hang);
@@ -116,7 +116,7 @@ async fn a_cut_moves_a_waiting_safe_request_and_fails_another_one() {
 }
 
 #[tokio::test]
-async fn each_plane_has_its_success_rate_and_latency_and_controllers_learn_of_each_request() {
+async fn request_statistics_appear_in_routes_and_report() {
     let site = Site::start().await;
     let mut client = site.world.client().await;
     for status in [200, 404, 200, 500] {
@@ -135,7 +135,7 @@ async fn each_plane_has_its_success_rate_and_latency_and_controllers_learn_of_ea
 }
 
 #[tokio::test]
-async fn a_client_that_stalls_or_breaks_its_upload_is_no_failure_of_the_plane() {
+async fn stalled_or_broken_upload_does_not_count_against_plane() {
     let site = Site::start_with(|_, it| it.response_timeout = Duration::from_secs(1)).await;
     let head = "POST / HTTP/1.1\r\nhost: a\r\ntransfer-encoding: chunked\r\n\r\n1\r\nx\r\n";
     assert!(site.world.exchange(head).await.starts_with("HTTP/1.1 408 "));
@@ -143,7 +143,7 @@ async fn a_client_that_stalls_or_breaks_its_upload_is_no_failure_of_the_plane() 
     assert!(site.world.requests("east").await.is_null());
     assert!(!site.east.state.uploads.lock().expect("no panic").contains(&true));
 
-    // An upload that takes longer than the timeout, and never pauses for that long.
+    // An upload may take longer than the timeout, as long as no single pause does.
     let mut stream = site.world.connect().await;
     for piece in [head].into_iter().chain(["1\r\nx\r\n"; 14]).chain(["0\r\n\r\n"]) {
         stream.write_all(piece.as_bytes()).await.expect("sends");

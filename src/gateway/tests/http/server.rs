@@ -1,4 +1,4 @@
-//! A plane that speaks HTTP/1.1 and HTTP/2, and fails on order.
+//! A test plane that speaks HTTP/1.1 and HTTP/2, and fails on demand.
 
 use std::io;
 use std::sync::Mutex;
@@ -18,12 +18,12 @@ use tokio_rustls::TlsAcceptor;
 
 use super::*;
 
-/// What it does with a request.
+/// The server's reaction to a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Behaviour {
-    /// Answers with this status. The body tells what it received.
+    /// Responds with this status. The body echoes the request.
     Status(u16),
-    /// Waits until it has another behaviour.
+    /// Waits until the behaviour changes.
     Hang,
     /// Closes the connection.
     Close,
@@ -37,7 +37,7 @@ pub(super) struct State {
     open: AtomicUsize,
     requests: AtomicUsize,
     logins: AtomicUsize,
-    /// For each request whose body has ended: whether it was whole.
+    /// For each request body that has ended: whether it was complete.
     pub(super) uploads: Mutex<Vec<bool>>,
 }
 
@@ -79,7 +79,7 @@ impl Server {
         self.state.behaviour.send_replace(behaviour);
     }
 
-    /// Connections that it has accepted.
+    /// Returns the number of connections accepted so far.
     pub(super) fn connections(&self) -> usize {
         self.state.connections.load(Ordering::SeqCst)
     }
@@ -88,19 +88,19 @@ impl Server {
         self.state.open.load(Ordering::SeqCst)
     }
 
-    /// Open connections on which a user has logged in.
+    /// Returns the number of open connections on which a user has logged in.
     pub(super) fn logins(&self) -> usize {
         self.state.logins.load(Ordering::SeqCst)
     }
 
-    /// Requests whose head it has received.
+    /// Returns the number of request heads received so far.
     pub(super) fn requests(&self) -> usize {
         self.state.requests.load(Ordering::SeqCst)
     }
 }
 
-/// The login of one connection. As with NTLM, `NTLM hello` gets a challenge, and `NTLM USER` then logs in. As with Kerberos,
-/// `negotiate USER` logs in at once.
+/// The login of one connection. As with NTLM, `NTLM hello` gets a challenge, and `NTLM USER` then
+/// logs in. As with Kerberos, `negotiate USER` logs in at once.
 #[derive(Default)]
 struct Login {
     challenged: bool,
@@ -108,7 +108,7 @@ struct Login {
 }
 
 impl Login {
-    /// The head of the response to a request for a page that needs a login.
+    /// Builds the response head for a page that needs a login.
     fn check(&mut self, state: &State, request: &Parts, response: Builder) -> Builder {
         let authorization = request.headers.get("authorization");
         let user = match authorization.and_then(|it| it.to_str().ok()?.split_once(' ')) {
@@ -150,7 +150,7 @@ async fn serve(state: &Arc<State>, stream: impl AsyncRead + AsyncWrite + Send + 
     }
 }
 
-/// Reads a body in a task of its own, so that its end is noted also if the request is dropped.
+/// Reads a body in its own task, so that its end is recorded even if the request is dropped.
 async fn upload(state: Arc<State>, body: Incoming) -> io::Result<Bytes> {
     let read = tokio::spawn(async move {
         let body = body.collect().await;

@@ -1,8 +1,10 @@
-//! Changes of the membership.
+//! Membership changes.
 //!
-//! A change is an entry of kind [`LogEntry::CHANGE`] that carries commands like any other entry. The state machine applies it, and
-//! then says who the members are: [`Consensus::changed`]. So the state machine can refuse a change, and no member parses the protobuf
-//! that raft wants in such an entry. Raft learns that the entry is applied only then: it must not campaign with the old members.
+//! A change is an entry of kind [`LogEntry::CHANGE`] that carries commands like any other entry.
+//! The state machine applies it, and then reports the resulting members with
+//! [`Consensus::changed`]. The state machine can thus refuse a change, and no member parses the
+//! protobuf that Raft puts into such an entry. Raft learns only then that the entry is applied,
+//! because it must not campaign with the old members.
 //!
 //! [`LogEntry::CHANGE`]: crate::kernel::consensus::LogEntry::CHANGE
 
@@ -14,20 +16,21 @@ use crate::kernel::consensus::{Membership, NotProposed};
 use crate::kernel::mutants::{self, Mutant};
 
 impl Consensus {
-    /// The members that raft counts at this moment. Empty at a new member until its first snapshot.
+    /// Returns Raft's current membership. It is empty on a new member until its first snapshot.
     pub fn membership(&self) -> Membership {
         from_conf_state(&self.raw.raft.prs().conf().to_conf_state())
     }
 
-    /// Whether this member is new, and still waits for the snapshot that names it.
+    /// Returns whether this member is new and still waits for a snapshot that lists it.
     pub fn is_joining(&self) -> bool {
         self.raw.raft.prs().iter().next().is_none()
     }
 
-    /// Appends `data` as a change that is to lead to `target`. Taken does not mean committed, or accepted by the state machine.
+    /// Appends `data` as a membership change towards `target`. `Ok` does not mean that it is
+    /// committed, or accepted by the state machine.
     ///
     /// # Errors
-    /// This member does not lead, or an earlier change is not applied yet.
+    /// Fails if this member does not lead, or if an earlier change is not applied yet.
     pub fn propose_change(
         &mut self,
         data: Vec<u8>,
@@ -45,16 +48,19 @@ impl Consensus {
         self.raw.propose_conf_change(data, change).map_err(|_| NotProposed::Busy)
     }
 
-    /// The state machine has applied the change at `index`, and these are the members from there on. Call it for each such entry,
-    /// before the next one is applied. `None` leaves them as they are.
+    /// Reports that the state machine has applied the change at `index`, with the resulting
+    /// `members`. `None` leaves the membership unchanged. Call it for each change, before applying
+    /// the next entry.
     ///
     /// # Errors
-    /// One step of Raft does not lead there. This member must leave consensus.
+    /// Fails if Raft cannot reach that membership in one step. This member must then leave
+    /// consensus.
     pub fn changed(&mut self, index: u64, members: Option<Membership>) -> Result<(), String> {
         self.settled = false;
         self.unjudged.retain(|waiting| *waiting > index);
         let stored = self.raw.store().snapshot_index();
-        // Raft takes the members of a leader's snapshot at once, while older entries may still wait for the disk.
+        // Raft adopts the membership of a leader's snapshot at once, while older entries may still
+        // wait for the disk.
         let taken = self.raw.snap().map_or(0, |snapshot| snapshot.get_metadata().index);
         let overtaken =
             index <= stored.max(taken) && !mutants::active(Mutant::M90ChangeBelowSnapshot);
@@ -70,7 +76,7 @@ impl Consensus {
         Ok(())
     }
 
-    /// Makes raft count these members.
+    /// Applies this membership to Raft.
     pub(super) fn count(&mut self, members: &Membership) -> Result<(), String> {
         let now = self.membership();
         if !now.same_as(members) {
@@ -80,7 +86,8 @@ impl Consensus {
             }
         }
         self.heard.retain(|id, _| members.names(*id));
-        // Raft leaves a removed leader in office, where it refuses every write and keeps others from campaigning.
+        // Raft lets a removed leader keep its role. It would refuse every write and keep others
+        // from campaigning.
         let out = !members.has_voter(self.settings.id.0);
         if out && self.is_leader() && !mutants::active(Mutant::M89RemovedLeaderStays) {
             let term = self.term();
@@ -89,14 +96,16 @@ impl Consensus {
         Ok(())
     }
 
-    /// Tells raft what is applied, up to the first change that the state machine has not judged.
+    /// Advances Raft's applied index, but stops before the first change that the state machine has
+    /// not confirmed.
     pub(super) fn tell_applied(&mut self) {
         let judged = self.unjudged.front().map_or(self.applied, |first| first - 1);
         self.raw.advance_apply_to(judged);
     }
 }
 
-/// The step of Raft from one membership to the next: into a joint one, out of it, or a change of learners.
+/// Returns the Raft change from one membership to the next: entering a joint one, leaving it, or
+/// changing learners.
 fn between(from: &Membership, to: &Membership) -> pb::ConfChangeV2 {
     use pb::ConfChangeType::{AddLearnerNode, AddNode, RemoveNode};
     let mut change = pb::ConfChangeV2::default();
@@ -106,7 +115,8 @@ fn between(from: &Membership, to: &Membership) -> pb::ConfChangeV2 {
     let (was, is, add) = if to.voters_outgoing.is_empty() {
         (&from.learners, &to.learners, AddLearnerNode)
     } else {
-        // With any other transition raft ends the joint membership by itself, and forgets to when its leader is lost.
+        // With any other transition, Raft leaves the joint membership automatically, but fails to
+        // if the leader is lost.
         change.transition = pb::ConfChangeTransition::Explicit;
         (&from.voters, &to.voters, AddNode)
     };

@@ -1,19 +1,20 @@
-//! Consensus as plain data in mid-life, and back: what a segment of the journal starts with.
+//! Saves a running `Consensus` as plain data and restores it. Each segment of the replay journal
+//! starts with this state.
 //!
-//! Raft's own state has private parts. Each is either the same in every node of these settings, or settled while
-//! nothing of raft's is under way, or can be brought to its value from outside:
+//! Parts of Raft's state are private. Each of them is determined by the settings, has a known value
+//! while Raft is quiet, or can be driven to its value from outside:
 //!
-//! | private in raft 0.7.0 | how it comes back |
+//! | private in raft 0.7.0 | how it is restored |
 //! |---|---|
 //! | `promotable`, timeouts, limits | from the settings |
 //! | `randomized_election_timeout` | set before every tick |
-//! | `heartbeat_elapsed` | ticks of a leader, before the other fields are set |
-//! | `uncommitted_size` | counted up once |
-//! | `last_log_tail_index` | means nothing once a leader has committed an entry of its own term |
-//! | `RawNode`'s `prev_ss`, `prev_hs` | one empty ready |
-//! | `commit_since_index` | what is applied: quiet means that nothing was handed out beyond it |
-//! | `records`, `max_number` | empty when quiet; numbers only tell the readies of one process apart |
-//! | what is in flight to a follower | the numbers that `free_to` lets go of one after the other |
+//! | `heartbeat_elapsed` | by ticking as a leader, before the other fields are set |
+//! | `uncommitted_size` | increased once to its value |
+//! | `last_log_tail_index` | irrelevant once a leader has committed an entry of its own term |
+//! | `RawNode`'s `prev_ss`, `prev_hs` | by one empty ready |
+//! | `commit_since_index` | equals the applied index, because nothing beyond it was handed out while quiet |
+//! | `records`, `max_number` | empty while quiet; the numbers only distinguish the readies of one process |
+//! | messages in flight to a follower | found by calling `free_to` for one index after the other |
 
 use std::collections::VecDeque;
 
@@ -29,7 +30,7 @@ use crate::kernel::consensus::record::LogEntry;
 use crate::kernel::domain::Order as _;
 use crate::kernel::domain::{Incarnation, SortedMap, packed};
 
-/// All of it.
+/// The complete saved state.
 #[derive(Encode, Decode)]
 struct Saved {
     settings: ConsensusSettings,
@@ -46,7 +47,7 @@ struct Saved {
     raft: SavedRaft,
 }
 
-/// What raft holds beside its log.
+/// Raft's state apart from its log.
 #[derive(Encode, Decode)]
 struct SavedRaft {
     term: u64,
@@ -107,12 +108,13 @@ fn nth<T: Copy>(all: &[T], number: u8) -> Result<T, String> {
 }
 
 impl Consensus {
-    /// Whether nothing is under way inside: no step that waits for the disk, nothing to be handed out. Only then can
-    /// it be saved. It is so after most turns, and many times a second.
+    /// Returns whether nothing waits for the disk or to be handed out. Only then can the state be
+    /// saved. This is true after most inputs, many times a second.
     pub fn is_quiet(&self) -> bool {
         let raft = &self.raw.raft;
         let committed = raft.raft_log.committed;
-        // A leader that has committed nothing of its own term still counts from where its term began.
+        // Until a leader commits an entry of its own term, it depends on `last_log_tail_index`,
+        // which cannot be saved.
         let settled = raft.state != StateRole::Leader
             || self.raw.store().term_at(committed) == Some(raft.term);
         settled
@@ -186,8 +188,8 @@ impl Consensus {
 
 #[cfg(test)]
 impl Consensus {
-    /// Messages in flight, uncommitted bytes, reads, votes, and ticks since a leader's heartbeat; nothing while it is
-    /// not quiet.
+    /// Returns the messages in flight, uncommitted bytes, pending reads, votes, and ticks since the
+    /// last heartbeat. Returns `None` unless it is quiet.
     pub(in crate::kernel::consensus) fn under_way(&self) -> Option<[usize; 5]> {
         let SavedRaft { progress, uncommitted, reads, votes, heartbeat_elapsed, .. } =
             self.save()?.raft;
@@ -251,8 +253,8 @@ fn save_progress(progress: &Progress) -> Option<SavedProgress> {
     })
 }
 
-/// The last entries of messages that are under way, oldest first: they lie above what is matched, each above the
-/// one before.
+/// Returns the last entry index of each append in flight, oldest first. The indexes are above
+/// `matched` and increasing.
 fn in_flight(progress: &Progress) -> Option<Vec<u64>> {
     let mut left = progress.ins.clone();
     let mut found = Vec::with_capacity(left.count());
@@ -274,7 +276,7 @@ fn resume_raft(raw: &mut RawNode<MemoryLog>, saved: SavedRaft) -> Result<(), Str
     let state = nth(&STATES, saved.state)?;
     raft.term = saved.term;
     raft.vote = saved.vote;
-    // The ticks of a leader, which counts them from its last heartbeat.
+    // Restore `heartbeat_elapsed` by ticking as a leader.
     if saved.heartbeat_elapsed > 0 {
         raft.state = StateRole::Leader;
         for _ in 0..saved.heartbeat_elapsed {
@@ -307,7 +309,8 @@ fn resume_raft(raw: &mut RawNode<MemoryLog>, saved: SavedRaft) -> Result<(), Str
     for read in saved.reads {
         resume_read(raft, read)?;
     }
-    // Raft compares with what it told last: this tells it all, to nobody.
+    // Raft emits the differences from its last ready. Take and discard one ready to set that
+    // baseline.
     let ready = raw.ready();
     if !ready.messages().is_empty() || !ready.persisted_messages().is_empty() {
         return Err("raft speaks before anything has happened".to_owned());
@@ -358,7 +361,7 @@ fn resume_progress(saved: SavedProgress) -> Result<Progress, String> {
 }
 
 /// # Panics
-/// When something is under way: ask [`Consensus::is_quiet`] first.
+/// Panics unless [`Consensus::is_quiet`] is true.
 impl Clone for Consensus {
     fn clone(&self) -> Self {
         let saved = self.save().expect("whoever copies a kernel asked whether it is quiet");

@@ -1,9 +1,10 @@
 //! Breaks the tie between two members that ask for pre-votes at the same time.
 //!
-//! Raft relies on election timeouts that differ by more than the travel time of a message. Between distant sites they often do not:
-//! both members grant each other's pre-vote, both become candidates, and the vote is split. Each split costs another election
-//! timeout, which is enough to end the leases of exclusive groups. So the member with the lower id withholds its pre-vote.
-//! To Raft this looks like a lost message, so it cannot affect safety.
+//! Raft relies on election timeouts that differ by more than the travel time of a message. Between
+//! distant sites they often do not: both members grant each other's pre-vote, both become
+//! candidates, and the vote is split. Each split costs another election timeout, which is enough to
+//! end the leases of exclusive groups. So the member with the lower id withholds its pre-vote. To
+//! Raft this looks like a lost message, so it cannot affect safety.
 
 use raft::StateRole;
 use raft::eraftpb as pb;
@@ -11,10 +12,12 @@ use raft::eraftpb as pb;
 use super::Consensus;
 
 impl Consensus {
-    /// Whether `message` asks for a pre-vote that this member wants for itself, and has the better claim to.
+    /// Returns whether `message` is a competing pre-vote request over which this member has
+    /// priority.
     pub(super) fn wins_tie(&self, message: &pb::Message) -> bool {
         let (raft, log) = (&self.raw.raft, &self.raw.raft.raft_log);
-        // In a partial partition the lower id may be unable to win, so the rule ends after two election timeouts.
+        // In a partial partition the lower id may be unable to win, so the rule ends after two
+        // election timeouts.
         let span = u64::try_from(2 * self.settings.election_max_ticks).unwrap_or(u64::MAX);
         message.get_msg_type() == pb::MessageType::MsgRequestPreVote
             && raft.state == StateRole::PreCandidate
@@ -24,7 +27,8 @@ impl Consensus {
             && self.ticks - self.leader_known_at <= span
     }
 
-    /// Repeats the request for a pre-vote to the rival, which ignored the first one if it still trusted the old leader then.
+    /// Resends the pre-vote request to the rival, which ignored the first one if it still trusted
+    /// the old leader then.
     pub(super) fn ask_rival_again(&mut self, rival: &pb::Message) {
         let raft = &mut self.raw.raft;
         let (commit, commit_term) = raft.raft_log.commit_info();

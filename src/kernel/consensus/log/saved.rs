@@ -1,11 +1,11 @@
-//! The log in memory as plain data, and back.
+//! Saves the in-memory log as plain data, and restores it.
 
 use biplane_wire::{Decode, Encode};
 
 use super::{MemoryLog, from_entry, to_entry};
 use crate::kernel::consensus::record::{HardState, LogEntry, Membership, SnapshotRecord};
 
-/// Everything that a [`MemoryLog`] holds.
+/// The complete state of a [`MemoryLog`].
 #[derive(Encode, Decode)]
 pub(in crate::kernel::consensus) struct SavedLog {
     hard_state: HardState,

@@ -1,4 +1,4 @@
-//! Each bound, and one beyond it.
+//! Tests each limit of consensus at its value and one beyond.
 
 use protobuf::Message as _;
 use raft::eraftpb as pb;
@@ -8,18 +8,18 @@ use super::super::codec::{decode, encode};
 use super::wire::{append, snapshot};
 use super::*;
 
-/// As raft counts an entry: the bytes of its protobuf.
+/// Returns an entry's size as Raft counts it: the length of its protobuf.
 fn weight(entry: &pb::Entry) -> u64 {
     u64::from(entry.compute_size())
 }
 
-/// Data with which an entry of this term and index weighs so much.
+/// Returns a payload that makes an entry with this term and index `wanted` bytes large.
 fn data(term: u64, index: u64, wanted: u64) -> Vec<u8> {
     let whole = |len: u64| {
         let data = vec![b'x'; usize::try_from(len).expect("a few megabytes")];
         pb::Entry { term, index, data: data.into(), ..pb::Entry::default() }
     };
-    // What stands beside the data takes a few bytes; how many depends on how long it is.
+    // The other fields take a few bytes, depending on the payload's length.
     let fits = (wanted - 64..wanted).find(|len| weight(&whole(*len)) == wanted);
     whole(fits.expect("one of these lengths")).data.to_vec()
 }
@@ -29,7 +29,8 @@ fn step(trio: &mut Trio, mut message: pb::Message, from: u64, to: u64) -> Result
     trio.node(to).consensus.step(MemberId(from), &encode(&message), |_| Ok(()))
 }
 
-/// Two entries of these weights, for a follower that has neither: how many its first append holds.
+/// Proposes two entries of these sizes while a follower is partitioned. Returns how many of them
+/// its first append holds.
 fn travel_together(first: u64, second: u64) -> usize {
     let (mut trio, leader) = Trio::led(5);
     let behind = trio.others(leader)[0];
@@ -62,7 +63,7 @@ fn travel_together(first: u64, second: u64) -> usize {
 }
 
 #[test]
-fn an_append_holds_so_many_bytes_and_a_larger_entry_travels_alone() {
+fn append_size_is_limited_and_larger_entry_is_sent_alone() {
     let (large, small) = (limits::MESSAGE_BYTES - 1_000, 1_000);
     assert_eq!(travel_together(large, small), 2);
     assert_eq!(travel_together(large + 1, small), 1);
@@ -70,7 +71,7 @@ fn an_append_holds_so_many_bytes_and_a_larger_entry_travels_alone() {
 }
 
 #[test]
-fn so_many_appends_to_a_follower_are_under_way_and_one_more_waits() {
+fn appends_beyond_in_flight_limit_wait() {
     let (mut trio, leader) = Trio::led(6);
     let follower = trio.others(leader)[0];
     trio.net.clear();
@@ -92,7 +93,8 @@ fn so_many_appends_to_a_follower_are_under_way_and_one_more_waits() {
     assert_eq!(trio.words(follower).len(), limits::INFLIGHT_MESSAGES + 5, "what waited went later");
 }
 
-/// What is handed out at once, for entries of these weights that a disk held as committed.
+/// Starts from a disk with committed entries of these sizes. Returns the number of entries in each
+/// `Apply`.
 fn handed_out(weights: &[u64]) -> Vec<usize> {
     let mut disk = Recovered::default();
     for (index, wanted) in (1..).zip(weights) {
@@ -111,14 +113,14 @@ fn handed_out(weights: &[u64]) -> Vec<usize> {
 }
 
 #[test]
-fn so_many_bytes_are_handed_out_for_apply_at_once() {
+fn committed_entries_are_handed_out_in_limited_batches() {
     let quarter = limits::COMMITTED_BYTES / 4;
     assert_eq!(handed_out(&[quarter; 4]), [4]);
     assert_eq!(handed_out(&[quarter, quarter, quarter, quarter + 1]), [3, 1]);
     assert_eq!(handed_out(&[2 * limits::COMMITTED_BYTES, quarter]), [1, 1], "a larger one alone");
 }
 
-/// A follower that leads nobody, whose disk takes nothing after one entry.
+/// Returns a cluster, its leader, and a follower whose disk is stalled on one entry.
 fn stalled() -> (Trio, u64, u64) {
     let (mut trio, leader) = Trio::led(7);
     let follower = trio.others(leader)[0];
@@ -132,12 +134,12 @@ fn stalled() -> (Trio, u64, u64) {
 }
 
 #[test]
-fn so_many_steps_wait_behind_a_write_so_many_messages_behind_them_and_more_are_dropped() {
+fn readies_and_messages_behind_stalled_write_are_limited() {
     let (mut trio, leader, follower) = stalled();
     let term = trio.nodes[&follower].consensus.term();
     let heartbeat =
         pb::Message { msg_type: Kind::MsgHeartbeat, term, commit: 1, ..pb::Message::default() };
-    // The write itself is the first of them.
+    // The pending write counts as the first ready.
     let room = limits::READIES - 1 + limits::HELD_MESSAGES;
     let answers = |beats: usize, trio: &mut Trio| {
         for _ in 0..beats {
@@ -154,12 +156,12 @@ fn so_many_steps_wait_behind_a_write_so_many_messages_behind_them_and_more_are_d
     assert_eq!(trio.nodes[&follower].consensus.waiting(), (limits::READIES, limits::HELD_MESSAGES));
     answers(1, &mut trio);
     trio.write_all(follower);
-    // And the answer to the append.
+    // The extra message is the response to the append.
     assert_eq!(trio.net.len(), room + 1);
 }
 
 #[test]
-fn a_context_is_as_long_as_it_may_be_and_not_longer() {
+fn context_over_size_limit_is_refused() {
     let (mut trio, leader) = Trio::led(8);
     let follower = trio.others(leader)[0];
     let term = trio.nodes[&follower].consensus.term();
@@ -183,7 +185,7 @@ fn a_context_is_as_long_as_it_may_be_and_not_longer() {
 }
 
 #[test]
-fn a_message_has_as_many_entries_and_a_snapshot_as_many_members_as_they_may() {
+fn too_many_entries_or_snapshot_members_are_refused() {
     let full = append(1, 1, vec![Vec::new(); limits::MESSAGE_ENTRIES]);
     let (from, to) = (MemberId(full.from), MemberId(full.to));
     assert!(decode(&encode(&full), from, to).is_ok());
@@ -196,7 +198,7 @@ fn a_message_has_as_many_entries_and_a_snapshot_as_many_members_as_they_may() {
 }
 
 #[test]
-fn a_leader_holds_so_many_bytes_uncommitted_and_takes_not_one_more() {
+fn leader_refuses_proposal_beyond_uncommitted_limit() {
     let half = usize::try_from(limits::UNCOMMITTED_BYTES / 2).expect("a few megabytes");
     for (second, taken) in [(half, Ok(())), (half + 1, Err(NotProposed::Busy))] {
         let (mut trio, leader) = Trio::led(9);
@@ -207,7 +209,7 @@ fn a_leader_holds_so_many_bytes_uncommitted_and_takes_not_one_more() {
 }
 
 #[test]
-fn while_the_disk_stands_so_many_bytes_of_entries_are_held_and_no_more() {
+fn entries_held_behind_stalled_disk_are_limited() {
     let (mut trio, leader, follower) = stalled();
     let term = trio.nodes[&follower].consensus.term();
     let one = |trio: &mut Trio, bytes: usize| {
@@ -220,8 +222,8 @@ fn while_the_disk_stands_so_many_bytes_of_entries_are_held_and_no_more() {
     while trio.nodes[&follower].writes.len() < limits::PERSISTS {
         assert_eq!(one(&mut trio, 1), 1);
     }
-    // Beyond the writes that are under way raft holds entries, and counts 12 bytes more for each; one is taken while
-    // there is any room.
+    // Beyond the pending writes, Raft holds entries in memory and counts 12 extra bytes for each.
+    // An entry is accepted while any room is left.
     let quarter = limits::HELD_BYTES / 4 - 12;
     let held = [quarter, quarter, quarter, quarter - 1, 1].map(|bytes| one(&mut trio, bytes));
     assert_eq!((held, one(&mut trio, 1)), ([1; 5], 0));

@@ -1,4 +1,5 @@
-//! Changes of the membership. The state machine here takes whatever membership an entry names.
+//! Tests membership changes. The test's state machine accepts any membership that an entry
+//! contains.
 
 use super::*;
 
@@ -26,7 +27,7 @@ impl Trio {
         });
     }
 
-    /// Member 4 starts with an empty disk, and becomes a learner.
+    /// Starts member 4 with an empty disk, and adds it as a learner.
     fn admit(&mut self, leader: u64) {
         self.start(4, Recovered::default());
         self.change(leader, &members(&[1, 2, 3], &[], &[4]));
@@ -36,7 +37,7 @@ impl Trio {
         self.until("it has a snapshot", |trio| trio.nodes[&4].restored.is_some());
     }
 
-    /// The learner takes the place of `old`. Returns the voters.
+    /// Replaces `old` with the learner. Returns the new voters.
     fn exchange(&mut self, leader: u64, old: u64) -> Vec<u64> {
         let new: Vec<u64> = (1..=4).filter(|id| *id != old).collect();
         self.change(leader, &members(&new, &[1, 2, 3], &[]));
@@ -46,7 +47,7 @@ impl Trio {
 }
 
 #[test]
-fn a_second_change_waits_for_the_first_and_a_refused_one_changes_nothing() {
+fn second_change_waits_for_first_and_refused_change_has_no_effect() {
     let (mut trio, leader) = Trio::led(1);
     let learner = members(&[1, 2, 3], &[], &[4]);
     let refused = trio.node(leader).consensus.propose_change(b"refused".to_vec(), &learner);
@@ -58,7 +59,7 @@ fn a_second_change_waits_for_the_first_and_a_refused_one_changes_nothing() {
 }
 
 #[test]
-fn a_leader_that_has_left_steps_down_and_the_members_outlast_a_restart() {
+fn removed_leader_steps_down_and_membership_survives_restart() {
     let (mut trio, leader) = Trio::led(2);
     trio.admit(leader);
     let new = trio.exchange(leader, leader);
@@ -82,19 +83,21 @@ fn a_leader_that_has_left_steps_down_and_the_members_outlast_a_restart() {
 }
 
 #[test]
-fn a_change_that_waits_for_the_disk_does_not_undo_the_members_of_a_later_snapshot() {
+fn delayed_change_does_not_undo_membership_of_later_snapshot() {
     let (mut trio, leader) = Trio::led(3);
     let [slow, old] = trio.others(leader)[..] else { panic!("three members") };
     trio.node(slow).slow_disk = true;
     trio.admit(leader);
     trio.cut.insert(slow);
-    // The entry is on its disk, so Raft hands it out. It is applied only once the commit index is there too.
+    // The entry is on the slow member's disk, so Raft hands it out. It is applied only once the
+    // commit index is durable too.
     trio.write(slow);
     trio.pump(slow);
     let new = members(&trio.exchange(leader, old), &[], &[]);
     trio.compact(leader, 0);
     trio.kill(old);
-    // Its answers wait for its disk too, so the leader would never send it a snapshot by itself.
+    // The slow member's responses also wait for its disk, so the leader would never send it a
+    // snapshot. Inject one.
     let snapshot = trio.nodes[&leader].disk.snapshot.clone().expect("it was compacted");
     let mut message = wire::snapshot(snapshot.term, snapshot.index, new.voters.clone(), vec![]);
     (message.from, message.to) = (leader, slow);
@@ -107,7 +110,7 @@ fn a_change_that_waits_for_the_disk_does_not_undo_the_members_of_a_later_snapsho
 }
 
 #[test]
-fn a_learner_that_hears_no_leader_knows_that_it_is_out_of_touch() {
+fn partitioned_learner_reports_no_quorum() {
     let (mut trio, leader) = Trio::led(4);
     trio.admit(leader);
     trio.run(5);

@@ -1,4 +1,5 @@
-//! A member that sends whatever it likes: nobody panics, and nobody's memory grows.
+//! Tests against a member that sends arbitrary messages: no member may panic or use unbounded
+//! memory.
 
 use proptest::prelude::*;
 use raft::eraftpb as pb;
@@ -8,7 +9,8 @@ use super::super::codec::encode;
 use super::wire::{append, possible, snapshot};
 use super::*;
 
-/// Three members, one of which, the victim, leads, follows, stands for election, or waits for a snapshot's disk.
+/// Returns a cluster and a victim that, for `kind` 0 to 3, leads, follows, campaigns, or is writing
+/// a snapshot.
 fn scene(kind: u64) -> (Trio, u64) {
     let (mut trio, leader) = Trio::led(kind);
     for word in ["a", "b", "c", "d", "e", "f"] {
@@ -41,7 +43,8 @@ fn step(trio: &mut Trio, mut message: pb::Message, from: u64, to: u64) -> Result
     trio.node(to).consensus.step(MemberId(from), &encode(&message), |_| Ok(()))
 }
 
-/// Lets the victim's own life go on; what lies made of its log is not compared with anything.
+/// Ticks the victim and completes a write. Its log is not checked, because forged messages may have
+/// corrupted it.
 fn live_on(trio: &mut Trio, victim: u64) {
     let node = trio.node(victim);
     node.consensus.tick();
@@ -61,7 +64,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 400, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn well_formed_lies_make_nobody_panic(
+    fn forged_well_formed_messages_never_panic(
         kind in 0..4_u64,
         lies in prop::collection::vec((possible(), 0..3_u64, any::<bool>()), 1..30),
     ) {
@@ -81,7 +84,7 @@ proptest! {
     }
 
     #[test]
-    fn real_messages_with_changed_bytes_make_nobody_panic(
+    fn corrupted_real_messages_never_panic(
         kind in 0..4_u64,
         changes in prop::collection::vec((any::<prop::sample::Index>(), any::<prop::sample::Index>(), any::<u8>()), 1..60),
     ) {
@@ -106,7 +109,7 @@ fn heartbeat(term: u64, commit: u64) -> pb::Message {
 }
 
 #[test]
-fn a_leader_that_counts_on_what_is_not_here_is_told_that_the_disk_forgot() {
+fn heartbeat_committing_beyond_log_reports_lost_entries() {
     let (mut trio, follower) = scene(1);
     let leader = trio.leader().expect("a leader");
     let consensus = &trio.nodes[&follower].consensus;
@@ -121,7 +124,7 @@ fn a_leader_that_counts_on_what_is_not_here_is_told_that_the_disk_forgot() {
 }
 
 #[test]
-fn a_disk_that_lost_its_tail_is_found_out_by_the_leader() {
+fn truncated_log_is_detected_from_leader_heartbeat() {
     let (mut trio, leader) = Trio::led(3);
     for word in ["a", "b", "c", "d", "e"] {
         trio.propose(leader, word);
@@ -147,12 +150,13 @@ fn a_disk_that_lost_its_tail_is_found_out_by_the_leader() {
 }
 
 #[test]
-fn a_leader_whose_log_contradicts_what_is_committed_is_told_so() {
+fn append_contradicting_committed_entries_is_refused() {
     let (mut trio, follower) = scene(1);
     let leader = trio.leader().expect("a leader");
     let consensus = &trio.nodes[&follower].consensus;
     let (term, last) = (consensus.term(), consensus.last_index());
-    // Before and after what the follower has compacted away: the first entry of a new leader that has forgotten.
+    // Send the first entry of a new leader that has lost its log, both within and above the
+    // follower's compacted range.
     for index in [2, last] {
         let mut forgetful = append(term + 1, index - 1, vec![b"x".to_vec()]);
         (forgetful.log_term, forgetful.commit) = (term, index - 1);
@@ -162,15 +166,15 @@ fn a_leader_whose_log_contradicts_what_is_committed_is_told_so() {
             "{refused:?}"
         );
     }
-    // A true leader goes on after what is committed.
+    // A correct leader appends after the committed entries.
     let mut repeated = append(term + 1, last, vec![b"x".to_vec()]);
     repeated.log_term = term;
     assert_eq!(step(&mut trio, repeated, leader, follower), Ok(()));
 }
 
-/// Two of three members are put back to old copies of their disks.
+/// Two of three members are reset to old copies of their disks.
 #[test]
-fn a_majority_that_forgot_is_found_out_by_the_third_member_at_once() {
+fn rolled_back_majority_is_detected_on_contact_with_third_member() {
     let (mut trio, leader) = Trio::led(5);
     let disks: Vec<(u64, Recovered)> =
         trio.others(leader).into_iter().map(|id| (id, trio.kill(id))).collect();
@@ -190,7 +194,7 @@ fn a_majority_that_forgot_is_found_out_by_the_third_member_at_once() {
         trio.kill(id);
         trio.start(id, disk);
     }
-    // Beyond what Raft survives: two pasts are agreed on from here.
+    // Raft cannot survive this: the histories diverge from here, so reset the safety checks.
     trio.chain.clear();
     trio.leaders.clear();
     trio.until("they elect a leader without the third", |trio| {
@@ -213,7 +217,7 @@ fn a_majority_that_forgot_is_found_out_by_the_third_member_at_once() {
 }
 
 #[test]
-fn answers_to_what_was_never_asked_are_refused() {
+fn responses_beyond_leader_log_are_refused() {
     let (mut trio, leader) = scene(0);
     let consensus = &trio.nodes[&leader].consensus;
     let (term, last) = (consensus.term(), consensus.last_index());
@@ -235,7 +239,7 @@ fn answers_to_what_was_never_asked_are_refused() {
 }
 
 #[test]
-fn a_snapshot_of_an_impossible_membership_or_for_somebody_else_is_refused() {
+fn snapshot_with_invalid_membership_or_without_receiver_is_refused() {
     let (mut trio, follower) = scene(1);
     let leader = trio.leader().expect("a leader");
     let term = trio.nodes[&follower].consensus.term();
@@ -247,7 +251,7 @@ fn a_snapshot_of_an_impossible_membership_or_for_somebody_else_is_refused() {
 }
 
 #[test]
-fn a_snapshot_that_the_state_machine_cannot_read_is_refused_before_it_is_kept() {
+fn unreadable_snapshot_is_refused_before_it_is_stored() {
     let (mut trio, follower) = scene(1);
     let leader = trio.leader().expect("a leader");
     let mut sent = snapshot(99, 1_000, vec![1, 2, 3], b"from a newer version".to_vec());
@@ -264,7 +268,7 @@ fn a_snapshot_that_the_state_machine_cannot_read_is_refused_before_it_is_kept() 
 }
 
 #[test]
-fn a_flood_of_reads_and_of_messages_to_a_stalled_disk_is_dropped() {
+fn floods_of_reads_and_appends_are_bounded() {
     let (mut trio, leader) = scene(0);
     trio.cut.insert(leader);
     for _ in 0..2 * limits::READS {

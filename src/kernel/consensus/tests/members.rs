@@ -1,9 +1,9 @@
-//! Elections, replication, reads and durability among three members.
+//! Tests elections, replication, reads and durability among three members.
 
 use super::*;
 
 #[test]
-fn a_leader_is_elected_and_everybody_applies_the_same_log() {
+fn leader_is_elected_and_all_members_apply_same_log() {
     let (mut trio, leader) = Trio::led(1);
     for word in ["a", "b", "c"] {
         trio.propose(leader, word);
@@ -19,7 +19,7 @@ fn a_leader_is_elected_and_everybody_applies_the_same_log() {
 }
 
 #[test]
-fn only_the_leader_takes_proposals() {
+fn only_leader_accepts_proposals() {
     let (mut trio, leader) = Trio::led(1);
     for id in trio.others(leader) {
         let refused = trio.node(id).consensus.propose(b"x".to_vec());
@@ -28,7 +28,7 @@ fn only_the_leader_takes_proposals() {
 }
 
 #[test]
-fn equal_seeds_give_equal_traces_and_other_seeds_others() {
+fn message_trace_is_determined_by_seed() {
     let trace = |seed| {
         let (mut trio, leader) = Trio::led(seed);
         trio.propose(leader, "a");
@@ -44,7 +44,7 @@ fn equal_seeds_give_equal_traces_and_other_seeds_others() {
 }
 
 #[test]
-fn a_cut_leader_commits_nothing_and_gives_way_when_it_is_back() {
+fn partitioned_leader_commits_nothing_and_follows_after_healing() {
     let (mut trio, old) = Trio::led(3);
     trio.cut.insert(old);
     trio.propose(old, "lost");
@@ -63,7 +63,7 @@ fn a_cut_leader_commits_nothing_and_gives_way_when_it_is_back() {
 }
 
 #[test]
-fn a_read_at_a_cut_leader_is_never_confirmed_and_one_afterwards_is_fresh() {
+fn partitioned_leader_never_confirms_stale_read() {
     for seed in 0..20 {
         let (mut trio, old) = Trio::led(seed);
         trio.cut.insert(old);
@@ -88,7 +88,7 @@ fn a_read_at_a_cut_leader_is_never_confirmed_and_one_afterwards_is_fresh() {
 }
 
 #[test]
-fn a_read_at_a_follower_is_confirmed_by_the_leader() {
+fn follower_read_is_confirmed_by_leader() {
     let (mut trio, leader) = Trio::led(5);
     trio.propose(leader, "written");
     trio.deliver();
@@ -102,7 +102,7 @@ fn a_read_at_a_follower_is_confirmed_by_the_leader() {
 }
 
 #[test]
-fn followers_promise_nothing_before_their_receipt() {
+fn followers_acknowledge_only_durable_entries() {
     let (mut trio, leader) = Trio::led(2);
     let followers = trio.others(leader);
     for id in &followers {
@@ -122,12 +122,13 @@ fn followers_promise_nothing_before_their_receipt() {
 }
 
 #[test]
-fn a_leader_applies_nothing_before_its_own_receipt() {
+fn leader_applies_only_after_its_own_write() {
     let (mut trio, leader) = Trio::led(2);
     trio.node(leader).slow_disk = true;
     trio.propose(leader, "a");
     trio.deliver();
-    // Both followers have it on disk: it is committed, and the leader's disk is behind.
+    // Both followers have the entry on disk, so it is committed, but the leader's own write is
+    // pending.
     assert!(trio.words(leader).is_empty());
     while !trio.nodes[&leader].writes.is_empty() {
         trio.write(leader);
@@ -138,7 +139,7 @@ fn a_leader_applies_nothing_before_its_own_receipt() {
 }
 
 #[test]
-fn several_writes_under_way_are_let_go_of_in_order() {
+fn pending_writes_are_released_in_order() {
     let (mut trio, leader) = Trio::led(4);
     let follower = trio.others(leader)[0];
     trio.node(follower).slow_disk = true;
@@ -161,7 +162,7 @@ fn several_writes_under_way_are_let_go_of_in_order() {
 }
 
 #[test]
-fn one_receipt_stands_for_all_writes_before_it() {
+fn one_acknowledgement_covers_all_earlier_writes() {
     let (mut trio, leader) = Trio::led(4);
     let follower = trio.others(leader)[0];
     trio.node(follower).slow_disk = true;
@@ -183,7 +184,7 @@ fn one_receipt_stands_for_all_writes_before_it() {
 }
 
 #[test]
-fn writes_under_way_are_bounded() {
+fn pending_writes_are_bounded() {
     let (mut trio, leader) = Trio::led(4);
     trio.node(leader).slow_disk = true;
     for proposed in 1..=100 {
@@ -200,7 +201,7 @@ fn writes_under_way_are_bounded() {
 }
 
 #[test]
-fn leadership_is_handed_over_when_asked() {
+fn leadership_is_transferred_on_request() {
     let (mut trio, leader) = Trio::led(6);
     assert!(trio.node(leader).consensus.transfer_leadership());
     trio.pump(leader);
@@ -213,7 +214,7 @@ fn leadership_is_handed_over_when_asked() {
 }
 
 #[test]
-fn a_former_processs_read_context_is_told_apart() {
+fn read_context_distinguishes_incarnations() {
     let context = |incarnation, counter| ReadContext {
         member: MemberId(1),
         incarnation: Incarnation(incarnation),

@@ -1,4 +1,5 @@
-//! Three members in one loop: a network and disks that answer when the test says so.
+//! The test harness for consensus: three members in one loop, with a network and disks that the
+//! test controls.
 
 mod bounds;
 mod changes;
@@ -25,9 +26,9 @@ use crate::kernel::domain::{Incarnation, MemberId, SortedMap, SortedSet};
 struct Node {
     consensus: Consensus,
     disk: Recovered,
-    /// Ordered and not yet written.
+    /// Batches that were emitted but not yet written.
     writes: VecDeque<PersistBatch>,
-    /// Whether writes wait until the test lets them through.
+    /// Whether writes wait until the test releases them.
     slow_disk: bool,
     /// Commands applied since the process started, after `restored`.
     applied: Vec<LogEntry>,
@@ -38,7 +39,7 @@ struct Node {
 }
 
 impl Node {
-    /// A vote is on the disk before anybody is told of it.
+    /// Asserts that a vote is on the disk before it is sent.
     fn check_promise(&self, id: u64, to: MemberId, message: &Bytes) {
         let message = decode(message, MemberId(id), to).expect("own messages are understood");
         if message.get_msg_type() == MessageType::MsgRequestVoteResponse && !message.reject {
@@ -51,23 +52,23 @@ impl Node {
     }
 }
 
-/// A message under way: from, to, bytes, whether it is bulk.
+/// A message in flight: sender, receiver, bytes, and whether it is bulk.
 type UnderWay = (u64, u64, Bytes, bool);
 
 struct Trio {
     nodes: SortedMap<u64, Node>,
     net: VecDeque<UnderWay>,
-    /// Members that nobody reaches and that reach nobody.
+    /// Members that are partitioned from all others.
     cut: SortedSet<u64>,
     seed: u64,
-    /// Every message of common size that left a member, in order.
+    /// Every message under 1,000 bytes that a member sent, in order.
     trace: Vec<(u64, u64, Bytes)>,
     reads: u64,
-    /// What was applied anywhere, by index: nobody may ever apply something else there.
+    /// The entry applied at each index. No member may ever apply a different one there.
     chain: SortedMap<u64, LogEntry>,
-    /// Who led each term.
+    /// The leader of each term.
     leaders: SortedMap<u64, u64>,
-    /// Snapshots of leaders that were taken over.
+    /// The number of leaders' snapshots that were installed.
     restores: usize,
 }
 
@@ -90,7 +91,8 @@ impl Trio {
         trio
     }
 
-    /// With a leader, and its first entry applied everywhere.
+    /// Returns a cluster with a leader whose first entry is applied everywhere, and the leader's
+    /// id.
     fn led(seed: u64) -> (Self, u64) {
         let mut trio = Self::new(seed);
         let leader = trio.elect();
@@ -116,7 +118,7 @@ impl Trio {
         self.pump(id);
     }
 
-    /// The process ends; what was not written is lost.
+    /// Kills a member and returns its disk. Pending writes are lost.
     fn kill(&mut self, id: u64) -> Recovered {
         self.net.retain(|(_, to, _, _)| *to != id);
         self.nodes.remove(&id).expect("it runs").disk
@@ -179,7 +181,7 @@ impl Trio {
         }
     }
 
-    /// Writes the oldest batch; its receipt comes at once.
+    /// Writes the oldest pending batch and acknowledges it.
     fn write(&mut self, id: u64) {
         let node = self.node(id);
         let Some(batch) = node.writes.pop_front() else { return };
@@ -188,7 +190,7 @@ impl Trio {
         node.consensus.persisted(number);
     }
 
-    /// Delivers what is under way, and what comes of it.
+    /// Delivers all messages in flight, and those that they cause.
     fn deliver(&mut self) {
         while let Some(message) = self.net.pop_front() {
             self.deliver_one(message);
@@ -209,7 +211,7 @@ impl Trio {
         }
     }
 
-    /// Compacts a member's log at what it has applied.
+    /// Compacts a member's log at its applied index.
     fn compact(&mut self, id: u64, tail: u64) -> u64 {
         let node = self.node(id);
         let index = node.next - 1;
@@ -218,7 +220,7 @@ impl Trio {
         index
     }
 
-    /// Runs until something holds.
+    /// Runs until `holds` is true.
     fn until(&mut self, what: &str, holds: impl Fn(&Self) -> bool) {
         for _ in 0..2_000 {
             if holds(self) {
@@ -229,7 +231,7 @@ impl Trio {
         panic!("never: {what}");
     }
 
-    /// Lets a disk catch up.
+    /// Completes all of a member's pending writes.
     fn write_all(&mut self, id: u64) {
         self.node(id).slow_disk = false;
         while !self.nodes[&id].writes.is_empty() {
@@ -249,7 +251,7 @@ impl Trio {
         }
     }
 
-    /// The leader whom all members that are not cut off follow.
+    /// Returns the leader that all connected members follow.
     fn leader(&self) -> Option<u64> {
         let mut leaders: SortedSet<Option<MemberId>> = SortedSet::new();
         for (_, node) in self.nodes.iter().filter(|(id, _)| !self.cut.contains(id)) {
@@ -289,7 +291,7 @@ impl Trio {
         self.nodes.keys().copied().filter(|other| *other != id).collect()
     }
 
-    /// What a member has applied, without leaders' empty entries.
+    /// Returns the commands that a member has applied, without leaders' empty entries.
     fn words(&self, id: u64) -> Vec<String> {
         let text = |entry: &LogEntry| String::from_utf8(entry.data.to_vec()).expect("text");
         let entries = self.nodes[&id].applied.iter().filter(|entry| !entry.data.is_empty());
@@ -300,7 +302,7 @@ impl Trio {
 fn settings(id: u64, seed: u64) -> ConsensusSettings {
     ConsensusSettings {
         id: MemberId(id),
-        // Higher ids join later.
+        // Members with higher ids join later.
         voters: if id <= 3 { vec![1, 2, 3] } else { Vec::new() },
         seed,
         heartbeat_ticks: 2,
@@ -309,7 +311,7 @@ fn settings(id: u64, seed: u64) -> ConsensusSettings {
     }
 }
 
-/// What a disk does with a batch, in order.
+/// Applies a batch to a simulated disk.
 fn store(disk: &mut Recovered, batch: PersistBatch) {
     if let Some(snapshot) = batch.snapshot {
         disk.snapshot = Some(snapshot);

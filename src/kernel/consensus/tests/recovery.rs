@@ -1,9 +1,9 @@
-//! Restarts, snapshots, and stores that contradict themselves.
+//! Tests restarts, snapshots and log compaction.
 
 use super::*;
 
 #[test]
-fn a_member_restarts_from_its_disk_and_applies_everything_anew() {
+fn restarted_member_reapplies_log_from_disk() {
     let (mut trio, leader) = Trio::led(1);
     trio.propose(leader, "a");
     trio.run(10);
@@ -22,7 +22,7 @@ fn a_member_restarts_from_its_disk_and_applies_everything_anew() {
 }
 
 #[test]
-fn all_members_restart_at_once_and_lose_nothing_that_was_applied() {
+fn full_cluster_restart_loses_no_applied_entry() {
     for seed in 0..10 {
         let (mut trio, leader) = Trio::led(seed);
         for id in 1..=3 {
@@ -47,7 +47,7 @@ fn all_members_restart_at_once_and_lose_nothing_that_was_applied() {
 }
 
 #[test]
-fn a_vote_is_remembered_over_a_restart() {
+fn term_and_vote_are_persisted() {
     let mut trio = Trio::new(1);
     trio.elect();
     for id in 1..=3 {
@@ -59,7 +59,7 @@ fn a_vote_is_remembered_over_a_restart() {
 }
 
 #[test]
-fn a_follower_far_behind_gets_a_snapshot_which_is_durable_before_it_counts() {
+fn lagging_follower_restores_snapshot_only_once_durable() {
     let (mut trio, leader) = Trio::led(1);
     let late = trio.others(leader)[0];
     trio.cut.insert(late);
@@ -96,7 +96,7 @@ fn a_follower_far_behind_gets_a_snapshot_which_is_durable_before_it_counts() {
 }
 
 #[test]
-fn a_snapshot_that_was_lost_is_sent_again() {
+fn lost_snapshot_is_resent() {
     let (mut trio, leader) = Trio::led(1);
     let late = trio.others(leader)[0];
     trio.cut.insert(late);
@@ -126,7 +126,7 @@ fn a_snapshot_that_was_lost_is_sent_again() {
 }
 
 #[test]
-fn a_compacted_store_starts_again_with_the_tail_below_its_snapshot() {
+fn compacted_store_restarts_with_retained_tail() {
     let (mut trio, leader) = Trio::led(1);
     for number in 0..limits::TAIL + 100 {
         trio.propose(leader, &number.to_string());
@@ -150,7 +150,7 @@ fn a_compacted_store_starts_again_with_the_tail_below_its_snapshot() {
 }
 
 #[test]
-fn a_tail_of_large_entries_is_cut_at_its_bytes() {
+fn retained_tail_is_limited_in_bytes() {
     let (mut trio, leader) = Trio::led(1);
     let large = "x".repeat(limits::TAIL_BYTES / 8);
     for _ in 0..20 {

@@ -1,10 +1,11 @@
-//! Consensus in the middle of things, written down and read back.
+//! Tests saving and restoring a running `Consensus`.
 
 use biplane_wire::json;
 
 use super::*;
 
-/// What it was in the middle of.
+/// Asserts that `consensus` survives a round trip, and returns its `under_way` counts. Returns
+/// `None` unless it is quiet.
 fn comes_back(consensus: &Consensus) -> Option<[usize; 5]> {
     let parts = consensus.under_way()?;
     let written = json::to_string(consensus).expect("it is quiet");
@@ -15,7 +16,7 @@ fn comes_back(consensus: &Consensus) -> Option<[usize; 5]> {
 }
 
 #[test]
-fn what_is_in_flight_uncommitted_asked_and_voted_comes_back() {
+fn in_flight_appends_reads_and_votes_survive_save_and_restore() {
     let (mut trio, leader) = Trio::led(5);
     trio.cut = (1..=3).filter(|id| *id != leader).collect();
     let mut seen = [false; 5];
@@ -39,7 +40,7 @@ fn what_is_in_flight_uncommitted_asked_and_voted_comes_back() {
         node.consensus.tick();
         trio.pump(leader);
         look(&trio.node(leader).consensus);
-        // The others are cut off, too: each stands for election by itself.
+        // The followers are partitioned too, so each campaigns alone.
         for id in (1..=3).filter(|id| *id != leader) {
             trio.node(id).consensus.tick();
             trio.pump(id);

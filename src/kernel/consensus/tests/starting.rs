@@ -1,4 +1,4 @@
-//! What a member refuses to start from.
+//! Tests the validation of the store and the settings at start.
 
 use super::*;
 
@@ -20,11 +20,11 @@ fn good() -> Recovered {
     }
 }
 
-/// A way to spoil a store, and a word that the refusal must say.
+/// A function that corrupts a store, and a text that the error must contain.
 type Spoiled = (fn(&mut Recovered), &'static str);
 
 #[test]
-fn a_store_that_contradicts_itself_is_refused_and_says_where() {
+fn inconsistent_store_is_refused_with_location() {
     let cases: [Spoiled; 10] = [
         (|r| r.entries[0].index = 0, "entry 0"),
         (|r| drop(r.entries.remove(2)), "gap before entry 8"),
@@ -47,7 +47,7 @@ fn a_store_that_contradicts_itself_is_refused_and_says_where() {
 }
 
 #[test]
-fn a_good_store_starts_where_it_was() {
+fn valid_store_restores_term_commit_and_log() {
     let consensus = Consensus::start(settings(1, 1), &good()).unwrap();
     assert_eq!((consensus.term(), consensus.commit(), consensus.last_index()), (4, 7, 8));
     assert_eq!(consensus.log_entries(), 3, "the first one only tells the term before the second");
@@ -59,7 +59,7 @@ fn a_good_store_starts_where_it_was() {
 }
 
 #[test]
-fn settings_that_cannot_work_are_refused() {
+fn invalid_settings_are_refused() {
     let cases: [fn(&mut ConsensusSettings); 6] = [
         |s| s.voters = vec![2, 3],
         |s| s.voters = vec![1, 1, 2],

@@ -1,9 +1,9 @@
-//! Slow disks, large entries, members that are behind.
+//! Tests slow disks, large entries and lagging members.
 
 use super::*;
 
 #[test]
-fn a_follower_a_little_behind_needs_no_snapshot() {
+fn slightly_lagging_follower_needs_no_snapshot() {
     let (mut trio, leader) = Trio::led(5);
     let behind = trio.others(leader)[0];
     trio.cut.insert(behind);
@@ -18,7 +18,7 @@ fn a_follower_a_little_behind_needs_no_snapshot() {
 }
 
 #[test]
-fn a_follower_outlives_elections_while_its_disk_takes_a_snapshot() {
+fn follower_survives_elections_while_writing_snapshot() {
     let (mut trio, leader) = Trio::led(6);
     let [behind, third] = trio.others(leader)[..] else { panic!("three members") };
     trio.cut.insert(behind);
@@ -48,7 +48,7 @@ fn a_follower_outlives_elections_while_its_disk_takes_a_snapshot() {
 }
 
 #[test]
-fn a_leader_hands_over_to_the_most_advanced_follower_it_hears() {
+fn leadership_goes_to_most_advanced_reachable_follower() {
     let (mut trio, old) = Trio::led(8);
     let [silent, other] = trio.others(old)[..] else { panic!("three members") };
     trio.cut.insert(silent);
@@ -63,7 +63,7 @@ fn a_leader_hands_over_to_the_most_advanced_follower_it_hears() {
 }
 
 #[test]
-fn a_leader_that_hears_nobody_does_not_say_that_it_has_a_quorum() {
+fn isolated_leader_reports_no_quorum_before_stepping_down() {
     let (mut trio, leader) = Trio::led(8);
     trio.cut.insert(leader);
     for _ in 0..100 {
@@ -78,7 +78,7 @@ fn a_leader_that_hears_nobody_does_not_say_that_it_has_a_quorum() {
 }
 
 #[test]
-fn uncommitted_entries_are_bounded_and_an_entry_must_fit_a_frame() {
+fn uncommitted_bytes_and_proposal_size_are_limited() {
     let (mut trio, leader) = Trio::led(9);
     for id in 1..=3 {
         trio.node(id).slow_disk = true;
@@ -106,7 +106,7 @@ fn uncommitted_entries_are_bounded_and_an_entry_must_fit_a_frame() {
 }
 
 #[test]
-fn a_stalled_disk_makes_raft_hold_back_only_so_much() {
+fn entries_buffered_for_stalled_disk_are_bounded() {
     let (mut trio, leader) = Trio::led(10);
     let slow = trio.others(leader)[0];
     trio.node(slow).slow_disk = true;
@@ -122,7 +122,7 @@ fn a_stalled_disk_makes_raft_hold_back_only_so_much() {
 }
 
 #[test]
-fn a_snapshot_is_never_taken_twice_nor_of_what_is_not_there() {
+fn compaction_ignores_repeated_old_and_future_indexes() {
     let (mut trio, leader) = Trio::led(12);
     trio.propose(leader, "x");
     trio.run(5);

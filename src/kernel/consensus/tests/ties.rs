@@ -1,8 +1,8 @@
-//! Elections between members that are far apart.
+//! Tests elections between distant members.
 
 use super::*;
 
-/// One way takes three ticks, which is 150 ms with the default tick.
+/// The one-way latency is three ticks, which is 150 ms with the default tick.
 #[test]
 fn two_distant_survivors_elect_a_leader_without_a_split_vote() {
     for seed in 0..30 {

@@ -1,5 +1,5 @@
-//! Seeded schedules of everything that goes wrong: loss, duplication, reordering, slow disks, crashes. What is
-//! applied is compared as it is applied.
+//! Seeded random schedules of faults: loss, duplication, reordering, slow disks and crashes. Each
+//! entry is compared across members as it is applied.
 
 use super::*;
 
@@ -16,7 +16,7 @@ impl Draws {
     }
 }
 
-/// What a run met.
+/// Counts of the events in a run.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Met {
     crashes: usize,
@@ -27,7 +27,7 @@ struct Met {
 
 struct Run {
     trio: Trio,
-    /// The disks of members that do not run.
+    /// The disks of crashed members.
     down: SortedMap<u64, Recovered>,
     draws: Draws,
     crashes: usize,
@@ -67,7 +67,7 @@ impl Run {
         }
     }
 
-    /// The process dies; some of the writes under way were done.
+    /// Kills a member after a random prefix of its pending writes has become durable.
     fn crash(&mut self, id: u64) {
         self.crashes += 1;
         let node = self.trio.node(id);
@@ -96,7 +96,7 @@ impl Run {
         }
     }
 
-    /// Everything heals, and everybody must get there.
+    /// Removes all faults, and asserts that every member catches up and applies a new entry.
     fn heal(&mut self) {
         self.trio.cut.clear();
         for (id, disk) in std::mem::take(&mut self.down) {
@@ -109,7 +109,7 @@ impl Run {
         self.trio.until("all have what was applied anywhere", |trio| {
             trio.leader().is_some() && trio.nodes.values().all(|node| node.next > last)
         });
-        // Long enough for a handing over that was begun to end.
+        // Let any leadership transfer in progress finish.
         self.trio.run(60);
         let leader = self.trio.elect();
         self.trio.propose(leader, "healed");
@@ -137,7 +137,7 @@ fn run(seed: u64) -> (Met, Vec<(u64, u64, Bytes)>) {
 }
 
 #[test]
-fn what_was_applied_anywhere_is_applied_everywhere_whatever_goes_wrong() {
+fn all_members_apply_same_entries_under_random_faults() {
     let mut all = Met::default();
     for seed in 0..80 {
         let (met, _) = run(seed);
@@ -151,6 +151,6 @@ fn what_was_applied_anywhere_is_applied_everywhere_whatever_goes_wrong() {
 }
 
 #[test]
-fn a_wild_run_repeats_itself() {
+fn random_fault_run_is_deterministic() {
     assert!(run(5) == run(5));
 }

@@ -1,4 +1,5 @@
-//! Messages as bytes: what goes in comes out, and everything else is refused without a panic.
+//! Tests the message codec: valid messages round-trip, and all other input is refused without a
+//! panic.
 
 use proptest::prelude::*;
 use raft::eraftpb as pb;
@@ -74,7 +75,7 @@ fn number() -> impl Strategy<Value = u64> {
     prop_oneof![0..12_u64, 0..limits::NUMBER]
 }
 
-/// Messages that a correct raft could send.
+/// Returns a strategy for messages that a correct Raft peer could send.
 pub(super) fn possible() -> impl Strategy<Value = pb::Message> {
     let bytes = |most| prop::collection::vec(any::<u8>(), 0..most);
     let term = || prop_oneof![1..6_u64, 1..limits::NUMBER];
@@ -96,22 +97,23 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 600, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn what_goes_in_comes_out(message in possible()) {
+    fn messages_round_trip(message in possible()) {
         let bytes = encode(&message);
         prop_assert_eq!(decode(&bytes, FROM, ME), Ok(message));
     }
 
     #[test]
-    fn random_bytes_are_refused_without_a_panic(mut bytes in prop::collection::vec(any::<u8>(), 0..200), format: bool) {
+    fn decoding_random_bytes_never_panics(mut bytes in prop::collection::vec(any::<u8>(), 0..200), format: bool) {
         if let (true, Some(first)) = (format, bytes.first_mut()) {
             *first = 1;
         }
-        // A few bytes of zeros and small numbers may happen to be a message; a panic may never happen.
+        // Small random bytes may happen to be a valid message, so only the absence of a panic is
+        // checked.
         let _ = decode(&Bytes::from(bytes), FROM, ME);
     }
 
     #[test]
-    fn a_message_cut_or_made_longer_is_refused(message in possible(), at in any::<prop::sample::Index>()) {
+    fn truncated_or_extended_message_is_refused(message in possible(), at in any::<prop::sample::Index>()) {
         let bytes = encode(&message);
         let cut = bytes.slice(..at.index(bytes.len()));
         prop_assert!(decode(&cut, FROM, ME).is_err());
@@ -122,7 +124,7 @@ proptest! {
 }
 
 #[test]
-fn another_format_sender_or_receiver_is_refused_by_name() {
+fn wrong_format_sender_or_receiver_gives_specific_error() {
     let bytes = encode(&append(1, 0, vec![]));
     assert!(decode(&bytes, FROM, ME).is_ok());
     let refused = decode(&bytes, MemberId(3), ME);
@@ -136,7 +138,7 @@ fn another_format_sender_or_receiver_is_refused_by_name() {
 }
 
 #[test]
-fn local_messages_proposals_and_foreign_handovers_are_never_taken_from_a_peer() {
+fn local_messages_proposals_and_transfers_are_refused_from_peers() {
     let bytes = encode(&append(1, 0, vec![]));
     let taken: Vec<u8> = (0..=u8::MAX)
         .filter(|kind| {
@@ -151,7 +153,7 @@ fn local_messages_proposals_and_foreign_handovers_are_never_taken_from_a_peer() 
 }
 
 #[test]
-fn what_no_correct_raft_sends_is_refused() {
+fn messages_no_correct_peer_sends_are_refused() {
     let heartbeat = || bare(Kind::MsgHeartbeat, [1, 0, 0, 0, 0], false, Vec::new());
     let cases: [(&str, pb::Message); 16] = [
         ("term 0", append(0, 0, vec![])),
@@ -194,14 +196,14 @@ fn what_no_correct_raft_sends_is_refused() {
 }
 
 #[test]
-fn lists_are_bounded_whatever_length_they_claim() {
+fn lists_are_bounded_regardless_of_claimed_length() {
     let many = snapshot(1, 1, (1..=limits::MEMBERS as u64 + 1).collect(), vec![]);
     assert!(matches!(decode(&encode(&many), FROM, ME), Err(WireError::Garbled(_))));
-    // Kind, to, from, term, log term and index; then a list that claims 2^40 entries.
+    // Format, kind, to, from, term, log term and index, then a list that claims 2^40 entries.
     let claim = [1, 3, 1, 2, 1, 1, 1, 0x80, 0x80, 0x80, 0x80, 0x80, 0x20];
     let refused = decode(&Bytes::copy_from_slice(&claim), FROM, ME);
     assert!(matches!(refused, Err(WireError::Garbled(_))), "{refused:?}");
-    // As many empty entries as a frame has room for.
+    // One more empty entry than the limit allows.
     let mut bytes = vec![1, 3, 1, 2, 1, 0, 0];
     bytes.extend([0x80, 0x80, 0x80, 0x01]);
     bytes.extend(std::iter::repeat_n([0, 1, 1, 0, 0], limits::MESSAGE_ENTRIES + 1).flatten());
@@ -210,7 +212,7 @@ fn lists_are_bounded_whatever_length_they_claim() {
 }
 
 #[test]
-fn read_contexts_survive_their_bytes_and_others_are_none() {
+fn read_context_round_trips_and_rejects_other_lengths() {
     let context =
         ReadContext { member: MemberId(3), incarnation: Incarnation(u64::MAX), counter: 5 };
     assert_eq!(ReadContext::from_bytes(&context.to_bytes()), Some(context));
