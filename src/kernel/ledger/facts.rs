@@ -1,4 +1,5 @@
-//! Collects the facts that a decision about a group needs from all capabilities. Read-only.
+//! Collects, from all capabilities, the facts on which the policy decides about a group. This
+//! module only reads the ledger.
 
 use super::drill::status::{licensed, rehearsed};
 use super::guard::rules::rules_against;
@@ -13,7 +14,7 @@ use crate::kernel::mutants::{self, Mutant};
 use crate::kernel::policy::{Decision, Facts, decide};
 
 impl Ledger {
-    /// Everything that a decision about a group needs; nothing for an unknown group.
+    /// Returns the facts for a decision about `group`, or `None` if the group is unknown.
     pub fn facts(&self, group: &GroupName, evidence: Evidence) -> Option<Facts<'_>> {
         let config = self.config()?;
         let settings = config.groups.get(group)?;
@@ -22,7 +23,8 @@ impl Ledger {
         let source = config.plane_index(&route.plane)?;
         let target = &config.planes[1 - source];
         let mut active = self.sum(group, source, evidence);
-        // A rehearsal breaks no rule: nothing is out.
+        // Compute this before the drill is applied: a simulated outage must not exempt the group
+        // from safety rules.
         let out = active.out(settings.out_when, settings.policy.degraded_is_out);
         if rehearsed(self, group).is_some() {
             active.rehearse();
@@ -61,19 +63,19 @@ impl Ledger {
         })
     }
 
-    /// What to do with a group now; nothing for an unknown one.
+    /// Returns the policy's current decision for `group`, or `None` if the group is unknown.
     pub fn decision(&self, group: &GroupName, evidence: Evidence) -> Option<Decision> {
         self.facts(group, evidence).map(|facts| decide(&facts))
     }
 }
 
-/// At how many sites observers stand, members among them.
+/// Returns the number of sites that have an observer, including controllers.
 pub fn member_sites(ledger: &Ledger) -> usize {
     let Some(config) = ledger.config() else { return 0 };
     config.sites().len()
 }
 
-/// Whether a critical service of the group went down on this plane too often of late.
+/// Returns whether a critical service of the group has reached the flap limit on `plane`.
 pub fn unstable(ledger: &Ledger, group: &GroupName, plane: &PlaneName) -> bool {
     let Some(config) = ledger.config() else { return false };
     let Some(settings) = config.groups.get(group) else { return false };
@@ -92,7 +94,8 @@ pub fn unstable(ledger: &Ledger, group: &GroupName, plane: &PlaneName) -> bool {
         .any(too_often)
 }
 
-/// Groups and the planes that flapped too often to be their target.
+/// Returns the (group, plane) pairs in which the plane has flapped too often to be the group's
+/// target.
 pub fn unstable_planes(ledger: &Ledger) -> SortedSet<(GroupName, PlaneName)> {
     let Some(config) = ledger.config() else { return SortedSet::new() };
     let flapping: SortedSet<&GroupName> =
@@ -104,7 +107,8 @@ pub fn unstable_planes(ledger: &Ledger) -> SortedSet<(GroupName, PlaneName)> {
     flapping.into_iter().flat_map(both).collect()
 }
 
-/// Whether observers at two sites, one of them not the target's, speak against the source.
+/// Returns whether observers at two or more sites, not all at the target's site, vote against the
+/// source plane.
 fn two_sites_voted(
     ledger: &Ledger,
     group: &GroupName,
@@ -136,14 +140,16 @@ fn two_sites_voted(
     sites.len() >= 2 && sites.iter().any(|site| *site != target_site)
 }
 
-/// Whether a group is out where it is, by what the observers report.
+/// Returns whether the group has really failed on its active plane, according to the observers'
+/// reports.
 pub(super) fn is_out(ledger: &Ledger, group: &GroupName) -> bool {
     ledger.facts(group, Evidence::Reports).is_some_and(|facts| {
         !facts.source.rehearsed && facts.source.out(facts.out_when, facts.policy.degraded_is_out)
     })
 }
 
-/// The safety rules against a manual move: whether the group is out is what the observers report.
+/// Returns the safety rules that a manual switchover would break. The observers' reports determine
+/// whether the group has failed.
 pub(super) fn rules_against_a_wish<'a>(
     ledger: &'a Ledger,
     group: &GroupName,
@@ -156,7 +162,8 @@ pub(super) fn rules_against_a_wish<'a>(
     rules_against(ledger, group, to, is_out(ledger, group))
 }
 
-/// Whether a person approved of moving the group, before the question whose ballots are looked at.
+/// Returns whether an operator has approved a move of the group. For health votes, the approval
+/// must precede their confirmation round.
 fn approved(ledger: &Ledger, group: &GroupName, evidence: Evidence) -> bool {
     let ask = ledger.groups().get(group).and_then(|state| ledger.asks().get(&state.ask?));
     match (ask.map(|ask| &ask.state), evidence) {

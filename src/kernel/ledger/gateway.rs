@@ -1,4 +1,5 @@
-//! What the ledger takes of gateways, at apply: that a person removed one, and that one follows a newer route than the cluster knows.
+//! Applies the commands about gateways: removing one, and raising an epoch above the one that a
+//! gateway follows.
 
 use super::alarm::apply::clear_alarm;
 use super::author::shortened;
@@ -7,7 +8,7 @@ use super::{AlarmKind, Applied, EventKind, Evidence, Outcome, RefusalReason, Ref
 use crate::kernel::domain::{AlarmId, Epoch, GatewayName, GroupName, Reason, reasons};
 use crate::kernel::switchover::State;
 
-/// A gateway is gone for good: what stands against it is over, and nobody waits for it.
+/// Removes a gateway that is permanently gone. Its alarms are cleared, and nothing waits for it.
 pub(super) fn remove_gateway(
     ledger: &mut Ledger,
     entry: &mut Entry,
@@ -28,8 +29,8 @@ pub(super) fn remove_gateway(
     Outcome::Done {}
 }
 
-/// A gateway follows a newer epoch of a shared group than the cluster's own, and refuses every older one: the route gets an
-/// epoch above it. The route's plane stays as it is.
+/// Raises the epoch of a shared group's route above `above`, without changing its plane. A gateway
+/// follows that newer epoch, and would otherwise refuse every route of the cluster.
 pub(super) fn outrank(ledger: &mut Ledger, entry: &mut Entry, group: &GroupName, above: Epoch) {
     if let Err(why) = may_outrank(ledger, group, above) {
         return entry.refuse(Refused::Move(group.clone()), why);
@@ -42,11 +43,12 @@ pub(super) fn outrank(ledger: &mut Ledger, entry: &mut Entry, group: &GroupName,
     ledger.emit(entry, EventKind::Route, Some(group.clone()), text);
 }
 
-/// Why an epoch is not raised, if it is not. Users of that gateway go where the route leads: that has to be a plane that is well,
-/// and nothing that is under way may stumble over it. A gateway's word is an outsider's, so it raises no epoch without a bound.
+/// Checks whether the group's epoch may be raised above `above`. The gateway's users will then
+/// follow the route, so its plane must be healthy and no operation may be in progress. The gateway
+/// is outside the cluster, so the size of the increase is bounded.
 ///
 /// # Errors
-/// The first thing that speaks against it.
+/// Returns the first obstacle.
 pub fn may_outrank(ledger: &Ledger, group: &GroupName, above: Epoch) -> Result<(), RefusalReason> {
     let none = || RefusalReason::NoSuchGroup(group.clone());
     let route = ledger.routes().get(group).ok_or_else(none)?;

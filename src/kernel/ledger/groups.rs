@@ -1,4 +1,5 @@
-//! The state of each group. It is stored as one record, but each capability can change only its own fields.
+//! The state of each group. It is stored as one record, but each capability can change only its own
+//! fields.
 
 use std::sync::Arc;
 
@@ -20,55 +21,58 @@ use crate::kernel::domain::{
 use crate::kernel::shift::Tried;
 use crate::kernel::switchover::KnownLag;
 
-/// What the cluster has agreed of one group, beside its route.
+/// The replicated state of one group, apart from its route.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct GroupState {
-    /// The open question about it.
+    /// The open confirmation round (question) about the group.
     pub question: Option<QuestionId>,
-    /// Its last switchover, ended or not.
+    /// The latest switchover, whether or not it has ended.
     pub switchover: Option<SwitchoverId>,
-    /// From when its dwell counts: since ruleset 8 the last change of its route, if that was automatic; before, any but for drills.
+    /// The start of the cooldown (dwell). From ruleset 8 on, this is the last route change if that
+    /// was automatic. In earlier rulesets, it is the last change that was not part of a drill.
     pub changed_at: Option<LedgerTime>,
-    /// Whether that change gave the old plane up, so that gateways cut what still goes there.
+    /// Whether the last route change abandoned the old plane, so that gateways cut the remaining
+    /// connections to it.
     pub cut: bool,
-    /// When automatic switchovers of it were decided, oldest first.
+    /// The times at which automatic switchovers were decided, oldest first.
     pub automatic: Vec<LedgerTime>,
-    /// Why it is frozen.
+    /// The reason for the freeze, if the group is frozen.
     pub frozen: Option<Reason>,
-    /// By whom, and until when.
+    /// The author and expiry of the freeze.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub frozen_by: Option<Restriction>,
-    /// The ask about it: open, approved, or denied a while ago.
+    /// The group's approval request (ask): open, approved or recently denied.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ask: Option<AskId>,
-    /// When a drill of it last succeeded.
+    /// The time of the last successful drill.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drilled: Option<WallTime>,
-    /// Up to when the times of its schedule are done with: begun, or skipped.
+    /// The time up to which scheduled drills have been started or skipped.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scheduled: Option<WallTime>,
-    /// What the last trial of its other plane came to.
+    /// The result of the last trial shift to the other plane.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tried: Option<Arc<Tried>>,
-    /// How far the plane that does not act is behind, as it was said last.
+    /// The last reported replication lag of the standby plane.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lag: Option<KnownLag>,
-    /// Since when somebody sees its plane ill.
+    /// The time since which some observer has seen the active plane as unhealthy.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ill_since: Option<Stamp>,
-    /// When the outage was detected that its users are in.
+    /// The time at which the current outage was detected.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outage: Option<Stamp>,
-    /// Its running outage times, with and without failover.
+    /// The accumulated downtime, with and without failover.
     #[serde(default, skip_serializing_if = "Downtime::is_empty")]
     pub downtime: Downtime,
-    /// Since when its plane is out.
+    /// The time since which the active plane has counted as failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub out_since: Option<Stamp>,
-    /// What has kept it on that plane since then.
+    /// The reasons that have kept the group on that plane since `out_since`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub delays: Vec<KeptBack>,
-    /// That its home is well while an outage keeps it away, where it goes back by itself.
+    /// The wait for an automatic failback. It is set while a group that failed over has a healthy
+    /// preferred plane.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub home_well: Option<HomeWell>,
 }
@@ -81,7 +85,7 @@ store! {
 }
 
 impl GroupStore {
-    /// Adds the new groups of a configuration and removes those that it lacks.
+    /// Adds the groups that are new in `cluster`, and removes those that it lacks.
     pub(crate) fn configure(&mut self, cluster: &Cluster) {
         Arc::make_mut(&mut self.all).retain(|name, _| cluster.groups.contains_key(name));
         cluster.groups.keys().for_each(|name| self.ensure(name));
@@ -92,20 +96,22 @@ impl GroupStore {
         Arc::make_mut(&mut self.all).entry(name.clone()).or_default();
     }
 
-    /// Sets [`GroupState::cut`], which goes with the route: both switchovers and shifts change it.
+    /// Sets [`GroupState::cut`]. The field belongs with the route, so both switchovers and shifts
+    /// change it.
     pub(crate) fn set_cut(&mut self, name: &GroupName, cut: bool) {
         if let Some(state) = Arc::make_mut(&mut self.all).get_mut(name) {
             state.cut = cut;
         }
     }
 
-    /// The names of the groups that meet a condition.
+    /// Returns the names of the groups for which `which` is true.
     pub(crate) fn select(&self, which: impl Fn(&GroupState) -> bool) -> SortedSet<GroupName> {
         self.all.iter().filter(|(_, state)| which(state)).map(|(name, _)| name.clone()).collect()
     }
 }
 
-/// Declares methods that lend some fields of a group to the holder of a key.
+/// Declares methods that give a capability mutable access to its own fields of a group. Each takes
+/// a key type that only that capability can construct.
 macro_rules! owners {
     ($($method:ident($key:ty) -> $fields:ident { $($field:ident: $type:ty),* })*) => {$(
         pub(crate) struct $fields<'a> { $(pub(crate) $field: &'a mut $type),* }

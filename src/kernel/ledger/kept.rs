@@ -1,4 +1,4 @@
-//! The running and the recent drills or shifts.
+//! Stores running and recent drills or gradual shifts.
 
 use std::sync::Arc;
 
@@ -6,12 +6,12 @@ use biplane_wire::{Decode, Encode};
 
 use crate::kernel::domain::{GroupName, SortedMap};
 
-/// Records by id, oldest first. At most one runs for each group.
+/// Records by id, oldest first. Each group has at most one that is running.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Kept<Id: Ord, T> {
-    /// Those that go on, and the newest of the others.
+    /// The running records, and the most recent ended ones.
     pub kept: SortedMap<Id, Arc<T>>,
-    /// Those that go on.
+    /// The id of each group's running record.
     pub live: SortedMap<GroupName, Id>,
 }
 
@@ -22,12 +22,12 @@ impl<Id: Ord, T> Default for Kept<Id, T> {
 }
 
 impl<Id: Copy + Ord, T: Clone> Kept<Id, T> {
-    /// Those that go on, in the order of their groups.
+    /// Returns the running records in the order of their groups.
     pub fn running(&self) -> impl Iterator<Item = &Arc<T>> {
         self.live.values().filter_map(|id| self.kept.get(id))
     }
 
-    /// The one that goes on for a group.
+    /// Returns the running record of `group`.
     pub fn running_for(&self, group: &GroupName) -> Option<&Arc<T>> {
         self.kept.get(self.live.get(group)?)
     }
@@ -38,7 +38,8 @@ impl<Id: Copy + Ord, T: Clone> Kept<Id, T> {
         }
     }
 
-    /// Forgets the oldest that have ended until at most `limit` are left, but never `just`, which has just ended.
+    /// Drops the oldest ended records until at most `limit` remain. The record `just`, which has
+    /// just ended, is never dropped.
     pub(super) fn forget_old(&mut self, just: Id, limit: usize, ended: fn(&T) -> bool) {
         while self.kept.len() > limit + self.live.len() {
             let oldest = self.kept.iter().find(|(id, record)| **id != just && ended(record));

@@ -1,5 +1,5 @@
-//! The fields of a snapshot: one flat object, whichever store holds a field.
-//! Members of different versions compare these bytes, so names, order and omissions must not change.
+//! The layout of a snapshot: one flat object, regardless of which store holds a field. Controllers
+//! of different versions compare these bytes, so names, order and omissions must not change.
 
 use std::sync::Arc;
 
@@ -130,7 +130,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn unknown_fields_are_ignored_and_missing_or_repeated_ones_are_refused() {
+    fn unknown_fields_are_ignored_and_missing_or_duplicate_ones_rejected() {
         let text = String::from_utf8(Ledger::default().to_bytes()).expect("JSON");
         let read = |with| Ledger::from_bytes(text.replace(r#""revision":0,"#, with).as_bytes());
         assert_eq!(read(r#""revision":0,"newer":[{}],"#), Ok(Ledger::default()));

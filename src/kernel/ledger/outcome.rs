@@ -1,4 +1,5 @@
-//! What came of a command: apply is total, a committed command never fails; it is refused with a reason.
+//! The results of applying commands. A committed command never fails: it either takes effect or is
+//! refused with a reason.
 
 use std::fmt;
 use std::sync::Arc;
@@ -17,36 +18,36 @@ use crate::kernel::policy::Hold;
 use crate::kernel::shift;
 use crate::kernel::switchover::{Event, Hook, State};
 
-/// What came of a request.
+/// The result of a client request.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[serde(rename_all = "kebab-case")]
 pub enum Outcome {
-    /// The switchover stands in the ledger; `true` when an earlier request made it.
+    /// The switchover is recorded. The flag is `true` if an earlier request created it.
     Switchover(SwitchoverId, bool),
-    /// The configuration with this number is in force.
+    /// The configuration with this version is in force.
     Configured(u64),
-    /// Done.
+    /// The request was carried out.
     Done {},
-    /// Done for these groups of a holder, but for those that are named.
+    /// A holder's request was carried out for all of its groups except the refused ones.
     Leases {
-        /// Each with the reason.
+        /// The refused groups, each with the reason.
         #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
         refused: SortedMap<GroupName, RefusalReason>,
     },
-    /// People are asked, by this ask.
+    /// This approval request was opened.
     Asked(AskId),
-    /// The drill stands in the ledger; it may have been refused already.
+    /// The drill is recorded. Its verdict may already be `refused`.
     Drill(DrillId),
-    /// The shift stands in the ledger; it may have been refused already.
+    /// The gradual shift is recorded. Its verdict may already be `refused`.
     Shift(ShiftId),
-    /// All begin to leave a plane.
+    /// The evacuation has started.
     Evacuation(EvacuationId),
-    /// Understood and not done.
+    /// The request was understood and refused.
     Refused(RefusalReason),
 }
 
 impl Outcome {
-    /// The same outcome, with its reasons in `form`.
+    /// Returns the outcome with its reasons converted to `form`.
     pub(super) fn in_form(mut self, form: Form) -> Self {
         match &mut self {
             Self::Refused(why) => why.convert_reasons(form),
@@ -64,7 +65,9 @@ impl Outcome {
         self
     }
 
-    /// Whether it is kept for who asks again. What holders of leases say may be said twice: they could name any number of groups.
+    /// Returns whether the outcome is retained for a repeat of the request. A holder's request can
+    /// name any number of groups and is safe to apply twice, so its outcome is dropped if many were
+    /// refused.
     pub(super) fn is_kept(&self) -> bool {
         if mutants::active(Mutant::M64RefusalForgotten) && matches!(self, Self::Refused(_)) {
             return false;
@@ -85,135 +88,134 @@ impl<T: Into<Self>> From<Result<T, RefusalReason>> for Outcome {
     }
 }
 
-/// Why a command was refused.
+/// The reason a command was refused.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[serde(rename_all = "kebab-case")]
 pub enum RefusalReason {
     /// This version does not know the command.
     Unknown(Reason),
-    /// There is no configuration yet.
+    /// The cluster has no configuration yet.
     NotConfigured,
-    /// There is one already.
+    /// The cluster already has a configuration.
     AlreadyConfigured,
-    /// A newer configuration is in force than the one that this was based on.
+    /// The command is based on an outdated configuration.
     StaleConfiguration {
-        /// The number that the command was based on.
+        /// The version on which the command is based.
         base: u64,
-        /// The current one.
+        /// The current version.
         current: u64,
     },
     /// This part of the configuration cannot be changed while the cluster runs.
     Fixed(Reason),
-    /// A switchover is using services that the new configuration takes away from this group.
+    /// A switchover is using services that the new configuration removes from this group.
     Busy(GroupName, SwitchoverId),
-    /// Users of a name or a route would be moved by it.
+    /// The new configuration would move the users of a DNS name or a gateway route.
     WouldMove {
-        /// Which.
+        /// The DNS name or gateway route.
         what: Reason,
-        /// Where they are.
+        /// The plane that serves the users.
         from: PlaneName,
-        /// Where they would be.
+        /// The plane that would serve them.
         to: PlaneName,
-        /// By the route of this group.
+        /// The group whose route they would follow.
         group: GroupName,
     },
-    /// There is a token of this name already, or it was revoked.
+    /// A token with this name exists, or the name was revoked.
     NameTaken(PrincipalName),
-    /// The log holds as many tokens as it can.
+    /// The limit on the number of tokens is reached.
     TooManyTokens,
-    /// An admin has no scope.
+    /// An admin token cannot be limited to groups.
     NoScope,
-    /// Nobody revokes himself.
+    /// A principal cannot revoke its own access.
     Oneself,
-    /// No such ask, or it was forgotten.
+    /// The approval request does not exist, or has been dropped.
     NoSuchAsk(AskId),
-    /// Somebody answered it, or it is over: its state.
+    /// The approval request is already answered or closed. The string is its state.
     AskAnswered(AskId, String),
-    /// Another person has said the same, and it waits for an approval: to approve is to answer that.
+    /// Another operator has already requested this. To agree, approve that request.
     AskOpen(AskId),
-    /// Who has certified something does not approve of it, too.
+    /// The author of a certification or proposal cannot also approve it.
     SamePerson(AskId),
-    /// The configuration in force has no such device for that host.
+    /// The configuration has no such fencing device for that host.
     NoSuchDevice(DeviceName, HostName),
-    /// No such open alarm.
+    /// No open alarm has this id.
     NoSuchAlarm(AlarmId),
-    /// No such drill, or it was forgotten.
+    /// The drill does not exist, or has been dropped.
     NoSuchDrill(DrillId),
-    /// There is a verdict already.
+    /// The drill has already ended.
     DrillEnded(DrillId),
-    /// A plane is left by all already.
+    /// An evacuation is already in progress.
     Evacuating(EvacuationId),
-    /// None is.
+    /// No evacuation is in progress.
     NoEvacuation,
-    /// No such shift, or it was forgotten.
+    /// The gradual shift does not exist, or has been dropped.
     NoSuchShift(ShiftId),
-    /// That cannot be done to it as it stands.
+    /// The gradual shift's state does not allow this.
     ShiftIs(ShiftId, shift::State),
-    /// Not every member runs a version that knows this part of the configuration: the ruleset that it takes.
+    /// The command needs this ruleset, which is not in force because some controller does not
+    /// support it.
     NeedsRuleset(u32),
-    /// It is about another configuration than the one in force.
+    /// The command refers to a configuration version that is not in force.
     OtherConfiguration(u64),
-    /// No such group.
     NoSuchGroup(GroupName),
-    /// No such plane.
     NoSuchPlane(PlaneName),
-    /// No such question, or it is closed.
+    /// The confirmation round is closed or does not exist.
     QuestionClosed(QuestionId),
-    /// No such switchover.
     NoSuchSwitchover(SwitchoverId),
-    /// The route has changed since.
+    /// The route has changed since the command was composed.
     StaleEpoch {
-        /// The epoch that the command was based on.
+        /// The epoch on which the command is based.
         base: Epoch,
-        /// The current one.
+        /// The current epoch.
         current: Epoch,
     },
-    /// The group is there already.
+    /// The group is already on that plane.
     AlreadyThere(PlaneName),
-    /// A guard is closed.
+    /// These conditions (guards) block the switchover.
     Held(Vec<Hold>),
-    /// The ballots do not say that the target is up.
+    /// The health votes do not show the target as up.
     TargetNotUp(Reason),
-    /// The switchover is not in a state for this.
+    /// The switchover's state does not allow this.
     NotNow(State),
-    /// An observer's older words.
+    /// The observer's message is older than one that was already applied.
     OldNews(MemberId),
-    /// The same idempotency key with another body.
+    /// The idempotency key was already used with a different request.
     KeyReused(String),
-    /// The lease of the group is not in a state for this.
+    /// The state of the group's lease does not allow this.
     Lease(TenureError),
-    /// The group has no lease: both planes may act.
+    /// The group has no lease, so both planes may run it.
     NotExclusive(GroupName),
-    /// A plane is opened only with the word that nobody acts on the other.
+    /// Activating a plane needs a proof that the service has stopped on the other.
     NoProof,
-    /// The plane that was to be routed to may not act.
+    /// The target plane does not hold the lease.
     NotActive(PlaneName),
-    /// A group of this name was removed or made shared, and somebody may still act for it.
+    /// A group with this name was removed or made shared, and its service may still be running.
     StillFenced(GroupName),
-    /// The target's data is too far behind: in words.
+    /// The target's replication lag is too high.
     Behind(Reason),
-    /// Whoever skips the wait for a target that is behind says how much may be lost.
+    /// Skipping the wait for a lagging target requires a limit on the accepted data loss.
     NoLossNamed,
-    /// The program that comes before has not ended well.
+    /// The `before` hook has not succeeded.
     NotPrepared,
-    /// The plane was opened: what it wrote would be lost on the way back.
+    /// The plane has been active, so a rollback could lose its writes.
     MayHaveWritten(PlaneName),
-    /// The plane that this switchover leaves was opened, and users were never sent there.
+    /// Users were never sent to this plane, although it was activated, so there is no rollback to
+    /// it.
     NoWayBack(PlaneName),
-    /// A group becomes exclusive or shared while nothing moves it: in words, what does.
+    /// A group cannot change between exclusive and shared while the named operation is moving it.
     KindHeld(GroupName, Reason),
-    /// One person alone does not move this group.
+    /// A switchover of this group needs two operators.
     TwoPersons(GroupName),
-    /// No such safety rule.
+    /// The safety rule does not exist.
     NoSuchRule(RuleName),
-    /// The controllers cannot change so, or not now.
+    /// This change of controllers is not allowed, at least not at present.
     Members(Reason),
-    /// A proposer may not do this, or not now. Since ruleset 11.
+    /// A proposer may not do this, at least not at present. Since ruleset 11.
     Proposer(Reason),
 }
 
 impl RefusalReason {
-    /// Brings the reasons inside it into `form`.
+    /// Converts the nested reasons to `form`.
     fn convert_reasons(&mut self, form: Form) {
         if let Self::Unknown(why)
         | Self::Fixed(why)
@@ -238,7 +240,7 @@ impl RefusalReason {
         }
     }
 
-    /// In words, each guard that is closed by itself.
+    /// Returns the refusal as text, with a separate string for each blocking condition.
     pub fn each(&self) -> Vec<String> {
         match self {
             Self::Held(holds) => holds.iter().map(Hold::to_string).collect(),
@@ -246,75 +248,76 @@ impl RefusalReason {
         }
     }
 
-    /// Whether a holder was refused because it has no seat: it registers again.
+    /// Returns whether a holder was refused because it is not registered. It must then register
+    /// again.
     pub const fn is_unseated(&self) -> bool {
         matches!(self, Self::Lease(TenureError::Unknown {}))
     }
 }
 
-/// What applying one entry changed: for the controller, never replicated.
+/// A change that applying an entry caused. It informs the local controller and is never replicated.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Applied {
-    /// The configuration is another.
+    /// The configuration changed.
     Configured,
-    /// A replacement of a controller may have begun, taken a step or ended.
+    /// The replacement of a controller may have started, advanced or ended.
     Members,
-    /// A question was asked.
+    /// A confirmation round was opened.
     Asked(QuestionId),
-    /// A question about these groups was closed. It may be forgotten already.
+    /// A confirmation round about these groups was closed. The ledger may already have dropped it.
     Closed(QuestionId, Arc<SortedSet<GroupName>>),
-    /// Ballots for a question changed for these services.
+    /// Health votes in a confirmation round changed for these services.
     Voted(QuestionId, Vec<ServiceName>),
-    /// Reports changed for these services.
+    /// An observer's reports changed for these services.
     Reported(MemberId, Vec<ServiceName>),
-    /// An observer was lost.
+    /// An observer became unreachable.
     Lost(MemberId),
-    /// A switchover was made or took a step.
+    /// A switchover started or advanced.
     Switchover(SwitchoverId),
-    /// A route leads to another plane.
+    /// The group's route changed.
     Routed(GroupName),
-    /// More or fewer users of a group are sent to its other plane.
+    /// The share of the group's users that is sent to the other plane changed.
     Shared(GroupName),
     /// Freezes or drains changed.
     Guards,
-    /// What may act for a group changed, or who is waited for.
+    /// The group's lease, or the set of its holders, changed.
     Lease(GroupName),
-    /// Whoever has applied this entry waits from now on for those who could act for the group before.
+    /// The wait for the group's earlier leases to expire starts when a controller applies the entry
+    /// with this index.
     Waits(GroupName, u64),
-    /// The leader's request to a device stands in the log: for this host, and these fences.
+    /// The leader's request to a fencing device is logged, for this host and these fences.
     DeviceAsked(DeviceName, HostName, SortedMap<GroupName, u64>),
-    /// A person was asked, or an ask took a step.
+    /// An approval request was opened or changed its state.
     Ask(AskId),
-    /// Something happened to an alarm.
+    /// An alarm was raised, acknowledged or cleared.
     Alarm(AlarmId, Phase),
-    /// A drill was begun, took a step or ended.
+    /// A drill started, advanced or ended.
     Drill(DrillId),
-    /// A shift was begun, took a step or ended.
+    /// A gradual shift started, advanced or ended.
     Shift(ShiftId),
-    /// A plane is left by all: that began, went on or ended.
+    /// An evacuation started, advanced or ended.
     Evacuation(EvacuationId),
-    /// Logins failed at a member.
+    /// Logins failed at this controller.
     Logins(MemberId),
-    /// A person removed a gateway that is gone.
+    /// An operator removed a gateway.
     GatewayRemoved(GatewayName),
-    /// A request was settled.
+    /// A client request has its outcome.
     Settled(RequestKey, Outcome),
-    /// Something without a request was refused.
+    /// A command that belongs to no client request was refused.
     Refused(Refused, RefusalReason),
 }
 
-/// What was refused, of all that no request stands for.
+/// The subject of a refusal that belongs to no client request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Refused {
     /// A whole entry.
     Entry,
-    /// A command that is not known here.
+    /// A command that this version does not know.
     Command,
-    /// A configuration.
     Configuration,
-    /// A question.
+    /// A confirmation round.
     Question,
-    /// An observer's ballot.
+    /// An observer's health vote.
     Ballot,
     /// An observer's report.
     Report,
@@ -322,9 +325,9 @@ pub enum Refused {
     Move(GroupName),
     /// A step of this switchover.
     Step(SwitchoverId, Event),
-    /// What a leader said of the lease of this group.
+    /// The leader's command about the lease of this group.
     Lease(GroupName),
-    /// What a leader said of a program of this switchover.
+    /// The leader's result for a hook of this switchover.
     Hook(SwitchoverId, Hook),
 }
 

@@ -1,11 +1,13 @@
-//! Planted faults that make apply depend on the node that applies: they need to know which one that is.
+//! Planted faults that make `apply` depend on the node that runs it. They need to know that node's
+//! identity and clock.
 
 use super::Ledger;
 use crate::kernel::domain::WallTime;
 use crate::kernel::mutants::{self, Mutant};
 
 impl Ledger {
-    /// Tells where (a number that differs between processes) and when the next entry is applied.
+    /// Sets the identity (any number that differs between processes) and wall clock of the node
+    /// that applies the next entry.
     pub fn stand(&mut self, process: u64, wall: WallTime) {
         self.here = (process, wall);
     }
@@ -17,7 +19,7 @@ pub(super) fn look_at_own_clock(ledger: &mut Ledger) {
     }
 }
 
-/// As a map whose hashes are seeded at each start would give them.
+/// With M36, reverses `list` on some nodes, to imitate the order of a randomly seeded hash map.
 pub(super) fn in_own_order<T>(ledger: &Ledger, mut list: Vec<T>) -> Vec<T> {
     if mutants::active(Mutant::M36OwnOrderInApply) && !ledger.here.0.is_multiple_of(2) {
         list.reverse();

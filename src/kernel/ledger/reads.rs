@@ -1,4 +1,4 @@
-//! What others may see of the state.
+//! Read-only accessors of the ledger.
 
 use std::sync::Arc;
 
@@ -15,212 +15,211 @@ use crate::kernel::lease::GroupLease;
 use crate::kernel::switchover::Switchover;
 
 impl Ledger {
-    /// Raft index of the last applied entry.
+    /// Returns the Raft index of the last applied entry.
     pub const fn index(&self) -> u64 {
         self.index
     }
 
-    /// Raft term of the last applied entry.
+    /// Returns the Raft term of the last applied entry.
     pub const fn term(&self) -> u64 {
         self.term
     }
 
-    /// Replacements and moves of controllers.
+    /// Returns the state of replacements and address changes of controllers.
     pub fn members(&self) -> &Members {
         self.members.members()
     }
 
-    /// Ledger time.
+    /// Returns the ledger time.
     pub const fn time(&self) -> LedgerTime {
         self.time
     }
 
-    /// The latest wall clock that a leader logged.
+    /// Returns the latest wall-clock time that a leader has logged.
     pub const fn wall(&self) -> WallTime {
         self.wall
     }
 
-    /// The settings in force.
+    /// Returns the configuration in force.
     pub const fn config(&self) -> Option<&Arc<Cluster>> {
         self.settings.config().as_ref()
     }
 
-    /// Their number.
+    /// Returns the version of the configuration in force.
     pub const fn config_version(&self) -> u64 {
         *self.settings.config_version()
     }
 
-    /// Texts of the newest configurations, by number; the one in force may lack.
+    /// Returns the texts of the latest configurations by version. The text of the current one may
+    /// be missing.
     pub fn configs(&self) -> &SortedMap<u64, Arc<KeptConfig>> {
         self.settings.configs()
     }
 
-    /// Tokens by name, revoked ones among them.
+    /// Returns the tokens by name, including revoked ones.
     pub const fn tokens(&self) -> &Arc<SortedMap<PrincipalName, Arc<TokenState>>> {
         self.access.tokens()
     }
 
-    /// Questions to people, by id.
+    /// Returns the approval requests (asks) by id.
     pub const fn asks(&self) -> &Arc<SortedMap<AskId, Arc<ApprovalRequest>>> {
         self.approvals.asks()
     }
 
-    /// Moves that are practised.
+    /// Returns the running and recent drills.
     pub const fn drills(&self) -> &Arc<Drills> {
         self.drills.drills()
     }
 
-    /// Planes that were left by all.
+    /// Returns the running and recent evacuations.
     pub const fn evacuations(&self) -> &Arc<Evacuations> {
         self.evacuations.evacuations()
     }
 
-    /// Moves by and by.
+    /// Returns the running and recent gradual shifts.
     pub const fn shifts(&self) -> &Arc<Shifts> {
         self.shifts.shifts()
     }
 
-    /// What stands against the cluster.
+    /// Returns the open alarms and undelivered notifications.
     pub const fn alarms_kept(&self) -> &Arc<Alarms> {
         self.alarms.alarms()
     }
 
-    /// Who drained the planes, and until when.
+    /// Returns the author and expiry of each plane's exclusion (drain).
     pub const fn drains(&self) -> &SortedMap<PlaneName, Restriction> {
         self.freezes.drains()
     }
 
-    /// What happened, the newest of it.
+    /// Returns the most recent events.
     pub const fn events(&self) -> &Arc<Events> {
         self.events.events()
     }
 
-    /// Index of the entry that last changed a route or the configuration.
+    /// Returns the index of the entry that last changed a route or the configuration.
     pub const fn revision(&self) -> u64 {
         *self.routing.revision()
     }
 
-    /// Routes by group.
     pub const fn routes(&self) -> &Arc<SortedMap<GroupName, Route>> {
         self.routing.routes()
     }
 
-    /// Groups by name.
     pub fn groups(&self) -> &SortedMap<GroupName, GroupState> {
         self.groups.all()
     }
 
-    /// Observers by member.
     pub const fn observers(&self) -> &SortedMap<MemberId, ObserverState> {
         self.votes.observers()
     }
 
-    /// Questions, open and recently closed.
+    /// Returns the open and recently closed confirmation rounds (questions).
     pub fn questions(&self) -> &SortedMap<QuestionId, Arc<Question>> {
         self.votes.questions()
     }
 
-    /// The open ones, oldest first.
+    /// Returns the open confirmation rounds, oldest first.
     pub fn open_questions(&self) -> impl Iterator<Item = (QuestionId, &Question)> {
         self.votes.open().iter().filter_map(|id| Some((*id, self.questions().get(id)?.as_ref())))
     }
 
-    /// Switchovers by id.
     pub fn switchovers(&self) -> &SortedMap<SwitchoverId, Arc<Switchover>> {
         self.switchovers.switchovers()
     }
 
-    /// Drained planes, each with the reason.
+    /// Returns the excluded (drained) planes, each with the reason.
     pub const fn drained(&self) -> &SortedMap<PlaneName, Reason> {
         self.freezes.drained()
     }
 
-    /// Serials by zone.
+    /// Returns the serial of each DNS zone.
     pub const fn serials(&self) -> &SortedMap<String, u32> {
         self.routing.serials()
     }
 
-    /// How many outcomes of requests are kept.
+    /// Returns the number of retained request outcomes.
     pub fn outcomes_kept(&self) -> usize {
         self.settled.len()
     }
 
-    /// The audit chain's end.
+    /// Returns the head and latest links of the audit chain.
     pub const fn audit(&self) -> &Audit {
         &self.audit
     }
 
-    /// The group that a service belongs to.
+    /// Returns the group that `service` belongs to.
     pub fn group_of(&self, service: &ServiceName) -> Option<&GroupName> {
         self.settings.group_of().get(service)
     }
 
-    /// Whether a switchover bars a newer decision for the group.
+    /// Returns whether a switchover in progress blocks a new decision for the group.
     pub fn in_flight(&self, group: &GroupName) -> bool {
         self.last_switchover(group).is_some_and(|s| s.state.in_flight())
     }
 
-    /// What came of a request, if it was applied and is not forgotten.
+    /// Returns the outcome of a request, if it was applied and is still retained.
     pub fn outcome(&self, request: &RequestKey) -> Option<&Outcome> {
         self.settled.outcome(request)
     }
 
-    /// When the next thing ends by itself.
+    /// Returns the time of the next timer, such as the expiry of a freeze.
     pub const fn next_timer(&self) -> Option<LedgerTime> {
         self.next_timer
     }
 
-    /// Outages by month.
+    /// Returns the outage statistics by month.
     pub fn months(&self) -> &Months {
         self.outages.months()
     }
 
-    /// Agents that never said that they had stopped.
+    /// Returns the agents that never confirmed that they had stopped.
     pub fn unreturned(&self) -> &AllUnreturned {
         self.leases.unreturned()
     }
 
-    /// Leases by group.
+    /// Returns the lease state (tenure) of each group that has one.
     pub fn tenures(&self) -> &SortedMap<GroupName, Arc<GroupLease>> {
         self.leases.tenures()
     }
 
-    /// The lease of a group, if it is exclusive: of one that there is no more, until nobody acts for it.
+    /// Returns the lease state of an exclusive group. A removed group keeps it until its service is
+    /// known to have stopped.
     pub fn tenure(&self, group: &GroupName) -> Option<&GroupLease> {
         let config = self.config();
         let gone = || config.is_none_or(|config| !config.groups.contains_key(group));
         self.last_tenure(group).filter(|_| self.is_exclusive(group) || gone())
     }
 
-    /// Whether the configuration has a group of this name of which one plane may act.
+    /// Returns whether `group` is configured as exclusive.
     pub fn is_exclusive(&self, group: &GroupName) -> bool {
         let settings = self.settings.group(group);
         settings.is_some_and(|settings| settings.exclusive.is_some())
     }
 
-    /// The evacuation that is running.
+    /// Returns the id of the running evacuation.
     pub fn evacuating(&self) -> Option<EvacuationId> {
         let (id, last) = self.evacuations().last_key_value()?;
         last.ended.is_none().then_some(*id)
     }
 
-    /// The time of the last entry, by both clocks.
+    /// Returns the time of the last entry on both clocks.
     pub(super) const fn stamp(&self) -> Stamp {
         Stamp { at: self.time, wall: self.wall }
     }
 
-    /// The last switchover of a group, ended or not.
+    /// Returns the latest switchover of a group, whether or not it has ended.
     pub(crate) fn last_switchover(&self, group: &GroupName) -> Option<&Arc<Switchover>> {
         self.switchovers().get(&self.groups().get(group)?.switchover?)
     }
 
-    /// Like [`Self::tenure`], but also the lease of a group that has become shared, until nobody acts by it any more.
+    /// Like [`Self::tenure`], but also returns the lease of a group that has become shared, until
+    /// its holders are known to have stopped.
     pub fn last_tenure(&self, group: &GroupName) -> Option<&GroupLease> {
         self.tenures().get(group).map(AsRef::as_ref)
     }
 }
 
-/// The answer to a request with this idempotency key, if an earlier request has used the key.
+/// Returns the outcome for a request whose idempotency key an earlier request has used.
 pub fn outcome_of_key(ledger: &Ledger, client: super::ClientKey) -> Option<Outcome> {
     ledger.settled.outcome_of_key(client)
 }

@@ -1,4 +1,5 @@
-//! Requests that were settled, so that a repetition is not done twice; bounded in number and in time.
+//! Stores the outcomes of requests, so that a repeated request is not applied twice. The store is
+//! bounded in size and age.
 
 use biplane_wire::{Decode, Encode};
 
@@ -8,26 +9,28 @@ use crate::kernel::domain::{
 };
 use crate::kernel::mutants::{self, Mutant};
 
-/// A principal and the idempotency key that it gave.
+/// A principal and its idempotency key.
 type GivenKey = (String, String);
 
-/// What came of requests, by what names them.
+/// The outcomes of requests, by request key and by idempotency key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 #[serde(from = "Written")]
 pub(super) struct Settled {
     #[serde(with = "pairs")]
     requests: SortedMap<RequestKey, (LedgerTime, Outcome)>,
-    /// When, hash of the body, what it made.
+    /// For each idempotency key of a switchover request: the time, the hash of the body, and the
+    /// resulting switchover.
     #[serde(with = "pairs")]
     keys: SortedMap<GivenKey, (LedgerTime, String, SwitchoverId)>,
-    /// The same by age, the oldest first: every entry asks for it, and they are many.
+    /// An index by age, oldest first. Every log entry checks for expired outcomes, and there are
+    /// too many to scan.
     #[serde(skip)]
     requests_by_age: SortedSet<(LedgerTime, RequestKey)>,
     #[serde(skip)]
     keys_by_age: SortedSet<(LedgerTime, GivenKey)>,
 }
 
-/// As it stands in a snapshot.
+/// The form in which the outcomes are stored in a snapshot, without the indexes.
 #[derive(Decode)]
 struct Written {
     #[serde(with = "pairs")]
@@ -45,8 +48,9 @@ impl From<Written> for Settled {
 }
 
 impl Settled {
-    /// What an earlier request with this idempotency key did, or a refusal if that one asked for something else. A request that was
-    /// refused did nothing, so it does not use its key up.
+    /// Returns the outcome of an earlier request with this idempotency key, or a refusal if that
+    /// request had a different body. A refused request had no effect, so it does not use up its
+    /// key.
     pub(super) fn outcome_of_key(&self, client: ClientKey) -> Option<Outcome> {
         let lowest = RequestKey::new(MemberId(0), Incarnation(0), 0);
         let lowest = RequestKey { client: Some(ClientKey { body: 0, ..client }), ..lowest };
@@ -60,7 +64,6 @@ impl Settled {
         })
     }
 
-    /// What came of a request.
     pub(super) fn outcome(&self, request: &RequestKey) -> Option<&Outcome> {
         if mutants::active(Mutant::M31RepeatedNotKnown) {
             return None;
@@ -68,13 +71,13 @@ impl Settled {
         self.requests.get(request).map(|(_, outcome)| outcome)
     }
 
-    /// The hash of the body that came with a principal's key, and what it made.
+    /// Returns the body hash and the switchover that were recorded for a principal's idempotency
+    /// key.
     pub(super) fn made(&self, by: &str, key: &str) -> Option<(&str, SwitchoverId)> {
         let (_, hash, id) = self.keys.get(&(by.to_owned(), key.to_owned()))?;
         Some((hash, *id))
     }
 
-    /// How many outcomes are kept.
     pub(super) fn len(&self) -> usize {
         self.requests.len()
     }
@@ -101,20 +104,21 @@ impl Settled {
         self.keys_by_age.insert((at, given));
     }
 
-    /// Forgets the requests of members. The idempotency keys of switches stay.
+    /// Drops all outcomes that are stored by request key. The idempotency keys of switchovers
+    /// remain.
     pub(super) fn forget_requests(&mut self) {
         self.requests.clear();
         self.requests_by_age.clear();
     }
 
-    /// Whether [`Self::forget`] has something to do.
+    /// Returns whether [`Self::forget`] has anything to drop.
     pub(super) fn is_due(&self, oldest: LedgerTime) -> bool {
         self.requests.len() > limits::OUTCOMES_KEPT
             || self.keys.len() > limits::OUTCOMES_KEPT
             || self.requests_by_age.first().is_some_and(|(at, _)| *at < oldest)
     }
 
-    /// Forgets what is older than that, and the oldest of what is too many.
+    /// Drops the entries older than `oldest`, and the oldest ones beyond the limit.
     pub(super) fn forget(&mut self, oldest: LedgerTime) {
         while let Some((at, request)) = self.requests_by_age.first().copied() {
             if at >= oldest && self.requests.len() <= limits::OUTCOMES_KEPT {

@@ -1,4 +1,5 @@
-//! What DNS servers and gateways follow. Switchovers, shifts and configurations change it.
+//! The routes and zone serials that DNS servers and gateways follow. Switchovers, shifts and
+//! configuration changes update them.
 
 use std::sync::Arc;
 
@@ -21,14 +22,15 @@ store! {
 }
 
 impl RouteStore {
-    /// Routes each group of the first configuration to its home.
+    /// Routes each group of the first configuration to its preferred plane.
     pub(crate) fn start(&mut self, cluster: &Cluster) {
         self.generation = 1;
         self.configure_groups(cluster, 1);
         self.serials = cluster.zones.keys().map(|origin| (origin.clone(), 1)).collect();
     }
 
-    /// Begins a generation with the entry at `index`. Every serial advances by `serials`. The caller gives each route a new epoch.
+    /// Begins a generation with the entry at `index`, and advances every zone serial by more than
+    /// `serials`. The caller must give each route a new epoch.
     pub(super) fn begin_generation(&mut self, generation: u32, index: u64, serials: u32) {
         (self.generation, self.revision) = (generation, index);
         for serial in self.serials.values_mut() {
@@ -43,7 +45,7 @@ impl RouteStore {
         }
     }
 
-    /// Notes that the entry at `index` changed something that gateways or agents follow.
+    /// Records that the entry at `index` changed something that gateways or agents follow.
     pub(crate) const fn revise(&mut self, index: u64) {
         self.revision = index;
     }
@@ -61,7 +63,8 @@ impl RouteStore {
         Epoch { generation: self.generation, counter: 1 }
     }
 
-    /// A zone's serial grows by one when its rendered content changes: when a route that it shows does.
+    /// Increments the serial of each zone that has a name of a group in `routed`, because its
+    /// content has changed.
     pub(super) fn raise_serials(
         &mut self,
         routed: &SortedSet<GroupName>,
@@ -81,8 +84,9 @@ impl RouteStore {
         }
     }
 
-    /// A new group starts at its home. Its counter starts at the index of the log, which is above every counter that a
-    /// group of the same name ever had: an epoch is never used twice.
+    /// Drops the routes of removed groups, and routes each new group to its preferred plane. Its
+    /// epoch counter starts at the log index, which is above every counter that a group of that
+    /// name ever had, so no epoch is reused.
     pub(super) fn configure_groups(&mut self, new: &Cluster, index: u64) {
         let generation = self.generation;
         let routes = Arc::make_mut(&mut self.routes);
@@ -95,8 +99,8 @@ impl RouteStore {
         }
     }
 
-    /// A zone's serial grows with its settings. A new zone starts at the index of the log, above every serial that a
-    /// zone of the same name ever had.
+    /// Increments the serial of each zone whose settings changed. A new zone starts at the log
+    /// index, which is above every serial that a zone of that name ever had.
     pub(super) fn configure_zones(&mut self, old: &Cluster, new: &Cluster, index: u64) {
         self.serials.retain(|origin, _| new.zones.contains_key(origin));
         for (origin, zone) in &new.zones {

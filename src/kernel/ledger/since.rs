@@ -1,73 +1,82 @@
-//! From which ruleset on the ledger does what. Members of an older version would judge otherwise.
+//! The first ruleset of each ledger behaviour. Below that ruleset the ledger must act like older
+//! versions, or controllers would diverge.
 
-/// The ruleset from which on the record of a switchover says what each guard said when it was decided.
+/// First ruleset in which a switchover's record stores the state of each condition at the time of
+/// the decision.
 pub const GUARDS_SINCE: u32 = 3;
 
-/// The ruleset of which members know alarms of failovers, of checks that are not made, and of those who follow another route.
+/// First ruleset with alarms for failovers, for checks that cannot run, and for DNS servers and
+/// gateways that follow a different route.
 pub const WATCHED_SINCE: u32 = 8;
 
-/// The ruleset from which on outages are counted by month, and what is seen of one is told apart from what is known of it.
+/// First ruleset in which outages are counted by month, and the first sighting of a failure is
+/// recorded separately from its confirmation.
 pub const MONTHS_SINCE: u32 = 7;
 
-/// The ruleset of which members know witnesses, and observers beside the members.
+/// First ruleset with witnesses and standalone observers.
 pub(super) const WITNESS_SINCE: u32 = 3;
 
-/// Since this ruleset automatic switchovers are remembered whatever the budget is.
+/// First ruleset in which the times of automatic switchovers are retained regardless of the budget.
 pub(super) const ALL_TIMES_SINCE: u32 = 3;
 
-/// Since this ruleset only an automatic switchover begins a dwell, and a dead plane is left within it (see `policy::dwell`).
+/// First ruleset in which only an automatic switchover starts a cooldown, and a group may leave a
+/// failed plane during it (see `policy::dwell`).
 pub(super) const OWN_DWELL_SINCE: u32 = 8;
 
-/// The ruleset of which members know that a group's kind may change, and ways home.
+/// First ruleset with failback, and in which a group can change between shared and exclusive.
 pub const KINDS_SINCE: u32 = 6;
 
-/// The ruleset of which members know exclusive groups.
+/// First ruleset with exclusive groups.
 pub const LEASES_SINCE: u32 = 4;
 
-/// The ruleset from which on there are drills.
+/// First ruleset with drills.
 pub const DRILLS_SINCE: u32 = 5;
 
-/// The ruleset from which on a configuration can be replaced. Below it every member refuses as an older one does.
+/// First ruleset in which the configuration can be replaced. Below it, every controller refuses the
+/// change as an older version does.
 pub const RECONFIGURE_SINCE: u32 = 2;
 
-/// Since this ruleset questions stay open for longer where many groups are asked about.
+/// First ruleset in which confirmation rounds stay open longer if they cover many groups.
 pub(super) const TIME_FOR_MANY_SINCE: u32 = 4;
 
-/// First version of the ruleset in which events are kept.
+/// First ruleset in which events are stored.
 pub(super) const EVENTS_SINCE: u32 = 2;
 
-/// The ruleset from which on people are asked, alarms stand in the log, and freezes and drains end by themselves.
+/// First ruleset with approval requests, with alarms in the log, and with freezes and plane
+/// exclusions that expire.
 pub const ALARMS_SINCE: u32 = 3;
 
-/// The ruleset from which on tokens stand in the log.
+/// First ruleset in which tokens are stored in the log.
 pub const TOKENS_SINCE: u32 = 2;
 
-/// The ruleset from which on a token that has expired gives up its place.
+/// First ruleset in which an expired token can be removed to make room.
 pub(super) const EXPIRED_GO_SINCE: u32 = 3;
 
-/// The ruleset from which on controllers can be replaced and moved.
+/// First ruleset in which controllers can be replaced or change their address.
 pub const MEMBERS_SINCE: u32 = 9;
 
-/// The ruleset from which on the state and the log hold structured reasons instead of sentences.
+/// First ruleset in which the state and the log hold structured reasons instead of sentences.
 pub const REASONS_SINCE: u32 = 9;
 
-/// The ruleset from which on the state records restores, and has alarms about them, about backups and about upgrades.
+/// First ruleset that records restores, and has alarms for restores, backups and upgrades.
 pub const RESTORE_SINCE: u32 = 9;
 
-/// The ruleset from which on the state records since when verdicts stand, and events tell of their changes.
+/// First ruleset that records when each verdict last changed, and emits events for those changes.
 pub const HEALTH_SINCE: u32 = 10;
 
-/// The ruleset from which on there is the role `proposer`.
+/// First ruleset with the role `proposer`.
 pub const PROPOSER_SINCE: u32 = 11;
 
-/// The ruleset from which on every command can have an idempotency key.
+/// First ruleset in which every command can have an idempotency key.
 pub const KEYS_SINCE: u32 = 10;
 
-/// The ruleset from which on the planes are compared: its settings, its alarm, and its advice in records.
+/// First ruleset with the plane comparison: its settings, its alarm, and its advice in records.
 pub const INSIGHT_SINCE: u32 = 11;
 
-/// The ruleset from which on a denied request is kept for as long as it stops new requests for its group.
+/// First ruleset in which a denied approval request is retained for as long as it blocks new
+/// requests for its group.
 pub(super) const DENIALS_SINCE: u32 = 11;
 
-/// The first ruleset whose records hold evidence about users, and that has the alarms about readiness.
+/// First ruleset in which records hold evidence that users reach a plane, and that has the alarms
+/// for readiness.
 pub const EVIDENCE_SINCE: u32 = 12;

@@ -1,4 +1,4 @@
-//! The whole state as bytes: self-describing JSON with a format number.
+//! Serialises the whole state as self-describing JSON with a format number.
 
 use std::io::{Read as _, Write};
 
@@ -10,18 +10,18 @@ use super::Ledger;
 use crate::kernel::domain::bits::hex;
 use crate::kernel::domain::read_json;
 
-/// The snapshot format that this version writes and the newest that it reads.
+/// The snapshot format that this version writes, which is also the newest that it reads.
 const FORMAT: u32 = 1;
 
-/// Why bytes are not a snapshot.
+/// The reason a snapshot cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SnapshotError {
-    /// Written by a newer version.
+    /// A newer version wrote the snapshot, in this format.
     #[error(
         "the snapshot has format {0}; this version reads up to {FORMAT}: start a newer biplane"
     )]
     Newer(u32),
-    /// Not a snapshot.
+    /// The bytes are corrupt or are not a snapshot.
     #[error("the snapshot cannot be read: {0}")]
     Unreadable(String),
 }
@@ -42,9 +42,10 @@ struct Read {
     ledger: Ledger,
 }
 
-/// What an LZ4 frame starts with (LZ4 frame format, section "Magic Number").
+/// The first bytes of an LZ4 frame (LZ4 frame format, section "Magic Number").
 const LZ4_MAGIC: [u8; 4] = 0x184d_2204_u32.to_le_bytes();
-/// Largest unpacked snapshot, in bytes. A larger one is refused. This is ten times the size for 10,000 groups.
+/// Maximum size of a decompressed snapshot, in bytes. A larger one is refused. This is ten times
+/// the size for 10,000 groups.
 const UNPACKED_MAX: u64 = 1 << 29;
 
 fn unpack(frame: &[u8], max: u64) -> Result<Vec<u8>, SnapshotError> {
@@ -58,14 +59,15 @@ fn unpack(frame: &[u8], max: u64) -> Result<Vec<u8>, SnapshotError> {
 }
 
 impl Ledger {
-    /// The state as bytes. Equal states give equal bytes.
+    /// Returns the state as JSON. Equal states yield equal bytes.
     pub fn to_bytes(&self) -> Vec<u8> {
         let mut bytes = Vec::new();
         write_json(self, &mut bytes);
         bytes
     }
 
-    /// [`Self::to_bytes`] as one LZ4 frame: what is written to disk and sent to members. A few percent of the size.
+    /// Returns [`Self::to_bytes`] compressed as one LZ4 frame, at a few percent of the size. This
+    /// form is written to disk and sent to other controllers.
     pub fn pack(&self) -> Vec<u8> {
         let info = FrameInfo::new().content_checksum(true);
         let mut frame = FrameEncoder::with_frame_info(info, Vec::new());
@@ -73,7 +75,7 @@ impl Ledger {
         frame.finish().expect("memory takes all")
     }
 
-    /// Reads what [`Self::to_bytes`] or [`Self::pack`] wrote.
+    /// Reads the output of [`Self::to_bytes`] or [`Self::pack`].
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, SnapshotError> {
         if bytes.starts_with(&LZ4_MAGIC) {
             return from_json(&unpack(bytes, UNPACKED_MAX)?);
@@ -81,7 +83,8 @@ impl Ledger {
         from_json(bytes)
     }
 
-    /// Hex of SHA-256 over [`Self::to_bytes`]: equal on all nodes at equal index.
+    /// Returns the SHA-256 of [`Self::to_bytes`] in hex. It is equal on all nodes at the same
+    /// index.
     pub fn digest(&self) -> String {
         let mut sum = Sha256::new();
         write_json(self, &mut sum);
@@ -89,16 +92,15 @@ impl Ledger {
     }
 }
 
-/// For `#[serde(with)]`: a state that stands in another structure.
+/// Encodes a `Ledger` that is a field of another structure. Use it with `#[serde(with)]`.
 pub mod indexed {
     use super::{Decode, Decoded, Encode, Ledger, Sink, Source, index_all};
 
-    /// Writes it.
     pub fn encode(ledger: &Ledger, to: Sink<'_>) {
         ledger.encode(to);
     }
 
-    /// Reads it, and rebuilds its derived fields.
+    /// Decodes the ledger and rebuilds its derived fields.
     pub fn decode(from: &mut dyn Source) -> Decoded<Ledger> {
         let mut ledger = Ledger::decode(from)?;
         index_all(&mut ledger);
@@ -106,7 +108,8 @@ pub mod indexed {
     }
 }
 
-/// In pieces: for thousands of groups, the JSON would be tens of megabytes at once.
+/// Streams the JSON to `to`. With thousands of groups, a single buffer would take tens of
+/// megabytes.
 fn write_json(ledger: &Ledger, to: &mut dyn Write) {
     json::to_writer(to, &Written { format: FORMAT, ledger })
         .expect("the state's maps have text and number keys: all JSON; and memory takes all");
@@ -122,7 +125,7 @@ fn from_json(bytes: &[u8]) -> Result<Ledger, SnapshotError> {
     Ok(ledger)
 }
 
-/// Finds what follows from the rest of a state that was read.
+/// Rebuilds the derived fields of a decoded state.
 fn index_all(ledger: &mut Ledger) {
     ledger.settings.index_services();
     ledger.set_timers();
@@ -134,12 +137,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_packed_state_is_the_same_state_and_a_garbled_frame_is_refused() {
+    fn packed_state_round_trips_and_corrupt_frames_are_rejected() {
         let ledger = Ledger::default();
         let packed = ledger.pack();
         assert_eq!(Ledger::from_bytes(&packed).expect("a snapshot").to_bytes(), ledger.to_bytes());
         assert_eq!(ledger.digest(), hex(&Sha256::digest(ledger.to_bytes())));
-        // What follows the last block can be lost without loss; nothing makes a panic or another state.
+        // Damage after the last block is harmless. No damage may cause a panic or yield a different
+        // state.
         let cut = (0..packed.len()).map(|len| packed[..len].to_vec());
         let garbled = (0..packed.len()).map(|at| {
             let mut garbled = packed.clone();
@@ -157,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn a_frame_unpacks_up_to_the_limit_and_not_beyond() {
+    fn frame_unpacks_only_up_to_the_size_limit() {
         let mut frame = FrameEncoder::new(Vec::new());
         frame.write_all(&[b' '; 100_000]).expect("memory takes all");
         let frame = frame.finish().expect("memory takes all");

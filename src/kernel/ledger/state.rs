@@ -1,4 +1,5 @@
-//! The replicated state: one store for each capability. Cheap to clone: the large parts are shared until they change.
+//! The replicated state, with one store for each capability. It is cheap to clone, because the
+//! large parts are shared until they change.
 
 use std::sync::Arc;
 
@@ -27,14 +28,15 @@ use crate::kernel::domain::{
     EventId, Form, GroupName, LedgerTime, Reason, Reasons, SortedSet, WallTime,
 };
 
-/// What the cluster has agreed. Any capability can read any store, but changes that of another only through its functions.
+/// The replicated state of the cluster. A capability can read any store, but changes another
+/// capability's store only through that capability's functions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Ledger {
     pub(super) index: u64,
     pub(super) term: u64,
     pub(super) time: LedgerTime,
     pub(super) wall: WallTime,
-    /// 0 means 1: nothing was raised yet.
+    /// The ruleset in force. It is 0 until it is first raised, which means ruleset 1.
     pub(super) ruleset: u32,
     pub(super) settings: SettingsStore,
     pub(super) members: MemberStore,
@@ -54,29 +56,30 @@ pub struct Ledger {
     pub(super) groups: GroupStore,
     pub(super) settled: Arc<Settled>,
     pub(super) audit: Audit,
-    /// When the next thing ends by itself: follows from what does.
+    /// The time of the next timer, derived from the other fields.
     pub(super) next_timer: Option<LedgerTime>,
-    /// Where and when it is applied, which no apply may ask: for the faults that do.
+    /// The identity and clock of the applying node. Only planted faults may read it.
     #[cfg(any(feature = "mutants", debug_assertions))]
     pub(super) here: (u64, WallTime),
 }
 
-/// What is known while one entry is applied.
+/// The working state while one log entry is applied. The counters number the ids that the entry
+/// creates.
 #[derive(Debug, Default)]
 pub(crate) struct Entry {
     pub(super) index: u64,
     pub(super) term: u64,
-    /// Switchovers that this entry decided so far.
+    /// Number of switchovers that this entry has started so far.
     pub(super) decided: u32,
-    /// Events that this entry made so far.
+    /// Number of events that this entry has emitted so far.
     pub(super) told: u32,
-    /// Asks that this entry made so far.
+    /// Number of approval requests that this entry has opened so far.
     pub(super) asked: u32,
-    /// Alarms that this entry raised so far.
+    /// Number of alarms that this entry has raised so far.
     pub(super) raised: u32,
-    /// Drills that this entry began so far.
+    /// Number of drills that this entry has started so far.
     pub(super) drilled: u32,
-    /// Shifts that this entry began so far.
+    /// Number of gradual shifts that this entry has started so far.
     pub(super) shifted: u32,
     /// Groups whose route changed.
     pub(super) routed: SortedSet<GroupName>,
@@ -84,14 +87,15 @@ pub(crate) struct Entry {
 }
 
 impl Entry {
-    /// Reports a refusal that no request waits for.
+    /// Records the refusal of a command that belongs to no client request.
     pub(super) fn refuse(&mut self, what: Refused, reason: RefusalReason) {
         self.applied.push(Applied::Refused(what, reason));
     }
 }
 
 impl Ledger {
-    /// Notes what happened while this entry is applied.
+    /// Appends an event to the event log and returns its id. Returns `None` if the ruleset has no
+    /// events.
     pub(super) fn emit(
         &mut self,
         entry: &mut Entry,
@@ -117,17 +121,19 @@ impl Ledger {
         Some(id)
     }
 
-    /// The rules by which commands are ratified: [`super::RULESET`] of the oldest member.
+    /// Returns the ruleset by which commands are applied. It is at most the [`super::RULESET`] of
+    /// the oldest controller.
     pub fn ruleset(&self) -> u32 {
         self.ruleset.max(1)
     }
 
-    /// The form in which this ruleset stores reasons. Every reason passes through it on its way into the state or the log.
+    /// Returns the form in which this ruleset stores reasons. Every reason must be converted to it
+    /// before it enters the state or the log.
     pub const fn form(&self) -> Form {
         if self.ruleset >= REASONS_SINCE { Form::Structured } else { Form::Legacy }
     }
 
-    /// `reason` in the form of this ruleset, cut to [`limits::REASON_MAX`].
+    /// Returns `reason` in the form of this ruleset, truncated to [`limits::REASON_MAX`].
     pub(crate) fn bounded(&self, reason: Reason) -> Reason {
         self.form().of(reason).shortened(limits::REASON_MAX)
     }

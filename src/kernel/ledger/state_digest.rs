@@ -1,4 +1,5 @@
-//! The state in parts, for who looks at one state after the other: what an entry did not touch is the same part in both.
+//! Visits the state in parts, for callers that process one state after another. A part that an
+//! entry did not change is the same `Arc` in both states.
 
 use std::any::Any;
 use std::sync::Arc;
@@ -7,20 +8,21 @@ use biplane_wire::Encode;
 
 use super::Ledger;
 
-/// Looks at a state.
+/// A visitor of the parts of a state.
 pub trait Look {
-    /// A part that states share until it changes. Each has a place of its own.
+    /// Visits a part that successive states share until it changes. `place` is a fixed number that
+    /// identifies the part.
     fn shared<T: Encode + Any + Send + Sync>(&mut self, place: usize, part: &Arc<T>);
 
-    /// A part that is small, or changes with every entry.
+    /// Visits a part that is small, or that changes with every entry.
     fn own(&mut self, part: &impl Encode);
 }
 
 impl Ledger {
-    /// Shows all that is written of this state, always in the same order.
+    /// Visits everything that a snapshot contains, always in the same order.
     pub fn look(&self, at: &mut impl Look) {
         let Self { index, term, time, wall, ruleset, settled, audit, .. } = self;
-        // A field that is added to a store is a compile error here.
+        // Adding a field to a store causes a compile error here.
         let (config, config_version, configs, _group_of, _sends_home) = self.settings.parts();
         let (generation, revision, routes, serials, restores) = self.routing.parts();
         let (members,) = self.members.parts();
@@ -81,7 +83,8 @@ impl Ledger {
 mod tests {
     use super::*;
 
-    /// How many parts are the same ones as when it looked last, and the names of those that are written.
+    /// A visitor that counts the parts that are unchanged since its first visit, and the bytes of
+    /// JSON in all parts.
     #[derive(Default)]
     struct Seen {
         parts: Vec<Arc<dyn Any + Send + Sync>>,
@@ -106,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn what_no_entry_has_touched_is_the_same_part_in_a_later_state() {
+    fn unchanged_parts_are_shared_with_later_states() {
         let (mut ledger, mut seen) = (Ledger::default(), Seen::default());
         ledger.look(&mut seen);
         assert_eq!((seen.parts.len(), seen.same), (17, 0));

@@ -1,6 +1,7 @@
-//! Declares the type in which a capability keeps its part of the state.
+//! The macro that declares a capability's store, which is its part of the replicated state.
 
-/// Declares a struct with a getter for each field. The visibility of a field says who can change it; the whole ledger can read it.
+/// Declares a struct with a getter for each field. The whole ledger can read a field, and its
+/// visibility determines which modules can change it.
 macro_rules! store {
     ($(#[$doc:meta])* $name:ident { $($(#[$about:meta])* $vis:vis $field:ident: $type:ty,)* }) => {
         $(#[$doc])*
@@ -13,7 +14,7 @@ macro_rules! store {
             /// Builds the store from the fields of a snapshot.
             pub(crate) const fn restore($($field: $type),*) -> Self { Self { $($field),* } }
 
-            /// All fields, for code that must not compile if it misses one.
+            /// Returns all fields, for code that must fail to compile if it misses one.
             pub(crate) const fn parts(&self) -> ($(&$type,)*) { ($(&self.$field,)*) }
         }
     };

@@ -1,9 +1,10 @@
-//! When the next freeze, drain, approval request, failback or step of a drill or shift is due.
+//! Computes when the next freeze, drain, approval request, failback, drill step or shift step is
+//! due.
 
 use super::{GroupState, Ledger};
 
 impl Ledger {
-    /// Finds the next timer anew: after whatever sets or ends one.
+    /// Recomputes `next_timer`. Call it after any change that sets or ends a timer.
     pub(super) fn set_timers(&mut self) {
         let of_group = |state: &GroupState| {
             let ask = state.ask.and_then(|id| self.asks().get(&id)).map(|ask| ask.until);

@@ -1,4 +1,5 @@
-//! Tokens, at apply: who may come in is agreed like everything else, so that a revocation holds at every node.
+//! Applies the commands about tokens and failed logins. Tokens are replicated, so a revocation
+//! takes effect on every node.
 
 use std::sync::Arc;
 
@@ -47,12 +48,12 @@ fn create_token(
     if token.role == AccessRole::Admin && !token.groups.is_empty() {
         return Err(RefusalReason::NoScope);
     }
-    // A proposer's name can do nothing else, so this would take the admin's own access away.
+    // A name with a proposer token can only propose, so this would remove the admin's own access.
     if token.role == AccessRole::Proposer && token.made.by == name.as_str() {
         return Err(RefusalReason::NameTaken(name));
     }
     match ledger.tokens().get(&name) {
-        // A request whose answer was lost, sent again.
+        // This is a retry of a request whose response was lost.
         Some(known) if known.hash == token.hash && known.revoked.is_none() => return Ok(()),
         Some(_) => return Err(RefusalReason::NameTaken(name)),
         None => {}
@@ -64,9 +65,11 @@ fn create_token(
     Ok(())
 }
 
-/// Makes room for another: the token that expired first goes, and its name is free again. A name that was revoked
-/// stays, or a certificate of that name would be let in again. Expired is what the log's wall clock says, with
-/// some time to spare: it is the furthest that any leader's clock said, and other members go by their own.
+/// Makes room for a new token by deleting the one that expired first, which frees its name. A
+/// revoked name is never deleted, or a certificate with that name would be accepted again.
+///
+/// Expiry is judged by the log's wall clock plus a margin. That clock is the latest time that any
+/// leader has logged, and other controllers use their own clocks.
 fn drop_expired(
     ledger: &mut Ledger,
     entry: &mut Entry,
@@ -87,12 +90,14 @@ fn drop_expired(
     Ok(())
 }
 
-/// The last that the log holds of what a member said of failed logins.
+/// Returns the incarnation and sequence number of a controller's last logged report of failed
+/// logins.
 pub fn logins_told(ledger: &Ledger, member: MemberId) -> Option<(Incarnation, u64)> {
     ledger.access.logins().get(&member).copied()
 }
 
-/// Somebody tried tokens that are not good, or came without one, at a member's API.
+/// Records requests to a controller's API that had an invalid token or none. Ignores a report that
+/// is not newer than the last.
 pub(crate) fn logins_failed(
     ledger: &mut Ledger,
     entry: &mut Entry,

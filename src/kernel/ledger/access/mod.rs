@@ -1,4 +1,4 @@
-//! Tokens: who may come in, and as what.
+//! Access control: tokens, roles and failed logins.
 
 pub(super) mod apply;
 pub(super) mod proposer;

@@ -1,26 +1,29 @@
-//! The role `proposer` in the log: it can request approval of a planned switch, and nothing else.
+//! Enforces the role `proposer`, which can request approval of a planned switchover and nothing
+//! else.
 //!
-//! The API checks roles first. Every member checks this role again when it applies a command. The log knows a proposer by its
-//! token, or, for certificates and token files, by [`SwitchCommand::proposer`].
+//! The API checks roles first, and every controller checks this role again when it applies a
+//! command. The ledger recognises a proposer by its token or, for certificates and token files, by
+//! [`SwitchCommand::proposer`].
 
 use crate::kernel::domain::{AccessRole, PrincipalName, reasons};
 use crate::kernel::ledger::{
     Command, Ledger, MemberCommand, PROPOSER_SINCE, RefusalReason, RequestKey, SwitchCommand,
 };
 
-/// Whether the log holds a proposer's token of this name.
+/// Returns whether the ledger has a token with this name and the role `proposer`.
 fn has_proposer_token(ledger: &Ledger, name: &str) -> bool {
     let token = PrincipalName::new(name).ok().and_then(|name| ledger.tokens().get(&name));
     token.is_some_and(|token| token.role == AccessRole::Proposer)
 }
 
-/// Whether a proposer sent this command. Older rulesets ignore the mark, as older versions do.
+/// Returns whether a proposer sent this command. Older rulesets ignore the flag, as older versions
+/// do.
 pub(crate) fn is_from_proposer(ledger: &Ledger, switch: &SwitchCommand) -> bool {
     ledger.ruleset() >= PROPOSER_SINCE
         && (switch.proposer || has_proposer_token(ledger, &switch.by))
 }
 
-/// The request and its refusal, if a proposer sent a command other than a proposal.
+/// Returns the request and its refusal if a proposer sent a command other than a proposal.
 pub(crate) fn beyond_role(
     ledger: &Ledger,
     command: &Command,
@@ -34,7 +37,8 @@ pub(crate) fn beyond_role(
     proposer.then(|| (request, RefusalReason::Proposer(reasons::proposer_only_proposes(&by))))
 }
 
-/// The request and the name of the client that sent a command. Commands of members and agents have none.
+/// Returns the request key and the client name of a command, or `None` for commands from
+/// controllers and agents.
 fn author(command: &Command) -> Option<(RequestKey, &str)> {
     match command {
         Command::Switch(it) | Command::Propose(it) => Some((it.request, &it.by)),

@@ -1,4 +1,4 @@
-//! Tokens, as the log holds them.
+//! The replicated state of access tokens.
 
 use std::sync::Arc;
 
@@ -10,49 +10,46 @@ use crate::kernel::domain::{
 use crate::kernel::ledger::store::store;
 use crate::kernel::ledger::{Done, RefusalReason, limits};
 
-/// A token, without the token.
+/// The stored record of a token. It holds a hash, never the secret.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct TokenState {
-    /// What it may do.
     pub role: AccessRole,
-    /// The groups that it may act on; all when empty.
+    /// The groups to which the token is limited. An empty set means all groups.
     #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
     pub groups: SortedSet<GroupName>,
-    /// Hex of SHA-256 of the token; empty where only the name was revoked.
+    /// The SHA-256 of the token in hex. Empty if the record only revokes a name.
     pub hash: String,
-    /// It is good until then.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires: Option<WallTime>,
-    /// Who made it.
+    /// The author and time of the creation.
     pub made: Done,
-    /// Who revoked it.
+    /// The author and time of the revocation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revoked: Option<Done>,
 }
 
-/// What happens to a token.
+/// A change to a token.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[serde(rename_all = "kebab-case")]
 pub enum TokenChange {
-    /// It is made. The token itself stays with who made it.
+    /// Creates a token. The secret stays with its creator.
     Create {
-        /// What it may do.
         role: AccessRole,
-        /// The groups that it may act on; all when empty.
+        /// The groups to which the token is limited. An empty set means all groups.
         #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
         groups: SortedSet<GroupName>,
-        /// Hex of SHA-256 of the token.
+        /// The SHA-256 of the token in hex.
         hash: String,
-        /// It is good until then.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         expires: Option<WallTime>,
     },
-    /// It is good no more, and nor is anything else of its name.
+    /// Revokes the token, and every other credential with its name.
     Revoke {},
 }
 
 impl TokenChange {
-    /// Whether it creates a token with the role `proposer`, which older versions cannot read.
+    /// Returns whether this creates a token with the role `proposer`, which older versions cannot
+    /// read.
     pub const fn creates_proposer(&self) -> bool {
         matches!(self, Self::Create { role: AccessRole::Proposer, .. })
     }
@@ -62,7 +59,7 @@ store! {
     /// Tokens and failed logins.
     AccessStore {
         pub(super) tokens: Arc<SortedMap<PrincipalName, Arc<TokenState>>>,
-        /// The last report of failed logins from each member.
+        /// The incarnation and sequence number of each controller's last report of failed logins.
         pub(super) logins: SortedMap<MemberId, (Incarnation, u64)>,
     }
 }
@@ -72,7 +69,8 @@ impl AccessStore {
         self.tokens.values().filter(|token| which(token)).count()
     }
 
-    /// A name that has no token in the log may have one in a file, or a certificate: it is revoked all the same.
+    /// Revokes a name. This works even if the ledger has no token for it, because the name may have
+    /// a token file or a certificate.
     pub(super) fn revoke_token(
         &mut self,
         name: PrincipalName,
@@ -81,7 +79,8 @@ impl AccessStore {
         if done.by == name.as_str() {
             return Err(RefusalReason::Oneself);
         }
-        // They have room of their own: tokens that were made must never keep a stolen certificate from being shut out.
+        // Revoked names have their own limit, so that created tokens can never prevent the
+        // revocation of a stolen certificate.
         let full = || self.count_tokens(|token| token.hash.is_empty()) >= limits::TOKENS;
         if !self.tokens.contains_key(&name) && full() {
             return Err(RefusalReason::TooManyTokens);

@@ -1,5 +1,5 @@
-//! Alarms, at apply: raised and cleared by the leader, acknowledged by people, told to others through notices that are
-//! kept until each of those who are to be told has them.
+//! Applies the commands about alarms. The leader raises and clears them, and operators acknowledge
+//! them. Each change queues a notification (notice), which is retained until every receiver has it.
 
 use std::sync::Arc;
 
@@ -13,8 +13,8 @@ use crate::kernel::ledger::state::{Entry, Ledger};
 use crate::kernel::ledger::switchover::budget::reset_budget;
 use crate::kernel::ledger::{Applied, EventKind, Outcome, RefusalReason, limits};
 
-/// The leader raises and clears. What stands already, or does not stand, is passed over; how many more there are
-/// may be told anew.
+/// Raises and clears alarms for the leader. Raising an open alarm or clearing a closed one does
+/// nothing, except that some kinds have their text updated.
 pub(crate) fn update_alarms(
     ledger: &mut Ledger,
     entry: &mut Entry,
@@ -42,7 +42,8 @@ pub(crate) fn update_alarms(
     }
 }
 
-/// Sends the alarms that have outlasted the alarm `site-lost` that spoke for them.
+/// Sends notifications for the alarms that have outlasted the `site-lost` alarm that suppressed
+/// them.
 fn uncover_alarms(ledger: &mut Ledger, entry: &mut Entry) {
     let kept = ledger.alarms_kept();
     let left = kept.covered.iter().filter(|(_, site)| !kept.open.contains_key(*site));
@@ -77,7 +78,7 @@ pub(crate) fn acknowledge(
     let Some(alarm) = known.map(Arc::make_mut) else {
         return Outcome::Refused(RefusalReason::NoSuchAlarm(id));
     };
-    // The first to take it has it.
+    // Only the first acknowledgement counts.
     if alarm.acknowledged.is_none() {
         alarm.acknowledged = Some(done);
         let alarm = Arc::new(alarm.clone());
@@ -87,7 +88,7 @@ pub(crate) fn acknowledge(
     Outcome::Done {}
 }
 
-/// Two guards end by an acknowledgement: a person has looked.
+/// Resets the budget or the flap count if the acknowledged alarm is about one of them.
 fn take_acknowledgement(ledger: &mut Ledger, entry: &mut Entry, alarm: &Alarm) {
     let Some(group) = &alarm.condition.group else { return };
     match alarm.condition.kind {
@@ -98,7 +99,7 @@ fn take_acknowledgement(ledger: &mut Ledger, entry: &mut Entry, alarm: &Alarm) {
     entry.applied.push(Applied::Guards);
 }
 
-/// An event for those who follow, a notice for those who are to be told.
+/// Emits an event for a change of an alarm, and queues a notification for the receivers.
 fn tell_alarm(
     ledger: &mut Ledger,
     entry: &mut Entry,
@@ -110,7 +111,7 @@ fn tell_alarm(
     let id = alarm.id;
     let said = match phase {
         Phase::Raised => reasons::alarm_raised(&id, &kind.as_str(), &text),
-        // Its text says how it ended.
+        // The alarm's text describes how the failover ended.
         Phase::Cleared if *kind == AlarmKind::Failover => reasons::alarm_resolved(&id, &text),
         Phase::Cleared => reasons::alarm_cleared(&id, &kind.as_str(), &subject),
         Phase::Acknowledged => {
@@ -132,7 +133,8 @@ fn tell_alarm(
     }
 }
 
-/// Somebody has a notice, and all before it.
+/// Records that `target` has received `notice` and all earlier ones, and drops the notifications
+/// that every receiver has.
 pub(crate) fn notified(ledger: &mut Ledger, target: NotifyName, notice: EventId) {
     let Some(config) = ledger.config().cloned() else { return };
     if !config.notify.contains_key(&target) || notice > ledger.alarms_kept().newest() {
@@ -152,7 +154,7 @@ pub(crate) fn notified(ledger: &mut Ledger, target: NotifyName, notice: EventId)
 pub(crate) fn clear_alarm(ledger: &mut Ledger, entry: &mut Entry, id: AlarmId) {
     let alarm = Arc::make_mut(&mut ledger.alarms.alarms).open.remove(&id);
     if let Some(mut alarm) = alarm {
-        // Its text names groups that wait for a person, and they may not any more.
+        // The old text lists groups that were waiting for an operator, which may be outdated.
         if alarm.condition.kind == AlarmKind::SiteLost {
             let condition = &mut Arc::make_mut(&mut alarm).condition;
             condition.text = reasons::site_returned(&condition.subject);

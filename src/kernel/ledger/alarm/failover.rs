@@ -1,6 +1,9 @@
-//! Notices of failovers, at apply: one when Biplane begins to move a group without being asked, and one when that has ended. They
-//! come from the switchover's record, so none is too short for them. Of many at once one alarm tells: a plane that dies takes
-//! hundreds of groups with it, and people need to hear of it once.
+//! Maintains the `failover` alarm, which notifies receivers when Biplane starts to move a group on
+//! its own and when that move ends.
+//!
+//! The alarm derives from the switchover's record, so it misses no failover, however brief. Many
+//! simultaneous failovers share one alarm, because a failed plane can move hundreds of groups and
+//! operators need only one message.
 
 use std::sync::Arc;
 
@@ -16,32 +19,33 @@ use crate::kernel::ledger::state::{Entry, Ledger};
 use crate::kernel::ledger::{Applied, FAILBACK, WATCHED_SINCE, limits};
 use crate::kernel::switchover::{FailedCheck, Kind, State, Switchover};
 
-/// Whether nobody asked for it.
+/// Returns whether Biplane started the switchover on its own, as a failover or failback outside a
+/// drill.
 fn unasked(switchover: &Switchover) -> bool {
     let by_itself = switchover.kind == Kind::Automatic || switchover.by == FAILBACK;
     by_itself && switchover.drill.is_none()
 }
 
-/// From where to where.
+/// The source and target planes of a switchover.
 type Way = (PlaneName, PlaneName);
 
 fn way(switchover: &Switchover) -> Way {
     (switchover.from.clone(), switchover.to.clone())
 }
 
-/// The subject of the alarm that tells of many.
+/// Returns the subject of the shared alarm for failovers in this direction.
 fn subject((from, to): &Way) -> String {
     format!("{from} to {to}")
 }
 
-/// The first few, and how many more there are.
+/// Returns the first few items, and the number of the rest.
 fn few<T: Field>(all: &[T]) -> Reason {
     let named = all.len().min(limits::FAILOVERS_NAMED);
     let more = (all.len() > named).then_some(all.len() - named);
     reasons::first_names(&&all[..named], &more)
 }
 
-/// An entry is applied: what it means for the notices of failovers.
+/// Raises and clears `failover` alarms after an entry is applied.
 pub(crate) fn tell_failovers(ledger: &mut Ledger, entry: &mut Entry) {
     let concerns = |applied: &Applied| {
         matches!(applied, Applied::Switchover(_) | Applied::Configured | Applied::Routed(_))
@@ -62,7 +66,8 @@ pub(crate) fn tell_failovers(ledger: &mut Ledger, entry: &mut Entry) {
     }
 }
 
-/// A few have an alarm each. Those of a crowd share one, and so do all that follow on the same way while it is open.
+/// Raises alarms for new failovers. A few get an alarm each. More share one alarm, which also
+/// covers later failovers in the same direction while it is open.
 fn begin_failovers(ledger: &mut Ledger, entry: &mut Entry, way: &Way, begun: &[Arc<Switchover>]) {
     let open = ledger.alarms_kept().of_kind(AlarmKind::Failover);
     let on_way = open.filter(|alarm| alarm.condition.plane.as_ref() == Some(&way.0));
@@ -95,7 +100,7 @@ fn begin_failovers(ledger: &mut Ledger, entry: &mut Entry, way: &Way, begun: &[A
     raise_alarm(ledger, entry, Condition { kind, subject, group: None, plane, text });
 }
 
-/// What is said when one begins.
+/// Returns the alarm text for the start of a failover or failback.
 fn begins(ledger: &Ledger, switchover: &Switchover) -> Reason {
     let Switchover { group, from, to, by, cause, .. } = switchover;
     if by == FAILBACK {
@@ -105,7 +110,8 @@ fn begins(ledger: &Ledger, switchover: &Switchover) -> Reason {
     reasons::failover_started(&group, &from, &to, &why)
 }
 
-/// `web is down on east (2 of 3 observers)`, by the ballots that decided.
+/// Returns a text such as `web is down on east (2 of 3 observers)`, from the health votes that
+/// decided the failover.
 fn seen_down(ledger: &Ledger, switchover: &Switchover) -> Option<Reason> {
     let config = ledger.config()?;
     let plane = config.plane_index(&switchover.from)?;
@@ -140,7 +146,7 @@ fn end_failovers(ledger: &mut Ledger, entry: &mut Entry) {
     }
 }
 
-/// The switchovers of which an alarm tells: those that began with it, and later ones.
+/// Returns the switchovers that started in the alarm's entry or later.
 fn switchovers_since<'a>(
     ledger: &'a Ledger,
     alarm: &Alarm,
@@ -149,7 +155,7 @@ fn switchovers_since<'a>(
     ledger.switchovers().range(first..).map(|(_, switchover)| switchover)
 }
 
-/// What is said when the failover of one group has ended; nothing while it goes on.
+/// Returns the closing text for one group's failover, or `None` while it is in progress.
 fn ended(ledger: &Ledger, alarm: &Alarm, group: &GroupName) -> Option<Reason> {
     let Some(switchover) =
         switchovers_since(ledger, alarm).find(|switchover| switchover.group == *group)
@@ -175,7 +181,8 @@ fn ended(ledger: &Ledger, alarm: &Alarm, group: &GroupName) -> Option<Reason> {
     }
 }
 
-/// How long users were without service, at the most: from before it was seen until their new plane was verified.
+/// Returns an upper bound on the outage in milliseconds: from the earliest time that the fault can
+/// have begun until the new plane was verified.
 fn out_for(ledger: &Ledger, switchover: &Switchover) -> Option<u64> {
     let detected = switchover.steps.iter().find(|step| step.step == "detected")?;
     let end = switchover.done_step()?;
@@ -183,12 +190,13 @@ fn out_for(ledger: &Ledger, switchover: &Switchover) -> Option<u64> {
     Some(before.saturating_add(end.at.0.saturating_sub(detected.at.0)))
 }
 
-/// The same of all that one alarm tells of.
+/// Returns the closing text for a shared alarm, or `None` while any of its failovers is in
+/// progress.
 fn all_ended(ledger: &Ledger, alarm: &Alarm) -> Option<Reason> {
     let own = |switchover: &&Arc<Switchover>| {
         unasked(switchover) && alarm.condition.subject == subject(&way(switchover))
     };
-    // The last to begin are the last to end.
+    // Search from the newest, which is the most likely to be still running.
     if switchovers_since(ledger, alarm)
         .rev()
         .filter(own)
@@ -239,7 +247,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn so_many_are_named_and_further_ones_are_counted() {
+    fn names_beyond_the_limit_are_only_counted() {
         let all = [1_u8, 2, 3, 4];
         assert_eq!(few(&all[..limits::FAILOVERS_NAMED]), "1, 2, 3");
         assert_eq!(few(&all), "1, 2, 3 and 1 more");

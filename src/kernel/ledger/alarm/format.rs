@@ -1,27 +1,28 @@
-//! What the body of a message looks like.
+//! The body formats of alarm notifications.
 
 use biplane_wire::{Decode, Encode};
 
-/// What the body of a webhook looks like.
+/// The body format of a webhook.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[serde(rename_all = "kebab-case")]
 pub enum Format {
     /// Biplane's own JSON, signed.
     Biplane,
-    /// Alerts, as Alertmanager's API v2 takes them.
+    /// Alerts for Alertmanager's API v2.
     Alertmanager,
-    /// Events, as PagerDuty's Events API v2 takes them.
+    /// Events for PagerDuty's Events API v2.
     Pagerduty,
-    /// A message with a `text`: Slack, and what takes the same: Mattermost, Rocket.Chat.
+    /// A message with a `text` field, for Slack and compatible services such as Mattermost and
+    /// Rocket.Chat.
     Slack,
-    /// A message with a `content`.
+    /// A message with a `content` field.
     Discord,
-    /// A text with `${…}` for what is told.
+    /// A template with `${…}` placeholders.
     Template(String),
 }
 
 impl Format {
-    /// Those that have a name, each with it.
+    /// The formats that can be selected by name.
     pub const NAMED: [(&'static str, Self); 5] = [
         ("biplane", Self::Biplane),
         ("alertmanager", Self::Alertmanager),
@@ -30,12 +31,12 @@ impl Format {
         ("discord", Self::Discord),
     ];
 
-    /// Whether people read it: they would not miss a sign of life that does not come.
+    /// Returns whether humans read this format. They would not notice a missing heartbeat.
     pub const fn for_people(&self) -> bool {
         matches!(self, Self::Pagerduty | Self::Slack | Self::Discord)
     }
 
-    /// Whether one message can tell of many alarms.
+    /// Returns whether one message can carry several alarms.
     pub const fn takes_many(&self) -> bool {
         matches!(self, Self::Alertmanager | Self::Slack | Self::Discord)
     }

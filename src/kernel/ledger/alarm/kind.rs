@@ -1,4 +1,4 @@
-//! What an alarm can be about, and for which it wakes somebody.
+//! The kinds of alarm, and which of them page an operator.
 
 use biplane_wire::{Decode, Encode};
 
@@ -7,78 +7,87 @@ use crate::kernel::ledger::{EVIDENCE_SINCE, INSIGHT_SINCE, RESTORE_SINCE, WATCHE
 use crate::kernel::schema::JsonSchema;
 
 named! {
-    /// What an alarm is about.
+    /// The kind of problem that an alarm reports.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, JsonSchema)]
     pub enum AlarmKind {
-        /// A person is asked whether a group may be moved.
+        /// An approval request is waiting for an operator.
         Ask = "ask",
-        /// A group's active plane is not well, and moving is held.
+        /// A group's active plane is unhealthy, and a condition blocks the failover.
         Held = "held",
-        /// A group's budget of automatic switchovers is used up. Acknowledging it opens a new one.
+        /// A group's budget of automatic switchovers is used up. Acknowledging the alarm resets it.
         Budget = "budget",
-        /// A plane flapped too often to be a target. Acknowledging it takes the plane as calm.
+        /// A plane has flapped too often to be a target. Acknowledging the alarm allows it again.
         Unstable = "unstable",
-        /// A switchover is stuck, or nobody acts for an exclusive group while it waits.
+        /// A switchover is stuck, or an exclusive group has no active plane while its switchover
+        /// waits.
         Stuck = "stuck",
-        /// A member fell silent.
+        /// A controller or standalone observer is unreachable.
         MemberLost = "member-lost",
-        /// A member cannot reach other sites.
+        /// A controller or standalone observer cannot reach other sites.
         MemberIsolated = "member-isolated",
-        /// A member runs and takes no part in consensus: its disk failed, or its log is not that of the others.
+        /// A controller is running but takes no part in consensus, because its disk has failed or
+        /// its log differs from the others.
         MemberApart = "member-apart",
-        /// A member's clock differs.
+        /// A controller's clock differs from the leader's.
         Clock = "clock",
-        /// A member's certificate ends soon, or has ended.
+        /// A controller's certificate expires soon, or has expired.
         Certificate = "certificate",
-        /// A gateway fell silent.
+        /// A gateway is unreachable.
         GatewayLost = "gateway-lost",
-        /// A gateway is heard and does not follow the route.
+        /// A gateway is reachable but does not follow the current route.
         GatewayBehind = "gateway-behind",
-        /// Somebody tries tokens at a member's API.
+        /// A controller's API is receiving requests with invalid tokens.
         Logins = "logins",
-        /// Somebody who is to be told of alarms cannot be.
+        /// Notifications cannot be delivered to a receiver.
         Notify = "notify",
-        /// A fencing device has not cut off a host that is waited for.
+        /// A fencing device has failed to cut off a host that a fence is waiting for.
         DeviceFailed = "device-failed",
-        /// How far the plane that does not act is behind is not known, or it is too far for a switch to be done in time.
+        /// The replication lag of the standby plane is unknown, or too high for a switchover to
+        /// finish in time.
         Lag = "lag",
-        /// No drill of a group succeeded for as long as its licence lasts: a person is asked where the quorum would decide.
+        /// A group has had no successful drill within its drill requirement, so a failover needs an
+        /// operator's approval.
         Drill = "drill",
-        /// An agent of an exclusive group is silent, or what it started is not well or may run on where nothing may act.
+        /// An agent of an exclusive group is unreachable, or its service is unhealthy or may still
+        /// be running on an inactive plane.
         Agent = "agent",
-        /// The plane to which a group would go is not well.
+        /// A group's standby plane is unhealthy.
         Standby = "standby",
-        /// Biplane is moving a group without being asked.
+        /// Biplane is moving a group automatically.
         Failover = "failover",
-        /// A check could not be made for some time: nobody knows how its target is.
+        /// A health check has been unable to run for some time, so the health of its target is
+        /// unknown.
         Check = "check",
         /// A controller's DNS server still answers with an older route.
         DnsBehind = "dns-behind",
-        /// Somebody follows a route that is newer than the cluster's own: data directories were put back from copies.
+        /// A gateway follows a route that is newer than the cluster's, because data directories
+        /// were restored from copies.
         Ahead = "ahead",
         /// A controller's scheduled backups fail, or the last one is too old.
         Backup = "backup",
-        /// The cluster was restored, and nobody has confirmed yet that its tokens are the right ones.
+        /// The cluster was restored, and no operator has confirmed yet that its tokens are correct.
         Restore = "restore",
-        /// A controller from before a restore runs.
+        /// A controller from before a restore is still running.
         OldController = "old-controller",
         /// The controllers have run different versions for a week.
         Upgrade = "upgrade",
         /// One plane responds more slowly or fails more often than usual, compared with the other.
         Comparison = "comparison",
-        /// A group could not fail over now.
+        /// A group is currently unable to fail over.
         NotReady = "not-ready",
-        /// A gateway, a driver's target or a DNS address does not lead users to the active plane, although that is healthy.
+        /// A gateway, a driver's target or a DNS address does not lead users to the active plane,
+        /// although that is healthy.
         PathBroken = "path-broken",
-        /// The controllers and observers of a site are silent, and its plane is down.
+        /// The controllers and observers of a site are unreachable, and its plane is down.
         SiteLost = "site-lost",
-        /// More of a kind stands against the cluster than alarms of it are kept.
+        /// One kind has more alarms than the limit allows to list.
         More = "more",
     }
 }
 
 impl AlarmKind {
-    /// Whether it should wake somebody; else it can wait until the morning. `docs/alerts.yml` says the same.
+    /// Returns whether this kind should page an operator. Other kinds can wait until the morning.
+    /// `docs/alerts.yml` makes the same distinction.
     pub const fn wakes(self) -> bool {
         !matches!(
             self,
@@ -99,7 +108,8 @@ impl AlarmKind {
         )
     }
 
-    /// Whether its text is kept true while it stands: how many there are, or who is concerned, may change.
+    /// Returns whether the text of an open alarm is updated, because the counts or names in it can
+    /// change.
     pub const fn is_reworded(self) -> bool {
         matches!(
             self,
@@ -113,7 +123,7 @@ impl AlarmKind {
         )
     }
 
-    /// The lowest ruleset whose members can read it in the log.
+    /// Returns the lowest ruleset under which controllers can read this kind from the log.
     pub const fn needs_ruleset(self) -> u32 {
         match self {
             Self::Failover | Self::Check | Self::DnsBehind | Self::Ahead => WATCHED_SINCE,

@@ -1,4 +1,4 @@
-//! Alarms, and how their receivers are told.
+//! Alarms, and the notifications that their receivers get.
 
 pub(super) mod apply;
 pub(super) mod failover;

@@ -1,4 +1,5 @@
-//! In which form a receiver is told: as its table says, or as the address of its webhook shows.
+//! Chooses the message format for a receiver, from its configuration or from the URL of its
+//! webhook.
 
 use std::time::Duration;
 
@@ -6,21 +7,23 @@ use super::format::Format;
 use crate::kernel::domain::NotifyName;
 use crate::kernel::ledger::settings::cluster::{Member, Notify, NotifyKind};
 
-/// A receiver that forgets what it does not hear again hears of open alarms so often, if its table says nothing else.
+/// Default interval at which open alarms are resent to Alertmanager, which forgets alerts that are
+/// not repeated.
 const REPEATED: Duration = Duration::from_secs(60);
 
-/// How messages for a receiver are written.
+/// The message format for a receiver.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Wording {
-    /// The body.
+    /// The format of the body.
     pub format: Format,
-    /// Biplane's own JSON has beside its fields those of this chat program: the receiver's name or its address speaks of one, and
-    /// a program that reads the JSON may listen there all the same.
+    /// A chat format whose fields are added to Biplane's own JSON. It is set if the receiver's name
+    /// or URL suggests that chat service, although a program that reads the JSON may be listening
+    /// there instead.
     pub chat: Option<Format>,
 }
 
 impl Notify {
-    /// How messages for this receiver are written.
+    /// Returns the message format for this receiver.
     pub fn wording(&self, name: &NotifyName) -> Wording {
         let plain = |format| Wording { format, chat: None };
         let NotifyKind::Webhook { url } = &self.kind else { return plain(Format::Biplane) };
@@ -34,17 +37,18 @@ impl Notify {
         Wording { format: Format::Biplane, chat: of_words(name.as_str(), path) }
     }
 
-    /// Stands for the name of a controller in [`Self::console`].
+    /// The placeholder for a controller's name in [`Self::console`].
     pub const CONTROLLER: &str = "${controller}";
 
-    /// The address of a controller's console for this receiver, without a trailing slash. A witness has no console.
+    /// Returns the URL of a controller's console for this receiver's messages, without a trailing
+    /// slash. A witness has no console.
     pub fn console_at(&self, member: &Member) -> Option<String> {
         let api = member.api_address.as_ref()?;
         let Some(url) = &self.console else { return Some(format!("https://{api}")) };
         Some(url.trim_end_matches('/').replace(Self::CONTROLLER, member.name.as_str()))
     }
 
-    /// Between two signs of life for this receiver, if it hears any.
+    /// Returns the interval between heartbeats to this receiver, or `None` if it gets none.
     pub fn signs(&self, format: &Format) -> Option<Duration> {
         match format {
             Format::Alertmanager => Some(self.alive.unwrap_or(REPEATED)),
@@ -54,7 +58,7 @@ impl Notify {
     }
 }
 
-/// Host and path of an address.
+/// Returns the lower-case host and the path of a URL.
 fn parts(url: &str) -> (String, &str) {
     let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
     let rest = rest.split(['?', '#']).next().unwrap_or_default();
@@ -64,7 +68,7 @@ fn parts(url: &str) -> (String, &str) {
     (host.trim_end_matches('.').to_ascii_lowercase(), path)
 }
 
-/// The format of an address at which nothing else can listen.
+/// Returns the format for a URL that can only belong to a known service.
 fn of_service(host: &str, path: &str) -> Option<Format> {
     let below = |domain: &str| {
         host == domain || host.strip_suffix(domain).is_some_and(|rest| rest.ends_with('.'))
@@ -85,7 +89,7 @@ fn of_service(host: &str, path: &str) -> Option<Format> {
     }
 }
 
-/// The chat program of which a receiver's name or its path speaks.
+/// Returns the chat format that a receiver's name or URL path suggests.
 fn of_words(name: &str, path: &str) -> Option<Format> {
     let words = || name.split('-').chain(path.split(['/', '-', '_', '.']));
     let is = |word: &str, all: &[&str]| all.iter().any(|known| word.eq_ignore_ascii_case(known));
@@ -100,7 +104,8 @@ fn of_words(name: &str, path: &str) -> Option<Format> {
     }
 }
 
-/// `/hooks/` and 26 signs (Mattermost), or two long words (Rocket.Chat).
+/// Returns whether the path looks like a chat webhook: `/hooks/` followed by 26 characters
+/// (Mattermost) or by two long segments (Rocket.Chat).
 fn is_hook_of_a_chat(path: &str) -> bool {
     let plain = |word: &str| word.bytes().all(|byte| byte.is_ascii_alphanumeric());
     let Some((_, key)) = path.rsplit_once("/hooks/") else { return false };
@@ -122,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn the_address_of_a_known_service_says_its_format() {
+    fn url_of_a_known_service_selects_its_format() {
         for (url, format) in [
             ("https://hooks.slack.com/services/T0/B0/x", Format::Slack),
             ("https://Discord.com/api/webhooks/1/x?wait=true", Format::Discord),
@@ -138,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_that_nobody_knows_gets_the_own_format_and_what_a_chat_reads_beside_it() {
+    fn unknown_url_gets_biplane_format_plus_guessed_chat_fields() {
         let own = |chat| Wording { format: Format::Biplane, chat };
         for (name, url, chat) in [
             ("pager", "https://pager.example/hooks/biplane", None),
@@ -154,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_table_says_goes_first() {
+    fn configured_format_overrides_detection() {
         let said = wording("slack", "https://hooks.slack.com/services/x", Some(Format::Biplane));
         assert_eq!(said, Wording { format: Format::Biplane, chat: None });
     }

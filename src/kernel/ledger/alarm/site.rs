@@ -1,11 +1,12 @@
-//! Which alarms the loss of a site explains. They are listed and counted as usual, but receivers get only the alarm `site-lost`.
+//! Finds the alarms that the loss of a site explains. They are listed and counted as usual, but
+//! receivers get only the `site-lost` alarm.
 
 use super::kind::AlarmKind;
 use super::state::{Alarm, Condition};
 use crate::kernel::domain::{AlarmId, SiteName};
 use crate::kernel::ledger::Ledger;
 
-/// The site whose loss would cause this condition.
+/// Returns the site whose loss would cause this condition.
 pub fn site_behind<'a>(ledger: &'a Ledger, condition: &Condition) -> Option<&'a SiteName> {
     let config = ledger.config()?;
     let Condition { kind, subject, group, .. } = condition;
@@ -23,11 +24,12 @@ pub fn site_behind<'a>(ledger: &'a Ledger, condition: &Condition) -> Option<&'a 
     }
 }
 
-/// The open alarm `site-lost` that speaks for a new alarm.
+/// Returns the open `site-lost` alarm that suppresses the notifications of a new alarm, if any.
 pub(super) fn covering(ledger: &Ledger, alarm: &Alarm) -> Option<AlarmId> {
     let site = site_behind(ledger, &alarm.condition)?;
     let lost = ledger.alarms_kept().about(AlarmKind::SiteLost, site.as_str())?.id;
-    // The site's message names only the groups that needed a person when it was sent. A later one needs its own message.
+    // The site's message names only the groups that needed an operator when it was sent. A later
+    // group needs its own message.
     let needs_person = matches!(alarm.condition.kind, AlarmKind::Ask | AlarmKind::Held);
     (!needs_person || lost.index == alarm.id.index).then_some(lost)
 }

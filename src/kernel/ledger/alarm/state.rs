@@ -1,4 +1,4 @@
-//! Alarms that stand, and the notices that somebody still lacks.
+//! The open alarms, and the notifications (notices) that some receiver still lacks.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -15,95 +15,92 @@ use crate::kernel::ledger::{Cluster, limits};
 use crate::kernel::schema::JsonSchema;
 use crate::kernel::switchover::WorsePlane;
 
-/// What an alarm is raised for.
+/// The problem for which an alarm is raised.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Condition {
-    /// What kind of thing.
     pub kind: AlarmKind,
-    /// Which one: a group, a member, a gateway, a kind of alarm; with the kind it names the alarm.
+    /// The name of the affected group, controller, gateway or alarm kind. Together with `kind`, it
+    /// identifies the alarm.
     pub subject: String,
-    /// The group that it concerns, if it is one.
+    /// The group, if the problem concerns a single one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub group: Option<GroupName>,
-    /// The plane that it concerns, if it is one.
+    /// The plane, if the problem concerns a single one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub plane: Option<PlaneName>,
-    /// A sentence.
+    /// A one-sentence description.
     pub text: Reason,
 }
 
 /// An open alarm.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Alarm {
-    /// Its id.
     pub id: AlarmId,
-    /// What it was raised for.
     #[serde(flatten)]
     pub condition: Condition,
-    /// When, by the wall clock of the leader.
+    /// The time at which the alarm was raised, on the leader's wall clock.
     pub at: WallTime,
-    /// By whom it was acknowledged.
+    /// The author and time of the acknowledgement.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub acknowledged: Option<Done>,
 }
 
 named! {
-    /// What happened to an alarm.
+    /// A change in the life of an alarm.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
     pub enum Phase {
-        /// It was raised.
+        /// The alarm was raised.
         Raised = "raised",
-        /// A person acknowledged it.
+        /// An operator acknowledged the alarm.
         Acknowledged = "acknowledged",
-        /// It is over.
+        /// The alarm was cleared.
         Cleared = "cleared",
     }
 }
 
-/// What somebody is told.
+/// A notification about a change of an alarm.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Notice {
-    /// The id of the event that says the same. Who is told twice knows it by this.
+    /// The id of the corresponding event. Receivers use it to detect duplicates.
     pub id: EventId,
-    /// What happened.
     pub phase: Phase,
-    /// When, by the wall clock of the leader.
+    /// The time on the leader's wall clock.
     pub at: WallTime,
-    /// The alarm as it is then.
+    /// The alarm as it was at that time.
     pub alarm: Arc<Alarm>,
 }
 
-/// Open alarms, and what others are still to be told.
+/// The open alarms and the undelivered notifications.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Alarms {
-    /// By id.
     pub open: SortedMap<AlarmId, Arc<Alarm>>,
-    /// Oldest first; those that everybody has are gone.
+    /// The notifications that some receiver still lacks, oldest first.
     pub notices: VecDeque<Arc<Notice>>,
-    /// The last notice that each has.
+    /// The last notification that was delivered to each receiver.
     pub told: SortedMap<NotifyName, EventId>,
-    /// Open alarms that receivers are not sent, each with the alarm `site-lost` that speaks for it. Since ruleset 12.
+    /// Open alarms whose notifications are suppressed, each with the `site-lost` alarm that covers
+    /// it. Since ruleset 12.
     #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
     pub covered: SortedMap<AlarmId, AlarmId>,
 }
 
 impl Alarms {
-    /// Nothing stands and nobody was ever told anything.
+    /// Returns whether there is no open alarm, no notification and no delivery record.
     pub fn is_empty(&self) -> bool {
         self.open.is_empty() && self.notices.is_empty() && self.told.is_empty()
     }
 
-    /// The open alarms of a kind, oldest first.
+    /// Returns the open alarms of a kind, oldest first.
     pub fn of_kind(&self, kind: AlarmKind) -> impl Iterator<Item = &Arc<Alarm>> {
         self.open.values().filter(move |alarm| alarm.condition.kind == kind)
     }
 
-    /// The open alarm about this.
+    /// Returns the open alarm with this kind and subject.
     pub fn about(&self, kind: AlarmKind, subject: &str) -> Option<&Arc<Alarm>> {
         self.of_kind(kind).find(|alarm| alarm.condition.subject == subject)
     }
 
-    /// What the newest alarm `comparison` of a group says.
+    /// Returns the plane and finding of the group's newest `comparison` alarm.
     pub fn worse_plane(&self, group: &GroupName) -> Option<WorsePlane> {
         let all = self.of_kind(AlarmKind::Comparison).map(|alarm| &alarm.condition);
         let Condition { plane, text, .. } =
@@ -112,13 +109,14 @@ impl Alarms {
         Some(WorsePlane { plane: plane.clone()?, finding })
     }
 
-    /// How many more alarms of a kind there is room for. Each kind has places of its own, so that what outsiders can
-    /// make up takes none of what is said of members, groups and planes.
+    /// Returns how many more alarms of this kind may be raised. Each kind has its own limit, so
+    /// alarms that outsiders can provoke cannot displace those about controllers, groups and
+    /// planes.
     pub fn room_for(&self, kind: AlarmKind) -> usize {
         limits::ALARMS_OF_KIND.saturating_sub(self.of_kind(kind).count())
     }
 
-    /// The next notice that somebody lacks.
+    /// Returns the next notification that `target` lacks.
     pub fn next_for(&self, target: &NotifyName) -> Option<&Arc<Notice>> {
         let told = self.told.get(target).copied().unwrap_or_default();
         self.notices.iter().find(|notice| notice.id > told)
@@ -129,7 +127,8 @@ impl Alarms {
         self.notices.back().map_or(told, |notice| notice.id.max(told))
     }
 
-    /// One notice too many: the oldest of the kind that has the most goes, so that no kind pushes out another.
+    /// Drops the oldest notification of the most frequent kind, so that no kind can displace
+    /// another.
     pub(super) fn forget_a_notice(&mut self) {
         let mut counts: SortedMap<AlarmKind, usize> = SortedMap::new();
         for notice in &self.notices {
@@ -144,21 +143,21 @@ impl Alarms {
 }
 
 store! {
-    /// Open alarms and undelivered notices.
+    /// The open alarms and the undelivered notifications.
     AlarmStore {
         pub(super) alarms: Arc<Alarms>,
     }
 }
 
 impl AlarmStore {
-    /// Replaces the text of an alarm. Nobody is notified.
+    /// Replaces the text of an alarm without sending a notification.
     pub(super) fn reword(&mut self, id: AlarmId, text: Reason) {
         if let Some(alarm) = Arc::make_mut(&mut self.alarms).open.get_mut(&id) {
             Arc::make_mut(alarm).condition.text = text;
         }
     }
 
-    /// Who is to be told is another: history is not for those who are new.
+    /// Updates the set of receivers. A new receiver does not get earlier notifications.
     pub(crate) fn configure(&mut self, config: &Cluster) {
         if self.alarms.told.is_empty() && config.notify.is_empty() {
             return;
@@ -176,7 +175,7 @@ impl AlarmStore {
 }
 
 impl Condition {
-    /// The text shown to people, of at most [`limits::REASON_MAX`] characters.
+    /// Returns the text for display, truncated to [`limits::REASON_MAX`] characters.
     pub fn shown_text(&self) -> String {
         shortened(self.text.to_string())
     }

@@ -1,4 +1,4 @@
-//! A person approves or denies a request.
+//! Applies an operator's approval or denial of a request.
 
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ pub(crate) fn answer(
     match ledger.asks().get(&id).map(|ask| &ask.state) {
         None => Outcome::Refused(RefusalReason::NoSuchAsk(id)),
         Some(AskState::Open {}) => take_answer(ledger, entry, id, by, approve, shortened(reason)),
-        // The same word again, by a person who did not see the answer.
+        // The same answer again, from an operator who did not see the result.
         Some(AskState::Approved { .. } | AskState::Certified { .. }) if approve => Outcome::Done {},
         Some(AskState::Denied { .. }) if !approve => Outcome::Done {},
         Some(state) => Outcome::Refused(RefusalReason::AskAnswered(id, state.word().to_owned())),
@@ -60,7 +60,7 @@ fn take_answer(
     let asks = Arc::make_mut(&mut ledger.approvals.asks);
     if let Some(ask) = asks.get_mut(&id).map(Arc::make_mut) {
         ask.state = if approve {
-            // Time for a question, and for another one when the leader changes in between.
+            // Allow time for one confirmation round, and for a second one if the leader changes.
             ask.until = now + window.unwrap_or_default() * 2;
             AskState::Approved { done, index: entry.index }
         } else {
@@ -68,7 +68,7 @@ fn take_answer(
         };
     }
     if approve {
-        // What was said before the answer is not what the person approved of.
+        // Health votes from before the approval must not decide the move.
         let question = ledger.groups().get(&ask.group).and_then(|state| state.question);
         close_questions(ledger, entry, |open, _| Some(open) == question);
     }
@@ -78,7 +78,8 @@ fn take_answer(
     Outcome::Done {}
 }
 
-/// A second person approves of what another one proposes: it begins at once, as it was proposed, or never.
+/// Applies a second operator's approval of a proposal. The switchover starts immediately and
+/// exactly as proposed, or not at all.
 fn approve_proposal(
     ledger: &mut Ledger,
     entry: &mut Entry,
@@ -103,7 +104,7 @@ fn approve_proposal(
             if let Some(ask) = asks.get_mut(&id).map(Arc::make_mut) {
                 ask.state = AskState::Approved { done: done.clone(), index: entry.index };
             }
-            // The ask ends as the switchover begins.
+            // Starting the switchover also closes the approval request.
             begin_switchover(ledger, entry, switchover);
             Outcome::Done {}
         }

@@ -1,5 +1,6 @@
-//! Asks, at apply: a group whose mode is `ask` is moved when a person has approved and ballots given afterwards still
-//! say so. An ask expires, and dies with its cause.
+//! Applies the commands about approval requests (asks). A group in mode `ask` moves once an
+//! operator has approved and later health votes still call for it. A request closes when it expires
+//! or its cause is gone.
 
 use std::sync::Arc;
 
@@ -13,7 +14,8 @@ use crate::kernel::ledger::{Applied, EventKind, Evidence, KINDS_SINCE, Move, fai
 use crate::kernel::policy::Decision;
 use crate::kernel::switchover::FailedCheck;
 
-/// What a person said no to, of a group that nobody is asked about for that.
+/// Returns the group's denied request and the denial, if it still blocks new requests for the
+/// group.
 pub fn denied_ask<'a>(
     ledger: &'a Ledger,
     group: &GroupName,
@@ -25,7 +27,8 @@ pub fn denied_ask<'a>(
     }
 }
 
-/// People are asked about these moves. What is no news is passed over: the leader may say it twice.
+/// Opens approval requests for these moves. Skips a group that already has one, because the leader
+/// may propose the command twice.
 pub(crate) fn request_approval(
     ledger: &mut Ledger,
     entry: &mut Entry,
@@ -46,7 +49,8 @@ pub(crate) fn request_approval(
     ledger.set_timers();
 }
 
-/// Drops the oldest requests that have ended. A denial stays until it expires: only that lets its group ask again.
+/// Drops the oldest closed requests. A denial stays until it expires, because only its expiry
+/// allows a new request for its group.
 pub(crate) fn forget_old_asks(ledger: &mut Ledger) {
     let (keeps_denials, groups) = (ledger.ruleset() >= DENIALS_SINCE, ledger.groups.all());
     ledger.approvals.forget_old(|ask| {
@@ -78,7 +82,7 @@ fn open_ask(ledger: &mut Ledger, entry: &mut Entry, question: QuestionId, moved:
     insert_ask(ledger, entry, ask);
 }
 
-/// What was asked about is over, says the leader.
+/// Closes a request because the leader found that its cause is gone.
 pub(crate) fn ask_over(ledger: &mut Ledger, entry: &mut Entry, id: AskId, why: Reason) {
     let Some(ask) = ledger.asks().get(&id) else { return };
     if ask.state.live() {
@@ -89,7 +93,7 @@ pub(crate) fn ask_over(ledger: &mut Ledger, entry: &mut Entry, id: AskId, why: R
     ledger.set_timers();
 }
 
-/// Ends an ask; its group may be asked about again.
+/// Closes a request, which allows a new one for its group.
 pub(crate) fn end_ask(ledger: &mut Ledger, entry: &mut Entry, id: AskId, mut state: AskState) {
     if let AskState::Over { why } = &mut state {
         ledger.form().convert(why);
@@ -120,7 +124,8 @@ pub(crate) fn let_go_of_ask(ledger: &mut Ledger, id: AskId) {
     }
 }
 
-/// A switchover of the group began: by the approval, or in its place.
+/// Closes the group's request because the switchover `by` has started, either as a result of the
+/// approval or instead of it.
 pub(crate) fn ask_is_moot(
     ledger: &mut Ledger,
     entry: &mut Entry,
@@ -143,7 +148,7 @@ pub(crate) fn ask_is_moot(
     ledger.set_timers();
 }
 
-/// Asks whose time is over.
+/// Closes the requests that have expired.
 pub(crate) fn expire_asks(ledger: &mut Ledger, entry: &mut Entry) {
     let now = ledger.time;
     let current = ledger.groups().values().filter_map(|state| state.ask);
@@ -167,20 +172,21 @@ pub(crate) fn expire_asks(ledger: &mut Ledger, entry: &mut Entry) {
     }
 }
 
-/// Which safety rule, or what both planes use, keeps the group that an ask is about where it is.
+/// Returns the safety rule or failed shared dependency that blocks the move in an approval request.
 fn held_by(ledger: &Ledger, id: AskId) -> Option<Reason> {
     let group = &ledger.asks().get(&id)?.group;
     let forbidden = ledger.facts(group, Evidence::Reports)?.forbidden();
     (!forbidden.is_empty() && ledger.ruleset() >= KINDS_SINCE).then(|| reasons::several(&forbidden))
 }
 
-/// The configuration has no such group any more.
+/// Closes the requests of groups that were removed from the configuration.
 pub(crate) fn drop_asks_of_gone_groups(ledger: &mut Ledger, entry: &mut Entry) {
     let gone: Vec<AskId> = ledger
         .asks()
         .values()
         .filter(|ask| ask.state.live() && !ledger.groups().contains_key(&ask.group))
-        // Its fence stands until nobody acts for it.
+        // A certification stays open, because the fence of a removed group lasts until its service
+        // has stopped.
         .filter(|ask| ask.certifies.is_none() || ledger.last_tenure(&ask.group).is_none())
         .map(|ask| ask.id)
         .collect();
@@ -189,7 +195,8 @@ pub(crate) fn drop_asks_of_gone_groups(ledger: &mut Ledger, entry: &mut Entry) {
     }
 }
 
-/// A switchover of the group has begun: what was proposed has, too, or rests on what is no more.
+/// Closes the group's proposals because the switchover `by` has started. An approved one is carried
+/// out, and the others are obsolete.
 pub(crate) fn end_proposals(
     ledger: &mut Ledger,
     entry: &mut Entry,
@@ -209,7 +216,8 @@ pub(crate) fn end_proposals(
     }
 }
 
-/// Another configuration is in force: nobody approves of what was proposed under the one before.
+/// Closes all proposals after a configuration change, because they were made under the old
+/// configuration.
 pub(crate) fn void_proposals(ledger: &mut Ledger, entry: &mut Entry) {
     let all: Vec<AskId> = ledger.approvals.live_proposals().map(|(ask, _)| ask.id).collect();
     for id in all {
@@ -218,7 +226,7 @@ pub(crate) fn void_proposals(ledger: &mut Ledger, entry: &mut Entry) {
     }
 }
 
-/// The fence of a group has ended: what people would have said of it is void.
+/// Closes the group's pending certifications, because its fence has ended.
 pub(crate) fn void_certificates(ledger: &mut Ledger, entry: &mut Entry, group: &GroupName) {
     let void: Vec<AskId> = ledger
         .approvals
@@ -232,7 +240,7 @@ pub(crate) fn void_certificates(ledger: &mut Ledger, entry: &mut Entry, group: &
     }
 }
 
-/// Stores a new request for approval and announces it.
+/// Stores a new approval request and emits its event.
 pub(crate) fn insert_ask(ledger: &mut Ledger, entry: &mut Entry, mut ask: ApprovalRequest) {
     ledger.form().convert(&mut ask.cause);
     let (id, group, text) =

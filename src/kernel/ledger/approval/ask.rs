@@ -1,4 +1,4 @@
-//! What people are asked, and what came of it.
+//! Approval requests (asks) and their states.
 
 use std::sync::Arc;
 
@@ -11,43 +11,38 @@ use crate::kernel::domain::{
 use crate::kernel::ledger::store::store;
 use crate::kernel::ledger::{Done, Proposal, SwitchCommand, limits};
 
-/// Where an ask stands.
+/// The state of an approval request.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[serde(rename_all = "kebab-case")]
 pub enum AskState {
-    /// Nobody answered yet.
+    /// The request is waiting for an answer.
     Open {},
-    /// Approved: ballots to a question of a later entry decide.
+    /// The request is approved. A later confirmation round decides whether the group moves.
     Approved {
-        /// By whom.
         done: Done,
-        /// The index of the answer: only questions asked after it count.
+        /// The log index of the approval. Only confirmation rounds opened after it count.
         index: u64,
     },
-    /// Denied: nobody is asked again before its time is over.
+    /// The request is denied. No new request is opened until it expires.
     Denied {
-        /// By whom.
         done: Done,
     },
-    /// Approved, and carried out as this switchover.
+    /// The request was approved and carried out as this switchover.
     Switched {
-        /// Which.
         switchover: SwitchoverId,
     },
-    /// Approved: what one person certified counts.
+    /// The certification was approved and has taken effect.
     Certified {
-        /// By whom.
         done: Done,
     },
-    /// Over without a move.
+    /// The request was closed without a switchover.
     Over {
-        /// Why.
         why: Reason,
     },
 }
 
 impl AskState {
-    /// Its name, as programs read it.
+    /// Returns the name of the state in the API.
     pub const fn word(&self) -> &'static str {
         match self {
             Self::Open {} => "open",
@@ -59,59 +54,58 @@ impl AskState {
         }
     }
 
-    /// Whether a person may still answer, or has approved what was not carried out yet.
+    /// Returns whether the request is open, or approved and not yet carried out.
     pub const fn live(&self) -> bool {
         matches!(self, Self::Open {} | Self::Approved { .. })
     }
 }
 
-/// What a person certifies: that nobody acts any more on any host of a plane that is fenced. It counts when another one
-/// approves of it, while that fence stands.
+/// An operator's certification that the service has stopped on all hosts of a fenced plane. It
+/// takes effect if a second operator approves it during that fence.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Certifies {
-    /// Who.
+    /// The certifying operator.
     pub by: String,
-    /// Which plane.
     pub plane: PlaneName,
-    /// The entry that fenced it.
+    /// The log index of the fence.
     pub fence: u64,
 }
 
-/// A question to a person.
+/// A request for an operator's approval.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ApprovalRequest {
-    /// Its id.
     pub id: AskId,
-    /// The group.
     pub group: GroupName,
-    /// To where it would be moved.
+    /// The target plane.
     pub to: PlaneName,
-    /// The epoch of the route that is asked about.
+    /// The epoch of the route to which the request refers.
     pub base: Epoch,
-    /// What speaks against the active plane.
+    /// The evidence against the active plane.
     pub cause: Reason,
-    /// When, by the wall clock of the leader.
+    /// The time at which the request was opened, on the leader's wall clock.
     pub at: WallTime,
-    /// Until when it stands in the way of another: for an answer while open, for ballots once approved.
+    /// The deadline for an answer or, after an approval, for the health votes. Until then, the
+    /// request blocks a new one.
     pub until: LedgerTime,
-    /// Where it stands.
     pub state: AskState,
-    /// What another person certifies. Without it, the question is whether the group may be moved.
+    /// The certification to approve. If absent, the request is about moving the group.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub certifies: Option<Certifies>,
-    /// The switch that a person proposes, and another one is to approve of. Without it, observers have the last word.
+    /// The proposed switchover to approve. If absent, the observers' health votes make the final
+    /// decision.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub proposes: Option<Arc<Proposal>>,
 }
 
 impl ApprovalRequest {
-    /// The name of the proposer that made this request. Nothing if the cluster or an operator made it.
+    /// Returns the name of the proposer that made this request, or `None` if the cluster or an
+    /// operator made it.
     pub fn proposer(&self) -> Option<&str> {
         let switch = &self.proposes.as_ref()?.switch;
         switch.proposer.then_some(&switch.by)
     }
 
-    /// What is asked, in words.
+    /// Returns the question that operators see.
     pub fn question(&self) -> Reason {
         let Self { group, to, cause, certifies, .. } = self;
         match certifies {
@@ -124,14 +118,14 @@ impl ApprovalRequest {
 }
 
 store! {
-    /// Live requests for approval, and the newest closed ones.
+    /// The live approval requests, and the most recently closed ones.
     ApprovalStore {
         pub(super) asks: Arc<SortedMap<AskId, Arc<ApprovalRequest>>>,
     }
 }
 
 impl ApprovalStore {
-    /// What people propose, and nobody has answered yet.
+    /// Returns the live requests that propose a switchover.
     pub(crate) fn live_proposals(
         &self,
     ) -> impl Iterator<Item = (&Arc<ApprovalRequest>, &Arc<Proposal>)> {
@@ -139,12 +133,12 @@ impl ApprovalStore {
         live.filter_map(|ask| Some((ask, ask.proposes.as_ref()?)))
     }
 
-    /// What people certify, and nobody has answered yet.
+    /// Returns the live requests that certify a fence.
     pub(crate) fn live_certificates(&self) -> impl Iterator<Item = &Arc<ApprovalRequest>> {
         self.asks.values().filter(|ask| ask.state.live() && ask.certifies.is_some())
     }
 
-    /// Requests of proposers whose time is not over, closed ones too.
+    /// Returns the proposers' requests whose deadline has not passed, including closed ones.
     pub(crate) fn recent_of_proposers(
         &self,
         now: LedgerTime,
@@ -152,7 +146,8 @@ impl ApprovalStore {
         self.asks.values().filter(move |ask| ask.proposer().is_some() && ask.until > now)
     }
 
-    /// What another person proposes for the group: to approve is to answer that. A proposer's request never blocks an operator's.
+    /// Returns another author's live proposal for the group, which must be answered instead of
+    /// duplicated. A proposer's request never blocks an operator's.
     pub(crate) fn proposed_by_another(&self, switch: &SwitchCommand) -> Option<AskId> {
         let open = self.live_proposals().find(|(ask, _)| ask.group == switch.moved.group);
         let blocks = |known: &SwitchCommand| match (known.proposer, switch.proposer) {
@@ -163,7 +158,8 @@ impl ApprovalStore {
         open.filter(|(_, known)| blocks(&known.switch)).map(|(ask, _)| ask.id)
     }
 
-    /// The ask that the same request made, sent again under its key.
+    /// Returns the approval request that the same author opened earlier with the same idempotency
+    /// key.
     pub(crate) fn proposed_before(&self, switch: &SwitchCommand) -> Option<AskId> {
         let key = switch.idempotency.as_ref()?;
         let same = |ask: &&Arc<ApprovalRequest>| {
@@ -174,8 +170,8 @@ impl ApprovalStore {
         self.asks.values().find(same).map(|ask| ask.id)
     }
 
-    /// Ended ones are kept for a while, so that who asked or answered can read what became of it. Those of proposers have places
-    /// of their own, so that they push out no others.
+    /// Drops the oldest closed requests. Some are retained so that the operators involved can read
+    /// the result. Proposers' requests have their own limit, so they cannot displace others.
     pub(super) fn forget_old(&mut self, needed: impl Fn(&ApprovalRequest) -> bool) {
         self.keep_newest(limits::ASKS_KEPT, |ask| ask.proposer().is_none() && !needed(ask));
         self.keep_newest(limits::PROPOSALS_KEPT, |ask| ask.proposer().is_some());
@@ -192,5 +188,6 @@ impl ApprovalStore {
     }
 }
 
-/// Unlocks this capability's fields of a group. Only this folder can make one.
+/// A token that grants access to this capability's fields of a group. Only this folder can
+/// construct it.
 pub(crate) struct ApprovalKey(pub(super) ());

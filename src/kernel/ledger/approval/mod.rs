@@ -1,4 +1,4 @@
-//! What people are asked to approve.
+//! Approval requests (asks), which operators approve or deny.
 
 pub(super) mod answer;
 pub(super) mod apply;

@@ -1,5 +1,5 @@
-//! Drills, at apply: every step of one follows from what its switchovers came to, so that no change of leader loses it and
-//! none is taken twice.
+//! Applies the commands and steps of drills. Each step follows from the results of the drill's
+//! switchovers, so a change of leader can neither lose nor repeat one.
 
 use std::sync::Arc;
 
@@ -112,7 +112,7 @@ pub(super) fn begin_drill(
     Ok(id)
 }
 
-/// Begins the planned switchover that a drill wants now: away, or home.
+/// Starts the drill's next planned switchover: to the other plane, or back.
 fn drill_moves(ledger: &mut Ledger, entry: &mut Entry, id: DrillId) -> Result<(), RefusalReason> {
     let Some(drill) = ledger.drills().kept.get(&id).cloned() else { return Ok(()) };
     let homeward = drill.state != State::Leaving;
@@ -125,7 +125,8 @@ fn drill_moves(ledger: &mut Ledger, entry: &mut Entry, id: DrillId) -> Result<()
     } else {
         reasons::on_behalf_of(&id, &drill.reason)
     };
-    // Nothing hurries, unless the group is not well where it is.
+    // The return is not urgent unless the drill was cut short, so do not return to a flapping
+    // plane.
     if homeward && drill.cut_short.is_none() && unstable(ledger, &drill.group, to) {
         return Err(RefusalReason::Held(vec![Hold::TargetUnstable]));
     }
@@ -161,7 +162,7 @@ pub(crate) fn end_drill(
         drill.until = None;
         drill.verdict = Some(verdict);
         if verdict == Verdict::Failed {
-            // What went wrong during the stay outweighs what the paths showed on arrival.
+            // A failure during the stay outweighs the verification on arrival.
             drill.verification.take_if(|it| !it.is_broken());
         }
         drill.why.clone_from(&why);
@@ -183,7 +184,8 @@ pub(crate) fn end_drill(
     ledger.drills.forget_old(id);
 }
 
-/// What people were asked for a rehearsal, and what they said to it, is not about a real outage.
+/// Closes the approval request of an outage drill, so that neither it nor its answer applies to a
+/// real outage.
 fn forget_rehearsed_ask(ledger: &mut Ledger, entry: &mut Entry, drill: &Drill) {
     let ask = ledger.groups().get(&drill.group).and_then(|state| state.ask);
     let Some(ask) = ask.filter(|ask| ask.index >= drill.id.index) else { return };
@@ -213,7 +215,8 @@ pub(crate) fn abort_drill(
     }
 }
 
-/// What has changed no route yet ends where it began; what has comes home at once.
+/// Aborts a drill. If the route has not changed yet, the group stays. Otherwise it returns
+/// immediately.
 fn turn_drill_back(ledger: &mut Ledger, entry: &mut Entry, id: DrillId, by: &Reason) {
     let (now, why) = (ledger.time, ledger.form().of(reasons::aborted_by(&by)));
     ledger.drills.change(id, |drill| {
@@ -232,7 +235,8 @@ fn turn_drill_back(ledger: &mut Ledger, entry: &mut Entry, id: DrillId, by: &Rea
     match drill.away {
         None => end_drill(ledger, entry, id, Verdict::Interrupted, why),
         Some(away) => {
-            // Where that is refused it goes on, and comes home as soon as it is there.
+            // If the switchover cannot be aborted, it completes and the group then returns
+            // immediately.
             if let Some(Ok(event)) = ledger.switchovers().get(&away).map(|away| aborted(away)) {
                 let note = reasons::operation_aborted(&id, &by);
                 advance_switchover(
@@ -248,7 +252,7 @@ fn turn_drill_back(ledger: &mut Ledger, entry: &mut Entry, id: DrillId, by: &Rea
     }
 }
 
-/// Something speaks against it: it has failed, and turns back or comes home at once.
+/// Fails a drill because an abort condition is met. The group rolls back or returns immediately.
 pub(crate) fn cut_drill_short(ledger: &mut Ledger, entry: &mut Entry, id: DrillId, why: Reason) {
     let now = ledger.time;
     let Some(drill) = ledger.drills().kept.get(&id).cloned() else { return };
@@ -262,7 +266,7 @@ pub(crate) fn cut_drill_short(ledger: &mut Ledger, entry: &mut Entry, id: DrillI
     }
     let why = ledger.form().of(why);
     ledger.drills.change(id, |drill| {
-        // What nobody waited for on the way there is no reason to stay.
+        // Overwrite any earlier problem, such as a step that was skipped on the way out.
         drill.trouble = Some(why.clone());
         if drill.state == State::Away {
             drill.until = Some(now);
@@ -275,7 +279,7 @@ pub(crate) fn cut_drill_short(ledger: &mut Ledger, entry: &mut Entry, id: DrillI
         reasons::drill_cut_short(&id, &why),
     );
     let away = drill.away.filter(|_| drill.state == State::Leaving);
-    // Where that is refused it goes on, and comes home as soon as it is there.
+    // If the switchover cannot be aborted, it completes and the group then returns immediately.
     if let Some(away) = away
         && let Some(Ok(event)) = ledger.switchovers().get(&away).map(|away| aborted(away))
     {
@@ -284,11 +288,11 @@ pub(crate) fn cut_drill_short(ledger: &mut Ledger, entry: &mut Entry, id: DrillI
     ledger.set_timers();
 }
 
-/// Carries every drill on, as far as what is known now leads.
+/// Advances every running drill as far as the current state allows.
 pub(crate) fn follow_drills(ledger: &mut Ledger, entry: &mut Entry) {
     let live: Vec<DrillId> = ledger.drills().live.values().copied().collect();
     for id in live {
-        // Each of them leads to another state, or to a later time.
+        // The loop ends, because each step changes the state or sets a later deadline.
         while let Some(drill) = ledger.drills().kept.get(&id).cloned()
             && let Some(next) = next_of_drill(ledger, &drill)
         {
@@ -330,7 +334,8 @@ fn take_next(ledger: &mut Ledger, entry: &mut Entry, drill: &Drill, next: Next) 
         }
         Next::Troubled(trouble, by_quorum) => ledger.drills.change(id, |drill| {
             drill.cut_short = Some(form.of(trouble));
-            // The quorum moves it as in any outage, and at once; where it does not, the drill does.
+            // If the policy will fail the group over, give the quorum time to do so. Otherwise the
+            // drill returns it immediately.
             drill.until = Some(if by_quorum { later } else { now });
         }),
         Next::Late(why) => cut_drill_short(ledger, entry, id, why),
@@ -349,7 +354,8 @@ fn take_next(ledger: &mut Ledger, entry: &mut Entry, drill: &Drill, next: Next) 
     }
 }
 
-/// It is tried again, and not for ever.
+/// Records a failed attempt to return, and schedules another. The drill fails after `HOME_TRIES`
+/// attempts.
 fn missed_home(
     ledger: &mut Ledger,
     entry: &mut Entry,

@@ -1,4 +1,4 @@
-//! Commands that begin drills.
+//! The command that starts a drill.
 
 use biplane_wire::{Decode, Encode};
 
@@ -6,7 +6,7 @@ use crate::kernel::domain::{GroupName, RuleName, SortedSet, WallTime};
 use crate::kernel::drill::DrillKind;
 use crate::kernel::ledger::RequestKey;
 
-/// What is wanted of a drill, whoever wants it.
+/// The parameters of a drill, from an operator or from a schedule.
 #[derive(Clone, Debug)]
 pub(crate) struct Wanted {
     pub(crate) by: String,
@@ -19,26 +19,21 @@ pub(crate) struct Wanted {
     pub(crate) scheduled: Option<WallTime>,
 }
 
-/// A drill that somebody wants.
+/// An operator's request to start a drill.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct DrillCommand {
-    /// Which request.
     pub request: RequestKey,
-    /// Who.
     pub by: String,
-    /// What is practised.
     pub kind: DrillKind,
-    /// With which group.
     pub group: GroupName,
-    /// Users are to be served by the other plane after so many milliseconds.
+    /// The recovery time goal: the other plane should serve users within this many milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub goal_ms: Option<u64>,
-    /// For so many milliseconds the group stays there.
+    /// The time that the group stays on the other plane, in milliseconds.
     pub stay_ms: u64,
-    /// Safety rules that are not to stand in its way. Since ruleset 7.
+    /// Safety rules that the drill ignores. Since ruleset 7.
     #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
     pub overrides: SortedSet<RuleName>,
-    /// Why.
     #[serde(default)]
     pub reason: String,
 }

@@ -1,4 +1,4 @@
-//! Drills: whether one may begin, its steps, and its schedule.
+//! Drills: their preconditions, steps and schedules.
 
 pub(super) mod apply;
 pub(super) mod command;

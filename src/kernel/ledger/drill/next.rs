@@ -1,4 +1,5 @@
-//! What comes next of a drill, from what the ledger knows: read-only, the same on every node.
+//! Determines the next step of a drill. This module only reads the ledger, so every node gets the
+//! same result.
 
 use std::sync::Arc;
 
@@ -10,24 +11,26 @@ use crate::kernel::mutants::{self, Mutant};
 use crate::kernel::policy::{Decision, PlaneSum};
 use crate::kernel::switchover::{self, Switchover};
 
-/// What comes next.
+/// The next step of a drill.
 #[derive(Debug)]
 pub(crate) enum Next {
-    /// The group is on the other plane: since when, by the ledger's time, and what nobody waited for.
+    /// The group has reached the other plane. The fields are the ledger time of the arrival, and
+    /// any steps that were skipped.
     Arrived(LedgerTime, Option<Reason>),
-    /// It is not well there. Whether the quorum may bring it home: then that comes first.
+    /// The group is unhealthy on the other plane. The flag is set if the quorum may fail it over,
+    /// which then takes precedence.
     Troubled(Reason, bool),
-    /// Home.
+    /// The group must switch back.
     Return,
-    /// Users are not there in time.
+    /// Users did not reach the other plane in time.
     Late(Reason),
-    /// The way home was not open, and nothing was changed.
+    /// The attempt to switch back failed without changing anything.
     Missed(Reason),
-    /// There is a verdict.
+    /// The drill ends with this verdict.
     End(Verdict, Reason),
 }
 
-/// What comes next of a drill; nothing while it waits.
+/// Returns the next step of a drill, or `None` while it waits.
 pub(super) fn next_of_drill(ledger: &Ledger, drill: &Drill) -> Option<Next> {
     if drill.state == State::Ended {
         return None;
@@ -56,13 +59,13 @@ pub(super) fn next_of_drill(ledger: &Ledger, drill: &Drill) -> Option<Next> {
     }
 }
 
-/// What the observers report of a plane for the drill's group, whatever is rehearsed.
+/// Returns the reported health of the drill's group on `plane`, ignoring any simulated outage.
 fn reported(ledger: &Ledger, drill: &Drill, plane: &PlaneName) -> Option<PlaneSum> {
     let plane = ledger.settings.plane_index(plane)?;
     Some(ledger.sum(&drill.group, plane, Evidence::Reports))
 }
 
-/// An outage is rehearsed, and nobody has moved the group yet.
+/// Returns the next step of an outage drill whose group has not moved yet.
 fn next_of_rehearsed(ledger: &Ledger, drill: &Drill, state: &GroupState) -> Option<Next> {
     let Drill { home, group, .. } = drill;
     let end = |why| Some(Next::End(Verdict::Interrupted, why));
@@ -71,13 +74,13 @@ fn next_of_rehearsed(ledger: &Ledger, drill: &Drill, state: &GroupState) -> Opti
     }
     let reported = reported(ledger, drill, home)?;
     if reported.down > 0 {
-        // From here on it is a real one.
+        // The simulated outage has become a real one.
         return end(reasons::drill_home_down(&home, &reported.reason()));
     }
     if let Some((ask, done)) = denied_ask(ledger, group) {
         return end(reasons::drill_denied(&done.by, &ask.id));
     }
-    // Whoever is asked has the time that he would have.
+    // An approval request gets as much time as in a real outage.
     let asked = state.ask.and_then(|id| ledger.asks().get(&id)).is_some_and(|ask| ask.state.live());
     let late = drill.until.is_some_and(|until| until <= ledger.time);
     (late && !asked).then(|| {
@@ -90,7 +93,8 @@ fn next_of_rehearsed(ledger: &Ledger, drill: &Drill, state: &GroupState) -> Opti
     })
 }
 
-/// The leader is to hand over; then the group is watched for the stay, under the next one.
+/// Returns the next step of a `controllers` drill. The leader must hand over, and the group is then
+/// watched for the length of the stay.
 fn next_of_controllers(ledger: &Ledger, drill: &Drill) -> Option<Next> {
     let home = reported(ledger, drill, &drill.home)?;
     if home.down > 0 {
@@ -114,7 +118,7 @@ fn next_of_controllers(ledger: &Ledger, drill: &Drill) -> Option<Next> {
     }
 }
 
-/// The way there takes longer than the group's table `abort` allows.
+/// Returns `Late` if the outbound switchover takes longer than the group's `abort` table allows.
 fn next_of_late(ledger: &Ledger, drill: &Drill, away: &Switchover) -> Option<Next> {
     let within = ledger.settings.group(&drill.group)?.abort.as_ref()?.within?;
     let late = drill.began.at + within <= ledger.time
@@ -130,7 +134,7 @@ fn next_of_away(ledger: &Ledger, drill: &Drill, frozen: bool) -> Option<Next> {
         return Some(Next::End(Verdict::Interrupted, why));
     }
     if frozen {
-        // Whoever froze it wants nothing to move: it comes home when it is thawed.
+        // A frozen group must not move, so it returns after the thaw.
         return None;
     }
     if to.down > 0 && home.good() && drill.cut_short.is_none() {
@@ -143,7 +147,7 @@ fn next_of_away(ledger: &Ledger, drill: &Drill, frozen: bool) -> Option<Next> {
 
 fn next_of_leaving(drill: &Drill, group: &GroupState, away: &Arc<Switchover>) -> Option<Next> {
     if away.state == switchover::State::Done {
-        // A rule that the drill names was broken on purpose.
+        // A rule that the drill overrides was skipped on purpose.
         let named = |skip: &&Reason| {
             drill.overrides.iter().any(|rule| skip.is(&reasons::skipped_rule(&rule)))
         };
@@ -176,7 +180,8 @@ fn next_of_returning(drill: &Drill, back: &Switchover) -> Option<Next> {
             let (verdict, why) = drill.judged();
             Some(Next::End(verdict, why))
         }
-        // Users were without service for it, or were there and back: nobody wants that again.
+        // Retry only if the attempt changed nothing. One that fenced or rerouted has disturbed
+        // users, and must not be repeated.
         switchover::State::Undone if !back.steps.iter().any(|step| changed(&step.step)) => {
             Some(Next::Missed(back.outcome.clone()))
         }
@@ -188,7 +193,7 @@ fn next_of_returning(drill: &Drill, back: &Switchover) -> Option<Next> {
     }
 }
 
-/// When users were seen to follow a switchover that is done.
+/// Returns the time at which a completed switchover was verified.
 fn verified_at(switchover: &Switchover) -> LedgerTime {
     switchover
         .done_step()

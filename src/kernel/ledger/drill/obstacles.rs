@@ -1,4 +1,4 @@
-//! Whether a drill may begin. Read-only.
+//! Checks whether a drill may start. This module only reads the ledger.
 
 use std::sync::Arc;
 
@@ -11,7 +11,8 @@ use crate::kernel::ledger::{Evidence, Ledger, RefusalReason, limits};
 use crate::kernel::policy::Hold;
 use crate::kernel::switchover::{self, Switchover};
 
-/// What keeps a drill that a person wants from beginning now, in words. `stay_ms`: for how long the group is to be away.
+/// Returns the obstacles to a drill that an operator requests. `stay_ms` is the time that the group
+/// would stay on the other plane.
 pub fn against_drill(
     ledger: &Ledger,
     (group, kind): (&GroupName, DrillKind),
@@ -28,7 +29,8 @@ pub fn against_drill(
     obstacles
 }
 
-/// Where two persons move a group, one of them does not leave it away for long.
+/// Returns an obstacle if a single operator requests a long stay for a group whose switchovers need
+/// two operators.
 fn too_long_alone(ledger: &Ledger, group: &GroupName, stay_ms: u64) -> Option<Reason> {
     let long = u128::from(stay_ms) > limits::DRILL_ALONE.as_millis();
     (long && takes_two(ledger, group)).then(|| {
@@ -37,8 +39,8 @@ fn too_long_alone(ledger: &Ledger, group: &GroupName, stay_ms: u64) -> Option<Re
     })
 }
 
-/// What keeps a drill of this kind from beginning now, in words. Of rules that are named only a rehearsed outage takes notice: what
-/// moves it is the quorum.
+/// Returns the obstacles to starting a drill of this kind. An outage drill cannot have `overrides`,
+/// because the quorum moves its group.
 pub fn drill_obstacles(
     ledger: &Ledger,
     group: &GroupName,
@@ -90,7 +92,8 @@ pub fn drill_obstacles(
     obstacles
 }
 
-/// That the other plane lacks more than it may when it is opened: nobody loses data for an exercise.
+/// Returns an obstacle if the standby plane's replication lag exceeds `max_lag`. A drill must not
+/// lose data.
 fn too_far_behind(ledger: &Ledger, group: &GroupName) -> Option<Reason> {
     let known = known_lag(ledger, group)?;
     let hooks = &ledger.settings.group(group)?.hooks;

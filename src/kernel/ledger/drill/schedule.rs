@@ -1,4 +1,4 @@
-//! Scheduled drills. Each time of a schedule is handled once, whichever member leads.
+//! Applies scheduled drills. Each scheduled time is handled once, even across changes of leader.
 
 use super::apply::begin_drill;
 use super::command::Wanted;
@@ -9,7 +9,7 @@ use crate::kernel::ledger::state::{Entry, Ledger};
 use crate::kernel::ledger::{Cluster, DRILLS_SINCE, EventKind, RefusalReason, Refused};
 use crate::kernel::mutants::{self, Mutant};
 
-/// Who wants such a drill, as its record says.
+/// The author that the record of a scheduled drill names.
 pub const SCHEDULE: &str = "schedule";
 
 pub(crate) fn run_schedule(
@@ -64,7 +64,8 @@ fn begin_regular(
     }
 }
 
-/// A configuration is in force: a schedule that is new begins now, and one that stays as it was goes on.
+/// Updates the schedules for a new configuration. A new or changed schedule starts from the current
+/// time, and an unchanged one continues.
 pub(crate) fn configure_schedules(ledger: &mut Ledger, old: Option<&Cluster>, new: &Cluster) {
     let wall = ledger.wall;
     for (name, group) in &new.groups {

@@ -1,4 +1,4 @@
-//! The drills that the ledger keeps.
+//! The store of drills.
 
 use std::sync::Arc;
 
@@ -8,7 +8,6 @@ use crate::kernel::ledger::kept::Kept;
 use crate::kernel::ledger::limits;
 use crate::kernel::ledger::store::store;
 
-/// The drills that the ledger knows.
 pub type Drills = Kept<DrillId, Drill>;
 
 store! {
@@ -29,7 +28,7 @@ impl DrillStore {
         });
     }
 
-    /// A switchover of a drill stands in the ledger.
+    /// Links a new switchover to its drill.
     pub(crate) fn note_switchover(&mut self, drill: DrillId, switchover: SwitchoverId) {
         self.change(drill, |drill| match drill.state {
             State::Leaving => drill.away = Some(switchover),
@@ -37,19 +36,20 @@ impl DrillStore {
         });
     }
 
-    /// Ended ones are kept for who looks back, and at most so many; the one that has just ended in any case.
+    /// Drops the oldest ended drills beyond `DRILLS_KEPT`, but never `just`, which has just ended.
     pub(super) fn forget_old(&mut self, just: DrillId) {
         let ended = |drill: &Drill| drill.state == State::Ended;
         Arc::make_mut(&mut self.drills).forget_old(just, limits::DRILLS_KEPT, ended);
     }
 
-    /// When the ledger has to look at its drills again though nothing else happens.
+    /// Returns the next time at which a drill needs attention, even if nothing else happens.
     pub(crate) fn next_timer(&self, now: LedgerTime) -> Option<LedgerTime> {
         let live = self.drills.running().filter_map(|drill| drill.until);
-        // What is late waits for a thaw.
+        // An overdue drill is waiting for a thaw, so poll it.
         live.map(|until| if until > now { until } else { now + drill::limits::HOME_PAUSE }).min()
     }
 }
 
-/// Unlocks this capability's fields of a group. Only this folder can make one.
+/// A token that grants access to this capability's fields of a group. Only this folder can
+/// construct it.
 pub(crate) struct DrillKey(pub(super) ());

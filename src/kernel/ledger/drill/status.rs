@@ -1,4 +1,5 @@
-//! What drills mean for other capabilities: rehearsed outages and licences. Read-only.
+//! Queries about drills for other capabilities: simulated (rehearsed) outages and the drill
+//! requirement (licence).
 
 use crate::kernel::domain::{DrillId, GroupName, WallTime};
 use crate::kernel::drill::{Drill, DrillKind, State};
@@ -6,22 +7,24 @@ use crate::kernel::ledger::{Evidence, Ledger, MONTHS_SINCE, limits};
 use crate::kernel::mutants::{self, Mutant};
 use crate::kernel::switchover::Switchover;
 
-/// Whether a drill moves its group by the quorum's decision.
+/// Returns whether this is an outage drill in its outbound phase, in which the quorum decides to
+/// move the group.
 pub(crate) const fn rehearses(drill: &Drill) -> bool {
     matches!((drill.kind, drill.state), (DrillKind::Outage, State::Leaving))
 }
 
-/// The group's outage that is rehearsed: its active plane counts as out, though it is well.
+/// Returns the drill that is simulating an outage of the group. Its active plane then counts as
+/// failed, although it is healthy.
 pub fn rehearsed(ledger: &Ledger, group: &GroupName) -> Option<DrillId> {
     let drill = ledger.drills().running_for(group)?;
     let at_home = ledger.routes().get(group).is_some_and(|route| route.plane == drill.home);
-    // A person's yes goes above a freeze, and a rehearsal does not.
+    // An approval overrides a freeze, but a drill must not.
     let free = ledger.groups().get(group).is_some_and(|state| state.frozen.is_none());
     (rehearses(drill) && at_home && free).then_some(drill.id)
 }
 
-/// Whether the plane that a drill leaves now is well; nothing where no drill moves the group. One that leaves a plane because it
-/// is out is no exercise.
+/// Returns whether the plane that a drill is leaving is healthy, or `None` if the group's latest
+/// switchover is not part of a drill. Leaving a failed plane is a real failover.
 pub(crate) fn drill_leaves_healthy(ledger: &Ledger, group: &GroupName) -> Option<bool> {
     let last = ledger.last_switchover(group)?;
     last.drill?;
@@ -29,12 +32,13 @@ pub(crate) fn drill_leaves_healthy(ledger: &Ledger, group: &GroupName) -> Option
     Some(ledger.sum(group, left, Evidence::Reports).down == 0)
 }
 
-/// Whether the quorum may move a group by itself, as far as its drills go: none is wanted, or one succeeded a short time ago.
+/// Returns whether the group meets its drill requirement for automatic failover: either it has
+/// none, or a drill succeeded recently enough.
 pub fn licensed(ledger: &Ledger, group: &GroupName) -> bool {
     licensed_at(ledger, group, ledger.wall)
 }
 
-/// The same at another time than that of the last entry.
+/// Like `licensed`, but at the time `wall` instead of the time of the last entry.
 pub fn licensed_at(ledger: &Ledger, group: &GroupName, wall: WallTime) -> bool {
     let settings = ledger.settings.group(group);
     let Some(license) = settings.and_then(|settings| settings.policy.license) else {
@@ -47,7 +51,8 @@ pub fn licensed_at(ledger: &Ledger, group: &GroupName, wall: WallTime) -> bool {
     drilled.is_some_and(|at| u128::from(wall.0.saturating_sub(at.0)) <= license.as_millis())
 }
 
-/// Whether a drill of the group succeeded as short a time ago as the cluster's goals want it.
+/// Returns whether a drill of the group has succeeded within the period that the cluster's goals
+/// set.
 pub fn drilled_lately(ledger: &Ledger, group: &GroupName, wall: WallTime) -> bool {
     let goal = ledger.config().and_then(|config| config.goals.drill);
     let goal = goal.unwrap_or(limits::DRILLED_WITHIN).as_millis();
@@ -55,7 +60,7 @@ pub fn drilled_lately(ledger: &Ledger, group: &GroupName, wall: WallTime) -> boo
     drilled.is_some_and(|at| u128::from(wall.0.saturating_sub(at.0)) <= goal)
 }
 
-/// The drill that the events of a switchover name.
+/// Returns the drill that a switchover's events should name.
 pub(crate) fn of_drill(ledger: &Ledger, switchover: &Switchover) -> Option<DrillId> {
     switchover.drill.filter(|_| ledger.ruleset() >= MONTHS_SINCE)
 }

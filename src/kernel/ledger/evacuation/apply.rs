@@ -1,4 +1,5 @@
-//! A plane is left by all of its groups, at apply: so many at a time, each by a planned switchover of its own, whoever leads.
+//! Applies evacuations. All groups leave a plane, a limited number at a time and each by its own
+//! planned switchover. The progress does not depend on the leader.
 
 use std::sync::Arc;
 
@@ -26,7 +27,8 @@ pub(crate) fn begin_evacuation(
 ) -> Result<EvacuationId, RefusalReason> {
     let EvacuateCommand { by, plane, at_once, reason, .. } = command;
     unless(against_evacuation(ledger, &plane))?;
-    // The first of an entry goes on until the entry is done, and refuses any other.
+    // An entry starts at most one evacuation: it stays in progress until the end of the entry, and
+    // blocks any other.
     let id = EvacuationId { index: entry.index, nth: 0 };
     let reason = shortened(reason);
     let text = reasons::evacuation_started(&id, &plane, &by, &reason);
@@ -79,7 +81,7 @@ pub(crate) fn abort_evacuation(
     }
 }
 
-/// Carries the evacuation on that there is, if there is one, as far as what is known now leads.
+/// Advances the running evacuation, if any, as far as the current state allows.
 pub(crate) fn follow_evacuation(ledger: &mut Ledger, entry: &mut Entry) {
     while let Some(id) = ledger.evacuating()
         && let Some(evacuation) = ledger.evacuations().get(&id).cloned()
@@ -89,7 +91,7 @@ pub(crate) fn follow_evacuation(ledger: &mut Ledger, entry: &mut Entry) {
     }
 }
 
-/// Whether anything came of it: each time a group less waits or moves.
+/// Settles finished switchovers and starts new ones. Returns whether there was any progress.
 fn evacuation_goes_on(
     ledger: &mut Ledger,
     entry: &mut Entry,
@@ -122,7 +124,8 @@ fn evacuation_goes_on(
     true
 }
 
-/// Whose turn it is: nobody's before those have gone that a safety rule puts before him.
+/// Returns up to `free` groups that may leave next. A group waits for those that a safety rule
+/// orders before it.
 fn next_to_leave(ledger: &Ledger, evacuation: &Evacuation, free: usize) -> Vec<GroupName> {
     let Evacuation { waiting, moving, plane, .. } = evacuation;
     let to = ledger.settings.other_plane(plane);
@@ -133,7 +136,7 @@ fn next_to_leave(ledger: &Ledger, evacuation: &Evacuation, free: usize) -> Vec<G
                 || is_out(ledger, group))
     };
     let mut next: Vec<&GroupName> = waiting.iter().filter(next).collect();
-    // Those that give way take no place that another one needs.
+    // Groups that yield go last, so that they do not take a place that another group needs.
     next.order_by_key(|group| to.is_some_and(|to| gives_way(ledger, group, to)));
     next.into_iter().take(free).cloned().collect()
 }
@@ -149,7 +152,7 @@ fn end_evacuation(ledger: &mut Ledger, entry: &mut Entry, id: EvacuationId) {
     ledger.emit(entry, EventKind::Evacuation, None, text);
 }
 
-/// Begins to move one group.
+/// Starts the switchover of one group.
 fn leave(
     ledger: &mut Ledger,
     entry: &mut Entry,
@@ -167,7 +170,7 @@ fn leave(
     }
 }
 
-/// What came of a group's switchover; nothing while it goes on.
+/// Returns the result of a group's switchover, or `None` while it is in progress.
 fn came_of(
     ledger: &Ledger,
     evacuation: &Evacuation,
@@ -182,13 +185,13 @@ fn came_of(
     if !switchover.state.ended() {
         return None;
     }
-    // Of one that is stuck nobody knows whether its users followed.
+    // If the switchover is stuck, it is unknown whether the users followed.
     let gone =
         !there && switchover.state != State::Stuck && !mutants::active(Mutant::M88MovedMeansStayed);
     if gone || mutants::active(Mutant::M81EndedMeansLeft) {
         return Some(Moved::There);
     }
-    // What was under way when its turn came was somebody else's.
+    // The switchover may be an unrelated one that was already running when the group's turn came.
     let own = switchover.evacuation == Some(evacuation.id);
     if !own && there && evacuation.aborted.is_none() {
         return Some(Moved::Again);

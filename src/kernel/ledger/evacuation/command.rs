@@ -1,4 +1,4 @@
-//! What is said in the log of a plane that is left by all, and what is kept of it.
+//! The commands and the record of an evacuation.
 
 use std::sync::Arc;
 
@@ -11,63 +11,58 @@ use crate::kernel::ledger::RequestKey;
 use crate::kernel::ledger::store::store;
 use crate::kernel::schema::JsonSchema;
 
-/// Somebody wants a plane to be left by all groups.
+/// An operator's request to move all groups off a plane.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct EvacuateCommand {
-    /// Which request.
     pub request: RequestKey,
-    /// Who.
     pub by: String,
-    /// Which plane.
+    /// The plane to evacuate.
     pub plane: PlaneName,
-    /// So many groups move at a time.
+    /// Maximum number of groups that move at once.
     pub at_once: u32,
-    /// Why.
     #[serde(default)]
     pub reason: String,
 }
 
-/// No further group is to leave the plane that is being left.
+/// An operator's request to stop the running evacuation from moving any more groups.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct AbortEvacuationCommand {
-    /// Which request.
     pub request: RequestKey,
-    /// Who.
     pub by: String,
-    /// Why.
     #[serde(default)]
     pub reason: String,
 }
 
-/// A plane that is left by all groups: `GET /v1/evacuations/{id}`.
+/// An evacuation, in which all groups leave a plane: `GET /v1/evacuations/{id}`.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Evacuation {
-    /// Its id.
+    /// The id of the evacuation.
     pub id: EvacuationId,
-    /// The plane that is left. It is drained from the beginning, and stays so.
+    /// The evacuated plane. It is excluded as a target (drained) from the start, and stays excluded
+    /// afterwards.
     pub plane: PlaneName,
-    /// Who wanted it.
+    /// The requester.
     pub by: String,
-    /// Why.
+    /// The reason that the requester gave.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub reason: String,
-    /// So many groups move at a time.
+    /// The maximum number of groups that move at once.
     pub at_once: u32,
-    /// When it began.
+    /// The start time.
     pub began: Stamp,
-    /// When the last group had moved, or stayed.
+    /// The time at which the last group had moved or was left behind.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ended: Option<Stamp>,
-    /// Who ended it early, and why: no further group began to move.
+    /// The author and reason of an abort. No further group started to move after it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub aborted: Option<Reason>,
-    /// Groups whose turn has not come.
+    /// Groups that have not started to move.
     #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
     pub waiting: SortedSet<GroupName>,
-    /// Groups that move now, each with its switchover.
+    /// Groups that are moving, each with its switchover.
     #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
     pub moving: SortedMap<GroupName, SwitchoverId>,
-    /// Groups that are served by the other plane.
+    /// Groups that the other plane serves.
     #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
     pub moved: SortedSet<GroupName>,
     /// Groups that did not move, each with the reason.
@@ -79,7 +74,8 @@ pub struct Evacuation {
 }
 
 impl Evacuation {
-    /// The record as the API shows it: every reason is text, and its structured form is in `reasons`.
+    /// Returns the record in its API form: each reason is rendered as text, with its structured
+    /// form in `reasons`.
     pub fn shown(&self) -> Self {
         let mut shown = self.clone();
         if let Some(why) = &mut shown.aborted {
@@ -92,7 +88,7 @@ impl Evacuation {
     }
 }
 
-/// Those that are kept, the newest last; only that one may go on.
+/// The retained evacuations, oldest first. Only the last one can be running.
 pub type Evacuations = SortedMap<EvacuationId, Arc<Evacuation>>;
 
 store! {

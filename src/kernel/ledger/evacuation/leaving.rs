@@ -1,4 +1,5 @@
-//! Who leaves a plane, and who stays: judged alike for an evacuation and for its dry run. Read-only, the same on every node.
+//! Decides which groups leave a plane and which stay, by the same rules for an evacuation and its
+//! dry run. This module only reads the ledger.
 
 use crate::kernel::domain::Order as _;
 use crate::kernel::domain::{
@@ -12,20 +13,20 @@ use crate::kernel::policy::Hold;
 use crate::kernel::shift;
 use crate::kernel::switchover::{Kind, Switchover};
 
-/// How far a group is.
+/// The progress of one group in an evacuation.
 #[derive(Clone, Debug)]
 pub(crate) enum Moved {
-    /// It moves, by this switchover.
+    /// This switchover is moving the group.
     By(SwitchoverId),
-    /// The other plane serves it.
+    /// The other plane serves the group.
     There,
-    /// Its turn comes once more.
+    /// The group must wait for another turn.
     Again,
-    /// It does not move.
+    /// The group stays, for this reason.
     Stays(Reason),
 }
 
-/// Everything that keeps a plane from being left by all now.
+/// Returns all obstacles to evacuating `plane`.
 pub fn against_evacuation(ledger: &Ledger, plane: &PlaneName) -> Vec<RefusalReason> {
     let mut against = Vec::new();
     if ledger.ruleset() < DRILLS_SINCE {
@@ -43,7 +44,7 @@ pub fn against_evacuation(ledger: &Ledger, plane: &PlaneName) -> Vec<RefusalReas
     against
 }
 
-/// The groups that are on a plane, or may arrive there, or have some users there.
+/// Returns the groups that are on `plane`, may arrive there, or have some of their users there.
 pub(super) fn groups_of(ledger: &Ledger, plane: &PlaneName) -> SortedSet<GroupName> {
     let there = ledger.routes().iter().filter(|(group, route)| {
         route.plane == *plane
@@ -53,7 +54,8 @@ pub(super) fn groups_of(ledger: &Ledger, plane: &PlaneName) -> SortedSet<GroupNa
     there.map(|(group, _)| group.clone()).collect()
 }
 
-/// The switchover by which a group leaves a plane, or what is so without one.
+/// Returns the switchover that moves a group off `plane`. If none can or needs to start, returns
+/// the group's progress as the error.
 pub(super) fn leaves(
     ledger: &Ledger,
     group: &GroupName,
@@ -83,7 +85,8 @@ pub(super) fn leaves(
     })
 }
 
-/// Who would leave a plane as things are now, one after the other, and why each other group of it would stay.
+/// Simulates an evacuation in the current state. Returns each affected group with `None` if it
+/// would leave, or with the reason that it would stay.
 pub fn evacuation_plan(ledger: &Ledger, plane: &PlaneName) -> SortedMap<GroupName, Option<String>> {
     let to = ledger.settings.other_plane(plane).cloned();
     let Some(to) = to else { return SortedMap::new() };
@@ -99,12 +102,12 @@ pub fn evacuation_plan(ledger: &Ledger, plane: &PlaneName) -> SortedMap<GroupNam
         };
         let (mut later, mut next): (Vec<_>, Vec<_>) = there.into_iter().partition(waits);
         if next.is_empty() {
-            // Rules that go round in a ring are refused when they are written.
+            // This only guards the loop, because cyclic rules are rejected in the configuration.
             std::mem::swap(&mut later, &mut next);
         }
         for group in next {
             let (begins, why) = why_it_stays(&then, &group, plane);
-            // Rules count a group as gone as soon as it begins to move.
+            // Safety rules count a group as gone as soon as it starts to move.
             if let Some(route) = then.routing.route_mut(&group).filter(|_| begins) {
                 route.plane = to.clone();
             }
@@ -115,14 +118,15 @@ pub fn evacuation_plan(ledger: &Ledger, plane: &PlaneName) -> SortedMap<GroupNam
     plan
 }
 
-/// Whether a group would begin to leave a plane, and why it would still be there in the end; nothing where it would not.
+/// Returns whether a group would start to leave `plane`, and the reason if it would still be there
+/// in the end.
 fn why_it_stays(ledger: &Ledger, group: &GroupName, plane: &PlaneName) -> (bool, Option<Reason>) {
     if has_guests(ledger, group, plane) && !keeps_guests(ledger, group) {
-        // Its users go home first, a step at a time.
+        // The shift first returns its users, step by step.
         return (true, None);
     }
     match leaves(ledger, group, plane, "", Reason::default()) {
-        // It begins, and ends where it began unless the ballots say that the other plane is up.
+        // The switchover starts, but rolls back unless the health votes show the other plane as up.
         Ok(_) => {
             let facts = ledger.facts(group, Evidence::Reports);
             let unfit = facts.filter(|facts| !facts.target.good());
@@ -134,20 +138,21 @@ fn why_it_stays(ledger: &Ledger, group: &GroupName, plane: &PlaneName) -> (bool,
     }
 }
 
-/// Whether a shift has some users of a group on this plane: they go home a step at a time, for it is drained.
+/// Returns whether a gradual shift has some of the group's users (guests) on `plane`. Once the
+/// plane is excluded, the shift returns them step by step.
 pub(super) fn has_guests(ledger: &Ledger, group: &GroupName, plane: &PlaneName) -> bool {
     let shared = ledger.routes().get(group).is_some_and(|it| it.share > 0 && it.plane != *plane);
     shared && ledger.ruleset() >= MONTHS_SINCE
 }
 
-/// Whether a freeze keeps the users of a shift where they are.
+/// Returns whether a freeze keeps the shifted users where they are.
 pub(super) fn keeps_guests(ledger: &Ledger, group: &GroupName) -> bool {
     let shift = ledger.shifts().running_for(group);
     let goes_back = shift.is_some_and(|shift| shift.state == shift::State::Returning);
     !goes_back && ledger.groups().get(group).is_some_and(|state| state.frozen.is_some())
 }
 
-/// The switchover under way that may still bring a group to a plane.
+/// Returns the switchover in progress that may still leave the group on `plane`.
 fn arriving(ledger: &Ledger, group: &GroupName, plane: &PlaneName) -> Option<SwitchoverId> {
     let last = ledger.last_switchover(group)?;
     let comes = !last.state.ended() && [&last.from, &last.to].contains(&plane);

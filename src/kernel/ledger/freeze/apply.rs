@@ -1,4 +1,4 @@
-//! Freezes by operators and by the calendar: no automatic switchover moves a frozen group.
+//! Applies freezes by operators and by the calendar. No automatic switchover moves a frozen group.
 
 use std::sync::Arc;
 
@@ -18,8 +18,8 @@ use crate::kernel::ledger::{
 use crate::kernel::mutants::{self, Mutant};
 use crate::kernel::switchover::{Event, Switchover};
 
-/// A window has begun at this time, and lasts for so many milliseconds more. Each time is done with once, so that what a person thaws
-/// in the middle of it stays so.
+/// Applies a freeze window that began at `at` and lasts for `left` more milliseconds. Each
+/// occurrence is applied once, so a group that an operator thaws during it stays thawed.
 pub(crate) fn freeze_window(
     ledger: &mut Ledger,
     entry: &mut Entry,
@@ -63,17 +63,19 @@ pub(crate) fn freeze_window(
     entry.applied.push(Applied::Guards);
 }
 
-/// How many times of a calendar there may be: each group's drill, and each window.
+/// Returns the maximum number of calendar schedules: one for each group's drills, and one for each
+/// freeze window.
 pub fn calendars(ledger: &Ledger) -> usize {
     ledger.groups().len() + ledger.freezes.freeze_windows().len()
 }
 
-/// When each window last began, as far as that is done with.
+/// Returns the last start of the freeze window that has been handled.
 pub fn freeze_begun(ledger: &Ledger, name: &FreezeName) -> Option<WallTime> {
     ledger.freezes.freeze_windows().get(name).copied()
 }
 
-/// A configuration is in force: a window that is new may have begun before it, and one that stays as it was goes on.
+/// Updates the freeze windows for a new configuration. A new or changed window may already be in
+/// progress, and an unchanged one continues.
 pub(crate) fn configure_freezes(ledger: &mut Ledger, old: Option<&Cluster>, new: &Cluster) {
     ledger.freezes.freeze_windows.retain(|name, _| new.freezes.contains_key(name));
     let known =
@@ -97,7 +99,7 @@ pub(crate) fn configure_freezes(ledger: &mut Ledger, old: Option<&Cluster>, new:
     }
 }
 
-/// A group that is added while a window goes on is frozen like the others.
+/// Freezes the groups that are added during a freeze window.
 fn freeze_newcomers(
     ledger: &mut Ledger,
     old: &Cluster,
@@ -137,7 +139,7 @@ pub(crate) fn freeze(
     let touched: SortedSet<GroupName> =
         if named.is_empty() { ledger.groups().keys().cloned().collect() } else { named };
     let reason = on.then_some(reason);
-    // Of two freezes the longer one stands; who wants it to end thaws.
+    // The longer of two freezes wins. To end it sooner, an operator must thaw the group.
     let longest = on && ledger.ruleset() >= KINDS_SINCE;
     for name in &touched {
         if let Some(state) = ledger.groups().get(name)
@@ -157,7 +159,8 @@ pub(crate) fn freeze(
     Outcome::Done {}
 }
 
-/// Switchovers of these groups that have changed no route yet end where they began: all, or those of drills.
+/// Abandons the switchovers of these groups that have not changed a route yet. Unless `all` is set,
+/// this affects only those of drills.
 fn turn_back(
     ledger: &mut Ledger,
     entry: &mut Entry,
@@ -186,7 +189,7 @@ fn turn_back(
     }
 }
 
-/// One event for each group that was named, or one for all.
+/// Emits one event for each named group, or a single event if the command covers all groups.
 fn tell_frozen(
     ledger: &mut Ledger,
     entry: &mut Entry,
@@ -233,7 +236,8 @@ pub(crate) fn thaw_the_expired(ledger: &mut Ledger, entry: &mut Entry) {
     entry.applied.push(Applied::Guards);
 }
 
-/// Nothing acts on ballots that were given while a group was frozen: it is asked about anew.
+/// Closes the confirmation rounds of thawed groups, so that health votes from during the freeze
+/// decide nothing.
 fn forget_ballots_about(ledger: &mut Ledger, entry: &mut Entry, thawed: &SortedSet<GroupName>) {
     if ledger.ruleset() < ALARMS_SINCE {
         return;
@@ -245,7 +249,7 @@ fn forget_ballots_about(ledger: &mut Ledger, entry: &mut Entry, thawed: &SortedS
     close_questions(ledger, entry, |id, _| asked.contains(&id));
 }
 
-/// Of something put in place now, for so many milliseconds.
+/// Returns a restriction that starts at the current time and lasts for `for_ms` milliseconds.
 pub(super) fn placed_now(ledger: &Ledger, by: &str, for_ms: Option<u64>) -> Restriction {
     Restriction {
         by: by.to_owned(),
@@ -255,7 +259,7 @@ pub(super) fn placed_now(ledger: &Ledger, by: &str, for_ms: Option<u64>) -> Rest
     }
 }
 
-/// Freezes a group, or thaws it if there is no reason.
+/// Freezes a group, or thaws it if `why` is `None`.
 fn set_frozen(
     ledger: &mut Ledger,
     group: &GroupName,
@@ -269,12 +273,12 @@ fn set_frozen(
     }
 }
 
-/// Why, as `status` says.
+/// Returns the reason that `status` shows for a freeze window.
 fn frozen_for(name: &FreezeName) -> Reason {
     reasons::freeze_window(&name)
 }
 
-/// Whether a group is not frozen, or no longer than that.
+/// Returns whether the group is not frozen, or its freeze ends no later than `placed`.
 pub(crate) fn ends_before(state: &GroupState, placed: &Restriction) -> bool {
     let ends = state.frozen_by.as_ref().and_then(|by| by.until);
     state.frozen.is_none()

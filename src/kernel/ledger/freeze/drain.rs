@@ -1,4 +1,4 @@
-//! Drains: a drained plane is not chosen as a target.
+//! Applies drains. A drained plane is excluded as a target.
 
 use super::apply::placed_now;
 use super::placed::Restriction;
@@ -22,7 +22,7 @@ pub(crate) fn drain(
     Outcome::Done {}
 }
 
-/// A plane is not to be chosen any more, or may be again.
+/// Excludes a plane as a target, or allows it again.
 pub(crate) fn place_drain(
     ledger: &mut Ledger,
     entry: &mut Entry,
@@ -52,7 +52,7 @@ pub(crate) fn place_drain(
     entry.applied.push(Applied::Guards);
 }
 
-/// Lifts the drains whose time is over.
+/// Lifts the drains that have expired.
 pub(crate) fn expire_drains(ledger: &mut Ledger, entry: &mut Entry) {
     let over = |placed: &Restriction| placed.until.is_some_and(|until| until <= ledger.time);
     let drains: Vec<PlaneName> = ledger

@@ -1,4 +1,4 @@
-//! Freezes and drains.
+//! Freezes of groups, and exclusions (drains) of planes.
 
 pub(super) mod apply;
 pub(super) mod drain;

@@ -1,4 +1,4 @@
-//! A freeze or a drain that somebody placed.
+//! The author and expiry of a freeze or a drain, and the store that holds them.
 
 use biplane_wire::{Decode, Encode};
 
@@ -6,33 +6,33 @@ use crate::kernel::domain::{FreezeName, LedgerTime, PlaneName, Reason, SortedMap
 use crate::kernel::ledger::store::store;
 use crate::kernel::schema::JsonSchema;
 
-/// Who freezes then, as `status` says.
+/// The author that `status` shows for a freeze by a freeze window.
 pub const CALENDAR: &str = "calendar";
 
-/// Who put a freeze or a drain in place, and until when.
+/// The author and duration of a freeze or a drain.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Restriction {
-    /// Who.
     pub by: String,
-    /// When, by the wall clock of the leader.
+    /// The start time, on the leader's wall clock.
     pub at: WallTime,
-    /// Until when; absent: until it is taken away. Ledger time may lag, so it errs long.
+    /// The expiry, or `None` if the restriction lasts until it is lifted. Ledger time can lag, so
+    /// the restriction may last longer but never shorter.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<LedgerTime>,
-    /// The same by the wall clock, for people.
+    /// The expiry on the wall clock, for display.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until_wall: Option<WallTime>,
 }
 
-/// The same, for those who read `status`.
+/// The author and duration of a freeze or a plane exclusion (drain).
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[schemars(rename = "PlacedBy")]
 pub struct RestrictionAuthor {
-    /// Who.
+    /// The author.
     pub by: String,
-    /// When.
+    /// The start time.
     pub at: WallTime,
-    /// Until when; absent: until it is taken away.
+    /// The expiry. If absent, the restriction lasts until it is lifted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<WallTime>,
 }
@@ -46,14 +46,15 @@ impl From<&Restriction> for RestrictionAuthor {
 store! {
     /// Freeze windows and drains. The freeze of a group is part of its `GroupState`.
     FreezeStore {
-        /// The last start of each window that was handled.
+        /// The last handled start of each freeze window.
         pub(super) freeze_windows: SortedMap<FreezeName, WallTime>,
-        /// Who drained each plane, and until when.
+        /// The author and expiry of each plane's drain.
         pub(super) drains: SortedMap<PlaneName, Restriction>,
-        /// Why each plane is drained.
+        /// The reason for each plane's drain.
         pub(super) drained: SortedMap<PlaneName, Reason>,
     }
 }
 
-/// Unlocks this capability's fields of a group. Only this folder can make one.
+/// A token that grants access to this capability's fields of a group. Only this folder can
+/// construct it.
 pub(crate) struct FreezeKey(pub(super) ());

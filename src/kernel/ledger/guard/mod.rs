@@ -1,4 +1,4 @@
-//! What holds a group back: guards and safety rules.
+//! The conditions (guards) and safety rules that can block a switchover.
 
 pub(super) mod rules;
 pub(super) mod snapshot;

@@ -1,4 +1,5 @@
-//! Safety rules over groups, as the ledger knows where each group is: read-only, the same on every node.
+//! Evaluates safety rules against the current location of each group. This module only reads the
+//! ledger.
 
 use std::sync::Arc;
 
@@ -12,7 +13,8 @@ use crate::kernel::mutants::{self, Mutant};
 use crate::kernel::policy::{Going, Presence};
 use crate::kernel::switchover::{State, Switchover};
 
-/// The rules that a move of the group would break now, each with how. `out`: the group is out where it is.
+/// Returns the rules that moving the group to `to` would break, each with an explanation. `out` is
+/// whether the group has failed on its active plane.
 pub fn rules_against<'a>(
     ledger: &'a Ledger,
     group: &GroupName,
@@ -26,7 +28,7 @@ pub fn rules_against<'a>(
     if none || mutants::active(Mutant::M59RulesIgnored) {
         return Vec::new();
     }
-    // Whoever is there already breaks nothing by staying.
+    // A group that is already on the target breaks no rule by staying.
     let there = ledger.routes().get(group).is_none_or(|route| route.plane == *to);
     let Some(to) = config.plane_index(to).filter(|_| !there) else { return Vec::new() };
     let planes = config.planes.each_ref().map(|plane| &plane.name);
@@ -37,7 +39,8 @@ pub fn rules_against<'a>(
     against.collect()
 }
 
-/// Whoever names a rule means one that there is, and a record names no more than that.
+/// Checks that every named rule exists. This also bounds the number of rules that a record can
+/// name.
 pub(crate) fn known_rules(
     ledger: &Ledger,
     named: &SortedSet<RuleName>,
@@ -48,7 +51,7 @@ pub(crate) fn known_rules(
     unknown.map_or(Ok(()), |rule| Err(RefusalReason::NoSuchRule(rule)))
 }
 
-/// What both planes use and is down, each with the groups that do not move for it.
+/// Returns the shared dependencies that are down, each with the groups whose failover it blocks.
 pub fn shared_down(ledger: &Ledger) -> SortedMap<&ServiceName, SortedSet<&GroupName>> {
     let mut down: SortedMap<_, SortedSet<_>> = SortedMap::new();
     for (group, settings) in ledger.settings.config().iter().flat_map(|config| &config.groups) {
@@ -62,7 +65,7 @@ pub fn shared_down(ledger: &Ledger) -> SortedMap<&ServiceName, SortedSet<&GroupN
     down
 }
 
-/// The rules that are broken as things are, each with how.
+/// Returns the rules that the current state breaks, each with an explanation.
 pub fn broken_rules(ledger: &Ledger) -> Vec<(&RuleName, String)> {
     let Some(config) = ledger.config() else { return Vec::new() };
     let planes = config.planes.each_ref().map(|plane| &plane.name);
@@ -72,7 +75,7 @@ pub fn broken_rules(ledger: &Ledger) -> Vec<(&RuleName, String)> {
     broken.collect()
 }
 
-/// The groups that go to a plane before this one.
+/// Returns the groups that must move to `to` before `group`.
 pub(crate) fn goes_before<'a>(
     ledger: &'a Ledger,
     group: &GroupName,
@@ -82,13 +85,13 @@ pub(crate) fn goes_before<'a>(
     rules.filter_map(|rule| rule.before(group, to)).flatten().collect()
 }
 
-/// Whether a group gives way where there is no room for all.
+/// Returns whether the group yields to others if `to` has no room for all of them.
 pub(crate) fn gives_way(ledger: &Ledger, group: &GroupName, to: &PlaneName) -> bool {
     let mut rules = ledger.settings.config().iter().flat_map(|config| config.rules.values());
     rules.any(|rule| rule.gives_way(group, to))
 }
 
-/// Whether one of two groups goes after the other, or both are tied to a third so: one tree of what depends on what.
+/// Returns whether ordering rules connect the two groups, directly or through other groups.
 pub fn depend(ledger: &Ledger, one: &GroupName, other: &GroupName) -> bool {
     let rules = ledger.settings.config().iter().flat_map(|config| config.rules.values());
     let mut ties: Vec<SortedSet<&GroupName>> =
@@ -100,7 +103,8 @@ pub fn depend(ledger: &Ledger, one: &GroupName, other: &GroupName) -> bool {
     tree.contains(other)
 }
 
-/// Where a group counts: a switchover may still turn back, and a drill and a shift come home.
+/// Returns the planes on which a group counts as present. It counts on both during a switchover,
+/// which can still roll back, and during a drill or a shift, which can return.
 fn presence(ledger: &Ledger, group: &GroupName) -> Presence {
     let (Some(config), Some(route)) = (ledger.config(), ledger.routes().get(group)) else {
         return Presence::default();

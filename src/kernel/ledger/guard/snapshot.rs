@@ -1,10 +1,10 @@
-//! What each guard says of a group now, as values.
+//! Captures the current state of each condition (guard) of a group.
 
 use crate::kernel::domain::{GroupName, whole_ms};
 use crate::kernel::ledger::{Evidence, Ledger};
 use crate::kernel::switchover::Guards;
 
-/// The guards of a group, from replicated state alone; nothing for an unknown group.
+/// Returns the group's conditions, from replicated state alone, or `None` if the group is unknown.
 pub fn guards_of(ledger: &Ledger, group: &GroupName, evidence: Evidence) -> Option<Guards> {
     let facts = ledger.facts(group, evidence)?;
     let policy = facts.policy;

@@ -1,5 +1,5 @@
-//! Hosts that are cut off, at apply: by fencing devices, whose requests stand in the log before they are made, and as two
-//! people certify.
+//! Applies the confirmations that hosts are cut off. They come from fencing devices, whose requests
+//! are logged before they are sent, or from the certification of two operators.
 
 use super::fence::change_lease;
 use crate::kernel::domain::{
@@ -15,21 +15,21 @@ use crate::kernel::ledger::{
 use crate::kernel::policy::ASK_EXPIRES;
 use crate::kernel::switchover::Fencing;
 
-/// The entries that fenced, by group.
+/// The log index of each group's fence.
 pub(crate) type Fences = SortedMap<GroupName, u64>;
 
-/// What a device answered, or why it did not.
+/// The response of a fencing device, or the reason for its failure.
 #[derive(Debug)]
 pub(crate) struct DeviceWord {
     pub(crate) device: DeviceName,
     pub(crate) host: HostName,
-    /// The entry that said that it is asked.
+    /// The index of the `AskDevice` entry.
     pub(crate) asked: u64,
     pub(crate) fences: Fences,
     pub(crate) said: Reason,
 }
 
-/// The leader is about to ask a device: the request stands in the log before it is made.
+/// Records the leader's request to a fencing device, before the leader calls the device.
 pub(crate) fn ask_device(
     ledger: &mut Ledger,
     entry: &mut Entry,
@@ -60,7 +60,8 @@ pub(crate) fn ask_device(
     }
 }
 
-/// A device has cut off a host: of the request that the log knows, and of the leader that made it.
+/// Records that a device has cut off a host. This counts only for the logged request, and only from
+/// the leader that made it.
 pub(crate) fn confirm(ledger: &mut Ledger, entry: &mut Entry, word: DeviceWord) {
     let DeviceWord { device, host, asked, fences, said } = word;
     let (asked, said) = (Asked { index: asked, term: entry.term }, ledger.bounded(said));
@@ -79,7 +80,7 @@ pub(crate) fn confirm(ledger: &mut Ledger, entry: &mut Entry, word: DeviceWord) 
     }
 }
 
-/// A device has not cut off a host, or nobody knows whether it has.
+/// Records that a device has failed to cut off a host, or that the result is unknown.
 pub(crate) fn device_failed(ledger: &mut Ledger, entry: &mut Entry, word: DeviceWord) {
     let DeviceWord { device, host, asked, fences, said } = word;
     let said = ledger.bounded(said);
@@ -109,12 +110,13 @@ pub(crate) fn certify(
     let (fence, hosts) = tenure.may_be_certified(plane, fence).map_err(RefusalReason::Lease)?;
     let open = ledger.approvals.live_certificates().find(|ask| ask.group == *group);
     if let Some((ask, certifies)) = open.and_then(|ask| Some((ask, ask.certifies.as_ref()?))) {
-        // The same word again, by a person who did not see the answer; from another one it would be an approval.
+        // This is a retry if the same operator sent it. Another operator must approve the open
+        // request instead.
         let same = certifies.by == by;
         return if same { Ok(ask.id) } else { Err(RefusalReason::AskOpen(ask.id)) };
     }
     let config = ledger.config().ok_or(RefusalReason::NotConfigured)?;
-    // A group that was taken out is certified too: its name is free when nobody acts for it.
+    // A removed group can be certified too, which frees its name.
     let expires = config.groups.get(group).map_or(ASK_EXPIRES, |group| group.policy.ask_expires);
     let to = config.other_plane(plane).ok_or_else(not_exclusive)?.clone();
     let base = ledger.routes().get(group).map_or_else(|| tenure.last(), |route| route.epoch);
@@ -146,7 +148,7 @@ pub(crate) fn certify(
     Ok(id)
 }
 
-/// A second person approves of what another one has certified.
+/// Applies a second operator's approval of a certification.
 pub(crate) fn approve_certificate(
     ledger: &mut Ledger,
     entry: &mut Entry,
@@ -186,7 +188,7 @@ pub(crate) fn approve_certificate(
     Outcome::Done {}
 }
 
-/// What was done stands in the record of the switchover that fenced.
+/// Adds a fencing attempt to the record of the group's latest switchover.
 fn note_fencing(
     ledger: &mut Ledger,
     group: &GroupName,

@@ -1,5 +1,6 @@
-//! A group becomes exclusive, or is exclusive no more, at apply. What may act is fenced first (rule 7 of the leases): of a group
-//! that was shared nobody knows who acts, so the other plane is waited for before the one that has the users is opened by a lease.
+//! Applies a change of a group between shared and exclusive. Anything that may be running is fenced
+//! first. A group that was shared may be running on both planes, so its standby plane is fenced
+//! before its active plane gets a lease.
 
 use super::fence::fence_group;
 use crate::kernel::domain::{GroupName, Reason, reasons};
@@ -8,7 +9,8 @@ use crate::kernel::ledger::switchover::apply::{begin_switchover, new_switchover}
 use crate::kernel::ledger::{Cluster, KINDS_SINCE, Move, RefusalReason};
 use crate::kernel::switchover::{AcceptedLoss, Kind, State, forced_skips};
 
-/// Why a configuration cannot be put in force for the sake of those who act now.
+/// Returns the refusal of a new configuration that is unsafe for the groups' leases or operations
+/// in progress.
 pub(crate) fn leases_bar(ledger: &Ledger, old: &Cluster, new: &Cluster) -> Option<RefusalReason> {
     new.groups.iter().find_map(|(name, group)| {
         let was = old.groups.get(name);
@@ -25,7 +27,7 @@ pub(crate) fn leases_bar(ledger: &Ledger, old: &Cluster, new: &Cluster) -> Optio
     })
 }
 
-/// What moves a group, or waits for a person to, in words.
+/// Returns the group's unfinished or stuck switchover, drill or shift, as a reason.
 fn goes_on(ledger: &Ledger, group: &GroupName) -> Option<Reason> {
     let last = ledger.last_switchover(group);
     let over = |state: State| matches!(state, State::Done | State::Undone | State::Overtaken);
@@ -36,8 +38,8 @@ fn goes_on(ledger: &Ledger, group: &GroupName) -> Option<Reason> {
     live.or_else(drill).or_else(shift)
 }
 
-/// Groups that were shared until now: their users stay where they are, and that plane is opened by a switchover to where they
-/// are already.
+/// Starts a switchover for each group that has just become exclusive. Its users stay where they
+/// are: the switchover only gives their plane the lease.
 pub(crate) fn open_anew(
     ledger: &mut Ledger,
     entry: &mut Entry,
@@ -57,7 +59,8 @@ pub(crate) fn open_anew(
         let mut opening = new_switchover(ledger, &moved, &route, Kind::Forced, by, cause);
         opening.from = other;
         opening.skipped = forced_skips();
-        // What there is stands where the users are.
+        // The data is already on the plane that serves the users, so there is nothing to catch up
+        // with.
         opening.handover.accepted_loss = Some(AcceptedLoss::Any);
         begin_switchover(ledger, entry, opening);
     }

@@ -1,5 +1,5 @@
-//! Leases of exclusive groups, at apply: who may act, who is waited for, and the steps of a switchover that fence one plane
-//! and open the other.
+//! Applies the commands about the leases of exclusive groups, and the switchover steps that fence
+//! one plane and activate the other.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,14 +23,14 @@ use crate::kernel::switchover::Switchover;
 
 type Refusals = SortedMap<GroupName, RefusalReason>;
 
-/// The process that registers: see the same fields of `Command::Register`.
+/// The process that registers. The fields are those of `Command::Register`.
 pub(crate) struct Process {
     pub(crate) host: HostName,
     pub(crate) after: SortedSet<Run>,
     pub(crate) gateway: bool,
 }
 
-/// What the holders of exclusive groups follow.
+/// Returns the lease table that the holders of exclusive groups follow.
 pub fn lease_entries(ledger: &Ledger) -> SortedMap<GroupName, LeaseEntry> {
     let entry = |(group, tenure): (&GroupName, &Arc<GroupLease>)| {
         let exclusive = ledger.config().and_then(|config| config.groups.get(group)?.exclusive);
@@ -40,7 +40,7 @@ pub fn lease_entries(ledger: &Ledger) -> SortedMap<GroupName, LeaseEntry> {
     ledger.tenures().iter().map(entry).collect()
 }
 
-/// Changes a group's lease, if it has one and if that can be done.
+/// Applies `how` to a group's lease. Fails if the group has no lease, or if `how` refuses.
 pub(super) fn change_lease(
     ledger: &mut Ledger,
     entry: &mut Entry,
@@ -51,7 +51,7 @@ pub(super) fn change_lease(
     let Some(tenure) = tenures.get_mut(group) else {
         return Err(RefusalReason::NotExclusive(group.clone()));
     };
-    // What is refused has changed nothing.
+    // A refusal leaves the lease unchanged.
     how(Arc::make_mut(tenure)).map_err(RefusalReason::Lease)?;
     entry.applied.push(Applied::Lease(group.clone()));
     Ok(())
@@ -92,7 +92,7 @@ pub(crate) fn register(
         });
         match taken.filter_map(Result::err).last() {
             Some(why) => drop(refused.insert(group.clone(), why)),
-            // It has stopped there whatever a process before it had left.
+            // The new process has stopped anything that its predecessors left on this host.
             None => {
                 ledger.leases.forget_silent(|at, name, of| {
                     at == host && *name == holder.name && *of == group
@@ -177,7 +177,8 @@ pub(crate) fn remove_holder(
     name: &HolderName,
     reason: String,
 ) -> Outcome {
-    // Who is gone may have come again elsewhere: that one acts on. It is removed by saying so once more.
+    // A lost agent may have been replaced on another host, where it must keep running. The first
+    // command therefore only clears the lost one, and a second command removes the live one.
     if ledger.leases.forget_silent(|_, silent, _| silent == name) {
         let reason = shortened(reason);
         let text = reasons::lost_holder_removed(&name, &by, &reason);
@@ -215,7 +216,8 @@ pub(crate) fn forget_seats(
     }
 }
 
-/// Nobody acts any more for a group that was taken out of the configuration: its name is free.
+/// Drops the lease of a group that was removed or made shared, once its service has stopped. This
+/// frees the group's name.
 pub(crate) fn dissolve(
     ledger: &mut Ledger,
     entry: &mut Entry,
@@ -245,7 +247,8 @@ pub(crate) fn dissolve(
     }
 }
 
-/// From this entry on nobody is granted anything. A fence that stands already is taken over: an epoch is fenced once.
+/// Fences the group, so that no lease is granted from this entry on. An existing fence is reused,
+/// because an epoch is fenced only once.
 pub(crate) fn fence_group(
     ledger: &mut Ledger,
     entry: &mut Entry,
@@ -261,7 +264,7 @@ pub(crate) fn fence_group(
     Ok(())
 }
 
-/// The fence is done, and this plane may act, at an epoch that nothing ever had.
+/// Completes the fence and activates `plane` at a new epoch, which is returned.
 pub(crate) fn open_plane(
     ledger: &mut Ledger,
     entry: &mut Entry,
@@ -282,7 +285,8 @@ pub(crate) fn open_plane(
     let silent = silent(tenure, proof);
     change_lease(ledger, entry, group, |tenure| {
         tenure.fence_done(fence, proof)?;
-        // Its fence is done and the epoch is new: this changes the lease, or the proof did not hold and nothing has changed.
+        // This cannot fail, because the fence is complete and the epoch is new. The lease is never
+        // left half changed.
         tenure.activate(plane.clone(), epoch)
     })?;
     ledger.routing.revise(entry.index);
@@ -305,7 +309,8 @@ pub(crate) fn open_plane(
     Ok(epoch)
 }
 
-/// The epoch of the route that a switchover makes, where its target must have been opened before.
+/// Returns the lease epoch for a switchover's new route, or `None` if the group is not exclusive.
+/// Fails unless the switchover has activated its target.
 pub(crate) fn opened_epoch(
     ledger: &Ledger,
     switchover: &Switchover,
@@ -319,8 +324,9 @@ pub(crate) fn opened_epoch(
     }
 }
 
-/// A configuration is in force: new groups begin at home, those that stay take their terms, and those that are gone, or shared
-/// now, are fenced until nobody acts for them.
+/// Updates the leases for a new configuration. A new exclusive group starts on its preferred plane,
+/// and an existing one takes its new terms. A group that was removed or made shared is fenced until
+/// its service has stopped.
 pub(crate) fn configure_leases(
     ledger: &mut Ledger,
     entry: &mut Entry,
@@ -344,7 +350,7 @@ pub(crate) fn configure_leases(
         let acts = other.unwrap_or(&route.plane).clone();
         let mut tenure = GroupLease::new(acts, route.epoch, exclusive.terms);
         if ruleset >= KINDS_SINCE {
-            // It may have had a lease before, whose epochs went further than the route's.
+            // The group may have had an earlier lease, with higher epochs than its route.
             let last = Epoch { generation, counter: if was_shared { index } else { 1 } };
             tenure = tenure.beginning(index, last);
         }
@@ -355,7 +361,7 @@ pub(crate) fn configure_leases(
     let gone = |name: &&GroupName| !holds(name);
     let gone: Vec<GroupName> = ledger.tenures().keys().filter(gone).cloned().collect();
     for name in gone {
-        // Whatever stood is as good as a new one.
+        // An existing fence serves as well as a new one.
         let fenced = fence_group(ledger, entry, &name);
         debug_assert!(fenced.is_ok(), "a lease is open or fenced: {fenced:?}");
     }

@@ -1,4 +1,5 @@
-//! Exclusive groups: who may act, who is waited for, and how hosts are cut off.
+//! The leases of exclusive groups: the active plane, the holders that a fence waits for, and
+//! fencing devices.
 
 pub(super) mod device;
 pub(super) mod exclusivity;

@@ -1,27 +1,26 @@
-//! What is known of a plane that was fenced, and of those who were waited for.
+//! The proof that completes a fence, and the record of agents that never confirmed their stop.
 
 use biplane_wire::{Decode, Encode};
 
 use crate::kernel::domain::{GroupName, HolderName, HostName, PlaneName, SortedMap, SortedSet};
 use crate::kernel::lease::Proof;
 
-/// One agent on one host.
+/// An agent that never confirmed that it had stopped.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Unreturned {
-    /// Its plane.
     pub plane: PlaneName,
-    /// The groups whose service may run on there.
+    /// The groups whose service may still be running on its host.
     pub groups: SortedSet<GroupName>,
 }
 
-/// All of them, by host and name.
+/// All agents that never confirmed their stop, by host and name.
 pub type AllUnreturned = SortedMap<HostName, SortedMap<HolderName, Unreturned>>;
 
-/// Why nobody acts on a plane that was fenced: what a leader says, and every node ratifies as far as the log tells.
+/// The leader's proof that the service has stopped on a fenced plane. Every node checks it as far
+/// as the log allows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct FenceProof {
-    /// The entry that fenced.
+    /// The log index of the fence.
     pub fence: u64,
-    /// How it is known.
     pub proof: Proof,
 }

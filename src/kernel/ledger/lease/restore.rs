@@ -1,4 +1,5 @@
-//! Exclusive groups in a restore: each is fenced, and a switchover waits to open the plane that has its users.
+//! Handles exclusive groups in a restore. Each is fenced, and a switchover waits to activate the
+//! plane that has its users.
 
 use std::sync::Arc;
 
@@ -9,7 +10,8 @@ use crate::kernel::ledger::switchover::apply::{begin_switchover, new_switchover}
 use crate::kernel::ledger::{Move, RESTORE_SINCE};
 use crate::kernel::switchover::{AcceptedLoss, Kind, forced_skips};
 
-/// An older ruleset cannot wait for two people. There no switchover begins: the group stays fenced until a person starts one.
+/// Fences every lease after a restore. An older ruleset cannot wait for two operators, so no
+/// switchover starts under it, and the group stays fenced until an operator starts one.
 pub(crate) fn close_leases(ledger: &mut Ledger, entry: &mut Entry, by: &str) {
     let restored = (ledger.ruleset() >= RESTORE_SINCE).then_some(RestoredFence::Uncertified);
     let groups: Vec<GroupName> = ledger.tenures().keys().cloned().collect();
@@ -33,7 +35,8 @@ pub(crate) fn close_leases(ledger: &mut Ledger, entry: &mut Entry, by: &str) {
         let mut opening = new_switchover(ledger, &moved, &route, Kind::Forced, by, cause);
         opening.from = standby;
         opening.skipped = forced_skips();
-        // The data is where the users are: there is nothing to catch up with.
+        // The data is already on the plane that serves the users, so there is nothing to catch up
+        // with.
         opening.handover.accepted_loss = Some(AcceptedLoss::Any);
         begin_switchover(ledger, entry, opening);
     }

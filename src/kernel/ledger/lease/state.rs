@@ -1,4 +1,4 @@
-//! The leases that the ledger keeps.
+//! The store of leases.
 
 use std::sync::Arc;
 
@@ -8,17 +8,18 @@ use crate::kernel::lease::GroupLease;
 use crate::kernel::ledger::store::store;
 
 store! {
-    /// Who may act for exclusive groups.
+    /// The leases of exclusive groups.
     LeaseStore {
-        /// Includes removed groups for which a holder may still act.
+        /// This includes removed groups whose service may still be running.
         pub(super) tenures: Arc<SortedMap<GroupName, Arc<GroupLease>>>,
-        /// Agents that never reported that they had stopped.
+        /// The agents that never confirmed that they had stopped.
         pub(super) unreturned: Arc<AllUnreturned>,
     }
 }
 
 impl LeaseStore {
-    /// Nothing of these runs on any more, as far as anybody can say. Whether there were any.
+    /// Drops the unconfirmed stops that `over` selects, because those services are considered
+    /// stopped. Returns whether there were any.
     pub(super) fn forget_silent(
         &mut self,
         over: impl Fn(&HostName, &HolderName, &GroupName) -> bool,

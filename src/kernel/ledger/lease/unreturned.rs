@@ -1,5 +1,6 @@
-//! Agents that never said that they had stopped: the end of their leases was waited for, and another plane may act. Where the agent
-//! lived it has stopped its service by then. Where it was killed, or stood still, nothing has.
+//! Tracks agents that never confirmed their stop before their leases expired and a plane was
+//! activated. A live agent has stopped its service by then. If the agent was killed or hung, the
+//! service may still be running.
 
 use std::sync::Arc;
 
@@ -12,7 +13,8 @@ use crate::kernel::lease::{
 };
 use crate::kernel::ledger::{DRILLS_SINCE, Ledger, limits};
 
-/// Who is waited for by time alone, and may have something that runs on.
+/// Returns the agents whose service may still be running, if the fence is completed only by
+/// waiting.
 pub(crate) fn silent(tenure: &GroupLease, proof: Proof) -> Vec<(HolderName, HostName)> {
     let Some(fence) = tenure.fence_standing().filter(|_| proof == Proof::Waited) else {
         return Vec::new();
@@ -31,7 +33,8 @@ pub(crate) fn silent(tenure: &GroupLease, proof: Proof) -> Vec<(HolderName, Host
     left.map(who).collect()
 }
 
-/// An agent has taken the name of one on another host, which was silent: what that one had started may run on.
+/// Records the agents on other hosts whose name a new agent has taken over. The services that they
+/// started may still be running.
 pub(super) fn note_replaced(
     ledger: &mut Ledger,
     group: &GroupName,
@@ -54,7 +57,8 @@ pub(super) fn note_replaced(
     }
 }
 
-/// The words for which nobody waited any more when a plane is opened: for the record.
+/// Returns, for the switchover's record, the stop confirmations that were still missing when a
+/// plane was activated.
 pub(crate) fn missing_stop_reports(
     ledger: &Ledger,
     group: &GroupName,

@@ -1,7 +1,8 @@
-//! Replacements and moves of controllers, at apply.
+//! Applies replacements and address changes (moves) of controllers.
 //!
 //! ```text
-//! request → planned ─admit→ learner ─enter→ joint ─leave→ (the new configuration is active) ─release→ (the old one stops)
+//! request → planned ─admit→ learner ─enter→ joint ─leave→ (new config is active)
+//!              │               │                            └─release→ (old one stops)
 //!              │               └─cancel→ cancelling ─dismiss→ (nothing has changed)
 //!              └─cancel→ (nothing has changed)
 //! ```
@@ -132,7 +133,8 @@ fn cancel(
     Ok(())
 }
 
-/// The new controller never voted, so nobody needs it.
+/// Retires the new controller of a cancelled replacement. It never voted, so it is released
+/// immediately.
 fn dismiss(ledger: &mut Ledger, entry: &Entry) {
     let members = members(ledger);
     if let Some(Replacement { new, .. }) = members.change.take() {
@@ -140,7 +142,8 @@ fn dismiss(ledger: &mut Ledger, entry: &Entry) {
     }
 }
 
-/// Nothing if the step is not the next one of the replacement under way.
+/// Advances the replacement. Returns `None` if `step` is not the next step of the replacement in
+/// progress.
 fn take_step(ledger: &mut Ledger, entry: &mut Entry, plan: u64, step: Transition) -> Option<()> {
     let change = members(ledger).change.as_mut().filter(|change| change.plan == plan)?;
     match (change.step, step) {
@@ -159,7 +162,8 @@ fn take_step(ledger: &mut Ledger, entry: &mut Entry, plan: u64, step: Transition
     Some(())
 }
 
-/// Votes on health, DNS and digests follow the configuration, so they all change at this entry.
+/// Completes the replacement. Health votes, DNS and digests follow the configuration, so they all
+/// change at this entry.
 fn finish(ledger: &mut Ledger, entry: &mut Entry) -> Option<()> {
     let config = Arc::clone(ledger.config()?);
     let Replacement { by, reason, old, new, text, .. } = members(ledger).change.take()?;

@@ -1,4 +1,4 @@
-//! Commands that change who the controllers are, or where.
+//! Commands that replace a controller or change its address.
 
 use biplane_wire::{Decode, Encode};
 
@@ -10,67 +10,62 @@ use crate::kernel::ledger::settings::cluster::Cluster;
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[serde(rename_all = "kebab-case")]
 pub enum MemberCommand {
-    /// A person's request.
+    /// An operator's request.
     Request {
-        /// Which request.
         request: RequestKey,
-        /// Who.
         by: String,
-        /// Why.
         reason: String,
-        /// What.
         wish: MemberWish,
     },
-    /// The leader takes the next step of a replacement. It stands alone in an entry that changes Raft's membership.
+    /// The leader's next step of a replacement. It is the only command in an entry that changes the
+    /// Raft membership.
     Step {
         /// The log index of the replacement's request.
         plan: u64,
-        /// Which step.
         step: Transition,
     },
-    /// Every controller has applied the entry that removed this one: it may stop.
+    /// Allows a replaced controller to stop, because every controller has applied the entry that
+    /// removed it.
     Release {
-        /// Which.
         member: MemberId,
     },
 }
 
-/// What a person wants of the controllers.
+/// The change of controllers that an operator requests.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[serde(rename_all = "kebab-case")]
 pub enum MemberWish {
-    /// Replace the controller that the file lacks by the one that it adds.
+    /// Replace the controller that the file lacks with the one that it adds.
     Replace {
-        /// The configuration afterwards.
+        /// The new configuration.
         file: NewFile,
         /// Keep the new controller a learner until it is promoted.
         hold: bool,
-        /// Replace a controller that still answers.
+        /// Allow replacing a controller that is still reachable.
         living: bool,
         /// Accept that the new controller shares its site with another.
         accept_site: bool,
     },
-    /// Reach a controller at the addresses that the file has for it.
+    /// Change a controller's addresses to those in the file.
     Move {
-        /// The configuration afterwards.
+        /// The new configuration.
         file: NewFile,
-        /// Which controller.
         member: MemberId,
     },
     /// Give the learner its vote as soon as that is safe.
     Promote {},
-    /// Give the replacement up.
+    /// Cancel the replacement.
     Cancel {},
 }
 
 /// A cluster file that differs from the active one in one controller.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct NewFile {
-    /// The number of the configuration that its author saw.
+    /// The configuration version on which the author based the change.
     pub base: u64,
-    /// As it was written.
+    /// The original text of the file.
     pub text: String,
-    /// The same, checked.
+    /// The parsed and validated file.
     pub cluster: Box<Cluster>,
 }
 
@@ -82,14 +77,14 @@ pub enum Transition {
     Admit,
     /// The joint membership begins.
     Enter,
-    /// It ends, and the new configuration is active.
+    /// The joint membership ends, and the new configuration takes effect.
     Leave,
     /// The learner is removed.
     Dismiss,
 }
 
 impl MemberCommand {
-    /// The cluster file in it, if there is one.
+    /// Returns the cluster file in this command, if any.
     pub const fn file(&self) -> Option<&NewFile> {
         match self {
             Self::Request {

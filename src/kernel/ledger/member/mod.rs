@@ -1,4 +1,4 @@
-//! Who the controllers are, and how one is replaced or moved.
+//! The set of controllers (members), and how one is replaced or changes its address.
 
 pub(super) mod apply;
 pub(super) mod command;

@@ -1,4 +1,4 @@
-//! What speaks against a replacement or a move, judged from the ledger alone.
+//! Validates a replacement or an address change of a controller, from the ledger alone.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ fn refuse<T>(why: Reason) -> Result<T, RefusalReason> {
     Err(RefusalReason::Members(why))
 }
 
-/// The active configuration, if the file is based on it.
+/// Returns the active configuration, if `file` is based on it and no replacement is in progress.
 fn based_on<'a>(ledger: &'a Ledger, file: &NewFile) -> Result<&'a Arc<Cluster>, RefusalReason> {
     let config = ledger.config().ok_or(RefusalReason::NotConfigured)?;
     ledger.members().at_rest().map_err(RefusalReason::Members)?;
@@ -24,7 +24,7 @@ fn based_on<'a>(ledger: &'a Ledger, file: &NewFile) -> Result<&'a Arc<Cluster>, 
     }
 }
 
-/// The configuration with `new` in the place of `old`.
+/// Returns a copy of the configuration in which `new` replaces `old`.
 pub(super) fn exchanged(config: &Cluster, old: MemberId, new: &Member) -> Cluster {
     let mut cluster = config.clone();
     cluster.members.remove(&old);
@@ -36,7 +36,8 @@ fn is_lost(ledger: &Ledger, id: MemberId) -> bool {
     ledger.observers().get(&id).is_none_or(|state| state.lost)
 }
 
-/// The others must be a majority by themselves: a controller that never arrives must cost nothing.
+/// Checks that the other controllers are a majority without `of`, so that the cluster survives if
+/// the new one never arrives.
 fn others_suffice(ledger: &Ledger, config: &Cluster, of: &Member) -> Result<(), RefusalReason> {
     let others = config.members.values().filter(|other| other.id != of.id);
     let (lost, running): (Vec<&Member>, _) = others.partition(|other| is_lost(ledger, other.id));
@@ -49,7 +50,7 @@ fn others_suffice(ledger: &Ledger, config: &Cluster, of: &Member) -> Result<(), 
     })
 }
 
-/// The controller that leaves, and the one that joins.
+/// Validates a replacement, and returns the leaving and the joining controller.
 pub(super) fn replacement(
     ledger: &Ledger,
     file: &NewFile,
@@ -84,7 +85,7 @@ pub(super) fn replacement(
     }
 }
 
-/// The controller at its new addresses.
+/// Validates an address change, and returns the controller with its new addresses.
 pub(super) fn moved(
     ledger: &Ledger,
     file: &NewFile,
@@ -95,7 +96,8 @@ pub(super) fn moved(
     let Some(member) = file.cluster.members.get(&id).filter(|_| wanted == **config) else {
         return refuse(reasons::not_only_addresses());
     };
-    // A wrong address cuts it off, and the others must be able to log the correction.
+    // A wrong address cuts the controller off, and the others must be able to commit the
+    // correction.
     if config.members.len() > 1 {
         others_suffice(ledger, config, member)?;
     }

@@ -1,21 +1,21 @@
-//! Which controllers a process talks to, and where it finds them.
+//! Determines which controllers a process talks to, and at which addresses.
 
 use crate::kernel::domain::MemberId;
 use crate::kernel::ledger::Ledger;
 use crate::kernel::ledger::settings::cluster::{Cluster, Member};
 
-/// The controllers as one process knows them. The log says who they are. The process's own cluster file says where, unless the
-/// controller is not in it or was moved. Before the log has a configuration, the file says both.
+/// One process's view of the controllers. The log determines who they are. The process's own
+/// cluster file gives their addresses, unless it lacks the controller or the controller was moved.
+/// Until the log has a configuration, the file determines both.
 #[derive(Clone, Copy, Debug)]
 pub struct Roster<'a> {
-    /// What the cluster has agreed.
     pub ledger: &'a Ledger,
     /// The cluster file that the process started with.
     pub file: &'a Cluster,
 }
 
 impl<'a> Roster<'a> {
-    /// The active configuration, or else the file.
+    /// Returns the active configuration, or the file if there is none yet.
     pub fn config(self) -> &'a Cluster {
         self.ledger.config().map_or(self.file, AsRef::as_ref)
     }
@@ -24,12 +24,12 @@ impl<'a> Roster<'a> {
         self.ledger.members().change.as_ref().map(|change| &change.new)
     }
 
-    /// The ids of all controllers in order, and of the one that is joining.
+    /// Returns the ids of all controllers in order, followed by that of a joining one.
     pub fn ids(self) -> impl Iterator<Item = MemberId> + 'a {
         self.config().members.keys().copied().chain(self.joining().map(|new| new.id))
     }
 
-    /// One of them, with the addresses at which this process reaches it.
+    /// Returns a controller with the addresses at which this process reaches it.
     pub fn get(self, id: MemberId) -> Option<&'a Member> {
         let joining = || self.joining().filter(|new| new.id == id);
         let logged = self.config().members.get(&id).or_else(joining)?;
@@ -37,7 +37,7 @@ impl<'a> Roster<'a> {
         Some(own.filter(|_| !self.ledger.members().moved.contains(&id)).unwrap_or(logged))
     }
 
-    /// The highest id that this process knows a controller to have had.
+    /// Returns the highest controller id that this process knows of, past or present.
     pub fn highest_id(self) -> MemberId {
         self.ledger.members().highest_id(self.config())
     }

@@ -1,4 +1,4 @@
-//! The replacement of a controller that is under way, and the controllers that are gone.
+//! The state of a controller's replacement in progress, and the controllers that have left.
 
 use std::sync::Arc;
 
@@ -14,69 +14,70 @@ use crate::kernel::ledger::store::store;
 use crate::kernel::schema::JsonSchema;
 
 named! {
-    /// How far a replacement has come.
+    /// The stage of a controller's replacement.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
     pub enum ReplacementStep {
-        /// The new controller may connect. It counts for nothing.
+        /// The new controller may connect, but takes no part in the cluster yet.
         Planned = "planned",
-        /// It receives the log, and does not vote.
+        /// The new controller receives the log, but does not vote.
         Learner = "learner",
-        /// A decision needs a majority of the old controllers and one of the new ones. There is no way back.
+        /// A decision needs a majority of both the old and the new set of controllers. The
+        /// replacement cannot be cancelled from here on.
         Joint = "joint",
         /// The replacement was cancelled, and the learner is being removed.
         Cancelling = "cancelling",
     }
 }
 
-/// One controller takes the place of another.
+/// The replacement of one controller by another.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Replacement {
     /// The log index of the request.
     pub plan: u64,
-    /// Who asked for it.
     pub by: String,
-    /// Why.
     pub reason: String,
-    /// When, by the wall clock of the leader.
+    /// The time of the request, on the leader's wall clock.
     pub at: WallTime,
     /// The controller that leaves.
     pub old: MemberId,
     /// The controller that joins.
     pub new: Member,
-    /// The cluster file that is active once it is done.
+    /// The text of the cluster file that takes effect when the replacement completes.
     pub text: String,
-    /// Whether the new controller stays a learner until a person promotes it.
+    /// Whether the new controller stays a learner until an operator promotes it.
     pub hold: bool,
-    /// Whether a person has promoted it: it gets its vote as soon as that is safe.
+    /// Whether an operator has promoted the new controller, which then gets its vote as soon as
+    /// that is safe.
     pub promoted: bool,
-    /// How far it has come.
     pub step: ReplacementStep,
-    /// The log index at which it came there.
+    /// The log index at which `step` was reached.
     pub since: u64,
 }
 
-/// A controller that was replaced, or whose admission was cancelled. Its id never returns.
+/// A controller that was replaced, or whose admission was cancelled. Its id is never reused.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Retired {
-    /// Its name.
+    /// The name of the controller.
     pub name: MemberName,
-    /// The log index at which it left.
+    /// The log index at which the controller left.
     pub index: u64,
-    /// Whether it may stop. Until every controller knows that it has left, one of them may still need its vote.
+    /// Whether the controller may stop. Until all others know that it has left, one of them may
+    /// still need its vote.
     pub released: bool,
 }
 
-/// What the ledger holds about the controllers, beside the configuration.
+/// The ledger's state about controllers, apart from the configuration.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Members {
-    /// The highest id that a replacement has used; 0 before the first.
+    /// The highest id that a replacement has used, or 0 before the first replacement.
     pub(super) highest_id: u64,
-    /// The replacement under way.
+    /// The replacement in progress.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub change: Option<Replacement>,
     /// The last [`limits::RETIRED_KEPT`] controllers that left.
     pub retired: SortedMap<MemberId, Retired>,
-    /// Controllers that were moved. The log says where they are, whatever a cluster file says.
+    /// Controllers whose address was changed. The log's addresses for them override those in any
+    /// cluster file.
     pub moved: SortedSet<MemberId>,
 }
 
@@ -85,25 +86,27 @@ impl Members {
         *self == Self::default()
     }
 
-    /// Only one change of the controllers or of the configuration runs at a time.
+    /// Fails if a replacement is in progress. Only one change of the controllers or the
+    /// configuration runs at a time.
     pub(crate) fn at_rest(&self) -> Result<(), Reason> {
         let change = self.change.as_ref();
         change.map_or(Ok(()), |change| Err(reasons::replacement_under_way(&change.new.name)))
     }
 
-    /// The highest id that a controller has ever had. A higher one belongs to a controller that joined later.
+    /// Returns the highest id that any controller has had. A higher id belongs to a controller that
+    /// joined later.
     pub fn highest_id(&self, config: &Cluster) -> MemberId {
         let last = config.members.keys().next_back().copied();
         last.unwrap_or(MemberId(0)).max(MemberId(self.highest_id))
     }
 
-    /// The id for the next new controller. Controllers and observers share their numbers.
+    /// Returns the id for the next new controller. Controllers and observers share one id space.
     pub fn next_id(&self, config: &Cluster) -> MemberId {
         let highest = config.observers.keys().copied().fold(self.highest_id(config), MemberId::max);
         MemberId(highest.0.saturating_add(1))
     }
 
-    /// Who takes part in Raft.
+    /// Returns the current Raft membership.
     pub fn membership(&self, config: &Cluster) -> Membership {
         let voters = config.voters();
         match &self.change {
@@ -123,7 +126,7 @@ impl Members {
 }
 
 impl Replacement {
-    /// Who takes part in Raft at a step, given the voters before the replacement.
+    /// Returns the Raft membership at `step`, given the voters before the replacement.
     pub fn membership_at(&self, step: ReplacementStep, voters: Vec<u64>) -> Membership {
         let none = Membership::default();
         match step {
@@ -141,7 +144,7 @@ impl Replacement {
 }
 
 store! {
-    /// Replacements and moves of controllers.
+    /// The store of replacements and address changes of controllers.
     MemberStore {
         pub(super) members: Arc<Members>,
     }

@@ -1,5 +1,5 @@
-//! Outage time by month: how long groups were without service, and how long they would have been had they stayed on the plane that
-//! failed. Since ruleset 11.
+//! Monthly downtime: how long groups were without service, and how long they would have been if
+//! they had stayed on the failed plane. Since ruleset 11.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use super::times::{after_fault, month_of};
 use crate::kernel::domain::{GroupName, LedgerTime, Stamp, WallTime};
 use crate::kernel::ledger::{Evidence, INSIGHT_SINCE, Ledger};
 
-/// The outages of each month. Outages that are not over count up to `now`.
+/// Returns the statistics of each month, with ongoing outages counted up to `now`.
 pub fn months_until(ledger: &Ledger, now: WallTime) -> Months {
     let mut months = ledger.months().clone();
     let idle = now.0.saturating_sub(ledger.wall().0);
@@ -27,13 +27,14 @@ pub fn months_until(ledger: &Ledger, now: WallTime) -> Months {
     months
 }
 
-/// An outage begins on the plane that serves the group.
+/// Starts counting downtime for an outage of the group's active plane.
 pub(super) fn begin_downtime(ledger: &mut Ledger, group: &GroupName, detected: Stamp) {
     let route = ledger.routes().get(group).filter(|_| ledger.ruleset() >= INSIGHT_SINCE);
     let Some(plane) = route.map(|route| route.plane.clone()) else { return };
     change(ledger, group, |downtime| {
         downtime.with_failover = Some(detected);
-        // If the plane that failed first is still down, the group would still be there.
+        // Without failover, the group would still be on the plane that failed first, so keep that
+        // one while it is down.
         downtime.without_failover.get_or_insert(FailedPlane { plane, detected, reported: false });
     });
     for total in [Total::WithFailover, Total::WithoutFailover] {
@@ -41,7 +42,7 @@ pub(super) fn begin_downtime(ledger: &mut Ledger, group: &GroupName, detected: S
     }
 }
 
-/// The users of the group are served again.
+/// Adds the downtime with failover to its month, because the group's users are served again.
 pub(super) fn end_downtime(ledger: &mut Ledger, group: &GroupName) {
     let state = ledger.groups().get(group);
     let Some(detected) = state.and_then(|state| state.downtime.with_failover) else { return };
@@ -49,7 +50,7 @@ pub(super) fn end_downtime(ledger: &mut Ledger, group: &GroupName) {
     count(ledger, group, detected, Total::WithFailover);
 }
 
-/// Ends the time without failover once the plane that failed is healthy again.
+/// Ends the downtime without failover once the failed plane is healthy again.
 pub(super) fn look_at_failed_plane(ledger: &mut Ledger, group: &GroupName, moving: bool) {
     let state = ledger.groups().get(group);
     let Some(failed) = state.and_then(|state| state.downtime.without_failover.clone()) else {
@@ -66,7 +67,7 @@ pub(super) fn look_at_failed_plane(ledger: &mut Ledger, group: &GroupName, movin
     }
 }
 
-/// One of the two sums of a month.
+/// One of the two downtime totals of a month.
 #[derive(Clone, Copy)]
 enum Total {
     WithFailover,
@@ -88,7 +89,7 @@ fn change(ledger: &mut Ledger, group: &GroupName, change: impl FnOnce(&mut Downt
     }
 }
 
-/// Adds the time from the fault until now.
+/// Adds the time from the fault until the current entry to the month's total.
 fn count(ledger: &mut Ledger, group: &GroupName, detected: Stamp, total: Total) {
     let ms = after_fault(ledger, group, detected, ledger.stamp());
     add(Arc::make_mut(&mut ledger.outages.months), detected, total, ms);

@@ -1,4 +1,5 @@
-//! What failed checks see, by observer. Records, events and alarms copy their cause from here. No decision reads it.
+//! Tracks the errors (faults) of failed checks, by observer. Records, events and alarms copy their
+//! cause from here, but no decision reads it.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -25,7 +26,8 @@ const fn is_unhealthy(state: HealthState) -> bool {
     matches!(state, HealthState::Down | HealthState::Degraded)
 }
 
-/// Removes the faults that the ledger already has from commands that the leader is about to log, and all faults below the ruleset.
+/// Filters the commands that the leader is about to log. Drops the faults that the ledger already
+/// has, and all faults if the ruleset does not support them.
 pub fn keep_new_faults(ledger: &Ledger, commands: &mut Vec<Command>) {
     commands.retain_mut(|command| {
         let Command::Faults { observer, faults } = command else { return true };
@@ -37,7 +39,7 @@ pub fn keep_new_faults(ledger: &Ledger, commands: &mut Vec<Command>) {
     });
 }
 
-/// Returns the groups that they concern.
+/// Stores an observer's faults, and returns the affected groups.
 pub(super) fn store_faults(
     ledger: &mut Ledger,
     observer: MemberId,
@@ -58,7 +60,7 @@ pub(super) fn store_faults(
     groups
 }
 
-/// Drops the faults that this entry has outdated.
+/// Drops the faults that this entry has made obsolete.
 pub(crate) fn forget_faults(ledger: &mut Ledger, entry: &Entry) {
     if ledger.outages.faults.is_empty() {
         return;
@@ -101,7 +103,8 @@ pub(crate) fn forget_removed(ledger: &mut Ledger) {
     });
 }
 
-/// What the checks of a service see on a plane, by the observers whose word against it counts. The most common result is first.
+/// Returns the errors of a service's checks on a plane, the most common first. Only observers that
+/// see the service as unhealthy in `evidence` count.
 pub fn failed_checks_of(
     ledger: &Ledger,
     service: &ServiceName,
@@ -130,7 +133,8 @@ pub fn failed_checks_of(
     all
 }
 
-/// The same for the first critical services of a group that are not up. Each has its most common result before any has a second.
+/// Like `failed_checks_of`, for the first critical services of a group that are not up. Each
+/// service's most common error comes before any service's second.
 pub fn failed_checks(
     ledger: &Ledger,
     group: &GroupName,

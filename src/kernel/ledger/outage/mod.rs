@@ -1,4 +1,5 @@
-//! Outages: since when a plane is out, what its checks saw, the record of each outage, and the totals of each month.
+//! Outages: when a plane failed, the errors of its checks, a record of each outage, and monthly
+//! totals.
 
 pub(super) mod downtime;
 pub(super) mod faults;

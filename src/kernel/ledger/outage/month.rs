@@ -1,4 +1,4 @@
-//! Outages of one month.
+//! The outage statistics of a month, and the downtime that is still being counted.
 
 use std::sync::Arc;
 
@@ -9,66 +9,67 @@ use crate::kernel::domain::{PlaneName, SortedMap, Stamp};
 use crate::kernel::ledger::store::store;
 use crate::kernel::schema::JsonSchema;
 
-/// The outages of a month: `GET /v1/months`.
+/// The outage statistics of one month: `GET /v1/months`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Month {
-    /// How often the plane of a group was out, whether the group was moved or not.
+    /// The number of times that a group's active plane failed, whether or not the group moved.
     pub outages: u64,
-    /// How many of them were detected as soon as `[goals]` wants it.
+    /// The number of outages that were detected within the time that `[goals]` sets.
     pub detected_in_time: u64,
-    /// Of how many it was known in time what was out.
+    /// The number of outages in which the failed services were identified within the goal.
     pub located_in_time: u64,
-    /// How many were over for their users in time.
+    /// The number of outages that ended for users within the goal.
     pub recovered_in_time: u64,
-    /// The longest time from a fault until it was over for users, in milliseconds.
+    /// The longest time from a fault until users were served again, in milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub longest_ms: Option<u64>,
-    /// How long groups were without service, in milliseconds, summed over all groups. An outage counts in the month in which it
-    /// began. Absent if all outages of the month began before ruleset 11.
+    /// The time that groups were without service, in milliseconds, summed over all groups. An
+    /// outage counts in the month in which it began. Absent if all outages of the month began
+    /// before ruleset 11.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub with_failover_ms: Option<u64>,
-    /// The same, had each group stayed on the plane that failed until that plane was healthy again.
+    /// The same total if each group had stayed on its failed plane until that plane recovered.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub without_failover_ms: Option<u64>,
 }
 
-/// The outage times of a group that are still running. Since ruleset 11.
+/// The downtime of a group that is still being counted. Since ruleset 11.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Downtime {
-    /// When the outage was detected that its users are in.
+    /// The time at which the users' current outage was detected.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) with_failover: Option<Stamp>,
-    /// The failed plane on which they would still be without failover.
+    /// The failed plane on which the users would still be without failover.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) without_failover: Option<FailedPlane>,
 }
 
 impl Downtime {
-    /// Whether no time is running.
+    /// Returns whether no downtime is being counted.
     pub const fn is_empty(&self) -> bool {
         self.with_failover.is_none() && self.without_failover.is_none()
     }
 
-    /// The plane that failed while the group was on it, and is not healthy yet.
+    /// Returns the plane that failed while the group was on it, if it has not recovered yet.
     pub fn failed_plane(&self) -> Option<&PlaneName> {
         self.without_failover.as_ref().map(|failed| &failed.plane)
     }
 }
 
-/// A plane that failed for a group and is not healthy yet.
+/// A plane that failed for a group and has not recovered yet.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub(super) struct FailedPlane {
     pub(super) plane: PlaneName,
     pub(super) detected: Stamp,
-    /// Whether the reports have shown the failure. Ballots can show it before them.
+    /// Whether the observers' reports have shown the failure. Health votes can show it earlier.
     pub(super) reported: bool,
 }
 
-/// By month, as `2026-12`.
+/// Statistics by month, with keys such as `2026-12`.
 pub type Months = SortedMap<String, Month>;
 
 store! {
-    /// Outages by month and one by one, and what failed checks see now.
+    /// The monthly statistics, the outage records, and the current errors of failed checks.
     OutageStore {
         pub(super) months: Arc<Months>,
         pub(super) records: Arc<Outages>,
@@ -76,5 +77,6 @@ store! {
     }
 }
 
-/// Unlocks this capability's fields of a group. Only this folder can make one.
+/// A token that grants access to this capability's fields of a group. Only this folder can
+/// construct it.
 pub(crate) struct OutageKey(pub(super) ());

@@ -1,5 +1,6 @@
-//! Outages by month, at apply: how many there were, and how many kept to the goals that were in force then. Records of switchovers are
-//! forgotten one day, and a goal that is changed later judges nothing that has been.
+//! Counts the outages of each month, and how many met the goals in force at the time. They are
+//! counted as they occur, because switchover records are eventually dropped, and a later change of
+//! a goal must not affect the past.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,7 +13,8 @@ use crate::kernel::domain::{GroupName, Stamp};
 use crate::kernel::ledger::{Ledger, MONTHS_SINCE, limits};
 use crate::kernel::switchover::Switchover;
 
-/// A group has to leave its plane, whether it can or not. Whatever is tried for it, it is one outage until its users are served.
+/// Starts an outage because the group's active plane has failed, whether or not the group can move.
+/// It remains one outage until the users are served, however many attempts that takes.
 pub(crate) fn begin_outage(
     ledger: &mut Ledger,
     group: &GroupName,
@@ -44,7 +46,7 @@ pub(crate) fn begin_outage(
     open_record(ledger, group, detected, located);
 }
 
-/// The users of a group are served, as far as anybody can say.
+/// Ends the group's outage, because its users are served as far as Biplane can tell.
 pub(crate) fn end_outage(ledger: &mut Ledger, group: &GroupName) {
     let Some(detected) = ledger.groups().get(group).and_then(|state| state.outage) else { return };
     if let Some(state) = ledger.groups.outage_mut(group, OutageKey(())) {
@@ -62,8 +64,9 @@ pub(crate) fn end_outage(ledger: &mut Ledger, group: &GroupName) {
     }
 }
 
-/// When it was first seen that a group had to move, and when the quorum knew what was out: before the question that decides people may
-/// have been asked, or a dwell waited for, and its users have been without service since then.
+/// Returns the time at which the need to move was first seen, and the time at which the quorum knew
+/// what had failed. Both can be long before the deciding confirmation round, because of an approval
+/// request or a cooldown, and users have been without service since then.
 pub(crate) fn detection_times(
     ledger: &Ledger,
     switchover: &Switchover,
@@ -71,7 +74,7 @@ pub(crate) fn detection_times(
     let state = ledger.groups().get(&switchover.group);
     let out = state.and_then(|state| state.out_since).filter(|_| switchover.drill.is_none());
     let found = match switchover.question {
-        // A person ends an outage that nobody else has.
+        // A manual switchover has detection times only if the plane had failed.
         None => out?,
         Some(question) => {
             let asked = ledger.questions().get(&question)?;
@@ -84,18 +87,19 @@ pub(crate) fn detection_times(
     }
     let ill = state.and_then(|state| state.ill_since);
     let now = ledger.stamp();
-    // Ballots name what is out where the reports do not yet.
+    // Health votes can identify the failure before the reports do.
     Some((first_seen(ledger, &switchover.group, ill, found), Some(out.unwrap_or(now))))
 }
 
-/// When what was found then was first seen: somebody who has seen the plane ill for long saw something else.
+/// Returns the time at which the failure confirmed at `found` was first seen. If an observer saw
+/// the plane as unhealthy (`ill`) much earlier, that was a different failure.
 pub(super) fn first_seen(
     ledger: &Ledger,
     group: &GroupName,
     ill: Option<Stamp>,
     found: Stamp,
 ) -> Stamp {
-    // Two observers may tell the same fault so far apart.
+    // Two observers can report the same fault this far apart.
     let apart = Duration::from_millis(seen_within_ms(ledger, group).unwrap_or_default());
     let long = limits::SEEN_BEFORE.max(apart);
     let near = |ill: &Stamp| ill.at < found.at && found.at.since(ill.at) <= long;

@@ -11,7 +11,8 @@ use crate::kernel::ledger::{EVIDENCE_SINCE, Evidence, Ledger, limits};
 use crate::kernel::switchover::{Delay, FailedCheck, Switchover};
 
 impl Outage {
-    /// Adds results up to the limit of each plane, and new observers to the results that it has.
+    /// Adds failed checks up to the limit for each plane, and merges new observers into the known
+    /// results.
     fn add_checks(&mut self, found: Vec<FailedCheck>) {
         for new in found {
             let checks = &mut self.failed_checks;
@@ -24,7 +25,7 @@ impl Outage {
         }
     }
 
-    /// Adds what keeps its group back now, or did since the plane failed.
+    /// Adds the reasons that block the group's failover, or have blocked it since the plane failed.
     fn add_delays(&mut self, ledger: &Ledger) {
         let mut totals: Vec<Delay> = Vec::new();
         for kept in ledger.groups().get(&self.group).into_iter().flat_map(|state| &state.delays) {
@@ -46,7 +47,7 @@ impl Outage {
         self.held.truncate(limits::DELAYS_KEPT);
     }
 
-    /// The record as the API shows it. Short delays are left out if there is a long one.
+    /// Returns the record in its API form. Short delays are omitted if there is a long one.
     fn shown(&self, ledger: &Ledger) -> Self {
         let mut shown = self.clone();
         if shown.end.is_none() {
@@ -60,23 +61,24 @@ impl Outage {
     }
 }
 
-/// The outages that are kept, newest first, as the API shows them.
+/// Returns the retained outages in their API form, newest first.
 pub fn outages(ledger: &Ledger) -> impl Iterator<Item = Outage> {
     ledger.outages.records.kept.values().rev().map(|outage| outage.shown(ledger))
 }
 
-/// One of them.
+/// Returns one outage in its API form.
 pub fn find_outage(ledger: &Ledger, id: OutageId) -> Option<Outage> {
     ledger.outages.records.kept.get(&id).map(|outage| outage.shown(ledger))
 }
 
-/// The newest outage of a group that began no later than the log entry `index`.
+/// Returns the newest outage of a group that began no later than the log entry `index`.
 pub fn newest_outage_of(ledger: &Ledger, group: &GroupName, index: u64) -> Option<OutageId> {
     let mut newest_first = ledger.outages.records.kept.values().rev();
     newest_first.find(|it| it.id.index <= index && it.group == *group).map(|it| it.id)
 }
 
-/// Changes the open outage of a group, if it has one. A record that stays the same stays shared with published states.
+/// Changes the open outage of a group, if it has one. An unchanged record remains shared with
+/// published states.
 fn change(ledger: &mut Ledger, group: &GroupName, how: impl FnOnce(&Ledger, &mut Outage)) {
     let Outages { kept, open } = ledger.outages.records.as_ref();
     let Some(old) = open.get(group).and_then(|id| kept.get(id)) else { return };
@@ -109,14 +111,15 @@ pub(super) fn open_record(ledger: &mut Ledger, group: &GroupName, detected: Stam
     records.open.insert(group.clone(), id);
 }
 
-/// Stores an observer's faults. Open outages get them too: a cause can change while the verdict stays.
+/// Stores an observer's faults, and adds them to open outages too, because the cause can change
+/// while the verdict stays the same.
 pub(crate) fn note_faults(ledger: &mut Ledger, observer: MemberId, faults: Vec<SharedFault>) {
     store_faults(ledger, observer, faults)
         .iter()
         .for_each(|group| add_failed_checks(ledger, group));
 }
 
-/// Copies what the checks see now into the group's open outage.
+/// Copies the current errors of the checks into the group's open outage.
 pub(super) fn add_failed_checks(ledger: &mut Ledger, group: &GroupName) {
     change(ledger, group, |ledger, outage| {
         for plane in [0, 1] {
@@ -125,7 +128,7 @@ pub(super) fn add_failed_checks(ledger: &mut Ledger, group: &GroupName) {
     });
 }
 
-/// Copies the group's delays into its open outage, before they are forgotten.
+/// Copies the group's delays into its open outage, before they are reset.
 pub(crate) fn keep_delays(ledger: &mut Ledger, group: &GroupName) {
     change(ledger, group, |ledger, outage| outage.add_delays(ledger));
 }

@@ -1,4 +1,4 @@
-//! Faults and outages, as the ledger stores them.
+//! The stored forms of faults and outages.
 
 use std::sync::Arc;
 
@@ -15,39 +15,40 @@ use crate::kernel::switchover::{Delay, FailedCheck};
 /// The result of a failed or slow check.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 pub struct Fault {
-    /// Which check; absent beyond [`limits::FAULTS_IN_FULL`].
+    /// The name of the check. It is omitted beyond [`limits::FAULTS_IN_FULL`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub check: Option<CheckName>,
-    /// For example `connection refused`.
+    /// The error text, for example `connection refused`.
     pub saw: String,
 }
 
 impl Fault {
-    /// Makes `saw` one line of bounded length: it may quote a server.
+    /// Creates a fault. `saw` is reduced to one line of bounded length, because it may quote a
+    /// server's response.
     pub fn new(check: Option<CheckName>, saw: &str) -> Self {
         Self { check, saw: legible::one_line(saw).chars().take(limits::FAULT_CHARS).collect() }
     }
 }
 
-/// A fault that some services have on one plane. When a whole plane fails, the log holds its text once.
+/// A fault that several services have on one plane. When a whole plane fails, the log holds the
+/// text only once.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct SharedFault {
     /// The index of the plane.
     pub plane: usize,
-    /// What was seen.
     pub fault: Fault,
-    /// Of which services.
     pub services: Vec<ServiceName>,
 }
 
-/// By observer, plane and service. An entry lasts until its observer reports the service as healthy or unknown.
+/// Faults by observer, plane and service. An entry lasts until its observer reports the service as
+/// healthy or unknown.
 pub(crate) type Faults = SortedMap<MemberId, [Arc<SortedMap<ServiceName, Arc<Fault>>>; 2]>;
 
 named! {
     /// How an outage ended.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
     pub enum OutageResult {
-        /// The plane that had failed passed its checks again.
+        /// The failed plane passed its checks again.
         Recovered = "recovered",
         /// The group moved to the other plane.
         Moved = "moved",
@@ -59,37 +60,37 @@ named! {
 /// The end of an outage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct OutageEnd {
-    /// When.
+    /// The time at which the outage ended.
     pub when: Stamp,
-    /// How.
+    /// The way in which the outage ended.
     pub result: OutageResult,
 }
 
-/// The time for which the active plane of a group counted as failed: `GET /v1/outages`.
+/// A period during which the active plane of a group counted as failed: `GET /v1/outages`.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Outage {
-    /// Its id.
+    /// The id of the outage.
     pub id: OutageId,
-    /// The group.
+    /// The affected group.
     pub group: GroupName,
     /// The plane that failed.
     pub plane: PlaneName,
-    /// When the first observer reported it.
+    /// The time at which the first observer reported the failure.
     pub detected: Stamp,
-    /// When a quorum agreed on what had failed.
+    /// The time at which a quorum agreed on what had failed.
     pub located: Stamp,
-    /// The fault began at most so many milliseconds before it was detected.
+    /// The maximum time between the start of the fault and its detection, in milliseconds.
     pub seen_within_ms: u64,
-    /// What the checks saw during the outage, on both planes.
+    /// The errors of the checks during the outage, on both planes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub failed_checks: Vec<FailedCheck>,
-    /// What kept the group on its plane, the longest first.
+    /// The reasons that kept the group on its plane, the longest delay first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub held: Vec<Delay>,
     /// The last switchover that began during the outage.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub switchover: Option<SwitchoverId>,
-    /// Absent while it lasts.
+    /// The end of the outage. Absent while it lasts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub end: Option<OutageEnd>,
 }
@@ -106,7 +107,8 @@ impl Outages {
         self.kept.is_empty()
     }
 
-    /// Waits until twice the limit is reached, so that the end of each outage need not search the list.
+    /// Drops the oldest ended outages. It waits until there are twice as many as the limit, so that
+    /// the list is not scanned at the end of every outage.
     pub(super) fn forget_old(&mut self) {
         let ended = self.kept.len().saturating_sub(self.open.len());
         if ended <= 2 * limits::OUTAGES_KEPT {

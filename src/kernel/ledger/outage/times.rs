@@ -1,4 +1,4 @@
-//! When a fault began, and in which month it counts.
+//! Estimates when a fault began, and determines the month in which it counts.
 
 use crate::kernel::domain::{GroupName, Stamp, WallTime};
 use crate::kernel::health::Check;
@@ -8,8 +8,9 @@ pub(super) fn month_of(at: WallTime) -> String {
     at.to_string().chars().take(7).collect()
 }
 
-/// A fault of a critical service of a group is told by an observer within so many milliseconds: until the next check begins, and for as
-/// long as so many in a row take that fail.
+/// Returns the maximum time, in milliseconds, until an observer reports a fault of one of the
+/// group's critical services. This is the wait for the next probe, plus the time for `fall` failed
+/// probes.
 pub fn seen_within_ms(ledger: &Ledger, group: &GroupName) -> Option<u64> {
     let config = ledger.config()?;
     let services = config.groups.get(group)?.services.iter();
@@ -20,12 +21,13 @@ pub fn seen_within_ms(ledger: &Ledger, group: &GroupName) -> Option<u64> {
         let each = check.fast_interval.max(timeout);
         check.interval + timeout + each * check.fall.saturating_sub(1)
     };
-    // Only one of them may be able to tell.
+    // Use the slowest check, because it may be the only one that detects the fault.
     let slowest = critical.flat_map(|service| service.checks.values()).map(met).max()?;
     u64::try_from(slowest.as_millis()).ok()
 }
 
-/// Milliseconds from a fault until now, or until this, at the most: it was there for a while before anybody could see it.
+/// Returns an upper bound on the milliseconds from the start of a fault to `until`. It includes the
+/// time before the fault could be detected.
 pub(super) fn after_fault(
     ledger: &Ledger,
     group: &GroupName,

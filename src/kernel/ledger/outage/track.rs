@@ -1,4 +1,5 @@
-//! What each change of what is known means for a group, at apply: since when its plane is out, and whether its home is well.
+//! Updates each group after an entry is applied: since when its active plane has failed, and
+//! whether its preferred plane is healthy.
 
 use super::downtime::look_at_failed_plane;
 use super::month::OutageKey;
@@ -11,7 +12,7 @@ use crate::kernel::ledger::switchover::failback::look_home;
 use crate::kernel::ledger::{Applied, Evidence, INSIGHT_SINCE, KINDS_SINCE, MONTHS_SINCE};
 use crate::kernel::switchover::State;
 
-/// Something was said of services, or a group moved.
+/// Re-evaluates the groups whose reports, route or switchover this entry changed.
 pub(crate) fn look_at_planes(ledger: &mut Ledger, entry: &Entry) {
     if ledger.ruleset() < KINDS_SINCE {
         return;
@@ -49,13 +50,13 @@ pub(crate) fn look_at_planes(ledger: &mut Ledger, entry: &Entry) {
     }
 }
 
-/// Whether a switchover of the group is not over.
+/// Returns whether the group has a switchover in progress.
 fn is_moving(ledger: &Ledger, group: &GroupName) -> bool {
     ledger.last_switchover(group).is_some_and(|last| !last.state.ended())
 }
 
-/// Whether a switchover got stuck during the group's outage, so that users may still be sent to the plane that failed. They are
-/// served anyway once that plane is healthy again, unless it is fenced.
+/// Returns whether a switchover got stuck during the group's outage, so that users may still be
+/// sent to the failed plane. They are served anyway once that plane recovers, unless it is fenced.
 fn is_stuck(ledger: &Ledger, group: &GroupName) -> bool {
     let outage = ledger.groups().get(group).and_then(|state| state.outage);
     let (Some(outage), Some(last)) = (outage, ledger.last_switchover(group)) else { return false };
@@ -67,7 +68,7 @@ fn is_stuck(ledger: &Ledger, group: &GroupName) -> bool {
     ledger.is_exclusive(group) || !(healthy(0) && healthy(1))
 }
 
-/// Whether any observer says that a critical service is not well on a plane.
+/// Returns whether any observer reports a critical service as down or degraded on `plane`.
 fn is_seen_ill(ledger: &Ledger, services: &[ServiceName], plane: usize) -> bool {
     let Some(config) = ledger.config() else { return false };
     let critical = |name: &&ServiceName| config.services.get(*name).is_some_and(|it| it.critical);
@@ -79,8 +80,9 @@ fn is_seen_ill(ledger: &Ledger, services: &[ServiceName], plane: usize) -> bool 
     services.any(|name| config.all_observers().any(|(id, ..)| ill(name, id)))
 }
 
-/// Since when the plane that serves a group has been out, by the live reports: a person may be asked, or a dwell waited for, long
-/// before anything moves.
+/// Tracks since when the group's active plane has failed, according to the reports, and starts or
+/// ends the outage. An approval request or a cooldown can delay the switchover long after that
+/// time.
 fn look_at_source(ledger: &mut Ledger, group: &GroupName, moved: bool) {
     let Some(settings) = ledger.settings.group(group) else {
         return;
@@ -93,7 +95,7 @@ fn look_at_source(ledger: &mut Ledger, group: &GroupName, moved: bool) {
     let Some(state) = ledger.groups().get(group) else { return };
     let since = |known: Option<Stamp>, now: bool| match known.filter(|_| !moved) {
         Some(since) if now => Some(since),
-        // Where nothing is known for a while it is not well for that.
+        // Missing data does not count as a recovery.
         Some(since) if !sum.good() => Some(since),
         _ => now.then_some(ledger.stamp()),
     };
@@ -113,7 +115,8 @@ fn look_at_source(ledger: &mut Ledger, group: &GroupName, moved: bool) {
             let seen = first_seen(ledger, group, ill, located);
             begin_outage(ledger, group, seen, located);
         }
-        // While a switchover is under way or stuck, nobody has seen yet that users are served.
+        // While a switchover is in progress or stuck, there is no evidence yet that users are
+        // served.
         None if sum.good() && !is_moving(ledger, group) && !is_stuck(ledger, group) => {
             end_outage(ledger, group);
         }

@@ -1,4 +1,4 @@
-//! Questions and ballots, at apply.
+//! Applies confirmation rounds (questions) and health votes (ballots).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use crate::kernel::ledger::state::{Entry, Ledger};
 use crate::kernel::ledger::switchover::delay::look_at_delays;
 use crate::kernel::ledger::{Applied, RefusalReason, Refused, limits};
 
-/// How much longer than the window questions stay open now.
+/// Returns how much longer than `question_window` confirmation rounds currently stay open.
 pub fn time_for_many(ledger: &Ledger) -> Duration {
     if ledger.ruleset() < TIME_FOR_MANY_SINCE {
         return Duration::ZERO;
@@ -45,7 +45,7 @@ pub(crate) fn open_question(
         return;
     }
     let id = QuestionId { term: entry.term, index: entry.index };
-    // Two questions in one entry are one question: ballots name the entry.
+    // Two rounds in one entry merge, because votes identify a round by its entry.
     if let Some(question) = ledger.votes.question_mut(id) {
         Arc::make_mut(&mut question.groups).extend(groups.iter().cloned());
     } else {
@@ -87,7 +87,7 @@ pub(crate) fn vote(
     let state = ledger.votes.observers.entry(observer).or_default();
     let new_process = state.incarnation < word.0;
     if new_process {
-        // What an earlier process reported is not this one's word.
+        // The reports of an earlier process do not count for this one.
         state.states = Arc::new(SortedMap::new());
     }
     state.incarnation = word.0;
@@ -112,7 +112,7 @@ pub(crate) fn vote(
     let states: SortedMap<_, _> = states.into_iter().filter(|(s, _)| asked(s)).collect();
     let mut services: SortedSet<ServiceName> = states.keys().cloned().collect();
     if ballot.isolated != isolated {
-        // All that it said counts from now on, or no longer does.
+        // A change of isolation changes whether all of its earlier states count.
         services.extend(ballot.states.keys().cloned());
     }
     ballot.incarnation = word.0;
@@ -122,7 +122,7 @@ pub(crate) fn vote(
     entry.applied.push(Applied::Voted(id, services.into_iter().collect()));
 }
 
-/// Closes the open questions that `which` picks.
+/// Closes the open confirmation rounds that `which` selects.
 pub(crate) fn close_questions(
     ledger: &mut Ledger,
     entry: &mut Entry,

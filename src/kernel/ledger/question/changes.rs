@@ -1,4 +1,4 @@
-//! Since when each verdict stands, and the events that tell of its changes.
+//! Records when each verdict last changed, and emits events for the changes.
 
 use std::sync::Arc;
 
@@ -12,22 +12,23 @@ use crate::kernel::ledger::state::{Entry, Ledger};
 use crate::kernel::ledger::{Applied, EventKind, Evidence, HEALTH_SINCE, failed_checks_of, limits};
 use crate::kernel::switchover::FailedCheck;
 
-/// Of a service without a record.
+/// The default for a service without a recorded verdict.
 const UNSEEN: Standing = Standing { is: Verdict::NoData, since: None, changes: 0 };
 
-/// A change that people are told of.
+/// A change of a verdict that gets an event.
 struct Change {
     service: ServiceName,
     plane: usize,
     now: Standing,
 }
 
-/// Since when the verdict of the reports stands. Nothing if that is not known.
+/// Returns the time at which the verdict from the reports last changed, if that is known.
 pub fn verdict_since(ledger: &Ledger, service: &ServiceName, plane: usize) -> Option<WallTime> {
     ledger.votes.standing.get(service)?[plane].since
 }
 
-/// Records and tells the verdicts that this entry has changed. `ruleset` is the one that was in force before it.
+/// Records the verdicts that this entry has changed, and emits their events. `ruleset` is the one
+/// that was in force before the entry.
 pub(crate) fn note_verdicts(ledger: &mut Ledger, entry: &mut Entry, ruleset: u32) {
     if ledger.ruleset() < HEALTH_SINCE {
         return;
@@ -73,7 +74,7 @@ fn record(ledger: &mut Ledger, service: &ServiceName, raised: bool, changes: &mu
         let now = Standing { is, since, changes: earlier.saturating_add(1) };
         let standing = Arc::make_mut(&mut ledger.votes.standing);
         standing.entry(service.clone()).or_insert([UNSEEN; 2])[plane] = now;
-        // That a new service works is no news.
+        // A new service that is up needs no event.
         let expected = was == UNSEEN && is == Verdict::Up;
         if !raised && !expected && now.changes <= limits::VERDICT_CHANGES_TOLD + 1 {
             changes.push(Change { service: service.clone(), plane, now });
@@ -101,7 +102,8 @@ fn tell_one(ledger: &mut Ledger, entry: &mut Entry, planes: [&PlaneName; 2], cha
     ledger.emit(entry, EventKind::Health, group, text);
 }
 
-/// One event for each plane and verdict: a plane that fails must not push all other events out.
+/// Emits one event per plane and verdict, so that a failing plane cannot push all other events out
+/// of the event log.
 fn tell_many(ledger: &mut Ledger, entry: &mut Entry, planes: [&PlaneName; 2], changes: &[Change]) {
     let mut alike: SortedMap<(usize, Verdict), Vec<&Change>> = SortedMap::new();
     for change in changes {

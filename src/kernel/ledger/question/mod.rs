@@ -1,4 +1,4 @@
-//! What observers report, what they are asked, and how they vote.
+//! The observers' reports, confirmation rounds (questions) and health votes (ballots).
 
 pub(super) mod apply;
 pub(super) mod changes;

@@ -1,4 +1,4 @@
-//! Reports and the loss of observers, at apply.
+//! Applies the observers' reports, and the loss of an observer.
 
 use std::sync::Arc;
 
@@ -34,7 +34,8 @@ pub(crate) fn report(
     let mut touched: SortedSet<ServiceName> = states.keys().filter(|s| known(s)).cloned().collect();
     let was = ledger.observers().get(&observer);
     let was_lost = was.is_some_and(|was| was.lost);
-    // All that it reported is forgotten, counts again, or no longer does.
+    // All of the observer's earlier reports are affected: they are dropped, count again, or stop
+    // counting.
     if let Some(was) = was.filter(|was| new_process || was.lost || was.isolated != isolated) {
         touched.extend(was.states.keys().cloned());
     }
@@ -83,8 +84,9 @@ pub(super) fn tell_observer(
     ledger.emit(entry, EventKind::Observer, None, what(&name));
 }
 
-/// Notes each service that went down just now: planes that do so too often are unstable. Where nothing was
-/// known before, nothing went down: it is the observers that came back.
+/// Records a flap for each service that has just gone down. A plane that flaps too often is
+/// unstable. A change from no data to down is not a flap, because it only means that the observers
+/// are back.
 fn note_flaps(ledger: &mut Ledger, before: Verdicts) {
     let now = ledger.time;
     for (service, was) in before {

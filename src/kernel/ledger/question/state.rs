@@ -1,4 +1,4 @@
-//! Reports, questions and ballots, as the ledger keeps them.
+//! The stored forms of reports, confirmation rounds (questions) and health votes (ballots).
 
 use std::sync::Arc;
 
@@ -13,89 +13,88 @@ use crate::kernel::ledger::store::store;
 use crate::kernel::ledger::{Cluster, limits};
 use crate::kernel::mutants::{self, Mutant};
 
-/// What the cluster has heard of one observer.
+/// The replicated state of one observer.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct ObserverState {
-    /// Its process.
+    /// The incarnation of the observer's process.
     pub incarnation: Incarnation,
-    /// The last word of it that counts.
+    /// The sequence number of its last applied report or health vote.
     pub seq: u64,
-    /// Whether it fell silent.
+    /// Whether the observer is unreachable.
     pub lost: bool,
-    /// Whether it cannot reach other sites.
+    /// Whether the observer cannot reach other sites.
     pub isolated: bool,
-    /// Its reports.
+    /// The reported state of each service.
     pub states: Arc<SortedMap<ServiceName, StatePair>>,
 }
 
-/// One observer's answer to one question.
+/// One observer's health vote in one confirmation round.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Ballot {
-    /// Its process.
+    /// The incarnation of the observer's process.
     pub incarnation: Incarnation,
-    /// Which of its words.
+    /// The sequence number of the vote's last update.
     pub seq: u64,
-    /// Whether it cannot reach other sites.
+    /// Whether the observer cannot reach other sites.
     pub isolated: bool,
-    /// Its states.
+    /// The observer's vote on each service.
     pub states: SortedMap<ServiceName, StatePair>,
 }
 
-/// A question and its ballots.
+/// A confirmation round and its health votes.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Question {
-    /// About which groups.
     pub groups: Arc<SortedSet<GroupName>>,
-    /// Of which configuration.
+    /// The configuration version that the round refers to.
     pub config: u64,
-    /// When it was asked.
+    /// The time at which the round was opened.
     pub asked_at: LedgerTime,
-    /// The same by the wall clock of the leader that asked.
+    /// The same time on the leader's wall clock.
     #[serde(default)]
     pub asked_wall: WallTime,
-    /// When its window ends.
+    /// The end of the round's window.
     pub until: LedgerTime,
-    /// What made the leader ask.
+    /// The leader's reason for opening the round.
     pub why: Reason,
-    /// Whether ballots still count.
+    /// Whether the round still accepts votes.
     pub open: bool,
-    /// By observer.
+    /// The health votes, by observer.
     pub ballots: SortedMap<MemberId, Arc<Ballot>>,
 }
 
-/// The verdict on one service on one plane, as the last entry left it.
+/// The recorded verdict of one service on one plane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub(crate) struct Standing {
     pub(super) is: Verdict,
-    /// Absent if it is older than the ruleset that records it.
+    /// The time of the last change. `None` if that was before the ruleset that records it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) since: Option<WallTime>,
-    /// Changes since the verdict was last stable.
+    /// Number of changes since the verdict was last stable.
     pub(super) changes: u8,
 }
 
 store! {
-    /// What observers have reported and voted.
+    /// The observers' reports and health votes.
     VoteStore {
         pub(super) observers: SortedMap<MemberId, ObserverState>,
-        /// When each service went down, for each plane.
+        /// The times at which each service went down, by plane.
         pub(super) flaps: Arc<SortedMap<ServiceName, [Vec<LedgerTime>; 2]>>,
         /// The verdicts of each service that has had one, for each plane. Since ruleset 10.
         pub(super) standing: Arc<SortedMap<ServiceName, [Standing; 2]>>,
         pub(super) questions: Arc<SortedMap<QuestionId, Arc<Question>>>,
-        /// The open questions, oldest first. Derived from `questions`.
+        /// The open confirmation rounds, oldest first. Derived from `questions`.
         pub(super) open: Vec<QuestionId>,
     }
 }
 
 impl VoteStore {
-    /// Whether (incarnation, seq) is greater than what the observer said before.
+    /// Returns whether this (incarnation, seq) is newer than the observer's last applied message.
     pub(super) fn is_news(&self, observer: MemberId, word: (Incarnation, u64)) -> bool {
         self.observers.get(&observer).is_none_or(|state| word > (state.incarnation, state.seq))
     }
 
     pub(super) fn question_mut(&mut self, id: QuestionId) -> Option<&mut Question> {
-        // Only what changes is another one than that of the last published state.
+        // Check first, so that a miss does not copy the map that the last published state shares.
         self.questions.contains_key(&id).then_some(())?;
         Arc::make_mut(&mut self.questions).get_mut(&id).map(Arc::make_mut)
     }
@@ -117,13 +116,13 @@ impl VoteStore {
         pair.copied()
     }
 
-    /// Rebuilds the list of open questions after a snapshot was read.
+    /// Rebuilds the list of open confirmation rounds after a snapshot was read.
     pub(crate) fn index_open(&mut self) {
         let open = self.questions.iter().filter(|(_, question)| question.open);
         self.open = open.map(|(id, _)| *id).collect();
     }
 
-    /// Removes the oldest closed questions beyond the limit.
+    /// Drops the oldest closed confirmation rounds beyond the limit.
     pub(crate) fn forget_old(&mut self) {
         while self.questions.len() > limits::QUESTIONS_KEPT {
             let Some(oldest) = self.questions.iter().find(|(_, q)| !q.open).map(|(id, _)| *id)
@@ -135,11 +134,13 @@ impl VoteStore {
     }
 
     pub(crate) fn forget_observers(&mut self, old: &Cluster, new: &Cluster) {
-        // What an observer said that is one no more, or another under its number, is nobody's word.
+        // Drop the reports of an observer that was removed, or whose id belongs to a different
+        // observer.
         self.observers.retain(|id, _| new.is_observer(*id) && new.name_of(*id) == old.name_of(*id));
     }
 
-    /// What was seen through other checks says nothing of a service.
+    /// Drops the reports and flaps of services whose checks changed, because results of other
+    /// checks do not apply.
     pub(crate) fn forget_services(&mut self, old: &Cluster, new: &Cluster) {
         let seen = |service: &Service| (service.checks.clone(), service.require);
         let same = |name: &ServiceName| {
@@ -158,5 +159,6 @@ impl VoteStore {
     }
 }
 
-/// Unlocks this capability's fields of a group. Only this folder can make one.
+/// A token that grants access to this capability's fields of a group. Only this folder can
+/// construct it.
 pub(crate) struct QuestionKey(pub(super) ());

@@ -1,4 +1,4 @@
-//! Counts reports or ballots into verdicts. Read-only.
+//! Counts reports or health votes to produce verdicts. This module only reads the ledger.
 
 use crate::kernel::domain::{
     GroupName, HealthState, MemberId, QuestionId, ServiceName, SortedMap, StatePair,
@@ -8,17 +8,18 @@ use crate::kernel::ledger::Ledger;
 use crate::kernel::mutants::{self, Mutant};
 use crate::kernel::policy::PlaneSum;
 
-/// What is counted.
+/// The evidence from which a verdict is counted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Evidence {
-    /// Live reports: for people, between questions.
+    /// The observers' current reports, which operators see between confirmation rounds.
     Reports,
-    /// The ballots for this question: for decisions.
+    /// The health votes of this confirmation round, on which decisions are based.
     Ballots(QuestionId),
 }
 
 impl Ledger {
-    /// What one observer says of a service on a plane; unknown when it says nothing that counts.
+    /// Returns one observer's state for a service on a plane, or `Unknown` if it has none that
+    /// counts.
     pub fn voice(
         &self,
         observer: MemberId,
@@ -29,7 +30,7 @@ impl Ledger {
         voices(self, observer, service, evidence).0[plane]
     }
 
-    /// What the quorum says of a service on a plane.
+    /// Returns the quorum's verdict on a service on a plane.
     pub fn verdict(&self, service: &ServiceName, plane: usize, evidence: Evidence) -> Verdict {
         let Some(config) = self.config() else { return Verdict::NoData };
         let voters = config.all_observers().map(|(id, ..)| id).chain(counted_learner(self));
@@ -47,7 +48,7 @@ impl Ledger {
         verdict(config.observing(), votes)
     }
 
-    /// A group's critical services on a plane.
+    /// Returns a summary of the verdicts on a group's critical services on a plane.
     pub fn sum(&self, group: &GroupName, plane: usize, evidence: Evidence) -> PlaneSum {
         let mut sum = PlaneSum::default();
         let Some(config) = self.config() else { return sum };
@@ -61,7 +62,8 @@ impl Ledger {
     }
 }
 
-/// Whether the reports and ballots of this controller or observer count. Those of a learner do not.
+/// Returns whether the reports and health votes of this controller or observer count. Those of a
+/// learner do not.
 pub fn votes_on_health(ledger: &Ledger, id: MemberId) -> bool {
     ledger.config().is_some_and(|config| config.is_observer(id))
         || counted_learner(ledger) == Some(id)
@@ -72,7 +74,7 @@ fn counted_learner(ledger: &Ledger) -> Option<MemberId> {
     ledger.members().change.as_ref().filter(|_| counts).map(|change| change.new.id)
 }
 
-/// The same on both planes.
+/// Like `Ledger::voice`, for both planes.
 fn voices(
     ledger: &Ledger,
     observer: MemberId,
@@ -88,7 +90,7 @@ fn voices(
     pair.unwrap_or_default()
 }
 
-/// What the quorum says of a service on both planes, by the live reports.
+/// Returns the quorum's verdicts on a service on both planes, from the current reports.
 pub fn verdicts(ledger: &Ledger, service: &ServiceName) -> [Verdict; 2] {
     let Some(config) = ledger.config() else { return [Verdict::NoData; 2] };
     let voices =

@@ -1,4 +1,4 @@
-//! The restore itself: the state of a backup becomes the first state of a new cluster.
+//! Turns the state of a backup into the first state of a new cluster.
 
 use std::sync::Arc;
 
@@ -28,49 +28,49 @@ use crate::kernel::ledger::{
 };
 use crate::kernel::mutants::{self, Mutant};
 
-/// A restore advances DNS serials by this number for each generation.
+/// Amount by which a restore advances DNS serials for each generation.
 const SERIAL_GAP: u32 = 1 << 20;
-/// Member ids that each generation has for itself.
+/// Number of controller ids that are reserved for each generation.
 const IDS_OF_GENERATION: u64 = 1_000;
-/// The author of the freeze, and of what else a restore does to groups.
+/// The author of the freeze, and of everything else that a restore does to groups.
 const RESTORE: &str = "restore";
 
-/// What a restore needs beside the backup.
+/// The parameters of a restore.
 #[derive(Clone, Debug)]
 pub struct Restore {
-    /// The new lineage. Its generation must be above that of the backup, and of every earlier restore of this cluster.
+    /// The new lineage. Its generation must be above that of the backup, and of every earlier
+    /// restore of this cluster.
     pub lineage: Lineage,
-    /// The cluster's name. Only a rehearsal changes it.
+    /// The cluster's name. Only the rehearsal of a restore changes it.
     pub name: MemberName,
-    /// The new members, with ids from [`first_member_id`] on.
+    /// The new controllers, with ids from [`first_member_id`] on.
     pub members: SortedMap<MemberId, Member>,
-    /// The text of the cluster file with this name and these members.
+    /// The text of the cluster file with this name and these controllers.
     pub text: String,
-    /// Where the users of these groups are. Other groups keep the plane of the backup.
+    /// Overrides of the active plane, by group. Other groups keep their plane from the backup.
     pub routes: SortedMap<GroupName, PlaneName>,
-    /// Whether the backup's ruleset stays, even if it is one that cannot record a restore: for a downgrade.
+    /// Whether to keep the backup's ruleset even if it cannot record a restore. This is for a
+    /// downgrade.
     pub keep_ruleset: bool,
-    /// The wall clock.
+    /// The current wall-clock time.
     pub at: WallTime,
-    /// Who.
     pub by: String,
-    /// Why.
     pub reason: String,
 }
 
-/// Why a state cannot be restored.
+/// The reason a backup cannot be restored.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RestoreError {
-    /// There is nothing in it.
+    /// The backup has no configuration.
     #[error("the backup has no configuration")]
     NotConfigured,
-    /// Its ruleset is newer than this version's.
+    /// The backup's ruleset is newer than this version supports.
     #[error("the backup has ruleset {0}, and this version knows up to {RULESET}")]
     Ruleset(u32),
-    /// The new generation is not above the backup's, or too far.
+    /// The new generation is not above the backup's, or is too far above it.
     #[error("generation {0} cannot follow generation {1} of the backup")]
     Generation(u32, u32),
-    /// A member has an id that the old cluster may have used.
+    /// A controller has an id that the old cluster may have used.
     #[error("the member id {0} is not new")]
     OldId(MemberId),
     /// A route names an unknown group.
@@ -81,7 +81,8 @@ pub enum RestoreError {
     NoSuchPlane(PlaneName),
 }
 
-/// The lowest member id of a restore as `generation`: 2001 for generation 2. The old cluster cannot have come so far.
+/// Returns the lowest controller id for a restore as `generation`, such as 2001 for generation 2.
+/// The old cluster cannot have reached that id.
 pub fn first_member_id(backup: &Ledger, generation: u32) -> MemberId {
     let ids = backup.config().into_iter().flat_map(|config| config.all_observers());
     if mutants::active(Mutant::M96RestoreKeepsIds) {
@@ -95,11 +96,11 @@ pub fn first_member_id(backup: &Ledger, generation: u32) -> MemberId {
 }
 
 impl Restore {
-    /// Returns the first state of the new cluster, and the record that continues the audit chain. Every group is frozen, nothing
-    /// is under way, and nobody may act for an exclusive group.
+    /// Returns the first state of the new cluster, and the record that continues the audit chain.
+    /// Every group is frozen, no operation is in progress, and every exclusive group is fenced.
     ///
     /// # Errors
-    /// This restore does not fit the backup.
+    /// If the parameters do not fit the backup.
     pub fn apply(&self, backup: &Ledger) -> Result<(Ledger, AuditRecord), RestoreError> {
         let (config, steps) = self.check(backup)?;
         let mut ledger = backup.clone();
@@ -140,7 +141,8 @@ impl Restore {
         Ok((ledger, AuditRecord { index, term, before, head, data: data.into() }))
     }
 
-    /// The configuration of the backup, and the number of generations to advance.
+    /// Validates the parameters. Returns the backup's configuration, and the number of generations
+    /// to advance.
     fn check<'a>(&self, backup: &'a Ledger) -> Result<(&'a Cluster, u32), RestoreError> {
         let config = backup.config().ok_or(RestoreError::NotConfigured)?;
         if backup.ruleset() > RULESET {
@@ -180,7 +182,7 @@ impl Restore {
         }
     }
 
-    /// Every route gets an epoch of the new generation. Gateways keep their connections.
+    /// Gives every route an epoch of the new generation. Gateways keep their connections.
     fn route(&self, ledger: &mut Ledger, backup: &Ledger) {
         let generation = self.lineage.generation();
         for (group, old) in backup.routes().iter() {
@@ -206,7 +208,7 @@ fn end_operations(ledger: &mut Ledger, entry: &mut Entry) {
     }
     let request = RequestKey::new(MemberId(0), Incarnation(0), 0);
     let (by, reason) = (RESTORE.to_owned(), String::new());
-    // It is refused where there is no evacuation.
+    // The refusal when there is no evacuation is harmless.
     abort_evacuation(ledger, AbortEvacuationCommand { request, by, reason });
     follow_evacuation(ledger, entry);
     for (id, ask) in Arc::clone(ledger.asks()).iter() {
@@ -217,8 +219,9 @@ fn end_operations(ledger: &mut Ledger, entry: &mut Entry) {
     }
 }
 
-/// Drops a replacement, and what the old members reported, asked and requested. Observers count from the start again. Alarms are cleared, so that
-/// their receivers hear of it; the new leader raises those that still apply.
+/// Drops any replacement, and the reports, confirmation rounds and request outcomes of the old
+/// controllers. The observers' sequence numbers start again. Alarms are cleared, so that their
+/// receivers are notified, and the new leader raises those that still apply.
 fn forget_members(ledger: &mut Ledger, entry: &mut Entry) {
     close_questions(ledger, entry, |_, _| true);
     ledger.votes = VoteStore::default();
@@ -232,7 +235,7 @@ fn forget_members(ledger: &mut Ledger, entry: &mut Entry) {
     update_alarms(ledger, entry, Vec::new(), open);
 }
 
-/// A freeze without an end keeps its author and its reason.
+/// Freezes every group indefinitely. An existing indefinite freeze keeps its author and reason.
 fn freeze_all(ledger: &mut Ledger, entry: &mut Entry) {
     let thaws = |state: &GroupState| {
         state.frozen.is_none() || state.frozen_by.as_ref().is_some_and(|by| by.until.is_some())
@@ -241,7 +244,7 @@ fn freeze_all(ledger: &mut Ledger, entry: &mut Entry) {
     if groups.is_empty() {
         return;
     }
-    // No name stands for all groups, and makes one event.
+    // An empty set means all groups, and emits a single event.
     let named = if groups.len() == ledger.groups().len() { SortedSet::new() } else { groups };
     let wish = OperatorChange { on: true, reason: reasons::frozen_by_restore(), for_ms: None };
     freeze(ledger, entry, RESTORE.to_owned(), named, wish, false);

@@ -1,4 +1,4 @@
-//! A restore in the audit log.
+//! The entry that records a restore in the audit log.
 
 use biplane_wire::{Decode, Encode, json};
 
@@ -6,7 +6,8 @@ use super::record::Restored;
 use crate::kernel::domain::{LedgerTime, MemberId, WallTime, read_json};
 use crate::kernel::ledger::FORMAT;
 
-/// A line of the audit log, in the shape of an entry with one command. No member proposes or applies it.
+/// A line of the audit log, shaped like a log entry with one command. No controller proposes or
+/// applies it.
 #[derive(Encode, Decode)]
 struct AuditEntry {
     format: u32,
@@ -22,14 +23,14 @@ struct Line {
 }
 
 impl Restored {
-    /// The bytes that the audit chain takes.
+    /// Returns the bytes to append to the audit chain.
     pub(super) fn audit_entry(&self, at: LedgerTime) -> Vec<u8> {
         let commands = [Line { restored: self.clone() }];
         let entry = AuditEntry { format: FORMAT, at, wall: self.at, by: MemberId(0), commands };
         json::to_vec(&entry).expect("the record has only text and number keys: all JSON")
     }
 
-    /// The restore that an entry of the audit log records, if it does.
+    /// Returns the restore that an audit log entry records, if any.
     pub fn in_audit_entry(entry: &str) -> Option<Self> {
         let entry: AuditEntry = read_json(entry.as_bytes()).ok()?;
         let [Line { restored }] = entry.commands;

@@ -6,33 +6,33 @@ use sha2::{Digest as _, Sha256};
 use crate::kernel::domain::{Lineage, MemberName, WallTime, read_json};
 use crate::kernel::ledger::{Ledger, RULESET};
 
-/// The format that this version writes, and the newest that it reads.
+/// The backup format that this version writes, which is also the newest that it reads.
 const FORMAT: u32 = 1;
-/// What every format begins with.
+/// The prefix of every backup format.
 const MAGIC: &[u8] = b"{\"biplane_backup\":";
 
-/// The first line of a backup. People can read it with `head -1`.
+/// The first line of a backup, which operators can read with `head -1`.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct BackupHeader {
     /// The format of the file.
     pub biplane_backup: u32,
     /// The cluster's name.
     pub cluster: MemberName,
-    /// Its lineage.
+    /// The cluster's lineage, which identifies its history of restores.
     pub lineage: Lineage,
-    /// The generation of its epochs.
+    /// The generation of the cluster's epochs.
     pub generation: u32,
-    /// The last log entry in the state.
+    /// The index of the last log entry in the state.
     pub index: u64,
     /// The term of that entry.
     pub term: u64,
     /// The ruleset in force.
     pub ruleset: u32,
-    /// When the backup was made.
+    /// The time at which the backup was made.
     pub made_at: WallTime,
     /// The head of the audit chain.
     pub audit_head: String,
-    /// The version of the program that made it.
+    /// The Biplane version that made the backup.
     pub version: String,
 }
 
@@ -43,31 +43,30 @@ struct Versions {
     ruleset: u32,
 }
 
-/// Why bytes are not a usable backup.
+/// The reason a backup file cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BackupError {
-    /// It is another kind of file.
+    /// The file is not a backup.
     #[error("it is not a Biplane backup")]
     NoBackup,
-    /// It was cut short or changed.
+    /// The file is truncated or corrupt.
     #[error("it is incomplete or damaged: {0}")]
     Damaged(String),
-    /// This version does not know its format or its ruleset.
+    /// This version does not support the backup's format or ruleset.
     #[error("it has {0} {1}, which needs a newer version of Biplane")]
     Newer(&'static str, u32),
 }
 
-/// The state of a configured cluster, as a file holds it. It has the hashes of tokens, but no key.
+/// The contents of a backup file: the state of a configured cluster. It includes the hashes of
+/// tokens, but no keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Backup {
-    /// What it is.
     pub header: BackupHeader,
-    /// The state.
     pub ledger: Ledger,
 }
 
 impl Backup {
-    /// A backup of this state; none of a cluster that has no configuration yet.
+    /// Creates a backup of `ledger`, or returns `None` if the cluster has no configuration yet.
     pub fn of(ledger: Ledger, made_at: WallTime) -> Option<Self> {
         let header = BackupHeader {
             biplane_backup: FORMAT,
@@ -84,12 +83,12 @@ impl Backup {
         Some(Self { header, ledger })
     }
 
-    /// Whether these are the first bytes of a backup.
+    /// Returns whether `bytes` start like a backup.
     pub fn begins(bytes: &[u8]) -> bool {
         bytes.starts_with(MAGIC)
     }
 
-    /// The bytes of the file.
+    /// Returns the contents of the backup file.
     pub fn to_bytes(&self) -> Vec<u8> {
         let mut bytes = json::to_vec(&self.header).expect("text and numbers: all JSON");
         bytes.push(b'\n');
@@ -98,10 +97,10 @@ impl Backup {
         bytes
     }
 
-    /// Reads and verifies what [`Self::to_bytes`] wrote.
+    /// Reads and verifies the output of [`Self::to_bytes`].
     ///
     /// # Errors
-    /// It is no backup, is damaged, or needs a newer version.
+    /// If the bytes are not a backup, are damaged, or need a newer version.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, BackupError> {
         if !Self::begins(bytes) {
             return Err(BackupError::NoBackup);

@@ -1,5 +1,5 @@
-//! Backups, and the new cluster that is made of one. A restored cluster remembers the old one, and shares no epoch, log index
-//! or member id with it.
+//! Backups, and restoring a new cluster from one. A restored cluster keeps the history of the old
+//! one, but shares no epoch, log index or controller id with it.
 
 pub(super) mod apply;
 mod audit_entry;

@@ -1,4 +1,4 @@
-//! What others may see of restores.
+//! Read-only accessors for restores.
 
 use std::sync::Arc;
 
@@ -7,18 +7,19 @@ use crate::kernel::domain::Lineage;
 use crate::kernel::ledger::Ledger;
 
 impl Ledger {
-    /// The first half of every new epoch. Each restore raises it; 0 before the first configuration.
+    /// Returns the generation, which is the first half of every new epoch. Each restore raises it.
+    /// It is 0 before the first configuration.
     pub const fn generation(&self) -> u32 {
         *self.routing.generation()
     }
 
-    /// The latest restores, oldest first.
+    /// Returns the latest restores, oldest first.
     pub fn restores(&self) -> &[Arc<Restored>] {
         self.routing.restores()
     }
 }
 
-/// The history that a state belongs to; 0 if it records no restore.
+/// Returns the lineage (history) that a state belongs to, or 0 if it records no restore.
 pub fn lineage_of(ledger: &Ledger) -> Lineage {
     ledger.restores().last().map(|restored| restored.lineage).unwrap_or_default()
 }

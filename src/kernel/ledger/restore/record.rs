@@ -1,4 +1,4 @@
-//! What the state records of a restore.
+//! The record of a restore in the replicated state.
 
 use biplane_wire::{Decode, Encode};
 
@@ -6,28 +6,26 @@ use crate::kernel::domain::{
     GroupName, Lineage, MemberId, MemberName, PlaneName, SortedMap, WallTime,
 };
 
-/// The subject of the alarm that asks a person to check the tokens after a restore.
+/// The subject of the alarm that asks an operator to check the tokens after a restore.
 pub const TOKENS_RESTORED: &str = "tokens";
 
-/// One restore.
+/// The record of one restore.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Restored {
-    /// The lineage that it began.
+    /// The lineage that the restore began.
     pub lineage: Lineage,
     /// The first log index of the restored cluster.
     pub index: u64,
-    /// The last log index of the backup. Whatever the old cluster logged after it is lost.
+    /// The last log index of the backup. Later entries of the old cluster are lost.
     pub from_index: u64,
     /// The head of the audit chain in the backup.
     pub from_head: String,
-    /// When, by the clock of the machine that restored.
+    /// The time of the restore, on the clock of the machine that ran it.
     pub at: WallTime,
-    /// Who.
     pub by: String,
-    /// Why.
     pub reason: String,
-    /// The groups that were given another plane than they had in the backup.
+    /// The groups whose active plane differs from the one in the backup.
     pub routes: SortedMap<GroupName, PlaneName>,
-    /// The members of the backup. Older records name them by these ids.
+    /// The controllers in the backup. Older records refer to them by these ids.
     pub members: SortedMap<MemberId, MemberName>,
 }

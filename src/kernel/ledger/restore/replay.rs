@@ -1,15 +1,15 @@
-//! The state that the store of a stopped member leads to.
+//! Rebuilds the ledger from the Raft store of a stopped controller.
 
 use std::sync::Arc;
 
 use crate::kernel::consensus::Recovered;
 use crate::kernel::ledger::{AuditRecord, Envelope, FORMAT, Ledger, RULESET};
 
-/// Applies the whole log to the snapshot, also its uncommitted end: a majority may have acknowledged that. Returns the state,
-/// and the audit records of the entries.
+/// Applies the whole log to the snapshot, including its uncommitted tail, which a majority may have
+/// acknowledged. Returns the state and the audit records of the entries.
 ///
 /// # Errors
-/// The store contradicts itself, or was written by a newer version.
+/// If the store is inconsistent, or a newer version wrote it.
 pub fn replay_store(store: &Recovered) -> Result<(Ledger, Vec<AuditRecord>), String> {
     store.check()?;
     let mut ledger = match &store.snapshot {

@@ -1,5 +1,5 @@
-//! A configuration in force is replaced as a whole, at apply. No route moves by it: a group that stays keeps its plane,
-//! its epoch, its guards and its history.
+//! Applies a new configuration, which replaces the old one as a whole. No route moves: an existing
+//! group keeps its plane, epoch, conditions and history.
 
 use std::sync::Arc;
 
@@ -44,15 +44,16 @@ pub(crate) fn reconfigure(
     }
 }
 
-/// The same text by the same person, based on the one before: a request whose answer was lost, sent again.
+/// Returns whether this is a retry of the request that set the current configuration: the same text
+/// and author, based on the previous version.
 pub fn is_repeated_config(ledger: &Ledger, base: u64, text: &str, by: &str) -> bool {
     let kept = ledger.configs().get(&ledger.config_version());
     base.checked_add(1) == Some(ledger.config_version())
         && kept.is_some_and(|kept| kept.text == text && kept.by == by)
 }
 
-/// The text of the configuration that the first leader logged: it comes after it, because the entry that configures
-/// a cluster is as old as the cluster.
+/// Stores the text of the configuration that the first leader logged. The text comes in a separate
+/// command, because `Configure` dates from the first ruleset and has no field for it.
 pub(crate) fn keep_text(ledger: &mut Ledger, entry: &mut Entry, version: u64, text: String) {
     let known = ledger.ruleset() >= RECONFIGURE_SINCE;
     if !known || version != ledger.config_version() || ledger.configs().contains_key(&version) {
@@ -66,7 +67,7 @@ pub(crate) fn keep_text(ledger: &mut Ledger, entry: &mut Entry, version: u64, te
     ledger.settings.keep(KeptConfig { text, by, reason, at: ledger.wall });
 }
 
-/// Whether this configuration may take the place of number `base`, or why not.
+/// Checks whether `new` may replace configuration version `base`.
 pub fn may_configure(ledger: &Ledger, base: u64, new: &Cluster) -> Result<(), RefusalReason> {
     let old = ledger.config().ok_or(RefusalReason::NotConfigured)?;
     if base != ledger.config_version() {
@@ -102,8 +103,9 @@ pub fn may_configure(ledger: &Ledger, base: u64, new: &Cluster) -> Result<(), Re
     }
 }
 
-/// What users follow now and would follow to another plane: a group that is new begins at its home, and a name or
-/// a route may be given to another group.
+/// Returns a refusal if the new configuration would send existing users to another plane. That can
+/// happen if a DNS name or gateway route is assigned to another group, or to a new group, which
+/// starts on its preferred plane.
 fn would_move(ledger: &Ledger, old: &Cluster, new: &Cluster) -> Option<RefusalReason> {
     let is = |group: &GroupName| Some(&ledger.routes().get(group)?.plane);
     let will_be = |group: &GroupName| {
@@ -129,7 +131,7 @@ fn would_move(ledger: &Ledger, old: &Cluster, new: &Cluster) -> Option<RefusalRe
     by_name.or_else(by_route)
 }
 
-/// Makes `new` the active configuration, and keeps its text with who wanted it and why.
+/// Makes `new` the active configuration, and stores its text with the author and reason.
 pub(crate) fn take_config(
     ledger: &mut Ledger,
     entry: &mut Entry,
@@ -139,7 +141,8 @@ pub(crate) fn take_config(
 ) {
     let Some(old) = ledger.config().cloned() else { return };
     let new = Arc::new(new);
-    // They were asked of the old configuration; what still speaks against a route is asked about anew.
+    // The open rounds refer to the old configuration. The leader opens new ones for any failure
+    // that persists.
     close_questions(ledger, entry, |_, _| !mutants::active(Mutant::M63OldQuestionStays));
     ledger.votes.forget_observers(&old, &new);
     ledger.settings.replace(Arc::clone(&new));
@@ -181,7 +184,7 @@ pub(crate) fn configure(ledger: &mut Ledger, entry: &mut Entry, cluster: Cluster
     entry.applied.push(Applied::Configured);
 }
 
-/// Every name, with the zone that answers for it, the most specific one, and the group that it follows there.
+/// Returns every DNS name with its most specific zone, and the group that it follows in that zone.
 fn names(cluster: &Cluster) -> SortedMap<&DomainName, (&String, &GroupName)> {
     let mut names = SortedMap::new();
     for (origin, zone) in &cluster.zones {
@@ -195,7 +198,7 @@ fn names(cluster: &Cluster) -> SortedMap<&DomainName, (&String, &GroupName)> {
     names
 }
 
-/// What of a cluster cannot be changed while it runs, in words; nothing when that is the same.
+/// Returns the first changed setting that cannot change while the cluster runs, if any.
 fn fixed(old: &Cluster, new: &Cluster) -> Option<Reason> {
     let planes = |cluster: &Cluster| cluster.planes.clone().map(|plane| plane.name);
     let members = |cluster: &Cluster| -> Vec<_> {
@@ -220,14 +223,15 @@ fn fixed(old: &Cluster, new: &Cluster) -> Option<Reason> {
     }
 }
 
-/// Whether the group, or one of its services, is not in the new configuration as it was.
+/// Returns whether the new configuration removes the group, or any of its services.
 fn loses_services(old: &Cluster, new: &Cluster, name: &GroupName) -> bool {
     let services = |cluster: &Cluster| cluster.groups.get(name).map(|group| group.services.clone());
     let (Some(had), Some(has)) = (services(old), services(new)) else { return true };
     had.iter().any(|service| !has.contains(service))
 }
 
-/// Members' addresses are each node's own affair: those in the log stay what they were.
+/// Returns `new` with the controllers' addresses from `old`. Each node takes addresses from its own
+/// file, so those in the log do not change.
 pub fn with_addresses_of(mut new: Cluster, old: &Cluster) -> Cluster {
     for (id, member) in &mut new.members {
         if let Some(was) = old.members.get(id) {

@@ -1,4 +1,4 @@
-//! The cluster file, checked: the settings that all members share and that the log carries.
+//! The validated cluster file: the settings that all controllers share through the log.
 
 use std::time::Duration;
 
@@ -24,244 +24,246 @@ use crate::kernel::schema::JsonSchema;
 use crate::kernel::switchover::Hooks;
 use crate::kernel::zone::ZoneSettings;
 
-/// The check that a route names for its front door.
+/// The health check of a route's public endpoint (front door).
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct DoorCheck {
-    /// What is asked there, and what is demanded.
+    /// The request and the expected response.
     pub kind: ProbeKind,
-    /// It must pass within this.
     pub timeout: Duration,
 }
 
 /// One of the two planes.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Plane {
-    /// Its name.
     pub name: PlaneName,
-    /// Where it stands.
     pub site: SiteName,
 }
 
 named! {
-    /// What a member does.
+    /// The role of a member of the control cluster.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
     pub enum Role {
-        /// Votes, probes, serves DNS and the API.
+        /// Votes, runs health checks, and serves DNS and the API.
         #[default]
         Controller = "controller",
-        /// Votes and probes.
+        /// Only votes and runs health checks.
         Witness = "witness",
     }
 }
 
-/// A member of the control cluster.
+/// A member of the control cluster: a controller or a witness.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Member {
     /// Raft id.
     pub id: MemberId,
-    /// Its name; also the DNS name in its certificate.
+    /// The member's name, which is also the DNS name in its certificate.
     pub name: MemberName,
-    /// Where it stands.
     pub site: SiteName,
-    /// What it does.
     #[serde(default)]
     pub role: Role,
-    /// Where the other members reach it.
+    /// The address for connections from other members.
     pub member_address: Address,
-    /// Where clients reach its API; a witness has none.
+    /// The address of the API. A witness has none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub api_address: Option<Address>,
-    /// Where its DNS server is asked; a witness has none.
+    /// The address of the DNS server. A witness has none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub dns_address: Option<Address>,
 }
 
-/// A process that probes, reports and answers questions, beside the members. It has no vote in consensus.
+/// A standalone observer, which runs health checks and casts health votes. It has no vote in Raft.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Observer {
-    /// Its number, from the same numbers as the members'.
+    /// The observer's id, from the same id space as the members.
     pub id: MemberId,
-    /// Its name; also in its certificate.
+    /// The observer's name, which is also in its certificate.
     pub name: MemberName,
-    /// Where it stands.
     pub site: SiteName,
 }
 
-/// What a gateway does with connections to the old plane.
+/// The handling of a gateway's connections to the old plane after a switchover.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum OnSwitch {
-    /// They go on until they end (planned), or are cut (forced: the plane is out).
+    /// After a planned switchover, the connections continue until they end. They are cut if the
+    /// switchover is forced or the plane has failed.
     #[default]
     Drain,
-    /// They are cut.
+    /// The connections are cut.
     Cut,
 }
 
 /// A group of services that move together.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Group {
-    /// Its services; never empty, and a service belongs to one group.
+    /// The group's services. There is at least one, and each service belongs to only one group.
     pub services: Vec<ServiceName>,
-    /// When the source counts as out.
+    /// The condition under which the active plane counts as failed.
     pub out_when: OutWhen,
-    /// The plane that serves it in a new cluster.
+    /// The preferred plane, which serves the group in a new cluster.
     pub home: PlaneName,
-    /// How it may be moved.
+    /// The failover policy.
     pub policy: Policy,
-    /// What gateways do with old connections.
+    /// The handling of gateway connections to the old plane.
     pub on_switch: OnSwitch,
-    /// Of an exclusive group, of which one plane may act: how that is made sure of. Both planes of a shared one may.
+    /// The lease settings of an exclusive group. `None` for a shared group, which may run on both
+    /// planes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub exclusive: Option<Exclusive>,
-    /// Programs that its switchovers run.
+    /// The programs that the group's switchovers run.
     #[serde(default, skip_serializing_if = "Hooks::is_empty")]
     pub hooks: Hooks,
-    /// Drills of it that begin by themselves.
+    /// The schedule of recurring drills.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drill: Option<RegularDrill>,
-    /// What ends any drill of it early.
+    /// The conditions that end any of the group's drills early.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub abort: Option<AbortRule>,
-    /// Services that both planes use: while one of them is down, another plane is no help.
+    /// Dependencies that both planes use. While one of them is down, a failover cannot help.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub shared: Vec<ServiceName>,
-    /// Whether a person who wants to move it, while it is well, needs another one who approves.
+    /// Whether a manual switchover of the healthy group needs a second operator's approval.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub two_persons: bool,
 }
 
-/// A version of the PROXY protocol: a header before the first byte of a connection that tells whose it is.
+/// A version of the PROXY protocol, which sends the client's address in a header at the start of a
+/// connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum ProxyProtocol {
-    /// A line of text.
+    /// Version 1, a line of text.
     V1,
-    /// Binary.
+    /// Version 2, a binary header.
     V2,
 }
 
-/// Traffic that gateways carry: a name, the group it follows, and where each plane takes it.
+/// A gateway route: the group that it follows, and its upstream address on each plane.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct GatewayRoute {
-    /// The group.
     pub group: GroupName,
-    /// Upstream by plane; both planes are there.
+    /// The upstream address by plane. Both planes have an entry.
     pub upstream: SortedMap<PlaneName, Endpoint>,
-    /// Where verification asks from outside, if anywhere: a gateway's listening address.
+    /// The public endpoint that verification checks from outside, if any. It is a gateway's
+    /// listening address.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub front_door: Option<Endpoint>,
-    /// How gateways tell the upstream the client's address; they do not where it is absent.
+    /// The protocol by which gateways pass the client's address upstream. If absent, they do not
+    /// pass it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub proxy_protocol: Option<ProxyProtocol>,
-    /// How it asks there; by the service's own check when absent.
+    /// The check of the public endpoint. If absent, the service's own check is used.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub door_check: Option<Box<DoorCheck>>,
 }
 
-/// How somebody is told of alarms.
+/// The transport by which a receiver gets alarms.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 #[serde(rename_all = "kebab-case")]
 pub enum NotifyKind {
-    /// A signed POST to this address. The secret that signs it is each member's own.
+    /// A signed POST to this URL. Each controller has the signing secret locally.
     Webhook {
         /// `http://…` or `https://…`.
         url: String,
     },
-    /// A program of each member's own.
+    /// A program that each controller configures locally.
     Program {},
 }
 
-/// Somebody who is told of alarms.
+/// A receiver of alarms.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Notify {
-    /// How.
     pub kind: NotifyKind,
-    /// What a webhook's body looks like, where its address does not say it. Since ruleset 8.
+    /// The format of a webhook's body. If absent, it is inferred from the URL. Since ruleset 8.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub format: Option<Format>,
-    /// One attempt must end within this.
+    /// Timeout for one delivery attempt.
     pub timeout: Duration,
-    /// Between two signs that the cluster lives and has a leader; none when absent. Who hears none any more knows.
+    /// The interval between heartbeats, which show that the cluster is running and has a leader.
+    /// The receiver can alert when they stop. If absent, none are sent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub alive: Option<Duration>,
-    /// The address of the console in links, where it is not a controller's API address. Since ruleset 12.
+    /// The console URL for links, if it differs from a controller's API address. Since ruleset 12.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub console: Option<String>,
 }
 
-/// A fencing device: it cuts off hosts, so that whoever ran there acts no more. Its program is each member's own.
+/// A fencing device, which cuts off hosts so that their services stop. Each controller configures
+/// its program locally.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Device {
-    /// Which hosts, as their holders call them.
+    /// The hosts that the device can cut off, by the names under which their holders register.
     pub hosts: SortedSet<HostName>,
-    /// For which exclusive groups; for all when empty.
+    /// The exclusive groups that the device serves. An empty set means all.
     #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
     pub groups: SortedSet<GroupName>,
-    /// One request must be answered within this; later its program is killed.
+    /// Timeout for one request, after which the program is killed.
     pub timeout: Duration,
-    /// How long, after the time that holders need to stop, their word is waited for until the device is asked.
+    /// The time to wait for the holders' confirmation, beyond their stop time, before the device is
+    /// called.
     pub after: Duration,
 }
 
 impl Device {
-    /// Whether it cuts off hosts for this group.
+    /// Returns whether the device cuts off hosts for `group`.
     pub fn serves(&self, group: &GroupName) -> bool {
         self.groups.is_empty() || self.groups.contains(group)
     }
 }
 
-/// Times at which nothing moves groups by itself.
+/// A recurring period without automatic switchovers.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct FreezeWindow {
-    /// When each begins.
+    /// The schedule of the start times.
     pub when: Written,
-    /// How long each lasts.
+    /// The duration of each occurrence.
     pub lasts: Duration,
-    /// Which groups; all when empty.
+    /// The affected groups. An empty set means all.
     #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
     pub groups: SortedSet<GroupName>,
 }
 
-/// Times of the cluster.
+/// The cluster's timers.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Timing {
-    /// Consensus counts time in this unit.
+    /// The length of a Raft tick.
     pub tick: Duration,
-    /// Between a leader's heartbeats; a multiple of `tick`.
+    /// The interval between the leader's heartbeats, a multiple of `tick`.
     pub heartbeat: Duration,
-    /// Shortest time without a leader until an election.
+    /// The minimum election timeout.
     pub election_min: Duration,
-    /// Longest.
+    /// The maximum election timeout.
     pub election_max: Duration,
-    /// How long a question stays open, in ledger time.
+    /// The time that a confirmation round stays open, in ledger time.
     pub question_window: Duration,
-    /// After this long without a word an observer is lost.
+    /// The time without a message after which an observer counts as lost.
     pub observer_silence: Duration,
-    /// Between probes of members and reference targets of other sites, and their timeout.
+    /// The interval and timeout of probes of controllers and reference targets at other sites.
     pub reference_interval: Duration,
-    /// How long `Verifying` waits for its evidence.
+    /// Timeout for the evidence in the `Verifying` state.
     pub verify_timeout: Duration,
-    /// A client's request is answered `unknown` after this long.
+    /// The time after which a client's request is answered with `unknown`.
     pub request_timeout: Duration,
 }
 
-/// How soon an outage is to be detected, located, and over for its users. Reports judge by it.
+/// The time goals for detecting, locating and recovering from an outage. Reports measure outages
+/// against them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Goals {
-    /// From the fault on.
+    /// The goal for the time from a fault to its detection.
     pub detect: Duration,
-    /// The same.
+    /// The goal for the time from a fault until the failed services are identified.
     pub locate: Duration,
-    /// The same.
+    /// The goal for the time from a fault until users are served again.
     pub recover: Duration,
-    /// A drill of each group succeeds at least once within this; none is missed where it is absent.
+    /// The period within which each group should have a successful drill. If absent, no drill
+    /// counts as overdue.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drill: Option<Duration>,
 }
 
 impl Default for Goals {
-    /// One, five and ten minutes.
+    /// Returns goals of one, five and ten minutes.
     fn default() -> Self {
         let minutes = |minutes: u64| Duration::from_secs(60 * minutes);
         Self { detect: minutes(1), locate: minutes(5), recover: minutes(10), drill: None }
@@ -274,86 +276,83 @@ impl Goals {
     }
 }
 
-/// The whole cluster file, checked.
+/// The whole cluster file, parsed and validated.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Cluster {
-    /// The cluster's name; members of another cluster are refused.
+    /// The cluster's name. Members of a cluster with another name are refused.
     pub name: MemberName,
     /// The two planes, in the order of the file.
     pub planes: [Plane; 2],
-    /// The members, by id.
     pub members: SortedMap<MemberId, Member>,
-    /// Observers beside the members, by id.
+    /// The standalone observers.
     #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
     pub observers: SortedMap<MemberId, Observer>,
-    /// The services, by name.
     pub services: SortedMap<ServiceName, Service>,
-    /// The groups, by name.
     pub groups: SortedMap<GroupName, Group>,
-    /// The zones, by origin.
+    /// The DNS zones, by origin.
     pub zones: SortedMap<String, ZoneSettings>,
-    /// What gateways carry, by name.
+    /// The gateway routes.
     pub routes: SortedMap<ServiceName, GatewayRoute>,
-    /// Addresses at other sites that an observer probes, beside the members, to know whether it is isolated.
+    /// Addresses at other sites that an observer probes, in addition to the controllers, to detect
+    /// whether it is isolated.
     pub references: SortedMap<SiteName, Vec<Endpoint>>,
-    /// Who is told of alarms.
+    /// The receivers of alarms.
     #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
     pub notify: SortedMap<NotifyName, Notify>,
-    /// What cuts off hosts.
+    /// The fencing devices.
     #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
     pub devices: SortedMap<DeviceName, Device>,
-    /// When nothing moves by itself.
+    /// The freeze windows.
     #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
     pub freezes: SortedMap<FreezeName, FreezeWindow>,
-    /// Safety rules over groups.
+    /// The safety rules that span groups.
     #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
     pub rules: SortedMap<RuleName, Rule>,
-    /// How soon outages are to be over.
     #[serde(default, skip_serializing_if = "Goals::are_usual")]
     pub goals: Goals,
-    /// How the planes are compared.
     #[serde(default, skip_serializing_if = "ComparisonSettings::is_default")]
     pub comparison: ComparisonSettings,
-    /// Times.
     pub timing: Timing,
 }
 
 impl Cluster {
-    /// The members that vote, as raft ids in order.
+    /// Returns the Raft ids of the voting members, in order.
     pub fn voters(&self) -> Vec<u64> {
         self.members.keys().map(|id| id.0).collect()
     }
 
-    /// The quorum of the members: of consensus.
+    /// Returns the quorum for Raft.
     pub fn voting(&self) -> Quorum {
         Quorum::of(self.members.len())
     }
 
-    /// The quorum of the configured observers: of members, which all probe, and of those beside them.
+    /// Returns the quorum for health votes, which counts the members and the standalone observers.
     pub fn observing(&self) -> Quorum {
         Quorum::of(self.members.len() + self.observers.len())
     }
 
-    /// Everybody who probes, and where they stand: members first.
+    /// Returns every observer with its name and site, members first.
     pub fn all_observers(&self) -> impl Iterator<Item = (MemberId, &MemberName, &SiteName)> {
         let members = self.members.values().map(|member| (member.id, &member.name, &member.site));
         let others = self.observers.values().map(|other| (other.id, &other.name, &other.site));
         members.chain(others)
     }
 
-    /// Whether this one probes and its words count.
+    /// Returns whether `id` is a member or a standalone observer, whose reports count.
     pub fn is_observer(&self, id: MemberId) -> bool {
         self.members.contains_key(&id) || self.observers.contains_key(&id)
     }
 
-    /// The name of a member or of an observer beside them.
+    /// Returns the name of a member or a standalone observer.
     pub fn name_of(&self, id: MemberId) -> Option<&MemberName> {
         let member = self.members.get(&id).map(|member| &member.name);
         member.or_else(|| self.observers.get(&id).map(|other| &other.name))
     }
 
-    /// The lowest ruleset whose members can read these settings in the log: some kinds of probe came later, who is
-    /// told of alarms, witnesses, observers beside the members, exclusive groups, hooks, licences, ways home, safety rules, freeze windows, and two persons.
+    /// Returns the lowest ruleset under which controllers can read these settings from the log.
+    /// Many features need a later ruleset than the first, among them some kinds of probe, alarm
+    /// receivers, witnesses, standalone observers, exclusive groups, hooks, drill requirements,
+    /// failback, safety rules, freeze windows and the two-person rule.
     pub fn needs_ruleset(&self) -> u32 {
         let checks = self.services.values().flat_map(|service| service.checks.values());
         let targets = checks.flat_map(|check| check.targets.values()).map(|target| &target.kind);
@@ -393,7 +392,7 @@ impl Cluster {
         probes.max(alarms).max(witness).max(leases).max(drills).max(newest)
     }
 
-    /// Whether it uses what members know since [`WATCHED_SINCE`].
+    /// Returns whether the configuration uses a feature that needs [`WATCHED_SINCE`].
     fn needs_watching(&self) -> bool {
         let named = |member: &Member| {
             let served = member.api_address.iter().chain(&member.dns_address);
@@ -407,18 +406,19 @@ impl Cluster {
             || self.zones.values().any(ZoneSettings::has_more_than_addresses)
     }
 
-    /// What cuts off a host, for a group. No host has two for one group.
+    /// Returns the fencing device for a host and a group. There is at most one.
     pub fn device_for(&self, group: &GroupName, host: &HostName) -> Option<(&DeviceName, &Device)> {
         let mut all = self.devices.iter();
         all.find(|(_, device)| device.serves(group) && device.hosts.contains(host))
     }
 
-    /// The members that serve DNS and the API.
+    /// Returns the members that serve DNS and the API.
     pub fn serving(&self) -> impl Iterator<Item = &Member> {
         self.members.values().filter(|member| member.role == Role::Controller)
     }
 
-    /// How many members, and how many observers (members among them), stand at each site where anybody probes.
+    /// Returns the number of members, and of observers including members, at each site that has an
+    /// observer.
     pub fn sites(&self) -> SortedMap<&SiteName, (usize, usize)> {
         let mut sites: SortedMap<&SiteName, (usize, usize)> = SortedMap::new();
         for (id, _, site) in self.all_observers() {
@@ -429,7 +429,8 @@ impl Cluster {
         sites
     }
 
-    /// In words, each single site whose loss takes the quorum, of members or of observers.
+    /// Returns a warning for each site whose loss alone would end the quorum of members or of
+    /// observers.
     pub fn sites_that_take_the_quorum(&self) -> Vec<String> {
         let all = self.members.len();
         let probing = self.observing().configured();
@@ -449,17 +450,17 @@ impl Cluster {
         self.sites().into_iter().filter_map(told).collect()
     }
 
-    /// 0 or 1: a plane's place in the cluster file.
+    /// Returns the position of a plane in the cluster file, 0 or 1.
     pub fn plane_index(&self, plane: &PlaneName) -> Option<usize> {
         self.planes.iter().position(|p| p.name == *plane)
     }
 
-    /// The plane that is not this one.
+    /// Returns the other plane, or `None` if `plane` is unknown.
     pub fn other_plane(&self, plane: &PlaneName) -> Option<&PlaneName> {
         self.plane_index(plane).map(|index| &self.planes[1 - index].name)
     }
 
-    /// The site where a plane stands.
+    /// Returns the site of a plane.
     pub fn plane_site(&self, plane: &PlaneName) -> Option<&SiteName> {
         self.plane_index(plane).map(|index| &self.planes[index].site)
     }

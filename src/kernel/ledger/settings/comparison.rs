@@ -1,4 +1,4 @@
-//! The `[comparison]` table of the cluster file. Comparing the planes needs none of it.
+//! The `[comparison]` table of the cluster file. The plane comparison also works without it.
 
 use std::time::Duration;
 
@@ -9,25 +9,25 @@ use crate::kernel::domain::{
 };
 use crate::kernel::insight::{LEARNING_WINDOWS, WINDOW_SECONDS};
 
-/// How the planes are compared.
+/// The settings of the plane comparison.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ComparisonSettings {
-    /// The shortest time over which responses are summed up.
+    /// The minimum length of a window over which responses are summarised.
     pub window: Duration,
-    /// How many windows are observed before the first result.
+    /// Number of windows to learn from before the first result.
     pub learn: u32,
     /// Groups that are not compared.
     #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
     pub exclude: SortedSet<GroupName>,
-    /// Queries for what users experience.
+    /// Queries for metrics of real user traffic.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub prometheus: Option<Box<MetricSource>>,
 }
 
 impl ComparisonSettings {
-    /// The default of `window`.
+    /// Default length of a comparison window (`window`).
     pub const WINDOW: Duration = Duration::from_secs(WINDOW_SECONDS);
-    /// The default of `learn`.
+    /// Default number of windows to learn from (`learn`).
     pub const LEARN: u32 = LEARNING_WINDOWS;
 
     pub(super) fn is_default(&self) -> bool {
@@ -46,22 +46,22 @@ impl Default for ComparisonSettings {
     }
 }
 
-/// What a query measures.
+/// The quantity that a query measures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 #[serde(rename_all = "lowercase")]
 pub enum Metric {
     /// The median response time in seconds, by service and plane.
     Latency,
-    /// Requests a second, by service and plane.
+    /// Requests per second, by service and plane.
     Requests,
-    /// Failed requests a second, by service and plane.
+    /// Failed requests per second, by service and plane.
     Failures,
-    /// Calls a second, by caller and callee.
+    /// Calls per second, by caller and callee.
     Calls,
 }
 
 impl Metric {
-    /// Each with its key in the cluster file.
+    /// All metrics with their keys in the cluster file, in declaration order.
     pub const ALL: [(&str, Self); 4] = [
         ("latency", Self::Latency),
         ("requests", Self::Requests),
@@ -69,7 +69,7 @@ impl Metric {
         ("calls", Self::Calls),
     ];
 
-    /// Its key in the cluster file.
+    /// Returns the metric's key in the cluster file.
     pub const fn key(self) -> &'static str {
         Self::ALL[self as usize].0
     }
@@ -78,44 +78,44 @@ impl Metric {
 /// The labels of query results that name services and planes.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct MetricLabels {
-    /// The service that was measured.
+    /// The label for the measured service.
     pub service: String,
-    /// Its plane.
+    /// The label for the plane.
     pub plane: String,
-    /// The service that calls.
+    /// The label for the calling service.
     pub client: String,
-    /// The service that is called.
+    /// The label for the called service.
     pub server: String,
 }
 
-/// Servers with the query API of Prometheus, and what to ask them.
+/// Servers with the Prometheus query API, and the queries to send them.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct MetricSource {
-    /// The server for each plane. One server may know both.
+    /// The server for each plane. Both planes may use the same one.
     pub endpoints: SortedMap<PlaneName, Endpoint>,
-    /// Path, TLS and headers of each request. It has no query and no bounds.
+    /// The path, TLS settings and headers of each request. Its query and bounds are unset.
     pub request: PrometheusProbe,
     /// The queries, in PromQL.
     pub queries: SortedMap<Metric, String>,
-    /// How to read their results.
     pub labels: MetricLabels,
 }
 
 impl MetricSource {
-    /// The server that knows both planes, if they share one.
+    /// Returns the server if both planes use the same one.
     pub fn single(&self) -> Option<&Endpoint> {
         let mut all = self.endpoints.values();
         all.next().filter(|first| all.all(|other| other == *first))
     }
 
-    /// The request for `query` to the server of `plane`; none for an unknown plane.
+    /// Returns the request that sends `query` to the server of `plane`, or `None` for an unknown
+    /// plane.
     pub fn target(&self, plane: &PlaneName, query: &str, timeout: Duration) -> Option<ProbeTarget> {
         let request = PrometheusProbe { query: query.to_owned(), ..self.request.clone() };
         let endpoint = self.endpoints.get(plane)?.clone();
         Some(ProbeTarget { endpoint, kind: ProbeKind::Prometheus(request), timeout })
     }
 
-    /// The two labels that identify a sample of `metric`.
+    /// Returns the two labels that identify a sample of `metric`.
     pub fn labels_of(&self, metric: Metric) -> [String; 2] {
         let MetricLabels { service, plane, client, server } = &self.labels;
         let names = if metric == Metric::Calls { [client, server] } else { [service, plane] };

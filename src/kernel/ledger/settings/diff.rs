@@ -1,4 +1,5 @@
-//! What differs between two configurations, in the words of the cluster file: keys, each with what was and what is.
+//! Computes the differences between two configurations, as keys of the cluster file with their old
+//! and new values.
 
 use biplane_wire::{Decode, Encode};
 use serde_json::{Map, Value};
@@ -11,32 +12,33 @@ use crate::kernel::domain::SortedSet;
 use crate::kernel::ledger::limits::CHANGES_SHOWN;
 use crate::kernel::schema::JsonSchema;
 
-/// A list whose order is its meaning: it changes as a whole.
+/// The key of a list whose order matters. It is always shown as changed as a whole.
 const IN_ORDER: &str = "args";
 
-/// One difference. Values are JSON of what the cluster file says: times are texts like `5s`, endpoints `HOST:PORT`,
-/// tables are objects. With neither `was` nor `is` only the order changes in which things stand there.
+/// One difference between two configurations. Values are the JSON form of the cluster file:
+/// durations are strings such as `5s`, endpoints are `HOST:PORT`, and tables are objects. If both
+/// `was` and `is` are absent, only the order of the entries has changed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct Change {
-    /// The key as the cluster file writes it: for example `services.web.checks.page.fall`, or
+    /// The key as written in the cluster file, for example `services.web.checks.page.fall` or
     /// `zones."shop.example".ttl`.
     pub path: String,
-    /// What was; absent when the key is new.
+    /// The old value. Absent if the key is new.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub was: Option<Value>,
-    /// What is; absent when the key is gone.
+    /// The new value. Absent if the key was removed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub is: Option<Value>,
-    /// Of a list: what is new in it. With `removed` empty too, a list changes as a whole.
+    /// For a list, the added elements. If `removed` is empty too, the list has changed as a whole.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub added: Vec<Value>,
-    /// Of a list: what is gone from it.
+    /// For a list, the removed elements.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub removed: Vec<Value>,
 }
 
-/// The differences, in the order of their paths, and how many there are in all: at most so many are given as
-/// [`CHANGES_SHOWN`] says. Members' addresses are not looked at.
+/// Returns up to [`CHANGES_SHOWN`] differences, sorted by path, and their total number. The
+/// controllers' addresses are ignored.
 pub fn changes(old: &Cluster, new: &Cluster) -> (Vec<Change>, usize) {
     let new = with_addresses_of(new.clone(), old);
     let mut found = Vec::new();
@@ -48,8 +50,8 @@ pub fn changes(old: &Cluster, new: &Cluster) -> (Vec<Change>, usize) {
     (found, all)
 }
 
-/// Tables of the file in which nothing but the order changes: zones list their servers and names, and planes are a
-/// first and a second.
+/// Returns a change for each table in which only the order differs. Order matters for the planes,
+/// and for the servers and names of a zone.
 fn in_another_order(old: &Cluster, new: &Cluster, found: &[Change]) -> Vec<Change> {
     let mut paths = Vec::new();
     if old.planes != new.planes {
@@ -72,7 +74,7 @@ fn tables(path: &str, was: &Map<String, Value>, is: &Map<String, Value>, found: 
         match (was.get(key), is.get(key)) {
             (Some(was), Some(is)) if was == is => {}
             (Some(Value::Object(was)), Some(Value::Object(is))) => tables(&path, was, is, found),
-            // A table of tables that is new, or gone, is each of its tables.
+            // If a table of tables is added or removed, report each inner table separately.
             (was, is) if holds_tables(was) || holds_tables(is) => {
                 let of = |value: Option<&Value>| value.and_then(Value::as_object).cloned();
                 tables(&path, &of(was).unwrap_or_default(), &of(is).unwrap_or_default(), found);
@@ -82,7 +84,7 @@ fn tables(path: &str, was: &Map<String, Value>, is: &Map<String, Value>, found: 
     }
 }
 
-/// `groups`, `zones` and the like: nothing but tables under names.
+/// Returns whether the value is a table that contains only tables, like `groups` or `zones`.
 fn holds_tables(value: Option<&Value>) -> bool {
     let table = value.and_then(Value::as_object);
     table.is_some_and(|table| !table.is_empty() && table.values().all(Value::is_object))
@@ -97,9 +99,10 @@ fn change(path: String, key: &str, was: Option<&Value>, is: Option<&Value>) -> C
     Change { path, was: was.cloned(), is: is.cloned(), added, removed }
 }
 
-/// What is new in a list, and what is gone; nothing where that does not tell the whole change.
+/// Returns the added and the removed elements of a list. Both are empty if they would not describe
+/// the whole change.
 fn elements(was: &[Value], is: &[Value]) -> (Vec<Value>, Vec<Value>) {
-    // Lists of the file hold texts.
+    // The lists in the cluster file contain strings.
     let texts =
         |list: &[Value]| -> SortedSet<String> { list.iter().map(Value::to_string).collect() };
     let (before, after) = (texts(was), texts(is));

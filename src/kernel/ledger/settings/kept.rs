@@ -1,4 +1,4 @@
-//! Configurations that were in force, to be shown and put back.
+//! The store of the active configuration, and of earlier ones for display and rollback.
 
 use std::sync::Arc;
 
@@ -9,16 +9,13 @@ use crate::kernel::domain::{GroupName, PlaneName, Reason, ServiceName, SortedMap
 use crate::kernel::ledger::limits;
 use crate::kernel::ledger::store::store;
 
-/// The text of a configuration, as a person wrote it, and who put it in force.
+/// The original text of a configuration, with its author.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct KeptConfig {
-    /// The cluster file.
     pub text: String,
-    /// Who.
     pub by: Reason,
-    /// Why.
     pub reason: Reason,
-    /// When, by the wall clock of the leader.
+    /// The time at which the configuration took effect, on the leader's wall clock.
     pub at: WallTime,
 }
 
@@ -30,7 +27,7 @@ store! {
         pub(super) configs: Arc<SortedMap<u64, Arc<KeptConfig>>>,
         /// The group of each service. Derived from `config`.
         pub(super) group_of: Arc<SortedMap<ServiceName, GroupName>>,
-        /// Whether any group has a failback. Derived from `config`.
+        /// Whether any group has automatic failback. Derived from `config`.
         pub(super) sends_home: bool,
     }
 }
@@ -43,7 +40,8 @@ impl SettingsStore {
         self.index_services();
     }
 
-    /// Puts a configuration in force that differs only in its members and its name. Nothing else follows from that.
+    /// Activates a configuration that differs only in its members and its name. No other state
+    /// needs an update.
     pub(crate) fn replace_members(&mut self, cluster: Cluster, kept: KeptConfig) {
         self.replace(Arc::new(cluster));
         self.keep(kept);
@@ -61,7 +59,7 @@ impl SettingsStore {
         self.config.as_ref()?.other_plane(plane)
     }
 
-    /// Rebuilds what follows from the configuration.
+    /// Rebuilds the fields that derive from the configuration.
     pub(crate) fn index_services(&mut self) {
         let mut group_of = SortedMap::new();
         self.sends_home = false;
@@ -82,7 +80,7 @@ impl SettingsStore {
         let bytes = |configs: &SortedMap<u64, Arc<KeptConfig>>| {
             configs.values().map(|kept| kept.text.len()).sum::<usize>()
         };
-        // The one in force stays, however large it is.
+        // Always keep the active one, however large it is.
         while configs.len() > 1
             && (configs.len() > limits::CONFIGS_KEPT || bytes(configs) > limits::CONFIGS_BYTES)
         {

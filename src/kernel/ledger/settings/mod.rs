@@ -1,4 +1,5 @@
-//! The configuration in force, how it is replaced, and how two differ.
+//! The cluster's configuration: its types, its replacement, and the differences between two
+//! versions.
 
 pub(super) mod apply;
 pub(super) mod cluster;

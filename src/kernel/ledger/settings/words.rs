@@ -1,5 +1,5 @@
-//! A cluster's settings in the words of its file: the keys and the values that a person writes there. What a file may
-//! leave out stands here with the value that holds.
+//! Converts a cluster's settings back to the keys and values of the cluster file. Defaults are
+//! included explicitly.
 
 mod values;
 mod zones;
@@ -24,8 +24,8 @@ use crate::kernel::policy::{Demand, OutWhen, Policy, Rule, WhenBothDown};
 use crate::kernel::schedule::{Window, Written};
 use crate::kernel::switchover::{HookProgram, Hooks, Replication};
 
-/// The cluster file's top table, as JSON: times are texts like `5s`, endpoints `HOST:PORT`, and what has a name stands
-/// under it.
+/// Returns the top-level table of the cluster file as JSON. Durations are strings such as `5s`,
+/// endpoints are `HOST:PORT`, and named items are keyed by their name.
 pub fn as_written(cluster: &Cluster) -> Map<String, Value> {
     let planes = cluster.planes.iter();
     let members = cluster.members.values();
@@ -57,7 +57,7 @@ pub fn as_written(cluster: &Cluster) -> Map<String, Value> {
     top
 }
 
-/// A key as a file writes it: quoted where it must be.
+/// Returns a key in the syntax of the cluster file, quoted if necessary.
 pub fn key_as_written(key: &str) -> String {
     let bare = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '-');
     if !key.is_empty() && key.chars().all(bare) {
@@ -76,7 +76,7 @@ fn member(member: &Member) -> Value {
     words
 }
 
-/// By plane.
+/// A check's endpoint on each plane.
 type Endpoints<'a> = SortedMap<&'a PlaneName, &'a Endpoint>;
 
 fn endpoints(check: &Check) -> Endpoints<'_> {
@@ -133,7 +133,8 @@ fn rule(rule: &Rule) -> Value {
     words
 }
 
-/// A service's own endpoints are those of most of its checks: the others write theirs.
+/// Converts a service. The endpoints that most of its checks use become the service's, and the
+/// other checks list their own.
 fn service(service: &Service) -> Value {
     let Service { critical, checks, require, calls } = service;
     let mut shared: SortedMap<Endpoints<'_>, usize> = SortedMap::new();
@@ -226,7 +227,7 @@ fn probe(kind: &ProbeKind) -> Value {
     words
 }
 
-/// A status, or the ranges that pass.
+/// Returns the passing status codes, as one number or as a string of ranges.
 fn statuses(first: (u16, u16), also: &[(u16, u16)]) -> Value {
     let range = |(low, high): &(u16, u16)| {
         if low == high { low.to_string() } else { format!("{low}-{high}") }
@@ -238,7 +239,7 @@ fn statuses(first: (u16, u16), also: &[(u16, u16)]) -> Value {
     Value::from(ranges.join(","))
 }
 
-/// Whether a certificate must be good is said only where there is one.
+/// Adds `tls`, and `tls_verify` only if TLS is on.
 fn transport(words: &mut Value, tls: bool, tls_verify: bool) {
     put(words, "tls", Some(json!(tls)));
     put(words, "tls_verify", tls.then(|| json!(tls_verify)));
@@ -250,7 +251,7 @@ fn header((name, value): &(String, String)) -> Value {
     words
 }
 
-/// A number as it was written; as a text where JSON would round it.
+/// Returns a decimal as a JSON number, or as a string if JSON would round it.
 fn number(decimal: Decimal) -> Value {
     let text = decimal.to_string();
     let exact = serde_json::from_str::<Value>(&text).ok();

@@ -1,4 +1,5 @@
-//! Shifts, at apply: the leader says how the planes compare, and every step follows from that, on every node alike.
+//! Applies the commands and steps of gradual shifts. The leader logs how the planes compare, and
+//! every node derives the same steps from that.
 
 use std::sync::Arc;
 
@@ -87,7 +88,7 @@ fn sends_users(ledger: &Ledger, group: &GroupName) -> bool {
     config.routes.values().any(|route| route.group == *group) || names.any(|it| it.group == *group)
 }
 
-/// What keeps a shift of this group by these steps from beginning now, in words.
+/// Returns the obstacles to starting a shift of this group with these steps.
 pub fn against_shift(ledger: &Ledger, group: &GroupName, steps: &[u8]) -> Vec<Reason> {
     let settings = ledger.settings.group(group);
     let mut obstacles = Vec::new();
@@ -109,13 +110,13 @@ pub fn against_shift(ledger: &Ledger, group: &GroupName, steps: &[u8]) -> Vec<Re
     if ledger.shifts().live.len() >= limits::SHIFTS_AT_ONCE {
         obstacles.push(reasons::too_many_shifts(&limits::SHIFTS_AT_ONCE));
     }
-    // It wants all that a planned switchover wants, for it ends with one.
+    // A shift ends with a planned switchover, so it has the same preconditions.
     obstacles.extend(drill_obstacles(ledger, group, DrillKind::Switch, &SortedSet::new()));
     obstacles.extend(not_a_ladder(steps));
     obstacles
 }
 
-/// The leader has compared the planes during the step that began with this epoch.
+/// Applies the leader's comparison of the planes for the step that began with `epoch`.
 pub(crate) fn shift_compared(
     ledger: &mut Ledger,
     entry: &mut Entry,
@@ -153,7 +154,8 @@ pub(crate) fn shift_compared(
     ledger.set_timers();
 }
 
-/// More users go there; after the last step, all that are left, by a planned switchover.
+/// Moves more users to the other plane. After the last step, a planned switchover moves the rest,
+/// unless the shift is a trial.
 fn take_next_rung(ledger: &mut Ledger, entry: &mut Entry, id: ShiftId) {
     let Some(shift) = ledger.shifts().kept.get(&id).cloned() else { return };
     if let Some(share) = shift.higher() {
@@ -187,7 +189,7 @@ fn take_next_rung(ledger: &mut Ledger, entry: &mut Entry, id: ShiftId) {
     }
 }
 
-/// Sends this share of the users to the other plane, from now on.
+/// Starts a step (rung) that sends `share` percent of the users to the other plane.
 fn take_rung(ledger: &mut Ledger, entry: &mut Entry, id: ShiftId, share: u8) {
     let Some(group) = ledger.shifts().kept.get(&id).map(|shift| shift.group.clone()) else {
         return;
@@ -205,7 +207,8 @@ fn take_rung(ledger: &mut Ledger, entry: &mut Entry, id: ShiftId, share: u8) {
     });
 }
 
-/// Beside a switchover, the only thing that changes a route: to a new epoch, as always.
+/// Sets the route's share, and raises its epoch as every change of a route must. Apart from a
+/// switchover, only this moves users.
 fn send_share(
     ledger: &mut Ledger,
     entry: &mut Entry,
@@ -237,7 +240,7 @@ fn pause_shift(ledger: &mut Ledger, entry: &mut Entry, id: ShiftId, why: Reason)
     ledger.shifts.change(id, |shift| (shift.paused, shift.until) = (Some(why), None));
 }
 
-/// Its users go back, the first of them at once.
+/// Starts to return the shift's users. The first of them go back immediately.
 fn turn_shift_back(
     ledger: &mut Ledger,
     entry: &mut Entry,
@@ -275,7 +278,8 @@ fn steered(
     by: Reason,
 ) -> Result<(), RefusalReason> {
     let shift = ledger.shifts().kept.get(&id).cloned().ok_or(RefusalReason::NoSuchShift(id))?;
-    // The share is that of a route that another switchover may have changed: it ends the shift when it has ended.
+    // Another switchover may have changed the route that the share refers to. It ends the shift
+    // when it finishes.
     let last = ledger.groups().get(&shift.group).and_then(|state| state.switchover);
     if last.is_some_and(|last| last.index >= id.index && Some(last) != shift.switchover)
         && shift.state != State::Ended
@@ -321,11 +325,12 @@ fn steered(
     Ok(())
 }
 
-/// Carries every shift on, as far as what is known now leads.
+/// Advances every running shift as far as the current state allows.
 pub(crate) fn follow_shifts(ledger: &mut Ledger, entry: &mut Entry) {
     let live: Vec<ShiftId> = ledger.shifts().live.values().copied().collect();
     for id in live {
-        // Each of them leads to another state, to fewer users or to a later time.
+        // The loop ends, because each step changes the state, lowers the share or sets a later
+        // deadline.
         while let Some(shift) = ledger.shifts().kept.get(&id).cloned()
             && let Some(next) = next_of_shift(ledger, &shift)
         {
@@ -355,7 +360,7 @@ pub(crate) fn follow_shifts(ledger: &mut Ledger, entry: &mut Entry) {
     }
 }
 
-/// Nobody is left on two planes.
+/// Ends a shift and resets its share, so that the group's users are on a single plane.
 pub(crate) fn end_shift(
     ledger: &mut Ledger,
     entry: &mut Entry,
@@ -371,11 +376,11 @@ pub(crate) fn end_shift(
         (shift.ended, shift.until, shift.paused) = (Some(stamp), None, None);
         (shift.verdict, shift.why) = (Some(verdict), why.clone());
     });
-    // One that was refused never went on.
+    // A refused shift was never running.
     let was_live = ledger.shifts().live.get(&shift.group) == Some(&id);
     Arc::make_mut(&mut ledger.shifts.shifts).live.retain(|_, live| *live != id);
     if was_live && ledger.routes().get(&shift.group).is_some_and(|route| route.share > 0) {
-        // Where nobody serves them any more their connections are cut.
+        // If the other plane has failed, cut the connections to it.
         let to = ledger.settings.plane_index(&shift.to);
         let out = to.is_some_and(|to| ledger.sum(&shift.group, to, Evidence::Reports).down > 0);
         if let Some(epoch) = send_share(ledger, entry, &shift.group, 0, out) {
@@ -389,7 +394,7 @@ pub(crate) fn end_shift(
     ledger.shifts.forget_old(id);
 }
 
-/// What a trial showed is known for longer than its record is kept.
+/// Stores the result of a trial with the group, where it outlives the shift's record.
 fn note_trial(ledger: &mut Ledger, shift: &Shift, verdict: Verdict, why: &Reason) {
     let well = match verdict {
         Verdict::Succeeded => true,
@@ -407,7 +412,8 @@ fn note_trial(ledger: &mut Ledger, shift: &Shift, verdict: Verdict, why: &Reason
     }
 }
 
-/// Why a shift cannot climb these steps.
+/// Returns an obstacle unless there are one to `STEPS_MAX` steps, strictly increasing and between 1
+/// and 99.
 fn not_a_ladder(steps: &[u8]) -> Option<Reason> {
     let climbs = steps.is_sorted_by(|low, high| low < high);
     let within = steps.iter().all(|step| (1..100).contains(step));

@@ -1,4 +1,4 @@
-//! Commands that begin and steer shifts.
+//! Commands that start and control gradual shifts.
 
 use biplane_wire::{Decode, Encode};
 
@@ -6,59 +6,52 @@ use crate::kernel::domain::{GroupName, ShiftId, named};
 use crate::kernel::ledger::RequestKey;
 use crate::kernel::schema::JsonSchema;
 
-/// A shift that somebody wants.
+/// An operator's request to start a gradual shift.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ShiftCommand {
-    /// Which request.
     pub request: RequestKey,
-    /// Who.
     pub by: String,
-    /// Of which group.
     pub group: GroupName,
-    /// Of a hundred users so many, one step after the other.
+    /// The percentage of users on the other plane in each step.
     pub steps: Vec<u8>,
-    /// Each step lasts so many milliseconds at least.
+    /// Minimum duration of each step, in milliseconds.
     pub bake_ms: u64,
-    /// Each plane has answered so many connections before a step is over.
+    /// Number of connections that each plane must have served before a step ends.
     pub answers: u64,
-    /// More users are admitted to the other plane only while it answers so many of a thousand connections well. Since ruleset 7.
+    /// Minimum success rate on the other plane before it gets more users, per thousand connections.
+    /// Since ruleset 7.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub admit_permille: Option<u16>,
-    /// Whether its users come home after the last step, as good as it went: it was to show that the other plane serves them.
+    /// Whether the users return after the last step even on success. A trial only shows that the
+    /// other plane can serve them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub trial: bool,
-    /// Why.
     #[serde(default)]
     pub reason: String,
 }
 
-/// A person pauses a shift, lets it go on, or ends it early.
+/// An operator's request to pause, resume, advance or abort a gradual shift.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct SteerCommand {
-    /// Which request.
     pub request: RequestKey,
-    /// Who.
     pub by: String,
-    /// Which.
     pub shift: ShiftId,
-    /// What.
     pub what: ShiftControl,
-    /// Why.
     #[serde(default)]
     pub reason: String,
 }
 
 named! {
-    /// What a person does to a shift.
+    /// An operator's action on a gradual shift.
     #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
     pub enum ShiftControl {
-        /// It stays where it is.
+        /// Hold the shift at its current share.
         Pause = "pause",
-        /// The planes are compared again.
+        /// Resume the shift, and compare the planes again.
         Resume = "resume",
-        /// It takes the next step, however the planes compare: the person has looked.
+        /// Take the next step regardless of the comparison, on the operator's own judgement.
         Skip = "skip",
-        /// Its users go back.
+        /// Send the users back.
         Abort = "abort",
     }
 }

@@ -1,4 +1,5 @@
-//! What comes next of a shift, from what the ledger knows: read-only, the same on every node.
+//! Determines the next step of a gradual shift. This module only reads the ledger, so every node
+//! gets the same result.
 
 use crate::kernel::domain::{Reason, Verdict, VerificationResult, reasons};
 use crate::kernel::ledger::facts::is_out;
@@ -6,18 +7,19 @@ use crate::kernel::ledger::{Evidence, Ledger, MONTHS_SINCE};
 use crate::kernel::shift::{Shift, State};
 use crate::kernel::switchover::{self, Switchover};
 
-/// What comes next.
+/// The next step of a shift.
 #[derive(Debug)]
 pub(crate) enum Next {
-    /// The users go back, a step at a time, for this reason; or all at once, where nobody serves them there.
+    /// Return the users: step by step, or all at once if the other plane has failed.
     Back { verdict: Verdict, why: Reason, at_once: bool },
-    /// The next of them go back.
+    /// Lower the share by one step.
     Lower,
-    /// There is a verdict.
+    /// The shift ends with this verdict.
     End(Verdict, Reason),
 }
 
-/// What comes next of a shift; nothing while it waits: for time, for the leader's comparison, or for a person.
+/// Returns the next step of a shift, or `None` while it waits for a timer, the leader's comparison
+/// or an operator.
 pub(super) fn next_of_shift(ledger: &Ledger, shift: &Shift) -> Option<Next> {
     if shift.state == State::Ended {
         return None;
@@ -32,7 +34,7 @@ pub(super) fn next_of_shift(ledger: &Ledger, shift: &Shift) -> Option<Next> {
     let to = ledger.settings.plane_index(&shift.to)?;
     let sum = |plane| ledger.sum(&shift.group, plane, Evidence::Reports);
     let newer = ledger.ruleset() >= MONTHS_SINCE;
-    // Whatever home is like, it is better than a plane that is down.
+    // The original plane need not be fully healthy to be better than a plane that is down.
     let home = if newer { !is_out(ledger, &shift.group) } else { sum(1 - to).good() };
     if shift.state == State::Returning {
         if newer && sum(to).down > 0 && home {
@@ -54,7 +56,8 @@ pub(super) fn next_of_shift(ledger: &Ledger, shift: &Shift) -> Option<Next> {
     drained.then(|| Next::Back { verdict: Verdict::Interrupted, why: why(), at_once: false })
 }
 
-/// A switchover has begun since: the shift's own, or another one, which goes before it.
+/// Returns the next step after a switchover has started: either the shift's own, or another one,
+/// which takes precedence.
 fn next_of_switched(ledger: &Ledger, shift: &Shift, last: &Switchover) -> Option<Next> {
     if last.state.in_flight() || !last.state.ended() {
         return None;

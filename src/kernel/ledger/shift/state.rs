@@ -1,4 +1,4 @@
-//! The shifts that the ledger keeps.
+//! The store of gradual shifts.
 
 use std::sync::Arc;
 
@@ -8,7 +8,6 @@ use crate::kernel::ledger::limits;
 use crate::kernel::ledger::store::store;
 use crate::kernel::shift::{Event, Shift, State};
 
-/// The shifts that the ledger knows.
 pub type Shifts = Kept<ShiftId, Shift>;
 
 store! {
@@ -29,13 +28,13 @@ impl ShiftStore {
         });
     }
 
-    /// Ended ones are kept for who looks back, and at most so many; the one that has just ended in any case.
+    /// Drops the oldest ended shifts beyond `SHIFTS_KEPT`, but never `just`, which has just ended.
     pub(super) fn forget_old(&mut self, just: ShiftId) {
         let ended = |shift: &Shift| shift.state == State::Ended;
         Arc::make_mut(&mut self.shifts).forget_old(just, limits::SHIFTS_KEPT, ended);
     }
 
-    /// When the ledger has to look at its shifts again though nothing else happens.
+    /// Returns the next time at which a shift needs attention, even if nothing else happens.
     pub(crate) fn next_timer(&self, now: LedgerTime) -> Option<LedgerTime> {
         let live = self.shifts.running();
         let returning = live.filter(|shift| shift.state == State::Returning);
@@ -43,5 +42,6 @@ impl ShiftStore {
     }
 }
 
-/// Unlocks this capability's fields of a group. Only this folder can make one.
+/// A token that grants access to this capability's fields of a group. Only this folder can
+/// construct it.
 pub(crate) struct ShiftKey(pub(super) ());

@@ -1,5 +1,5 @@
-//! Whether a move that a person wants may begin now. The command and its dry run are judged here, by the same functions: the command is
-//! refused with the first reason, the dry run shows all of them.
+//! Checks whether a requested switchover may start. The command and its dry run use the same
+//! functions: the command is refused with the first obstacle, and the dry run lists all of them.
 
 use super::apply::new_switchover;
 use super::checks::check_base;
@@ -13,21 +13,21 @@ use crate::kernel::mutants::{self, Mutant};
 use crate::kernel::policy::{Hold, WhenBothDown};
 use crate::kernel::switchover::{Kind, State, Switchover, forced_skips};
 
-/// Who wants a switch.
+/// The way in which an operator requests a switchover.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum By {
-    /// One person: it begins at once.
+    /// One operator acts alone, and the switchover starts immediately.
     One,
-    /// One person, who asks another one to approve.
+    /// One operator proposes it, and a second must approve.
     Two,
 }
 
-/// The command is refused with the first of them.
+/// Returns the first refusal in `against` as an error, if there is one.
 pub(crate) fn unless(against: Vec<RefusalReason>) -> Result<(), RefusalReason> {
     against.into_iter().next().map_or(Ok(()), Err)
 }
 
-/// Everything that keeps a switch from beginning now, or from being proposed.
+/// Returns all obstacles to starting or proposing a switchover.
 pub fn against_switch(ledger: &Ledger, command: &SwitchCommand, by: By) -> Vec<RefusalReason> {
     let SwitchCommand { moved, kind, overrides, .. } = command;
     let mut against = Vec::new();
@@ -50,7 +50,9 @@ pub fn against_switch(ledger: &Ledger, command: &SwitchCommand, by: By) -> Vec<R
     against
 }
 
-/// A proposer skips no check. It is not one of two persons either: an operator could then move the group alone, with an assistant.
+/// Returns the obstacle to a proposer's request, if any. A proposer may skip no check. It does not
+/// count for the two-person rule either, or one operator with an AI assistant could move the group
+/// alone.
 fn against_proposer(ledger: &Ledger, command: &SwitchCommand) -> Option<Reason> {
     let SwitchCommand { moved, kind, accept_loss, overrides, by, proposer, .. } = command;
     if !proposer {
@@ -76,7 +78,7 @@ pub(crate) fn admit_switch(
     Ok(switchover)
 }
 
-/// The safety rules that keep a group where it is, but for those that somebody names.
+/// Returns the safety rules that block the move, except those in `overrides`.
 fn against_rules(
     ledger: &Ledger,
     moved: &Move,
@@ -92,14 +94,14 @@ fn against_rules(
     against
 }
 
-/// The safety rules that are broken because somebody named them.
+/// Returns the safety rules that the move breaks and that `overrides` names.
 fn rules_broken(ledger: &Ledger, moved: &Move, overrides: &SortedSet<RuleName>) -> Vec<Reason> {
     let rules = rules_against_a_wish(ledger, &moved.group, &moved.to).into_iter();
     let named = rules.filter(|(rule, _)| overrides.contains(*rule));
     named.map(|(rule, _)| reasons::skipped_rule(&rule)).collect()
 }
 
-/// The same; an error while there is another one.
+/// Like `rules_broken`, but fails if a rule outside `overrides` blocks the move.
 pub(crate) fn keep_rules(
     ledger: &Ledger,
     moved: &Move,
@@ -109,7 +111,7 @@ pub(crate) fn keep_rules(
     Ok(rules_broken(ledger, moved, overrides))
 }
 
-/// A switchover that somebody may begin now.
+/// Returns a new switchover if it may start, including by the safety rules.
 pub(crate) fn admit(
     ledger: &Ledger,
     moved: &Move,
@@ -122,7 +124,8 @@ pub(crate) fn admit(
     Ok(switchover)
 }
 
-/// The same, whatever the safety rules say: the place of a group that is away for a drill was kept for it.
+/// Like `admit`, but ignores the safety rules. They reserve a group's place on its original plane
+/// during a drill.
 pub(crate) fn admit_home(
     ledger: &Ledger,
     moved: &Move,
@@ -134,7 +137,7 @@ pub(crate) fn admit_home(
     wanted_switchover(ledger, moved, kind, by, cause)
 }
 
-/// What speaks against a move, whatever the safety rules say.
+/// Returns the obstacles to a move, apart from the safety rules.
 fn against_move(ledger: &Ledger, moved: &Move, kind: Kind) -> Vec<RefusalReason> {
     let Move { group, to, .. } = moved;
     let Some(config) = ledger.config() else { return vec![RefusalReason::NotConfigured] };
@@ -166,7 +169,7 @@ fn against_move(ledger: &Ledger, moved: &Move, kind: Kind) -> Vec<RefusalReason>
     against
 }
 
-/// The switchover itself, with nothing done yet.
+/// Builds the record of a requested switchover, before its first step.
 fn wanted_switchover(
     ledger: &Ledger,
     moved: &Move,
@@ -180,7 +183,7 @@ fn wanted_switchover(
     if kind == Kind::Forced {
         switchover.skipped = forced_skips();
     }
-    // A plane that was fenced is opened again: whoever may act instead is the one that is left.
+    // This reactivates a fenced plane, so the source is the other plane, which may hold the lease.
     if route.plane == moved.to
         && let Some(other) = ledger.settings.other_plane(&moved.to)
     {
@@ -189,13 +192,14 @@ fn wanted_switchover(
     Ok(switchover)
 }
 
-/// Whether an exclusive group is routed to a plane that may not act.
+/// Returns whether the group is exclusive and `plane` does not hold its lease.
 fn may_not_act(ledger: &Ledger, group: &GroupName, plane: &PlaneName) -> bool {
     let tenure = ledger.tenure(group);
     tenure.is_some_and(|tenure| tenure.active().is_none_or(|(active, _)| active != plane))
 }
 
-/// Whether the group's switchover waits for holders to stop or to start, on its way back too: a person may want another one.
+/// Returns whether the group's switchover is waiting for holders to stop or start, including during
+/// a rollback. An operator may then force another switchover.
 fn waits_for_holders(ledger: &Ledger, group: &GroupName) -> bool {
     let last = ledger.last_switchover(group);
     last.is_some_and(|last| match last.state {
@@ -205,7 +209,8 @@ fn waits_for_holders(ledger: &Ledger, group: &GroupName) -> bool {
     })
 }
 
-/// Whether both planes are bad by the live reports, and the group's policy refuses a planned move then.
+/// Returns whether both planes are unhealthy according to the reports, and the group's policy
+/// refuses a planned switchover in that case.
 fn refuses_for_both(ledger: &Ledger, group: &GroupName) -> bool {
     ledger.facts(group, Evidence::Reports).is_some_and(|facts| {
         facts.policy.when_both_down == WhenBothDown::Refuse
@@ -214,11 +219,13 @@ fn refuses_for_both(ledger: &Ledger, group: &GroupName) -> bool {
     })
 }
 
-/// Whether one person alone may not move the group: two have to want it, while it is well where it is.
+/// Returns whether a switchover of the group needs two operators. The two-person rule applies only
+/// while the group is healthy on its active plane.
 pub fn takes_two(ledger: &Ledger, group: &GroupName) -> bool {
     let settings = ledger.settings.group(group);
     let users = ledger.routes().get(group).map(|route| &route.plane);
-    // Users of an exclusive group may be sent to where nobody acts.
+    // The route of an exclusive group can point to a plane without the lease, where users are not
+    // served.
     let served = ledger
         .tenure(group)
         .is_none_or(|tenure| tenure.active().is_some_and(|(plane, _)| Some(plane) == users));

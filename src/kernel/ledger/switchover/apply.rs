@@ -1,4 +1,4 @@
-//! The steps of switchovers, at apply: how one begins, what each step changes, and where the route leads then.
+//! Applies switchovers: their start, the effect of each step, and the change of the route.
 
 use std::sync::Arc;
 
@@ -30,7 +30,7 @@ use crate::kernel::ledger::{
 use crate::kernel::mutants::{self, Mutant};
 use crate::kernel::switchover::{Event, FailedCheck, Handover, Impact, Kind, State, Switchover};
 
-/// A switchover with nothing done yet.
+/// Returns the record of a switchover before its first step.
 pub(crate) fn new_switchover(
     ledger: &Ledger,
     moved: &Move,
@@ -68,7 +68,8 @@ pub(crate) fn new_switchover(
     }
 }
 
-/// Puts a switchover into the ledger; what gave way to it is overtaken.
+/// Adds a switchover to the ledger and starts it. An unfinished earlier switchover of the group is
+/// marked as overtaken.
 pub(crate) fn begin_switchover(
     ledger: &mut Ledger,
     entry: &mut Entry,
@@ -78,7 +79,8 @@ pub(crate) fn begin_switchover(
     entry.decided += 1;
     switchover.id = id;
     if ledger.ruleset() >= GUARDS_SINCE {
-        // Before it is the group's last one, and before it counts against the budget.
+        // Capture the conditions before this becomes the group's latest switchover and counts
+        // against the budget.
         let evidence = switchover.question.map_or(Evidence::Reports, Evidence::Ballots);
         switchover.guards = guards_of(ledger, &switchover.group, evidence)
             .map(|guards| Arc::new(guards.in_form(ledger.form())));
@@ -146,7 +148,8 @@ pub(crate) fn begin_switchover(
     id
 }
 
-/// Keeps what the checks saw on the plane that failed. The reason that an operator gave stays as it is.
+/// Records the errors of the checks on the failed plane. A reason that an operator gave is not
+/// changed.
 fn add_cause(ledger: &mut Ledger, switchover: &mut Switchover) {
     let Some(plane) = ledger.settings.plane_index(&switchover.from) else { return };
     let evidence = switchover.question.map_or(Evidence::Reports, Evidence::Ballots);
@@ -183,7 +186,7 @@ pub(crate) fn advance_switchover(
     tell_step(ledger, entry, id);
 }
 
-/// What a switchover's step means to those who follow: that it turned back, or ended.
+/// Emits an event if the switchover has started to roll back or has ended.
 fn tell_step(ledger: &mut Ledger, entry: &mut Entry, id: SwitchoverId) {
     let Some(switchover) = ledger.switchovers().get(&id) else { return };
     let Switchover { state, group, outcome, .. } = switchover.as_ref();
@@ -226,7 +229,8 @@ pub(super) fn take_step(
             let unsaid = missing_stop_reports(ledger, group, proof);
             let epoch = open_plane(ledger, entry, group, to, proof)?;
             ledger.switchovers.change(id, |s| s.skipped.extend(unsaid));
-            // The record keeps the ballots by which it was decided.
+            // Do not update the health votes here: the record keeps those that decided the
+            // switchover.
             ledger.switchovers.change(id, |s| s.epoch = Some(epoch));
         }
         Event::Route => {
@@ -243,7 +247,7 @@ pub(super) fn take_step(
         }
         Event::Undo => {
             check_way_back(ledger, &switchover)?;
-            // Of an exclusive group it does when its plane is opened again.
+            // An exclusive group is routed back later, when its plane is activated again.
             if !exclusive {
                 route_to(ledger, entry, group, from, None, Kind::Planned);
             }
@@ -270,7 +274,7 @@ pub(super) fn take_step(
     Ok(())
 }
 
-/// Keeps what the paths showed. A retry drops it, because the paths are asked again.
+/// Stores the evidence from the paths. A retry drops it, because the paths are checked again.
 fn note_verification(
     ledger: &mut Ledger,
     id: SwitchoverId,
@@ -294,7 +298,7 @@ fn note_verification(
     }
 }
 
-/// A switchover took a step that its table allows.
+/// Records a step that the transition table allows.
 fn record_step(ledger: &mut Ledger, switchover: &Switchover, event: Event, term: u64) {
     let (now, wall) = (ledger.time, ledger.wall);
     let done = matches!(event, Event::Verified | Event::Accept);
@@ -309,7 +313,8 @@ fn record_step(ledger: &mut Ledger, switchover: &Switchover, event: Event, term:
     }
 }
 
-/// The only place where a route gets another plane: always with a new epoch.
+/// Routes a group to `plane` with a new epoch. No other step of a switchover changes a route's
+/// plane.
 fn route_to(
     ledger: &mut Ledger,
     entry: &mut Entry,
@@ -328,7 +333,7 @@ fn route_to(
         let known = routes.get(group).filter(|_| ledger.switchovers().values().any(left));
         epoch = known.map_or(epoch, |route| route.epoch);
     }
-    // Of an exclusive group it is the one at which the plane was opened.
+    // An exclusive group uses the epoch at which its plane was activated.
     let epoch = opened.unwrap_or(epoch);
     ledger.routing.set(group.clone(), Route::whole(plane.clone(), epoch));
     ledger.groups.ensure(group);
@@ -343,7 +348,7 @@ fn route_to(
     epoch
 }
 
-/// The ballots that a step rests on, where it rests on any.
+/// Stores the health votes on which a step is based, if there are any.
 fn note_ballots(
     ledger: &mut Ledger,
     id: SwitchoverId,

@@ -1,4 +1,5 @@
-//! What counts against a group's budget and begins its dwell, at apply: what Biplane did by itself, and nothing that a person wanted.
+//! Tracks the budget and the cooldown (dwell) of a group. Only automatic switchovers count, not
+//! those of operators.
 
 use super::kept::{FAILBACK, SwitchoverKey};
 use crate::kernel::domain::{GroupName, LedgerTime};
@@ -6,8 +7,11 @@ use crate::kernel::ledger::since::{ALL_TIMES_SINCE, OWN_DWELL_SINCE};
 use crate::kernel::ledger::{Ledger, limits};
 use crate::kernel::switchover::Kind;
 
-/// From when the dwell of a group counts whose route changes now: an automatic switchover begins one, and a person's ends it. `practised`:
-/// it is a drill's, and the plane that it leaves is well. `before`: from when it counted until now.
+/// Returns the start of the cooldown for a group whose route is changing. An automatic switchover
+/// starts a cooldown, and an operator's switchover ends it.
+///
+/// `practised` is set if a drill is leaving a healthy plane. `before` is the previous start of the
+/// cooldown.
 pub(super) fn dwells_from(
     ledger: &Ledger,
     group: &GroupName,
@@ -20,13 +24,15 @@ pub(super) fn dwells_from(
     let last = ledger.last_switchover(group)?;
     match last.kind {
         Kind::Automatic if !practised => Some(ledger.time),
-        // Biplane sends it home by itself: that is no person's wish, and leaves a plane that is well.
+        // An automatic failback is not an operator's switchover, and it leaves a healthy plane, so
+        // the cooldown is unchanged.
         Kind::Planned if last.by == FAILBACK => before,
         Kind::Automatic | Kind::Planned | Kind::Forced | Kind::Approved => None,
     }
 }
 
-/// Counts an automatic switchover. Its time is kept whatever the budget is: a later configuration may count more of them.
+/// Records the time of an automatic switchover. Times are retained regardless of the budget,
+/// because a later configuration may count more of them.
 pub(super) fn note_automatic(ledger: &mut Ledger, group: &GroupName) {
     let all = ledger.ruleset() >= ALL_TIMES_SINCE;
     let budget = ledger.config().and_then(|c| c.groups.get(group)?.policy.budget);
@@ -40,7 +46,7 @@ pub(super) fn note_automatic(ledger: &mut Ledger, group: &GroupName) {
     }
 }
 
-/// Whether the dwell of any group still runs, by ledger time.
+/// Returns whether any group is still in its cooldown, by ledger time.
 pub fn any_dwell_runs(ledger: &Ledger) -> bool {
     let Some(config) = ledger.config() else { return false };
     ledger.groups().iter().any(|(name, state)| {
@@ -51,7 +57,7 @@ pub fn any_dwell_runs(ledger: &Ledger) -> bool {
     })
 }
 
-/// Forgets the automatic switchovers that count against the budget of a group.
+/// Resets a group's budget by clearing the times of its automatic switchovers.
 pub(crate) fn reset_budget(ledger: &mut Ledger, group: &GroupName) {
     if let Some(state) = ledger.groups.switchover_mut(group, SwitchoverKey(())) {
         state.automatic.clear();

@@ -1,4 +1,4 @@
-//! The conditions that a step of a switchover must meet. Read-only.
+//! The preconditions of a switchover's steps. This module only reads the ledger.
 
 use super::command::Move;
 use super::hooks::prepared;
@@ -8,7 +8,7 @@ use crate::kernel::mutants::{self, Mutant};
 use crate::kernel::policy::{Facts, Hold};
 use crate::kernel::switchover::{Kind, Switchover};
 
-/// What a switchover moves.
+/// Returns the `Move` that a switchover performs.
 pub(super) fn moved(switchover: &Switchover) -> Move {
     let Switchover { group, to, base, .. } = switchover;
     Move { group: group.clone(), to: to.clone(), base: *base }
@@ -46,7 +46,8 @@ pub(super) fn check_prepared(
     if prepared(ledger, switchover) { Ok(()) } else { Err(RefusalReason::NotPrepared) }
 }
 
-/// Whether the route may change now: the base is current and, unless forced, the ballots suffice.
+/// Checks whether the route may change: the base epoch must be current and, unless the switchover
+/// is forced, the health votes must support it.
 pub(super) fn check_route(
     ledger: &Ledger,
     switchover: &Switchover,
@@ -65,7 +66,8 @@ pub(super) fn check_route(
     Ok(())
 }
 
-/// What the ballots say, where they say that the target is up; by force they are not asked.
+/// Checks that the health votes show the target as up, and returns the facts. A forced switchover
+/// skips the check and gets `None`.
 pub(super) fn check_target<'a>(
     ledger: &'a Ledger,
     switchover: &Switchover,
@@ -88,14 +90,15 @@ pub(super) fn check_target<'a>(
     }
 }
 
-/// The way back is open only to a plane whose verdict is `up`, and while nothing newer moved the route.
+/// Checks whether a rollback is allowed: the source plane's verdict must be `up`, and nothing newer
+/// may have changed the route.
 pub(super) fn check_way_back(
     ledger: &Ledger,
     switchover: &Switchover,
 ) -> Result<(), RefusalReason> {
     let current = ledger.routes().get(&switchover.group).map(|route| route.epoch);
     let own = match ledger.tenure(&switchover.group) {
-        // It may be the target that was fenced: a switchover before this one had opened it.
+        // The fenced plane may be the target, if an earlier switchover had activated it.
         Some(tenure)
             if switchover.epoch.is_some()
                 || tenure.fence_standing().is_none_or(|fence| fence.plane != switchover.from) =>
@@ -105,7 +108,7 @@ pub(super) fn check_way_back(
         Some(_) => {
             let to = ledger.routes().get(&switchover.group).map(|route| &route.plane);
             if to.is_some_and(|to| *to != switchover.from) {
-                // A switchover before this one had opened a plane on which nobody acted.
+                // An earlier switchover activated the source plane, but never routed users to it.
                 return Err(RefusalReason::NoWayBack(switchover.from.clone()));
             }
             Some(switchover.base)

@@ -1,4 +1,4 @@
-//! What is said of switches in the log.
+//! The commands about switchovers.
 
 use biplane_wire::{Decode, Encode};
 
@@ -8,84 +8,72 @@ use crate::kernel::domain::{
 use crate::kernel::ledger::author::RequestKey;
 use crate::kernel::switchover::{AcceptedLoss, Hook, Intervention, Kind};
 
-/// What a person wants, and what it rests on.
+/// A proposed switchover that awaits approval.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Proposal {
-    /// The switch.
     pub switch: SwitchCommand,
-    /// The configuration that was in force.
+    /// The configuration version at the time of the proposal.
     pub config: u64,
 }
 
-/// What a leader says of a program that it ran.
+/// The result of a hook that the leader ran.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct HookReceipt {
-    /// Which.
     pub hook: Hook,
-    /// Whether it ended well.
+    /// Whether the hook succeeded.
     pub passed: bool,
-    /// How it ended, in words.
+    /// A description of the result.
     pub text: Reason,
-    /// Of `replication`: how far the target is behind; absent when that is not known.
+    /// For `replication`, the target's lag, if it is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lag_ms: Option<u64>,
-    /// Of `replication`: the entry that fenced. The leader ran it after it had applied that.
+    /// For `replication`, the log index of the fence. The leader ran the hook after it had applied
+    /// that entry.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fence: Option<u64>,
 }
 
-/// What an operator does to a switchover.
+/// An operator's action on a switchover.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct InterveneCommand {
-    /// Which request.
     pub request: RequestKey,
-    /// Who.
     pub by: String,
-    /// To which.
     pub switchover: SwitchoverId,
-    /// What.
     pub what: Intervention,
-    /// To skip the wait for a target that is behind: how much may be lost.
+    /// The accepted data loss, when skipping the wait for a lagging target.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub accept_loss: Option<AcceptedLoss>,
-    /// Why.
     #[serde(default)]
     pub reason: String,
 }
 
-/// One group to move.
+/// The move of one group to another plane.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Move {
-    /// The group.
     pub group: GroupName,
-    /// To where.
     pub to: PlaneName,
-    /// The epoch of the route that the decision saw.
+    /// The route's epoch on which the decision is based.
     pub base: Epoch,
 }
 
-/// An operator's switch.
+/// An operator's request for a switchover.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct SwitchCommand {
-    /// Which request.
     pub request: RequestKey,
-    /// Who.
     pub by: String,
     /// Planned or forced.
     pub kind: Kind,
-    /// What.
     #[serde(rename = "move")]
     pub moved: Move,
-    /// Why.
     #[serde(default)]
     pub reason: String,
-    /// The client's idempotency key, if it gave one, and the SHA-256 of what it asked.
+    /// The client's idempotency key, if any, and the SHA-256 of the request body.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub idempotency: Option<(String, String)>,
-    /// By force: how much of what the source wrote may be lost. Since ruleset 4.
+    /// For a forced switchover, how much of the source's writes may be lost. Since ruleset 4.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub accept_loss: Option<AcceptedLoss>,
-    /// Safety rules that are not to stand in the way. Since ruleset 6.
+    /// Safety rules that the switchover ignores. Since ruleset 6.
     #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
     pub overrides: SortedSet<RuleName>,
     /// Whether `by` has the role `proposer`. Since ruleset 11.

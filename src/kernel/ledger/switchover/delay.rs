@@ -1,5 +1,8 @@
-//! What keeps a group on a plane that is out, at apply: the longest of it goes into the record of the move that follows. It is looked
-//! at when the plane goes out and whenever a question ends without a move, so a crowd that moves at once costs one look each.
+//! Tracks the reasons that keep a group on a failed plane. The longest delay goes into the record
+//! of the switchover that follows.
+//!
+//! The reasons are evaluated when the plane fails, and whenever a confirmation round ends without a
+//! move. Many groups that move at once therefore cost one evaluation each.
 
 use super::kept::{KeptBack, SwitchoverKey};
 use crate::kernel::domain::{Field, GroupName, Reason, Reasons, reasons};
@@ -9,7 +12,8 @@ use crate::kernel::ledger::{Evidence, Ledger, WATCHED_SINCE, limits};
 use crate::kernel::policy::{Decision, Hold};
 use crate::kernel::switchover::{Delay, Switchover};
 
-/// The plane of a group has gone out, or is not out any more: what was noted is of another outage.
+/// Resets a group's delays when its plane fails or recovers, because they belong to the previous
+/// outage.
 pub(crate) fn begin_delays(ledger: &mut Ledger, group: &GroupName) {
     let known = ledger.groups().get(group).is_some_and(|state| !state.delays.is_empty());
     keep_delays(ledger, group);
@@ -19,7 +23,7 @@ pub(crate) fn begin_delays(ledger: &mut Ledger, group: &GroupName) {
     look_at_delays(ledger, group);
 }
 
-/// Notes what keeps a group back now, and what does not any more.
+/// Records the reasons that currently block the group's failover, and ends those that have cleared.
 pub(crate) fn look_at_delays(ledger: &mut Ledger, group: &GroupName) {
     let out = ledger.groups().get(group).is_some_and(|state| state.out_since.is_some());
     if ledger.ruleset() < WATCHED_SINCE || !out || rehearsed(ledger, group).is_some() {
@@ -49,7 +53,8 @@ pub(crate) fn look_at_delays(ledger: &mut Ledger, group: &GroupName) {
     }
 }
 
-/// What delayed a switchover that begins now for longest, if it did so for long.
+/// Returns the longest delay of a switchover that is starting, unless it is shorter than
+/// `DELAY_TOLD`.
 pub(super) fn delayed(ledger: &Ledger, switchover: &Switchover) -> Option<Delay> {
     if !switchover.kind.by_ballots() || switchover.drill.is_some() {
         return None;

@@ -1,5 +1,6 @@
-//! Home again, at apply: a group that an outage moved goes back when its home has been well for so long without a break, a few at a
-//! time. Where a person moved it, it stays.
+//! Automatic failback. A group that failed over returns once its preferred plane (home) has been
+//! continuously healthy for the configured time, a few groups at a time. A group that an operator
+//! moved stays.
 
 use super::admit::admit;
 use super::apply::begin_switchover;
@@ -12,7 +13,7 @@ use crate::kernel::ledger::{Evidence, limits};
 use crate::kernel::policy::Mode;
 use crate::kernel::switchover::{Kind, State, Switchover};
 
-/// Whether a group that an outage moved is about to go home by itself.
+/// Returns the pending failback of a group, if it has one.
 pub fn goes_home(ledger: &Ledger, group: &GroupName) -> Option<GoesHome> {
     let HomeWell { since, due } = ledger.groups().get(group)?.home_well?;
     let left = due.0.saturating_sub(since.at.0);
@@ -20,7 +21,7 @@ pub fn goes_home(ledger: &Ledger, group: &GroupName) -> Option<GoesHome> {
     Some(GoesHome { plane, since: since.wall, at })
 }
 
-/// Whether anything is new of a group's home.
+/// Starts or cancels the wait for a group's failback. Returns whether anything changed.
 pub(crate) fn look_home(ledger: &mut Ledger, group: &GroupName) -> bool {
     let well = may_go_home(ledger, group).is_some_and(|home| is_well_at(ledger, group, &home));
     let known = ledger.groups().get(group).is_some_and(|state| state.home_well.is_some());
@@ -41,13 +42,13 @@ fn failback_after(ledger: &Ledger, group: &GroupName) -> Option<std::time::Durat
     ledger.settings.group(group)?.policy.failback
 }
 
-/// The home of a group that an outage moved, where Biplane sends it back by itself.
+/// Returns the preferred plane, if the group has left it by a failover and has automatic failback.
 fn may_go_home(ledger: &Ledger, group: &GroupName) -> Option<PlaneName> {
     let settings = ledger.settings.group(group)?;
     settings.policy.failback?;
     let route = ledger.routes().get(group)?;
     let last = ledger.last_switchover(group)?;
-    // One that tried and came back here has changed nothing of why the group is away.
+    // A failback that was rolled back does not change why the group is away.
     let tried = last.by == FAILBACK && last.from == route.plane;
     let outage = last.kind.by_ballots() && last.drill.is_none() && last.to == route.plane;
     let over = matches!(last.state, State::Done | State::Undone);
@@ -59,7 +60,8 @@ fn is_well_at(ledger: &Ledger, group: &GroupName, plane: &PlaneName) -> bool {
     plane.is_some_and(|plane| ledger.sum(group, plane, Evidence::Reports).good())
 }
 
-/// Groups whose homes have been well for long enough go there: a twentieth of all at a time, the others when these have arrived.
+/// Starts the failbacks that are due. About a twentieth of all groups move at a time, and the
+/// others wait for them.
 pub(crate) fn send_home(ledger: &mut Ledger, entry: &mut Entry) {
     let now = ledger.time;
     let due = ledger.groups.select(|state| state.home_well.is_some_and(|well| well.due <= now));
@@ -71,7 +73,8 @@ pub(crate) fn send_home(ledger: &mut Ledger, entry: &mut Entry) {
     for group in due {
         let goes = free > 0 && begin_home(ledger, entry, &group).is_some();
         free -= usize::from(goes);
-        // Who could not go is looked at again soon; who went and comes back waits as long as at first.
+        // Retry soon if the failback could not start. If it starts and rolls back, wait for the
+        // full time again.
         let again = failback_after(ledger, &group).filter(|_| goes);
         let again = now + again.unwrap_or(limits::FAILBACK_LOOK);
         let state = ledger.groups.switchover_mut(&group, SwitchoverKey(()));
@@ -81,7 +84,7 @@ pub(crate) fn send_home(ledger: &mut Ledger, entry: &mut Entry) {
     }
 }
 
-/// How many groups are on their way home.
+/// Returns the number of failbacks in progress.
 fn going_home(ledger: &Ledger) -> usize {
     let last =
         ledger.groups().values().filter_map(|state| ledger.switchovers().get(&state.switchover?));

@@ -1,4 +1,5 @@
-//! How the front door of a route is checked: as its route says, or else as the service behind it is.
+//! Builds the health checks for a route's public endpoint (front door): the route's own check, or
+//! else those of the service behind it.
 
 use std::time::Duration;
 
@@ -6,12 +7,13 @@ use crate::kernel::domain::{Endpoint, PlaneName, ProbeKind, ProbeTarget};
 use crate::kernel::health::{Require, Service};
 use crate::kernel::ledger::settings::cluster::{Cluster, DoorCheck, GatewayRoute};
 
-/// The least time for a service's own check at the front door: the way from outside is longer.
+/// Minimum timeout when a service's own check is used at the public endpoint, because the path from
+/// outside is longer.
 const PATIENCE: Duration = Duration::from_secs(1);
 
 impl Cluster {
-    /// The checks of a route's front door while its users are sent to `to`: the door is open when one of them passes. None where the
-    /// route has no front door.
+    /// Returns the checks of a route's public endpoint while its users are sent to `to`. The
+    /// endpoint works if any of them passes. The list is empty if the route has no public endpoint.
     pub fn door_checks(&self, route: &GatewayRoute, to: &PlaneName) -> Vec<ProbeTarget> {
         let Some(door) = &route.front_door else { return Vec::new() };
         let at_door = |kind, timeout| ProbeTarget { endpoint: door.clone(), kind, timeout };
@@ -30,8 +32,8 @@ impl Cluster {
         behind.into_iter().flat_map(of).map(|(kind, patience)| at_door(kind, patience)).collect()
     }
 
-    /// The checks of a plane's upstream. The one that says most of what users get is enough, unless its service may be up although
-    /// some of its checks fail.
+    /// Returns the checks of a plane's upstream. The one that best represents user traffic is
+    /// enough, unless the service can be up while some of its checks fail.
     fn checks_behind(&self, route: &GatewayRoute, to: &PlaneName) -> Vec<&ProbeTarget> {
         let upstream = route.upstream.get(to);
         let services = self.groups.get(&route.group).into_iter().flat_map(|group| &group.services);
@@ -50,7 +52,7 @@ impl Cluster {
                 ProbeKind::Grpc(_) => 1,
                 ProbeKind::Tls(_) => 2,
                 ProbeKind::Tcp => 3,
-                // They ask what users do not.
+                // These checks do not make the requests that users make.
                 ProbeKind::Dns(_) | ProbeKind::Prometheus(_) | ProbeKind::Exec(_) => continue,
             };
             best[place].get_or_insert(target);
@@ -59,8 +61,9 @@ impl Cluster {
         best.into_iter().flatten().take(enough).collect()
     }
 
-    /// A service's check as its users ask: by the name that the check says. Where it says none, by the name that users have for the
-    /// service, and by the plane's own, which a gateway passes on.
+    /// Adapts a service's check to the public endpoint. A check that sets a host name keeps it.
+    /// Otherwise two variants are returned: one with the service's public name, and one with the
+    /// plane's own name, which a gateway passes on.
     fn as_users_ask(
         &self,
         route: &GatewayRoute,
@@ -84,7 +87,8 @@ impl Cluster {
     }
 }
 
-/// The same check, by another name if one is given. Whether a certificate ends soon says nothing of the front door.
+/// Returns the check with its host name replaced by `name`, if given. It drops the minimum
+/// certificate validity, which is irrelevant to whether the endpoint works.
 fn by_name(kind: &ProbeKind, name: Option<&String>) -> ProbeKind {
     let mut kind = kind.clone();
     let host = match &mut kind {

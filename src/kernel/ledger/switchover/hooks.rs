@@ -7,12 +7,13 @@ use crate::kernel::ledger::state::{Entry, Ledger};
 use crate::kernel::ledger::{Applied, EventKind, LEASES_SINCE, RefusalReason, Refused};
 use crate::kernel::switchover::{Hook, HookNote, Hooks, Kind, KnownLag, State, Switchover};
 
-/// The programs of a switchover's group.
+/// Returns the hooks of a switchover's group.
 pub fn hooks_of<'a>(ledger: &'a Ledger, switchover: &Switchover) -> Option<&'a Hooks> {
     Some(&ledger.settings.group(&switchover.group)?.hooks)
 }
 
-/// Whether a planned switchover may go on from its prechecks: the program that comes before has ended well, or was skipped.
+/// Returns whether a switchover may proceed from its prechecks. A planned one needs its `before`
+/// hook, if any, to have succeeded or been skipped.
 pub fn prepared(ledger: &Ledger, switchover: &Switchover) -> bool {
     let wanted = switchover.kind == Kind::Planned
         && hooks_of(ledger, switchover).is_some_and(|hooks| hooks.before.is_some());
@@ -20,7 +21,8 @@ pub fn prepared(ledger: &Ledger, switchover: &Switchover) -> bool {
     !wanted || note.is_some_and(|note| note.passed || note.skipped_by.is_some())
 }
 
-/// Whether the target's data is near enough to what the source wrote until it was fenced, as far as the log tells.
+/// Checks, as far as the log shows, that the target's data is close enough to what the source wrote
+/// before it was fenced.
 pub fn caught_up(ledger: &Ledger, switchover: &Switchover) -> Result<(), RefusalReason> {
     let Some(replication) =
         hooks_of(ledger, switchover).and_then(|hooks| hooks.replication.as_ref())
@@ -40,7 +42,7 @@ pub fn caught_up(ledger: &Ledger, switchover: &Switchover) -> Result<(), Refusal
     }
 }
 
-/// A program of a switchover has ended.
+/// Records the result of a switchover's hook.
 pub(crate) fn hook_ended(
     ledger: &mut Ledger,
     entry: &mut Entry,
@@ -73,7 +75,8 @@ pub(crate) fn hook_ended(
     }
 }
 
-/// How far a group's other plane is behind, as it was said last; nothing where nobody is to be asked.
+/// Returns the last reported lag of the group's standby plane, or `None` if there is none or the
+/// group has no `replication` hook.
 pub fn known_lag<'a>(ledger: &'a Ledger, group: &GroupName) -> Option<&'a KnownLag> {
     let settings = ledger.settings.group(group)?;
     settings.hooks.replication.as_ref()?;
@@ -82,7 +85,8 @@ pub fn known_lag<'a>(ledger: &'a Ledger, group: &GroupName) -> Option<&'a KnownL
     (known.plane != route.plane).then_some(known)
 }
 
-/// A leader has been told how far a plane is behind. Of a plane that acts it says nothing.
+/// Records the replication lag that the leader measured. A report about the active plane is
+/// ignored.
 pub(crate) fn note_lag(ledger: &mut Ledger, group: &GroupName, plane: PlaneName, lag_ms: u64) {
     let acts = ledger.routes().get(group).is_none_or(|route| route.plane == plane);
     let asked = ledger.settings.group(group);
@@ -117,7 +121,7 @@ fn takes_receipt(
     if in_place { Ok(()) } else { Err(RefusalReason::NotNow(state)) }
 }
 
-/// In words.
+/// Describes the lag in a hook's result.
 fn behind(note: &HookNote) -> Reason {
     note.lag_ms.map_or_else(|| reasons::lag_unknown(&note.text), |lag| reasons::lag(&lag))
 }

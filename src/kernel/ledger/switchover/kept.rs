@@ -1,41 +1,40 @@
-//! What a group remembers between its switchovers.
+//! The state that a group keeps between switchovers: its pending failback and its delays.
 
 use biplane_wire::{Decode, Encode};
 
 use crate::kernel::domain::{LedgerTime, PlaneName, Reason, Stamp, WallTime};
 use crate::kernel::schema::JsonSchema;
 
-/// Who sends groups home, as the record says.
+/// The author that the record of an automatic failback names.
 pub const FAILBACK: &str = "failback";
 
-/// The home of a group is well, and the group is away.
+/// The wait for a failback: the group is away, and its preferred plane (home) is healthy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct HomeWell {
-    /// Since when, without a break.
+    /// The time since which the preferred plane has been continuously healthy.
     pub since: Stamp,
-    /// When the group goes home, or that is looked at again.
+    /// The time of the next failback attempt.
     pub due: LedgerTime,
 }
 
-/// A group that goes home by itself, if nothing comes in between.
+/// A pending automatic failback, which takes place unless something prevents it.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
 pub struct GoesHome {
-    /// To this plane.
+    /// The preferred plane, to which the group will return.
     pub plane: PlaneName,
-    /// That has been well since then.
+    /// The time since which that plane has been healthy.
     pub since: WallTime,
-    /// When.
+    /// The expected time of the failback.
     pub at: WallTime,
 }
 
-/// One reason for which a group is not moved.
+/// One reason that delays a group's failover.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct KeptBack {
-    /// In words, as they were at first.
+    /// The reason as it was first recorded.
     pub why: Reason,
-    /// Since when.
     pub since: LedgerTime,
-    /// When it was found to be over.
+    /// The time at which the reason was found to have cleared.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<LedgerTime>,
 }
@@ -46,5 +45,6 @@ impl KeptBack {
     }
 }
 
-/// Unlocks this capability's fields of a group. Only this folder can make one.
+/// A token that grants access to this capability's fields of a group. Only this folder can
+/// construct it.
 pub(crate) struct SwitchoverKey(pub(super) ());

@@ -1,4 +1,4 @@
-//! Switchovers, at apply: who may begin one, its steps, and what becomes of each.
+//! Switchovers in the ledger: their preconditions, steps and results.
 
 pub(super) mod admit;
 pub(super) mod apply;

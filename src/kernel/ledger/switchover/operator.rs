@@ -1,4 +1,4 @@
-//! An operator begins a switchover, or retries, skips, aborts, pauses or resumes one.
+//! Applies an operator's commands to start, retry, skip, abort, pause or resume a switchover.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use crate::kernel::switchover::{
 };
 
 pub(crate) fn switch(ledger: &mut Ledger, entry: &mut Entry, command: SwitchCommand) -> Outcome {
-    // A proposer's switch gets here only under an older ruleset, which ignores the mark.
+    // A proposer's command gets here only under an older ruleset, which ignores the flag.
     let command = SwitchCommand { proposer: false, ..command };
     if let Some(outcome) = repeated(ledger, &command) {
         return outcome;
@@ -33,7 +33,7 @@ pub(crate) fn switch(ledger: &mut Ledger, entry: &mut Entry, command: SwitchComm
     Outcome::Switchover(id, false)
 }
 
-/// What an earlier request with the same principal and key made.
+/// Returns the outcome for a request whose principal has already used its idempotency key.
 fn repeated(ledger: &Ledger, command: &SwitchCommand) -> Option<Outcome> {
     if mutants::active(Mutant::M37RetryDoneAgain) {
         return None;
@@ -84,20 +84,21 @@ pub(crate) fn intervene(
     let text = reasons::operator_intervened(&id, &done);
     ledger.emit(entry, EventKind::Switchover, Some(switchover.group.clone()), text.clone());
     let practised = switchover.drill.filter(|_| what == Intervention::Abort);
-    // Where two persons move a group, none leaves it away by himself: the drill tries again to bring it home.
+    // Under the two-person rule, one operator must not be able to leave the group away. The drill
+    // therefore continues, and retries the return.
     let homeward = practised.and_then(|id| ledger.drills().kept.get(&id)?.back).is_some();
     let alone = homeward && takes_two(ledger, &switchover.group);
     if let Some(drill) = practised.filter(|_| !alone)
         && ledger.drills().live.get(&switchover.group) == Some(&drill)
     {
-        // Whoever stops its switchover does not want it to begin again.
+        // An operator who aborts the drill's switchover does not want the drill to start another.
         end_drill(ledger, entry, drill, Verdict::Interrupted, text);
         entry.applied.push(Applied::Drill(drill));
     }
     Ok(())
 }
 
-/// Goes on without what a switchover waits for.
+/// Continues a switchover without the thing that it is waiting for.
 fn skip(
     ledger: &mut Ledger,
     entry: &mut Entry,
@@ -127,7 +128,7 @@ fn skip(
             let loss = accept_loss.ok_or(RefusalReason::NoLossNamed)?;
             ledger.switchovers.change(id, |s| {
                 s.handover.accepted_loss = Some(loss);
-                // Whoever names another loss has changed his mind.
+                // A new accepted loss replaces the earlier one.
                 s.skipped.retain(|skipped| !accepts_loss(skipped));
                 s.skipped.push(form.of(reasons::loss_accepted(&loss)));
             });
@@ -151,12 +152,13 @@ fn skip(
     }
 }
 
-/// Whether a switchover waits for its target's data; for leases no person's word is enough.
+/// Returns whether a switchover waits for replication. An operator can skip only that wait, never
+/// the wait for leases.
 fn catches_up(ledger: &Ledger, switchover: &Switchover) -> bool {
     hooks_of(ledger, switchover).is_some_and(|hooks| hooks.replication.is_some())
 }
 
-/// What is done again.
+/// Returns the event that retries the step in which a switchover is stuck.
 fn retried(switchover: &Switchover) -> Result<Event, RefusalReason> {
     match (switchover.state, switchover.stuck_in) {
         (State::Stuck, Some(State::Activating)) => Ok(Event::RetryActivating),
@@ -165,7 +167,7 @@ fn retried(switchover: &Switchover) -> Result<Event, RefusalReason> {
     }
 }
 
-/// Whether an entry of `skipped` accepts a loss, in either form.
+/// Returns whether an entry of `skipped`, in either form, accepts a data loss.
 fn accepts_loss(skipped: &Reason) -> bool {
     skipped.kind() == Some("loss_accepted")
         || skipped.as_text().is_some_and(|legacy| legacy.starts_with("catch-up"))

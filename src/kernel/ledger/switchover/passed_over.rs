@@ -1,13 +1,16 @@
-//! What colleagues have put in place or begun, and a person's switch passes over or ends: told before it begins, and kept in its record.
+//! Lists the restrictions and operations of other operators that a manual switchover overrides or
+//! ends. The list is shown beforehand, and stored in the switchover's record.
 
 use crate::kernel::domain::{GroupName, PlaneName, Reason, reasons};
 use crate::kernel::ledger::{AskState, Evidence, Ledger};
 use crate::kernel::switchover::{Event, Kind, Switchover};
 
-/// The ruleset from which on the record of a switchover keeps it.
+/// First ruleset in which a switchover's record lists the restrictions and operations that it
+/// overrode.
 const PASSED_OVER_SINCE: u32 = 8;
 
-/// [`passed_over`] for a switchover that is about to begin. What it belongs to itself goes on.
+/// Returns [`passed_over`] for a switchover that is about to start. The list is empty for one that
+/// belongs to a drill or a shift, which it does not end.
 pub(super) fn passed_over_by(ledger: &Ledger, switchover: &Switchover) -> Vec<Reason> {
     let Switchover { group, to, kind, drill, shift, .. } = switchover;
     if ledger.ruleset() < PASSED_OVER_SINCE || drill.is_some() || shift.is_some() {
@@ -16,7 +19,8 @@ pub(super) fn passed_over_by(ledger: &Ledger, switchover: &Switchover) -> Vec<Re
     passed_over(ledger, group, to, *kind)
 }
 
-/// In words, for people: one sentence each.
+/// Returns one reason for each restriction that a manual switchover would ignore, and each
+/// operation that it would end.
 pub fn passed_over(ledger: &Ledger, group: &GroupName, to: &PlaneName, kind: Kind) -> Vec<Reason> {
     let Some(state) = ledger.groups().get(group).filter(|_| !kind.by_ballots()) else {
         return Vec::new();

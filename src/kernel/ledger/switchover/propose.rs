@@ -1,4 +1,5 @@
-//! Switches that two persons have to want, at apply: one proposes, another approves, and it begins if nothing that it rested on has changed.
+//! Applies proposed switchovers. One operator proposes and another approves, and the switchover
+//! starts if the route and the configuration have not changed.
 
 use std::sync::Arc;
 
@@ -39,7 +40,7 @@ pub(crate) fn propose(
     if let Some((ask, known)) = open.map(|(ask, known)| (ask.id, Arc::clone(known))) {
         let rest =
             |it: &SwitchCommand| (it.kind, it.moved.clone(), it.accept_loss, it.overrides.clone());
-        // The same word again, by a person who did not see the answer; or another one in its place.
+        // The same request again is a retry. A different one replaces the open proposal.
         if known.switch.proposer && !switch.proposer {
             // An operator's request replaces a proposer's, unless it is refused.
             unless(against_switch(ledger, &switch, By::Two))?;
@@ -49,7 +50,7 @@ pub(crate) fn propose(
         let why = reasons::proposal_replaced(&switch.by);
         end_ask(ledger, entry, ask, AskState::Over { why });
     }
-    // What cannot begin now is not asked about.
+    // Do not request approval for a switchover that could not start.
     let wanted = admit_switch(ledger, &switch, By::Two)?;
     let reason = shortened(switch.reason.clone());
     let cause = reasons::move_proposed(
@@ -81,8 +82,9 @@ pub(crate) fn propose(
     Ok(id)
 }
 
-/// The outcome of a proposer's request that would change nothing: a refusal, or the request that it repeats. A member answers
-/// these without an entry, so that a program in a loop fills neither the log nor the kept outcomes.
+/// Returns the outcome of a proposer's request that would change nothing: a refusal, or the request
+/// that it repeats. A controller answers these without a log entry, so that a program in a loop
+/// fills neither the log nor the stored outcomes.
 pub fn foregone_proposal(ledger: &Ledger, switch: &SwitchCommand) -> Option<Outcome> {
     let judged = switch.proposer.then(|| admit_proposer(ledger, switch))?;
     judged
@@ -90,7 +92,8 @@ pub fn foregone_proposal(ledger: &Ledger, switch: &SwitchCommand) -> Option<Outc
         .unwrap_or_else(|why| Some(Outcome::Refused(why)))
 }
 
-/// Whether a proposer may make this request now. Returns the earlier request if this one repeats it.
+/// Checks whether a proposer may make this request. Returns the earlier request if this one repeats
+/// it.
 fn admit_proposer(ledger: &Ledger, switch: &SwitchCommand) -> Result<Option<AskId>, RefusalReason> {
     if let Some(ask) = ledger.approvals.proposed_before(switch) {
         return Ok(Some(ask));
@@ -100,7 +103,7 @@ fn admit_proposer(ledger: &Ledger, switch: &SwitchCommand) -> Result<Option<AskI
     let recent = || ledger.approvals.recent_of_proposers(ledger.time);
     for ask in recent().filter(|ask| (&ask.group, &ask.to, &ask.base) == (group, to, base)) {
         match &ask.state {
-            // It is this proposer's own: that of another one was an obstacle above.
+            // This is the proposer's own request. One by another proposer was refused above.
             AskState::Open {} => return Ok(Some(ask.id)),
             AskState::Denied { done } => {
                 return Err(RefusalReason::Proposer(reasons::proposal_denied(&done.by, &ask.id)));

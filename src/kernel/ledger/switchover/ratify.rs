@@ -1,4 +1,5 @@
-//! Decisions, at apply: every node ratifies what the leader proposed, against what the log holds now.
+//! Applies automatic decisions. Every node checks (ratifies) the leader's proposal against its own
+//! replicated state.
 
 use super::apply::{begin_switchover, new_switchover};
 use super::budget::note_automatic;
@@ -25,7 +26,7 @@ pub(crate) fn decide(
         let group = moved.group.clone();
         match ratify(ledger, question, &moved) {
             Ok(switchover) => {
-                // A rehearsal takes nothing of the budget: a real outage may need it.
+                // A drill does not use the budget, which a real outage may need.
                 let automatic = switchover.kind == Kind::Automatic && switchover.drill.is_none();
                 begin_switchover(ledger, entry, switchover);
                 if automatic {
@@ -37,7 +38,7 @@ pub(crate) fn decide(
     }
 }
 
-/// The hard guards, from replicated state alone.
+/// Checks the mandatory conditions from replicated state alone, and returns the new switchover.
 fn ratify(
     ledger: &Ledger,
     question: QuestionId,
@@ -73,7 +74,8 @@ fn ratify(
     })
 }
 
-/// The quorum, or the person who approved of what the quorum saw.
+/// Returns the kind and author of a decided switchover: the quorum, or the operator who approved
+/// it.
 fn who_stands_for(ledger: &Ledger, group: &GroupName) -> (Kind, String) {
     let ask = ledger.groups().get(group).and_then(|state| ledger.asks().get(&state.ask?));
     let settings = ledger.settings.group(group);

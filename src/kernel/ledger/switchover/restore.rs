@@ -1,11 +1,12 @@
-//! Switchovers in a restore. Nobody knows what became of them after the backup, so none goes on.
+//! Handles switchovers in a restore. Their progress after the backup is unknown, so none continues.
 
 use super::kept::SwitchoverKey;
 use crate::kernel::domain::{GroupName, SwitchoverId, reasons};
 use crate::kernel::ledger::Ledger;
 use crate::kernel::switchover::{State, Switchover};
 
-/// Ends those under way and those that are stuck, drops `after` hooks that are still owed, and starts every dwell.
+/// Ends running and stuck switchovers, drops pending `after` hooks, and starts the cooldown of
+/// every group.
 pub(crate) fn end_switchovers(ledger: &mut Ledger) {
     let (now, wall, term) = (ledger.time, ledger.wall, ledger.term);
     let open = |it: &Switchover| !it.state.ended() || it.state == State::Stuck;

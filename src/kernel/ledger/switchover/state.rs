@@ -1,4 +1,4 @@
-//! The records of switchovers that the ledger keeps.
+//! The store of switchover records.
 
 use std::sync::Arc;
 
@@ -33,8 +33,8 @@ impl SwitchoverStore {
     }
 
     pub(crate) fn forget_old(&mut self, groups: &SortedMap<GroupName, GroupState>) {
-        // The last of each group stays in any case. Room for as many again as are kept, so that not every entry of a
-        // move of thousands looks through all of them.
+        // Always keep each group's latest switchover. Prune only at twice the limit, so that a move
+        // of thousands of groups does not scan all records in every entry.
         let kept = limits::SWITCHOVERS_KEPT + groups.len();
         if self.switchovers.len() <= kept + limits::SWITCHOVERS_KEPT {
             return;
@@ -54,7 +54,8 @@ impl SwitchoverStore {
         }
     }
 
-    /// A new leader found these under way: a route that its predecessor logged may have been committed late.
+    /// Marks a change of leader in the running switchovers. A route that the previous leader logged
+    /// may have been committed late.
     pub(crate) fn mark_change_of_leader(&mut self, now: LedgerTime, wall: WallTime, term: u64) {
         let live: Vec<SwitchoverId> = self
             .switchovers

@@ -1,4 +1,4 @@
-//! One step of a switchover, at apply.
+//! A step of a switchover, and the step that aborts one.
 
 use std::sync::Arc;
 
@@ -6,7 +6,7 @@ use crate::kernel::domain::{QuestionId, Verification};
 use crate::kernel::ledger::{FenceProof, RefusalReason};
 use crate::kernel::switchover::{Event, State, Switchover};
 
-/// A step of a switchover, and what it rests on.
+/// A step of a switchover, with its evidence.
 #[derive(Clone, Debug)]
 pub(crate) struct Step {
     pub(crate) event: Event,
@@ -16,13 +16,14 @@ pub(crate) struct Step {
 }
 
 impl Step {
-    /// One that rests on nothing.
+    /// Creates a step without any evidence.
     pub(crate) const fn without_proof(event: Event) -> Self {
         Self { event, question: None, proof: None, verification: None }
     }
 }
 
-/// How it ends where it began.
+/// Returns the event that aborts a switchover in its current state, or the reason that it cannot be
+/// aborted.
 pub(crate) fn aborted(switchover: &Switchover) -> Result<Event, RefusalReason> {
     match (switchover.state, switchover.stuck_in) {
         (State::Prechecking | State::Preparing | State::Paused, _) => Ok(Event::Abandon),

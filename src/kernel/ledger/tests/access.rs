@@ -1,4 +1,4 @@
-//! Tokens in the log.
+//! Tests of tokens in the ledger.
 
 use super::*;
 
@@ -13,7 +13,7 @@ fn settled(book: &mut Book, name: &str, change: TokenChange) -> Outcome {
     book.settle(command)
 }
 
-/// A token that is good until then.
+/// Returns a token with the given expiry.
 fn until(expires: Option<u64>) -> TokenChange {
     let TokenChange::Create { role, groups, hash, .. } = token() else {
         unreachable!("it was just made")
@@ -29,7 +29,7 @@ fn refusal(outcome: Outcome) -> RefusalReason {
 }
 
 #[test]
-fn a_token_is_made_once_and_revoked_for_ever() {
+fn token_name_is_used_once_and_revocation_is_permanent() {
     let mut book = book();
     assert_eq!(settled(&mut book, "ci", token()), Outcome::Done {});
     assert_eq!(settled(&mut book, "ci", token()), Outcome::Done {}, "sent again");
@@ -52,7 +52,7 @@ fn a_token_is_made_once_and_revoked_for_ever() {
 }
 
 #[test]
-fn a_name_without_a_token_in_the_log_is_revoked_too_but_nobody_revokes_himself() {
+fn name_without_a_token_can_be_revoked_but_not_ones_own() {
     let mut book = book();
     assert_eq!(settled(&mut book, "by-file", TokenChange::Revoke {}), Outcome::Done {});
     let name = PrincipalName::new("by-file").expect("a good name");
@@ -62,7 +62,7 @@ fn a_name_without_a_token_in_the_log_is_revoked_too_but_nobody_revokes_himself()
 }
 
 #[test]
-fn a_scope_is_of_groups_that_are_there_and_not_for_an_admin() {
+fn scope_needs_existing_groups_and_is_refused_for_admins() {
     let mut book = book();
     let of = |role, name: &str| TokenChange::Create {
         role,
@@ -77,14 +77,15 @@ fn a_scope_is_of_groups_that_are_there_and_not_for_an_admin() {
 }
 
 #[test]
-fn there_is_room_for_so_many_tokens() {
+fn tokens_and_revoked_names_have_separate_limits() {
     let mut book = book();
     for number in 0..limits::TOKENS {
         assert_eq!(settled(&mut book, &format!("t{number}"), until(None)), Outcome::Done {});
     }
     assert_eq!(refusal(settled(&mut book, "one-more", until(None))), RefusalReason::TooManyTokens);
     assert_eq!(settled(&mut book, "t0", TokenChange::Revoke {}), Outcome::Done {});
-    // Certificates can be shut out all the same.
+    // Names without a token, such as those of certificates, can still be revoked up to their own
+    // limit.
     for number in 0..limits::TOKENS {
         let name = format!("certificate-{number}");
         assert_eq!(settled(&mut book, &name, TokenChange::Revoke {}), Outcome::Done {});
@@ -93,7 +94,8 @@ fn there_is_room_for_so_many_tokens() {
     assert_eq!(refusal(revoked), RefusalReason::TooManyTokens);
 }
 
-/// As many as there may be: `old` and `older` are good for a while, `shut-out` is too and was revoked, the others for ever.
+/// Returns a ledger at the token limit. `old`, `older` and the revoked `shut-out` expire soon, and
+/// the others never do.
 fn full(ruleset: u32) -> Book {
     let mut book = Book::new();
     book.log(vec![Command::Raise { ruleset }]);
@@ -109,7 +111,7 @@ fn full(ruleset: u32) -> Book {
 }
 
 #[test]
-fn a_token_that_expired_long_ago_gives_up_its_place_when_one_is_needed() {
+fn long_expired_token_is_deleted_when_room_is_needed() {
     let mut book = full(RULESET);
     let has = |book: &Book, name: &str| {
         book.ledger.tokens().contains_key(&PrincipalName::new(name).expect("a good name"))
@@ -128,21 +130,21 @@ fn a_token_that_expired_long_ago_gives_up_its_place_when_one_is_needed() {
     book.pass(secs(10));
     assert_eq!(settled(&mut book, "newer", until(None)), Outcome::Done {});
     assert!(!has(&book, "old"));
-    // A name that was revoked stays: a certificate of that name would be let in again.
+    // A revoked name is never deleted, or a certificate with that name would be accepted again.
     assert_eq!(refusal(settled(&mut book, "newest", token())), RefusalReason::TooManyTokens);
     assert!(has(&book, "shut-out"));
     assert_eq!(book.ledger.tokens().len(), limits::TOKENS);
 }
 
 #[test]
-fn under_ruleset_2_an_expired_token_keeps_its_place() {
+fn expired_token_is_not_deleted_under_ruleset_2() {
     let mut book = full(2);
     book.pass(secs(60) + limits::EXPIRED_FOR);
     assert_eq!(refusal(settled(&mut book, "new", token())), RefusalReason::TooManyTokens);
 }
 
 #[test]
-fn below_its_ruleset_a_token_is_an_unknown_command() {
+fn token_command_is_unknown_below_its_ruleset() {
     let mut book = Book::new();
     let command = book.token("ci", token());
     let applied = book.log(vec![command]);

@@ -1,4 +1,4 @@
-//! Alarms at apply: raised once, acknowledged by the first, cleared; notices wait for whoever lacks them.
+//! Tests of raising, acknowledging and clearing alarms, and of the queue of notifications.
 
 use super::*;
 
@@ -21,7 +21,7 @@ fn raise(book: &mut Book, condition: Condition) -> Option<AlarmId> {
 }
 
 #[test]
-fn an_alarm_is_raised_once_acknowledged_by_the_first_and_cleared() {
+fn alarm_is_raised_acknowledged_and_cleared_only_once() {
     let mut book = book();
     let id = raise(&mut book, condition(AlarmKind::Held, "shop")).expect("it is new");
     assert_eq!(raise(&mut book, condition(AlarmKind::Held, "shop")), None, "it stands already");
@@ -41,14 +41,14 @@ fn an_alarm_is_raised_once_acknowledged_by_the_first_and_cleared() {
     assert_eq!(phases, [Phase::Raised, Phase::Raised, Phase::Acknowledged, Phase::Cleared]);
 }
 
-/// So many of one kind, of things that somebody made up.
+/// Returns a command that raises `count` alarms of one kind for invented subjects.
 fn made_up(kind: AlarmKind, count: usize) -> Command {
     let raised = (0..count).map(|number| condition(kind, &format!("edge-{number}"))).collect();
     Command::Alarms { raised, cleared: Vec::new() }
 }
 
 #[test]
-fn each_kind_of_alarm_has_so_many_places_and_takes_none_of_another() {
+fn each_alarm_kind_has_its_own_limit() {
     for beyond in [0, 1, 2_000] {
         let mut book = book();
         book.log(vec![made_up(AlarmKind::GatewayLost, limits::ALARMS_OF_KIND + beyond)]);
@@ -58,7 +58,7 @@ fn each_kind_of_alarm_has_so_many_places_and_takes_none_of_another() {
             let taken = raise(&mut book, condition(kind, "another")).is_some();
             assert_eq!(taken, kind != AlarmKind::GatewayLost, "{}", kind.as_str());
         }
-        // A place that is given back is another's.
+        // Clearing an alarm makes room for another.
         let first = book.ledger.alarms_kept().about(AlarmKind::GatewayLost, "edge-0");
         let cleared = vec![first.expect("it stands").id];
         book.log(vec![Command::Alarms { raised: Vec::new(), cleared }]);
@@ -67,7 +67,7 @@ fn each_kind_of_alarm_has_so_many_places_and_takes_none_of_another() {
 }
 
 #[test]
-fn how_many_more_there_are_is_told_anew_and_wakes_nobody() {
+fn overflow_alarm_updates_its_text_without_a_notification() {
     let mut book = book();
     let id = raise(&mut book, condition(AlarmKind::More, "gateway-lost")).expect("it is new");
     let mut more = condition(AlarmKind::More, "gateway-lost");
@@ -85,7 +85,7 @@ fn how_many_more_there_are_is_told_anew_and_wakes_nobody() {
 }
 
 #[test]
-fn no_kind_of_notice_pushes_out_another() {
+fn flood_of_one_kind_does_not_evict_other_notifications() {
     let mut book = book();
     raise(&mut book, condition(AlarmKind::MemberLost, "c"));
     let notices = |book: &Book| book.ledger.alarms_kept().notices.len();
@@ -102,7 +102,7 @@ fn no_kind_of_notice_pushes_out_another() {
 }
 
 #[test]
-fn a_notice_is_kept_until_everybody_has_it_and_up_to_the_limit() {
+fn notification_is_retained_until_delivered_within_the_limit() {
     let mut book = book();
     raise(&mut book, condition(AlarmKind::Held, "shop"));
     raise(&mut book, condition(AlarmKind::Held, "mail"));
@@ -111,7 +111,7 @@ fn a_notice_is_kept_until_everybody_has_it_and_up_to_the_limit() {
     book.log(vec![Command::Notified { target: pager(), notice: first }]);
     let second = next(&book).expect("one is left");
     assert!(second > first && book.ledger.alarms_kept().notices.len() == 1);
-    // An older receipt, one of nobody, and one of what never was change nothing.
+    // Receipts change nothing if they are outdated, or name an unknown receiver or notification.
     let nobody = NotifyName::new("nobody").expect("a good name");
     book.log(vec![
         Command::Notified { target: pager(), notice: first },
@@ -127,7 +127,7 @@ fn a_notice_is_kept_until_everybody_has_it_and_up_to_the_limit() {
 }
 
 #[test]
-fn who_is_new_is_not_told_of_what_was_before_and_who_is_gone_is_not_waited_for() {
+fn new_receiver_gets_no_backlog_and_removed_one_is_dropped() {
     let mut book = book();
     raise(&mut book, condition(AlarmKind::Held, "shop"));
     let mut more = asking();
@@ -146,7 +146,7 @@ fn who_is_new_is_not_told_of_what_was_before_and_who_is_gone_is_not_waited_for()
 }
 
 #[test]
-fn a_person_who_acknowledges_opens_the_budget_and_calms_a_plane() {
+fn acknowledgement_resets_the_budget_or_the_flap_count() {
     let mut book = Book::new();
     book.log(vec![Command::Raise { ruleset: 3 }]);
     for round in ["web=uu", "web=ud", "web=uu", "web=ud", "web=uu"] {
@@ -172,7 +172,7 @@ fn a_person_who_acknowledges_opens_the_budget_and_calms_a_plane() {
 }
 
 #[test]
-fn failed_logins_stand_in_the_log_once() {
+fn duplicate_report_of_failed_logins_emits_one_event() {
     let mut book = book();
     let failed = |seq, from: &str| Command::LoginsFailed {
         member: MemberId(2),
@@ -195,7 +195,7 @@ fn failed_logins_stand_in_the_log_once() {
 }
 
 #[test]
-fn a_configuration_that_an_older_member_would_misread_is_refused() {
+fn configuration_that_needs_a_newer_ruleset_is_refused() {
     let mut book = Book::new();
     book.log(vec![Command::Raise { ruleset: 2 }]);
     assert_eq!(book.configure(asking()), Outcome::Refused(RefusalReason::NeedsRuleset(3)));

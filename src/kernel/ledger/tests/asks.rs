@@ -1,4 +1,4 @@
-//! Asks at apply: who is asked, what an answer does, and how an ask ends; freezes and drains that end by themselves.
+//! Tests of approval requests (asks), and of freezes and drains that expire.
 
 use super::*;
 
@@ -15,14 +15,15 @@ fn events(book: &Book) -> Vec<String> {
 }
 
 #[test]
-fn people_are_asked_once_and_only_while_ballots_say_so() {
+fn approval_is_requested_once_and_only_if_votes_call_for_it() {
     let (mut book, question, ask) = Book::asked();
     assert_eq!(ask_of(&book, ask).cause, "0 of 1 critical services up; web down on east");
     let moves = vec![book.to("shop", "west")];
     book.log(vec![Command::Ask { question, moves: moves.clone() }]);
     assert_eq!(book.ledger.asks().len(), 1, "the leader may say it twice");
 
-    // Ballots that do not say so, a question that is closed, and an epoch of yesterday make no ask.
+    // No request is opened if the votes show a healthy plane, or if the confirmation round is
+    // closed.
     let mut other = Book::with(asking());
     other.log(vec![Command::Raise { ruleset: 3 }]);
     let well = other.ask("shop");
@@ -32,18 +33,18 @@ fn people_are_asked_once_and_only_while_ballots_say_so() {
     other.log(vec![Command::Ask { question: well, moves }]);
     assert!(other.ledger.asks().is_empty());
 
-    // An older ruleset knows nothing of it.
+    // An older ruleset refuses the command as unknown.
     let mut old = Book::with(asking());
     let applied = old.log(vec![Command::AskOver { ask, why: Reason::default() }]);
     assert!(matches!(refused(&applied)[..], [RefusalReason::Unknown(_)]));
 }
 
 #[test]
-fn what_was_approved_is_decided_by_ballots_given_afterwards() {
+fn approved_move_needs_health_votes_cast_after_the_approval() {
     let (mut book, question, ask) = Book::asked();
     settle_done(&mut book, ask, true);
     assert!(matches!(ask_of(&book, ask).state, AskState::Approved { .. }));
-    // The ballots that led to the ask count no more.
+    // The health votes from before the approval do not count.
     let applied = book.decide(question, "shop", "west");
     assert!(matches!(refused(&applied)[..], [RefusalReason::QuestionClosed(_)]), "{applied:?}");
     let anew = book.ask("shop");
@@ -64,7 +65,7 @@ fn what_was_approved_is_decided_by_ballots_given_afterwards() {
 }
 
 #[test]
-fn an_approval_overrides_what_only_bars_automation() {
+fn approval_overrides_a_freeze_but_not_a_drain() {
     let (mut book, _, ask) = Book::asked();
     let freeze = book.freeze(true);
     book.log(vec![freeze]);
@@ -74,7 +75,7 @@ fn an_approval_overrides_what_only_bars_automation() {
     book.decide(anew, "shop", "west");
     assert!(book.last("shop").is_some(), "a person stands for it");
 
-    // But not what makes the move senseless.
+    // An approval does not override an excluded target.
     let (mut book, _, ask) = Book::asked();
     settle_done(&mut book, ask, true);
     let drain = book.drain("west", true);
@@ -87,7 +88,7 @@ fn an_approval_overrides_what_only_bars_automation() {
 }
 
 #[test]
-fn an_ask_ends_by_time_by_its_cause_and_by_another_move() {
+fn request_closes_on_expiry_recovery_or_another_switchover() {
     let (mut book, _, ask) = Book::asked();
     book.pass(secs(899));
     assert!(ask_of(&book, ask).state.live());
@@ -116,7 +117,7 @@ fn an_ask_ends_by_time_by_its_cause_and_by_another_move() {
 }
 
 #[test]
-fn who_denied_is_left_in_peace_until_the_time_is_over() {
+fn denial_blocks_new_requests_until_it_expires() {
     let (mut book, question, ask) = Book::asked();
     settle_done(&mut book, ask, false);
     let moves = vec![book.to("shop", "west")];
@@ -135,7 +136,7 @@ fn who_denied_is_left_in_peace_until_the_time_is_over() {
 }
 
 #[test]
-fn an_approval_that_the_ballots_do_not_bear_out_ends_in_time() {
+fn approval_expires_if_health_votes_do_not_confirm_the_failure() {
     let (mut book, _, ask) = Book::asked();
     settle_done(&mut book, ask, true);
     let anew = book.ask("shop");
@@ -147,7 +148,7 @@ fn an_approval_that_the_ballots_do_not_bear_out_ends_in_time() {
 }
 
 #[test]
-fn ended_asks_are_kept_up_to_the_limit() {
+fn closed_approval_requests_are_retained_up_to_the_limit() {
     let (mut book, _, first) = Book::asked();
     for _ in 0..limits::ASKS_KEPT + 1 {
         book.pass(secs(900));
@@ -160,7 +161,7 @@ fn ended_asks_are_kept_up_to_the_limit() {
 }
 
 #[test]
-fn a_denial_expires_even_if_many_requests_follow_it() {
+fn denial_expires_even_if_many_requests_follow_it() {
     for (ruleset, asks_again) in [(10, false), (11, true)] {
         let mut book = Book::with(asking());
         book.forms.stop();
@@ -182,7 +183,7 @@ fn a_denial_expires_even_if_many_requests_follow_it() {
 }
 
 #[test]
-fn a_freeze_and_a_drain_say_who_and_end_by_themselves() {
+fn timed_freeze_and_drain_record_their_author_and_expire() {
     let mut book = Book::new();
     book.log(vec![Command::Raise { ruleset: 3 }]);
     let freeze = book.freeze_for(secs(60), false);
@@ -200,7 +201,7 @@ fn a_freeze_and_a_drain_say_who_and_end_by_themselves() {
     let told = events(&book).join("\n");
     assert!(told.contains("west may be chosen again: the drain's time is over"), "{told}");
     assert!(told.contains("2 groups thawed: the freeze's time is over"), "{told}");
-    // One without a time stays; a later one takes its place.
+    // A freeze without a duration never expires.
     let freeze = book.freeze(true);
     book.log(vec![freeze]);
     book.pass(secs(86_400));
@@ -208,7 +209,7 @@ fn a_freeze_and_a_drain_say_who_and_end_by_themselves() {
 }
 
 #[test]
-fn nothing_acts_on_ballots_that_were_given_before_a_thaw() {
+fn thaw_invalidates_health_votes_cast_during_the_freeze() {
     for by_time in [false, true] {
         let mut book = Book::new();
         book.log(vec![Command::Raise { ruleset: 3 }]);
@@ -232,7 +233,7 @@ fn nothing_acts_on_ballots_that_were_given_before_a_thaw() {
 }
 
 #[test]
-fn a_freeze_lets_what_is_under_way_go_on_unless_it_aborts() {
+fn freeze_stops_a_running_switchover_only_with_abort() {
     for (abort, ends) in [(false, State::Prechecking), (true, State::Undone)] {
         let (mut book, question) = Book::ready();
         book.log(vec![Command::Raise { ruleset: 3 }]);
@@ -244,7 +245,7 @@ fn a_freeze_lets_what_is_under_way_go_on_unless_it_aborts() {
         book.advance(id, Event::Route);
         assert_eq!(book.on("shop"), if abort { "east" } else { "west" });
     }
-    // A route that has changed is not taken back by a freeze.
+    // A freeze does not roll back a route that has already changed.
     let (mut book, question) = Book::ready();
     book.log(vec![Command::Raise { ruleset: 3 }]);
     book.decide(question, "shop", "west");

@@ -1,16 +1,17 @@
-//! Applies the log of every ledger test under rulesets 8 and 9 as well, and compares the states after each entry.
+//! Applies the log of every ledger test under rulesets 8 and 9 as well, and compares the states
+//! after each entry.
 
 use serde_json::Value;
 
 use super::*;
 use crate::kernel::domain::{Form, Reason, read_json};
 
-/// The same log, applied with sentences and with structured reasons.
+/// The same log, applied once with legacy sentences and once with structured reasons.
 #[derive(Clone, Debug, Default)]
 pub(super) struct BothForms {
     pub(super) legacy: Ledger,
     pub(super) structured: Ledger,
-    /// Every string of the commands so far.
+    /// Every string that has occurred in a command so far.
     given: SortedSet<String>,
     stopped: bool,
 }
@@ -21,7 +22,8 @@ impl BothForms {
         self.stopped = true;
     }
 
-    /// Applies entry `index`. It stops following a log that is long, has a large entry or starts anew.
+    /// Applies entry `index`. The comparison stops if the log is long, has a large entry or
+    /// restarts.
     pub(super) fn apply(&mut self, index: u64, term: u64, bytes: &[u8]) {
         if self.stopped
             || index != self.legacy.index() + 1
@@ -59,7 +61,8 @@ impl BothForms {
         self.assert_shown_as_text();
     }
 
-    /// Records that the API shows as they are have strings wherever they had them under ruleset 8.
+    /// Asserts that the records in their API form have strings wherever they had them under
+    /// ruleset 8.
     fn assert_shown_as_text(&self) {
         let ledger = &self.structured;
         assert_text_only(&serde_json::json!([
@@ -80,7 +83,7 @@ fn assert_text_only(shown: &Value) {
         .for_each(assert_text_only);
 }
 
-/// Visits every string, except the subjects of alarms: those are keys.
+/// Visits every string except the subjects of alarms, which are keys.
 fn strings(value: &Value, each: &mut dyn FnMut(&str)) {
     match value {
         Value::String(text) => each(text),
@@ -93,7 +96,8 @@ fn strings(value: &Value, each: &mut dyn FnMut(&str)) {
     }
 }
 
-/// Asserts that two states differ only in the form of reasons, so routes, epochs and decisions are equal.
+/// Asserts that two states differ only in the form of reasons, so routes, epochs and decisions are
+/// equal.
 fn assert_same(legacy: &Value, other: &Value) {
     match (legacy, other) {
         (Value::String(text), Value::Object(_)) => {
@@ -115,7 +119,7 @@ fn assert_same(legacy: &Value, other: &Value) {
 }
 
 #[test]
-fn the_log_of_a_test_is_applied_in_both_forms() {
+fn test_log_is_applied_with_both_forms_of_reasons() {
     let (mut book, question) = Book::ready();
     book.decide(question, "shop", "west");
     let id = book.last("shop").expect("a switchover");

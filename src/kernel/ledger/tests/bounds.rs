@@ -1,10 +1,10 @@
-//! Nothing in the state grows without bound: each limit at the limit, and one beyond.
+//! Tests that the state is bounded. Each limit is tested at its value and one beyond.
 
 use super::*;
 use crate::kernel::policy::Hold;
 
 #[test]
-fn ended_switchovers_are_kept_to_their_limit_and_the_last_of_a_group_for_ever() {
+fn old_switchovers_are_pruned_except_the_latest_of_each_group() {
     let mut book = Book::new();
     let Outcome::Switchover(mail, _) = book.switch(Kind::Forced, "mail", "west") else {
         panic!("accepted")
@@ -30,7 +30,7 @@ fn ended_switchovers_are_kept_to_their_limit_and_the_last_of_a_group_for_ever() 
 }
 
 #[test]
-fn questions_are_kept_to_their_limit_and_every_closing_is_told() {
+fn closed_confirmation_rounds_are_retained_up_to_the_limit() {
     let mut book = Book::new();
     let mut asked = Vec::new();
     for _ in 0..limits::QUESTIONS_KEPT {
@@ -44,7 +44,7 @@ fn questions_are_kept_to_their_limit_and_every_closing_is_told() {
     assert!(book.ledger.questions().contains_key(&asked[1]));
 }
 
-/// [`cluster`] with so many more groups of one service each, and their names.
+/// Returns [`cluster`] with `count` extra groups of one service each, and their names.
 fn with_many(count: usize) -> (Cluster, Vec<String>) {
     let mut cluster = cluster();
     let names: Vec<String> = (0..count).map(|number| format!("svc-{number}")).collect();
@@ -56,7 +56,7 @@ fn with_many(count: usize) -> (Cluster, Vec<String>) {
 }
 
 #[test]
-fn so_many_groups_are_answered_for_in_the_usual_time_and_each_further_one_gives_more() {
+fn confirmation_window_grows_with_each_group_beyond_the_threshold() {
     let (cluster, names) = with_many(limits::ASKED_EASILY + 10);
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     let (easily, further) = names.split_at(limits::ASKED_EASILY);
@@ -77,7 +77,7 @@ fn so_many_groups_are_answered_for_in_the_usual_time_and_each_further_one_gives_
 }
 
 #[test]
-fn questions_that_close_together_are_all_told_with_their_groups() {
+fn rounds_that_close_together_are_all_reported_with_their_groups() {
     let many = limits::QUESTIONS_KEPT + 10;
     let (cluster, names) = with_many(many);
     let mut book = Book::with(cluster);
@@ -106,13 +106,13 @@ fn drain_of(member: u64, counter: u64) -> Command {
 }
 
 #[test]
-fn outcomes_are_kept_to_their_limit_and_the_oldest_go_first() {
+fn oldest_outcome_is_evicted_at_the_limit() {
     let mut book = Book::new();
     let full = u64::try_from(limits::OUTCOMES_KEPT).expect("a small limit");
     book.log((1..=full).map(|counter| drain_of(2, counter)).collect());
     assert!(book.ledger.outcome(&key(2, 1)).is_some(), "at the limit all are kept");
     book.pass(secs(1));
-    // The newest outcome has the smallest key: it must not be the one that goes.
+    // The newest outcome has the smallest key, and must not be the one that is evicted.
     book.log(vec![drain_of(1, 1)]);
     assert!(book.ledger.outcome(&key(1, 1)).is_some(), "the newest is kept");
     assert!(book.ledger.outcome(&key(2, 1)).is_none(), "the oldest is forgotten");
@@ -131,7 +131,7 @@ fn outcomes_are_kept_for_a_day() {
 }
 
 #[test]
-fn times_of_flaps_are_kept_as_far_as_they_are_counted() {
+fn flap_times_are_retained_only_up_to_the_flap_limit() {
     let mut book = Book::new();
     let downs = 2;
     for _ in 0..5 {
@@ -146,7 +146,7 @@ fn times_of_flaps_are_kept_as_far_as_they_are_counted() {
 }
 
 #[test]
-fn a_reason_is_cut_at_a_character() {
+fn long_reason_is_truncated_by_characters() {
     let mut book = Book::new();
     for (given, kept) in
         [(limits::REASON_MAX, limits::REASON_MAX), (limits::REASON_MAX + 1, limits::REASON_MAX)]
@@ -161,7 +161,7 @@ fn a_reason_is_cut_at_a_character() {
 }
 
 #[test]
-fn the_audit_chain_holds_its_last_links_and_a_snapshot_keeps_them() {
+fn latest_audit_links_survive_a_snapshot() {
     let mut book = Book::new();
     for _ in 0..40 {
         book.pass(secs(1));
@@ -196,9 +196,9 @@ fn times_of_automatic_switchovers_are_kept_up_to_the_limit() {
     }
 }
 
-/// What a small budget did not need to know, a larger one that comes after it does.
+/// A larger budget must count switchovers that an earlier, smaller budget did not need to remember.
 #[test]
-fn a_budget_that_comes_later_counts_what_was_before_it() {
+fn enlarged_budget_counts_earlier_switchovers() {
     let mut cluster = cluster();
     let with = |cluster: &mut Cluster, switches| {
         let policy = &mut cluster.groups.get_mut(&group("shop")).expect("a group").policy;
@@ -230,7 +230,7 @@ fn a_budget_that_comes_later_counts_what_was_before_it() {
 }
 
 #[test]
-fn marks_of_new_leaders_leave_room_for_steps() {
+fn leader_change_marks_leave_room_for_switchover_steps() {
     let mut book = Book::new();
     let Outcome::Switchover(id, _) = book.switch(Kind::Forced, "shop", "west") else {
         panic!("accepted")
@@ -250,7 +250,7 @@ fn marks_of_new_leaders_leave_room_for_steps() {
 }
 
 #[test]
-fn so_many_differences_are_shown_and_all_are_counted() {
+fn diff_lists_changes_up_to_the_limit_and_counts_all() {
     let old = cluster();
     let mut new = cluster();
     for number in 0..limits::CHANGES_SHOWN {
@@ -265,7 +265,7 @@ fn so_many_differences_are_shown_and_all_are_counted() {
 }
 
 #[test]
-fn an_address_of_a_failed_login_is_cut() {
+fn address_of_a_failed_login_is_truncated() {
     let mut book = Book::new();
     book.log(vec![Command::Raise { ruleset: 3 }]);
     for (seq, given) in [(1, limits::ADDRESS_CHARS), (2, limits::ADDRESS_CHARS + 1)] {

@@ -1,4 +1,4 @@
-//! Freeze windows of the calendar, and switches that two persons have to want.
+//! Tests of freeze windows, and of switchovers that need two operators.
 
 use super::golden::golden;
 use super::*;
@@ -10,7 +10,7 @@ fn release() -> FreezeName {
     FreezeName::new("release").unwrap()
 }
 
-/// `shop` is frozen for an hour from time to time, and moved by two persons.
+/// Returns a ledger in which `shop` has a daily freeze window of one hour, and the two-person rule.
 fn guarded() -> Book {
     let mut cluster = cluster();
     let when =
@@ -50,9 +50,9 @@ fn answered(book: &mut Book, ask: AskId, by: &str) -> Outcome {
 }
 
 #[test]
-fn a_window_freezes_its_groups_until_it_ends_and_once() {
+fn window_freezes_its_groups_once_per_occurrence_until_it_ends() {
     let mut book = guarded();
-    // It began half an hour ago: what is left of it counts.
+    // The window began half an hour ago, so only its remainder applies.
     let window = window_command(&book, 1_800);
     book.log(vec![window.clone()]);
     assert_eq!(
@@ -77,7 +77,7 @@ fn a_window_freezes_its_groups_until_it_ends_and_once() {
 }
 
 #[test]
-fn a_person_who_freezes_for_longer_than_the_window_is_not_overruled_by_it() {
+fn window_does_not_shorten_an_operators_longer_freeze() {
     let mut book = guarded();
     let freeze = book.freeze(true);
     book.log(vec![freeze]);
@@ -89,7 +89,7 @@ fn a_person_who_freezes_for_longer_than_the_window_is_not_overruled_by_it() {
 }
 
 #[test]
-fn a_shorter_freeze_makes_no_longer_one_shorter_and_a_window_that_is_taken_out_ends() {
+fn window_outlasts_a_shorter_freeze_but_ends_when_removed() {
     let mut book = guarded();
     let window = window_command(&book, 1_800);
     book.log(vec![window]);
@@ -110,7 +110,7 @@ fn a_shorter_freeze_makes_no_longer_one_shorter_and_a_window_that_is_taken_out_e
 }
 
 #[test]
-fn a_group_that_two_persons_move_is_moved_by_one_only_where_it_is_out() {
+fn two_person_rule_applies_unless_the_group_has_failed() {
     let mut book = guarded();
     let two = Outcome::Refused(RefusalReason::TwoPersons(group("shop")));
     assert_eq!(book.switch(Kind::Planned, "shop", "west"), two);
@@ -120,7 +120,7 @@ fn a_group_that_two_persons_move_is_moved_by_one_only_where_it_is_out() {
 }
 
 #[test]
-fn what_one_person_proposes_begins_when_another_one_approves() {
+fn proposal_starts_when_a_second_operator_approves() {
     let mut book = guarded();
     let Outcome::Asked(ask) = propose(&mut book, "ann") else { panic!("it is asked about") };
     assert_eq!(propose(&mut book, "ann"), Outcome::Asked(ask), "the same word again");
@@ -138,7 +138,7 @@ fn what_one_person_proposes_begins_when_another_one_approves() {
 }
 
 #[test]
-fn a_proposal_is_void_when_its_time_is_over_or_the_route_or_the_configuration_has_changed() {
+fn proposal_closes_on_expiry_reconfiguration_or_another_switchover() {
     let is_over = |book: &Book, ask: AskId, told: &str| {
         let state = &book.ledger.asks()[&ask].state;
         assert!(
@@ -164,7 +164,7 @@ fn a_proposal_is_void_when_its_time_is_over_or_the_route_or_the_configuration_ha
     assert!(matches!(answered(&mut book, ask, "bob"), Outcome::Refused(_)));
 }
 
-/// Each command, as it stands in files.
+/// Applies the golden file of each command, and passes its name and bytes to `each`.
 pub(super) fn story_of_freezes(mut each: impl FnMut(&str, Vec<u8>)) {
     let mut book = guarded();
     let mut take = |book: &mut Book, name: &str, command: Command| {
@@ -179,7 +179,7 @@ pub(super) fn story_of_freezes(mut each: impl FnMut(&str, Vec<u8>)) {
 }
 
 #[test]
-fn a_group_that_is_added_while_a_window_goes_on_is_frozen_with_the_others() {
+fn group_added_during_a_window_for_all_groups_is_frozen() {
     for (all, frozen) in [(true, true), (false, false)] {
         let mut cluster = cluster();
         let when =

@@ -1,11 +1,11 @@
-//! A configuration in the place of another: what moves, what stays, what is refused.
+//! Tests of replacing the configuration: its effects, its refusals and its diff.
 
 use super::*;
 use crate::kernel::domain::{CheckName, Endpoint, ProbeKind, ProbeTarget, TlsProbe};
 use crate::kernel::health::Check;
 use crate::kernel::zone::NameServer;
 
-/// A book whose ruleset knows how.
+/// Returns a ledger at the newest ruleset, which supports reconfiguration.
 fn book() -> Book {
     let mut book = Book::new();
     book.log(vec![Command::Raise { ruleset: RULESET }]);
@@ -41,7 +41,7 @@ fn check(port: u16) -> Check {
 }
 
 #[test]
-fn a_kind_of_probe_that_old_members_cannot_read_needs_a_ruleset() {
+fn newer_probe_kind_raises_the_required_ruleset() {
     let mut cluster = wider();
     assert_eq!(cluster.needs_ruleset(), 1);
     let service = cluster.services.values_mut().next().expect("it has services");
@@ -54,7 +54,7 @@ fn a_kind_of_probe_that_old_members_cannot_read_needs_a_ruleset() {
 }
 
 #[test]
-fn a_new_group_starts_at_its_home_and_no_other_moves() {
+fn new_group_starts_on_its_preferred_plane_and_others_stay() {
     let mut book = book();
     let Outcome::Switchover(moved, _) = book.switch(Kind::Forced, "shop", "west") else { panic!() };
     book.advance(moved, Event::Route);
@@ -63,7 +63,7 @@ fn a_new_group_starts_at_its_home_and_no_other_moves() {
     for group in new.groups.values_mut() {
         group.home = plane("west");
     }
-    // In flight: its services stay, so it does not stand in the way.
+    // The switchover in progress keeps its services, so it does not block the change.
     assert_eq!(book.configure(new), Outcome::Configured(2));
     assert_eq!((book.on("shop").as_str(), book.epoch("shop")), ("west", shop));
     assert_eq!((book.on("mail").as_str(), book.epoch("mail")), ("east", mail));
@@ -74,7 +74,7 @@ fn a_new_group_starts_at_its_home_and_no_other_moves() {
 }
 
 #[test]
-fn a_group_that_comes_back_has_an_epoch_that_it_never_had() {
+fn recreated_group_gets_a_higher_epoch_and_serial() {
     let mut book = book();
     assert_eq!(book.configure(wider()), Outcome::Configured(2));
     let (first, serial) = (book.epoch("files"), book.ledger.serials()["files.test"]);
@@ -88,7 +88,7 @@ fn a_group_that_comes_back_has_an_epoch_that_it_never_had() {
 }
 
 #[test]
-fn a_serial_grows_with_its_zone_and_only_with_it() {
+fn serial_increases_only_for_the_changed_zone() {
     let mut book = book();
     let mut new = cluster();
     new.zones.get_mut("shop.test").expect("it is there").ttl = 7;
@@ -100,7 +100,7 @@ fn a_serial_grows_with_its_zone_and_only_with_it() {
 }
 
 #[test]
-fn ballots_of_the_old_configuration_do_not_decide_in_the_new_one() {
+fn reconfiguration_invalidates_earlier_health_votes() {
     let mut book = book();
     let question = book.ask("shop");
     book.all_vote(question, "web=du");
@@ -113,7 +113,7 @@ fn ballots_of_the_old_configuration_do_not_decide_in_the_new_one() {
 }
 
 #[test]
-fn what_was_seen_through_other_checks_is_forgotten_and_the_rest_is_not() {
+fn reports_are_dropped_only_for_services_whose_checks_changed() {
     let mut book = book();
     book.all_report("web=du imap=dd");
     let mut new = cluster();
@@ -126,7 +126,7 @@ fn what_was_seen_through_other_checks_is_forgotten_and_the_rest_is_not() {
 }
 
 #[test]
-fn services_that_a_switchover_is_using_do_not_go() {
+fn services_cannot_be_removed_during_their_switchover() {
     let mut book = book();
     let Outcome::Switchover(moving, _) = book.switch(Kind::Planned, "shop", "west") else {
         panic!("it is taken");
@@ -140,9 +140,10 @@ fn services_that_a_switchover_is_using_do_not_go() {
     assert_eq!(book.configure(fewer), Outcome::Configured(2));
 }
 
-/// A group under another name is another group, which begins at its home: users of its names must not go there unasked.
+/// A renamed group is a new group, which starts on its preferred plane. The users of its DNS names
+/// must not move there by accident.
 #[test]
-fn a_configuration_that_would_move_users_is_refused_whatever_they_follow() {
+fn configuration_that_would_move_users_is_refused() {
     let mut book = book();
     let Outcome::Switchover(moved, _) = book.switch(Kind::Forced, "shop", "west") else { panic!() };
     book.advance(moved, Event::Route);
@@ -164,13 +165,14 @@ fn a_configuration_that_would_move_users_is_refused_whatever_they_follow() {
         panic!("{refused}")
     };
     assert_eq!((from.as_str(), to.as_str(), by), ("west", "east", &group("store")));
-    // A name, or a gateway's route, that is given to a group on the other plane.
+    // A DNS name is assigned to a group on the other plane. A gateway route follows further down.
     let mut given = cluster();
     for name in given.zones.values_mut().flat_map(|zone| &mut zone.names) {
         name.group = group("mail");
     }
     assert!(matches!(refusal(book.configure(given)), RefusalReason::WouldMove { .. }));
-    // Under a zone of its own, too: it answers before the wider one.
+    // The same applies to a name in a more specific zone, which takes precedence over the wider
+    // one.
     let mut deeper = cluster();
     let mut own = deeper.zones["shop.test"].clone();
     own.names.retain(|name| name.group == group("shop"));
@@ -196,13 +198,13 @@ fn a_configuration_that_would_move_users_is_refused_whatever_they_follow() {
     };
     assert_eq!(book.configure(routed("shop")), Outcome::Configured(2));
     assert!(matches!(refusal(book.configure(routed("mail"))), RefusalReason::WouldMove { .. }));
-    // Where it begins where users are, nobody moves.
+    // The rename is accepted if the new group starts on the plane that has the users.
     assert_eq!(book.configure(renamed("west")), Outcome::Configured(3));
     assert_eq!(book.on("store"), "west");
 }
 
 #[test]
-fn only_what_the_author_saw_is_replaced_and_a_repetition_does_no_harm() {
+fn stale_reconfiguration_is_refused_and_a_retry_is_idempotent() {
     let mut book = book();
     let old = book.config_command(1, cluster());
     let first = book.config_command(1, wider());
@@ -216,7 +218,7 @@ fn only_what_the_author_saw_is_replaced_and_a_repetition_does_no_harm() {
 }
 
 #[test]
-fn what_is_fixed_is_refused_by_its_name() {
+fn change_of_a_fixed_setting_is_refused_and_names_it() {
     type Change = fn(&mut Cluster);
     let change: [(&str, Change); 5] = [
         ("name", |c| c.name = MemberName::new("other").expect("a good name")),
@@ -235,7 +237,7 @@ fn what_is_fixed_is_refused_by_its_name() {
 }
 
 #[test]
-fn members_addresses_in_a_configuration_are_not_used() {
+fn reconfiguration_ignores_controller_addresses() {
     let mut book = book();
     let mut new = wider();
     for member in new.members.values_mut() {
@@ -248,7 +250,7 @@ fn members_addresses_in_a_configuration_are_not_used() {
 }
 
 #[test]
-fn so_many_texts_are_kept_and_the_oldest_goes_first() {
+fn oldest_configuration_texts_are_dropped_beyond_the_limits() {
     let mut book = book();
     let text = |text: &str| Command::ConfigText { version: 1, text: text.to_owned() };
     book.log(vec![text("first")]);
@@ -273,7 +275,7 @@ fn so_many_texts_are_kept_and_the_oldest_goes_first() {
 }
 
 #[test]
-fn below_its_ruleset_it_is_refused_as_an_older_version_does() {
+fn reconfigure_command_is_unknown_below_its_ruleset() {
     let mut book = Book::new();
     let before = book.ledger.configs().len();
     let command = book.config_command(1, wider());
@@ -287,7 +289,7 @@ fn below_its_ruleset_it_is_refused_as_an_older_version_does() {
 }
 
 #[test]
-fn changes_are_keys_of_the_file_with_what_was_and_what_is() {
+fn diff_lists_file_keys_with_old_and_new_values() {
     let mut new = wider();
     new.groups.remove(&group("mail"));
     new.timing.verify_timeout = secs(9);
@@ -307,7 +309,7 @@ fn changes_are_keys_of_the_file_with_what_was_and_what_is() {
 }
 
 #[test]
-fn of_a_list_it_is_told_what_is_new_and_what_is_gone() {
+fn diff_of_a_list_shows_added_and_removed_elements() {
     type Lists = (&'static [&'static str], &'static [&'static str]);
     let one = |(was, is): Lists| {
         let with = |services: &[&str]| {
@@ -333,7 +335,7 @@ fn of_a_list_it_is_told_what_is_new_and_what_is_gone() {
 }
 
 #[test]
-fn another_order_of_a_zones_servers_is_a_change() {
+fn reordering_name_servers_counts_as_a_change() {
     let (old, mut new) = (wider(), wider());
     let origin = new.zones.keys().next().expect("there is one").clone();
     let servers = |cluster: &mut Cluster, change: fn(&mut Vec<NameServer>)| {

@@ -1,4 +1,5 @@
-//! The ledger as a fold: golden bytes, the hard guards one by one, and random logs.
+//! Tests of the ledger: golden bytes, each mandatory condition, and random logs. This file holds
+//! the shared fixtures.
 
 mod access;
 mod alarms;
@@ -73,7 +74,8 @@ fn secs(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
 }
 
-/// `"web=du imap=uu"` as states.
+/// Parses `"web=du imap=uu"`. The two letters are a service's states on east and west: `u` is up,
+/// `d` is down.
 fn states(text: &str) -> SortedMap<ServiceName, StatePair> {
     let pair = |word: &str| {
         let (name, letters) = word.split_once('=').expect("name=letters");
@@ -86,7 +88,8 @@ fn key(member: u64, counter: u64) -> RequestKey {
     RequestKey::new(MemberId(member), Incarnation(1), counter)
 }
 
-/// A ledger, and what a leader would add to each entry.
+/// A test fixture: a ledger, with the term, time and counters that a leader would add to each
+/// entry.
 #[derive(Clone, Debug)]
 struct Book {
     ledger: Ledger,
@@ -98,7 +101,7 @@ struct Book {
 }
 
 impl Book {
-    /// Configured; nothing is known of any plane.
+    /// Returns a configured ledger without any health reports.
     fn new() -> Self {
         Self::with(cluster())
     }
@@ -114,7 +117,8 @@ impl Book {
         book
     }
 
-    /// Configured, `shop` automatic, its ballots for the question say: east is down, west is up.
+    /// Returns a ledger in which `shop` is automatic, and a confirmation round whose votes show
+    /// east down and west up.
     fn ready() -> (Self, QuestionId) {
         let mut book = Self::new();
         let question = book.ask("shop");
@@ -142,7 +146,7 @@ impl Book {
         self.ledger.apply(self.ledger.index() + 1, self.term, bytes)
     }
 
-    /// Ledger time passes: a tick says so.
+    /// Advances ledger time by logging a tick.
     fn pass(&mut self, span: Duration) -> Vec<Applied> {
         self.at += u64::try_from(span.as_millis()).expect("a short span");
         self.log(vec![Command::Tick {}])
@@ -198,7 +202,7 @@ impl Book {
         self.log(vec![Command::Decide { question, moves }])
     }
 
-    /// An operator's switch; what came of it.
+    /// Applies an operator's switchover request, and returns its outcome.
     fn switch(&mut self, kind: Kind, name: &str, target: &str) -> Outcome {
         let command = self.switch_command(kind, name, target);
         self.settle(Command::Switch(command))
@@ -290,7 +294,8 @@ impl Book {
         }
     }
 
-    /// Under ruleset 3, `shop` asks; its ballots say that east is down and west is up, and people are asked.
+    /// Returns a ledger at ruleset 3 with an open approval request for `shop`, after votes that
+    /// show east down and west up.
     fn asked() -> (Self, QuestionId, AskId) {
         let mut book = Self::with(asking());
         book.log(vec![Command::Raise { ruleset: 3 }]);
@@ -328,7 +333,7 @@ impl Book {
         }
     }
 
-    /// Puts a configuration in the place of the one in force; what came of it.
+    /// Replaces the configuration, and returns the outcome.
     fn configure(&mut self, cluster: Cluster) -> Outcome {
         let command = self.config_command(self.ledger.config_version(), cluster);
         self.settle(Command::Reconfigure(command))
@@ -343,7 +348,7 @@ impl Book {
         self.ledger.switchovers()[&id].state
     }
 
-    /// The last switchover of a group.
+    /// Returns the latest switchover of a group.
     fn last(&self, name: &str) -> Option<SwitchoverId> {
         self.ledger.groups()[&group(name)].switchover
     }
@@ -454,7 +459,7 @@ fn cluster() -> Cluster {
     }
 }
 
-/// [`cluster`] with groups that ask, and somebody to tell of alarms.
+/// Returns [`cluster`] with all groups in mode `ask`, and one alarm receiver.
 fn asking() -> Cluster {
     let mut asking = cluster();
     for group in asking.groups.values_mut() {
@@ -476,7 +481,7 @@ fn condition(kind: AlarmKind, name: &str) -> Condition {
     }
 }
 
-/// A token that operates `shop` until the year 2001.
+/// Returns an operator token for `shop` that expires in 2001.
 fn token() -> TokenChange {
     TokenChange::Create {
         role: AccessRole::Operator,
@@ -486,7 +491,7 @@ fn token() -> TokenChange {
     }
 }
 
-/// [`cluster`] with a group, a service and a zone more.
+/// Returns [`cluster`] with an extra group, service and zone.
 fn wider() -> Cluster {
     let mut wider = cluster();
     wider.services.insert(service("dav"), wider.services[&service("web")].clone());

@@ -1,4 +1,4 @@
-//! Builds the JSON values that stand for tables, texts and times of the cluster file.
+//! Builds the JSON values for the tables, strings and durations of the cluster file.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use serde_json::Value;
 use crate::kernel::domain::{SortedMap, span_words};
 
 pub(super) fn table(entries: impl Iterator<Item = (String, Value)>) -> Value {
-    // `collect` would compile a sort for each caller.
+    // `collect` would instantiate a sort for each caller, which slows the build.
     let mut table = serde_json::Map::new();
     table.extend(entries);
     Value::Object(table)
@@ -17,7 +17,7 @@ pub(super) fn named<N: ToString, T>(all: &SortedMap<N, T>, words: impl Fn(&T) ->
     table(all.iter().map(|(name, one)| (name.to_string(), words(one))))
 }
 
-/// Puts in what is there.
+/// Inserts `key` if `what` is `Some`.
 pub(super) fn put(value: &mut Value, key: &str, what: Option<Value>) {
     if let (Some(table), Some(what)) = (value.as_object_mut(), what) {
         table.insert(key.to_owned(), what);

@@ -1,4 +1,4 @@
-//! DNS zones in the words of the cluster file.
+//! Converts DNS zones back to the keys and values of the cluster file.
 
 use serde_json::{Value, json};
 
