@@ -150,28 +150,50 @@ impl Run {
             // partition.
             sleep(Duration::from_millis(200));
             self.switch(by)?;
-            sleep((began + span * turn / 2).saturating_duration_since(Instant::now()));
+            self.watch_for_undo(by, began + span * turn / 2)?;
         }
         Ok(())
     }
 
+    /// Waits until `end`, and records an undone switchover as a switch back.
+    ///
+    /// The gateway may stay with the partitioned controller for longer than `verify_timeout`. Its
+    /// users then still reach the old plane, so Biplane undoes the switchover and DNS is right to
+    /// return to that plane.
+    fn watch_for_undo(&mut self, by: &[usize], end: Instant) -> Result<(), String> {
+        let mut last_seen = Instant::now();
+        while Instant::now() < end {
+            sleep(EVERY);
+            let asked = Instant::now();
+            let (_, plane) = self.route(by)?;
+            if self.left.last().is_some_and(|(_, left)| *left == plane) {
+                self.requested.push(last_seen);
+                self.left.push((Instant::now(), 1 - plane));
+            }
+            last_seen = asked;
+        }
+        Ok(())
+    }
+
+    /// Returns the newest epoch that the nodes `by` show, and the index of its plane.
+    fn route(&self, by: &[usize]) -> Result<(u64, usize), String> {
+        let (epoch, plane) = until(LIMIT, || {
+            let told = by.iter().map(|node| self.apis[*node].ask(&Ask::Group { group: 0 }));
+            let shown = told.filter_map(|told| match told {
+                Told::Group { epoch, plane, .. } => Some((epoch, plane)),
+                _ => None,
+            });
+            shown.max_by_key(|(epoch, _)| *epoch).ok_or_else(|| "no answer".to_owned())
+        })?;
+        Ok((epoch, PLANES.iter().position(|known| *known == plane).ok_or("an unknown plane")?))
+    }
+
     fn switch(&mut self, by: &[usize]) -> Result<(), String> {
-        let on = |run: &Self| {
-            until(LIMIT, || {
-                let told = by.iter().map(|node| run.apis[*node].ask(&Ask::Group { group: 0 }));
-                let shown = told.filter_map(|told| match told {
-                    Told::Group { epoch, plane, .. } => Some((epoch, plane)),
-                    _ => None,
-                });
-                shown.max_by_key(|(epoch, _)| *epoch).ok_or_else(|| "no answer".to_owned())
-            })
-        };
-        let (base, plane) = on(self)?;
-        let from = PLANES.iter().position(|known| *known == plane).ok_or("an unknown plane")?;
+        let (base, from) = self.route(by)?;
         let reason = format!("resolver-{}", self.left.len());
         self.requested.push(Instant::now());
         until(LIMIT, || {
-            let (epoch, _) = on(self)?;
+            let (epoch, _) = self.route(by)?;
             if epoch > base {
                 return Ok(());
             }
