@@ -131,7 +131,7 @@ fn trace_page_shows_routes_and_supports_search_and_zoom() {
 fn search(tab: &mut Tab) {
     let found = "document.getElementById('found').textContent";
     tab.click_on("query");
-    tab.write("verified: users");
+    tab.write("verified: DNS");
     comes(tab, &format!("{found} === '1 of 1'"));
     let chosen = tab.value("biplane.chosen()");
     assert_eq!(chosen["head"], "switchover");
