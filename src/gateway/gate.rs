@@ -149,8 +149,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn pass_is_valid_until_expiry_or_gate_is_shut()
-     {
+    async fn pass_is_valid_until_expiry_or_gate_is_shut() {
         let gate = Arc::new(Gate::new());
         assert!(gate.enter(SOON).await.is_none(), "it is shut in the beginning");
         gate.open(at(100));

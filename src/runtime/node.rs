@@ -86,11 +86,7 @@ pub enum NodeError {
     Replaced,
     /// A listener cannot be bound.
     #[error("cannot listen at {address} for {}: {error}. {}", listener.0, help(error, listener))]
-    Listen {
-        listener: Listener,
-        address: SocketAddr,
-        error: io::Error,
-    },
+    Listen { listener: Listener, address: SocketAddr, error: io::Error },
     /// The threads of the pull interfaces cannot be started.
     #[error("cannot start the threads of the pull interfaces: {0}")]
     PullThreads(io::Error),

@@ -280,10 +280,7 @@ pub enum Action {
         after_read: bool,
     },
     /// Suspends a machine. Its monotonic clock stops, and its wall clock continues.
-    Suspend {
-        who: Who,
-        span: Micros,
-    },
+    Suspend { who: Who, span: Micros },
     /// Stops a process gracefully, as a service manager would, and restarts it later.
     Retire {
         who: Who,
@@ -297,15 +294,9 @@ pub enum Action {
         ppm: i64,
     },
     /// Steps a wall clock.
-    WallStep {
-        who: Who,
-        by_ms: i64,
-    },
+    WallStep { who: Who, by_ms: i64 },
     /// Stalls a disk.
-    DiskStall {
-        who: Who,
-        span: Micros,
-    },
+    DiskStall { who: Who, span: Micros },
     /// Makes a disk fail.
     DiskFail {
         who: Who,
@@ -322,10 +313,7 @@ pub enum Action {
     /// bytes.
     DiskRots(Who),
     /// Makes the next syncs of a disk report success without making the data durable.
-    DiskLie {
-        who: Who,
-        syncs: u32,
-    },
+    DiskLie { who: Who, syncs: u32 },
     /// Delays matching frames.
     Hold {
         frames: Frames,
@@ -353,10 +341,7 @@ pub enum Action {
         groups: Option<usize>,
     },
     /// Sets the behaviour of a switchover hook.
-    Program {
-        hook: Hook,
-        does: Does,
-    },
+    Program { hook: Hook, does: Does },
     /// Stops or starts a gateway's process.
     Gateway {
         /// Index of the gateway.
@@ -365,11 +350,7 @@ pub enum Action {
         up: bool,
     },
     /// Changes the state of a path from users to a plane.
-    Path {
-        via: Via,
-        plane: usize,
-        state: PathState,
-    },
+    Path { via: Via, plane: usize, state: PathState },
     /// Cuts or restores the link between a node and one kind of outside party.
     CutApi {
         who: Who,
@@ -381,16 +362,9 @@ pub enum Action {
     },
     /// Makes the link between a node's API or DNS server and one kind of outside party lossy and
     /// slow.
-    RoughApi {
-        who: Who,
-        from: Outsider,
-        rough: Rough,
-    },
+    RoughApi { who: Who, from: Outsider, rough: Rough },
     /// Sends a client request to a node.
-    Ask {
-        who: Who,
-        wish: Wish,
-    },
+    Ask { who: Who, wish: Wish },
     /// Loses or replaces a controller.
     Member(MemberAction),
     /// Backs up, restores or upgrades the cluster.

@@ -288,8 +288,7 @@ fn scripts_believe_device_that_falsifies_its_state() {
 }
 
 #[test]
-fn scripts_fail_if_device_hangs_or_acts_late()
-{
+fn scripts_fail_if_device_hangs_or_acts_late() {
     for manner in [Manner::Hangs, Manner::Late] {
         let began = Instant::now();
         for (example, came) in all(manner) {

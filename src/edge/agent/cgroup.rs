@@ -20,15 +20,10 @@ pub enum NoCgroup {
     None,
     /// The agent may not create cgroups below its own.
     #[error("cannot make {}: {why}; under systemd, set Delegate=yes", dir.display())]
-    Denied {
-        dir: PathBuf,
-        why: io::Error,
-    },
+    Denied { dir: PathBuf, why: io::Error },
     /// The kernel is older than Linux 5.14.
     #[error("{} has no cgroup.kill: the kernel is older than Linux 5.14", dir.display())]
-    Old {
-        dir: PathBuf,
-    },
+    Old { dir: PathBuf },
 }
 
 /// The cgroups of one agent's hooks.

@@ -24,15 +24,10 @@ const NAME: &str = "fenced.json";
 pub enum KeptError {
     /// An I/O error on a file or its directory.
     #[error("{}: {why}", file.display())]
-    File {
-        file: PathBuf,
-        why: std::io::Error,
-    },
+    File { file: PathBuf, why: std::io::Error },
     /// Another agent or gateway has locked the directory.
     #[error("{}: another process runs on this directory: give each its own `data_dir`", dir.display())]
-    Taken {
-        dir: PathBuf,
-    },
+    Taken { dir: PathBuf },
     /// The file's content is invalid.
     #[error("{}: {why}, then remove the file", file.display())]
     Unreadable {

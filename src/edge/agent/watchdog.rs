@@ -15,10 +15,7 @@ use rustix::fs::{OFlags, major, minor};
 pub enum WatchdogError {
     /// The device does not exist.
     #[error("{}: {why}; load its driver, for example softdog, or remove `watchdog`", device.display())]
-    Missing {
-        device: PathBuf,
-        why: io::Error,
-    },
+    Missing { device: PathBuf, why: io::Error },
     /// The device's timeout differs from the configured one.
     #[error(
         "{}: it resets after {has} s, but watchdog_timeout is {named:?}: change the driver's timeout, or write its value there",

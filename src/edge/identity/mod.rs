@@ -40,18 +40,12 @@ pub enum IdentityError {
     #[error(
         "{file}: {why}. `biplane init` makes this file; node.toml, gateway.toml or client.toml says where it is"
     )]
-    File {
-        file: String,
-        why: String,
-    },
+    File { file: String, why: String },
     /// A secret cannot be used.
     #[error(
         "the secret in {file}: {why}. Create one with `head -c 32 /dev/urandom | base64 > FILE`, copy it to each member, and give it to the receiver that checks the signatures"
     )]
-    Secret {
-        file: String,
-        why: String,
-    },
+    Secret { file: String, why: String },
     /// The certificates and keys do not match.
     #[error(
         "TLS: {0}: the certificate, its key and ca.crt must belong together: copy them again, or run `biplane certificate renew`"

@@ -22,10 +22,7 @@ pub(super) enum FrameError {
     Closed,
     /// The announced length exceeds the limit.
     #[error("a frame of {length} bytes was announced, at most {max} are allowed")]
-    TooLong {
-        length: usize,
-        max: usize,
-    },
+    TooLong { length: usize, max: usize },
     /// No more bytes arrived in the middle of a frame.
     #[error("a frame stopped growing")]
     Stalled,

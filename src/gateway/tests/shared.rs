@@ -53,8 +53,7 @@ impl World {
 }
 
 #[tokio::test]
-async fn shifted_clients_match_share_and_stay_as_it_grows()
- {
+async fn shifted_clients_match_share_and_stay_as_it_grows() {
     let world = World::start([answers(EAST).await, answers(WEST).await]).await;
     assert!(world.gateway().report().traffic.is_empty(), "nothing is counted yet");
     let mut before: Vec<u32> = Vec::new();
@@ -84,8 +83,7 @@ async fn shifted_clients_match_share_and_stay_as_it_grows()
 }
 
 #[tokio::test]
-async fn server_errors_silence_and_refusals_count_against_plane()
-{
+async fn server_errors_silence_and_refusals_count_against_plane() {
     let error = "HTTP/1.1 503 Service Unavailable";
     for (west, heard) in
         [(answers(error).await, error), (answers("").await, ""), (nobody().await, EAST)]

@@ -66,10 +66,7 @@ pub enum ConsensusOutput {
     /// call [`super::Consensus::changed`].
     Apply(Vec<LogEntry>),
     /// A read round is confirmed: the read may be served once `applied >= index`.
-    Readable {
-        context: ReadContext,
-        index: u64,
-    },
+    Readable { context: ReadContext, index: u64 },
     /// The term or the known leader has changed.
     Role {
         term: u64,

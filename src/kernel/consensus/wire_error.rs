@@ -20,10 +20,7 @@ pub enum WireError {
     Snapshot(String),
     /// The message names another sender or receiver.
     #[error("says it is from {from} to {to}")]
-    Misaddressed {
-        from: u64,
-        to: u64,
-    },
+    Misaddressed { from: u64, to: u64 },
     /// No correct peer could send this message.
     #[error("no correct member sends it: {0}")]
     Impossible(&'static str),

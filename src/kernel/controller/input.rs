@@ -168,11 +168,7 @@ pub enum Action {
         abort: bool,
     },
     /// Approve or reject an approval request (ask).
-    Answer {
-        ask: AskId,
-        approve: bool,
-        reason: String,
-    },
+    Answer { ask: AskId, approve: bool, reason: String },
     /// Acknowledge an alarm.
     Acknowledge {
         alarm: AlarmId,
@@ -182,10 +178,7 @@ pub enum Action {
     /// Replace the configuration in force.
     Configure(Arc<ConfigRequest>),
     /// Create or revoke a token.
-    Token {
-        name: PrincipalName,
-        change: TokenChange,
-    },
+    Token { name: PrincipalName, change: TokenChange },
     /// Exclude a plane as a target of switchovers, or include it again.
     Drain {
         plane: PlaneName,
@@ -210,10 +203,7 @@ pub enum Action {
     /// Start a drill.
     Drill(DrillRequest),
     /// End a drill early.
-    AbortDrill {
-        drill: DrillId,
-        reason: String,
-    },
+    AbortDrill { drill: DrillId, reason: String },
     /// Move all groups off a plane.
     Evacuate {
         plane: PlaneName,
@@ -222,17 +212,11 @@ pub enum Action {
         reason: String,
     },
     /// Stop an evacuation, so that no further group leaves.
-    AbortEvacuation {
-        reason: String,
-    },
+    AbortEvacuation { reason: String },
     /// Start a gradual shift.
     Shift(ShiftRequest),
     /// Pause, resume or abort a gradual shift.
-    Steer {
-        shift: ShiftId,
-        what: ShiftControl,
-        reason: String,
-    },
+    Steer { shift: ShiftId, what: ShiftControl, reason: String },
     /// A holder renews its leases.
     Renew(Arc<[Renewal]>),
     /// A holder reports that it runs its services.
@@ -265,15 +249,9 @@ pub enum Action {
         reason: String,
     },
     /// Replace or move a controller.
-    Members {
-        wish: MemberWish,
-        reason: String,
-    },
+    Members { wish: MemberWish, reason: String },
     /// Permanently remove a gateway.
-    RemoveGateway {
-        name: GatewayName,
-        reason: String,
-    },
+    RemoveGateway { name: GatewayName, reason: String },
     /// Put a newer ruleset in force immediately.
     FinishUpgrade {
         ruleset: u32,
@@ -281,10 +259,7 @@ pub enum Action {
         lost: SortedSet<MemberName>,
     },
     /// Remove a holder, so that no process of this name gets leases any more.
-    RemoveHolder {
-        name: HolderName,
-        reason: String,
-    },
+    RemoveHolder { name: HolderName, reason: String },
 }
 
 /// A request to replace the cluster's configuration.

@@ -62,10 +62,7 @@ pub enum Output {
     /// Carry out an external effect.
     Perform(EffectOrder),
     /// Reply to a client.
-    Reply {
-        id: RequestId,
-        response: Response,
-    },
+    Reply { id: RequestId, response: Response },
     /// The published state changed: routes, zones, status. Everything in it is committed and
     /// durable.
     Publish(Arc<View>),
@@ -74,10 +71,7 @@ pub enum Output {
     /// An event for the log and the metrics.
     Event(Event),
     /// A duration for the metrics.
-    Measured {
-        what: Measure,
-        took: Duration,
-    },
+    Measured { what: Measure, took: Duration },
     /// The next time at which the controller has work, and the timer that causes it. Always the
     /// last output.
     WaitUntil(Moment, Timer),
@@ -228,21 +222,13 @@ pub enum Response {
     /// The result of each of a holder's renewals, together with the renewal.
     Renewed(Vec<Answer>),
     /// Committed: an approval request is open.
-    Asked {
-        ask: AskId,
-    },
+    Asked { ask: AskId },
     /// Committed: the drill is in the ledger. It may already have been refused.
-    Drill {
-        drill: DrillId,
-    },
+    Drill { drill: DrillId },
     /// Committed: the evacuation has begun.
-    Evacuation {
-        evacuation: EvacuationId,
-    },
+    Evacuation { evacuation: EvacuationId },
     /// Committed: the shift is in the ledger. It may already have been refused.
-    Shift {
-        shift: ShiftId,
-    },
+    Shift { shift: ShiftId },
     /// Committed: the configuration with this number is in force.
     Configured {
         version: u64,

@@ -34,9 +34,7 @@ pub enum Assessment {
         finding: Finding,
     },
     /// Both planes are worse than usual, so a switchover would not help.
-    Shared {
-        finding: Finding,
-    },
+    Shared { finding: Finding },
 }
 
 impl Assessment {

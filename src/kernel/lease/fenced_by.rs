@@ -21,9 +21,7 @@ pub struct Asked {
 #[serde(rename_all = "kebab-case")]
 pub enum FencedBy {
     /// A fencing device.
-    Device {
-        device: DeviceName,
-    },
+    Device { device: DeviceName },
     /// Two operators.
     People {
         /// The operator who certified that the host is cut off.

@@ -18,13 +18,9 @@ pub enum Phase {
     /// No part of the service is running.
     Stopped {},
     /// The service is starting.
-    Starting {
-        epoch: Epoch,
-    },
+    Starting { epoch: Epoch },
     /// The service is running.
-    Acting {
-        epoch: Epoch,
-    },
+    Acting { epoch: Epoch },
     /// The service is stopping, and may still be running.
     Stopping {
         /// The epoch at which the service ran.

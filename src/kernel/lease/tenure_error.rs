@@ -13,9 +13,7 @@ pub(crate) type Outcome = Result<(), TenureError>;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
 pub enum TenureError {
     /// The plane is being fenced.
-    Fencing {
-        plane: PlaneName,
-    },
+    Fencing { plane: PlaneName },
     /// There is no fence.
     NotFenced {},
     /// The command names a fence other than the current one.

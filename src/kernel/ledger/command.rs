@@ -168,10 +168,7 @@ pub enum Command {
         moves: Vec<Move>,
     },
     /// Closes an approval request whose cause has gone. Since ruleset 3.
-    AskOver {
-        ask: AskId,
-        why: Reason,
-    },
+    AskOver { ask: AskId, why: Reason },
     /// An operator approves or denies an approval request. Since ruleset 3.
     Answer {
         request: RequestKey,
@@ -300,10 +297,7 @@ pub enum Command {
         proof: FenceProof,
     },
     /// Records the result of a hook that a switchover ran. Since ruleset 4.
-    HookEnded {
-        switchover: SwitchoverId,
-        receipt: HookReceipt,
-    },
+    HookEnded { switchover: SwitchoverId, receipt: HookReceipt },
     /// Records the replication lag of a group's standby plane. Since ruleset 4.
     Lag {
         group: GroupName,
@@ -337,16 +331,10 @@ pub enum Command {
     Propose(SwitchCommand),
     /// Records the number of connections that gateways lost during an ended switchover. Since
     /// ruleset 5.
-    Lost {
-        switchover: SwitchoverId,
-        connections: u64,
-    },
+    Lost { switchover: SwitchoverId, connections: u64 },
     /// Ends a drill early because a condition in the group's `abort` table is met. The group rolls
     /// back or returns immediately. Since ruleset 5.
-    CutShort {
-        drill: DrillId,
-        why: Reason,
-    },
+    CutShort { drill: DrillId, why: Reason },
     /// An operator aborts a drill. The group stays on its original plane, or returns to it
     /// immediately. Since ruleset 5.
     AbortDrill {
@@ -418,9 +406,7 @@ pub enum Command {
     },
     /// Raises the ruleset to one that every controller supports, from the next entry on. The
     /// ruleset is never lowered.
-    Raise {
-        ruleset: u32,
-    },
+    Raise { ruleset: u32 },
     /// An operator finishes an upgrade. Since ruleset 9.
     Upgrade(super::UpgradeCommand),
     /// Excludes a plane as a target, or allows it again.

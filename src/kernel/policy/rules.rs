@@ -15,9 +15,7 @@ use crate::kernel::domain::{
 #[serde(rename_all = "kebab-case")]
 pub enum Demand {
     /// At least `count` of the groups must stay on the plane.
-    AtLeast {
-        count: usize,
-    },
+    AtLeast { count: usize },
     /// At most `count` of the groups may be on the plane.
     AtMost {
         count: usize,
@@ -27,13 +25,9 @@ pub enum Demand {
         yields: SortedSet<GroupName>,
     },
     /// In an evacuation or a failback, the rule's groups move after `groups`.
-    After {
-        groups: SortedSet<GroupName>,
-    },
+    After { groups: SortedSet<GroupName> },
     /// The rule's groups may move to a plane only if all of `groups` are already there.
-    Gate {
-        groups: SortedSet<GroupName>,
-    },
+    Gate { groups: SortedSet<GroupName> },
 }
 
 /// A safety rule.

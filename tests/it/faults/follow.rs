@@ -138,8 +138,7 @@ fn dns_of_partitioned_controller_follows_the_majority() {
 }
 
 #[test]
-fn dns_follows_majority_with_full_disk_and_after_restart()
- {
+fn dns_follows_majority_with_full_disk_and_after_restart() {
     let _turn = alone();
     let mut world = World::steady();
     let full = (world.leader() + 1) % NODES.len();

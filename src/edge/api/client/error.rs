@@ -23,10 +23,7 @@ pub enum ApiError {
     },
     /// The response does not belong to this API, or exceeds the client's size limit.
     #[error("{controller} sent an invalid answer: {why}")]
-    BadAnswer {
-        controller: Address,
-        why: String,
-    },
+    BadAnswer { controller: Address, why: String },
     /// The request itself cannot be sent.
     #[error("the request cannot be sent: {0}")]
     BadRequest(String),

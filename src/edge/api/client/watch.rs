@@ -38,10 +38,7 @@ pub enum WatchEvent {
     Names(NameTable),
     /// The stream from this controller failed. Keep the current routes; the watch continues with
     /// another controller.
-    Lost {
-        controller: Address,
-        why: String,
-    },
+    Lost { controller: Address, why: String },
 }
 
 /// A route watch that reconnects until it is dropped.

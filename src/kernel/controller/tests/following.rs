@@ -108,8 +108,7 @@ fn server_follows_gateway_relay_when_no_controller_is_reachable() {
 
 /// The node lacks the new configuration, so it cannot reproduce the other servers' zones.
 #[test]
-fn after_config_change_server_defers_or_else_serves_newest_routes()
- {
+fn after_config_change_server_defers_or_else_serves_newest_routes() {
     let (trio, leader, _, mut following) = behind();
     let new = trio.view(leader.0);
     let mut names = new.names();

@@ -140,8 +140,7 @@ fn target_opens_only_if_lag_is_within_max_lag() {
 
 /// Several confirmation rounds run during the wait, and each finds the target up.
 #[test]
-fn lagging_target_is_awaited_for_configured_time_then_undone()
- {
+fn lagging_target_is_awaited_for_configured_time_then_undone() {
     let mut cluster = hooked(leases::exclusive(Mode::Ask, terms()), true);
     let hooks = &mut cluster.groups.get_mut(&group("shop")).expect("it is there").hooks;
     hooks.replication.as_mut().expect("it has one").within = secs(30);
@@ -213,8 +212,7 @@ fn forced_switch_accepting_any_loss_proceeds_with_unknown_lag() {
 }
 
 #[test]
-fn stuck_activation_allows_retry_or_skip_but_not_abort()
-{
+fn stuck_activation_allows_retry_or_skip_but_not_abort() {
     for what in [Intervention::Retry, Intervention::Skip] {
         let (mut trio, mut east, mut west) = with_agents(Mode::Ask, terms());
         west.able = false;
@@ -298,8 +296,7 @@ fn operator_can_skip_verification() {
 }
 
 #[test]
-fn lease_wait_cannot_be_skipped_and_latest_accepted_loss_wins()
- {
+fn lease_wait_cannot_be_skipped_and_latest_accepted_loss_wins() {
     // Without a replication hook the switchover waits only for leases, which cannot be skipped.
     let (mut trio, _east, _west) = with_agents(Mode::Ask, terms());
     go(&mut trio, "west", SwitchKind::Forced);

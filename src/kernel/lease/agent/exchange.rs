@@ -122,14 +122,9 @@ pub enum AgentOutput {
         by: Moment,
     },
     /// Kill the group's running hook and everything that it started.
-    Kill {
-        group: GroupName,
-    },
+    Kill { group: GroupName },
     /// Write durably that epochs up to `epoch` must never be held again.
-    Keep {
-        group: GroupName,
-        epoch: Epoch,
-    },
+    Keep { group: GroupName, epoch: Epoch },
     /// Restart the watchdog's timer, and open the device first if necessary. This precedes the
     /// start of any service that it covers.
     Pet {

@@ -24,21 +24,13 @@ pub enum AskState {
         index: u64,
     },
     /// The request is denied. No new request is opened until it expires.
-    Denied {
-        done: Done,
-    },
+    Denied { done: Done },
     /// The request was approved and carried out as this switchover.
-    Switched {
-        switchover: SwitchoverId,
-    },
+    Switched { switchover: SwitchoverId },
     /// The certification was approved and has taken effect.
-    Certified {
-        done: Done,
-    },
+    Certified { done: Done },
     /// The request was closed without a switchover.
-    Over {
-        why: Reason,
-    },
+    Over { why: Reason },
 }
 
 impl AskState {

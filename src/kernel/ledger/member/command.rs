@@ -11,12 +11,7 @@ use crate::kernel::ledger::settings::cluster::Cluster;
 #[serde(rename_all = "kebab-case")]
 pub enum MemberCommand {
     /// An operator's request.
-    Request {
-        request: RequestKey,
-        by: String,
-        reason: String,
-        wish: MemberWish,
-    },
+    Request { request: RequestKey, by: String, reason: String, wish: MemberWish },
     /// The leader's next step of a replacement. It is the only command in an entry that changes the
     /// Raft membership.
     Step {
@@ -26,9 +21,7 @@ pub enum MemberCommand {
     },
     /// Allows a replaced controller to stop, because every controller has applied the entry that
     /// removed it.
-    Release {
-        member: MemberId,
-    },
+    Release { member: MemberId },
 }
 
 /// The change of controllers that an operator requests.

@@ -29,8 +29,7 @@ fn made_exclusive() -> (Book, SwitchoverId, u64) {
 }
 
 #[test]
-fn group_made_exclusive_is_activated_after_standby_plane_is_fenced()
- {
+fn group_made_exclusive_is_activated_after_standby_plane_is_fenced() {
     let (mut book, id, fence) = made_exclusive();
     let record = &book.ledger.switchovers()[&id];
     assert_eq!((record.from.as_str(), record.to.as_str()), ("west", "east"));
@@ -54,8 +53,7 @@ fn group_made_exclusive_is_activated_after_standby_plane_is_fenced()
 }
 
 #[test]
-fn group_made_shared_can_turn_exclusive_only_after_old_leases_end()
- {
+fn group_made_shared_can_turn_exclusive_only_after_old_leases_end() {
     let (mut book, id, fence) = made_exclusive();
     let proof = Some(FenceProof { fence, proof: Proof::Waited });
     for (event, proof) in [(Event::Fence, None), (Event::Activate, proof), (Event::Route, None)] {

@@ -118,8 +118,7 @@ fn shifts_between_equal_planes_are_rarely_rolled_back() {
 
 /// A pause of the plane or a retrying client causes many failures, but is only one incident.
 #[test]
-fn bursty_failures_on_equal_planes_rarely_cause_rollback()
-{
+fn bursty_failures_on_equal_planes_rarely_cause_rollback() {
     for (bursts, last, hit) in [(1_000, 5, 10_000), (1_000, 20, 10_000), (300, 20, 6_000)] {
         let fails = Fails { of: 5, bursts, last, hit, left: 0 };
         let mut dice = Dice(9);
@@ -143,8 +142,7 @@ fn interim_check_detects_target_that_degrades_during_step() {
 }
 
 #[test]
-fn two_percent_more_failures_are_detected_in_first_step()
- {
+fn two_percent_more_failures_are_detected_in_first_step() {
     for fails in [0, 20, 100, 500] {
         let turned = turned_back((fails, fails + 200), 0, true);
         assert!(turned >= 950, "{fails} of 10,000 fail: {turned}");
@@ -152,8 +150,7 @@ fn two_percent_more_failures_are_detected_in_first_step()
 }
 
 #[test]
-fn thirty_percent_more_latency_is_detected_in_first_step()
- {
+fn thirty_percent_more_latency_is_detected_in_first_step() {
     // Three buckets equal 30 %.
     let turned = turned_back((20, 20), 3, true);
     assert!(turned >= 950, "{turned}");

@@ -70,8 +70,7 @@ fn is_asked(world: &World, id: &str, times: usize) {
 }
 
 #[test]
-fn lagging_target_needs_accepted_loss_and_failed_start_needs_retry()
- {
+fn lagging_target_needs_accepted_loss_and_failed_start_needs_retry() {
     let _turn = alone();
     let (world, storage, _agents) = behind("12s");
     let does = |args: &[&str]| {

@@ -57,8 +57,7 @@ fn until_asked(trio: &mut Trio, kind: SwitchKind) -> Duration {
 }
 
 #[test]
-fn cutting_off_silent_host_opens_target_before_lease_expires()
- {
+fn cutting_off_silent_host_opens_target_before_lease_expires() {
     for keep in [false, true] {
         let (mut trio, _silent, mut west) = with_device(Mode::Ask, keep);
         let after = until_asked(&mut trio, SwitchKind::Forced);
