@@ -4,17 +4,17 @@
 //! Below the glass floor (everything in [`kernel`]) there is no clock, randomness, async, I/O,
 //! float or hash order: time and effects are values.
 
-pub use biplane_kernel::kernel;
+pub use biplane_kernel as kernel;
 
-pub use biplane_edge::edge;
+pub use biplane_edge as edge;
 
-pub use biplane_gateway::gateway;
+pub use biplane_gateway as gateway;
 
-pub use biplane_config::config;
+pub use biplane_config as config;
 
-pub use biplane_runtime::runtime;
-pub use biplane_sim::sim;
+pub use biplane_runtime as runtime;
+pub use biplane_sim as sim;
 
-pub use biplane_twin::twin;
+pub use biplane_twin as twin;
 
-pub use biplane_cli::cli;
+pub use biplane_cli as cli;

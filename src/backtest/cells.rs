@@ -1,6 +1,6 @@
 //! Times and numbers, as people and their programs write them.
 
-use crate::kernel::domain::WallTime;
+use biplane_kernel::domain::WallTime;
 
 /// Seconds since 1970 of a date with an optional time, as in RFC 3339 or `31.01.2026 12:00`. Without a zone it is UTC.
 pub fn date_time(text: &str) -> Option<f64> {

@@ -1,12 +1,13 @@
 //! What the columns of a table mean: single signals, or services on two planes.
 
+use std::collections::BTreeMap;
+
 use super::History;
 use super::failure::Failure;
 use super::planes::{Figure, Planes};
 use super::signals::{LEARNING_SECONDS, Series, span};
 use super::table::{Column, Table};
 use super::words::quoted;
-use crate::kernel::domain::SortedMap;
 
 /// The quantity in one column of a table of planes.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -34,7 +35,7 @@ fn parts(name: &str) -> Option<(&str, &str, Unit)> {
 
 /// A note for two columns such as `cart_east_ms` and `cart_west_ms`, which look meant for the plane comparison.
 fn misspelled(columns: &[Column]) -> Option<String> {
-    let mut planes = SortedMap::new();
+    let mut planes = BTreeMap::new();
     columns.iter().find_map(|Column { name, .. }| {
         let mut words: Vec<&str> = name.rsplitn(3, ['_', '-', ' ', '.', '/', ':']).collect();
         words.reverse();
@@ -71,7 +72,7 @@ pub(super) fn history(
         let series = |Column { name, values }| Series { name, points: points(&values) };
         return Ok(History::Signals(columns.into_iter().map(series).collect(), labels));
     }
-    let (mut figures, mut rates) = (SortedMap::new(), Vec::new());
+    let (mut figures, mut rates) = (BTreeMap::new(), Vec::new());
     // Without a count, the most failures in a row show how many requests there were at least.
     let failed =
         columns.iter().filter(|column| matches!(parts(&column.name), Some((_, _, Unit::Failed))));

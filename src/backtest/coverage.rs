@@ -2,9 +2,9 @@
 
 use std::cmp::Reverse;
 
+use biplane_kernel::insight::Reading;
+
 use super::words::{Second, count, quoted};
-use crate::kernel::domain::Order as _;
-use crate::kernel::insight::Reading;
 
 /// Most services that a note of a backtest names for lack of values. Further ones are only counted.
 const SERVICES_SHOWN: usize = 5;
@@ -81,7 +81,7 @@ impl Silences {
             .flat_map(|(service, both)| planes.iter().zip(both).map(move |it| (service, it)))
             .filter(|(_, (_, silence))| silence.windows > 0)
             .collect();
-        silences.order_by_key(|(_, (_, silence))| Reverse(silence.windows));
+        silences.sort_by_key(|(_, (_, silence))| Reverse(silence.windows));
         for (service, (plane, silence)) in silences.iter().take(SERVICES_SHOWN) {
             notes.push(format!(
                 "{} has no values on {} in {} between {} and {}, but has some on the other plane. An outage there is not reported: a missing value or a latency of 0 is no failure.",

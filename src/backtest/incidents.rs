@@ -1,27 +1,29 @@
 //! Likely culprits of past incidents, from a JSON file of services, their calls and their figures.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::BTreeMap;
+
+use biplane_kernel::domain::read_json;
+use biplane_kernel::insight::{Calls, culprits};
+use serde::{Deserialize, Serialize};
 
 use super::failure::Failure;
 use super::scale::Scale;
 use super::words::{count, detail, number, paragraph, quoted};
-use crate::kernel::domain::{SortedMap, read_json};
-use crate::kernel::insight::{Calls, culprits};
 
 const FORMAT: &str = "docs/guides/backtest.md describes the file";
 /// Healthy values of a service that it takes to know its usual one.
 const USUAL_VALUES: usize = 3;
 
 /// By service and signal. `null` is a missing value, or a missing signal.
-type Figures = SortedMap<String, SortedMap<String, Option<Vec<Option<f64>>>>>;
+type Figures = BTreeMap<String, BTreeMap<String, Option<Vec<Option<f64>>>>>;
 
 /// One system with its incidents. A file is one, or has several in `sets`.
-#[derive(Decode)]
+#[derive(Deserialize)]
 struct System {
     #[serde(default)]
-    sets: SortedMap<String, Self>,
+    sets: BTreeMap<String, Self>,
     #[serde(default)]
-    calls_whom: SortedMap<String, Vec<String>>,
+    calls_whom: BTreeMap<String, Vec<String>>,
     /// While all is well.
     #[serde(default)]
     well: Figures,
@@ -29,7 +31,7 @@ struct System {
     issues: Vec<Issue>,
 }
 
-#[derive(Decode)]
+#[derive(Deserialize)]
 struct Issue {
     /// The signal that rose.
     worse: String,
@@ -40,7 +42,7 @@ struct Issue {
     rows: Figures,
 }
 
-#[derive(Debug, Encode)]
+#[derive(Debug, Serialize)]
 struct Ranked {
     set: String,
     /// Its place in the set, from 1.
@@ -56,18 +58,18 @@ struct Ranked {
     rank: Option<usize>,
 }
 
-#[derive(Debug, Default, Encode)]
+#[derive(Debug, Default, Serialize)]
 struct Score {
     incidents: usize,
     first: usize,
     among_three: usize,
 }
 
-#[derive(Debug, Encode)]
+#[derive(Debug, Serialize)]
 pub struct Report {
     incidents: Vec<Ranked>,
     /// By signal, over the incidents with a known cause.
-    score: SortedMap<String, Score>,
+    score: BTreeMap<String, Score>,
 }
 
 fn values(figures: &Figures, service: &str, signal: &str) -> Vec<f64> {
@@ -83,7 +85,7 @@ fn median(mut values: Vec<f64>) -> Option<f64> {
 /// Ranks the culprits of every incident in a file.
 pub(super) fn rank(text: &str) -> Result<Report, Failure> {
     let file: System = read_json(text.as_bytes()).map_err(|why| Failure::failed(why, FORMAT))?;
-    let mut report = Report { incidents: Vec::new(), score: SortedMap::new() };
+    let mut report = Report { incidents: Vec::new(), score: BTreeMap::new() };
     for (set, system) in
         file.sets.iter().map(|(name, set)| (name.as_str(), set)).chain([("", &file)])
     {
@@ -139,9 +141,9 @@ pub(super) fn rank(text: &str) -> Result<Report, Failure> {
 struct Baseline<'a> {
     system: &'a System,
     /// The median by service and signal, once it was needed.
-    medians: SortedMap<(&'a str, &'a str), Option<f64>>,
+    medians: BTreeMap<(&'a str, &'a str), Option<f64>>,
     /// How often each service is called. Empty if the file does not say.
-    rates: SortedMap<&'a str, u64>,
+    rates: BTreeMap<&'a str, u64>,
 }
 
 impl<'a> Baseline<'a> {
@@ -156,7 +158,7 @@ impl<'a> Baseline<'a> {
             .into_iter()
             .map(|(name, rate)| (name, scale.whole(rate).unsigned_abs()))
             .collect();
-        Self { system, medians: SortedMap::new(), rates }
+        Self { system, medians: BTreeMap::new(), rates }
     }
 
     /// The highest value during the incident, minus the median while all is well.

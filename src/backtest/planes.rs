@@ -1,13 +1,13 @@
 //! The plane comparison over a history of services on two planes.
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use biplane_kernel::insight::{Assessment, Calls, Comparison, Finding, Reading, Signal};
 use serde::Serialize;
 
 use super::coverage::Silences;
 use super::failure::Failure;
 use super::words::{Second, count, detail, number, paragraph, quoted};
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::{SortedMap, SortedSet};
-use crate::kernel::insight::{Assessment, Calls, Comparison, Finding, Reading, Signal};
 
 /// Maximum number of windows times services in a backtest of two planes.
 const MAX_READINGS: usize = 20_000_000;
@@ -28,7 +28,7 @@ pub enum Figure {
 /// Seconds with their values, in any order. NaN and negative values are missing ones.
 pub type Points = Vec<(f64, f64)>;
 /// By service, plane and figure.
-pub type Figures = SortedMap<(String, String, Figure), Points>;
+pub type Figures = BTreeMap<(String, String, Figure), Points>;
 
 /// A series that is read once, in order of time.
 #[derive(Debug, Default)]
@@ -70,8 +70,8 @@ struct Fault {
     service: String,
     signal: Signal,
     /// By plane: microseconds, or failures in a million requests.
-    values: SortedMap<String, u64>,
-    usual: SortedMap<String, u64>,
+    values: BTreeMap<String, u64>,
+    usual: BTreeMap<String, u64>,
     culprits: Vec<String>,
 }
 
@@ -162,7 +162,7 @@ pub struct Report {
 impl Planes {
     /// Fails unless the figures name exactly two planes, and some service is on both.
     pub fn new(figures: Figures, rates: Points, requests: f64) -> Result<Self, Failure> {
-        let names: SortedSet<&String> = figures.keys().map(|(_, plane, _)| plane).collect();
+        let names: BTreeSet<&String> = figures.keys().map(|(_, plane, _)| plane).collect();
         let &[first, second] = &names.iter().copied().collect::<Vec<_>>()[..] else {
             let shown: Vec<String> = names.iter().take(5).map(|name| quoted(name)).collect();
             let what = format!(
@@ -176,7 +176,7 @@ impl Planes {
             ));
         };
         let planes = [first.clone(), second.clone()];
-        let mut by_service: SortedMap<String, [[Feed; 3]; 2]> = SortedMap::new();
+        let mut by_service: BTreeMap<String, [[Feed; 3]; 2]> = BTreeMap::new();
         let mut seconds: Vec<f64> =
             figures.values().chain([&rates]).flatten().map(|(second, _)| *second).collect();
         seconds.sort_by(f64::total_cmp);
@@ -310,7 +310,7 @@ fn reading(feeds: &mut [Feed; 3], second: f64, assumed: f64) -> Reading {
 
 impl Fault {
     fn text(&self) -> String {
-        let figures = |values: &SortedMap<String, u64>| {
+        let figures = |values: &BTreeMap<String, u64>| {
             let shown = values.iter().map(|(plane, value)| match self.signal {
                 Signal::Latency => format!("{} ms on {plane}", number(*value as f64 / 1e3)),
                 Signal::Failures => format!("{} % on {plane}", number(*value as f64 / 1e4)),
@@ -346,7 +346,7 @@ impl Episode {
 impl Report {
     pub(super) fn text(&self) -> String {
         let mut episodes: Vec<&Episode> = self.alarms.iter().chain(&self.shared).collect();
-        episodes.order_by(|a, b| a.second.0.total_cmp(&b.second.0));
+        episodes.sort_by(|a, b| a.second.0.total_cmp(&b.second.0));
         let summary = format!(
             "{} on one plane and {} shared, in {} of {}.",
             count(self.alarms.len(), "problem"),

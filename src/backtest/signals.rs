@@ -1,11 +1,10 @@
 //! Unusual values in single signals, and their score against known anomalies.
 
+use biplane_kernel::insight::{Range, Side};
 use serde::Serialize;
 
 use super::scale::Scale;
 use super::words::{Second, count, detail, number, paragraph};
-use crate::kernel::domain::Order as _;
-use crate::kernel::insight::{Range, Side};
 
 const WEEK: f64 = 7.0 * 86_400.0;
 /// The rule only learns for this long.
@@ -63,7 +62,7 @@ impl Labels {
             return None;
         }
         let mut anomalies = self.anomalies.clone();
-        anomalies.order_by(|a, b| a.0.total_cmp(&b.0));
+        anomalies.sort_by(|a, b| a.0.total_cmp(&b.0));
         let (mut found, mut inside, mut counted) = (0, 0, 0);
         for (from, to) in anomalies {
             let first = alarms.partition_point(|alarm| alarm.second.0 < from);
@@ -122,7 +121,7 @@ pub(super) fn judge(all: Vec<Series>, labels: &Labels, notes: &mut Vec<String>) 
         longest = longest.max(span(series.points.iter().map(|(second, _)| *second)));
         report.add(&series, labels.judged_from.unwrap_or(f64::NEG_INFINITY));
     }
-    report.alarms.order_by(|a, b| a.second.0.total_cmp(&b.second.0));
+    report.alarms.sort_by(|a, b| a.second.0.total_cmp(&b.second.0));
     report.score = labels.score(&report.alarms);
     if missing > 0 {
         notes.push(format!("{} left out.", count(missing, "missing value")));

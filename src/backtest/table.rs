@@ -1,11 +1,12 @@
 //! A history as delimited text: a time in the first column, and numbers in the others.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use super::cells::{Mark, date_time, is_missing};
 use super::failure::Failure;
 use super::signals::Labels;
 use super::times;
 use super::words::{count, quoted};
-use crate::kernel::domain::{SortedMap, SortedSet};
 
 /// Maximum number of cells in a history file, with those that short rows leave out.
 const MAX_CELLS: usize = 20_000_000;
@@ -194,7 +195,7 @@ impl<'a> Rows<'a> {
         if self.separator == ',' {
             return Ok(());
         }
-        let (mut pointed, mut whole) = (SortedMap::new(), SortedSet::new());
+        let (mut pointed, mut whole) = (BTreeMap::new(), BTreeSet::new());
         for (number, cells) in self.cells() {
             for (at, cell) in cells.into_iter().enumerate().skip(self.time_cells) {
                 if cell.contains('.') && Mark::Point.number(cell).is_some() {
@@ -365,8 +366,9 @@ impl Table {
 
 #[cfg(test)]
 mod tests {
+    use biplane_sim::rng::{Rng, Stream};
+
     use super::*;
-    use crate::sim::rng::{Rng, Stream};
 
     fn rows(bytes: &[u8]) -> Result<Vec<(f64, f64)>, String> {
         let table = read(&decode(bytes), &mut Vec::new()).map_err(|failure| failure.what)?;

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use biplane_kernel::domain::legible::{one_line, wrapped};
+use biplane_kernel::domain::{WallTime, spoken_span};
 use serde::{Serialize, Serializer};
 
 use super::scale::rounded;
-use crate::kernel::domain::legible::{one_line, wrapped};
-use crate::kernel::domain::{WallTime, spoken_span};
 
 /// Characters of a cell or a name that a message shows.
 const QUOTED_CHARS: usize = 40;

@@ -2,13 +2,14 @@
 
 use std::path::PathBuf;
 
+use biplane_config::parse_agent;
+use biplane_edge::telemetry::Metrics;
+use biplane_runtime::agent;
+use biplane_runtime::shutdown::{outlive_hangups, stop_on_signals};
+
 use super::exit::{Exit, Failure};
 use super::node::{on_runtime, start_log};
 use super::{programs, reach};
-use crate::config::parse_agent;
-use crate::edge::telemetry::Metrics;
-use crate::runtime::agent;
-use crate::runtime::shutdown::{outlive_hangups, stop_on_signals};
 
 /// Arguments of `biplane agent`.
 #[derive(Debug, clap::Args)]

@@ -2,16 +2,16 @@
 
 use std::time::{Duration, Instant};
 
+use biplane_kernel::controller::{AlarmStatus, AskStatus};
+use biplane_kernel::domain::{AlarmId, AskId, nearest};
+use biplane_kernel::ledger::AlarmKind;
+
 use super::exit::{Exit, Failure};
 use super::follow::{self, Ended, passes};
 use super::reach::Reach;
 use super::render::{Table, millis, printable};
 use super::show::comparison::advice;
 use super::{Context, block_on, output, print, print_json, switch};
-use crate::kernel::controller::{AlarmStatus, AskStatus};
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::{AlarmId, AskId, nearest};
-use crate::kernel::ledger::AlarmKind;
 
 /// Time between two requests about an approved request.
 const EVERY: Duration = Duration::from_millis(50);
@@ -110,7 +110,7 @@ async fn find(reach: &Reach, which: &str) -> Result<AskStatus, Failure> {
         .filter(|ask| ask.group.as_str().eq_ignore_ascii_case(which.trim()))
         .collect();
     // Failovers come before switchovers that a person proposed.
-    of_group.order_by_key(|ask| ask.proposed_by.is_some());
+    of_group.sort_by_key(|ask| ask.proposed_by.is_some());
     let of_group = || of_group.first().copied();
     let meant = nearest(&which.to_lowercase(), asks.iter().map(|ask| ask.group.as_str()));
     let meant = meant.filter(|meant| !which.eq_ignore_ascii_case(meant));

@@ -9,14 +9,14 @@ use serde::Serialize;
 mod file;
 mod judge;
 
+use biplane_kernel::ledger::{Audit, AuditHead, AuditLine, AuditPage};
+use biplane_runtime::clock::Clock;
 use file::{FORMAT, Footer, Header, Out};
 use judge::{Verified, judge};
 
 use super::exit::{Exit, Failure};
 use super::reach::Reach;
 use super::{Context, block_on, output, print, print_json, say};
-use crate::kernel::ledger::{Audit, AuditHead, AuditLine, AuditPage};
-use crate::runtime::clock::Clock;
 
 /// Commands on the audit log.
 #[derive(Debug, clap::Subcommand)]
@@ -113,7 +113,7 @@ fn create(file: &Path) -> Result<Out, Failure> {
 
 async fn export(reach: &Reach, out: &mut Out, file: &Path, from: u64) -> Result<Exported, Failure> {
     let head: AuditHead = reach.client.get_json("/v1/audit/head").await?;
-    let status: crate::kernel::controller::Status = reach.client.get_json("/v1/status").await?;
+    let status: biplane_kernel::controller::Status = reach.client.get_json("/v1/status").await?;
     let full = |error: std::io::Error| {
         Failure::failed(format!("{}: {error}", file.display()), "check the disk")
     };

@@ -4,13 +4,14 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use biplane_edge::storage::{read_backup, write_whole};
+use biplane_kernel::domain::spoken_span;
+use biplane_kernel::ledger::{Backup, BackupHeader};
+use biplane_runtime::clock::Clock;
+
 use super::exit::{Exit, Failure};
 use super::reach::Reach;
 use super::{Context, block_on, print, print_exactly, print_json};
-use crate::edge::storage::{read_backup, write_whole};
-use crate::kernel::domain::spoken_span;
-use crate::kernel::ledger::{Backup, BackupHeader};
-use crate::runtime::clock::Clock;
 
 /// Arguments of `biplane backup`.
 #[derive(Debug, clap::Args)]

@@ -3,9 +3,9 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::config::line_of;
-use crate::kernel::domain::ProbeKind;
-use crate::kernel::ledger::Cluster;
+use biplane_config::line_of;
+use biplane_kernel::domain::ProbeKind;
+use biplane_kernel::ledger::Cluster;
 
 /// A file that a check names.
 struct Named {

@@ -1,10 +1,11 @@
 //! `biplane compare`.
 
+use biplane_kernel::controller::GroupComparison;
+use biplane_kernel::domain::GroupName;
+
 use super::exit::{Exit, Failure};
 use super::show::comparison;
 use super::{Context, block_on, print, print_json, reach, typed};
-use crate::kernel::controller::GroupComparison;
-use crate::kernel::domain::GroupName;
 
 /// Arguments.
 #[derive(Clone, Debug, clap::Args)]

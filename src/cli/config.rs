@@ -2,6 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
+use biplane_config::parse_cluster;
+use biplane_edge::api::client::{Answer, ApiError};
+use biplane_edge::api::{ConfigBody, ConfigWish, ConfiguredBody};
+use biplane_kernel::controller::ConfigPlan;
+use biplane_kernel::ledger::Change;
 use clap::Subcommand;
 use serde_json::Value;
 
@@ -11,11 +16,6 @@ use super::render::{self, Table};
 use super::{
     Context, block_on, config_check, output, print, print_exactly, print_json, say, toml_values,
 };
-use crate::config::parse_cluster;
-use crate::edge::api::client::{Answer, ApiError};
-use crate::edge::api::{ConfigBody, ConfigWish, ConfiguredBody};
-use crate::kernel::controller::ConfigPlan;
-use crate::kernel::ledger::Change;
 
 /// Commands on configurations.
 #[derive(Debug, Subcommand)]

@@ -2,15 +2,15 @@
 
 use std::path::{Path, PathBuf};
 
+use biplane_config::{
+    Fault, Faults, Position, parse_agent, parse_client, parse_cluster, parse_driver, parse_gateway,
+    parse_node, parse_observer,
+};
 use serde::Serialize;
 
 use super::exit::{Exit, Failure};
 use super::render::printable;
 use super::{Context, check_files, driver, print, programs, reach, tls_files};
-use crate::config::{
-    Fault, Faults, Position, parse_agent, parse_client, parse_cluster, parse_driver, parse_gateway,
-    parse_node, parse_observer,
-};
 
 /// The `--json` output for one file.
 #[derive(Debug, Serialize)]

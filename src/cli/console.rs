@@ -1,9 +1,10 @@
 //! `biplane console`: a link that opens the web console, logged in.
 
+use biplane_edge::api::LoginLink;
+
 use super::exit::{Exit, Failure};
 use super::reach::Reach;
 use super::{Context, block_on, print, print_json, say};
-use crate::edge::api::LoginLink;
 
 /// Asks any controller for a one-time link. Returns it, and the minutes for which it is valid.
 pub(super) async fn link(reach: &Reach) -> Result<(String, u64), Failure> {

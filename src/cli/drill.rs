@@ -4,6 +4,13 @@ mod page;
 
 use std::time::Duration;
 
+use biplane_edge::api::{DrillBegun, DrillBody};
+use biplane_kernel::controller::{DrillPlan, DrillReport};
+use biplane_kernel::domain::{
+    DrillId, GroupName, PlaneName, RuleName, Verdict, VerificationResult,
+};
+use biplane_kernel::drill::{Drill, DrillKind, State};
+
 use super::exit::{Exit, Failure};
 use super::follow::{self, Followed};
 use super::freeze::{in_ms, span};
@@ -11,10 +18,6 @@ use super::reach::Reach;
 use super::render::{Table, millis, printable};
 use super::show::comparison::labelled;
 use super::{Context, block_on, output, print, print_json, show, typed};
-use crate::edge::api::{DrillBegun, DrillBody};
-use crate::kernel::controller::{DrillPlan, DrillReport};
-use crate::kernel::domain::{DrillId, GroupName, PlaneName, RuleName, Verdict, VerificationResult};
-use crate::kernel::drill::{Drill, DrillKind, State};
 
 /// Time between two requests about a running drill.
 const EVERY: Duration = Duration::from_millis(100);

@@ -2,17 +2,17 @@
 
 use std::path::PathBuf;
 
+use biplane_config::{DriverSettings, parse_driver};
+use biplane_edge::actuate::{Inspection, TargetSettings};
+use biplane_edge::telemetry::Metrics;
+use biplane_runtime::driver;
+use biplane_runtime::shutdown::{outlive_hangups, stop_on_signals};
 use serde::Serialize;
 
 use super::exit::{Exit, Failure};
 use super::node::{on_runtime, start_log};
 use super::render::{printable, wrapped};
 use super::{Context, print, print_json, reach};
-use crate::config::{DriverSettings, parse_driver};
-use crate::edge::actuate::{Inspection, TargetSettings};
-use crate::edge::telemetry::Metrics;
-use crate::runtime::driver;
-use crate::runtime::shutdown::{outlive_hangups, stop_on_signals};
 
 /// Arguments of `biplane driver`.
 #[derive(Debug, clap::Args)]

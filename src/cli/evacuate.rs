@@ -2,15 +2,16 @@
 
 use std::time::Duration;
 
+use biplane_edge::api::{EvacuateBody, EvacuationBegun, EvacuationPlan};
+use biplane_kernel::controller::SwitchoverRecord;
+use biplane_kernel::domain::{EvacuationId, GroupName, PlaneName, VerificationResult};
+use biplane_kernel::ledger::Evacuation;
+
 use super::exit::{Exit, Failure};
 use super::follow::{self, Followed};
 use super::reach::Reach;
 use super::render::printable;
 use super::{Context, block_on, output, print, typed};
-use crate::edge::api::{EvacuateBody, EvacuationBegun, EvacuationPlan};
-use crate::kernel::controller::SwitchoverRecord;
-use crate::kernel::domain::{EvacuationId, GroupName, PlaneName, VerificationResult};
-use crate::kernel::ledger::Evacuation;
 
 /// Time between two requests about a running evacuation.
 const EVERY: Duration = Duration::from_millis(200);

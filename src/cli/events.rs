@@ -2,14 +2,15 @@
 
 use std::sync::Arc;
 
+use biplane_edge::api::EventsBody;
+use biplane_edge::api::client::EventNews;
+use biplane_kernel::domain::EventId;
+use biplane_kernel::ledger::LoggedEvent;
+
 use super::exit::{Exit, Failure};
 use super::reach::Reach;
 use super::render::printable;
 use super::{Context, block_on, print, reads_on, say};
-use crate::edge::api::EventsBody;
-use crate::edge::api::client::EventNews;
-use crate::kernel::domain::EventId;
-use crate::kernel::ledger::LoggedEvent;
 
 /// Arguments.
 #[derive(Clone, Debug, clap::Args)]
@@ -94,9 +95,10 @@ async fn follow(reach: Reach, newest: EventId, json: bool) -> Result<(), Failure
 
 #[cfg(test)]
 mod tests {
+    use biplane_kernel::domain::WallTime;
+    use biplane_kernel::ledger::EventKind;
+
     use super::*;
-    use crate::kernel::domain::WallTime;
-    use crate::kernel::ledger::EventKind;
 
     #[test]
     fn an_event_is_one_line() {

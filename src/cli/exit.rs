@@ -3,10 +3,9 @@
 use std::fmt;
 use std::process::ExitCode;
 
+use biplane_config::Faults;
+use biplane_edge::api::client::ApiError;
 use serde::Serialize;
-
-use crate::config::Faults;
-use crate::edge::api::client::ApiError;
 
 /// The exit code. The table in `docs/reference/exit-codes.md` is compared with this one by a test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -193,8 +192,9 @@ impl From<ApiError> for Failure {
 
 #[cfg(test)]
 mod tests {
+    use biplane_edge::api::{Problem, ProblemKind};
+
     use super::*;
-    use crate::edge::api::{Problem, ProblemKind};
 
     #[test]
     fn every_way_to_end_has_its_own_number() {

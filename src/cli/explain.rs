@@ -1,15 +1,15 @@
 //! `biplane explain`.
 
+use biplane_kernel::controller::{AlarmStatus, Explanation, SwitchoverRecord};
+use biplane_kernel::domain::{
+    AlarmId, AskId, DrillId, EvacuationId, GroupName, OutageId, ShiftId, SwitchoverId,
+};
 use serde::Serialize;
 
 use super::exit::{Exit, Failure};
 use super::render::printable;
 use super::trouble::{self, Trouble};
 use super::{Context, block_on, print, print_json, reach, show, typed};
-use crate::kernel::controller::{AlarmStatus, Explanation, SwitchoverRecord};
-use crate::kernel::domain::{
-    AlarmId, AskId, DrillId, EvacuationId, GroupName, OutageId, ShiftId, SwitchoverId,
-};
 
 /// Arguments.
 #[derive(Clone, Debug, clap::Args)]

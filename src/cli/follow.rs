@@ -2,12 +2,12 @@
 
 use std::time::{Duration, Instant};
 
-use biplane_wire::Decode;
+use biplane_edge::api::client::{ApiClient, ApiError};
+use biplane_kernel::controller::SwitchoverRecord;
+use serde::de::DeserializeOwned;
 
 use super::exit::{Exit, Failure};
 use super::say;
-use crate::edge::api::client::{ApiClient, ApiError};
-use crate::kernel::controller::SwitchoverRecord;
 
 /// Time between two requests: short for a person, and no load for a controller.
 const EVERY: Duration = Duration::from_millis(50);
@@ -79,7 +79,7 @@ pub(super) struct Followed<'a> {
 }
 
 /// Polls until `rests`, which gets every answer, returns true: nothing more happens without a person.
-pub(super) async fn until_it_rests<T: Decode>(
+pub(super) async fn until_it_rests<T: DeserializeOwned>(
     client: &ApiClient,
     Followed { path, what, shown_by, every }: Followed<'_>,
     mut rests: impl FnMut(&T) -> bool,
@@ -114,8 +114,9 @@ pub(super) fn passes(error: &ApiError) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use biplane_edge::api::{Problem, ProblemKind};
+
     use super::*;
-    use crate::edge::api::{Problem, ProblemKind};
 
     #[test]
     fn a_cluster_that_elects_a_leader_is_waited_for_and_a_refusal_is_not() {

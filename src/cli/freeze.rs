@@ -2,17 +2,17 @@
 
 use std::time::Duration;
 
-use biplane_wire::Encode;
+use biplane_edge::api::{DrainBody, FreezeBody};
+use biplane_kernel::controller::Status;
+use biplane_kernel::domain::{GroupName, PlaneName, whole_ms};
+use biplane_kernel::ledger::RestrictionAuthor;
+use biplane_runtime::clock::Clock;
+use serde::Serialize;
 
 use super::exit::{Exit, Failure};
 use super::reach::Reach;
 use super::render::duration;
 use super::{Context, block_on, output, print, print_json, typed};
-use crate::edge::api::{DrainBody, FreezeBody};
-use crate::kernel::controller::Status;
-use crate::kernel::domain::{GroupName, PlaneName, whole_ms};
-use crate::kernel::ledger::RestrictionAuthor;
-use crate::runtime::clock::Clock;
 
 /// Arguments of `freeze`.
 #[derive(Clone, Debug, clap::Args)]
@@ -96,7 +96,7 @@ pub struct UndrainArgs {
 
 /// A time as people write it.
 pub(super) fn span(text: &str) -> Result<Duration, String> {
-    let span = crate::config::duration(text).filter(|span| !span.is_zero());
+    let span = biplane_config::duration(text).filter(|span| !span.is_zero());
     span.ok_or_else(|| format!("`{text}` is not a time: write for example 90s, 30m or 8h"))
 }
 
@@ -208,7 +208,7 @@ pub(super) fn undrain(args: UndrainArgs, context: &Context) -> Result<Exit, Fail
     set(&format!("/v1/planes/{plane}/drain"), &body, &told, context)
 }
 
-fn set<B: serde::Serialize + Encode + Sync>(
+fn set<B: Serialize + Sync>(
     path: &str,
     body: &B,
     told: &str,

@@ -2,17 +2,17 @@
 
 use std::path::{Path, PathBuf};
 
+use biplane_config::parse_gateway;
+use biplane_edge::telemetry::Metrics;
+use biplane_gateway::Sockets;
+use biplane_runtime::gateway_life::{self, Begin};
+use biplane_runtime::shutdown::stop_on_signals;
 use listenfd::ListenFd;
 
 use super::exit::{Exit, Failure};
 use super::node::{on_runtime, start_log};
 use super::remove_gateway::{self, GatewayCommand};
 use super::{Context, reach};
-use crate::config::parse_gateway;
-use crate::edge::telemetry::Metrics;
-use crate::gateway::Sockets;
-use crate::runtime::gateway_life::{self, Begin};
-use crate::runtime::shutdown::stop_on_signals;
 
 /// Arguments of `biplane gateway`.
 #[derive(Debug, clap::Args)]

@@ -1,9 +1,10 @@
 //! `biplane holder remove`: an agent that is gone for good.
 
+use biplane_kernel::domain::HolderName;
+
 use super::exit::{Exit, Failure};
 use super::reach::Reach;
 use super::{Context, block_on, print, print_json, typed};
-use crate::kernel::domain::HolderName;
 
 /// Commands on agents.
 #[derive(Clone, Debug, clap::Subcommand)]

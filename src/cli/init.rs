@@ -1,6 +1,7 @@
 //! `biplane init`: creates all files of a new cluster in one directory: the cluster file, a directory for each
 //! controller with its certificate, key and birth token, and the files of clients and gateways.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, Write as _};
@@ -8,11 +9,11 @@ use std::net::IpAddr;
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
-use crate::config::parse_cluster;
-use crate::edge::identity::{Authority, IdentityError, new_token};
-use crate::edge::storage::{BIRTH_TOKEN_FILE, birth_token};
-use crate::kernel::domain::{Address, MemberId, MemberName, SiteName, SortedSet};
-use crate::kernel::ledger::{Cluster, Member, Observer};
+use biplane_config::parse_cluster;
+use biplane_edge::identity::{Authority, IdentityError, new_token};
+use biplane_edge::storage::{BIRTH_TOKEN_FILE, birth_token};
+use biplane_kernel::domain::{Address, MemberId, MemberName, SiteName};
+use biplane_kernel::ledger::{Cluster, Member, Observer};
 
 /// A controller of the new cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -235,7 +236,7 @@ pub(super) fn write_clients(
          data_dir = \"gateway-1\"       # unique for each gateway; keep it across restarts\n"
     );
     let doors = cluster.routes.values().filter_map(|route| route.front_door.as_ref());
-    let taken: SortedSet<String> = doors.map(ToString::to_string).collect();
+    let taken: BTreeSet<String> = doors.map(ToString::to_string).collect();
     // With controllers on several hosts, users connect from other hosts.
     let local = |member: &NewMember| member.member.socket().is_some_and(|at| at.ip().is_loopback());
     let host = if options.members.iter().all(local) { "127.0.0.1" } else { "0.0.0.0" };
@@ -282,7 +283,7 @@ fn next_commands(options: &InitOptions, cluster: &Cluster) -> Vec<String> {
 /// The mode of the group in a new cluster file, with an explanation. With fewer than three sites there is no automatic
 /// failover, and `auto` would not request an approval either.
 fn mode(members: &[NewMember]) -> &'static str {
-    let sites: SortedSet<&SiteName> = members.iter().map(|member| &member.site).collect();
+    let sites: BTreeSet<&SiteName> = members.iter().map(|member| &member.site).collect();
     if sites.len() >= 3 {
         "# auto: if the active plane fails and the other one is healthy, fail over at once. ask: wait for approval.\n\
          mode = \"auto\"\n"
@@ -295,7 +296,7 @@ fn mode(members: &[NewMember]) -> &'static str {
 /// The entries of `name_servers` in the example zone: one for each host on which a controller answers DNS.
 fn name_servers(members: &[NewMember]) -> String {
     let hosts = members.iter().filter_map(|member| Some(member.dns.as_ref()?.endpoint().host));
-    let hosts: SortedSet<String> = hosts.collect();
+    let hosts: BTreeSet<String> = hosts.collect();
     let entry = |(host, number): (&String, u32)| match host.parse::<IpAddr>() {
         Ok(address) => format!("\"ns{number}.gslb.example.test\" = [\"{address}\"]"),
         Err(_) => format!("\"{host}\" = []"),
@@ -395,9 +396,10 @@ impl Writer<'_> {
 mod tests {
     use std::os::unix::fs::PermissionsExt as _;
 
+    use biplane_config::{parse_client, parse_gateway, parse_node};
+    use biplane_kernel::ledger::Mode;
+
     use super::*;
-    use crate::config::{parse_client, parse_gateway, parse_node};
-    use crate::kernel::ledger::Mode;
 
     fn options(dir: &Path) -> InitOptions {
         let member = |id: u16, name: &str, site: &str| NewMember {

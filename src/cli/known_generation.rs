@@ -4,9 +4,9 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::edge::api::client::NewestLog;
-use crate::edge::identity::{Fingerprint, Trust};
-use crate::kernel::domain::Epoch;
+use biplane_edge::api::client::NewestLog;
+use biplane_edge::identity::{Fingerprint, Trust};
+use biplane_kernel::domain::Epoch;
 
 /// Holds a generation and an authority of its cluster. It exists only after a restore.
 const FILE: &str = "generation";

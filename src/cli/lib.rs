@@ -1,13 +1,491 @@
-//! The command line. A crate of its own, so that it is built without optimisation: it mostly waits.
+//! The command line (F9): words for people. One file per subcommand.
 
-use biplane_backtest::backtest;
-use biplane_config::config;
-use biplane_edge::edge;
-use biplane_gateway::gateway;
-use biplane_kernel::kernel;
-use biplane_runtime::runtime;
-use biplane_sim::sim;
-use biplane_twin::twin;
+#![allow(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    clippy::float_arithmetic,
+    reason = "programs for people: they print, and they wait on real clocks"
+)]
 
-#[path = "mod.rs"]
-pub mod cli;
+mod agent;
+mod approvals;
+mod audit;
+mod backtest;
+mod backup;
+mod capture;
+mod certificate;
+mod check_files;
+mod client_dir;
+mod compare;
+mod config;
+mod config_check;
+mod console;
+pub mod demo;
+mod drill;
+mod driver;
+mod evacuate;
+mod events;
+pub mod exit;
+pub mod explain;
+mod follow;
+mod freeze;
+mod gateway;
+mod holder;
+pub mod init;
+mod known_generation;
+mod man_pages;
+mod mcp;
+mod member;
+mod member_text;
+mod new_cluster;
+mod node;
+mod notify;
+mod observer;
+mod page;
+mod parent;
+mod programs;
+mod reach;
+mod ready;
+mod remove_gateway;
+mod render;
+mod replay;
+mod report;
+mod restore;
+mod shift;
+mod show;
+pub mod simulate;
+mod status;
+pub mod switch;
+mod switchover;
+mod tls_files;
+mod token;
+mod toml_values;
+mod trouble;
+mod typed;
+mod upgrade;
+
+use std::ffi::OsString;
+use std::io::{IsTerminal as _, Write as _};
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use biplane_kernel::domain::legible;
+use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
+use exit::{Exit, Failure};
+use futures_util::future::{FutureExt as _, LocalBoxFuture};
+use serde::Serialize;
+
+/// The whole command line.
+#[derive(Debug, Parser)]
+#[command(name = "biplane", version, about, max_term_width = 100)]
+pub struct Cli {
+    /// Options of every command.
+    #[command(flatten)]
+    pub shared: Shared,
+    /// The command.
+    #[command(subcommand)]
+    pub command: Command,
+}
+
+/// Options of every command.
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct Shared {
+    /// Print JSON instead of text
+    #[arg(long, global = true)]
+    pub json: bool,
+    /// Directory with client.toml, the token and the CA certificate [default: $BIPLANE_DIR, then ~/.config/biplane]
+    #[arg(long, global = true, value_name = "DIR")]
+    pub dir: Option<PathBuf>,
+    /// End when this process ends; it must be the one that started us
+    #[arg(long, global = true, hide = true, value_name = "PID")]
+    pub parent: Option<i32>,
+}
+
+/// All commands.
+#[derive(Debug, Subcommand)]
+pub enum Command {
+    /// Run a demo cluster on this machine and fail one plane
+    Demo(demo::DemoArgs),
+    /// Create the files for a new cluster: configuration, certificates, keys and the first token
+    Init(new_cluster::InitArgs),
+    /// Run a controller
+    Node(node::NodeArgs),
+    /// Run a standalone observer: it checks the planes and votes on their health
+    Observer(observer::ObserverArgs),
+    /// Run a gateway: a TCP proxy to the active plane. Or remove one that is gone
+    Gateway(gateway::GatewayArgs),
+    /// Run an agent: it starts and stops the service of an exclusive group
+    Agent(agent::AgentArgs),
+    /// Run a driver: it writes routes to your own DNS servers, proxies and routers
+    Driver(driver::DriverArgs),
+    /// Check configuration files; show, compare and change a cluster's configuration
+    #[command(subcommand)]
+    Config(config::ConfigCommand),
+    /// Show the cluster: groups, planes, health, controllers and gateways
+    Status(status::StatusArgs),
+    /// Print a link that opens the web console, logged in with your token. It works once
+    Console,
+    /// Serve an AI assistant over the Model Context Protocol, on standard input and output
+    Mcp,
+    /// Switch a group to the other plane, and follow the switchover until it ends
+    Switch(switch::SwitchArgs),
+    /// Retry, skip, abort, pause or resume a switchover
+    #[command(subcommand)]
+    Switchover(switchover::SwitchoverCommand),
+    /// Manage the agents of exclusive groups
+    #[command(subcommand)]
+    Holder(holder::HolderCommand),
+    /// Run a failover drill: switch to the other plane and back, and report the result
+    #[command(subcommand)]
+    Drill(drill::DrillCommand),
+    /// Shift traffic to the other plane in steps, and roll back if that plane does worse
+    #[command(subcommand)]
+    Shift(shift::ShiftCommand),
+    /// List, replace and move controllers
+    #[command(subcommand)]
+    Member(member::MemberCommand),
+    /// Create, list and revoke API tokens
+    #[command(subcommand)]
+    Token(token::TokenCommand),
+    /// Issue a certificate for a client or an observer. Or list and renew certificates, and replace the CA
+    Certificate(certificate::CertificateArgs),
+    /// List pending approval requests
+    Pending(approvals::PendingArgs),
+    /// Approve a pending request. A failover then starts if fresh health checks still support it
+    Approve(approvals::ApproveArgs),
+    /// Deny a pending request: the group stays where it is
+    Deny(approvals::DenyArgs),
+    /// List open alarms
+    Alarms(approvals::AlarmsArgs),
+    /// Acknowledge an alarm
+    Ack(approvals::AckArgs),
+    /// Test the receivers of alarms
+    #[command(subcommand)]
+    Notify(notify::NotifyCommand),
+    /// Suspend automatic switchovers of a group; manual ones still work
+    Freeze(freeze::FreezeArgs),
+    /// Resume automatic switchovers of a group
+    Thaw(freeze::ThawArgs),
+    /// Exclude a plane as a switchover target; groups on it stay
+    Drain(freeze::DrainArgs),
+    /// Allow a plane as a switchover target again
+    Undrain(freeze::UndrainArgs),
+    /// Switch every group away from a plane, and exclude it as a target
+    Evacuate(evacuate::EvacuateArgs),
+    /// Show whether groups could fail over right now, and what to do if not
+    Ready(ready::ReadyArgs),
+    /// Explain why a group switched or did not, or show one switchover with its votes and steps
+    Explain(explain::ExplainArgs),
+    /// Compare the planes: which is slower or fails more than usual, the likely culprit, and capacity
+    Compare(compare::CompareArgs),
+    /// Write an incident report for a switchover or an outage: user impact, and recovery times against your goals
+    Report(report::ReportArgs),
+    /// Show cluster events, or follow them
+    Events(events::EventsArgs),
+    /// Export and verify the audit log
+    #[command(subcommand)]
+    Audit(audit::AuditCommand),
+    /// Save the state of the cluster to a file, or check such a file
+    Backup(backup::BackupArgs),
+    /// Create the files of a new cluster from a backup, without moving traffic
+    Restore(restore::RestoreArgs),
+    /// Create the files of a new cluster from the controllers that are left, when a majority has lost its data
+    Recover(restore::RecoverArgs),
+    /// Check a cluster before each step of an upgrade, and finish the upgrade
+    #[command(subcommand)]
+    Upgrade(upgrade::UpgradeCommand),
+    /// Run failure scenarios in the simulator
+    Simulate(simulate::SimulateArgs),
+    /// Replay a controller's journal to check its outputs or to try another policy
+    Replay(replay::ReplayArgs),
+    /// Run the detection over your own history, from a file or Prometheus: unusual values, plane comparison and culprits
+    Backtest(Box<backtest::BacktestArgs>),
+    /// Generate shell completions
+    Completions(man_pages::CompletionsArgs),
+    /// Generate man pages, one for each command
+    Man(man_pages::ManArgs),
+    /// One plane of the demo: services that can be made to fail
+    #[command(hide = true)]
+    DemoPlane(demo::plane::PlaneArgs),
+}
+
+/// Input of a command other than its own arguments.
+#[derive(Clone, Debug)]
+pub struct Context {
+    /// Options of every command.
+    pub shared: Shared,
+}
+
+/// Runs the program: parses the command line, runs the command and reports a failure.
+pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
+    say_bugs_plainly();
+    let cli = match parse(args) {
+        Ok(cli) => cli,
+        Err(error) => {
+            // Help and version are no mistakes. A closed pipe is nobody's fault.
+            let _ = error.print();
+            return if error.use_stderr() { Exit::Usage.into() } else { Exit::Done.into() };
+        }
+    };
+    let Cli { shared, command } = cli;
+    let json = shared.json;
+    let act = || parent::bind(shared.parent).and_then(|()| run(command, &Context { shared }));
+    // Nothing is used after a panic but the exit code: the hook has said what it was, or kept it where panics may be findings.
+    match std::panic::catch_unwind(std::panic::AssertUnwindSafe(act)) {
+        Ok(Ok(exit)) => say_what_was_lost(exit, json).into(),
+        Ok(Err(failure)) => {
+            say(&failure.render(json));
+            failure.exit.into()
+        }
+        Err(_) => {
+            let place = biplane_sim::trace::last_panic();
+            if !place.is_empty() {
+                say(&format!(
+                    "biplane: internal error at {place}\n  next: report this line and the command that you ran"
+                ));
+            }
+            Exit::Bug.into()
+        }
+    }
+}
+
+/// Commands that use no cluster: they accept `--dir`, like all commands, but their help omits it. (`init` and `man` have
+/// a directory of their own.)
+const WITHOUT_A_CLUSTER: &[&[&str]] = &[
+    &["demo"],
+    &["node"],
+    &["observer"],
+    &["agent"],
+    &["driver"],
+    &["config", "check"],
+    &["certificate", "renew"],
+    &["notify", "test"],
+    &["audit", "verify"],
+    &["restore"],
+    &["recover"],
+    &["simulate"],
+    &["replay"],
+    &["backtest"],
+    &["completions"],
+];
+
+/// The command line, for the parser and for the generated documentation.
+pub fn command_line() -> clap::Command {
+    without_dir(Cli::command(), &[])
+}
+
+/// The commands under this path, each without `--dir` in its help where nothing reads it.
+fn without_dir(command: clap::Command, path: &[String]) -> clap::Command {
+    command.mut_subcommands(|inner| {
+        let path = [path, &[inner.get_name().to_owned()]].concat();
+        let inner = without_dir(inner, &path);
+        if !WITHOUT_A_CLUSTER.iter().any(|words| *words == path) {
+            return inner;
+        }
+        // In the place of the one that every command has.
+        let dir = clap::Arg::new("dir").long("dir").value_name("DIR").hide(true).global(true);
+        inner.arg(dir.value_parser(clap::value_parser!(PathBuf)))
+    })
+}
+
+fn parse(args: impl IntoIterator<Item = OsString>) -> Result<Cli, clap::Error> {
+    let command = || command_line().after_help(exit::exit_help());
+    let args: Vec<OsString> = args.into_iter().collect();
+    let matches = command().try_get_matches_from(&args).or_else(|error| {
+        let args = certificate::with_name_last(&args);
+        args.and_then(|args| command().try_get_matches_from(args).ok()).ok_or(error)
+    });
+    Cli::from_arg_matches(&matches?)
+}
+
+fn run(command: Command, context: &Context) -> Result<Exit, Failure> {
+    match command {
+        Command::Demo(args) => demo::run(args, context),
+        Command::Init(args) => new_cluster::run(args, context),
+        Command::Node(args) => node::run(&args),
+        Command::Observer(args) => observer::run(&args),
+        Command::Gateway(args) => gateway::run(&args, context),
+        Command::Agent(args) => agent::run(&args),
+        Command::Driver(args) => driver::run(&args, context),
+        Command::Config(command) => config::run(command, context),
+        Command::Status(args) => status::run(&args, context),
+        Command::Console => console::run(context),
+        Command::Mcp => mcp::run(context),
+        Command::Switch(args) => switch::run(args, context),
+        Command::Switchover(command) => switchover::run(command, context),
+        Command::Holder(command) => holder::run(command, context),
+        Command::Drill(command) => drill::run(command, context),
+        Command::Shift(command) => shift::run(command, context),
+        Command::Member(command) => member::run(command, context),
+        Command::Token(command) => token::run(command, context),
+        Command::Certificate(args) => certificate::run(&args, context),
+        Command::Pending(args) => approvals::pending(&args, context),
+        Command::Approve(args) => approvals::approve(&args, context),
+        Command::Deny(args) => approvals::deny(&args, context),
+        Command::Alarms(args) => approvals::alarms(&args, context),
+        Command::Ack(args) => approvals::acknowledge(&args, context),
+        Command::Notify(command) => notify::run(command, context),
+        Command::Freeze(args) => freeze::freeze(args, context),
+        Command::Thaw(args) => freeze::thaw(args, context),
+        Command::Drain(args) => freeze::drain(args, context),
+        Command::Undrain(args) => freeze::undrain(args, context),
+        Command::Evacuate(args) => evacuate::run(args, context),
+        Command::Explain(args) => explain::run(&args, context),
+        Command::Ready(args) => ready::run(&args, context),
+        Command::Compare(args) => compare::run(&args, context),
+        Command::Report(args) => report::run(args, context),
+        Command::Events(args) => events::run(&args, context),
+        Command::Audit(command) => audit::run(command, context),
+        Command::Backup(args) => backup::run(&args, context),
+        Command::Restore(args) => restore::run(&args, context),
+        Command::Recover(args) => restore::recover(&args, context),
+        Command::Upgrade(command) => upgrade::run(command, context),
+        Command::Simulate(args) => simulate::run(&args, context),
+        Command::Replay(args) => replay::run(&args, context),
+        Command::Backtest(args) => backtest::run(&args, context),
+        Command::Completions(args) => man_pages::completions(&args),
+        Command::Man(args) => man_pages::man(&args),
+        Command::DemoPlane(args) => demo::plane::run(args),
+    }
+}
+
+/// Reports each panic as a bug, with its place. A panic on the main thread ends the program with [`Exit::Bug`]; the
+/// owner of any other thread decides what its panic means.
+fn say_bugs_plainly() {
+    std::panic::set_hook(Box::new(|info| {
+        let what = info.payload_as_str().unwrap_or("no message");
+        let place = info.location().map_or_else(String::new, |place| format!(" at {place}"));
+        let _ = writeln!(
+            std::io::stderr(),
+            "biplane: this is a bug{place}: {what}\n  next: report this line and what you did"
+        );
+    }));
+}
+
+/// A runtime for commands that talk to controllers.
+fn block_on<F: Future>(future: F) -> Result<F::Output, Failure> {
+    let mut output = None;
+    run_to_end(Box::pin(future.map(|it| output = Some(it))))?;
+    Ok(output.expect("the future has ended"))
+}
+
+/// Not generic, so that the runtime's code is compiled once.
+fn run_to_end(future: LocalBoxFuture<'_, ()>) -> Result<(), Failure> {
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .map_err(|error| Failure::failed(format!("cannot start the async runtime: {error}"), ""))?;
+    runtime.block_on(future);
+    Ok(())
+}
+
+/// The first error of standard output, if there was one.
+static LOST: std::sync::OnceLock<String> = std::sync::OnceLock::new();
+
+/// Prints to standard output, without control characters: text from files and controllers must not steer a terminal.
+/// A closed pipe is no error. Any other failure is reported at the end, so that the command does not stop half way.
+fn print(text: &str) {
+    reads_on(text);
+}
+
+/// Prints a line to standard error, without control characters.
+fn say(text: &str) {
+    if capture::collect(|printed| printed.err.extend([text, "\n"])) {
+        return;
+    }
+    // A closed standard error is no failure.
+    let _ = writeln!(std::io::stderr(), "{}", legible::lines(text));
+}
+
+/// Prints a text byte for byte; on a terminal, without control characters.
+fn print_exactly(text: &str) {
+    if std::io::stdout().is_terminal() {
+        return print(text);
+    }
+    write_out(text);
+}
+
+/// Prints. Returns false after a closed pipe or a write error, so that endless output can stop.
+fn reads_on(text: &str) -> bool {
+    write_out(&legible::lines(text))
+}
+
+fn write_out(text: &str) -> bool {
+    if capture::collect(|printed| printed.out.push_str(text)) {
+        return true;
+    }
+    let mut out = std::io::stdout().lock();
+    let Err(error) = out.write_all(text.as_bytes()).and_then(|()| out.flush()) else { return true };
+    if error.kind() != std::io::ErrorKind::BrokenPipe {
+        // The first cause is the one to tell.
+        let _ = LOST.set(error.to_string());
+    }
+    false
+}
+
+/// A command whose output was lost has failed.
+fn say_what_was_lost(exit: Exit, json: bool) -> Exit {
+    let Some(why) = LOST.get() else { return exit };
+    let failure = Failure::failed(
+        format!("cannot write to standard output: {why}"),
+        "the command ran, but its output is incomplete. If it changes something, check `biplane status` before you \
+         run it again",
+    );
+    say(&failure.render(json));
+    if exit == Exit::Done { failure.exit } else { exit }
+}
+
+/// Prints the value for `--json`, or else the text.
+fn output<T: Serialize>(json: bool, value: &T, text: impl Fn() -> String) -> Result<(), Failure> {
+    if json {
+        return print_json(value);
+    }
+    print(&text());
+    Ok(())
+}
+
+/// Prints one JSON value and a line feed.
+fn print_json<T: Serialize>(value: &T) -> Result<(), Failure> {
+    let mut text = serde_json::to_string_pretty(value)
+        .map_err(|error| Failure { exit: Exit::Bug, ..Failure::failed(error.to_string(), "") })?;
+    text.push('\n');
+    print(&text);
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_command_line_is_well_formed() {
+        command_line().debug_assert();
+    }
+
+    #[test]
+    fn dir_is_in_the_help_of_commands_that_ask_a_cluster_and_taken_by_all() {
+        let help = |words: &[&str]| {
+            let args = ["biplane"].iter().chain(words).chain(&["--help"]).map(OsString::from);
+            parse(args).unwrap_err().to_string()
+        };
+        for path in WITHOUT_A_CLUSTER.iter().copied().chain([&["init"][..], &["man"]]) {
+            assert!(!help(path).contains("--dir"), "{path:?}");
+        }
+        for path in [&["status"][..], &["config", "apply"], &["audit", "export"], &["switch"]] {
+            assert!(help(path).contains("--dir"), "{path:?}");
+        }
+        for args in [["--dir", "d", "node", "f"], ["node", "--dir", "d", "f"]] {
+            let cli = parse(std::iter::once("biplane").chain(args).map(OsString::from)).unwrap();
+            assert_eq!(cli.shared.dir, Some(PathBuf::from("d")), "{args:?}");
+        }
+        let args = ["biplane", "config", "--dir", "d", "check", "f"].map(OsString::from);
+        assert_eq!(parse(args).unwrap().shared.dir, Some(PathBuf::from("d")));
+    }
+
+    #[test]
+    fn help_ends_with_the_exit_codes() {
+        let args = ["biplane", "--help"].map(OsString::from);
+        let help = parse(args).unwrap_err().to_string();
+        assert!(help.contains("Exit codes:") && help.contains(Exit::Unknown.meaning()), "{help}");
+    }
+}

@@ -3,13 +3,14 @@
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 
+use biplane_config::parse_cluster;
+use biplane_kernel::domain::{MemberId, MemberName, SiteName};
+use biplane_runtime::clock::Clock;
+
 use super::exit::{Exit, Failure};
 use super::init::{InitError, InitOptions, InitReport, NewMember, entropy_needed, init};
 use super::token::{day_of, in_days};
 use super::{Context, print, reach};
-use crate::config::parse_cluster;
-use crate::kernel::domain::{MemberId, MemberName, SiteName};
-use crate::runtime::clock::Clock;
 
 /// Arguments of `biplane init`.
 #[derive(Debug, clap::Args)]

@@ -3,14 +3,15 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use biplane_config::{LogSettings, parse_cluster, parse_node};
+use biplane_edge::orphans;
+use biplane_edge::telemetry::{LogFormat, Metrics, init_logging};
+use biplane_kernel::ledger::Cluster;
+use biplane_runtime::node::{self, NodeError};
+use biplane_runtime::shutdown::{outlive_hangups, stop_on_signals};
+
 use super::exit::{Exit, Failure};
 use super::{programs, reach};
-use crate::config::{LogSettings, parse_cluster, parse_node};
-use crate::edge::orphans;
-use crate::edge::telemetry::{LogFormat, Metrics, init_logging};
-use crate::kernel::ledger::Cluster;
-use crate::runtime::node::{self, NodeError};
-use crate::runtime::shutdown::{outlive_hangups, stop_on_signals};
 
 /// Arguments of `biplane node`.
 #[derive(Debug, clap::Args)]

@@ -3,17 +3,17 @@
 use std::path::PathBuf;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use biplane_config::parse_node;
+use biplane_edge::notify::Told;
+use biplane_kernel::domain::{EventId, NotifyName, whole_ms};
+use biplane_kernel::ledger::{Format, Notify, NotifyKind};
+use biplane_runtime::node_parts::notifier;
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::exit::{Exit, Failure};
 use super::node::read_cluster;
 use super::{Context, block_on, print, print_json, reach};
-use crate::config::parse_node;
-use crate::edge::notify::Told;
-use crate::kernel::domain::{EventId, NotifyName, whole_ms};
-use crate::kernel::ledger::{Format, Notify, NotifyKind};
-use crate::runtime::node_parts::notifier;
 
 /// Commands on the receivers of alarms.
 #[derive(Debug, clap::Subcommand)]

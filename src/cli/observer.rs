@@ -2,12 +2,13 @@
 
 use std::path::PathBuf;
 
+use biplane_config::parse_observer;
+use biplane_runtime::observer;
+use biplane_runtime::shutdown::{outlive_hangups, stop_on_signals};
+
 use super::exit::{Exit, Failure};
 use super::node::{on_runtime, read_cluster, start_log};
 use super::{check_files, reach};
-use crate::config::parse_observer;
-use crate::runtime::observer;
-use crate::runtime::shutdown::{outlive_hangups, stop_on_signals};
 
 /// Arguments of `biplane observer`.
 #[derive(Debug, clap::Args)]

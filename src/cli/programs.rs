@@ -7,14 +7,15 @@ use std::io::ErrorKind;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
+use biplane_config::{AgentSettings, GatewaySettings, NodeSettings, line_of, parse_cluster};
+use biplane_edge::identity::{CompanyFiles, CompanyTls, site_ends};
+use biplane_edge::probe::Programs;
+use biplane_gateway::{GatewayError, Listen, Tls};
+use biplane_kernel::domain::ProbeKind;
+use biplane_kernel::ledger::Cluster;
+use biplane_runtime::clock::Clock;
+
 use super::{check_files, reach};
-use crate::config::{AgentSettings, GatewaySettings, NodeSettings, line_of, parse_cluster};
-use crate::edge::identity::{CompanyFiles, CompanyTls, site_ends};
-use crate::edge::probe::Programs;
-use crate::gateway::{GatewayError, Listen, Tls};
-use crate::kernel::domain::ProbeKind;
-use crate::kernel::ledger::Cluster;
-use crate::runtime::clock::Clock;
 
 /// A file that names programs, and its text.
 struct Source<'a> {
@@ -136,8 +137,8 @@ fn files(source: &Source<'_>, settings: &NodeSettings) -> Vec<String> {
     }
     let console = settings.console.as_ref().and_then(|files| CompanyTls::read(files).err());
     told.extend(console.map(|why| source.says(&["console"], &why)));
-    let notify = crate::runtime::node_parts::notifier(settings).err();
-    let secondaries = crate::runtime::node_dns::transfers(settings).err();
+    let notify = biplane_runtime::node_parts::notifier(settings).err();
+    let secondaries = biplane_runtime::node_dns::transfers(settings).err();
     told.extend(secondaries.map(|why| source.says(&["secondaries"], &why)));
     told.extend(notify.map(|error| source.says(&["notify"], &error.to_string())));
     told

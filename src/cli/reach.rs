@@ -5,18 +5,18 @@ use std::io::{self, Read as _};
 use std::path::Path;
 use std::sync::OnceLock;
 
-use biplane_wire::Decode;
+use biplane_config::limits::FILE;
+use biplane_config::{Credential, Faults, parse_client, text_of};
+use biplane_edge::api::ReasonBody;
+use biplane_edge::api::client::{ApiClient, ApiError};
+use biplane_edge::identity::{Trust, api_client_tls, certified_client_tls};
+use biplane_kernel::domain::Address;
+use serde::de::DeserializeOwned;
 
 use super::Shared;
 use super::client_dir::{CLIENT_FILE, Surroundings};
 use super::exit::{Exit, Failure};
 use super::known_generation::KnownGeneration;
-use crate::config::limits::FILE;
-use crate::config::{Credential, Faults, parse_client, text_of};
-use crate::edge::api::ReasonBody;
-use crate::edge::api::client::{ApiClient, ApiError};
-use crate::edge::identity::{Trust, api_client_tls, certified_client_tls};
-use crate::kernel::domain::Address;
 
 /// The controllers of one cluster, as a client reaches them.
 #[derive(Debug)]
@@ -62,7 +62,7 @@ impl Reach {
     }
 
     /// Reads a path. Without a quorum, the state that one controller knows, and the reason.
-    pub(super) async fn read<T: Decode>(
+    pub(super) async fn read<T: DeserializeOwned>(
         &self,
         path: &str,
         stale: bool,
@@ -87,7 +87,7 @@ impl Reach {
 
     /// Reads data that a command only shows. Without a quorum it is the state that one controller knows, and
     /// [`Self::shown`] reports that.
-    pub(super) async fn show<T: Decode>(&self, path: &str) -> Result<T, ApiError> {
+    pub(super) async fn show<T: DeserializeOwned>(&self, path: &str) -> Result<T, ApiError> {
         let (body, refused) = self.read(path, self.old.get().is_some()).await?;
         if let Some(why) = refused {
             self.old.get_or_init(|| why);

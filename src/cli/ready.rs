@@ -1,10 +1,11 @@
 //! `biplane ready`.
 
+use biplane_kernel::controller::Readiness;
+use biplane_kernel::domain::GroupName;
+
 use super::exit::{Exit, Failure};
 use super::show::readiness;
 use super::{Context, block_on, print, print_json, reach, typed};
-use crate::kernel::controller::Readiness;
-use crate::kernel::domain::GroupName;
 
 /// Arguments.
 #[derive(Clone, Debug, clap::Args)]

@@ -1,10 +1,11 @@
 //! `biplane gateway remove`: a gateway that is gone for good.
 
+use biplane_edge::api::ReasonBody;
+use biplane_kernel::domain::GatewayName;
+
 use super::exit::{Exit, Failure};
 use super::reach::Reach;
 use super::{Context, block_on, print, print_json};
-use crate::edge::api::ReasonBody;
-use crate::kernel::domain::GatewayName;
 
 /// Commands on gateways.
 #[derive(Clone, Debug, clap::Subcommand)]

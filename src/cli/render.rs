@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use crate::kernel::domain::legible::one_line;
-pub(super) use crate::kernel::domain::legible::wrapped;
-use crate::kernel::domain::spoken_span;
+use biplane_kernel::domain::legible::one_line;
+pub(super) use biplane_kernel::domain::legible::wrapped;
+use biplane_kernel::domain::spoken_span;
 
 /// A table with a head, left-aligned, two blanks between columns, no trailing blanks.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -6,14 +6,14 @@ mod what_if;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use biplane_edge::journal::End;
+use biplane_kernel::domain::WallTime;
+use biplane_twin::{Outcome, Report, SegmentReport, Told, replay};
 use serde_json::{Value, json};
 
 use super::exit::{Exit, Failure};
 use super::render::{Table, printable};
 use super::{Context, print, print_json};
-use crate::edge::journal::End;
-use crate::kernel::domain::WallTime;
-use crate::twin::{Outcome, Report, SegmentReport, Told, replay};
 
 /// Arguments.
 #[derive(Clone, Debug, clap::Args)]

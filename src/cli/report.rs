@@ -7,20 +7,20 @@ mod write;
 
 use std::time::Duration;
 
+use biplane_config::parse_cluster;
+use biplane_edge::api::ConfigBody;
+use biplane_edge::api::client::ApiError;
+use biplane_kernel::controller::SwitchoverRecord;
+use biplane_kernel::domain::{GroupName, OutageId, SwitchoverId};
+use biplane_kernel::ledger::{Goals, Outage};
 use clap::ValueEnum;
+use incident::{Incident, Month};
 
 use super::exit::{Exit, Failure};
 use super::freeze::span;
 use super::reach::Reach;
 use super::trouble::{self, Trouble};
 use super::{Context, block_on, print, print_json};
-use crate::config::parse_cluster;
-use crate::edge::api::ConfigBody;
-use crate::edge::api::client::ApiError;
-use crate::kernel::controller::SwitchoverRecord;
-use crate::kernel::domain::{GroupName, OutageId, SwitchoverId};
-use crate::kernel::ledger::{Goals, Outage};
-use incident::{Incident, Month};
 
 /// Arguments of `biplane report`.
 #[derive(Clone, Debug, clap::Args)]

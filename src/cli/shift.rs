@@ -2,6 +2,11 @@
 
 use std::time::Duration;
 
+use biplane_edge::api::{ShiftBegun, ShiftBody};
+use biplane_kernel::controller::{ShiftPlan, ShiftReport, SoFar};
+use biplane_kernel::domain::{GroupName, ShiftId, Verdict};
+use biplane_kernel::shift::{Found, Rung, Seen, Shift, State};
+
 use super::exit::{Exit, Failure};
 use super::follow::{self, Followed};
 use super::freeze::{in_ms, span};
@@ -9,10 +14,6 @@ use super::reach::Reach;
 use super::render::{Table, micros, printable};
 use super::show::comparison::labelled;
 use super::{Context, block_on, output, print, print_json, typed};
-use crate::edge::api::{ShiftBegun, ShiftBody};
-use crate::kernel::controller::{ShiftPlan, ShiftReport, SoFar};
-use crate::kernel::domain::{GroupName, ShiftId, Verdict};
-use crate::kernel::shift::{Found, Rung, Seen, Shift, State};
 
 /// Time between two requests about a running shift.
 const EVERY: Duration = Duration::from_millis(500);

@@ -1,26 +1,25 @@
 //! The text output of `status`, `explain` and switchovers. Pure.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::time::Duration;
-
-use crate::kernel::domain::SortedMap;
 
 pub(super) mod comparison;
 mod leases;
 mod no_quorum;
 pub(super) mod readiness;
 
-use no_quorum::no_quorum;
-
-use super::render::{Table, duration, millis, printable, yes_no};
-use crate::kernel::controller::{
+use biplane_kernel::controller::{
     Explanation, GroupStatus, GuardStatus, HookRecord, LagStatus, MemberStatus, Plan,
     ServiceOnPlane, Status, StepRecord, SwitchoverRecord,
 };
-use crate::kernel::domain::{HealthState, MemberName, PlaneName, ServiceName};
-use crate::kernel::health::SampleSeen;
-use crate::kernel::ledger::RestrictionAuthor;
-use crate::kernel::switchover::lag_in_words;
+use biplane_kernel::domain::{HealthState, MemberName, PlaneName, ServiceName};
+use biplane_kernel::health::SampleSeen;
+use biplane_kernel::ledger::RestrictionAuthor;
+use biplane_kernel::switchover::lag_in_words;
+use no_quorum::no_quorum;
+
+use super::render::{Table, duration, millis, printable, yes_no};
 
 /// `biplane status`.
 pub(super) fn status(status: &Status) -> String {
@@ -343,8 +342,8 @@ fn observers(explanation: &Explanation) -> Table {
 }
 
 /// `web east down, west up; …`
-fn states(states: &SortedMap<ServiceName, SortedMap<PlaneName, HealthState>>) -> String {
-    let service = |(name, planes): (&ServiceName, &SortedMap<PlaneName, HealthState>)| {
+fn states(states: &BTreeMap<ServiceName, BTreeMap<PlaneName, HealthState>>) -> String {
+    let service = |(name, planes): (&ServiceName, &BTreeMap<PlaneName, HealthState>)| {
         let planes: Vec<String> =
             planes.iter().map(|(plane, state)| format!("{plane} {state}")).collect();
         format!("{name} {}", planes.join(", "))

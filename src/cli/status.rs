@@ -3,9 +3,10 @@
 use std::io::IsTerminal as _;
 use std::time::Duration;
 
+use biplane_kernel::controller::Status;
+
 use super::exit::{Exit, Failure};
 use super::{Context, block_on, output, print, reach, show};
-use crate::kernel::controller::Status;
 
 /// Arguments.
 #[derive(Clone, Debug, Default, clap::Args)]

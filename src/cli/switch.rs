@@ -2,19 +2,19 @@
 
 use std::time::Duration;
 
+use biplane_edge::api::client::{Answer, ApiError};
+use biplane_edge::api::{AcceptedBody, AskedBody, CertifyBody, SwitchBody};
+use biplane_kernel::controller::{GroupStatus, Plan, SwitchKind, SwitchoverRecord};
+use biplane_kernel::domain::bits::hex;
+use biplane_kernel::domain::{Epoch, GroupName, PlaneName, RuleName, VerificationResult};
+use biplane_kernel::switchover::{AcceptedLoss, LAGGED};
+use biplane_runtime::clock::Clock;
 use serde::Serialize;
 
 use super::exit::{Exit, Failure};
 use super::follow::{self, Ended};
 use super::reach::Reach;
 use super::{Context, approvals, block_on, output, print, print_json, render, show, typed};
-use crate::edge::api::client::{Answer, ApiError};
-use crate::edge::api::{AcceptedBody, AskedBody, CertifyBody, SwitchBody};
-use crate::kernel::controller::{GroupStatus, Plan, SwitchKind, SwitchoverRecord};
-use crate::kernel::domain::bits::hex;
-use crate::kernel::domain::{Epoch, GroupName, PlaneName, RuleName, VerificationResult};
-use crate::kernel::switchover::{AcceptedLoss, LAGGED};
-use crate::runtime::clock::Clock;
 
 /// Default of `--wait`, in seconds.
 const WAIT: u64 = 60;

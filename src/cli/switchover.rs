@@ -1,12 +1,13 @@
 //! `biplane switchover retry | skip | abort | pause | resume`: actions on a running or stuck switchover.
 
+use biplane_edge::api::InterveneBody;
+use biplane_kernel::controller::SwitchoverRecord;
+use biplane_kernel::domain::SwitchoverId;
+use biplane_kernel::switchover::{AcceptedLoss, Intervention};
+
 use super::exit::{Exit, Failure};
 use super::reach::Reach;
 use super::{Context, block_on, output};
-use crate::edge::api::InterveneBody;
-use crate::kernel::controller::SwitchoverRecord;
-use crate::kernel::domain::SwitchoverId;
-use crate::kernel::switchover::{AcceptedLoss, Intervention};
 
 /// Commands on a switchover.
 #[derive(Clone, Debug, clap::Subcommand)]

@@ -5,10 +5,11 @@ use std::fs::File;
 use std::io::ErrorKind;
 use std::path::Path;
 
+use biplane_config::{NodeSettings, ObserverSettings, parse_cluster};
+use biplane_edge::identity::{OwnCertificate, TlsFiles, Trust, member_server_name, observer_name};
+use biplane_runtime::clock::Clock;
+
 use super::reach;
-use crate::config::{NodeSettings, ObserverSettings, parse_cluster};
-use crate::edge::identity::{OwnCertificate, TlsFiles, Trust, member_server_name, observer_name};
-use crate::runtime::clock::Clock;
 
 /// Returns the first fault in the files of a controller.
 pub(super) fn of_node(node: &NodeSettings) -> Option<String> {

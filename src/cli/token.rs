@@ -1,5 +1,12 @@
 //! `biplane token`: access to the cluster.
 
+use std::collections::BTreeMap;
+
+use biplane_edge::api::client::ApiError;
+use biplane_edge::api::{NewToken, TokenShown};
+use biplane_edge::identity::new_token;
+use biplane_kernel::domain::{AccessRole, GroupName, PrincipalName, WallTime};
+use biplane_runtime::clock::Clock;
 use clap::Subcommand;
 use serde::Serialize;
 
@@ -7,11 +14,6 @@ use super::exit::{Exit, Failure};
 use super::reach::Reach;
 use super::render::Table;
 use super::{Context, block_on, output, print, print_json, say, typed};
-use crate::edge::api::client::ApiError;
-use crate::edge::api::{NewToken, TokenShown};
-use crate::edge::identity::new_token;
-use crate::kernel::domain::{AccessRole, GroupName, PrincipalName, SortedMap, WallTime};
-use crate::runtime::clock::Clock;
 
 const DAY_MS: u64 = 86_400_000;
 
@@ -73,12 +75,12 @@ pub(super) fn run(command: TokenCommand, context: &Context) -> Result<Exit, Fail
             }
         }
         TokenCommand::List => {
-            let tokens: SortedMap<PrincipalName, TokenShown> =
+            let tokens: BTreeMap<PrincipalName, TokenShown> =
                 block_on(reach.client.get_json("/v1/tokens"))??;
             output(context.shared.json, &tokens, || listed(&tokens))?;
         }
         TokenCommand::Revoke { name } => {
-            let tokens: SortedMap<PrincipalName, TokenShown> =
+            let tokens: BTreeMap<PrincipalName, TokenShown> =
                 block_on(reach.client.get_json("/v1/tokens"))??;
             block_on(reach.client.delete(&format!("/v1/tokens/{name}")))?.map_err(unsettled)?;
             if context.shared.json {
@@ -108,7 +110,7 @@ fn unsettled(error: ApiError) -> Failure {
     Failure::unsettled(error, next)
 }
 
-fn listed(tokens: &SortedMap<PrincipalName, TokenShown>) -> String {
+fn listed(tokens: &BTreeMap<PrincipalName, TokenShown>) -> String {
     let mut table = Table::new(&["NAME", "ROLE", "GROUPS", "EXPIRES", "CREATED BY", "REVOKED"]);
     for (name, token) in tokens {
         let groups: Vec<&str> = token.groups.iter().map(GroupName::as_str).collect();

@@ -1,8 +1,7 @@
 //! Values of a configuration file in TOML. Pure.
 
+use biplane_kernel::ledger::key_as_written;
 use serde_json::{Map, Value};
-
-use crate::kernel::ledger::key_as_written;
 
 /// A value on one line: `"5s"`, `["web", "cart"]`, `{ switches = 3, window = "1h" }`.
 pub(super) fn value(value: &Value) -> String {
@@ -46,11 +45,11 @@ pub(super) fn lines(table: &Map<String, Value>) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
+    use biplane_config::parse_cluster;
+    use biplane_kernel::ledger::as_written;
     use serde_json::json;
 
     use super::*;
-    use crate::config::parse_cluster;
-    use crate::kernel::ledger::as_written;
 
     /// Defaults in the example, and other values for them.
     const EDITS: &[(&str, &str)] = &[

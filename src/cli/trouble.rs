@@ -2,15 +2,14 @@
 
 use std::fmt::Write as _;
 
+use biplane_kernel::controller::{AlarmStatus, GroupStatus, Status};
+use biplane_kernel::domain::{GroupName, PlaneName, WallTime};
+use biplane_kernel::ledger::AlarmKind;
 use serde::Serialize;
 
 use super::block_on;
 use super::exit::Failure;
 use super::reach::Reach;
-use crate::kernel::controller::{AlarmStatus, GroupStatus, Status};
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::{GroupName, PlaneName, WallTime};
-use crate::kernel::ledger::AlarmKind;
 
 /// The most groups whose problems are shown in full; the others are counted.
 const TOLD: usize = 5;
@@ -60,7 +59,7 @@ impl Trouble {
         }
         let mut planes: Vec<&PlaneName> =
             group.services.iter().flat_map(|service| service.planes.keys()).collect();
-        planes.order_by_key(|plane| (**plane != group.plane, *plane));
+        planes.sort_by_key(|plane| (**plane != group.plane, *plane));
         planes.dedup();
         let by_plane: Vec<Vec<String>> = planes.iter().map(|plane| ill(group, plane)).collect();
         let both = by_plane.len() > 1 && by_plane.iter().all(|ill| !ill.is_empty());

@@ -1,6 +1,6 @@
 //! Names as people type them: in capitals, or with a copied space. Names only have lower-case letters, so the meaning is clear.
 
-use crate::kernel::domain::NameError;
+use biplane_kernel::domain::NameError;
 
 /// A name of any kind, from the command line.
 pub(super) fn name<N: TryFrom<String, Error = NameError>>(text: &str) -> Result<N, NameError> {
@@ -9,8 +9,9 @@ pub(super) fn name<N: TryFrom<String, Error = NameError>>(text: &str) -> Result<
 
 #[cfg(test)]
 mod tests {
+    use biplane_kernel::domain::GroupName;
+
     use super::*;
-    use crate::kernel::domain::GroupName;
 
     #[test]
     fn a_name_in_capitals_is_taken_and_what_is_no_name_is_told_as_it_was_typed() {

@@ -1,8 +1,13 @@
 //! `agent.toml`: an agent beside a service on a plane's host.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+
+use biplane_edge::kernel_gate::GateSettings;
+use biplane_kernel::domain::{Address, GroupName, HolderName, HostName, PlaneName, labelled};
+use biplane_kernel::lease::CheckRule;
 
 use super::cluster::{named_sections, socket};
 use super::fault::Faults;
@@ -10,11 +15,6 @@ use super::files::{LogSettings, path, read_controllers, read_log};
 use super::kernel_gate::read_kernel_gate;
 use super::limits;
 use super::reader::{Reader, Section};
-use crate::edge::kernel_gate::GateSettings;
-use crate::kernel::domain::{
-    Address, GroupName, HolderName, HostName, PlaneName, SortedMap, labelled,
-};
-use crate::kernel::lease::CheckRule;
 
 /// `agent.toml`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,7 +46,7 @@ pub struct AgentSettings {
     /// What passes through this host under a lease alone.
     pub kernel_gate: Option<GateSettings>,
     /// What it does for each group.
-    pub groups: SortedMap<GroupName, Hooks>,
+    pub groups: BTreeMap<GroupName, Hooks>,
     /// How it logs.
     pub log: LogSettings,
 }
@@ -162,8 +162,8 @@ fn read_check(section: &Section<'_>) -> (Vec<String>, Option<CheckRule>) {
     (check, Some(CheckRule { every, stops }))
 }
 
-fn read_groups(top: &Section<'_>) -> SortedMap<GroupName, Hooks> {
-    let mut groups = SortedMap::new();
+fn read_groups(top: &Section<'_>) -> BTreeMap<GroupName, Hooks> {
+    let mut groups = BTreeMap::new();
     for (name, section) in named_sections(top, "groups", GroupName::new) {
         let (check, check_rule) = read_check(&section);
         let hooks = Hooks {
@@ -187,7 +187,7 @@ fn read_groups(top: &Section<'_>) -> SortedMap<GroupName, Hooks> {
 fn known_groups(
     top: &Section<'_>,
     gate: Option<&GateSettings>,
-    groups: &SortedMap<GroupName, Hooks>,
+    groups: &BTreeMap<GroupName, Hooks>,
 ) {
     let passes = gate.into_iter().flat_map(|gate| &gate.passes);
     for pass in passes.filter(|pass| !groups.contains_key(&pass.way.0)) {

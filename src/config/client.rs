@@ -2,10 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
+use biplane_kernel::domain::Address;
+
 use super::fault::Faults;
 use super::files::{path, read_controllers};
 use super::reader::{Reader, Section};
-use crate::kernel::domain::Address;
 
 /// `client.toml`.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -2,9 +2,10 @@
 
 use std::path::Path;
 
+use biplane_edge::identity::CompanyFiles;
+
 use super::files::path;
 use super::reader::Section;
-use crate::edge::identity::CompanyFiles;
 
 pub(super) fn read_console(file: &Path, top: &Section<'_>) -> Option<CompanyFiles> {
     let section = top.section("console")?;

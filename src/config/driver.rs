@@ -2,16 +2,18 @@
 
 mod kinds;
 
+use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
+
+use biplane_edge::actuate::{TargetSettings, Timing};
+use biplane_kernel::domain::{Address, GatewayName, MemberName, ServiceName};
 
 use super::cluster::{named_sections, socket};
 use super::fault::Faults;
 use super::files::{LogSettings, path, read_controllers, read_log};
 use super::limits;
 use super::reader::{Reader, Section};
-use crate::edge::actuate::{TargetSettings, Timing};
-use crate::kernel::domain::{Address, GatewayName, MemberName, ServiceName, SortedMap};
 
 /// The default of `admin`.
 const ADMIN: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 7465);
@@ -77,7 +79,7 @@ fn read_targets(
         let write = format!("write 1 to {most} tables [targets.NAME]");
         top.fault(&top.place_of("targets"), "targets", what, &write);
     }
-    let (mut targets, mut places) = (Vec::new(), SortedMap::new());
+    let (mut targets, mut places) = (Vec::new(), BTreeMap::new());
     for (name, section) in sections {
         let route =
             section.parsed("route", "the name of a route in the cluster file", ServiceName::new);
@@ -117,7 +119,7 @@ mod tests {
         let table = |(at, keys)| format!("[targets.t{at}]\nroute = 'web'\n{keys}\n");
         let text = TOP.to_owned() + &targets.iter().enumerate().map(table).collect::<String>();
         let faults = parse_driver(Path::new("/etc/driver.toml"), &text).err();
-        let line = |fault: &crate::config::Fault| format!("{}: {}\n", fault.path, fault.what);
+        let line = |fault: &crate::Fault| format!("{}: {}\n", fault.path, fault.what);
         faults.iter().flat_map(Faults::list).map(line).collect()
     }
 

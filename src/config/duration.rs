@@ -58,10 +58,10 @@ fn times(number: &str, length: u64) -> Option<u64> {
 
 #[cfg(test)]
 mod tests {
+    use biplane_kernel::domain::span_words;
     use proptest::prelude::*;
 
     use super::*;
-    use crate::kernel::domain::span_words;
 
     #[test]
     fn times_are_read_as_people_write_them() {

@@ -3,8 +3,7 @@
 use std::fmt;
 use std::ops::Range;
 
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::legible::one_line;
+use biplane_kernel::domain::legible::one_line;
 
 /// Faults that are shown as text. The number of further ones is given.
 const SHOWN: usize = 200;
@@ -51,7 +50,7 @@ pub struct Faults {
 
 impl Faults {
     pub(super) fn new(file: &str, text: &str, mut faults: Vec<Fault>, unlisted: usize) -> Self {
-        faults.order_by(|a, b| (a.place.start, &a.path).cmp(&(b.place.start, &b.path)));
+        faults.sort_by(|a, b| (a.place.start, &a.path).cmp(&(b.place.start, &b.path)));
         faults.dedup();
         let breaks = text.bytes().enumerate().filter(|(_, byte)| *byte == b'\n');
         let lines = std::iter::once(0).chain(breaks.map(|(at, _)| at + 1)).collect();
@@ -173,8 +172,9 @@ impl std::error::Error for Faults {}
 
 #[cfg(test)]
 mod tests {
+    use biplane_kernel::domain::legible::steers;
+
     use super::*;
-    use crate::kernel::domain::legible::steers;
 
     fn shown(text: &str, place: Range<usize>) -> String {
         let fault =

@@ -1,8 +1,15 @@
 //! The local files: `node.toml`, `observer.toml`, `gateway.toml`. Relative paths are relative to the file.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+
+use biplane_edge::identity::CompanyFiles;
+use biplane_edge::kernel_gate::GateSettings;
+use biplane_gateway::Listen;
+use biplane_kernel::controller::Raise;
+use biplane_kernel::domain::{Address, DeviceName, GatewayName, HostName, MemberName, NotifyName};
 
 use super::console::read_console;
 use super::fault::Faults;
@@ -14,13 +21,6 @@ use super::pull::{PullSettings, read_pull};
 use super::reader::{Reader, Section};
 use super::secondaries::{SecondarySettings, read_secondaries};
 use super::taken::Taken;
-use crate::edge::identity::CompanyFiles;
-use crate::edge::kernel_gate::GateSettings;
-use crate::gateway::Listen;
-use crate::kernel::controller::Raise;
-use crate::kernel::domain::{
-    Address, DeviceName, GatewayName, HostName, MemberName, NotifyName, SortedMap,
-};
 
 /// How a process logs.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -57,9 +57,9 @@ pub struct NodeSettings {
     /// Threads that answer DNS over UDP.
     pub dns_threads: usize,
     /// What this node alone knows of those who are told of alarms.
-    pub notify: SortedMap<NotifyName, LocalNotify>,
+    pub notify: BTreeMap<NotifyName, LocalNotify>,
     /// The programs of fencing devices, each with its arguments.
-    pub devices: SortedMap<DeviceName, Vec<String>>,
+    pub devices: BTreeMap<DeviceName, Vec<String>>,
     /// MiB that the audit trail may take; 0 for none.
     pub audit_mib: u64,
     /// MiB that the journal of its kernel's inputs may take; 0 for none.
@@ -75,7 +75,7 @@ pub struct NodeSettings {
     /// Its pull interfaces, if it serves any.
     pub pull: Option<PullSettings>,
     /// The DNS servers that may transfer its zones, by name.
-    pub secondaries: SortedMap<String, SecondarySettings>,
+    pub secondaries: BTreeMap<String, SecondarySettings>,
     /// When it raises the ruleset after an upgrade.
     pub raise: Raise,
     /// How it logs.
@@ -248,8 +248,8 @@ pub fn parse_observer(file: &Path, text: &str) -> Result<ObserverSettings, Fault
     })
 }
 
-fn read_notify(file: &Path, top: &Section<'_>) -> SortedMap<NotifyName, LocalNotify> {
-    let mut all = SortedMap::new();
+fn read_notify(file: &Path, top: &Section<'_>) -> BTreeMap<NotifyName, LocalNotify> {
+    let mut all = BTreeMap::new();
     for (name, section) in super::cluster::named_sections(top, "notify", NotifyName::new) {
         let secret = path_or_none(file, &section, "secret");
         let token = path_or_none(file, &section, "token");
@@ -274,8 +274,8 @@ fn read_program(section: &Section<'_>, example: &str) -> Vec<String> {
     program.into_iter().map(|word| word.value).collect()
 }
 
-fn read_devices(top: &Section<'_>) -> SortedMap<DeviceName, Vec<String>> {
-    let mut all = SortedMap::new();
+fn read_devices(top: &Section<'_>) -> BTreeMap<DeviceName, Vec<String>> {
+    let mut all = BTreeMap::new();
     for (name, section) in super::cluster::named_sections(top, "devices", DeviceName::new) {
         let program = read_program(&section, "/usr/local/sbin/fence-ipmi");
         if section.is_empty("program") {
@@ -408,7 +408,7 @@ pub(super) fn read_controllers(top: &Section<'_>) -> Vec<Address> {
         top.fault(&place, "controllers", what, "write [\"HOST:PORT\", …]");
     }
     let mut controllers = Vec::new();
-    let mut lines: SortedMap<Address, usize> = SortedMap::new();
+    let mut lines: BTreeMap<Address, usize> = BTreeMap::new();
     for item in list {
         match Address::try_from(item.value) {
             Ok(address) => {

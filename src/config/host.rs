@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-use crate::kernel::domain::Endpoint;
+use biplane_kernel::domain::Endpoint;
 
 /// The longest name that DNS can carry, and its longest label (RFC 1035, section 2.3.4).
 const NAME: usize = 253;

@@ -1,16 +1,17 @@
 //! The keys of gateway.toml for `mode = "http"`: those of a `[[listen]]`, and `[upstreams.ROUTE]`.
 
+use std::collections::BTreeMap;
 use std::path::Path;
+
+use biplane_edge::identity::CompanyFiles;
+use biplane_gateway::{HostPattern, HttpMode, Listen, Rule, UpstreamSettings, UpstreamTls};
+use biplane_kernel::domain::ServiceName;
 
 use super::cluster::named_sections;
 use super::files::{path, path_or_none};
 use super::host::{asked_host, in_ascii};
 use super::limits::{self, NumberLimit};
 use super::reader::{Placed, Section};
-use crate::edge::identity::CompanyFiles;
-use crate::gateway::{HostPattern, HttpMode, Listen, Rule, UpstreamSettings, UpstreamTls};
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::{ServiceName, SortedMap};
 
 /// The settings of an `http` listener, without its upstreams; none for a `tcp` one.
 pub(super) fn read_http(file: &Path, listen: &Section<'_>) -> Option<HttpMode> {
@@ -48,7 +49,7 @@ pub(super) fn read_http(file: &Path, listen: &Section<'_>) -> Option<HttpMode> {
         rules: read_rules(listen),
         certificates: certificates.iter().filter_map(certificate).collect(),
         idle_timeout: listen.time("idle_timeout", &limits::IDLE_TIMEOUT),
-        upstreams: SortedMap::new(),
+        upstreams: BTreeMap::new(),
     })
 }
 
@@ -63,7 +64,7 @@ fn tables<'a>(listen: &Section<'a>, key: &'static str, limit: &NumberLimit) -> V
 }
 
 fn read_rules(listen: &Section<'_>) -> Vec<Rule> {
-    let (mut rules, mut lines) = (Vec::new(), SortedMap::new());
+    let (mut rules, mut lines) = (Vec::new(), BTreeMap::new());
     for table in tables(listen, "rules", &limits::LISTEN_RULES) {
         let host = table.parsed_or_none("host", "a host name, or *.NAME", host_pattern);
         let path = table.parsed_or_none("path", "the start of a path, such as /api", str::parse);
@@ -213,7 +214,7 @@ fn read_statuses(section: &Section<'_>) -> Vec<u16> {
     };
     let mut statuses: Vec<u16> =
         section.scalars("retry_statuses", write).into_iter().filter_map(status).collect();
-    statuses.order();
+    statuses.sort();
     statuses.dedup();
     statuses
 }

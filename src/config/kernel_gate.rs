@@ -4,10 +4,11 @@ use std::net::IpAddr;
 use std::num::NonZeroU16;
 use std::path::{Path, PathBuf};
 
+use biplane_edge::kernel_gate::limits::PASSES;
+use biplane_edge::kernel_gate::{GateSettings, Pass, Protocol};
+use biplane_kernel::domain::{GroupName, PlaneName};
+
 use super::reader::Section;
-use crate::edge::kernel_gate::limits::PASSES;
-use crate::edge::kernel_gate::{GateSettings, Pass, Protocol};
-use crate::kernel::domain::{GroupName, PlaneName};
 
 /// Where Debian and others put it.
 const NFT: &str = "/usr/sbin/nft";

@@ -1,8 +1,45 @@
-//! Reads configuration files. A crate of its own, so that the compiler keeps the floors apart.
+//! Configuration (F6): text → checked settings of everything below. Parsed, not validated: all faults at once,
+//! each with file, line, caret and what to write instead.
+//!
+//! `cluster.toml` is the same on every member and is carried by the log; the other files are local.
 
-use biplane_edge::edge;
-use biplane_gateway::gateway;
-use biplane_kernel::kernel;
+mod agent;
+mod client;
+pub mod cluster;
+mod console;
+mod driver;
+mod duration;
+mod fault;
+mod files;
+mod host;
+mod http_mode;
+mod kernel_gate;
+mod lifecycle;
+pub mod limits;
+mod listen;
+mod place;
+mod pull;
+mod reader;
+mod secondaries;
+mod syntax;
+mod taken;
+mod text;
 
-#[path = "mod.rs"]
-pub mod config;
+#[cfg(test)]
+mod tests;
+
+pub use agent::{AgentSettings, Hooks, KillHooksBy, parse_agent};
+pub use client::{ClientSettings, Credential, parse_client};
+pub use cluster::{Checked, parse_cluster};
+pub use driver::{DriverSettings, parse_driver};
+pub use duration::duration;
+pub use fault::{Fault, Faults, Position};
+pub use files::{
+    GatewaySettings, LocalNotify, LogSettings, NodeSettings, ObserverSettings, parse_gateway,
+    parse_node, parse_observer,
+};
+pub use lifecycle::BackupSettings;
+pub use place::line_of;
+pub use pull::PullSettings;
+pub use secondaries::SecondarySettings;
+pub use text::text_of;

@@ -3,10 +3,11 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use biplane_kernel::controller::Raise;
+
 use super::files::path;
 use super::limits;
 use super::reader::Section;
-use crate::kernel::controller::Raise;
 
 /// The scheduled backups of one controller.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -4,8 +4,8 @@
 
 use std::time::Duration;
 
-pub use crate::kernel::domain::span_words as words;
-use crate::kernel::ledger::ComparisonSettings;
+pub use biplane_kernel::domain::span_words as words;
+use biplane_kernel::ledger::ComparisonSettings;
 
 /// A setting that is a time.
 #[derive(Clone, Copy, Debug)]

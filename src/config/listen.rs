@@ -3,13 +3,14 @@
 use std::net::SocketAddr;
 use std::path::Path;
 
+use biplane_gateway::{Listen, Network};
+use biplane_kernel::domain::ServiceName;
+
 use super::cluster::{PROXY_WORDS, proxy_protocol, socket};
 use super::http_mode::{read_http, read_upstreams};
 use super::limits;
 use super::reader::Section;
 use super::taken::Taken;
-use crate::gateway::{Listen, Network};
-use crate::kernel::domain::ServiceName;
 
 /// Where a gateway takes connections, and for which routes.
 pub(super) fn read_listen(file: &Path, top: &Section<'_>, admin: SocketAddr) -> Vec<Listen> {

@@ -3,11 +3,12 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use biplane_gateway::Network;
+
 use super::cluster::socket;
 use super::limits;
 use super::reader::Section;
 use super::taken::Taken;
-use crate::gateway::Network;
 
 /// The pull interfaces of one controller. At least one of the two listeners is set.
 #[derive(Clone, Debug, PartialEq, Eq)]

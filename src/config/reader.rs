@@ -3,9 +3,12 @@
 mod lists;
 
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 
+use biplane_kernel::domain::Decimal;
+use biplane_kernel::domain::nearest;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
@@ -13,9 +16,6 @@ use super::duration::duration;
 use super::fault::{Fault, Faults};
 use super::limits::{NumberLimit, TimeLimit, words};
 use super::syntax;
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::nearest;
-use crate::kernel::domain::{Decimal, SortedSet};
 
 /// Faults that are kept for one file; further ones are only counted.
 pub(super) const FAULTS: usize = 1_000;
@@ -98,13 +98,13 @@ pub(super) struct Section<'a> {
     pub(super) path: String,
     pub(super) place: Range<usize>,
     table: &'a DeTable<'a>,
-    known: RefCell<SortedSet<&'static str>>,
+    known: RefCell<BTreeSet<&'static str>>,
     open: bool,
 }
 
 impl<'a> Section<'a> {
     fn new(reader: &'a Reader, path: String, place: Range<usize>, table: &'a DeTable<'a>) -> Self {
-        let known = RefCell::new(SortedSet::new());
+        let known = RefCell::new(BTreeSet::new());
         Self { reader, path, place, table, known, open: false }
     }
 
@@ -375,7 +375,7 @@ impl<'a> Section<'a> {
             .keys()
             .map(|key| Placed { value: key.get_ref().to_string(), place: key.span() })
             .collect();
-        keys.order_by_key(|key| key.place.start);
+        keys.sort_by_key(|key| key.place.start);
         keys
     }
 

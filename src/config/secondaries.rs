@@ -1,15 +1,17 @@
 //! `[secondaries.NAME]` of `node.toml`.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
+
+use biplane_gateway::Network;
+use biplane_kernel::domain::HostName;
 
 use super::cluster::{named_sections, socket};
 use super::files::path;
 use super::limits;
 use super::pull::read_allow;
 use super::reader::Section;
-use crate::gateway::Network;
-use crate::kernel::domain::{HostName, SortedMap, SortedSet};
 
 /// DNS servers that may transfer zones from this controller. At least one of `allow` and `key` restricts them.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,14 +23,14 @@ pub struct SecondarySettings {
     /// The file with the TSIG key that must sign requests.
     pub key: Option<PathBuf>,
     /// The origins of the zones; all zones if it is empty.
-    pub zones: SortedSet<String>,
+    pub zones: BTreeSet<String>,
 }
 
 pub(super) fn read_secondaries(
     file: &Path,
     top: &Section<'_>,
-) -> SortedMap<String, SecondarySettings> {
-    let mut all = SortedMap::new();
+) -> BTreeMap<String, SecondarySettings> {
+    let mut all = BTreeMap::new();
     for (name, section) in named_sections(top, "secondaries", HostName::new) {
         let write = "a list of addresses, for example [\"192.0.2.53\", \"192.0.2.54:5353\"]";
         let notify = read_list(&section, "notify", write, notify_address);

@@ -2,8 +2,9 @@
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 
+use biplane_kernel::domain::Address;
+
 use super::reader::Section;
-use crate::kernel::domain::Address;
 
 /// Who took an address.
 struct Owner {

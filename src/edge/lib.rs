@@ -1,6 +1,29 @@
-//! Touches the outside world. A crate of its own, so that the compiler keeps the floors apart.
+//! The edge (F5): senses and hands — sockets, disks, processes. It makes no choices.
 
-use biplane_kernel::kernel;
+#![allow(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    clippy::float_arithmetic,
+    reason = "this is where the outside world is touched: clocks, sleeps and hash maps are allowed here"
+)]
 
-#[path = "mod.rs"]
-pub mod edge;
+pub mod actuate;
+pub mod agent;
+pub mod api;
+pub mod audit;
+pub mod device;
+pub mod dns;
+pub mod identity;
+pub mod journal;
+pub mod kernel_gate;
+pub mod names;
+pub mod notify;
+pub mod orphans;
+pub mod probe;
+mod program;
+pub mod pull;
+mod schema;
+pub mod storage;
+mod stream;
+pub mod telemetry;
+pub mod transport;

@@ -4,12 +4,11 @@
 //! Programs that this process starts itself are left to who waits for them. They are known by their process group: each leads its own,
 //! in the session of this process.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::time::Duration;
 
 use rustix::process::{Pid, WaitId, WaitIdOptions, WaitOptions, getpid, waitid, waitpid};
-
-use crate::kernel::domain::SortedMap;
 
 /// After a look; while there is no child at all, too.
 const PAUSE: Duration = Duration::from_millis(50);
@@ -22,7 +21,7 @@ pub fn wait_for_them() {
         return;
     }
     let looks = || {
-        let mut seen = SortedMap::new();
+        let mut seen = BTreeMap::new();
         loop {
             // Until a child has ended; it is left as it is.
             let ended = waitid(WaitId::All, WaitIdOptions::EXITED | WaitIdOptions::NOWAIT);
@@ -70,12 +69,12 @@ fn process(name: &str) -> Option<Process> {
     Process::read(&fs::read_to_string(format!("/proc/{name}/stat")).ok()?)
 }
 
-fn look(seen: &mut SortedMap<i32, u32>) {
+fn look(seen: &mut BTreeMap<i32, u32>) {
     let (Some(me), Ok(all)) = (process("self"), fs::read_dir("/proc")) else { return };
     let names = all.flatten().filter_map(|entry| entry.file_name().into_string().ok());
     let numbers = names.filter(|name| name.bytes().all(|b| b.is_ascii_digit()));
     let ended = numbers.filter_map(|name| process(&name));
-    let mut still = SortedMap::new();
+    let mut still = BTreeMap::new();
     for child in ended.filter(|child| child.ended && child.parent == me.pid) {
         let looks = seen.get(&child.pid).copied().unwrap_or_default() + 1;
         if child.is_own(&me) && looks < LOOKS {

@@ -14,8 +14,6 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, Interest};
 use tokio::process::{Child, Command};
 use tokio::task::JoinHandle;
 
-use crate::edge::task;
-
 /// A command that leads its own process group and inherits no environment. It has a standard `PATH`, no input and piped output.
 pub(crate) fn command(program: impl AsRef<OsStr>) -> Command {
     let mut command = Command::new(program);
@@ -93,8 +91,8 @@ impl Tail {
     pub(crate) fn of(child: &mut Child, bytes: usize) -> Self {
         let kept = Arc::default();
         let readers = [
-            child.stdout.take().map(|pipe| task::spawn(drain(pipe, Arc::clone(&kept), bytes))),
-            child.stderr.take().map(|pipe| task::spawn(drain(pipe, Arc::clone(&kept), bytes))),
+            child.stdout.take().map(|pipe| tokio::spawn(drain(pipe, Arc::clone(&kept), bytes))),
+            child.stderr.take().map(|pipe| tokio::spawn(drain(pipe, Arc::clone(&kept), bytes))),
         ];
         Self { kept, readers }
     }

@@ -1,6 +1,13 @@
-//! JSON schemas are compiled only for the test that writes `docs/reference/openapi.json`. The API serves that file.
+//! The bound on request and response bodies of API routes.
+//!
+//! JSON schemas are compiled only for the test that writes `docs/reference/openapi.json`, because
+//! the API serves that file. In other builds every type meets the bound.
 
-#[cfg(not(test))]
-pub(crate) use biplane_wire::NoSchema as JsonSchema;
 #[cfg(test)]
 pub(crate) use schemars::JsonSchema;
+
+#[cfg(not(test))]
+pub(crate) trait JsonSchema {}
+
+#[cfg(not(test))]
+impl<T> JsonSchema for T {}

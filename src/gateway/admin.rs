@@ -1,9 +1,12 @@
 //! The admin port: what this gateway does, for people, load balancers and Prometheus.
 
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::Arc;
 
-use biplane_wire::{Encode, json};
+use biplane_kernel::domain::{Epoch, GatewayName, GroupName, PlaneName, ServiceName};
+use biplane_kernel::ledger::OnSwitch;
+use biplane_kernel::shift::Tally;
 use bytes::Bytes;
 use http_body_util::Full;
 use hyper::body::Incoming;
@@ -11,6 +14,7 @@ use hyper::header::{ALLOW, CONTENT_TYPE};
 use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
+use serde::Serialize;
 use tokio::net::TcpListener;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
@@ -18,13 +22,9 @@ use tokio::time::Instant;
 use super::lane::Lane;
 use super::limits;
 use super::shared::{RoutesFrom, Shared};
-use crate::edge::task;
-use crate::kernel::domain::{Epoch, GatewayName, GroupName, PlaneName, ServiceName, SortedMap};
-use crate::kernel::ledger::OnSwitch;
-use crate::kernel::shift::Tally;
 
 /// `GET /routes`.
-#[derive(Encode)]
+#[derive(Serialize)]
 struct RoutesShown<'a> {
     gateway: &'a GatewayName,
     /// While no controller confirms the routes: since how many seconds.
@@ -33,11 +33,11 @@ struct RoutesShown<'a> {
     /// Who told them, where it is the disk.
     #[serde(skip_serializing_if = "Option::is_none")]
     from: Option<&'static str>,
-    routes: SortedMap<&'a ServiceName, RouteShown>,
+    routes: BTreeMap<&'a ServiceName, RouteShown>,
 }
 
 /// One route; without a plane while no table has come.
-#[derive(Encode)]
+#[derive(Serialize)]
 struct RouteShown {
     group: Option<GroupName>,
     plane: Option<PlaneName>,
@@ -53,14 +53,14 @@ struct RouteShown {
     #[serde(skip_serializing_if = "Option::is_none")]
     share: Option<u8>,
     /// Open connections by plane.
-    open: SortedMap<PlaneName, usize>,
+    open: BTreeMap<PlaneName, usize>,
     /// Recent HTTP requests by plane.
-    #[serde(skip_serializing_if = "SortedMap::is_empty")]
-    requests: SortedMap<PlaneName, RequestsShown>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    requests: BTreeMap<PlaneName, RequestsShown>,
 }
 
 /// The HTTP requests to one plane in the last 30 to 60 s.
-#[derive(Encode)]
+#[derive(Serialize)]
 struct RequestsShown {
     total: u64,
     failed: u64,
@@ -133,7 +133,7 @@ async fn accept(listener: &TcpListener, answer: Arc<Pages>) {
         };
         let Ok(permit) = Arc::clone(&room).try_acquire_owned() else { continue };
         let answer = Arc::clone(&answer);
-        task::spawn(async move {
+        tokio::spawn(async move {
             let service = service_fn(|request| {
                 let answer = refusal(&request).unwrap_or_else(|| answer(request.uri().path()));
                 async { Ok::<_, Infallible>(answer) }
@@ -259,7 +259,7 @@ fn routes(shared: &Shared) -> Response<Full<Bytes>> {
         from: matches!(source, RoutesFrom::Disk(_)).then_some("disk"),
         routes: shown.collect(),
     };
-    match json::to_string(&shown) {
+    match serde_json::to_string(&shown) {
         Ok(body) => typed(StatusCode::OK, "application/json", body),
         Err(error) => text(StatusCode::INTERNAL_SERVER_ERROR, format!("{error}\n")),
     }

@@ -3,6 +3,7 @@
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Mutex, PoisonError};
 
+use biplane_kernel::ledger::ProxyProtocol;
 use tokio::net::TcpStream;
 use tokio::time::Instant;
 
@@ -10,7 +11,6 @@ use super::limits;
 use super::proxy::{self, Ends, ProxyFault};
 use super::route::CarriedRoute;
 use super::settings::Listen;
-use crate::kernel::ledger::ProxyProtocol;
 
 /// A connection that a listener has accepted.
 #[derive(Debug)]

@@ -5,6 +5,7 @@ use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::Poll;
 
+use biplane_kernel::domain::Epoch;
 use tokio::net::TcpStream;
 use tokio::time::sleep;
 
@@ -18,7 +19,6 @@ use super::shared::Shared;
 use super::traffic::Counter;
 use super::when_woken::WhenWoken;
 use super::{limits, upstream};
-use crate::kernel::domain::Epoch;
 
 /// A link, and what is known of it.
 struct Opened {

@@ -1,20 +1,22 @@
 //! Following the route table, forward only.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use biplane_kernel::controller::{RouteEntry, RouteTable};
+use biplane_kernel::domain::{Epoch, GroupName, PlaneName, ServiceName};
+
 use super::limits;
-use crate::kernel::controller::{RouteEntry, RouteTable};
-use crate::kernel::domain::{Epoch, GroupName, PlaneName, ServiceName, SortedMap, SortedSet};
 
 /// What a gateway follows: for each of its routes the entry with the highest epoch seen.
 #[derive(Debug, Default)]
 pub(super) struct Followed {
     /// The routes it carries.
-    mine: SortedSet<ServiceName>,
-    entries: SortedMap<ServiceName, Arc<RouteEntry>>,
-    epochs: SortedMap<GroupName, Epoch>,
+    mine: BTreeSet<ServiceName>,
+    entries: BTreeMap<ServiceName, Arc<RouteEntry>>,
+    epochs: BTreeMap<GroupName, Epoch>,
     /// Routes of its own that the last table lacked.
-    lacked: SortedSet<ServiceName>,
+    lacked: BTreeSet<ServiceName>,
 }
 
 /// What a table changed.
@@ -34,7 +36,7 @@ pub(super) struct News {
 
 impl Followed {
     #[cfg(test)]
-    fn new(mine: SortedSet<ServiceName>) -> Self {
+    fn new(mine: BTreeSet<ServiceName>) -> Self {
         Self { mine, ..Self::default() }
     }
 
@@ -46,7 +48,7 @@ impl Followed {
     }
 
     /// The highest epoch seen of each group that it carries.
-    pub(super) fn carried(&self) -> SortedMap<GroupName, Epoch> {
+    pub(super) fn carried(&self) -> BTreeMap<GroupName, Epoch> {
         let groups = self.entries.values().map(|entry| &entry.group);
         let epoch = |group: &GroupName| Some((group.clone(), *self.epochs.get(group)?));
         groups.filter_map(epoch).collect()
@@ -75,7 +77,7 @@ impl Followed {
         }
         // An empty table is that of a controller that knows nothing yet.
         if table.revision > 0 {
-            let lacked: SortedSet<ServiceName> = self
+            let lacked: BTreeSet<ServiceName> = self
                 .mine
                 .iter()
                 .filter(|name| !table.routes.contains_key(*name))
@@ -85,7 +87,7 @@ impl Followed {
             self.lacked = lacked;
         }
         if self.epochs.len() > limits::GROUPS {
-            let named: SortedSet<&GroupName> = table
+            let named: BTreeSet<&GroupName> = table
                 .routes
                 .values()
                 .chain(self.entries.values().map(Arc::as_ref))
@@ -112,11 +114,11 @@ const fn where_to(entry: &RouteEntry) -> (&PlaneName, u8) {
 
 #[cfg(test)]
 mod tests {
+    use biplane_kernel::domain::Endpoint;
+    use biplane_kernel::ledger::OnSwitch;
     use proptest::prelude::*;
 
     use super::*;
-    use crate::kernel::domain::Endpoint;
-    use crate::kernel::ledger::OnSwitch;
 
     fn table(epoch: u64, plane: &str) -> RouteTable {
         let upstream = ["east", "west"].map(|plane| {
@@ -189,7 +191,7 @@ mod tests {
                 plane: PlaneName::new("east").expect("a good name"),
                 epoch: Epoch { generation: 1, counter: epoch },
                 on_switch: OnSwitch::Cut,
-                upstream: SortedMap::new(),
+                upstream: BTreeMap::new(),
                 exclusive: false,
                 share: 0,
                 counted: false,

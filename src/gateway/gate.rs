@@ -1,13 +1,13 @@
 //! The way to one plane for an exclusive group. It is open while this gateway holds the lease, and what is open says until when:
 //! that is looked at, on a clock that was just read, before each piece is passed on.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use biplane_kernel::domain::{GroupName, Moment, PlaneName};
 use tokio::sync::watch;
-
-use crate::kernel::domain::{GroupName, Moment, PlaneName, SortedMap};
 
 /// Reads the clock that leases go by.
 pub(super) type Clock = Arc<dyn Fn() -> Moment + Send + Sync>;
@@ -125,7 +125,7 @@ impl Drop for Pass {
 
 /// All ways of a gateway: as many as it has exclusive groups and planes.
 #[derive(Debug, Default)]
-pub(super) struct Gates(Mutex<SortedMap<(GroupName, PlaneName), Arc<Gate>>>);
+pub(super) struct Gates(Mutex<BTreeMap<(GroupName, PlaneName), Arc<Gate>>>);
 
 impl Gates {
     /// The way of a group to a plane; shut, where nobody has opened it.

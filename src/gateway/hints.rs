@@ -1,13 +1,14 @@
 //! Hints to the controllers: few, and never waited for.
 
+use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
+use biplane_kernel::controller::DataPlaneHint;
+use biplane_kernel::domain::{GatewayName, PlaneName, ServiceName};
 use tokio::sync::mpsc;
 
 use super::limits;
-use crate::kernel::controller::DataPlaneHint;
-use crate::kernel::domain::{GatewayName, PlaneName, ServiceName, SortedMap};
 
 /// Sends at most one hint per route and plane in [`limits::HINT_EVERY`]; what the queue does not take is lost.
 #[derive(Debug)]
@@ -15,7 +16,7 @@ pub(super) struct Hints {
     gateway: GatewayName,
     queue: mpsc::Sender<DataPlaneHint>,
     /// When the last one left; as many as there are routes and planes.
-    last: Mutex<SortedMap<(ServiceName, PlaneName), Instant>>,
+    last: Mutex<BTreeMap<(ServiceName, PlaneName), Instant>>,
 }
 
 impl Hints {

@@ -4,12 +4,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
+use biplane_kernel::domain::{PlaneName, RoundTrip, ServiceName, whole_ms};
+use biplane_kernel::shift::Tally;
 use metrics::{Counter, Gauge, Histogram, Label};
 use tokio::time::Instant;
 
 use super::{limits, traffic};
-use crate::kernel::domain::{PlaneName, RoundTrip, ServiceName, whole_ms};
-use crate::kernel::shift::Tally;
 
 /// The values of the label `result` of requests.
 const RESULTS: [&str; 8] = ["1xx", "2xx", "3xx", "4xx", "5xx", "error", "timeout", "cancelled"];

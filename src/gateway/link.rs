@@ -2,6 +2,10 @@
 
 use std::sync::Arc;
 
+use biplane_edge::names::Unconnected;
+use biplane_kernel::controller::RouteEntry;
+use biplane_kernel::domain::{Epoch, PlaneName};
+use biplane_kernel::ledger::OnSwitch;
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
@@ -13,10 +17,6 @@ use super::lane::Lane;
 use super::route::CarriedRoute;
 use super::shared::Shared;
 use super::{limits, proxy, traffic, upstream};
-use crate::edge::names::Unconnected;
-use crate::kernel::controller::RouteEntry;
-use crate::kernel::domain::{Epoch, PlaneName};
-use crate::kernel::ledger::OnSwitch;
 
 /// A connection to a plane.
 pub(super) struct Link {

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 
+use biplane_kernel::domain::ServiceName;
 use tokio::net::{TcpListener, TcpStream};
 use tokio_util::sync::CancellationToken;
 
@@ -19,8 +20,6 @@ use super::shared::Shared;
 use super::sockets::{Bind, Sockets, bind, share};
 use super::upstream::{abort, settle};
 use super::when_woken::WhenWoken;
-use crate::edge::task;
-use crate::kernel::domain::ServiceName;
 
 /// One address that is listened on.
 struct OpenListener {
@@ -114,7 +113,7 @@ impl Doors {
             let http = Front::start(shared, &door.listen, &door.tls, over.clone());
             let entry = Arc::new(Entry { route, listen: door.listen.clone(), http });
             let accepting = accept(Arc::clone(shared), entry, Arc::clone(&door.socket), over);
-            shared.accepting.spawn(task::boxed(accepting));
+            shared.accepting.spawn(accepting);
         }
     }
 
@@ -232,11 +231,11 @@ fn take(shared: &Arc<Shared>, entry: &Arc<Entry>, client: Accepted) {
     };
     let entry = Arc::clone(entry);
     match entry.http.clone() {
-        None => task::spawn(async move {
+        None => tokio::spawn(async move {
             carry(&place.shared, (&entry.route, &entry.listen), client).await;
             drop(place);
         }),
-        Some(front) => task::spawn(async move {
+        Some(front) => tokio::spawn(async move {
             http::serve(front, (&entry.route, &entry.listen), client, place).await;
         }),
     };

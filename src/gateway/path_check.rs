@@ -3,17 +3,17 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
+use biplane_edge::names::{Unconnected, knock};
+use biplane_edge::probe::{PathConnection, PathProber, unconnected};
+use biplane_kernel::controller::{PathCheck, PathResult, RouteEntry};
+use biplane_kernel::domain::{Endpoint, PlaneName, RoundTrip};
+use biplane_kernel::ledger::ProxyProtocol;
 use tokio::io::AsyncWriteExt as _;
 use tokio::time::Instant;
 
 use super::http::PlaneProtocol;
 use super::shared::Shared;
 use super::{limits, proxy, upstream};
-use crate::edge::names::{Unconnected, knock};
-use crate::edge::probe::{PathConnection, PathProber, unconnected};
-use crate::kernel::controller::{PathCheck, PathResult, RouteEntry};
-use crate::kernel::domain::{Endpoint, PlaneName, RoundTrip};
-use crate::kernel::ledger::ProxyProtocol;
 
 /// How the listener of a route connects to planes.
 #[derive(Clone, Debug, Default)]

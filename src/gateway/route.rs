@@ -1,15 +1,16 @@
 //! One route that this gateway carries, as its connections see it.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use biplane_kernel::controller::RouteEntry;
+use biplane_kernel::domain::{Epoch, PlaneName, ServiceName};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::client::Told;
 use super::lane::Lane;
 use super::limits;
-use crate::kernel::controller::RouteEntry;
-use crate::kernel::domain::{Epoch, PlaneName, ServiceName, SortedMap};
 
 /// The entry to follow, and its traffic to each plane.
 #[derive(Debug)]
@@ -17,7 +18,7 @@ pub(super) struct CarriedRoute {
     pub(super) name: ServiceName,
     /// Nothing before the first table.
     pub(super) entry: watch::Sender<Option<Arc<RouteEntry>>>,
-    lanes: Mutex<SortedMap<PlaneName, Arc<Lane>>>,
+    lanes: Mutex<BTreeMap<PlaneName, Arc<Lane>>>,
     silent: Mutex<Option<Silent>>,
     /// Of clients that were refused.
     pub(super) told: Told,

@@ -1,11 +1,16 @@
 //! The gateway's life: start, follow, report, change, end.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use biplane_edge::names::Names;
+use biplane_edge::probe::PathProber;
+use biplane_kernel::controller::{DataPlaneHint, GatewayReport, PathCheck, PathResult, RouteTable};
+use biplane_kernel::domain::{GroupName, Moment, PlaneName, ServiceName};
 use futures_util::future::BoxFuture;
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
@@ -21,11 +26,6 @@ use super::settings::{GatewayError, GatewaySettings};
 use super::shared::{RoutesFrom, Shared, Upstreams};
 use super::sockets::{Bind, Sockets, bind};
 use super::{admin, path_check};
-use crate::edge::names::Names;
-use crate::edge::probe::PathProber;
-use crate::edge::task;
-use crate::kernel::controller::{DataPlaneHint, GatewayReport, PathCheck, PathResult, RouteTable};
-use crate::kernel::domain::{GroupName, Moment, PlaneName, ServiceName, SortedMap, SortedSet};
 
 /// A running gateway. Dropping it cuts every connection.
 pub struct Gateway {
@@ -101,7 +101,7 @@ impl Gateway {
             settings: ArcSwap::from_pointee(settings),
         });
         shared.listen_for(&shared.settings.load().listeners);
-        task::spawn(follow(Arc::clone(&shared), table));
+        tokio::spawn(follow(Arc::clone(&shared), table));
         Ok(Self {
             shared,
             doors,
@@ -120,7 +120,7 @@ impl Gateway {
     pub fn begin(&self) {
         self.doors.begin(&self.shared);
         if let Some(socket) = self.admin_socket() {
-            task::spawn(admin::serve(Arc::clone(&self.shared), socket));
+            tokio::spawn(admin::serve(Arc::clone(&self.shared), socket));
         }
     }
 
@@ -199,7 +199,7 @@ impl Gateway {
     }
 
     /// The exclusive groups of the routes that it carries.
-    pub fn exclusive(&self) -> SortedSet<GroupName> {
+    pub fn exclusive(&self) -> BTreeSet<GroupName> {
         let followed = self.followed();
         let exclusive = followed.routes.into_values().filter(|entry| entry.exclusive);
         exclusive.map(|entry| entry.group).collect()
@@ -254,7 +254,7 @@ impl Gateway {
 
     /// What it says when it leaves: it carries nothing.
     pub fn farewell(&self) -> GatewayReport {
-        GatewayReport { groups: SortedMap::new(), ..self.report() }
+        GatewayReport { groups: BTreeMap::new(), ..self.report() }
     }
 
     /// Changes whenever the epoch of a group in the report has risen: report at once.

@@ -4,11 +4,12 @@ use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
+use biplane_kernel::domain::{GatewayName, Incarnation, ServiceName};
+use biplane_kernel::ledger::ProxyProtocol;
+
 use super::http::HttpMode;
 use super::limits;
 use super::network::Network;
-use crate::kernel::domain::{GatewayName, Incarnation, ServiceName};
-use crate::kernel::ledger::ProxyProtocol;
 
 /// One address at which a gateway takes connections.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,10 +1,13 @@
 //! What the tasks of one gateway share.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, SystemTime};
 
 use arc_swap::ArcSwap;
+use biplane_edge::names::Names;
+use biplane_kernel::domain::{Epoch, GroupName, PlaneName, ServiceName};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -16,11 +19,9 @@ use super::pipes::Pipes;
 use super::route::CarriedRoute;
 use super::settings::{GatewaySettings, Listen};
 use super::traffic::Counts;
-use crate::edge::names::Names;
-use crate::kernel::domain::{Epoch, GroupName, PlaneName, ServiceName, SortedMap};
 
 /// The routes that a gateway listens for.
-pub(super) type Routes = SortedMap<ServiceName, Arc<CarriedRoute>>;
+pub(super) type Routes = BTreeMap<ServiceName, Arc<CarriedRoute>>;
 
 pub(super) struct Shared {
     pub(super) settings: ArcSwap<GatewaySettings>,
@@ -48,11 +49,11 @@ pub(super) struct Shared {
     pub(super) stop: CancellationToken,
     /// Text for `/metrics`.
     pub(super) metrics: Box<dyn Fn() -> String + Send + Sync>,
-    pub(super) carried: Mutex<SortedMap<GroupName, Epoch>>,
+    pub(super) carried: Mutex<BTreeMap<GroupName, Epoch>>,
     pub(super) changes: watch::Sender<u64>,
     pub(super) failed: AtomicU64,
     /// The same by group.
-    pub(super) lost: Mutex<SortedMap<GroupName, u64>>,
+    pub(super) lost: Mutex<BTreeMap<GroupName, u64>>,
     /// Of groups that are shifted.
     pub(super) counts: Arc<Counts>,
     pub(super) source: Mutex<RoutesFrom>,
@@ -156,7 +157,7 @@ impl Shared {
     }
 
     /// Notes the epochs that are carried out; whether they are others than before.
-    pub(super) fn carries(&self, epochs: SortedMap<GroupName, Epoch>) -> bool {
+    pub(super) fn carries(&self, epochs: BTreeMap<GroupName, Epoch>) -> bool {
         let mut carried = self.carried.lock().unwrap_or_else(PoisonError::into_inner);
         let others = *carried != epochs;
         *carried = epochs;

@@ -7,13 +7,13 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-use biplane_wire::{Decode, Encode, json};
+use biplane_edge::identity::{Fingerprint, Trust};
+use biplane_kernel::controller::RouteTable;
+use biplane_kernel::domain::bits::hex;
+use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
 use super::limits::STORED_BYTES;
-use crate::edge::identity::{Fingerprint, Trust};
-use crate::kernel::controller::RouteTable;
-use crate::kernel::domain::bits::hex;
 
 /// Its name in the gateway's directory.
 const NAME: &str = "routes.json";
@@ -21,7 +21,7 @@ const NAME: &str = "routes.json";
 const FORMAT: u32 = 1;
 
 /// What the file holds.
-#[derive(Encode, Decode)]
+#[derive(Serialize, Deserialize)]
 struct Held {
     format: u32,
     /// Whose routes they are: the SHA-256 of the authority's certificate.
@@ -33,7 +33,7 @@ struct Held {
 }
 
 /// The format alone: what another one holds beside it is not known.
-#[derive(Decode)]
+#[derive(Deserialize)]
 struct Format {
     format: u32,
 }
@@ -94,11 +94,11 @@ impl StoredRoutes {
         if u64::try_from(text.len()).is_ok_and(|length| length > STORED_BYTES) {
             return Err(StoredFault::Long);
         }
-        let Format { format } = json::from_slice(&text)?;
+        let Format { format } = serde_json::from_slice(&text)?;
         if format != FORMAT {
             return Err(StoredFault::Format(format));
         }
-        let held: Held = json::from_slice(&text)?;
+        let held: Held = serde_json::from_slice(&text)?;
         let related = held.authorities.iter().any(|one| self.authorities.contains(one));
         if held.cluster != self.cluster && !related {
             return Err(StoredFault::Cluster);
@@ -117,7 +117,7 @@ impl StoredRoutes {
         let new = self.dir.join(format!("{NAME}.new"));
         let mut options = OpenOptions::new();
         let mut to = options.write(true).create(true).truncate(true).mode(0o600).open(&new)?;
-        to.write_all(&json::to_vec(&held)?)?;
+        to.write_all(&serde_json::to_vec(&held)?)?;
         to.sync_all()?;
         std::fs::rename(&new, self.file())?;
         File::open(&self.dir)?.sync_all()
@@ -140,12 +140,14 @@ fn shared(mut table: RouteTable) -> RouteTable {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
     use std::time::Duration;
 
+    use biplane_kernel::controller::RouteEntry;
+    use biplane_kernel::domain::{Epoch, GroupName, PlaneName, ServiceName};
+    use biplane_kernel::ledger::OnSwitch;
+
     use super::*;
-    use crate::kernel::controller::RouteEntry;
-    use crate::kernel::domain::{Epoch, GroupName, PlaneName, ServiceName, SortedMap};
-    use crate::kernel::ledger::OnSwitch;
 
     fn table(names: &[&str]) -> RouteTable {
         let entry = |name: &str| RouteEntry {
@@ -153,7 +155,7 @@ mod tests {
             plane: PlaneName::new("west").expect("a good name"),
             epoch: Epoch { generation: 1, counter: 7 },
             on_switch: OnSwitch::Cut,
-            upstream: SortedMap::new(),
+            upstream: BTreeMap::new(),
             exclusive: name == "db",
             share: 0,
             counted: false,
@@ -202,7 +204,7 @@ mod tests {
     #[test]
     fn routes_outlast_each_step_of_a_change_of_the_authority() {
         let dir = tempfile::tempdir().expect("a directory");
-        let create = || crate::edge::identity::Authority::create("shop").expect("a key").issued;
+        let create = || biplane_edge::identity::Authority::create("shop").expect("a key").issued;
         let (old, new) = (create().certificate, create().certificate);
         let under = |bundle: &str| StoredRoutes::new(dir.path(), bundle.as_bytes());
         let both = under(&format!("{old}{new}"));

@@ -18,6 +18,7 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use biplane_kernel::domain::GatewayName;
 use rustix::net::{
     RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, SendAncillaryBuffer,
     SendAncillaryMessage, SendFlags, recvmsg, sendmsg,
@@ -26,7 +27,6 @@ use tokio::net::UnixListener;
 
 use super::limits::{SOCKETS, TAKEOVER_LINE, TAKEOVER_READY, TAKEOVER_WORD};
 use super::sockets::Sockets;
-use crate::kernel::domain::GatewayName;
 
 /// Its name in the gateway's directory.
 const NAME: &str = "takeover.sock";

@@ -7,21 +7,22 @@ mod listeners;
 mod relaying;
 mod shared;
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+use biplane_kernel::controller::{DataPlaneHint, RouteEntry, RouteTable};
+use biplane_kernel::domain::{
+    Endpoint, Epoch, GatewayName, GroupName, Incarnation, Moment, PlaneName, ServiceName,
+};
+use biplane_kernel::ledger::OnSwitch;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{mpsc, watch};
 
 use super::{Gateway, GatewayError, GatewaySettings, Listen, upstream};
-use crate::kernel::controller::{DataPlaneHint, RouteEntry, RouteTable};
-use crate::kernel::domain::{
-    Endpoint, Epoch, GatewayName, GroupName, Incarnation, Moment, PlaneName, ServiceName, SortedMap,
-};
-use crate::kernel::ledger::OnSwitch;
 
 /// Nothing here takes this long unless it is broken.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -140,7 +141,7 @@ impl World {
 
     async fn publish_entry(&self, epoch: u64, plane: &str, change: impl FnOnce(&mut RouteEntry)) {
         let told = self.told.fetch_add(1, Ordering::Relaxed) + 1;
-        let upstream: SortedMap<PlaneName, Endpoint> = ["east", "west"]
+        let upstream: BTreeMap<PlaneName, Endpoint> = ["east", "west"]
             .into_iter()
             .zip(self.planes)
             .map(|(plane, at)| {

@@ -1,16 +1,17 @@
 //! What becomes of each group's connections, counted anew for each epoch of its route. Controllers compare the planes by it, and
 //! learn the load.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use biplane_kernel::controller::RouteEntry;
+use biplane_kernel::domain::{Epoch, GroupName, LOTS, PlaneName, lot};
+use biplane_kernel::shift::{Tally, Traffic};
 use tokio::time::Instant;
 
 use super::limits;
-use crate::kernel::controller::RouteEntry;
-use crate::kernel::domain::{Epoch, GroupName, LOTS, PlaneName, SortedMap, lot};
-use crate::kernel::shift::{Tally, Traffic};
 
 /// The counts of one group.
 #[derive(Debug)]
@@ -22,13 +23,13 @@ struct Counted {
 
 /// All counts.
 #[derive(Debug, Default)]
-pub(super) struct Counts(Mutex<SortedMap<GroupName, Counted>>);
+pub(super) struct Counts(Mutex<BTreeMap<GroupName, Counted>>);
 
 impl Counts {
     /// A route is followed from now on.
     pub(super) fn follow(&self, entry: &RouteEntry) {
         let mut groups = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let fresh = || Traffic { epoch: entry.epoch, planes: SortedMap::new() };
+        let fresh = || Traffic { epoch: entry.epoch, planes: BTreeMap::new() };
         let counted = groups.entry(entry.group.clone());
         let counted = counted.or_insert_with(|| Counted { traffic: fresh(), needed: false });
         counted.needed = entry.counts();
@@ -38,7 +39,7 @@ impl Counts {
     }
 
     /// The counts of groups that are shifted or drilled, and of the first [`limits::COUNTED_GROUPS`] others with connections.
-    pub(super) fn all(&self) -> SortedMap<GroupName, Traffic> {
+    pub(super) fn all(&self) -> BTreeMap<GroupName, Traffic> {
         let groups = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let needed = groups.iter().filter(|(_, it)| it.needed);
         let busy = groups.iter().filter(|(_, it)| !it.needed && !it.traffic.planes.is_empty());

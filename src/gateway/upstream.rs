@@ -5,12 +5,12 @@ use std::net::IpAddr;
 use std::os::fd::AsFd;
 use std::time::Duration;
 
+use biplane_edge::names::{self, NameFault, Names, Unconnected};
+use biplane_kernel::domain::Endpoint;
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::time::{Instant, timeout_at};
 
 use super::limits;
-use crate::edge::names::{self, NameFault, Names, Unconnected};
-use crate::kernel::domain::Endpoint;
 
 /// Connects before `deadline`. The caller must write at once, or call [`complete_handshake`]: the last packet of the handshake may
 /// wait for the first bytes.

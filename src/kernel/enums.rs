@@ -18,7 +18,7 @@ macro_rules! listed {
 #[macro_export]
 macro_rules! labelled {
     ($(#[$meta:meta])* $vis:vis enum $name:ident { $($(#[$doc:meta])* $variant:ident = $text:literal,)* }) => {
-        $crate::kernel::enums::listed! { $(#[$meta])* $vis enum $name { $($(#[$doc])* $variant,)* } }
+        $crate::enums::listed! { $(#[$meta])* $vis enum $name { $($(#[$doc])* $variant,)* } }
 
         impl $name {
             /// Its name, as programs read it.
@@ -40,11 +40,11 @@ macro_rules! labelled {
     };
 }
 
-/// Like [`labelled`], for an enum that derives `Encode` or `Decode`: it is stored and sent under the same names.
+/// Like [`labelled`], for an enum that derives `Serialize` or `Deserialize`: it is stored and sent under the same names.
 #[macro_export]
 macro_rules! named {
     ($(#[$meta:meta])* $vis:vis enum $name:ident { $($(#[$doc:meta])* $variant:ident = $text:literal,)* }) => {
-        $crate::kernel::enums::labelled! {
+        $crate::enums::labelled! {
             $(#[$meta])*
             $vis enum $name { $($(#[$doc])* #[serde(rename = $text)] $variant = $text,)* }
         }

@@ -7,7 +7,7 @@
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU8, Ordering};
 
-use crate::kernel::enums::listed;
+use crate::enums::listed;
 
 listed! {
     /// A planted fault. Each is named after what the broken code does.

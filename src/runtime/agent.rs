@@ -7,11 +7,25 @@ mod listen;
 mod teller;
 mod unheld;
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use biplane_config::AgentSettings;
+use biplane_edge::agent::{Kept, KeptError, NoCgroup, WatchdogError};
+use biplane_edge::api::client::{NewestLog, Watch, WatchEvent};
+use biplane_edge::identity::IdentityError;
+use biplane_edge::kernel_gate::{GateError, KernelGate};
+use biplane_edge::telemetry::Metrics;
+use biplane_kernel::domain::{Epoch, GroupName, HolderName, Moment};
+use biplane_kernel::lease::{Agent, AgentInput, AgentOutput, Holder, HookKind, Run};
+use guard::Guard;
+use hooks::{HookHands, HookOrder};
+use listen::listen;
+use teller::Teller;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
+use unheld::Unheld;
 
 use super::clock::Clock;
 use super::holder_client::{HolderClient, Unheard};
@@ -19,21 +33,6 @@ use super::kernel_gate;
 use super::limits::{AGENT_ANSWER, AGENT_INPUTS, AGENT_LOOK, LEASE_ANSWER};
 use super::previous_runs::Earlier;
 use super::service;
-use crate::config::AgentSettings;
-use crate::edge::agent::{Kept, KeptError, NoCgroup, WatchdogError};
-use crate::edge::api::client::{NewestLog, Watch, WatchEvent};
-use crate::edge::identity::IdentityError;
-use crate::edge::kernel_gate::{GateError, KernelGate};
-use crate::edge::task;
-use crate::edge::telemetry::Metrics;
-use crate::kernel::domain::{Epoch, GroupName, HolderName, Moment, SortedMap, SortedSet};
-use crate::kernel::lease::{Agent, AgentInput, AgentOutput, Holder, HookKind, Run};
-
-use guard::Guard;
-use hooks::{HookHands, HookOrder};
-use listen::listen;
-use teller::Teller;
-use unheld::Unheld;
 
 /// Why an agent does not run.
 #[derive(Debug, thiserror::Error)]
@@ -108,12 +107,12 @@ struct RunningAgent {
     guard: Arc<Guard>,
     gate: Option<KernelGate>,
     /// The groups that its watchdog cannot watch, as was told.
-    unwatched: SortedSet<GroupName>,
+    unwatched: BTreeSet<GroupName>,
     unheld: Arc<Unheld>,
     speaker: Arc<HolderClient>,
     inputs: mpsc::Receiver<AgentInput>,
     into: mpsc::Sender<AgentInput>,
-    kills: SortedMap<GroupName, CancellationToken>,
+    kills: BTreeMap<GroupName, CancellationToken>,
     tasks: TaskTracker,
     /// Ends what serves applications and follows the controllers.
     end: CancellationToken,
@@ -175,9 +174,9 @@ impl RunningAgent {
         let earlier = Arc::new(Earlier::new(Arc::clone(&kept), after.clone()));
         let groups = settings.groups.keys().cloned().collect();
         let followed = follow(follows.watch(), into.clone(), (groups, Arc::clone(&unheld)));
-        tasks.spawn(task::boxed(end.clone().run_until_cancelled_owned(followed)));
+        tasks.spawn(end.clone().run_until_cancelled_owned(followed));
         let reloaded = access::keep_current(Arc::clone(&settings), [follows, Arc::clone(&speaks)]);
-        tasks.spawn(task::boxed(end.clone().run_until_cancelled_owned(reloaded)));
+        tasks.spawn(end.clone().run_until_cancelled_owned(reloaded));
         tracing::info!(holder = %holder, plane = %settings.plane, "the agent has started: it runs the fence hooks first");
         Ok(Self {
             speaker: Arc::new(HolderClient {
@@ -198,11 +197,11 @@ impl RunningAgent {
             hooks,
             guard,
             gate,
-            unwatched: SortedSet::new(),
+            unwatched: BTreeSet::new(),
             unheld,
             inputs,
             into,
-            kills: SortedMap::new(),
+            kills: BTreeMap::new(),
             tasks,
             end,
             wake: now,
@@ -260,7 +259,7 @@ impl RunningAgent {
     fn tell_unwatched(&mut self) {
         let machine = locked(&self.machine);
         let unwatched = machine.groups().filter(|group| machine.is_watched(group) == Some(false));
-        let unwatched: SortedSet<GroupName> = unwatched.cloned().collect();
+        let unwatched: BTreeSet<GroupName> = unwatched.cloned().collect();
         drop(machine);
         for group in unwatched.difference(&self.unwatched) {
             tracing::warn!(%group, "the watchdog does not cover this group: watchdog_timeout must be less than the lease's length, and more than length − stop");
@@ -311,7 +310,7 @@ impl RunningAgent {
         if let (Some(gate), HookKind::Activate) = (&self.gate, hook) {
             gate.starts(&way, epoch);
         }
-        self.tasks.spawn(task::boxed(async move {
+        self.tasks.spawn(async move {
             // One that there is not has nothing to tell.
             let order = HookOrder { group, hook, epoch, reason, by };
             let well = !none && hands.run(order, kill).await.well;
@@ -322,18 +321,18 @@ impl RunningAgent {
                     None => true,
                 };
             let _ = into.send(AgentInput::HookEnded { group: name, hook, well }).await;
-        }));
+        });
     }
 
     /// Until it is written it is tried again: before that nobody hears that it has stopped.
     fn keep(&self, group: GroupName, epoch: Epoch) {
         let (kept, into) = (Arc::clone(&self.kept), self.into.clone());
         let end = self.end.clone();
-        self.tasks.spawn(task::boxed(end.run_until_cancelled_owned(async move {
+        self.tasks.spawn(end.run_until_cancelled_owned(async move {
             loop {
                 let (kept, name) = (Arc::clone(&kept), group.clone());
                 let write = move || locked(&kept).keep(&name, epoch);
-                match task::spawn_blocking(write).await {
+                match tokio::task::spawn_blocking(write).await {
                     Ok(Ok(())) => break,
                     Ok(Err(error)) => {
                         tracing::error!(%group, "cannot save which epoch was fenced: {error}; trying again")
@@ -343,21 +342,21 @@ impl RunningAgent {
                 tokio::time::sleep(AGENT_ANSWER).await;
             }
             let _ = into.send(AgentInput::Kept { group, epoch }).await;
-        })));
+        }));
     }
 
     /// Says something to the controllers. What is not answered is said again by the machine.
     fn say(&self, said: AgentOutput) {
         let (speaker, into, end) = (Arc::clone(&self.speaker), self.into.clone(), self.end.clone());
         let (settings, earlier) = (Arc::clone(&self.settings), Arc::clone(&self.earlier));
-        self.tasks.spawn(task::boxed(end.run_until_cancelled_owned(async move {
+        self.tasks.spawn(end.run_until_cancelled_owned(async move {
             let plane = &settings.plane;
             if let Some(input) = speaker.say(plane, said).await {
                 let seats = settings.groups.keys().map(|group| (plane.clone(), group.clone()));
                 earlier.heard(plane, &input, &seats.collect()).await;
                 let _ = into.send(input).await;
             }
-        })));
+        }));
     }
 }
 

@@ -9,10 +9,11 @@ use std::sync::mpsc::{self, Receiver, RecvTimeoutError, SyncSender};
 use std::thread::JoinHandle;
 use std::time::Instant;
 
+use biplane_edge::audit::Archive;
+use biplane_edge::telemetry::names::QUEUE_DROPPED;
+use biplane_kernel::ledger::AuditRecord;
+
 use super::limits::{AUDIT_BYTES, AUDIT_RECORDS, AUDIT_RETRY, AUDIT_SYNC};
-use crate::edge::audit::Archive;
-use crate::edge::telemetry::names::QUEUE_DROPPED;
-use crate::kernel::ledger::AuditRecord;
 
 /// Where the kernel's thread puts records. Never waits.
 #[derive(Debug)]
@@ -137,9 +138,10 @@ impl Writer {
 
 #[cfg(test)]
 mod tests {
+    use biplane_edge::audit::page;
+    use biplane_kernel::ledger::Audit;
+
     use super::*;
-    use crate::edge::audit::page;
-    use crate::kernel::ledger::Audit;
 
     fn record(audit: &mut Audit, index: u64) -> AuditRecord {
         let before = audit.head.clone();
@@ -162,7 +164,7 @@ mod tests {
     #[test]
     fn a_disk_that_takes_nothing_stops_nobody() {
         let dir = tempfile::tempdir().unwrap();
-        std::fs::write(dir.path().join(crate::edge::audit::AUDIT_DIR), "a file").unwrap();
+        std::fs::write(dir.path().join(biplane_edge::audit::AUDIT_DIR), "a file").unwrap();
         let (queue, thread) = AuditThread::start(dir.path(), 1 << 20).unwrap();
         let mut audit = Audit::default();
         (1..=100).for_each(|index| queue.push(record(&mut audit, index)));

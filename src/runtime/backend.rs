@@ -5,6 +5,15 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use biplane_edge::api::{Backend, Party, Visit};
+use biplane_edge::audit::page;
+use biplane_edge::telemetry::Metrics;
+use biplane_kernel::controller::{
+    Action, CarrierReport, ClientRequest, DataPlaneHint, GatewayReport, NameTable, Offer, Refusal,
+    RefusalKind, Response, View,
+};
+use biplane_kernel::domain::{Lineage, Moment, WallTime};
+use biplane_kernel::ledger::AuditPage;
 use futures_util::future::{BoxFuture, FutureExt as _, Shared};
 use tokio::sync::{Semaphore, watch};
 
@@ -14,16 +23,6 @@ use super::inbox::Inbox;
 use super::limits::AUDIT_READS;
 use super::parties::Parties;
 use super::replies::Replies;
-use crate::edge::api::{Backend, Party, Visit};
-use crate::edge::audit::page;
-use crate::edge::task;
-use crate::edge::telemetry::Metrics;
-use crate::kernel::controller::{
-    Action, CarrierReport, ClientRequest, DataPlaneHint, GatewayReport, NameTable, Offer, Refusal,
-    RefusalKind, Response, View,
-};
-use crate::kernel::domain::{Lineage, Moment, WallTime};
-use crate::kernel::ledger::AuditPage;
 
 /// So many pages of the audit trail are read at once.
 pub fn audit_reads() -> Arc<Semaphore> {
@@ -124,7 +123,7 @@ impl Backend for NodeBackend {
         });
         let asked = asked.shared();
         // It ends though whoever asked first has gone: its answer must not wait for the next one to come.
-        task::spawn(asked.clone());
+        tokio::spawn(asked.clone());
         Box::pin(under_way.insert(asked).clone())
     }
 
@@ -161,7 +160,7 @@ impl Backend for NodeBackend {
         Box::pin(async move {
             let dir = dir.ok_or("this node keeps no audit log")?;
             let _place = places.acquire().await.map_err(|error| error.to_string())?;
-            let read = task::spawn_blocking(move || page(&dir, from)).await;
+            let read = tokio::task::spawn_blocking(move || page(&dir, from)).await;
             let read = read.map_err(|error| error.to_string())?;
             read.map_err(|error| error.to_string())
         })
@@ -216,11 +215,12 @@ fn busy() -> Response {
 
 #[cfg(test)]
 mod tests {
+    use biplane_kernel::controller::Input;
+
     use super::super::api_threads::ApiThreads;
     use super::super::inbox::Taken;
     use super::super::limits::{API_RENDERS, REQUEST_INPUTS};
     use super::*;
-    use crate::kernel::controller::Input;
 
     fn backend() -> NodeBackend {
         NodeBackend {

@@ -7,18 +7,17 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use biplane_config::BackupSettings;
+use biplane_edge::api::Backend as _;
+use biplane_edge::storage::write_whole;
+use biplane_edge::telemetry::names::{BACKUP_AGE, BACKUP_FAILURES};
+use biplane_kernel::controller::{Action, BackupTrouble, Response};
+use biplane_kernel::domain::{WallTime, whole_ms};
+use biplane_kernel::ledger::{Backup, Ledger};
+
 use super::backend::NodeBackend;
 use super::clock::Clock;
 use super::limits::{BACKUP_AGAIN, BACKUP_GRACE};
-use crate::config::BackupSettings;
-use crate::edge::api::Backend as _;
-use crate::edge::storage::write_whole;
-use crate::edge::task;
-use crate::edge::telemetry::names::{BACKUP_AGE, BACKUP_FAILURES};
-use crate::kernel::controller::{Action, BackupTrouble, Response};
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::{WallTime, whole_ms};
-use crate::kernel::ledger::{Backup, Ledger};
 
 /// How the name of a backup ends.
 const SUFFIX: &str = "Z.backup";
@@ -51,7 +50,7 @@ impl Backups {
     pub(super) async fn run(self: Arc<Self>, kernel: NodeBackend) {
         metrics::counter!(BACKUP_FAILURES).increment(0);
         let this = Arc::clone(&self);
-        let found = task::spawn_blocking(move || this.age_on_disk()).await.ok().flatten();
+        let found = tokio::task::spawn_blocking(move || this.age_on_disk()).await.ok().flatten();
         self.last().made = found.map(|age| (Instant::now(), age));
         let interval = self.settings.interval;
         loop {
@@ -71,8 +70,9 @@ impl Backups {
     async fn make(self: &Arc<Self>, ledger: Ledger) -> bool {
         let Some(backup) = Backup::of(ledger, Clock.wall()) else { return false };
         let this = Arc::clone(self);
-        let written =
-            task::spawn_blocking(move || this.write(&backup.to_bytes(), backup.header.made_at));
+        let written = tokio::task::spawn_blocking(move || {
+            this.write(&backup.to_bytes(), backup.header.made_at)
+        });
         let written = written.await.unwrap_or_else(|panic| Err(io::Error::other(panic)));
         let failure =
             written.err().map(|why| format!("{}: {why}", self.settings.directory.display()));
@@ -117,7 +117,7 @@ impl Backups {
                 files.push(entry.path());
             }
         }
-        files.order();
+        files.sort();
         Ok(files)
     }
 

@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
-use super::clock::Clock;
-use super::reload::{Reload, off_thread};
-use crate::edge::identity::{
+use biplane_edge::identity::{
     ApiTls, Current, IdentityError, MemberTls, OwnCertificate, TlsFiles, key_is_exposed,
 };
+
+use super::clock::Clock;
+use super::reload::{Reload, off_thread};
 
 /// The TLS settings in force. Clones share them.
 #[derive(Clone, Debug)]

@@ -2,9 +2,8 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use biplane_kernel::domain::{Moment, WallTime, whole_ms};
 use rustix::time::{ClockId, clock_gettime};
-
-use crate::kernel::domain::{Moment, WallTime, whole_ms};
 
 /// This process's clocks and its source of entropy. Copies are the same clock.
 #[derive(Clone, Copy, Debug, Default)]

@@ -8,14 +8,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use biplane_config::{parse_cluster, text_of};
+use biplane_kernel::controller::View;
+use biplane_kernel::ledger::{Cluster, Ledger};
 use tokio::sync::watch;
 
 use super::inbox::Inbox;
 use super::limits::CLUSTER_FILE_EVERY;
-use crate::config::{parse_cluster, text_of};
-use crate::edge::task;
-use crate::kernel::controller::View;
-use crate::kernel::ledger::{Cluster, Ledger};
 
 type Views = watch::Receiver<Option<Arc<View>>>;
 
@@ -51,7 +50,7 @@ pub(super) async fn watch(file: PathBuf, inbox: Inbox, views: Views) {
         }
         last = now;
         let path = file.clone();
-        let found = task::spawn_blocking(move || look(&path, &ledger)).await;
+        let found = tokio::task::spawn_blocking(move || look(&path, &ledger)).await;
         let shown = file.display();
         match found {
             Ok(Ok(Found::Says(cluster))) => inbox.cluster_file(cluster),

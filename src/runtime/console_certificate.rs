@@ -1,8 +1,9 @@
 //! The certificate that a controller shows to browsers, kept equal to its files.
 
+use biplane_edge::identity::{CompanyFiles, CompanyTls, Current};
+
 use super::clock::Clock;
 use super::reload::{Reload, off_thread};
-use crate::edge::identity::{CompanyFiles, CompanyTls, Current};
 
 /// The settings in force. Clones share them.
 #[derive(Clone, Debug)]

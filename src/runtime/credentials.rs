@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
+use biplane_kernel::controller::CredentialReport;
+
 use super::backend::NodeBackend;
 use super::certificates::Certificates;
 use super::limits::CERTIFICATE_FILES_EVERY;
 use super::parties::Parties;
-use crate::kernel::controller::CredentialReport;
 
 /// Tells of every change. Runs until it is dropped.
 pub(super) async fn tell_kernel(

@@ -6,11 +6,10 @@ use std::io::{self, Write as _};
 use std::path::Path;
 use std::time::Duration;
 
+use biplane_edge::storage::STORE_FILE;
 use tokio::sync::watch;
 
 use super::limits::{ROOM_BYTES, ROOM_LOOK};
-use crate::edge::storage::STORE_FILE;
-use crate::edge::task;
 
 /// What is written to see whether there is room. It is removed at once.
 const PROBE_FILE: &str = "room.probe";
@@ -28,7 +27,10 @@ async fn wait(data_dir: &Path, pause: Duration) {
     loop {
         tokio::time::sleep(pause).await;
         let dir = data_dir.to_owned();
-        if matches!(task::spawn_blocking(move || has_room(&dir, ROOM_BYTES)).await, Ok(Ok(()))) {
+        if matches!(
+            tokio::task::spawn_blocking(move || has_room(&dir, ROOM_BYTES)).await,
+            Ok(Ok(()))
+        ) {
             return;
         }
     }

@@ -2,11 +2,12 @@
 
 use std::sync::Weak;
 
-use super::limits::GAUGES_EVERY;
-use crate::edge::dns::DnsServer;
-use crate::edge::telemetry::names::{
+use biplane_edge::dns::DnsServer;
+use biplane_edge::telemetry::names::{
     DNS_ANSWERS, DNS_DROPPED, DNS_LIMITED, DNS_PANICS, DNS_QUERIES,
 };
+
+use super::limits::GAUGES_EVERY;
 
 /// Writes the server's counters now and then, for as long as it lives.
 pub(super) async fn write(server: Weak<DnsServer>) {

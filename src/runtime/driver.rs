@@ -6,8 +6,19 @@
 mod access;
 mod admin;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use biplane_config::DriverSettings;
+use biplane_edge::actuate::{
+    Failure, Inspection, Status, TargetSettings, Wanted, drive, inspect, lock_data_dir,
+};
+use biplane_edge::api::client::{ApiClient, Watch, WatchEvent};
+use biplane_edge::names::Names;
+use biplane_edge::telemetry::Metrics;
+use biplane_gateway::serve_pages;
+use biplane_kernel::controller::{GatewayReport, RouteEntry, RouteTable};
+use biplane_kernel::domain::{Epoch, GatewayName, Incarnation, ServiceName};
 use futures_util::future::join_all;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
@@ -21,17 +32,6 @@ use super::limits::REPORT_EVERY;
 use super::path_checks::carrier;
 use super::path_checks::target::TargetCarrier;
 use super::service;
-use crate::config::DriverSettings;
-use crate::edge::actuate::{
-    Failure, Inspection, Status, TargetSettings, Wanted, drive, inspect, lock_data_dir,
-};
-use crate::edge::api::client::{ApiClient, Watch, WatchEvent};
-use crate::edge::names::Names;
-use crate::edge::task;
-use crate::edge::telemetry::Metrics;
-use crate::gateway::serve_pages;
-use crate::kernel::controller::{GatewayReport, RouteEntry, RouteTable};
-use crate::kernel::domain::{Epoch, GatewayName, Incarnation, ServiceName, SortedMap};
 
 /// Reported for a target that is not known to serve any route, or that the driver may not write to. It is behind every route.
 const UNCONFIRMED: Epoch = Epoch { generation: 0, counter: 0 };
@@ -42,7 +42,7 @@ const UNCONFIRMED: Epoch = Epoch { generation: 0, counter: 0 };
 pub struct DriverError(String);
 
 /// The channel to the targets of each route.
-type Routes = SortedMap<ServiceName, watch::Sender<Option<Arc<Wanted>>>>;
+type Routes = BTreeMap<ServiceName, watch::Sender<Option<Arc<Wanted>>>>;
 
 /// Runs until `stop` is cancelled. Needs a multi-threaded runtime.
 pub fn run(
@@ -72,25 +72,18 @@ async fn run_until_stopped(
         let wanted = routes.entry(target.route.clone()).or_default().subscribe();
         let (status, shown) = watch::channel(Status::default());
         let (driver, own) = (target.open(&settings.data_dir, &names), target.clone());
-        tasks.spawn(task::boxed(async move {
-            drive(&own.name, &*driver, own.timing, wanted, status).await
-        }));
-        tasks.spawn(task::boxed(report(
-            Arc::clone(client),
-            target.gateway.clone(),
-            incarnation,
-            shown.clone(),
-        )));
+        tasks.spawn(async move { drive(&own.name, &*driver, own.timing, wanted, status).await });
+        tasks.spawn(report(Arc::clone(client), target.gateway.clone(), incarnation, shown.clone()));
         let paths = TargetCarrier::new(target, incarnation, shown.clone(), names.clone());
-        tasks.spawn(task::boxed(carrier::run(paths, Arc::clone(client))));
+        tasks.spawn(carrier::run(paths, Arc::clone(client)));
         statuses.push(shown);
     }
-    tasks.spawn(task::boxed(follow(clients[0].watch(), settings.owner.to_string(), routes)));
-    tasks.spawn(task::boxed(access::keep_current(Arc::clone(&settings), clients)));
-    tasks.spawn(task::boxed(upkeep(Some(metrics.clone()))));
-    tasks.spawn(task::boxed(names.keep_in(settings.data_dir.clone())));
+    tasks.spawn(follow(clients[0].watch(), settings.owner.to_string(), routes));
+    tasks.spawn(access::keep_current(Arc::clone(&settings), clients));
+    tasks.spawn(upkeep(Some(metrics.clone())));
+    tasks.spawn(names.keep_in(settings.data_dir.clone()));
     let pages = admin::Pages { settings: Arc::clone(&settings), statuses, metrics };
-    tasks.spawn(task::boxed(serve_pages(listener, move |path| pages.page(path))));
+    tasks.spawn(serve_pages(listener, move |path| pages.page(path)));
     tracing::info!(driver = %settings.name, targets = settings.targets.len(), "driver started");
     service::ready();
     let ended = loop {
@@ -110,7 +103,7 @@ async fn run_until_stopped(
 /// Passes each route from the controllers to its targets. They ignore older epochs themselves.
 async fn follow(mut watch: Watch, owner: String, routes: Routes) {
     let mut lost = false;
-    let mut faults: SortedMap<ServiceName, Failure> = SortedMap::new();
+    let mut faults: BTreeMap<ServiceName, Failure> = BTreeMap::new();
     let mut offer = |route: &ServiceName, entry: Option<&RouteEntry>| {
         let Some(targets) = routes.get(route) else { return };
         match wanted(&owner, route, entry) {
@@ -174,8 +167,8 @@ async fn report(
                 incarnation,
                 groups: [(wanted.group.clone(), confirmed.unwrap_or(UNCONFIRMED))].into(),
                 connections_failed: 0,
-                lost: SortedMap::new(),
-                traffic: SortedMap::new(),
+                lost: BTreeMap::new(),
+                traffic: BTreeMap::new(),
             };
             let sent = client.put_json(&path, &report).await;
             match (std::mem::replace(&mut reached, sent.is_ok()), sent) {

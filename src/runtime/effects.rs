@@ -5,6 +5,16 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_edge::device::Devices;
+use biplane_edge::dns::NOTHING_LISTENS;
+use biplane_edge::names::Names;
+use biplane_edge::notify::{NotTold, Notifier, Told};
+use biplane_edge::probe::Programs;
+use biplane_edge::telemetry::names::QUEUE_DROPPED;
+use biplane_kernel::controller::{Effect, EffectOrder, HookOrder, Receipt, ReceiptOutcome};
+use biplane_kernel::domain::{MetricSample, ProbeTarget};
+use biplane_kernel::health::limits::TRAVEL;
+use biplane_kernel::zone::EpochRecord;
 use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
@@ -14,17 +24,6 @@ use tokio::time::{Instant, timeout_at};
 
 use super::inbox::Inbox;
 use super::limits::{DEVICE_WORDS, EFFECT_ORDERS, EFFECTS_AT_ONCE};
-use crate::edge::device::Devices;
-use crate::edge::dns::NOTHING_LISTENS;
-use crate::edge::names::Names;
-use crate::edge::notify::{NotTold, Notifier, Told};
-use crate::edge::probe::Programs;
-use crate::edge::task;
-use crate::edge::telemetry::names::QUEUE_DROPPED;
-use crate::kernel::controller::{Effect, EffectOrder, HookOrder, Receipt, ReceiptOutcome};
-use crate::kernel::domain::{MetricSample, ProbeTarget};
-use crate::kernel::health::limits::TRAVEL;
-use crate::kernel::zone::EpochRecord;
 
 /// Asks a DNS server for the epoch record of a name, within a time. Errors are for people.
 pub type AskDns = Arc<
@@ -85,7 +84,7 @@ impl Effects {
     /// Starts to carry out orders on `handle`'s runtime, until every copy of this is dropped.
     pub fn start(handle: &Handle, inbox: Inbox, tools: Tools) -> Self {
         let (orders, queue) = mpsc::channel(EFFECT_ORDERS);
-        handle.spawn(task::boxed(perform_all(queue, inbox.clone(), tools)));
+        handle.spawn(perform_all(queue, inbox.clone(), tools));
         Self { orders, inbox }
     }
 
@@ -114,7 +113,7 @@ async fn perform_all(
             _ => Some(Arc::clone(&places).acquire_owned().await),
         };
         let (inbox, tools) = (inbox.clone(), tools.clone());
-        task::spawn(async move {
+        tokio::spawn(async move {
             let EffectOrder { id, effect, timeout } = order;
             // What cuts off hosts keeps its own time, and says then how far it came. So do checks of a front door.
             let keeps_time =
@@ -219,10 +218,11 @@ pub(super) async fn knock(checks: Vec<ProbeTarget>, check: &RunCheck) -> Result<
 mod tests {
     use std::net::Ipv4Addr;
 
+    use biplane_kernel::controller::{EffectId, Input};
+    use biplane_kernel::domain::{Endpoint, Epoch, GroupName, MemberId, PlaneName, ProbeKind};
+
     use super::super::inbox::Taken;
     use super::*;
-    use crate::kernel::controller::{EffectId, Input};
-    use crate::kernel::domain::{Endpoint, Epoch, GroupName, MemberId, PlaneName, ProbeKind};
 
     const PATIENCE: Duration = Duration::from_secs(20);
 
@@ -250,7 +250,7 @@ mod tests {
     }
 
     fn dns() -> Effect {
-        let server = crate::kernel::domain::Address::Socket((Ipv4Addr::LOCALHOST, 53).into());
+        let server = biplane_kernel::domain::Address::Socket((Ipv4Addr::LOCALHOST, 53).into());
         Effect::AskDns { member: MemberId(1), server, name: "shop.test".to_owned() }
     }
 

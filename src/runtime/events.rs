@@ -3,10 +3,11 @@
 use std::io;
 use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
 
+use biplane_edge::telemetry::names::QUEUE_DROPPED;
+use biplane_edge::telemetry::record_event;
+use biplane_kernel::controller::Event;
+
 use super::limits::EVENTS;
-use crate::edge::telemetry::names::QUEUE_DROPPED;
-use crate::edge::telemetry::record_event;
-use crate::kernel::controller::Event;
 
 /// Where the kernel's thread puts events. Never waits.
 #[derive(Clone, Debug)]
@@ -39,8 +40,9 @@ impl Events {
 
 #[cfg(test)]
 mod tests {
+    use biplane_kernel::controller::Level;
+
     use super::*;
-    use crate::kernel::controller::Level;
 
     #[test]
     fn a_log_that_nobody_reads_does_not_stop_the_kernel() {

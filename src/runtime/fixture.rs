@@ -1,24 +1,25 @@
 //! Views and a cluster for the tests of the runtime.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::kernel::controller::View;
-use crate::kernel::domain::{
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::{
     Address, CheckName, Endpoint, GroupName, MemberId, MemberName, Moment, NameError, PlaneName,
-    ProbeKind, ProbeTarget, ServiceName, SiteName, SortedMap, SortedSet, WallTime,
+    ProbeKind, ProbeTarget, ServiceName, SiteName, WallTime,
 };
-use crate::kernel::health::{Check, Require, Service};
-use crate::kernel::ledger::{Cluster, Group, Ledger, Member, OnSwitch, Plane, Role, Timing};
-use crate::kernel::policy::{ASK_EXPIRES, Mode, OutWhen, Policy, WhenBothDown};
-use crate::kernel::zone::{CutOff, Fixed, NameServer, Soa, ZoneName, ZoneSettings};
+use biplane_kernel::health::{Check, Require, Service};
+use biplane_kernel::ledger::{Cluster, Group, Ledger, Member, OnSwitch, Plane, Role, Timing};
+use biplane_kernel::policy::{ASK_EXPIRES, Mode, OutWhen, Policy, WhenBothDown};
+use biplane_kernel::zone::{CutOff, Fixed, NameServer, Soa, ZoneName, ZoneSettings};
 
 /// What member 1 shows in a fresh cluster.
 pub(super) fn view(leader: Option<u64>) -> View {
     View {
         learned: Arc::default(),
-        upgrade: crate::kernel::controller::UpgradeShown::default(),
+        upgrade: biplane_kernel::controller::UpgradeShown::default(),
         awaited: Arc::default(),
         round_trips: Vec::new(),
         member: MemberId(1),
@@ -27,21 +28,21 @@ pub(super) fn view(leader: Option<u64>) -> View {
         leader: leader.map(MemberId),
         in_quorum: true,
         cut_off_since: Moment::ZERO,
-        heard: SortedMap::new(),
+        heard: BTreeMap::new(),
         started: Moment::ZERO,
         made: Moment::ZERO,
         wall: WallTime(0),
         cards: Arc::default(),
         cluster: None,
-        routes: Arc::new(SortedMap::new()),
-        zones: Arc::new(SortedMap::new()),
+        routes: Arc::new(BTreeMap::new()),
+        zones: Arc::new(BTreeMap::new()),
         ledger: Arc::new(Ledger::default()),
         gateways: Arc::default(),
         holders: Arc::default(),
         details: None,
-        apart: SortedSet::new(),
-        seen: SortedMap::new(),
-        applied_by: SortedMap::new(),
+        apart: BTreeSet::new(),
+        seen: BTreeMap::new(),
+        applied_by: BTreeMap::new(),
         warnings: Vec::new(),
         paths: Arc::default(),
         wiring: Arc::default(),
@@ -71,7 +72,7 @@ fn shop(home: PlaneName) -> Group {
         policy,
         on_switch: OnSwitch::Drain,
         exclusive: None,
-        hooks: crate::kernel::switchover::Hooks::default(),
+        hooks: biplane_kernel::switchover::Hooks::default(),
         drill: None,
         abort: None,
         two_persons: false,
@@ -126,14 +127,14 @@ pub(super) fn cluster(addresses: &[SocketAddr; 3]) -> Cluster {
         .into(),
         groups: [(name(GroupName::new("shop")), group)].into(),
         zones: [("demo.test".to_owned(), zone())].into(),
-        routes: SortedMap::new(),
-        references: SortedMap::new(),
-        notify: SortedMap::new(),
-        devices: SortedMap::new(),
-        freezes: SortedMap::new(),
-        goals: crate::kernel::ledger::Goals::default(),
+        routes: BTreeMap::new(),
+        references: BTreeMap::new(),
+        notify: BTreeMap::new(),
+        devices: BTreeMap::new(),
+        freezes: BTreeMap::new(),
+        goals: biplane_kernel::ledger::Goals::default(),
         comparison: Default::default(),
-        rules: SortedMap::new(),
+        rules: BTreeMap::new(),
         timing: timing(),
     }
 }
@@ -162,7 +163,7 @@ fn zone() -> ZoneSettings {
             (name(PlaneName::new("west")), address(WEST_ADDRESS)),
         ]
         .into(),
-        aliases: SortedMap::new(),
+        aliases: BTreeMap::new(),
     };
     ZoneSettings {
         origin: "demo.test".to_owned(),

@@ -5,6 +5,12 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use arc_swap::{ArcSwap, ArcSwapOption};
+use biplane_edge::api::client::{ApiClient, ClientTimes, WatchEvent};
+use biplane_edge::dns::{Published, Pulse, Withheld, ask_serial};
+use biplane_edge::identity::Current;
+use biplane_edge::names::Names;
+use biplane_kernel::controller::{Following, NameTable, Offer, SerialQuestion, Served, View};
+use biplane_kernel::domain::{Address, MemberId, Moment};
 use futures_util::future::join_all;
 use tokio::sync::{Notify, mpsc};
 use tokio::time::{MissedTickBehavior, interval};
@@ -16,13 +22,6 @@ use super::limits::{
     FOLLOW_ASK_EVERY, FOLLOW_ASKED, FOLLOW_LOOK, FOLLOW_NEWS, KERNEL_STUCK, REPORT_CONNECT,
     STOOD_STILL, WATCH_SILENCE,
 };
-use crate::edge::api::client::{ApiClient, ClientTimes, WatchEvent};
-use crate::edge::dns::{Published, Pulse, Withheld, ask_serial};
-use crate::edge::identity::Current;
-use crate::edge::names::Names;
-use crate::edge::task;
-use crate::kernel::controller::{Following, NameTable, Offer, SerialQuestion, Served, View};
-use crate::kernel::domain::{Address, MemberId, Moment};
 
 /// What the DNS server answers from, and who decides it.
 #[derive(Debug)]
@@ -180,7 +179,7 @@ impl Follower {
             if idle && now >= ask_at && !questions.is_empty() {
                 ask_at = now + FOLLOW_ASK_EVERY;
                 let asked = ask(now, self.names.clone(), questions, sender.clone());
-                asking = Some(AbortOnDropHandle::new(task::spawn(asked)));
+                asking = Some(AbortOnDropHandle::new(tokio::spawn(asked)));
             }
         }
     }
@@ -248,7 +247,7 @@ impl Follower {
         };
         let client = ApiClient::new(vec![api], Some(self.tls.get()), String::new());
         let client = Arc::new(client.with_times(times));
-        AbortOnDropHandle::new(task::spawn(async move {
+        AbortOnDropHandle::new(tokio::spawn(async move {
             let mut watch = client.watch();
             while let Some(event) = watch.next().await {
                 if news.send(News::Told(member, event)).await.is_err() {

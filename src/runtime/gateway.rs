@@ -12,6 +12,15 @@ use tokio_util::task::TaskTracker;
 use super::clock::Clock;
 use super::gateway_lease::{GatewayLeases, Stand};
 pub use super::gateway_parts::{GatewayParts, GatewayStartError};
+use std::collections::BTreeSet;
+
+use biplane_edge::agent::KeptError;
+use biplane_edge::api::client::{ApiClient, ClientTimes, NewestLog};
+use biplane_edge::kernel_gate::{GateError, KernelGate};
+use biplane_gateway::{Gateway, GatewayError, Sockets, Successor};
+use biplane_kernel::controller::RouteTable;
+use biplane_kernel::domain::{GroupName, Incarnation};
+
 use super::gateway_ties::{Ties, follow, pass_on, render, report, upkeep};
 use super::holder_client::HolderClient;
 use super::limits::{
@@ -21,13 +30,6 @@ use super::path_checks::carrier;
 use super::path_checks::gateway::GatewayCarrier;
 use super::relay::{Known, Relay, tell};
 use super::{gateway_stored, kernel_gate, service};
-use crate::edge::agent::KeptError;
-use crate::edge::api::client::{ApiClient, ClientTimes, NewestLog};
-use crate::edge::kernel_gate::{GateError, KernelGate};
-use crate::edge::task;
-use crate::gateway::{Gateway, GatewayError, Sockets, Successor};
-use crate::kernel::controller::RouteTable;
-use crate::kernel::domain::{GroupName, Incarnation, SortedSet};
 
 /// Bytes that a directory must have room for before the gateway that uses it is replaced.
 const ROOM: usize = 64 << 10;
@@ -101,22 +103,18 @@ impl RunningGateway {
 
         let (stop, tasks) = (CancellationToken::new(), TaskTracker::new());
         if let Some(dir) = parts.data_dir.clone() {
-            tasks.spawn(task::boxed(
-                stop.clone().run_until_cancelled_owned(gateway.names().keep_in(dir)),
-            ));
+            tasks.spawn(stop.clone().run_until_cancelled_owned(gateway.names().keep_in(dir)));
         }
         let (relay, names) = Relay::new();
         let following = Ties::start(follow(watching.watch(), table, Arc::clone(&gateway), relay));
         let telling = tell_each(&reports, &parts, &names);
         let report = report(Arc::clone(&gateway), Arc::clone(&reports), path);
-        tasks.spawn(task::boxed(stop.clone().run_until_cancelled_owned(report)));
+        tasks.spawn(stop.clone().run_until_cancelled_owned(report));
         let checks = carrier::run(GatewayCarrier::new(Arc::clone(&gateway)), Arc::clone(&reports));
-        tasks.spawn(task::boxed(stop.clone().run_until_cancelled_owned(checks)));
+        tasks.spawn(stop.clone().run_until_cancelled_owned(checks));
         let pass_on = pass_on(hint_queue, Arc::clone(&hints));
-        tasks.spawn(task::boxed(stop.clone().run_until_cancelled_owned(pass_on)));
-        tasks.spawn(task::boxed(
-            stop.clone().run_until_cancelled_owned(upkeep(parts.metrics.clone())),
-        ));
+        tasks.spawn(stop.clone().run_until_cancelled_owned(pass_on));
+        tasks.spawn(stop.clone().run_until_cancelled_owned(upkeep(parts.metrics.clone())));
         let clients = vec![reports, watching, hints, leases];
         let (stored, speaker) = (None, None);
         Ok(Self {
@@ -159,7 +157,7 @@ impl RunningGateway {
         }
         self.speaker = Some(leases.speaker());
         let run = leases.run(self.followed.clone());
-        self.tasks.spawn(task::boxed(self.stop.clone().run_until_cancelled_owned(run)));
+        self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(run));
         self.keep_routes();
         Ok(())
     }
@@ -268,7 +266,7 @@ impl RunningGateway {
         self.gateway.close().await;
         // Before the other one says that it is ready: the service manager believes its main process alone.
         service::successor(pid);
-        let told = task::spawn_blocking(move || successor.go()).await;
+        let told = tokio::task::spawn_blocking(move || successor.go()).await;
         if let Ok(Err(error)) = told {
             tracing::error!(pid, "the process that takes over is gone: {error}");
         }
@@ -324,7 +322,7 @@ fn tell_each(reports: &ApiClient, parts: &GatewayParts, names: &Known) -> Ties {
 }
 
 /// Gives the leases of these groups back.
-async fn resign(speaker: Option<&HolderClient>, exclusive: SortedSet<GroupName>) {
+async fn resign(speaker: Option<&HolderClient>, exclusive: BTreeSet<GroupName>) {
     let Some(speaker) = speaker.filter(|_| !exclusive.is_empty()) else { return };
     // Else it may have something under way: a fence waits.
     if is_shut(speaker.gate.as_ref()).await {

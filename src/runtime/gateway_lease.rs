@@ -1,9 +1,17 @@
 //! A gateway as a holder of leases: for each plane the same machine that agents run, whose hooks open and shut ways. What it holds
 //! is known to no disk: with the process its connections end.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
+use biplane_edge::agent::{Kept, KeptError};
+use biplane_edge::api::client::ApiClient;
+use biplane_edge::kernel_gate::{GateSettings, KernelGate};
+use biplane_gateway::Gateway;
+use biplane_kernel::controller::RouteTable;
+use biplane_kernel::domain::{GroupName, HolderName, HostName, Moment, PlaneName};
+use biplane_kernel::lease::{Agent, AgentInput, AgentOutput, Holder, HookKind, Run};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -13,16 +21,6 @@ use super::holder_client::{HolderClient, Unheard};
 use super::kernel_gate;
 use super::limits::{AGENT_ANSWER, AGENT_INPUTS, AGENT_LOOK};
 use super::previous_runs::{Earlier, Place};
-use crate::edge::agent::{Kept, KeptError};
-use crate::edge::api::client::ApiClient;
-use crate::edge::kernel_gate::{GateSettings, KernelGate};
-use crate::edge::task;
-use crate::gateway::Gateway;
-use crate::kernel::controller::RouteTable;
-use crate::kernel::domain::{
-    GroupName, HolderName, HostName, Moment, PlaneName, SortedMap, SortedSet,
-};
-use crate::kernel::lease::{Agent, AgentInput, AgentOutput, Holder, HookKind, Run};
 
 /// What one plane's machine is told.
 type Told = (PlaneName, AgentInput);
@@ -31,14 +29,14 @@ type Told = (PlaneName, AgentInput);
 struct Side {
     machine: Agent,
     wake: Moment,
-    hooks: SortedMap<GroupName, CancellationToken>,
+    hooks: BTreeMap<GroupName, CancellationToken>,
 }
 
 /// The holder of one gateway.
 pub(super) struct GatewayLeases {
     gateway: Arc<Gateway>,
     speaker: Arc<HolderClient>,
-    sides: SortedMap<PlaneName, Side>,
+    sides: BTreeMap<PlaneName, Side>,
     /// Where it has a directory of its own.
     earlier: Option<Arc<Earlier>>,
     inputs: mpsc::Receiver<Told>,
@@ -79,10 +77,10 @@ impl GatewayLeases {
                 let after = kept.begin(holder.run)?;
                 (Some(Arc::new(Earlier::new(Arc::new(Mutex::new(kept)), after.clone()))), after)
             }
-            None => (None, SortedSet::new()),
+            None => (None, BTreeSet::new()),
         };
         let (into, inputs) = mpsc::channel(AGENT_INPUTS);
-        let (sides, tasks) = (SortedMap::new(), TaskTracker::new());
+        let (sides, tasks) = (BTreeMap::new(), TaskTracker::new());
         let unheard = Unheard::default();
         let gate = gate.map(|settings| kernel_gate::of(settings, &holder));
         let (patience, requests) = (HolderClient::unhurried(), Mutex::default());
@@ -146,13 +144,13 @@ impl GatewayLeases {
         self.speaker.follow(&table.leases);
         let groups = self.gateway.exclusive();
         let mine = table.routes.values().filter(|entry| groups.contains(&entry.group));
-        let planes: SortedSet<PlaneName> =
+        let planes: BTreeSet<PlaneName> =
             mine.flat_map(|entry| entry.upstream.keys().cloned()).collect();
         for plane in planes {
             if !self.sides.contains_key(&plane) {
-                let (now, none) = (Clock.now(), SortedMap::new());
+                let (now, none) = (Clock.now(), BTreeMap::new());
                 let machine = Agent::new(&self.speaker.holder, &plane, none, AGENT_ANSWER, now);
-                let side = Side { machine, wake: now, hooks: SortedMap::new() };
+                let side = Side { machine, wake: now, hooks: BTreeMap::new() };
                 self.sides.insert(plane.clone(), side);
             }
             if let Some(side) = self.sides.get_mut(&plane) {
@@ -211,7 +209,7 @@ impl GatewayLeases {
 
     fn hear(&self, plane: PlaneName, input: AgentInput) {
         let into = self.into.clone();
-        self.tasks.spawn(task::boxed(async move { into.send((plane, input)).await }));
+        self.tasks.spawn(async move { into.send((plane, input)).await });
     }
 
     /// To act is to let pass, which begins with the right to it; to stop is to have nobody inside.
@@ -228,7 +226,7 @@ impl GatewayLeases {
         let what = if empty.is_some() { "connections are refused" } else { "connections pass" };
         let reason = if reason == "the agent starts" { "the gateway starts" } else { reason };
         tracing::info!(%group, %plane, "{what}: {reason}");
-        self.tasks.spawn(task::boxed(async move {
+        self.tasks.spawn(async move {
             let well = match empty {
                 Some(empty) => kill.run_until_cancelled(empty).await.is_some(),
                 None => true,
@@ -241,11 +239,11 @@ impl GatewayLeases {
                     None => true,
                 };
             let _ = into.send((plane, AgentInput::HookEnded { group, hook, well })).await;
-        }));
+        });
     }
 
     /// Where it takes seats.
-    fn seats(&self) -> SortedSet<Place> {
+    fn seats(&self) -> BTreeSet<Place> {
         let sides = self.sides.iter();
         let of = |(plane, side): (&PlaneName, &Side)| {
             side.machine.groups().map(|group| (plane.clone(), group.clone())).collect::<Vec<_>>()
@@ -257,13 +255,13 @@ impl GatewayLeases {
     fn say(&self, plane: PlaneName, said: AgentOutput) {
         let (speaker, into) = (Arc::clone(&self.speaker), self.into.clone());
         let (earlier, seats) = (self.earlier.clone(), self.seats());
-        self.tasks.spawn(task::boxed(async move {
+        self.tasks.spawn(async move {
             if let Some(input) = speaker.say(&plane, said).await {
                 if let Some(earlier) = earlier {
                     earlier.heard(&plane, &input, &seats).await;
                 }
                 let _ = into.send((plane, input)).await;
             }
-        }));
+        });
     }
 }

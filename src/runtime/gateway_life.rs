@@ -5,6 +5,12 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use biplane_config::{self as config, parse_gateway, text_of};
+use biplane_edge::agent::KeptError;
+use biplane_edge::telemetry::Metrics;
+use biplane_gateway::{
+    Gateway, HttpMode, Predecessor, Sockets, Successor, TakeoverDesk, TakeoverFault, hand_over,
+};
 use tokio::process::Command;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::mpsc;
@@ -16,13 +22,6 @@ use super::limits::{
     GATEWAY_DESCRIPTORS, GATEWAY_FILES_EVERY, TAKEOVER_DIRECTORY, TAKEOVER_ROUTES,
 };
 use super::{descriptors, service};
-use crate::config::{self, parse_gateway, text_of};
-use crate::edge::agent::KeptError;
-use crate::edge::task;
-use crate::edge::telemetry::Metrics;
-use crate::gateway::{
-    Gateway, HttpMode, Predecessor, Sockets, Successor, TakeoverDesk, TakeoverFault, hand_over,
-};
 
 /// How a gateway's process begins.
 #[derive(Debug)]
@@ -116,7 +115,7 @@ async fn ask(parts: &GatewayParts) -> Result<Option<(Predecessor, Sockets)>, Gat
 async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, TakeoverFault> + Send + 'static,
 ) -> Result<T, TakeoverFault> {
-    let done = task::spawn_blocking(work).await;
+    let done = tokio::task::spawn_blocking(work).await;
     done.unwrap_or_else(|error| Err(io::Error::other(error).into()))
 }
 
@@ -196,7 +195,7 @@ async fn stamps(files: &[PathBuf]) -> Vec<Stamp> {
         Some((found.modified().ok()?, found.len()))
     };
     let files = files.to_vec();
-    let stamps = task::spawn_blocking(move || files.iter().map(stamp).collect());
+    let stamps = tokio::task::spawn_blocking(move || files.iter().map(stamp).collect());
     stamps.await.unwrap_or_default()
 }
 
@@ -277,7 +276,7 @@ impl Life {
                 }
                 Some(()) = signals.replace.recv() => self.start_next(),
                 Some(stream) = visitor(desk.as_ref()) => {
-                    task::spawn(give(self.running.gateway_handle(), stream, ready.clone()));
+                    tokio::spawn(give(self.running.gateway_handle(), stream, ready.clone()));
                 }
                 Some(successor) = successors.recv() => {
                     // Its file is that of the other process now.
@@ -296,7 +295,7 @@ impl Life {
     /// Goes by what the file says now. A faulty one changes nothing.
     async fn reload(&mut self) {
         let (file, metrics) = (self.file.clone(), self.metrics.clone());
-        let read = task::spawn_blocking(move || read(&file, metrics)).await;
+        let read = tokio::task::spawn_blocking(move || read(&file, metrics)).await;
         let read =
             read.unwrap_or_else(|error| Err(format!("reading it ended in a panic: {error}")));
         let told = std::mem::take(&mut self.distrusted);
@@ -366,7 +365,7 @@ impl Life {
         };
         match successor(program).spawn() {
             Ok(mut next) => {
-                task::spawn(async move {
+                tokio::spawn(async move {
                     match next.wait().await {
                         // It had taken over, and another one has after it.
                         Ok(ended) if ended.success() => {}

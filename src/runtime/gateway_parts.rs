@@ -5,16 +5,17 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_config as config;
+use biplane_edge::agent::KeptError;
+use biplane_edge::api::PartyKind;
+use biplane_edge::api::client::ApiClient;
+use biplane_edge::identity::{IdentityError, Trust, trusting_client_tls};
+use biplane_edge::kernel_gate::{GateError, GateSettings};
+use biplane_edge::telemetry::Metrics;
+use biplane_gateway::{GatewayError, GatewaySettings, StoredRoutes, TakeoverFault};
+use biplane_kernel::domain::{Address, HostName, Incarnation};
+
 use super::holder_client::credential;
-use crate::config;
-use crate::edge::agent::KeptError;
-use crate::edge::api::PartyKind;
-use crate::edge::api::client::ApiClient;
-use crate::edge::identity::{IdentityError, Trust, trusting_client_tls};
-use crate::edge::kernel_gate::{GateError, GateSettings};
-use crate::edge::telemetry::Metrics;
-use crate::gateway::{GatewayError, GatewaySettings, StoredRoutes, TakeoverFault};
-use crate::kernel::domain::{Address, HostName, Incarnation};
 
 /// What a gateway is made of: its settings, with every file read.
 #[derive(Clone)]

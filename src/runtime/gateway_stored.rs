@@ -2,12 +2,11 @@
 
 use std::sync::Arc;
 
+use biplane_gateway::{Gateway, RoutesFrom, StoredRoutes};
+use biplane_kernel::controller::RouteTable;
 use tokio::time::timeout;
 
 use super::limits::ROUTES_CONFIRMED_EVERY;
-use crate::edge::task;
-use crate::gateway::{Gateway, RoutesFrom, StoredRoutes};
-use crate::kernel::controller::RouteTable;
 
 /// What a gateway begins with.
 pub(super) fn begin(stored: Option<&StoredRoutes>) -> (RouteTable, RoutesFrom) {
@@ -52,7 +51,7 @@ pub(super) async fn keep(gateway: Arc<Gateway>, stored: StoredRoutes) {
             let (file, change) =
                 (stored.clone(), (last.as_ref() != Some(&now)).then(|| now.clone()));
             let write = move || change.map_or_else(|| file.confirm(), |now| file.write(now));
-            match task::spawn_blocking(write).await {
+            match tokio::task::spawn_blocking(write).await {
                 Ok(Ok(())) => (last, failed) = (Some(now), false),
                 Ok(Err(error)) => {
                     if !std::mem::replace(&mut failed, true) {

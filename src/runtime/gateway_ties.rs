@@ -3,6 +3,12 @@
 use std::sync::{Arc, OnceLock};
 use std::time::SystemTime;
 
+use biplane_edge::api::client::{ApiClient, Watch, WatchEvent};
+use biplane_edge::kernel_gate::KernelGate;
+use biplane_edge::telemetry::names::GATEWAY_ROUTES_AGE;
+use biplane_edge::telemetry::{Metrics, UPKEEP_INTERVAL};
+use biplane_gateway::{Gateway, RoutesFrom};
+use biplane_kernel::controller::{DataPlaneHint, RouteTable};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{MissedTickBehavior, interval, timeout};
 use tokio_util::sync::CancellationToken;
@@ -10,13 +16,6 @@ use tokio_util::sync::CancellationToken;
 use super::kernel_gate;
 use super::limits::REPORT_EVERY;
 use super::relay::Relay;
-use crate::edge::api::client::{ApiClient, Watch, WatchEvent};
-use crate::edge::kernel_gate::KernelGate;
-use crate::edge::task;
-use crate::edge::telemetry::names::GATEWAY_ROUTES_AGE;
-use crate::edge::telemetry::{Metrics, UPKEEP_INTERVAL};
-use crate::gateway::{Gateway, RoutesFrom};
-use crate::kernel::controller::{DataPlaneHint, RouteTable};
 
 /// A task that can be ended, and waited for.
 #[derive(Debug)]
@@ -26,7 +25,7 @@ impl Ties {
     /// Runs it until it is ended.
     pub(super) fn start(task: impl Future<Output = ()> + Send + 'static) -> Self {
         let stop = CancellationToken::new();
-        Self(stop.clone(), task::spawn(stop.run_until_cancelled_owned(task)))
+        Self(stop.clone(), tokio::spawn(stop.run_until_cancelled_owned(task)))
     }
 
     /// Ends it. Nothing that it held is held any more.

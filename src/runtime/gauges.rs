@@ -2,21 +2,21 @@
 
 use std::sync::Arc;
 
+use biplane_edge::telemetry::names::{
+    ACTIVE_PLANE, APPLIED_INDEX, FRAMES_DROPPED, FRAMES_SENT, LEADER, MEMBERS_CONNECTED, QUORUM,
+    ROUTE_EPOCH, TERM,
+};
+use biplane_edge::telemetry::{
+    LABELLED_GROUPS, Metrics, UPKEEP_INTERVAL, begin_counters, record_alarms, record_status,
+};
+use biplane_edge::transport::Transport;
+use biplane_kernel::controller::View;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::clock::Clock;
 use super::inbox::Inbox;
 use super::limits::GAUGES_EVERY;
-use crate::edge::telemetry::names::{
-    ACTIVE_PLANE, APPLIED_INDEX, FRAMES_DROPPED, FRAMES_SENT, LEADER, MEMBERS_CONNECTED, QUORUM,
-    ROUTE_EPOCH, TERM,
-};
-use crate::edge::telemetry::{
-    LABELLED_GROUPS, Metrics, UPKEEP_INTERVAL, begin_counters, record_alarms, record_status,
-};
-use crate::edge::transport::Transport;
-use crate::kernel::controller::View;
 
 /// Where the gauges are read.
 #[derive(Debug)]

@@ -1,20 +1,19 @@
 //! What a holder of leases says to the controllers, and what it hears: an agent, or a gateway.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use biplane_edge::api::client::{ApiClient, ApiError};
+use biplane_edge::api::{LeasesBody, RegisterBody, RenewBody, ReturnBody, StartedBody};
+use biplane_edge::kernel_gate::KernelGate;
+use biplane_kernel::domain::{Epoch, GroupName, HostName, PlaneName, RoundTrip, whole_ms};
+use biplane_kernel::lease::{AgentInput, AgentOutput, Answer, Holder, LeaseEntry, Run, Unwell};
 use tokio::time::Instant;
 
 use super::limits::AGENT_ANSWER;
-use crate::edge::api::client::{ApiClient, ApiError};
-use crate::edge::api::{LeasesBody, RegisterBody, RenewBody, ReturnBody, StartedBody};
-use crate::edge::kernel_gate::KernelGate;
-use crate::kernel::domain::{
-    Epoch, GroupName, HostName, PlaneName, RoundTrip, SortedMap, SortedSet, whole_ms,
-};
-use crate::kernel::lease::{AgentInput, AgentOutput, Answer, Holder, LeaseEntry, Run, Unwell};
 
 /// The holder's process, as the controllers know it.
 #[derive(Debug)]
@@ -23,7 +22,7 @@ pub(super) struct HolderClient {
     pub(super) holder: Holder,
     pub(super) host: HostName,
     /// Those of its name that ran before it on its disk.
-    pub(super) after: SortedSet<Run>,
+    pub(super) after: BTreeSet<Run>,
     pub(super) gateway: bool,
     /// Whether packets pass is the kernel's to say, too.
     pub(super) gate: Option<KernelGate>,
@@ -67,10 +66,10 @@ pub(super) fn credential(file: &Path, toml: &str, name: &str) -> String {
 /// Why nobody took what a holder said last, for those who ask it.
 pub(super) type Unheard = Arc<Mutex<Option<String>>>;
 
-type Acts = SortedMap<GroupName, (PlaneName, Epoch)>;
+type Acts = BTreeMap<GroupName, (PlaneName, Epoch)>;
 
 /// The shortest of what the groups of a table say, or what holds where none says anything.
-fn patience(leases: &SortedMap<GroupName, LeaseEntry>) -> u64 {
+fn patience(leases: &BTreeMap<GroupName, LeaseEntry>) -> u64 {
     let said = leases.values().map(|entry| entry.timeout).filter(|timeout| !timeout.is_zero());
     let patience = said.min().unwrap_or(AGENT_ANSWER);
     whole_ms(patience)
@@ -79,7 +78,7 @@ fn patience(leases: &SortedMap<GroupName, LeaseEntry>) -> u64 {
 impl HolderClient {
     /// Before it has followed a table.
     pub(super) fn unhurried() -> AtomicU64 {
-        AtomicU64::new(patience(&SortedMap::new()))
+        AtomicU64::new(patience(&BTreeMap::new()))
     }
 
     fn requests(&self) -> MutexGuard<'_, Requests> {
@@ -98,7 +97,7 @@ impl HolderClient {
     }
 
     /// The terms that hold from now on.
-    pub(super) fn follow(&self, leases: &SortedMap<GroupName, LeaseEntry>) {
+    pub(super) fn follow(&self, leases: &BTreeMap<GroupName, LeaseEntry>) {
         self.patience.store(patience(leases), Ordering::Relaxed);
     }
 
@@ -167,7 +166,7 @@ impl HolderClient {
     async fn close(
         &self,
         plane: &PlaneName,
-        groups: SortedSet<GroupName>,
+        groups: BTreeSet<GroupName>,
         mut is_open: impl FnMut(&GroupName),
     ) {
         let Some(gate) = &self.gate else { return };
@@ -209,7 +208,7 @@ impl HolderClient {
             AgentOutput::Started(acts) => self.started(acts).await?,
             AgentOutput::Unwell(unwell) => self.unwell(unwell).await?,
             AgentOutput::Return(fences) => {
-                let resigns = SortedSet::new();
+                let resigns = BTreeSet::new();
                 self.give_back(fences.clone(), resigns).await?;
                 AgentInput::Returned(fences)
             }
@@ -228,14 +227,14 @@ impl HolderClient {
     }
 
     /// It has stopped for good, on whatever plane.
-    pub(super) async fn resign(&self, groups: SortedSet<GroupName>) -> Result<(), ApiError> {
-        self.give_back(SortedMap::new(), groups).await.map(|_| ())
+    pub(super) async fn resign(&self, groups: BTreeSet<GroupName>) -> Result<(), ApiError> {
+        self.give_back(BTreeMap::new(), groups).await.map(|_| ())
     }
 
     async fn register(
         &self,
         plane: &PlaneName,
-        groups: SortedSet<GroupName>,
+        groups: BTreeSet<GroupName>,
     ) -> Result<AgentInput, ApiError> {
         let asked = groups.clone();
         let body = RegisterBody {
@@ -252,27 +251,27 @@ impl HolderClient {
 
     async fn started(&self, acts: Acts) -> Result<AgentInput, ApiError> {
         let told = acts.iter().map(|(group, (_, at))| (group.clone(), *at)).collect();
-        let (holder, unwell) = (self.holder.clone(), SortedMap::new());
+        let (holder, unwell) = (self.holder.clone(), BTreeMap::new());
         let leases = self.leases("started", &StartedBody { holder, acts, unwell }).await?;
         Ok(AgentInput::StartedTold { told, unseated: leases.unseated })
     }
 
-    async fn unwell(&self, unwell: SortedMap<GroupName, Unwell>) -> Result<AgentInput, ApiError> {
-        let (holder, acts, told) = (self.holder.clone(), SortedMap::new(), unwell.clone());
+    async fn unwell(&self, unwell: BTreeMap<GroupName, Unwell>) -> Result<AgentInput, ApiError> {
+        let (holder, acts, told) = (self.holder.clone(), BTreeMap::new(), unwell.clone());
         let leases = self.leases("started", &StartedBody { holder, acts, unwell }).await?;
         Ok(AgentInput::UnwellTold { told, unseated: leases.unseated })
     }
 
     async fn give_back(
         &self,
-        fences: SortedMap<GroupName, u64>,
-        resigns: SortedSet<GroupName>,
+        fences: BTreeMap<GroupName, u64>,
+        resigns: BTreeSet<GroupName>,
     ) -> Result<LeasesBody, ApiError> {
         let (holder, after) = (self.holder.clone(), self.after.clone());
         self.leases("return", &ReturnBody { holder, fences, after, resigns }).await
     }
 
-    async fn leases<B: biplane_wire::Encode + Sync>(
+    async fn leases<B: serde::Serialize + Sync>(
         &self,
         what: &str,
         body: &B,
@@ -284,7 +283,7 @@ impl HolderClient {
         Ok(leases)
     }
 
-    async fn put<B: biplane_wire::Encode + Sync, T: biplane_wire::Decode>(
+    async fn put<B: serde::Serialize + Sync, T: serde::de::DeserializeOwned>(
         &self,
         what: &str,
         body: &B,

@@ -1,23 +1,23 @@
 //! What waits for the kernel: one lane a kind, each bounded, taken in turn.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::net::IpAddr;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use biplane_edge::telemetry::names::{QUEUE_DEPTH, QUEUE_DROPPED};
+use biplane_kernel::controller::{
+    CarrierReport, ClientRequest, ControllerReport, CredentialReport, DataPlaneHint, GatewayReport,
+    Input, Receipt, UpkeepReport,
+};
+use biplane_kernel::domain::{GatewayName, ProbeResult, WallTime};
+use biplane_kernel::ledger::Cluster;
 use tokio::sync::Notify;
 
 use super::limits::{
     GATEWAY_INPUTS, HINT_INPUTS, PEER_BYTES, PEER_INPUTS, PROBE_INPUTS, RECEIPT_INPUTS,
     REQUEST_INPUTS,
 };
-use crate::edge::telemetry::names::{QUEUE_DEPTH, QUEUE_DROPPED};
-use crate::kernel::controller::{
-    CarrierReport, ClientRequest, ControllerReport, CredentialReport, DataPlaneHint, GatewayReport,
-    Input, Receipt, UpkeepReport,
-};
-use crate::kernel::domain::{GatewayName, ProbeResult, SortedMap, WallTime};
-use crate::kernel::ledger::Cluster;
 
 /// The lanes that are taken in turn.
 const LANES: [Lane; 7] = [
@@ -92,8 +92,8 @@ struct Waiting {
     receipts: VecDeque<Receipt>,
     requests: VecDeque<ClientRequest>,
     hints: VecDeque<DataPlaneHint>,
-    gateways: SortedMap<GatewayName, GatewayReport>,
-    paths: SortedMap<GatewayName, Arc<CarrierReport>>,
+    gateways: BTreeMap<GatewayName, GatewayReport>,
+    paths: BTreeMap<GatewayName, Arc<CarrierReport>>,
     turn: usize,
     /// Whether a source waits for room.
     crowded: bool,

@@ -4,10 +4,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
 
+use biplane_edge::journal::{Beginning, End, Gap, Turn};
+use biplane_kernel::controller::{Action, Controller, Input, Output, OutputDigest};
+use biplane_kernel::domain::{Moment, WallTime, whole_ms};
+
 use super::limits::{JOURNAL_BYTES, JOURNAL_LAST_WORDS, JOURNAL_NOTES, JOURNAL_PAUSE};
-use crate::edge::journal::{Beginning, End, Gap, Turn};
-use crate::kernel::controller::{Action, Controller, Input, Output, OutputDigest};
-use crate::kernel::domain::{Moment, WallTime, whole_ms};
 
 /// What the journal's thread is told.
 #[derive(Debug)]
@@ -212,8 +213,9 @@ impl Drop for JournalRecorder {
 
 #[cfg(test)]
 mod tests {
+    use biplane_kernel::domain::MemberId;
+
     use super::*;
-    use crate::kernel::domain::MemberId;
 
     /// A scribe whose notes nobody takes.
     fn unread() -> (JournalRecorder, Receiver<Note>) {

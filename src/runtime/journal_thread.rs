@@ -8,14 +8,15 @@ use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use super::journal_recorder::{Begin, JournalRecorder, Note, Shared, way, weight};
-use super::limits::{JOURNAL_BLOCK, JOURNAL_FLUSH, JOURNAL_RETRY, JOURNAL_TURNS};
-use crate::edge::journal::{
+use biplane_edge::journal::{
     Beginning, End, Gap, Header, Ring, RingError, Turn, Turns, build, write_kernel,
 };
-use crate::edge::telemetry::names::{JOURNAL_BYTES as BYTES, JOURNAL_GAPS, QUEUE_DEPTH};
-use crate::kernel::controller::Boot;
-use crate::kernel::domain::{Moment, WallTime};
+use biplane_edge::telemetry::names::{JOURNAL_BYTES as BYTES, JOURNAL_GAPS, QUEUE_DEPTH};
+use biplane_kernel::controller::Boot;
+use biplane_kernel::domain::{Moment, WallTime};
+
+use super::journal_recorder::{Begin, JournalRecorder, Note, Shared, way, weight};
+use super::limits::{JOURNAL_BLOCK, JOURNAL_FLUSH, JOURNAL_RETRY, JOURNAL_TURNS};
 
 /// Where a journal is, and how large it may be.
 #[derive(Clone, Debug)]
@@ -31,7 +32,7 @@ pub struct JournalSettings {
 impl JournalSettings {
     /// A journal in a node's data directory; none where it may take no room.
     pub fn new(data_dir: &std::path::Path, mib: u64) -> Option<Self> {
-        let dir = data_dir.join(crate::edge::journal::JOURNAL_DIR);
+        let dir = data_dir.join(biplane_edge::journal::JOURNAL_DIR);
         (mib > 0).then_some(Self { dir, limit: mib << 20, retry: JOURNAL_RETRY })
     }
 }

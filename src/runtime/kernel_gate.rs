@@ -1,10 +1,11 @@
 //! The kernel gate of a holder, as its shell has it.
 
+use biplane_edge::kernel_gate::{GateError, GateSettings, KernelGate};
+use biplane_edge::telemetry::names::{KERNEL_GATE_FAILURES, KERNEL_GATE_OPEN};
+use biplane_kernel::lease::Holder;
+
 use super::clock::Clock;
 use super::limits::GATE_TRIES;
-use crate::edge::kernel_gate::{GateError, GateSettings, KernelGate};
-use crate::edge::telemetry::names::{KERNEL_GATE_FAILURES, KERNEL_GATE_OPEN};
-use crate::kernel::lease::Holder;
 
 /// A gate that is shut, where the file names one. A host that starts has much to do: it is tried a few times.
 pub(super) async fn shut(

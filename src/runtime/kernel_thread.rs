@@ -5,13 +5,14 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use biplane_edge::telemetry::names::{HANDLE_SECONDS, STALL_SECONDS};
+use biplane_kernel::controller::{Controller, Input, Output};
+use biplane_kernel::domain::{Moment, Timer};
+
 use super::clock::Clock;
 use super::inbox::{Inbox, Taken};
 use super::journal_recorder::JournalRecorder;
 use super::limits::{LONGEST_SLEEP, SHORTEST_SLEEP, VAIN_TURNS};
-use crate::edge::telemetry::names::{HANDLE_SECONDS, STALL_SECONDS};
-use crate::kernel::controller::{Controller, Input, Output};
-use crate::kernel::domain::{Moment, Timer};
 
 /// What runs on the thread: the controller, or a stand-in of a test.
 pub trait Machine: Send + 'static {
@@ -194,8 +195,9 @@ mod tests {
     use std::os::unix::process::ExitStatusExt;
     use std::sync::mpsc;
 
+    use biplane_kernel::controller::{Event, Level, RequestId, Response};
+
     use super::*;
-    use crate::kernel::controller::{Event, Level, RequestId, Response};
 
     const PATIENCE: Duration = Duration::from_secs(20);
     const OFTEN: Duration = Duration::from_millis(5);

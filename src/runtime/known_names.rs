@@ -3,15 +3,15 @@
 
 use std::sync::Arc;
 
+use biplane_edge::names::Names;
+use biplane_edge::notify::Address;
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::Endpoint;
+use biplane_kernel::ledger::{Cluster, NotifyKind};
 use tokio::sync::watch;
 use tokio::time::{MissedTickBehavior, interval};
 
 use super::limits::KNOWN_NAMES_EVERY;
-use crate::edge::names::Names;
-use crate::edge::notify::Address;
-use crate::kernel::controller::View;
-use crate::kernel::domain::Endpoint;
-use crate::kernel::ledger::{Cluster, NotifyKind};
 
 /// Asks for them again and again, until it is dropped.
 pub(super) async fn keep(names: Names, views: watch::Receiver<Option<Arc<View>>>) {
@@ -41,8 +41,9 @@ fn needed(cluster: &Cluster) -> impl Iterator<Item = Endpoint> {
 
 #[cfg(test)]
 mod tests {
+    use biplane_config::parse_cluster;
+
     use super::*;
-    use crate::config::parse_cluster;
 
     #[test]
     fn the_names_of_webhooks_and_front_doors_are_needed() {

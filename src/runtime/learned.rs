@@ -6,14 +6,13 @@ use std::io::{ErrorKind, Read as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use biplane_edge::storage::write_whole;
+use biplane_edge::telemetry::{LABELLED_GROUPS, record_comparison};
+use biplane_kernel::controller::{Learned, View};
 use tokio::sync::watch;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use super::limits::{GAUGES_EVERY, LEARNED_BYTES, LEARNED_SAVED_EVERY};
-use crate::edge::storage::write_whole;
-use crate::edge::task;
-use crate::edge::telemetry::{LABELLED_GROUPS, record_comparison};
-use crate::kernel::controller::{Learned, View};
 
 /// Its name in the data directory.
 const FILE: &str = "comparison.json";
@@ -50,7 +49,7 @@ pub(super) async fn save(data_dir: &Path, learned: Arc<Learned>) {
         }
     };
     // It reports its own failure.
-    let _ = task::spawn_blocking(write).await;
+    let _ = tokio::task::spawn_blocking(write).await;
 }
 
 /// Updates the gauges after each window, and saves from time to time, until it is dropped.

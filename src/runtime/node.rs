@@ -21,6 +21,20 @@ use super::limits::{DESCRIPTORS, FULL_PAUSE, INCOMING, PROBED, WATCH_KEEP_ALIVE}
 use super::node_boot::{boot, open_store};
 use super::node_dns::{start_dns, stop_dns};
 pub use super::node_listener::Listener;
+use biplane_config::{NodeSettings, parse_cluster};
+use biplane_edge::api::{self, ApiSettings, Backend as _};
+use biplane_edge::dns::{DnsServer, Published, Transfers, ask_epoch};
+use biplane_edge::identity::{IdentityError, peer_observer, token_hash};
+use biplane_edge::names::Names;
+use biplane_edge::probe::ProbeRunner;
+use biplane_edge::probe::Programs;
+use biplane_edge::storage::{RedbStore, Store, StoreError};
+use biplane_edge::telemetry::Metrics;
+use biplane_edge::transport::{Transport, TransportSettings};
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::{Incarnation, Lineage, MemberName};
+use biplane_kernel::ledger::{Cluster, Member};
+
 use super::node_listener::help;
 use super::node_parts::{NodeParts, by_the_log};
 use super::node_pull::{self, Pull};
@@ -32,20 +46,6 @@ use super::shell::{Parts, Shell, ShellError};
 use super::{
     cluster_file, credentials, descriptors, disk_room, dns_gauges, known_names, roster, upkeep,
 };
-use crate::config::{NodeSettings, parse_cluster};
-use crate::edge::api::{self, ApiSettings, Backend as _};
-use crate::edge::dns::{DnsServer, Published, Transfers, ask_epoch};
-use crate::edge::identity::{IdentityError, peer_observer, token_hash};
-use crate::edge::names::Names;
-use crate::edge::probe::ProbeRunner;
-use crate::edge::probe::Programs;
-use crate::edge::storage::{RedbStore, Store, StoreError};
-use crate::edge::task;
-use crate::edge::telemetry::Metrics;
-use crate::edge::transport::{Transport, TransportSettings};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{Incarnation, Lineage, MemberName};
-use crate::kernel::ledger::{Cluster, Member};
 
 /// Why a node does not start.
 #[derive(Debug, thiserror::Error)]
@@ -153,7 +153,7 @@ async fn run_until_stopped(
     }
     let parts = NodeParts { text, ..NodeParts::read(settings, cluster, metrics)? };
     let (data_dir, certificates) = (parts.data_dir.clone(), parts.certificates.clone());
-    let console = parts.console.clone().map(|it| task::spawn(it.keep_current()));
+    let console = parts.console.clone().map(|it| tokio::spawn(it.keep_current()));
     let _console = console.map(AbortOnDropHandle::new);
     let node = match Node::start(parts).await {
         Err(NodeError::Store(error)) if error.is_full() => {
@@ -165,17 +165,17 @@ async fn run_until_stopped(
     };
     let views = node.shell.backend().view();
     let file = cluster_file::watch(settings.cluster.clone(), node.shell.inbox(), views);
-    let _file = AbortOnDropHandle::new(task::spawn(file));
+    let _file = AbortOnDropHandle::new(tokio::spawn(file));
     let told = credentials::tell_kernel(
         certificates.clone(),
         Arc::clone(&node.parties),
         node.shell.backend(),
     );
     let _certificates =
-        [task::spawn(certificates.keep_current()), task::spawn(told)].map(AbortOnDropHandle::new);
+        [tokio::spawn(certificates.keep_current()), tokio::spawn(told)].map(AbortOnDropHandle::new);
     service::ready();
     let alive = service::watch(Arc::new(node.shell.backend()));
-    let alive = AbortOnDropHandle::new(task::spawn(alive));
+    let alive = AbortOnDropHandle::new(tokio::spawn(alive));
     let room = disk_room::again(&data_dir, node.full.clone());
     let rosters = node.shell.transport().rosters();
     let ended = tokio::select! {
@@ -217,7 +217,7 @@ impl Node {
             start_transport(&parts, store.lineage()?, Arc::clone(&in_force)).await?;
         let (results, probed) = mpsc::channel(PROBED);
         let (names, settings) = (Names::of_system(), parts.probes.clone());
-        let keeps = task::spawn(names.clone().keep_in(parts.data_dir.clone()));
+        let keeps = tokio::spawn(names.clone().keep_in(parts.data_dir.clone()));
         let runner = ProbeRunner::new(settings, move || clock.now(), results, names.clone());
         let tools = tools(&parts, &runner, &names);
         let incarnation = recovered.incarnation;
@@ -245,7 +245,7 @@ impl Node {
             tls: parts.certificates.follow.clone(),
             names: names.clone(),
         };
-        let follower = dns.is_some().then(|| AbortOnDropHandle::new(task::spawn(follower.run())));
+        let follower = dns.is_some().then(|| AbortOnDropHandle::new(tokio::spawn(follower.run())));
         let parties = Arc::new(Parties::new(&parts, shell.transport().guests()));
         let serve = async {
             let pull = node_pull::start(&parts, &shell, names)?;
@@ -260,7 +260,7 @@ impl Node {
             }
         };
         if let Some(dns) = &dns {
-            task::spawn(dns_gauges::write(Arc::downgrade(dns)));
+            tokio::spawn(dns_gauges::write(Arc::downgrade(dns)));
         }
         let node =
             Self { shell, dns, api, pull, stop, parties, full, _follower: follower, _keeps: keeps };
@@ -325,7 +325,7 @@ async fn start_transport(
     parts: &NodeParts,
     lineage: Lineage,
     in_force: InForce,
-) -> Result<(Transport, mpsc::Receiver<crate::edge::transport::Incoming>), NodeError> {
+) -> Result<(Transport, mpsc::Receiver<biplane_edge::transport::Incoming>), NodeError> {
     let address = parts.member_listen;
     let peers =
         parts.cluster.members.values().map(|it| roster::peer(it, &parts.cluster.name)).collect();
@@ -393,7 +393,7 @@ fn start_beside(
     let links = roster::follow(shell.view(), Arc::clone(&parts.cluster), joins, rosters);
     let paths =
         ControllerChecks::new(shell.view(), tools, parts.transfers.clone(), parts.pull.is_some());
-    let tasks = [task::spawn(names), task::spawn(links), task::spawn(paths.run(shell.inbox()))];
+    let tasks = [tokio::spawn(names), tokio::spawn(links), tokio::spawn(paths.run(shell.inbox()))];
     tasks.map(AbortOnDropHandle::new).into_iter().chain(upkeep::start(parts, shell))
 }
 

@@ -2,17 +2,17 @@
 
 use std::sync::Arc;
 
+use biplane_edge::storage::{Identity, RedbStore, STORE_FILE, Store as _, StoreError, open_dir};
+use biplane_kernel::consensus::Recovered;
+use biplane_kernel::controller::Boot;
+use biplane_kernel::controller::limits::LOG_ENTRIES;
+use biplane_kernel::domain::MemberId;
+use biplane_kernel::ledger::RULESET;
+
 use super::clock::Clock;
 use super::learned;
 use super::node::NodeError;
 use super::node_parts::NodeParts;
-use crate::edge::storage::{Identity, RedbStore, STORE_FILE, Store as _, StoreError, open_dir};
-use crate::edge::task;
-use crate::kernel::consensus::Recovered;
-use crate::kernel::controller::Boot;
-use crate::kernel::controller::limits::LOG_ENTRIES;
-use crate::kernel::domain::MemberId;
-use crate::kernel::ledger::RULESET;
 
 /// The store, what it holds, and the members that it was born with.
 pub(super) async fn open_store(
@@ -34,7 +34,7 @@ pub(super) async fn open_store(
         }
         Ok::<_, StoreError>((store, recovered, founders))
     };
-    let opened = task::spawn_blocking(open).await;
+    let opened = tokio::task::spawn_blocking(open).await;
     let opened = opened.map_err(|panic| StoreError::Corrupt(format!("reading it failed: {panic}")));
     Ok(opened.and_then(|opened| opened).map_err(|error| error.at(&file))?)
 }

@@ -4,15 +4,14 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
+use biplane_config::{NodeSettings, SecondarySettings};
+use biplane_edge::dns::{
+    DnsServer, Identity as DnsIdentity, Published, Secondary, Transfers, TsigKey,
+};
 
 use super::clock::Clock;
 use super::node::{Listener, NodeError};
 use super::node_parts::NodeParts;
-use crate::config::{NodeSettings, SecondarySettings};
-use crate::edge::dns::{
-    DnsServer, Identity as DnsIdentity, Published, Secondary, Transfers, TsigKey,
-};
-use crate::edge::task;
 
 /// Reads the keys of the secondaries. Nothing if the node has none.
 ///
@@ -59,6 +58,6 @@ pub(super) fn start_dns(
 pub(super) async fn stop_dns(dns: Option<Arc<DnsServer>>) {
     if let Some(dns) = dns.and_then(Arc::into_inner) {
         // It tells of its own threads' panics.
-        let _ = task::spawn_blocking(move || dns.stop()).await;
+        let _ = tokio::task::spawn_blocking(move || dns.stop()).await;
     }
 }

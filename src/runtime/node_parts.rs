@@ -1,10 +1,26 @@
 //! What a node is made of: its settings, with every file read.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use biplane_config::{BackupSettings, NodeSettings, PullSettings};
+use biplane_edge::api::{self, CheckCertificate};
+use biplane_edge::device::Devices;
+use biplane_edge::dns::Transfers;
+use biplane_edge::identity::{
+    IdentityError, TlsFiles, Tokens, certificate_ends, member_server_name, peer_client,
+    peer_member, read_secret, read_token, webhook_tls,
+};
+use biplane_edge::notify::{self, Notifier};
+use biplane_edge::probe::ProbeSettings;
+use biplane_edge::telemetry::Metrics;
+use biplane_edge::transport::Identify;
+use biplane_kernel::controller::{Raise, View};
+use biplane_kernel::domain::{AccessRole, Address, Principal, PrincipalName};
+use biplane_kernel::ledger::{Cluster, Member};
 use tokio::sync::watch;
 
 use super::certificates::Certificates;
@@ -12,21 +28,6 @@ use super::console_certificate::ConsoleCertificate;
 use super::limits::PROBES;
 use super::node::NodeError;
 use super::node_dns::transfers;
-use crate::config::{BackupSettings, NodeSettings, PullSettings};
-use crate::edge::api::{self, CheckCertificate};
-use crate::edge::device::Devices;
-use crate::edge::dns::Transfers;
-use crate::edge::identity::{
-    IdentityError, TlsFiles, Tokens, certificate_ends, member_server_name, peer_client,
-    peer_member, read_secret, read_token, webhook_tls,
-};
-use crate::edge::notify::{self, Notifier};
-use crate::edge::probe::ProbeSettings;
-use crate::edge::telemetry::Metrics;
-use crate::edge::transport::Identify;
-use crate::kernel::controller::{Raise, View};
-use crate::kernel::domain::{AccessRole, Address, Principal, PrincipalName, SortedMap, SortedSet};
-use crate::kernel::ledger::{Cluster, Member};
 
 /// All that [`super::node::Node::start`] needs.
 #[derive(Clone)]
@@ -178,7 +179,7 @@ fn listens_at(address: &Address) -> SocketAddr {
 
 /// Reads what this node alone knows of those who are to be told of alarms.
 pub fn notifier(settings: &NodeSettings) -> Result<Notifier, NodeError> {
-    let mut all = SortedMap::new();
+    let mut all = BTreeMap::new();
     for (name, local) in &settings.notify {
         let secret = local.secret.as_deref().map(read_secret).transpose()?;
         let token = local.token.as_deref().map(read_token).transpose()?;
@@ -217,7 +218,7 @@ fn check_certificate(cluster: &Arc<Cluster>) -> CheckCertificate {
             let members = cluster.members.values().map(|member| (member.id, &member.name));
             let name = cluster.name_of(peer_member(shown, members, of)?)?;
             let name = PrincipalName::new(&format!("member-{name}")).ok()?;
-            Some(Principal { name, role: AccessRole::Viewer, groups: SortedSet::new() })
+            Some(Principal { name, role: AccessRole::Viewer, groups: BTreeSet::new() })
         };
         Some((peer_client(shown, of).or_else(member)?, until))
     })

@@ -3,6 +3,8 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use biplane_edge::names::Names;
+use biplane_edge::pull::{Interfaces, bind};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::api_threads::ApiThreads;
@@ -10,9 +12,6 @@ use super::node::{Listener, NodeError};
 use super::node_parts::NodeParts;
 use super::node_routes::RouteFeed;
 use super::shell::Shell;
-use crate::edge::names::Names;
-use crate::edge::pull::{Interfaces, bind};
-use crate::edge::task;
 
 /// The running interfaces. They end soon after this is dropped.
 #[derive(Debug)]
@@ -41,10 +40,10 @@ pub(super) fn start(
         bind(address).map_err(|error| NodeError::Listen { listener, address, error })
     };
     if let Some(address) = settings.http {
-        task::spawn(Arc::clone(&interfaces).serve_http(listen(Listener::PULL_HTTP, address)?));
+        tokio::spawn(Arc::clone(&interfaces).serve_http(listen(Listener::PULL_HTTP, address)?));
     }
     if let Some(address) = settings.agent_check {
-        task::spawn(interfaces.serve_agent_check(listen(Listener::AGENT_CHECK, address)?));
+        tokio::spawn(interfaces.serve_agent_check(listen(Listener::AGENT_CHECK, address)?));
     }
     drop(entered);
     tracing::info!(
@@ -52,5 +51,5 @@ pub(super) fn start(
         agent_check = settings.agent_check.map(tracing::field::display),
         "pull interfaces started"
     );
-    Ok(Some(Pull { _threads: threads, _feed: AbortOnDropHandle::new(task::spawn(feed.run())) }))
+    Ok(Some(Pull { _threads: threads, _feed: AbortOnDropHandle::new(tokio::spawn(feed.run())) }))
 }

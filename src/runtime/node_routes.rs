@@ -3,9 +3,18 @@
 //! After a start, a suspension or a time outside the quorum, a linearizable read must confirm the node's own state. Until
 //! then it reads the routes from the other controllers.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
 
+use biplane_edge::api::Backend as _;
+use biplane_edge::api::client::{ApiClient, ApiError, ClientTimes};
+use biplane_edge::identity::Current;
+use biplane_edge::pull::{Contact, Lease, Placement, Snapshot, Standing, Table};
+use biplane_edge::telemetry::names::PULL_CURRENT;
+use biplane_kernel::controller::{Action, GroupStatus, Response, RouteTable, View};
+use biplane_kernel::domain::{Address, Epoch, GroupName, Route, ServiceName, is_before_restore};
+use biplane_kernel::ledger::{Cluster, GatewayRoute, OnSwitch, lease_entries};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{MissedTickBehavior, interval, sleep};
 use tokio_util::task::AbortOnDropHandle;
@@ -16,19 +25,8 @@ use super::limits::{
     FOLLOW_LOOK, FOLLOW_NEWS, KERNEL_STUCK, PULL_ASK_EVERY, REPORT_CONNECT, WATCH_SILENCE,
 };
 use super::shell::Shell;
-use crate::edge::api::Backend as _;
-use crate::edge::api::client::{ApiClient, ApiError, ClientTimes};
-use crate::edge::identity::Current;
-use crate::edge::pull::{Contact, Lease, Placement, Snapshot, Standing, Table};
-use crate::edge::task;
-use crate::edge::telemetry::names::PULL_CURRENT;
-use crate::kernel::controller::{Action, GroupStatus, Response, RouteTable, View};
-use crate::kernel::domain::{
-    Address, Epoch, GroupName, Route, ServiceName, SortedMap, is_before_restore,
-};
-use crate::kernel::ledger::{Cluster, GatewayRoute, OnSwitch, lease_entries};
 
-type Groups = SortedMap<GroupName, Placement>;
+type Groups = BTreeMap<GroupName, Placement>;
 type Tls = Arc<rustls::ClientConfig>;
 
 /// The groups as another controller has them, at this revision or a later one.
@@ -148,8 +146,8 @@ impl RouteFeed {
         let others = cluster.serving().filter(|member| member.id != view.member);
         let others = others.filter_map(|member| member.api_address.clone());
         let others =
-            others.map(|api| task::spawn(read_elsewhere(api, Arc::clone(tls), to.clone())));
-        let own = task::spawn(read_here(Arc::clone(&self.backend), to.clone()));
+            others.map(|api| tokio::spawn(read_elsewhere(api, Arc::clone(tls), to.clone())));
+        let own = tokio::spawn(read_here(Arc::clone(&self.backend), to.clone()));
         let _tasks = others.chain([own]).map(AbortOnDropHandle::new).collect();
         Readers { cluster: Arc::clone(cluster), tls: Arc::clone(tls), _tasks }
     }
@@ -198,7 +196,7 @@ async fn fetch(client: &ApiClient, last: Option<&Arc<Learned>>) -> Result<Arc<Le
         return Ok(Arc::clone(last));
     }
     let groups: Vec<GroupStatus> = client.get_json("/v1/groups").await?;
-    let entries: SortedMap<(&GroupName, Epoch), _> =
+    let entries: BTreeMap<(&GroupName, Epoch), _> =
         table.routes.values().map(|entry| ((&entry.group, entry.epoch), entry)).collect();
     let place = |GroupStatus { name, plane, epoch, lease, .. }| {
         let entry = entries.get(&(&name, epoch)).copied();
@@ -220,7 +218,7 @@ struct Tables {
     own: Option<Arc<View>>,
     learned: Arc<Learned>,
     /// The number of the configuration, and its routes.
-    routes: Option<(u64, Arc<SortedMap<ServiceName, GatewayRoute>>)>,
+    routes: Option<(u64, Arc<BTreeMap<ServiceName, GatewayRoute>>)>,
     /// The last table, with the revisions of `own` and `learned` that it was made from.
     made: Option<((u64, u64), Arc<Table>)>,
 }

@@ -4,6 +4,19 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_config::ObserverSettings;
+use biplane_edge::identity::{
+    Changes, IdentityError, OwnCertificate, TlsFiles, observer_name, peer_member,
+};
+use biplane_edge::names::Names;
+use biplane_edge::probe::{ProbeRunner, ProbeSettings};
+use biplane_edge::storage::{Incarnations, StoreError, raise_incarnation};
+use biplane_edge::transport::{Incoming, Roster, TransportSettings, Visits};
+use biplane_kernel::controller::{
+    Event, Level, Observer, ObserverBoot, ObserverInput, ObserverOutput,
+};
+use biplane_kernel::domain::{Lineage, MemberName, Moment};
+use biplane_kernel::ledger::{Cluster, Observer as Configured};
 use tokio::sync::mpsc;
 use tokio::time::{MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
@@ -14,20 +27,6 @@ use super::clock::Clock;
 use super::limits::{INCOMING, LONGEST_SLEEP, PROBED, PROBES, WALL_CLOCK_EVERY};
 use super::roster::peer;
 use super::service;
-use crate::config::ObserverSettings;
-use crate::edge::identity::{
-    Changes, IdentityError, OwnCertificate, TlsFiles, observer_name, peer_member,
-};
-use crate::edge::names::Names;
-use crate::edge::probe::{ProbeRunner, ProbeSettings};
-use crate::edge::storage::{Incarnations, StoreError, raise_incarnation};
-use crate::edge::task;
-use crate::edge::transport::{Incoming, Roster, TransportSettings, Visits};
-use crate::kernel::controller::{
-    Event, Level, Observer, ObserverBoot, ObserverInput, ObserverOutput,
-};
-use crate::kernel::domain::{Lineage, MemberName, Moment};
-use crate::kernel::ledger::{Cluster, Observer as Configured};
 
 /// Why an observer does not start, or ends.
 #[derive(Debug, thiserror::Error)]
@@ -82,7 +81,7 @@ async fn run_until_stopped(
     };
     let machine = Observer::start(Clock.now(), boot);
     let reloads = certificates.own.changes();
-    let _reload = AbortOnDropHandle::new(task::spawn(certificates.keep_current()));
+    let _reload = AbortOnDropHandle::new(tokio::spawn(certificates.keep_current()));
     let (sender, incoming) = mpsc::channel(INCOMING);
     let visits = Visits::start(visiting, sender);
     let (results, probed) = mpsc::channel(PROBED);
@@ -93,7 +92,7 @@ async fn run_until_stopped(
         ..ProbeSettings::default()
     };
     let names = Names::of_system();
-    let keeps = task::spawn(names.clone().keep_in(settings.data_dir.clone()));
+    let keeps = tokio::spawn(names.clone().keep_in(settings.data_dir.clone()));
     let _keeps = AbortOnDropHandle::new(keeps);
     let runner = ProbeRunner::new(probes, move || Clock.now(), results, names);
     tracing::info!(
@@ -177,7 +176,7 @@ impl Running {
         mut self,
         stop: CancellationToken,
         mut incoming: mpsc::Receiver<Incoming>,
-        mut probed: mpsc::Receiver<crate::kernel::domain::ProbeResult>,
+        mut probed: mpsc::Receiver<biplane_kernel::domain::ProbeResult>,
     ) -> Option<String> {
         let mut wall = interval(WALL_CLOCK_EVERY);
         wall.set_missed_tick_behavior(MissedTickBehavior::Delay);

@@ -2,6 +2,10 @@
 
 use std::sync::Arc;
 
+use biplane_edge::telemetry::names::{APPLY_SECONDS, COMMIT_SECONDS, STEP_SECONDS};
+use biplane_edge::transport::Transport;
+use biplane_kernel::controller::{Measure, Output, View};
+use biplane_kernel::domain::ProbeOrder;
 use tokio::sync::watch;
 
 use super::audit_thread::AuditQueue;
@@ -10,10 +14,6 @@ use super::events::Events;
 use super::kernel_thread::Hands;
 use super::persist_thread::PersistQueue;
 use super::replies::Replies;
-use crate::edge::telemetry::names::{APPLY_SECONDS, COMMIT_SECONDS, STEP_SECONDS};
-use crate::edge::transport::Transport;
-use crate::kernel::controller::{Measure, Output, View};
-use crate::kernel::domain::ProbeOrder;
 
 /// Carries a published view to those who serve from it, on the spot. Must not wait.
 pub type Publish = Box<dyn FnMut(&Arc<View>) + Send>;

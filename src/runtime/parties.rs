@@ -1,21 +1,23 @@
 //! What this controller knows about the certificates and tokens of all parties, itself included.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
+
+use biplane_edge::api::{Party, PartyKind, Visit};
+use biplane_edge::identity::{Tokens, certificate_ends};
+use biplane_edge::transport::Guests;
+use biplane_kernel::controller::limits::CERTIFICATE_DAYS;
+use biplane_kernel::controller::{Login, View};
+use biplane_kernel::domain::{MemberId, WallTime, whole_ms};
+use biplane_kernel::lease::RegistrationState;
+use biplane_kernel::ledger::Ledger;
 
 use super::certificates::Certificates;
 use super::clock::Clock;
 use super::limits::PROCESS_SILENCE;
 use super::node_parts::NodeParts;
 use super::visitors::Visitors;
-use crate::edge::api::{Party, PartyKind, Visit};
-use crate::edge::identity::{Tokens, certificate_ends};
-use crate::edge::transport::Guests;
-use crate::kernel::controller::limits::CERTIFICATE_DAYS;
-use crate::kernel::controller::{Login, View};
-use crate::kernel::domain::{MemberId, SortedMap, SortedSet, WallTime, whole_ms};
-use crate::kernel::lease::RegistrationState;
-use crate::kernel::ledger::Ledger;
 
 /// How long before an expiry its alarm begins, in milliseconds.
 const NOTICE_MS: u64 = CERTIFICATE_DAYS.unsigned_abs() * 86_400_000;
@@ -42,7 +44,7 @@ impl Parties {
 
     /// Every party that the cluster knows or this controller has heard lately.
     pub(super) fn list(&self, view: &View) -> Vec<Party> {
-        let mut all = SortedMap::new();
+        let mut all = BTreeMap::new();
         for party in registered(view) {
             all.insert((party.kind, party.name.clone()), party);
         }
@@ -85,7 +87,7 @@ impl Parties {
     fn visits(&self, view: &View) -> Vec<(Duration, Visit)> {
         let current = view.cluster.iter().flat_map(|cluster| cluster.members.values());
         let retired = view.ledger.members().retired.values().map(|retired| retired.name.as_str());
-        let members: SortedSet<&str> =
+        let members: BTreeSet<&str> =
             current.map(|member| member.name.as_str()).chain(retired).collect();
         let mut visits = self.visitors.recent(Clock.now());
         visits.retain(|(_, Visit { login, .. })| {

@@ -6,11 +6,14 @@ use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
 use std::time::Instant;
 
+use biplane_edge::telemetry::names::{
+    PERSIST_BYTES as BYTES_WRITTEN, PERSIST_SECONDS, QUEUE_DEPTH,
+};
+use biplane_kernel::consensus::PersistBatch;
+
 use super::inbox::Inbox;
 use super::kernel_thread::or_abort;
 use super::limits::{PERSIST_BATCHES, PERSIST_BYTES};
-use crate::edge::telemetry::names::{PERSIST_BYTES as BYTES_WRITTEN, PERSIST_SECONDS, QUEUE_DEPTH};
-use crate::kernel::consensus::PersistBatch;
 
 /// Where the kernel's thread puts batches. Never waits.
 ///
@@ -111,12 +114,12 @@ fn write_all(
 mod tests {
     use std::time::Duration;
 
+    use biplane_kernel::consensus::LogEntry;
+    use biplane_kernel::controller::Input;
     use bytes::Bytes;
 
     use super::super::inbox::Taken;
     use super::*;
-    use crate::kernel::consensus::LogEntry;
-    use crate::kernel::controller::Input;
 
     const PATIENCE: Duration = Duration::from_secs(20);
 

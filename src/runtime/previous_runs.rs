@@ -1,12 +1,12 @@
 //! The processes of one holder that ran on its disk before it. The controllers hear with each seat that they have ended, and so wait for
 //! none of them; when they have heard it of all seats it is said no more.
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use crate::edge::agent::Kept;
-use crate::edge::task;
-use crate::kernel::domain::{GroupName, PlaneName, SortedSet};
-use crate::kernel::lease::{AgentInput, Run};
+use biplane_edge::agent::Kept;
+use biplane_kernel::domain::{GroupName, PlaneName};
+use biplane_kernel::lease::{AgentInput, Run};
 
 /// A seat that a holder may take.
 pub(super) type Place = (PlaneName, GroupName);
@@ -15,30 +15,25 @@ pub(super) type Place = (PlaneName, GroupName);
 #[derive(Debug)]
 pub(super) struct Earlier {
     kept: Arc<Mutex<Kept>>,
-    runs: SortedSet<Run>,
-    told: Mutex<SortedSet<Place>>,
+    runs: BTreeSet<Run>,
+    told: Mutex<BTreeSet<Place>>,
 }
 
 impl Earlier {
     /// Of `runs` the disk has it that they have ended, and nobody has answered yet.
-    pub(super) const fn new(kept: Arc<Mutex<Kept>>, runs: SortedSet<Run>) -> Self {
-        Self { kept, runs, told: Mutex::new(SortedSet::new()) }
+    pub(super) const fn new(kept: Arc<Mutex<Kept>>, runs: BTreeSet<Run>) -> Self {
+        Self { kept, runs, told: Mutex::new(BTreeSet::new()) }
     }
 
     /// What the controllers answered on a plane. `all` is where this holder takes seats, as far as it knows by now.
-    pub(super) async fn heard(
-        &self,
-        plane: &PlaneName,
-        heard: &AgentInput,
-        all: &SortedSet<Place>,
-    ) {
+    pub(super) async fn heard(&self, plane: &PlaneName, heard: &AgentInput, all: &BTreeSet<Place>) {
         let AgentInput::Registered { asked, refused } = heard else { return };
         if self.runs.is_empty() || !self.is_last(plane, asked.difference(refused), all) {
             return;
         }
         let (kept, runs) = (Arc::clone(&self.kept), self.runs.clone());
         let write = move || kept.lock().unwrap_or_else(PoisonError::into_inner).answered(&runs);
-        if let Ok(Err(error)) = task::spawn_blocking(write).await {
+        if let Ok(Err(error)) = tokio::task::spawn_blocking(write).await {
             tracing::warn!(
                 "cannot record that earlier runs were reported, so the next process reports them again: {error}"
             );
@@ -50,7 +45,7 @@ impl Earlier {
         &self,
         plane: &PlaneName,
         given: impl Iterator<Item = &'a GroupName>,
-        all: &SortedSet<Place>,
+        all: &BTreeSet<Place>,
     ) -> bool {
         let mut told = self.told.lock().unwrap_or_else(PoisonError::into_inner);
         let before = all.is_subset(&told);

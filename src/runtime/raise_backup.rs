@@ -3,13 +3,12 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use biplane_edge::storage::{read_backup, write_whole};
+use biplane_kernel::controller::View;
+use biplane_kernel::ledger::{Backup, Ledger};
 use tokio::sync::watch;
 
 use super::clock::Clock;
-use crate::edge::storage::{read_backup, write_whole};
-use crate::edge::task;
-use crate::kernel::controller::View;
-use crate::kernel::ledger::{Backup, Ledger};
 
 /// Writes it into the data directory when every member knows a newer ruleset, and again with the last state before the raise.
 /// Runs until the node ends.
@@ -32,7 +31,7 @@ pub(super) async fn keep(data_dir: PathBuf, mut views: watch::Receiver<Option<Ar
         };
         let file = data_dir.join(format!("before-ruleset-{next}.backup"));
         // It reports its own failure.
-        let _ = task::spawn_blocking(move || write(&file, Ledger::clone(&ledger))).await;
+        let _ = tokio::task::spawn_blocking(move || write(&file, Ledger::clone(&ledger))).await;
     }
 }
 

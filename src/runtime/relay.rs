@@ -3,13 +3,13 @@
 
 use std::sync::Arc;
 
+use biplane_edge::api::client::{ApiClient, ApiError};
+use biplane_edge::api::{NamesBody, NamesWanted};
+use biplane_kernel::controller::NameTable;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
 use super::limits::{RELAY_AGAIN, RELAY_EVERY, RELAY_SOON};
-use crate::edge::api::client::{ApiClient, ApiError};
-use crate::edge::api::{NamesBody, NamesWanted};
-use crate::kernel::controller::NameTable;
 
 /// What the names of the zones follow, as the gateway knows it.
 pub(super) type Known = watch::Receiver<Option<Arc<NameTable>>>;

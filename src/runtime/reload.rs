@@ -4,7 +4,6 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use super::limits::CERTIFICATE_FILES_EVERY;
 use super::service;
-use crate::edge::task;
 
 /// The schedule of looks, and the fault that the last ones found.
 #[derive(Debug)]
@@ -66,6 +65,6 @@ impl Reload {
 pub(super) async fn off_thread<T: Send + 'static>(
     read: impl FnOnce() -> Result<T, String> + Send + 'static,
 ) -> Result<T, String> {
-    let read = task::spawn_blocking(read).await;
+    let read = tokio::task::spawn_blocking(read).await;
     read.unwrap_or_else(|error| Err(format!("reading them ended in a panic: {error}")))
 }

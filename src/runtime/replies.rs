@@ -1,15 +1,15 @@
 //! Requests that wait for the kernel's reply.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use biplane_kernel::controller::{RequestId, Response};
 use tokio::sync::oneshot;
 
 use super::limits::OPEN_REQUESTS;
-use crate::kernel::controller::{RequestId, Response};
-use crate::kernel::domain::SortedMap;
 
-type Open = SortedMap<RequestId, oneshot::Sender<Response>>;
+type Open = BTreeMap<RequestId, oneshot::Sender<Response>>;
 
 /// Who waits for which reply. Copies are the same table.
 #[derive(Clone, Debug, Default)]

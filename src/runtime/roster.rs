@@ -5,15 +5,15 @@ use std::io::{self, Write as _};
 use std::path::Path;
 use std::sync::Arc;
 
+use biplane_edge::identity::member_server_name;
+use biplane_edge::storage::STORE_FILE;
+use biplane_edge::transport::{Gone, Peer, Roster, Rosters};
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::{MemberId, MemberName};
+use biplane_kernel::ledger::{self, Cluster, Ledger, Member};
 use tokio::sync::watch;
 
 use super::limits::ROSTER_EVERY;
-use crate::edge::identity::member_server_name;
-use crate::edge::storage::STORE_FILE;
-use crate::edge::transport::{Gone, Peer, Roster, Rosters};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{MemberId, MemberName};
-use crate::kernel::ledger::{self, Cluster, Ledger, Member};
 
 /// In the data directory of a controller that was replaced.
 const REPLACED_FILE: &str = "replaced";

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_edge::api::Backend as _;
+use biplane_kernel::controller::{Action, Response};
 use sd_notify::NotifyState;
 
 use super::backend::NodeBackend;
-use crate::edge::api::Backend as _;
-use crate::kernel::controller::{Action, Response};
 
 /// Without a service manager nobody is told; one that does not listen is no reason to stop.
 fn tell(state: NotifyState<'_>) {

@@ -5,6 +5,11 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_edge::telemetry::Metrics;
+use biplane_edge::transport::{Incoming, Transport};
+use biplane_kernel::consensus::PersistBatch;
+use biplane_kernel::controller::{Boot, Controller, Input, View};
+use biplane_kernel::domain::ProbeResult;
 use futures_util::future::BoxFuture;
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, watch};
@@ -25,12 +30,6 @@ use super::outputs::{NodeHands, Prober, Publish};
 use super::persist_thread::PersistThread;
 use super::replies::Replies;
 use super::shutdown::handed_over;
-use crate::edge::task;
-use crate::edge::telemetry::Metrics;
-use crate::edge::transport::{Incoming, Transport};
-use crate::kernel::consensus::PersistBatch;
-use crate::kernel::controller::{Boot, Controller, Input, View};
-use crate::kernel::domain::ProbeResult;
 
 /// Makes a batch durable before it returns. Errors are for people; after the first it is not called again.
 pub type WriteBatch = Box<dyn FnMut(&PersistBatch) -> Result<(), String> + Send>;
@@ -144,9 +143,9 @@ impl Shell {
             inbox: inbox.clone(),
             metrics: metrics.clone(),
         };
-        tasks.spawn(task::boxed(gauges.run(stop.clone())));
+        tasks.spawn(gauges.run(stop.clone()));
         let until_stop = |task: BoxFuture<'static, ()>| {
-            tasks.spawn(task::boxed(stop.clone().run_until_cancelled_owned(task)));
+            tasks.spawn(stop.clone().run_until_cancelled_owned(task));
         };
         until_stop(Box::pin(carry(incoming, inbox.clone())));
         until_stop(Box::pin(carry_results(probed, inbox.clone())));
@@ -226,7 +225,7 @@ impl Shell {
             }
         };
         // The threads end their process themselves if they fail.
-        let _ = task::spawn_blocking(threads).await;
+        let _ = tokio::task::spawn_blocking(threads).await;
     }
 }
 

@@ -4,12 +4,10 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_kernel::controller::View;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
-
-use crate::edge::task;
-use crate::kernel::controller::View;
 
 /// A token that is cancelled by the first SIGTERM or SIGINT. Needs a tokio runtime.
 pub fn stop_on_signals() -> io::Result<CancellationToken> {
@@ -17,7 +15,7 @@ pub fn stop_on_signals() -> io::Result<CancellationToken> {
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
     let stopped = stop.clone();
-    task::spawn(async move {
+    tokio::spawn(async move {
         let name = tokio::select! {
             _ = terminate.recv() => "SIGTERM",
             _ = interrupt.recv() => "SIGINT",
@@ -31,7 +29,7 @@ pub fn stop_on_signals() -> io::Result<CancellationToken> {
 /// SIGHUP ends nothing from now on: the log says `what` this process does instead. Needs a tokio runtime.
 pub fn outlive_hangups(what: &'static str) -> io::Result<()> {
     let mut hangup = signal(SignalKind::hangup())?;
-    task::spawn(async move {
+    tokio::spawn(async move {
         while hangup.recv().await.is_some() {
             tracing::info!(signal = "SIGHUP", "{what}");
         }

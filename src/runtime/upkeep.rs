@@ -2,6 +2,9 @@
 
 use std::sync::Arc;
 
+use biplane_edge::telemetry::names::{RULESET as IN_FORCE, RULESET_KNOWN};
+use biplane_kernel::controller::UpkeepReport;
+use biplane_kernel::ledger::RULESET;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::backups::Backups;
@@ -10,20 +13,16 @@ use super::limits::UPKEEP_EVERY;
 use super::node_parts::NodeParts;
 use super::raise_backup;
 use super::shell::Shell;
-use crate::edge::task;
-use crate::edge::telemetry::names::{RULESET as IN_FORCE, RULESET_KNOWN};
-use crate::kernel::controller::UpkeepReport;
-use crate::kernel::ledger::RULESET;
 
 /// Starts the tasks. They end when the handles are dropped.
 pub(super) fn start(parts: &NodeParts, shell: &Shell) -> Vec<AbortOnDropHandle<()>> {
     let (cluster, member) = (parts.cluster.name.as_str(), parts.member.name.as_str());
     let backups = parts.backup.clone().map(|it| Arc::new(Backups::new(it, cluster, member)));
-    let schedule = backups.clone().map(|backups| task::spawn(backups.run(shell.backend())));
-    let before_raise = task::spawn(raise_backup::keep(parts.data_dir.clone(), shell.view()));
-    let compared = task::spawn(learned::keep(parts.data_dir.clone(), shell.view()));
+    let schedule = backups.clone().map(|backups| tokio::spawn(backups.run(shell.backend())));
+    let before_raise = tokio::spawn(raise_backup::keep(parts.data_dir.clone(), shell.view()));
+    let compared = tokio::spawn(learned::keep(parts.data_dir.clone(), shell.view()));
     let (inbox, views, lineages) = (shell.inbox(), shell.view(), shell.transport().lineages());
-    let tell = task::spawn(async move {
+    let tell = tokio::spawn(async move {
         metrics::gauge!(RULESET_KNOWN).set(RULESET);
         let mut told = UpkeepReport::default();
         loop {

@@ -1,14 +1,16 @@
 //! Who has used this controller's API lately, and with which certificate or token.
 
+use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use super::limits::VISITOR_LIFE;
-use crate::edge::api::{PartyKind, Visit};
-use crate::kernel::controller::limits::LOGINS_REPORTED;
-use crate::kernel::domain::{Moment, SortedMap};
+use biplane_edge::api::{PartyKind, Visit};
+use biplane_kernel::controller::limits::LOGINS_REPORTED;
+use biplane_kernel::domain::Moment;
 
-type Last = SortedMap<(PartyKind, String), (Moment, Visit)>;
+use super::limits::VISITOR_LIFE;
+
+type Last = BTreeMap<(PartyKind, String), (Moment, Visit)>;
 
 /// The last visit of each party. It is kept in memory only.
 #[derive(Debug, Default)]
@@ -40,9 +42,10 @@ impl Visitors {
 
 #[cfg(test)]
 mod tests {
+    use biplane_edge::api::Party;
+    use biplane_kernel::domain::PrincipalName;
+
     use super::*;
-    use crate::edge::api::Party;
-    use crate::kernel::domain::PrincipalName;
 
     #[test]
     fn the_oldest_visitor_makes_room_and_all_are_forgotten_in_time() {

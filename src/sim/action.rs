@@ -1,5 +1,8 @@
 //! What can be done to a world: faults and their ends, and what clients ask.
 
+use biplane_kernel::domain::{labelled, listed};
+use biplane_kernel::switchover::Hook;
+
 use super::certificates::CertificateAction;
 use super::client::Wish;
 use super::frame::Kind;
@@ -8,8 +11,6 @@ use super::paths::{PathState, Via};
 use super::plane::ServiceState;
 use super::programs::Does;
 use super::queue::Micros;
-use crate::kernel::domain::{labelled, listed};
-use crate::kernel::switchover::Hook;
 
 /// Whom a fault strikes. Roles are looked up when it strikes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,14 +1,15 @@
 //! Somebody's own cluster, taken into the world. Its timers, policies and checks stay as they are; addresses become
 //! those of the world, and what the world does not have is left out and said.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use biplane_kernel::domain::{Endpoint, MemberId};
+use biplane_kernel::ledger::{Cluster, Observer, Role};
+use biplane_kernel::zone::{Fixed, NameServer, ZoneName};
+
 use super::cluster::FIRST_OBSERVER;
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::{Endpoint, MemberId, SortedMap};
-use crate::kernel::ledger::{Cluster, Observer, Role};
-use crate::kernel::zone::{Fixed, NameServer, ZoneName};
 
 /// A cluster in the world.
 #[derive(Clone, Debug)]
@@ -28,7 +29,7 @@ pub fn adopt(own: &Cluster) -> Adopted {
         .values()
         .zip(1..)
         .map(|(member, id)| {
-            (MemberId(id), crate::kernel::ledger::Member { id: MemberId(id), ..member.clone() })
+            (MemberId(id), biplane_kernel::ledger::Member { id: MemberId(id), ..member.clone() })
         })
         .collect();
     cluster.observers = own
@@ -62,7 +63,7 @@ fn give_names(cluster: &mut Cluster) {
     let planes = cluster.planes.clone().map(|plane| plane.name);
     for zone in cluster.zones.values_mut() {
         let mut groups: Vec<_> = zone.names.iter().map(|name| name.group.clone()).collect();
-        groups.order();
+        groups.sort();
         groups.dedup();
         let name = |group| ZoneName {
             name: format!("{group}.{}", zone.origin),
@@ -72,7 +73,7 @@ fn give_names(cluster: &mut Cluster) {
                 .cloned()
                 .zip([1, 2].map(|last| vec![IpAddr::from([192, 0, 2, last])]))
                 .collect(),
-            aliases: SortedMap::new(),
+            aliases: BTreeMap::new(),
         };
         zone.fixed = Fixed::default();
         zone.names = groups.into_iter().map(name).collect();
@@ -120,8 +121,9 @@ fn left_out(own: &Cluster) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
+    use biplane_config::parse_cluster;
+
     use super::*;
-    use crate::config::parse_cluster;
 
     const EXAMPLE: &str = include_str!("../../config/cluster.toml");
 
@@ -143,7 +145,7 @@ mod tests {
                     (here.interval, here.fall, here.rise, here.slow),
                     (check.interval, check.fall, check.rise, check.slow)
                 );
-                let times = |check: &crate::kernel::health::Check| -> Vec<_> {
+                let times = |check: &biplane_kernel::health::Check| -> Vec<_> {
                     check
                         .targets
                         .values()

@@ -3,14 +3,14 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
+use biplane_kernel::ledger::Cluster;
+
 use super::counts::{Class, Counts};
 use super::picture::Picture;
 use super::queue::{Micros, SECOND};
 use super::scenario::{Report, Scenario};
 use super::swarm::{Plan, Profile};
 use super::world::Violation;
-use crate::kernel::domain::Order as _;
-use crate::kernel::ledger::Cluster;
 
 /// A campaign this long must have seen every class.
 pub const LONG: u64 = 300;
@@ -144,7 +144,7 @@ pub fn spread<T: Send>(
         }
     });
     let mut results = results.into_inner().unwrap_or_default();
-    results.order_by_key(|(seed, _)| *seed);
+    results.sort_by_key(|(seed, _)| *seed);
     results.into_iter().map(|(_, result)| result).collect()
 }
 
@@ -218,7 +218,7 @@ fn missed(seeds: u64, options: &Options, classes: &[(&'static str, u64, u64)]) -
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::swarm::END;
+    use crate::swarm::END;
 
     #[test]
     fn a_few_seeds_pass_every_oracle() {

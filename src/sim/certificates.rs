@@ -1,7 +1,10 @@
 //! Certificates without cryptography: an authority is a number, and a certificate names its signer and its end.
 
+use std::collections::BTreeSet;
+
+use biplane_kernel::domain::labelled;
+
 use super::queue::Micros;
-use crate::kernel::domain::{SortedSet, labelled};
 
 /// What a person does with certificates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,7 +70,7 @@ pub struct Certificate {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Files {
     /// The authorities in `ca.crt`.
-    pub bundle: SortedSet<u32>,
+    pub bundle: BTreeSet<u32>,
     /// Gateways and agents have a token instead.
     pub certificate: Option<Certificate>,
 }

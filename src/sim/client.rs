@@ -1,19 +1,19 @@
 //! Admin clients: what they asked, where and when, and what they heard. A silence is *unknown*, never "failed".
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+
+use biplane_kernel::controller::{
+    Action, ConfigRequest, DrillRequest, Response, ShiftRequest, SwitchKind, SwitchRequest,
+};
+use biplane_kernel::domain::{AskId, DrillId, Epoch, GroupName, PlaneName, ShiftId, SwitchoverId};
+use biplane_kernel::drill::DrillKind;
+use biplane_kernel::ledger::{Cluster, MemberWish, RULESET, ShiftControl};
+use biplane_kernel::switchover::{AcceptedLoss, Intervention};
 
 use super::cluster::another;
 use super::holders::holder_name;
 use super::queue::Micros;
-use crate::kernel::controller::{
-    Action, ConfigRequest, DrillRequest, Response, ShiftRequest, SwitchKind, SwitchRequest,
-};
-use crate::kernel::domain::{
-    AskId, DrillId, Epoch, GroupName, PlaneName, ShiftId, SortedMap, SortedSet, SwitchoverId,
-};
-use crate::kernel::drill::DrillKind;
-use crate::kernel::ledger::{Cluster, MemberWish, RULESET, ShiftControl};
-use crate::kernel::switchover::{AcceptedLoss, Intervention};
 
 /// What a client wants.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -126,7 +126,7 @@ pub enum Heard {
         /// Applied index.
         applied: u64,
         /// Each group, as it was shown.
-        groups: Arc<SortedMap<GroupName, GroupHeard>>,
+        groups: Arc<BTreeMap<GroupName, GroupHeard>>,
     },
     /// The switchover stands.
     Accepted {
@@ -325,7 +325,7 @@ impl Op {
 }
 
 const fn drill(group: GroupName, kind: DrillKind, stay_ms: u64, reason: String) -> Action {
-    let overrides = SortedSet::new();
+    let overrides = BTreeSet::new();
     Action::Drill(DrillRequest { group, kind, goal_ms: None, stay_ms, overrides, reason })
 }
 

@@ -1,8 +1,9 @@
 //! A machine's clocks: a monotonic one that starts anywhere and runs a little too fast or too slow, and a wall
 //! clock that people and time servers step.
 
+use biplane_kernel::domain::{Moment, WallTime};
+
 use super::queue::Micros;
-use crate::kernel::domain::{Moment, WallTime};
 
 /// 2023-11-14T22:13:20Z: where wall clocks begin.
 const WALL_START_MS: u64 = 1_700_000_000_000;
@@ -107,7 +108,7 @@ fn parts(micros: i64, times: i64, of: i64) -> i64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::queue::SECOND;
+    use crate::queue::SECOND;
 
     #[test]
     fn a_clock_that_stood_still_goes_on_from_where_it_stood() {

@@ -7,24 +7,26 @@ use std::time::Duration;
 
 pub use others::{EXTRA, OTHERS, SHORTER_LEASES, WITH_EXTRA, WITH_EXTRA_SHARED, another};
 
-use super::gateway;
-use super::holders::{gateway_at, host_name};
-use crate::kernel::domain::{
+use std::collections::{BTreeMap, BTreeSet};
+
+use biplane_kernel::domain::{
     Address, CheckName, DeviceName, Endpoint, FreezeName, GroupName, HttpProbe, MemberId,
     MemberName, NotifyName, PlaneName, ProbeKind, ProbeTarget, RuleName, ServiceName, SiteName,
-    SortedMap, SortedSet,
 };
-use crate::kernel::drill::{AbortRule, DrillKind, RegularDrill};
-use crate::kernel::health::{Check, Require, Service};
-use crate::kernel::lease::{Enforcement, Exclusive, Terms};
-use crate::kernel::ledger::{
+use biplane_kernel::drill::{AbortRule, DrillKind, RegularDrill};
+use biplane_kernel::health::{Check, Require, Service};
+use biplane_kernel::lease::{Enforcement, Exclusive, Terms};
+use biplane_kernel::ledger::{
     Budget, Cluster, Device, FlapLimit, FreezeWindow, GatewayRoute, Group, Member, Mode, Notify,
     NotifyKind, Observer, OnSwitch, OutWhen, Plane, Policy, Role, Timing, WhenBothDown,
 };
-use crate::kernel::policy::Rule;
-use crate::kernel::schedule::Written;
-use crate::kernel::switchover::{HookProgram, Hooks, Replication};
-use crate::kernel::zone::{CutOff, Fixed, NameServer, Soa, ZoneName, ZoneSettings};
+use biplane_kernel::policy::Rule;
+use biplane_kernel::schedule::Written;
+use biplane_kernel::switchover::{HookProgram, Hooks, Replication};
+use biplane_kernel::zone::{CutOff, Fixed, NameServer, Soa, ZoneName, ZoneSettings};
+
+use super::gateway;
+use super::holders::{gateway_at, host_name};
 
 /// How many members there are.
 pub const NODES: usize = 3;
@@ -153,7 +155,7 @@ pub fn cluster(shape: &Shape) -> Cluster {
         wanted.iter().map(|name| service_name(name)).collect()
     };
     let mut groups =
-        SortedMap::from([(group("shop"), group_settings(shape, all(&["log", "pay", "web"])))]);
+        BTreeMap::from([(group("shop"), group_settings(shape, all(&["log", "pay", "web"])))]);
     if shape.two_groups {
         groups.insert(group("mail"), group_settings(shape, all(&["web-mail"])));
     }
@@ -179,18 +181,18 @@ pub fn cluster(shape: &Shape) -> Cluster {
         members: members.map(|member| (member.id, member)).collect(),
         observers: (FIRST_OBSERVER..).zip(OBSERVERS).map(observer).take(shape.observers).collect(),
         services,
-        zones: SortedMap::from([("biplane.test".to_owned(), zone(groups.keys()))]),
+        zones: BTreeMap::from([("biplane.test".to_owned(), zone(groups.keys()))]),
         groups,
         routes,
-        references: if shape.references { references() } else { SortedMap::new() },
-        notify: SortedMap::from([told()]),
+        references: if shape.references { references() } else { BTreeMap::new() },
+        notify: BTreeMap::from([told()]),
         devices: if shape.devices && shape.exclusive.is_some() {
-            SortedMap::from([device(shape.carriers)])
+            BTreeMap::from([device(shape.carriers)])
         } else {
-            SortedMap::new()
+            BTreeMap::new()
         },
         freezes: shape.arranged.freezes.map(frozen_for).into_iter().collect(),
-        goals: crate::kernel::ledger::Goals::default(),
+        goals: biplane_kernel::ledger::Goals::default(),
         comparison: Default::default(),
         rules: shape.rule.iter().filter(|_| shape.two_groups).map(named_rule).collect(),
         timing: timing(shape),
@@ -238,11 +240,11 @@ fn observer((id, (name, at)): (u64, (&str, &str))) -> (MemberId, Observer) {
 }
 
 /// `web` answers HTTP with the name of its plane, and TCP; the others answer TCP; `log` is a supporting one.
-fn services(shape: &Shape) -> SortedMap<ServiceName, Service> {
+fn services(shape: &Shape) -> BTreeMap<ServiceName, Service> {
     let names: &[&str] =
         if shape.two_groups { &["log", "pay", "web", "web-mail"] } else { &["log", "pay", "web"] };
     let service = |(place, name): (usize, &&str)| {
-        let mut checks = SortedMap::new();
+        let mut checks = BTreeMap::new();
         checks.insert(CheckName::new("tcp").expect(PROOF), check(shape, place, 80, ProbeKind::Tcp));
         if *name == "web" {
             let http = HttpProbe {
@@ -284,7 +286,7 @@ fn device(carriers: bool) -> (DeviceName, Device) {
     let ms = Duration::from_millis;
     let gateways = if carriers { gateway::NAMES.len() } else { 0 };
     let hosts = (0..gateway_at(gateways)).map(host_name).collect();
-    (name, Device { hosts, groups: SortedSet::new(), timeout: ms(1_000), after: ms(200) })
+    (name, Device { hosts, groups: BTreeSet::new(), timeout: ms(1_000), after: ms(200) })
 }
 
 /// Clocks of a simulation run wrong by less than this bound on their drift.
@@ -334,7 +336,7 @@ fn group_settings(shape: &Shape, services: Vec<ServiceName>) -> Group {
             flap_limit: shape.flap_limit,
             when_both_down: shape.when_both_down,
             degraded_is_out: false,
-            ask_expires: crate::kernel::policy::ASK_EXPIRES,
+            ask_expires: biplane_kernel::policy::ASK_EXPIRES,
             license: shape.arranged.license,
             failback: shape.failback,
         },
@@ -365,17 +367,17 @@ fn each_minute() -> RegularDrill {
         stay: Duration::from_secs(2),
         goal: None,
         late: Duration::from_secs(30),
-        overrides: SortedSet::new(),
+        overrides: BTreeSet::new(),
     }
 }
 
 fn frozen_for(lasts: Duration) -> (FreezeName, FreezeWindow) {
     let name = FreezeName::new("calm").expect(PROOF);
-    (name, FreezeWindow { when: minutes(), lasts, groups: SortedSet::new() })
+    (name, FreezeWindow { when: minutes(), lasts, groups: BTreeSet::new() })
 }
 
 /// One at each site where somebody probes.
-fn references() -> SortedMap<SiteName, Vec<Endpoint>> {
+fn references() -> BTreeMap<SiteName, Vec<Endpoint>> {
     let sites = SITES.into_iter().chain([OBSERVERS[0].1]);
     let at = |(nth, name): (usize, &str)| {
         (site(name), vec![Endpoint { host: format!("10.9.{nth}.1"), port: 443 }])
@@ -415,7 +417,7 @@ fn zone<'a>(groups: impl Iterator<Item = &'a GroupName>) -> ZoneSettings {
                     (plane(at), vec![std::net::IpAddr::from([192, 0, 2, number + 1])])
                 })
                 .collect(),
-            aliases: SortedMap::new(),
+            aliases: BTreeMap::new(),
         })
         .collect();
     ZoneSettings {

@@ -1,6 +1,6 @@
 //! What a campaign must have seen at least once, or it proved little.
 
-use crate::kernel::domain::labelled;
+use biplane_kernel::domain::labelled;
 
 labelled! {
     /// A class of trouble, or of what came of it.

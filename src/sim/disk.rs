@@ -7,15 +7,15 @@
 
 use std::collections::VecDeque;
 
+use biplane_edge::storage::{
+    DiskCounts, DiskFaults, Identity, ModelStore, RedbStore, SimDisk, Store,
+};
+use biplane_kernel::consensus::{PersistBatch, Recovered};
+use biplane_kernel::domain::MemberId;
 use redb::StorageBackend as _;
 
 use super::queue::{MS, Micros, SECOND};
 use super::rng::Rng;
-use crate::edge::storage::{
-    DiskCounts, DiskFaults, Identity, ModelStore, RedbStore, SimDisk, Store,
-};
-use crate::kernel::consensus::{PersistBatch, Recovered};
-use crate::kernel::domain::MemberId;
 
 /// How slow a disk is.
 #[derive(Clone, Copy, Debug)]
@@ -342,10 +342,12 @@ impl Real {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
+    use biplane_kernel::consensus::{HardState, LogEntry};
+
     use super::*;
-    use crate::kernel::consensus::{HardState, LogEntry};
-    use crate::kernel::domain::SortedSet;
-    use crate::sim::rng::Stream;
+    use crate::rng::Stream;
 
     fn batch(number: u64, index: u64, term: u64) -> PersistBatch {
         let entry = LogEntry {
@@ -383,8 +385,8 @@ mod tests {
     }
 
     /// The same crash test for both stores.
-    fn crashes(storage: impl Fn(u64) -> Storage) -> SortedSet<usize> {
-        let mut held = SortedSet::new();
+    fn crashes(storage: impl Fn(u64) -> Storage) -> BTreeSet<usize> {
+        let mut held = BTreeSet::new();
         for seed in 0..60 {
             let mut rng = Rng::stream(seed, Stream::Disk);
             let mut disk = disk(storage(seed));

@@ -1,8 +1,9 @@
 //! Distance between sites. It delays frames and DNS questions between controllers and observers, and lengthens their probes.
 
+use biplane_kernel::domain::SiteName;
+
 use super::queue::{MS, Micros};
 use super::rng::Rng;
-use crate::kernel::domain::SiteName;
 
 /// The round trip between sites. Unlike the weather, it lasts for the whole run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! What a frame between members or observers is, read from its first bytes by a reader of its own, as the oracle of votes
 //! does.
 
-use crate::kernel::domain::labelled;
+use biplane_kernel::domain::labelled;
 
 labelled! {
     /// Kinds of frame that the network can hold up or lose by themselves.

@@ -1,13 +1,15 @@
 //! A gateway as the controllers see it: follows the route table of one node with some lag, goes to another when
 //! that one falls silent, never takes an older epoch, and says what it follows.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
+use biplane_kernel::controller::{GatewayReport, NameTable, View};
+use biplane_kernel::domain::{Epoch, GatewayName, GroupName, Incarnation, PlaneName};
+use biplane_kernel::mutants::{self, Mutant};
+use biplane_kernel::shift::Traffic;
+
 use super::queue::Micros;
-use crate::kernel::controller::{GatewayReport, NameTable, View};
-use crate::kernel::domain::{Epoch, GatewayName, GroupName, Incarnation, PlaneName, SortedMap};
-use crate::kernel::mutants::{self, Mutant};
-use crate::kernel::shift::Traffic;
 
 /// Their names.
 pub const NAMES: [&str; 2] = ["front", "back"];
@@ -33,10 +35,10 @@ pub struct Gateway {
     /// The node that it follows.
     pub follows: usize,
     incarnation: Incarnation,
-    routes: SortedMap<GroupName, (Epoch, PlaneName)>,
+    routes: BTreeMap<GroupName, (Epoch, PlaneName)>,
     /// What it counted of groups that are shifted, and the share of each.
-    traffic: SortedMap<GroupName, (u8, Traffic)>,
-    epochs: SortedMap<GroupName, Epoch>,
+    traffic: BTreeMap<GroupName, (u8, Traffic)>,
+    epochs: BTreeMap<GroupName, Epoch>,
     /// What the names of the zones follow, as a controller told it that was in touch.
     names: Option<NameTable>,
     /// Whether its process runs.
@@ -52,9 +54,9 @@ impl Gateway {
             name: GatewayName::new(name(place)).expect("the simulator's own names are names"),
             follows: place % nodes,
             incarnation: Incarnation(1),
-            routes: SortedMap::new(),
-            traffic: SortedMap::new(),
-            epochs: SortedMap::new(),
+            routes: BTreeMap::new(),
+            traffic: BTreeMap::new(),
+            epochs: BTreeMap::new(),
             names: None,
             up: true,
             shown: 0,
@@ -72,7 +74,7 @@ impl Gateway {
     }
 
     /// Which epochs it follows.
-    pub const fn epochs(&self) -> &SortedMap<GroupName, Epoch> {
+    pub const fn epochs(&self) -> &BTreeMap<GroupName, Epoch> {
         &self.epochs
     }
 
@@ -100,7 +102,7 @@ impl Gateway {
                 self.routes.insert(group.clone(), (route.epoch, route.plane.clone()));
                 self.traffic.remove(group);
                 if route.share > 0 {
-                    let traffic = Traffic { epoch: route.epoch, planes: SortedMap::new() };
+                    let traffic = Traffic { epoch: route.epoch, planes: BTreeMap::new() };
                     self.traffic.insert(group.clone(), (route.share, traffic));
                 }
                 changed = true;
@@ -142,7 +144,7 @@ impl Gateway {
             incarnation: self.incarnation,
             groups: self.epochs.clone(),
             connections_failed: 0,
-            lost: SortedMap::new(),
+            lost: BTreeMap::new(),
             traffic: self
                 .traffic
                 .iter()

@@ -3,9 +3,10 @@
 
 use std::ops::Range;
 
+use biplane_kernel::domain::{HolderName, HostName};
+
 use super::cluster::PLANES;
 use super::gateway;
-use crate::kernel::domain::{HolderName, HostName};
 
 /// Hosts with agents, where a group is exclusive: in turns on one plane and on the other. The gateways come after them.
 pub const AGENTS: usize = 3;

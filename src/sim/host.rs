@@ -1,10 +1,13 @@
 //! A plane's host: an agent's process with a clock and a disk of its own, and the application that it starts and stops.
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use biplane_kernel::domain::{Epoch, GroupName};
+use biplane_kernel::lease::{Agent, AgentInput, HookKind, Run};
+
 use super::clock::Clock;
 use super::queue::{Micros, SECOND};
 use super::rng::Rng;
-use crate::kernel::domain::{Epoch, GroupName, SortedMap, SortedSet};
-use crate::kernel::lease::{Agent, AgentInput, HookKind, Run};
 
 /// A refusal that is late may stray for so long beside.
 const STRAYS: Micros = 6 * SECOND;
@@ -21,15 +24,15 @@ pub struct Host {
     /// Its clock.
     pub clock: Clock,
     /// What its disk has of fences.
-    pub kept: SortedMap<GroupName, Epoch>,
+    pub kept: BTreeMap<GroupName, Epoch>,
     /// The processes that ran here, as the disk has them.
-    pub ran: SortedSet<Run>,
+    pub ran: BTreeSet<Run>,
     /// What runs, at the epoch at which it was started: the application, whatever became of the agent.
-    pub runs: SortedMap<GroupName, Epoch>,
+    pub runs: BTreeMap<GroupName, Epoch>,
     /// Of that, what nobody watches: its agent died, stood still, or its hooks did not end. An agent is only as good as that.
-    pub unwatched: SortedSet<GroupName>,
+    pub unwatched: BTreeSet<GroupName>,
     /// The hooks under way: which, for which epoch, and a number of their own.
-    pub hooks: SortedMap<GroupName, (HookKind, Option<Epoch>, u64)>,
+    pub hooks: BTreeMap<GroupName, (HookKind, Option<Epoch>, u64)>,
     /// Until when hooks do not end by themselves.
     pub hang_until: Micros,
     /// Until when hooks that stop something take all the time that they have.
@@ -74,11 +77,11 @@ impl Host {
             machine: None,
             life: 0,
             clock: Clock::new(0, rng.below(1_000 * SECOND), ppm),
-            kept: SortedMap::new(),
-            ran: SortedSet::new(),
-            runs: SortedMap::new(),
-            unwatched: SortedSet::new(),
-            hooks: SortedMap::new(),
+            kept: BTreeMap::new(),
+            ran: BTreeSet::new(),
+            runs: BTreeMap::new(),
+            unwatched: BTreeSet::new(),
+            hooks: BTreeMap::new(),
             doom: None,
             hang_until: 0,
             last_until: 0,

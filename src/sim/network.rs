@@ -1,12 +1,13 @@
 //! The network between members, and between them and observers: one directed link for each pair. A message is dropped when
 //! it *arrives* at a cut link, so what was under way when a cut began is lost too.
 
+use std::collections::BTreeMap;
+
 use super::action::Frames;
 use super::cuts::Cuts;
 use super::frame::Kind;
 use super::queue::{MS, Micros, SECOND};
 use super::rng::Rng;
-use crate::kernel::domain::SortedMap;
 
 /// How bad the network is.
 #[derive(Clone, Copy, Debug)]
@@ -68,11 +69,11 @@ pub struct Network {
     /// In force now.
     pub weather: Weather,
     /// Kinds of frame that are held up by up to so long.
-    held: SortedMap<Frames, Micros>,
+    held: BTreeMap<Frames, Micros>,
     /// Kinds of frame of which so many in a thousand are lost.
-    lost: SortedMap<Frames, u32>,
+    lost: BTreeMap<Frames, u32>,
     /// Kinds of frame of which so many in a thousand come twice, and how much later at most.
-    doubled: SortedMap<Frames, (u32, Micros)>,
+    doubled: BTreeMap<Frames, (u32, Micros)>,
     /// By sender, then receiver.
     cut: Vec<Vec<Cuts>>,
 }
@@ -82,9 +83,9 @@ impl Network {
     pub fn new(nodes: usize, weather: Weather) -> Self {
         Self {
             weather,
-            held: SortedMap::new(),
-            lost: SortedMap::new(),
-            doubled: SortedMap::new(),
+            held: BTreeMap::new(),
+            lost: BTreeMap::new(),
+            doubled: BTreeMap::new(),
             cut: vec![vec![Cuts::default(); nodes]; nodes],
         }
     }
@@ -228,7 +229,7 @@ impl Network {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::rng::Stream;
+    use crate::rng::Stream;
 
     #[test]
     fn fair_weather_loses_nothing_and_bad_weather_does() {

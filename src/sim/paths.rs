@@ -1,6 +1,8 @@
 //! The true state of the paths from users to the planes: through each gateway, and to each plane's address in DNS answers.
 
-use crate::kernel::domain::{GroupName, SortedMap, labelled};
+use std::collections::BTreeMap;
+
+use biplane_kernel::domain::{GroupName, labelled};
 
 /// How users travel to a plane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -28,7 +30,7 @@ labelled! {
 
 /// The paths that are not open, by the plane for which they are meant.
 #[derive(Clone, Debug, Default)]
-pub struct Paths(SortedMap<(Via, usize), PathState>);
+pub struct Paths(BTreeMap<(Via, usize), PathState>);
 
 impl Paths {
     /// Changes one path.

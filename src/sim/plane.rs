@@ -1,19 +1,21 @@
 //! The two planes as probes see them: every service on each plane is up, or sick in one of the ways of the
 //! world, and every observer's way to each plane can be cut by itself.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
+
+use biplane_kernel::domain::{
+    Endpoint, GroupName, ProbeFault, ProbeKind, ProbeOrder, ProbeTarget, ServiceName,
+};
+use biplane_kernel::health::Service;
+use biplane_kernel::ledger::Cluster;
 
 use super::cuts::Cuts;
 use super::gateway::Served;
 use super::paths::Paths;
 use super::queue::{MS, Micros};
-use crate::kernel::domain::{
-    Endpoint, GroupName, ProbeFault, ProbeKind, ProbeOrder, ProbeTarget, ServiceName, SortedMap,
-};
-use crate::kernel::health::Service;
-use crate::kernel::ledger::Cluster;
 
 /// How a service on a plane answers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,8 +54,8 @@ pub enum Target {
 #[derive(Clone, Debug)]
 pub struct Planes {
     /// What speaks for a service, as a whole: services may share an endpoint, as those of one Prometheus do.
-    probes: SortedMap<Arc<ProbeTarget>, Target>,
-    endpoints: SortedMap<Endpoint, Target>,
+    probes: BTreeMap<Arc<ProbeTarget>, Target>,
+    endpoints: BTreeMap<Endpoint, Target>,
     names: Vec<ServiceName>,
     groups: Vec<Option<GroupName>>,
     critical: Vec<bool>,
@@ -84,8 +86,8 @@ pub enum Met {
 impl Planes {
     /// Everything up, every way open.
     pub fn new(cluster: &Cluster) -> Self {
-        let mut probes = SortedMap::new();
-        let mut endpoints = SortedMap::new();
+        let mut probes = BTreeMap::new();
+        let mut endpoints = BTreeMap::new();
         for (service, settings) in cluster.services.values().enumerate() {
             for check in settings.checks.values() {
                 for (name, target) in &check.targets {
@@ -362,9 +364,10 @@ pub fn timeout_of(order: &ProbeOrder) -> Micros {
 
 #[cfg(test)]
 mod tests {
+    use biplane_kernel::domain::{DnsProbe, DnsType, ExecProbe, ProbeId, TlsProbe};
+
     use super::*;
-    use crate::kernel::domain::{DnsProbe, DnsType, ExecProbe, ProbeId, TlsProbe};
-    use crate::sim::cluster::{Shape, cluster};
+    use crate::cluster::{Shape, cluster};
 
     /// Gives the check `tcp` of each service its own kind, at one endpoint that all share.
     fn sharing(kinds: &[ProbeKind]) -> Cluster {

@@ -1,9 +1,12 @@
 //! What comes of the programs that switchovers run: of each kind the same on every host.
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use biplane_kernel::controller::{HookOrder, ReceiptOutcome};
+use biplane_kernel::domain::SwitchoverId;
+use biplane_kernel::switchover::{Hook, lag_in_words};
+
 use super::queue::{MS, Micros};
-use crate::kernel::controller::{HookOrder, ReceiptOutcome};
-use crate::kernel::domain::{SortedMap, SortedSet, SwitchoverId};
-use crate::kernel::switchover::{Hook, lag_in_words};
 
 /// What a program does.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -25,8 +28,8 @@ const TAKES: Micros = 20 * MS;
 /// All of them.
 #[derive(Debug, Default)]
 pub struct Programs {
-    does: SortedMap<Hook, Does>,
-    ran: SortedSet<(Hook, SwitchoverId)>,
+    does: BTreeMap<Hook, Does>,
+    ran: BTreeSet<(Hook, SwitchoverId)>,
 }
 
 impl Programs {

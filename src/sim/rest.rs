@@ -1,15 +1,16 @@
 //! Liveness: faults have ended, a quorum is healed, what is outside of it stays broken for good. Then the world must
 //! come to rest.
 
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::{DrillId, EvacuationId, GroupName, ShiftId, SwitchoverId};
+use biplane_kernel::ledger::{self, AlarmKind, Cluster, Mode};
+use biplane_kernel::policy::{Demand, Rule};
+use biplane_kernel::shift;
+use biplane_kernel::switchover::{Hooks, State, Switchover};
+
 use super::gateway::Gateway;
 use super::queue::{Micros, SECOND};
 use super::world::World;
-use crate::kernel::controller::View;
-use crate::kernel::domain::{DrillId, EvacuationId, GroupName, ShiftId, SwitchoverId};
-use crate::kernel::ledger::{self, AlarmKind, Cluster, Mode};
-use crate::kernel::policy::{Demand, Rule};
-use crate::kernel::shift;
-use crate::kernel::switchover::{Hooks, State, Switchover};
 
 /// Entries that may be under way between members at rest.
 pub const BEHIND: u64 = 64;

@@ -1,7 +1,7 @@
 //! Randomness from a seed: SplitMix64 (Steele, Lea, Flood: "Fast splittable pseudorandom number generators",
 //! 2014), one stream for each concern, so that a change in one does not shift the others.
 
-use crate::kernel::domain::bits::{mix, next_splitmix};
+use biplane_kernel::domain::bits::{mix, next_splitmix};
 
 /// Who draws.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

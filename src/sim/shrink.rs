@@ -245,8 +245,8 @@ const fn span_of(action: &mut Action) -> Option<&mut Micros> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::action::{Frames, Who};
-    use crate::sim::frame::Kind;
+    use crate::action::{Frames, Who};
+    use crate::frame::Kind;
 
     fn crash(node: usize) -> Action {
         Action::Crash { who: Who::Node(node), down: None }

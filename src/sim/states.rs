@@ -3,10 +3,10 @@
 use std::any::Any;
 use std::sync::Arc;
 
-use biplane_wire::Encode;
+use biplane_kernel::ledger::{Ledger, Look};
+use serde::Serialize;
 
 use super::trace::Digest;
-use crate::kernel::ledger::{Ledger, Look};
 
 /// A part that was met last at its place, and its digest. While it is held nobody can change it: whoever wants to
 /// makes another one.
@@ -30,7 +30,7 @@ impl States {
     }
 
     /// Takes in something that is seldom another one than at the last time. Places from [`Self::OTHERS`] on are free.
-    pub(super) fn digest_shared<T: Encode + Any + Send + Sync>(
+    pub(super) fn digest_shared<T: Serialize + Any + Send + Sync>(
         &mut self,
         into: &mut Digest,
         place: usize,
@@ -62,19 +62,20 @@ struct Looking<'a> {
 }
 
 impl Look for Looking<'_> {
-    fn shared<T: Encode + Any + Send + Sync>(&mut self, place: usize, part: &Arc<T>) {
+    fn shared<T: Serialize + Any + Send + Sync>(&mut self, place: usize, part: &Arc<T>) {
         self.states.digest_shared(self.into, place, part);
     }
 
-    fn own(&mut self, part: &impl Encode) {
+    fn own(&mut self, part: &impl Serialize) {
         self.into.value_of(part);
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use biplane_kernel::ledger::Envelope;
+
     use super::*;
-    use crate::kernel::ledger::Envelope;
 
     fn of(states: &mut States, ledger: &Ledger) -> u64 {
         let mut digest = Digest::default();
@@ -84,9 +85,9 @@ mod tests {
 
     #[test]
     fn what_is_known_of_an_older_state_makes_no_difference() {
-        let cluster = crate::sim::cluster::cluster(&crate::sim::cluster::Shape::default());
-        let commands = vec![crate::kernel::ledger::Command::Configure(Box::new(cluster))];
-        let by = crate::kernel::domain::MemberId(1);
+        let cluster = crate::cluster::cluster(&crate::cluster::Shape::default());
+        let commands = vec![biplane_kernel::ledger::Command::Configure(Box::new(cluster))];
+        let by = biplane_kernel::domain::MemberId(1);
         let envelope =
             Envelope { format: 1, at: Default::default(), wall: Default::default(), by, commands };
         let (mut ledger, mut states) = (Ledger::default(), States::default());

@@ -1,8 +1,11 @@
 //! A store that refuses what comes at an older epoch than the newest that it took: with it a fence is strong, whatever stands
 //! still, goes on or comes late.
 
+use std::collections::BTreeMap;
+
+use biplane_kernel::domain::{Epoch, GroupName};
+
 use super::writers::Writers;
-use crate::kernel::domain::{Epoch, GroupName, SortedMap};
 
 /// What a world has of writes for exclusive groups.
 #[derive(Debug, Default)]
@@ -36,7 +39,7 @@ struct Newest {
 
 /// The store of all groups.
 #[derive(Debug, Default)]
-pub struct Store(SortedMap<GroupName, Newest>);
+pub struct Store(BTreeMap<GroupName, Newest>);
 
 impl Store {
     /// A write arrives.
@@ -60,7 +63,7 @@ impl Store {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::cluster::group;
+    use crate::cluster::group;
 
     #[test]
     fn what_is_older_than_the_newest_is_refused_whoever_writes_it() {

@@ -22,6 +22,12 @@ use std::time::Duration;
 
 pub use fault::{FEWEST, Fault, Profile};
 
+use std::collections::BTreeSet;
+
+use biplane_kernel::ledger::{Budget, Cluster, FlapLimit, Mode, WhenBothDown};
+use biplane_kernel::policy::{Demand, Rule};
+use theme::Theme;
+
 use super::action::{Action, Ways, Who};
 use super::client::Wish;
 use super::cluster::{Arranged, Shape, group};
@@ -34,10 +40,6 @@ use super::rng::{Rng, Stream};
 use super::scenario::sense::keep_what_makes_sense;
 use super::scenario::{Scenario, Trigger};
 use super::world::Params;
-use crate::kernel::domain::SortedSet;
-use crate::kernel::ledger::{Budget, Cluster, FlapLimit, Mode, WhenBothDown};
-use crate::kernel::policy::{Demand, Rule};
-use theme::Theme;
 
 /// Faults begin here: the cluster has a leader and knows both planes.
 const FAULTS_FROM: Micros = 5 * SECOND;
@@ -57,7 +59,7 @@ pub struct Plan {
     /// The cluster under test.
     pub cluster: Arc<Cluster>,
     /// Which faults exist.
-    pub faults: SortedSet<Fault>,
+    pub faults: BTreeSet<Fault>,
     /// How many faults: blows, and kinds of weather that last.
     pub struck: u64,
     /// What is done when.
@@ -344,7 +346,7 @@ fn arranged(rng: &mut Rng) -> Arranged {
 /// A safety rule, in some runs.
 fn rule(rng: &mut Rng) -> Option<Rule> {
     let names = [["mail", "shop"], ["shop", "mail"]];
-    let [one, other] = rng.pick(&names).map(|name| SortedSet::from([group(name)]));
+    let [one, other] = rng.pick(&names).map(|name| BTreeSet::from([group(name)]));
     let both = one.iter().chain(&other).cloned().collect();
     let (demand, of) = match rng.below(6) {
         0 => (Demand::AtLeast { count: 1 }, both),

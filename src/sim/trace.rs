@@ -39,7 +39,7 @@ impl Digest {
 
     /// The hash so far.
     pub const fn value(self) -> u64 {
-        crate::kernel::domain::bits::mix(self.0)
+        biplane_kernel::domain::bits::mix(self.0)
     }
 }
 

@@ -1,10 +1,13 @@
 //! Users, as far as DNS leads them: resolvers that ask the nodes' servers and keep an answer for its time to live, and
 //! users who go where the kept answer says.
 
+use std::collections::BTreeMap;
+
+use biplane_kernel::controller::Served;
+use biplane_kernel::domain::{Epoch, GroupName};
+use biplane_kernel::zone::{EPOCH_LABEL, EpochRecord};
+
 use super::queue::{Micros, SECOND};
-use crate::kernel::controller::Served;
-use crate::kernel::domain::{Epoch, GroupName, SortedMap};
-use crate::kernel::zone::{EPOCH_LABEL, EpochRecord};
 
 /// How many resolvers there are.
 pub const RESOLVERS: usize = 2;
@@ -21,7 +24,7 @@ struct Kept {
 pub struct Resolver {
     /// The node whose server answered last.
     pub server: usize,
-    kept: SortedMap<GroupName, Kept>,
+    kept: BTreeMap<GroupName, Kept>,
 }
 
 /// What a server says.
@@ -40,7 +43,7 @@ pub enum Answer {
 impl Resolver {
     /// A resolver that knows nothing yet.
     pub const fn new(server: usize) -> Self {
-        Self { server, kept: SortedMap::new() }
+        Self { server, kept: BTreeMap::new() }
     }
 
     /// Where it sends users of a group now, if its answer is still good.

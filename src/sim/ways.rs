@@ -98,8 +98,8 @@ impl Ways {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::queue::SECOND;
-    use crate::sim::rng::Stream;
+    use crate::queue::SECOND;
+    use crate::rng::Stream;
 
     #[test]
     fn a_rough_way_loses_doubles_and_delays_and_a_shut_one_is_another_matter() {

@@ -1,14 +1,17 @@
 //! On which planes something acts for an exclusive group, as one sees it who looks at what is written.
 
+use std::collections::BTreeMap;
+
+use biplane_kernel::domain::GroupName;
+
 use super::queue::{MS, Micros};
-use crate::kernel::domain::{GroupName, SortedMap};
 
 /// A plane rests when nothing was written there for so long.
 const PAUSE: Micros = 200 * MS;
 
 /// When something was last written for a group on a plane that acts.
 #[derive(Debug, Default)]
-pub struct Writers(SortedMap<(GroupName, usize), Micros>);
+pub struct Writers(BTreeMap<(GroupName, usize), Micros>);
 
 impl Writers {
     /// Something was written. Whether the plane had rested before.
@@ -34,7 +37,7 @@ impl Writers {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::cluster::group;
+    use crate::cluster::group;
 
     #[test]
     fn a_plane_rests_when_nothing_was_written_for_a_while() {

@@ -1,10 +1,18 @@
-//! Replays what a node has recorded. A crate of its own, so that the compiler keeps the floors apart.
+//! The twin (F8): a journal replayed in a kernel beside the real one, or under another policy.
 
-use biplane_edge::edge;
-use biplane_kernel::kernel;
+#![allow(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "it reads files; the kernel inside gets its time from them"
+)]
+
+mod replay;
+mod report;
+mod run;
+pub mod what_if;
+
 #[cfg(test)]
-use biplane_runtime::runtime;
-use biplane_sim::sim;
+mod tests;
 
-#[path = "mod.rs"]
-pub mod twin;
+pub use replay::replay;
+pub use report::{Difference, Outcome, Report, SegmentReport, Told};

@@ -4,15 +4,15 @@ use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 
+use biplane_edge::journal::{
+    Beginning, End, Gap, Header, Part, SegmentReader, Trouble, build, find, open, write_kernel,
+};
+use biplane_kernel::domain::bits::hex;
+use biplane_kernel::domain::{Incarnation, MemberId, WallTime};
 use sha2::{Digest, Sha256};
 
 use super::report::{Difference, Outcome, Report, SegmentReport, Told};
 use super::run::{Listener, Run};
-use crate::edge::journal::{
-    Beginning, End, Gap, Header, Part, SegmentReader, Trouble, build, find, open, write_kernel,
-};
-use crate::kernel::domain::bits::hex;
-use crate::kernel::domain::{Incarnation, MemberId, WallTime};
 
 /// The kernel at the end of a segment: what the next one must start with.
 struct Last {

@@ -3,11 +3,10 @@
 use std::fmt;
 use std::path::PathBuf;
 
+use biplane_edge::journal::{End, Gap};
+use biplane_kernel::controller::{Event, OutputKind};
+use biplane_kernel::domain::{Incarnation, MemberId, WallTime};
 use serde::Serialize;
-
-use crate::edge::journal::{End, Gap};
-use crate::kernel::controller::{Event, OutputKind};
-use crate::kernel::domain::{Incarnation, MemberId, WallTime};
 
 /// What came of one segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]

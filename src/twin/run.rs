@@ -1,8 +1,8 @@
 //! One kernel, given its inputs again.
 
-use crate::edge::journal::{Beginning, Header, Turn, Turns};
-use crate::kernel::controller::{Controller, Input, Output, OutputDigest};
-use crate::kernel::domain::{Moment, WallTime, whole_ms};
+use biplane_edge::journal::{Beginning, Header, Turn, Turns};
+use biplane_kernel::controller::{Controller, Input, Output, OutputDigest};
+use biplane_kernel::domain::{Moment, WallTime, whole_ms};
 
 use super::report::{Difference, Told, name_of};
 

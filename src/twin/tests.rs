@@ -8,17 +8,17 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use biplane_edge::journal::{End, Header, Part, Ring, build, find, open, write_kernel};
+use biplane_kernel::consensus::Recovered;
+use biplane_kernel::controller::limits::LOG_ENTRIES;
+use biplane_kernel::controller::{Boot, Controller, Input, Output};
+use biplane_kernel::domain::{Incarnation, MemberId, Moment, WallTime};
+use biplane_runtime::journal_recorder::JournalRecorder;
+use biplane_runtime::journal_thread::{JournalSettings, JournalThread};
+use biplane_sim::cluster::{Shape, cluster};
 use bytes::Bytes;
 
 use super::*;
-use crate::edge::journal::{End, Header, Part, Ring, build, find, open, write_kernel};
-use crate::kernel::consensus::Recovered;
-use crate::kernel::controller::limits::LOG_ENTRIES;
-use crate::kernel::controller::{Boot, Controller, Input, Output};
-use crate::kernel::domain::{Incarnation, MemberId, Moment, WallTime};
-use crate::runtime::journal_recorder::JournalRecorder;
-use crate::runtime::journal_thread::{JournalSettings, JournalThread};
-use crate::sim::cluster::{Shape, cluster};
 
 const LIMIT: u64 = 512 << 10;
 const PATIENCE: Duration = Duration::from_secs(20);
@@ -49,8 +49,8 @@ impl Life {
             recovered,
             seed: 7,
             log_entries: LOG_ENTRIES,
-            ruleset: crate::kernel::ledger::RULESET,
-            raise: crate::kernel::controller::Raise::AtOnce,
+            ruleset: biplane_kernel::ledger::RULESET,
+            raise: biplane_kernel::controller::Raise::AtOnce,
             learned: Arc::default(),
         };
         let now = Moment::from_micros(1_000_000);
@@ -99,7 +99,7 @@ impl Life {
 
 fn noise(seed: u64) -> Bytes {
     let words =
-        (0..64).map(|word| crate::kernel::domain::bits::mix(seed * 64 + word).to_le_bytes());
+        (0..64).map(|word| biplane_kernel::domain::bits::mix(seed * 64 + word).to_le_bytes());
     words.flatten().collect()
 }
 

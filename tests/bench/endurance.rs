@@ -15,13 +15,13 @@ use biplane::kernel::controller::ConfigRequest;
 use biplane::kernel::domain::{GroupName, MemberId};
 use biplane_harness::cluster::NODES;
 use biplane_harness::wait::{block_on, until};
+use life::{Life, RACKS};
+use node::{AUDIT_MIB, JOURNAL_MIB, Node, Sizes};
 use tempfile::TempDir;
+use trio::Trio;
 
 use super::cluster::{ALWAYS_MOVES, Cluster, LIMIT, Size, ZONE};
 use super::figure;
-use life::{Life, RACKS};
-use node::{AUDIT_MIB, JOURNAL_MIB, Node, Sizes};
-use trio::Trio;
 
 const GROUPS: usize = 24;
 const SIZE: Size = Size {

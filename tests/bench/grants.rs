@@ -1,15 +1,14 @@
 //! One round of grants: four holders ask to go on with a thousand exclusive groups each, at once. The processor time that the
 //! leader's kernel thread spends on that, beside what it spends while nobody asks.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 use biplane::edge::api::client::{ApiClient, ClientTimes};
 use biplane::edge::api::{LeasesBody, RegisterBody, RenewBody};
 use biplane::edge::identity::api_client_tls;
-use biplane::kernel::domain::{
-    Epoch, GroupName, HolderName, HostName, PlaneName, SortedMap, SortedSet,
-};
+use biplane::kernel::domain::{Epoch, GroupName, HolderName, HostName, PlaneName};
 use biplane::kernel::lease::{Answer, Holder, Renewal, Run};
 use biplane_harness::cluster::{NODES, PLANES};
 use biplane_harness::wait::{block_on, until};
@@ -78,7 +77,7 @@ fn spent(cluster: &Cluster, node: usize) -> f64 {
 struct Asks {
     client: ApiClient,
     holders: Vec<Holder>,
-    groups: SortedSet<GroupName>,
+    groups: BTreeSet<GroupName>,
     plane: PlaneName,
 }
 
@@ -111,13 +110,13 @@ impl Asks {
                 host: HostName::new(holder.name.as_str()).expect("a good name"),
                 planes: [self.plane.clone()].into(),
                 groups: self.groups.clone(),
-                after: SortedSet::new(),
+                after: BTreeSet::new(),
                 gateway: false,
             };
             let path = format!("/v1/holders/{}/register", holder.name);
             let said: LeasesBody = block_on(self.client.put_json_for(&path, &body, Duration::MAX))
                 .expect("it is answered");
-            assert_eq!(said.refused, SortedMap::new());
+            assert_eq!(said.refused, BTreeMap::new());
         }
     }
 

@@ -1,6 +1,7 @@
 //! The examples of fencing devices in `config/`, against a management controller, a hypervisor and a switch that do as they are told,
 //! lie, hang, or are late.
 
+use std::collections::BTreeSet;
 use std::io::{Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::os::unix::fs::PermissionsExt;
@@ -10,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use biplane::edge::device::Devices;
 use biplane::kernel::controller::FenceOrder;
-use biplane::kernel::domain::{DeviceName, Epoch, GroupName, HostName, PlaneName, SortedSet};
+use biplane::kernel::domain::{DeviceName, Epoch, GroupName, HostName, PlaneName};
 
 /// Long for a program that is done at once, on any machine.
 const LONG: Duration = Duration::from_secs(60);
@@ -139,7 +140,7 @@ const fn patience(manner: Manner) -> Duration {
 struct Api {
     /// From when on it is off.
     off: Option<Instant>,
-    asked: SortedSet<String>,
+    asked: BTreeSet<String>,
 }
 
 /// Serves an API that switches something off. `told` is what it is told, and `state` what it says of its state, by path.

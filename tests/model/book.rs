@@ -1,12 +1,13 @@
 //! The log: real ledgers, folded from real commands by [`Ledger::apply`]. Two that say the same of the group are taken for one.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use biplane::config::parse_cluster;
 use biplane::kernel::domain::{
     Epoch, GroupName, HolderName, HostName, Incarnation, LedgerTime, MemberId, PlaneName,
-    ServiceName, SortedSet, StatePair, SwitchoverId, WallTime,
+    ServiceName, StatePair, SwitchoverId, WallTime,
 };
 use biplane::kernel::lease::{Enforcement, Exclusive, GroupLease, Holder, Proof, Run, Terms};
 use biplane::kernel::ledger::{
@@ -197,7 +198,7 @@ const fn key(counter: u64) -> RequestKey {
 fn register(who: Who, counter: u64) -> Command {
     let host = HostName::new(["rack-e", "rack-w"][who.plane()]).expect("a good name");
     let after =
-        if who == Who::EastAgain { [Who::East.holder().run].into() } else { SortedSet::new() };
+        if who == Who::EastAgain { [Who::East.holder().run].into() } else { BTreeSet::new() };
     let (planes, groups) = ([plane(who.plane())].into(), [group()].into());
     let (request, holder, gateway) = (key(counter), who.holder(), false);
     Command::Register { request, holder, host, planes, groups, after, gateway }
@@ -221,11 +222,11 @@ fn commands(page: &Page, said: Said) -> Vec<Command> {
         Said::Register(who) => vec![register(who, 1_000 + next)],
         Said::Return(who, fence) => {
             let fences = [(group(), u64::from(fence))].into();
-            let (holder, mut after) = (who.holder(), SortedSet::new());
+            let (holder, mut after) = (who.holder(), BTreeSet::new());
             if who == Who::EastAgain {
                 after.insert(Who::East.holder().run);
             }
-            vec![Command::Return { request, holder, fences, after, resigns: SortedSet::new() }]
+            vec![Command::Return { request, holder, fences, after, resigns: BTreeSet::new() }]
         }
         Said::Fence => {
             let to = plane(page.active().map_or(0, |(active, _)| 1 - active));
@@ -239,7 +240,7 @@ fn commands(page: &Page, said: Said) -> Vec<Command> {
                 reason,
                 idempotency: None,
                 accept_loss: None,
-                overrides: SortedSet::new(),
+                overrides: BTreeSet::new(),
                 proposer: false,
             };
             let id = SwitchoverId { index: next, nth: 0 };

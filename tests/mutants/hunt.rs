@@ -6,8 +6,8 @@
 use std::cell::Cell;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use biplane_kernel::kernel::mutants::{Mutant, plant, uproot, watch};
-use biplane_sim::sim::campaign::{Options, run_seed, spread};
+use biplane_kernel::mutants::{Mutant, plant, uproot, watch};
+use biplane_sim::campaign::{Options, run_seed, spread};
 
 /// Seeds for each thread between two changes of the planted fault, which all threads share.
 const BATCH: u64 = 8;

@@ -26,12 +26,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
-use biplane_kernel::kernel::mutants::{Mutant, PLANTABLE, plant, uproot};
-use biplane_sim::sim::campaign::spread;
-use biplane_sim::sim::cluster::{Shape, cluster};
-use biplane_sim::sim::oracle;
-use biplane_sim::sim::scenario::Scenario;
-use biplane_sim::sim::trace;
+use biplane_kernel::mutants::{Mutant, PLANTABLE, plant, uproot};
+use biplane_sim::campaign::spread;
+use biplane_sim::cluster::{Shape, cluster};
+use biplane_sim::oracle;
+use biplane_sim::scenario::Scenario;
+use biplane_sim::trace;
 use hunt::{Hunted, Hunter, Run};
 
 /// The allocator of `biplane` itself.

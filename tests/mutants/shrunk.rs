@@ -4,10 +4,10 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use biplane_kernel::kernel::mutants::{Mutant, plant, uproot};
-use biplane_sim::sim::campaign::{Options, drawn};
-use biplane_sim::sim::scenario::Scenario;
-use biplane_sim::sim::shrink::{Shrunk, shrink};
+use biplane_kernel::mutants::{Mutant, plant, uproot};
+use biplane_sim::campaign::{Options, drawn};
+use biplane_sim::scenario::Scenario;
+use biplane_sim::shrink::{Shrunk, shrink};
 
 /// A run with fewer events is not worth shrinking: the next seed is taken.
 const EVENTS_BEFORE: usize = 60;

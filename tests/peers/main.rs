@@ -30,7 +30,6 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use biplane_harness::round::{Isolation, report, result_of};
-
 use peer::{Fault, Peer};
 
 /// The program under test.

@@ -4,18 +4,17 @@
 use std::fs::File;
 use std::io::{self, BufWriter, Write as _};
 
-use biplane_wire::{Decode, Encode, json};
+use biplane_kernel::domain::WallTime;
+use biplane_kernel::domain::bits::hex;
+use biplane_kernel::ledger::AuditHead;
+use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
-
-use crate::kernel::domain::WallTime;
-use crate::kernel::domain::bits::hex;
-use crate::kernel::ledger::AuditHead;
 
 /// The format that this version writes, and the newest that it reads. Format 1 had no checksum.
 pub(super) const FORMAT: u32 = 2;
 
 /// The first line of an export.
-#[derive(Debug, Encode, Decode)]
+#[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Header {
     /// The format.
     pub(super) biplane_audit: u32,
@@ -24,7 +23,7 @@ pub(super) struct Header {
 }
 
 /// The line after the entries.
-#[derive(Debug, Encode, Decode)]
+#[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Footer {
     /// The head of the chain when the export began.
     pub(super) end: AuditHead,
@@ -37,7 +36,7 @@ pub(super) struct Footer {
 }
 
 /// The last line.
-#[derive(Debug, Encode, Decode)]
+#[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Sum {
     /// SHA-256 of all bytes before this line, in hexadecimal digits.
     pub(super) sha256: String,
@@ -60,8 +59,8 @@ impl Out {
         Self { file: BufWriter::new(file), sum: Sha256::new() }
     }
 
-    pub(super) fn line<T: Encode>(&mut self, value: &T) -> io::Result<()> {
-        let mut text = json::to_vec(value)?;
+    pub(super) fn line<T: Serialize>(&mut self, value: &T) -> io::Result<()> {
+        let mut text = serde_json::to_vec(value)?;
         text.push(b'\n');
         self.sum.update(&text);
         self.file.write_all(&text)

@@ -2,12 +2,11 @@
 
 use std::io::BufRead;
 
-use biplane_wire::json;
+use biplane_kernel::ledger::{AuditLine, Restored};
 use serde::Serialize;
 use sha2::{Digest as _, Sha256};
 
 use super::file::{FORMAT, Footer, Header, Sum, digits};
-use crate::kernel::ledger::{AuditLine, Restored};
 
 /// The errors of a file, and the range of its entries.
 #[derive(Debug, Default, Serialize)]
@@ -69,7 +68,7 @@ impl Judge<'_> {
     }
 
     fn header(&mut self, text: &str) {
-        match json::from_str::<Header>(text) {
+        match serde_json::from_str::<Header>(text) {
             Ok(header) if header.biplane_audit <= FORMAT => self.summed = header.biplane_audit > 1,
             Ok(header) => {
                 let format = header.biplane_audit;
@@ -83,7 +82,7 @@ impl Judge<'_> {
         if self.said.is_some() {
             return self.fault(format!("line {place} comes after the end"));
         }
-        if let Ok(sum) = json::from_str::<Sum>(text) {
+        if let Ok(sum) = serde_json::from_str::<Sum>(text) {
             // The one line that no sum covers has no other spelling.
             if text != format!("{{\"sha256\":\"{}\"}}\n", sum.sha256) {
                 self.fault("the last line was changed".to_owned());
@@ -91,11 +90,11 @@ impl Judge<'_> {
             self.said = Some((digits(self.sum.clone()), sum));
             return;
         }
-        if let Ok(end) = json::from_str::<Footer>(text) {
+        if let Ok(end) = serde_json::from_str::<Footer>(text) {
             self.footer = Some(end);
             return;
         }
-        let Ok(line) = json::from_str::<AuditLine>(text) else {
+        let Ok(line) = serde_json::from_str::<AuditLine>(text) else {
             return self.fault(format!("line {place} is not an entry of the log: it was changed"));
         };
         let index = line.index;

@@ -1,12 +1,12 @@
 //! Each change to an exported file is reported.
 
+use biplane_kernel::domain::WallTime;
+use biplane_kernel::ledger::{Audit, AuditRecord};
 use sha2::{Digest as _, Sha256};
 
 use super::file::{Sum, digits};
 use super::judge::FAULTS;
 use super::*;
-use crate::kernel::domain::WallTime;
-use crate::kernel::ledger::{Audit, AuditRecord};
 
 /// An export of `count` entries, as lines.
 fn export(count: u64) -> Vec<String> {

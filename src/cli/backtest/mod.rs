@@ -6,12 +6,12 @@ use std::fs::File;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
+use biplane_backtest::{self as backtest, Options, Report};
+use biplane_kernel::insight::LEARNING_WINDOWS;
 use serde::Serialize;
 
 use super::exit::{Exit, Failure};
 use super::{Context, print, print_json};
-use crate::backtest::{self, Options, Report};
-use crate::kernel::insight::LEARNING_WINDOWS;
 
 /// Maximum size of a history file, in bytes.
 const FILE_BYTES: u64 = 64 << 20;

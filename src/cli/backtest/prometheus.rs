@@ -1,16 +1,17 @@
 //! A history from a Prometheus: its options, paging, and which series is which service on which plane.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use crate::backtest::{
+use biplane_backtest::{
     Figure, Figures, History, Labels, Planes, Points, Series, date_time, quoted,
 };
-use crate::cli::block_on;
-use crate::cli::exit::Failure;
-use crate::edge::identity::{read_token, webhook_tls};
-use crate::edge::probe::History as Server;
-use crate::kernel::domain::SortedMap;
+use biplane_edge::identity::{read_token, webhook_tls};
+use biplane_edge::probe::History as Server;
+
+use crate::block_on;
+use crate::exit::Failure;
 
 /// Maximum number of steps in a backtest over a Prometheus.
 const MAX_STEPS: u64 = 1_000_000;
@@ -91,13 +92,13 @@ fn parse_time(text: &str) -> Result<Time, &'static str> {
         .ok()
         .or_else(|| date_time(text).map(|second| second as u64));
     (at.map(Time::At)
-        .or_else(|| crate::config::duration(text).map(|span| Time::Before(span.as_secs()))))
+        .or_else(|| biplane_config::duration(text).map(|span| Time::Before(span.as_secs()))))
     .ok_or("write a time such as 2026-01-31T12:00:00Z, or a span such as 28d")
 }
 
 fn parse_step(text: &str) -> Result<u64, &'static str> {
     let step =
-        crate::config::duration(text).filter(|step| !step.is_zero() && step.subsec_nanos() == 0);
+        biplane_config::duration(text).filter(|step| !step.is_zero() && step.subsec_nanos() == 0);
     step.map(|step| step.as_secs()).ok_or("write whole seconds, such as 10s or 5m")
 }
 
@@ -112,7 +113,7 @@ fn plane_and_query(text: &str) -> (Option<&str>, &str) {
     }
 }
 
-type LabelSet = SortedMap<String, String>;
+type LabelSet = BTreeMap<String, String>;
 
 /// A server and the time to ask it for.
 struct Session {
@@ -128,8 +129,8 @@ impl Session {
         &self,
         query: &str,
         may_be_empty: bool,
-    ) -> Result<SortedMap<LabelSet, Points>, Failure> {
-        let mut all: SortedMap<LabelSet, Points> = SortedMap::new();
+    ) -> Result<BTreeMap<LabelSet, Points>, Failure> {
+        let mut all: BTreeMap<LabelSet, Points> = BTreeMap::new();
         let (mut start, mut steps, mut values) = (self.from, FIRST_PAGE, 0);
         while start <= self.to {
             let end = self.to.min(start + (steps - 1) * self.step);
@@ -193,7 +194,7 @@ impl Source {
                 notes.push(format!("{} has no values in that time.", quoted(query)));
             }
         }
-        let mut rates: SortedMap<u64, f64> = SortedMap::new();
+        let mut rates: BTreeMap<u64, f64> = BTreeMap::new();
         if let Some(query) = &self.rate {
             for (second, rate) in session.series(query, false)?.into_values().flatten() {
                 *rates.entry(second as u64).or_default() += rate.max(0.0);

@@ -5,11 +5,12 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
-use crate::cli::exit::Failure;
-use crate::cli::reach;
-use crate::config::parse_cluster;
-use crate::edge::identity::{Authority, IdentityError};
-use crate::kernel::ledger::Cluster;
+use biplane_config::parse_cluster;
+use biplane_edge::identity::{Authority, IdentityError};
+use biplane_kernel::ledger::Cluster;
+
+use crate::exit::Failure;
+use crate::reach;
 
 /// The authorities that every party is to trust.
 pub(crate) const BUNDLE: &str = "ca.crt";
@@ -27,7 +28,7 @@ impl From<IdentityError> for Failure {
 }
 
 /// The authority that signs.
-pub(in crate::cli) fn open(dir: &Path) -> Result<Authority, Failure> {
+pub(crate) fn open(dir: &Path) -> Result<Authority, Failure> {
     let read = |name: &str| {
         reach::read(&dir.join(name)).map_err(|failure| {
             if dir.join(name).try_exists().unwrap_or(true) {

@@ -1,14 +1,14 @@
 //! Asks all controllers what they know of the parties, and `biplane certificate list`.
 
+use biplane_edge::api::client::{ApiError, Census};
+use biplane_edge::api::{PartiesBody, Party, PartyKind};
+use biplane_edge::identity::{Fingerprint, OwnCertificate};
 use futures_util::future::join_all;
 
-use crate::cli::exit::{Exit, Failure};
-use crate::cli::reach::Reach;
-use crate::cli::render::Table;
-use crate::cli::{Context, block_on, print, print_json, say};
-use crate::edge::api::client::{ApiError, Census};
-use crate::edge::api::{PartiesBody, Party, PartyKind};
-use crate::edge::identity::{Fingerprint, OwnCertificate};
+use crate::exit::{Exit, Failure};
+use crate::reach::Reach;
+use crate::render::Table;
+use crate::{Context, block_on, print, print_json, say};
 
 /// The answers of the controllers.
 #[derive(Debug, Default)]
@@ -55,7 +55,7 @@ impl Survey {
 }
 
 /// The controllers that would reject the holder of `own`, or that it would reject. Empty if no controller reports.
-pub(in crate::cli) async fn strangers_to(reach: &Reach, own: &OwnCertificate) -> Vec<String> {
+pub(crate) async fn strangers_to(reach: &Reach, own: &OwnCertificate) -> Vec<String> {
     let Ok(survey) = Survey::take(reach).await else { return Vec::new() };
     let (signer, trusted) = (own.signer(), own.trust().fingerprints());
     let is_stranger = |party: &&Party| {

@@ -5,11 +5,12 @@ use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
+use biplane_kernel::domain::{AccessRole, MemberName, PrincipalName};
+
 use super::authority_dir;
-use crate::cli::exit::{Exit, Failure};
-use crate::cli::token::{day_of, in_days};
-use crate::cli::{Context, print, print_json};
-use crate::kernel::domain::{AccessRole, MemberName, PrincipalName};
+use crate::exit::{Exit, Failure};
+use crate::token::{day_of, in_days};
+use crate::{Context, print, print_json};
 
 /// Arguments of `biplane certificate` without a subcommand.
 #[derive(Clone, Debug, clap::Args)]

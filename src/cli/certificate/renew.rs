@@ -3,16 +3,16 @@
 
 use std::path::{Path, PathBuf};
 
+use biplane_kernel::domain::MemberName;
+use biplane_kernel::ledger::Cluster;
 use serde::Serialize;
 
 use super::authority_dir::{self, BUNDLE, PUBLIC, SECRET};
-use crate::cli::exit::{Exit, Failure};
-use crate::cli::init::hosts_of;
-use crate::cli::render::Table;
-use crate::cli::token::{day_of, in_days};
-use crate::cli::{Context, print, print_json};
-use crate::kernel::domain::MemberName;
-use crate::kernel::ledger::Cluster;
+use crate::exit::{Exit, Failure};
+use crate::init::hosts_of;
+use crate::render::Table;
+use crate::token::{day_of, in_days};
+use crate::{Context, print, print_json};
 
 /// Arguments of `biplane certificate renew`.
 #[derive(Debug, clap::Args)]

@@ -3,17 +3,18 @@
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
+use biplane_config::parse_cluster;
+use biplane_edge::api::ConfigBody;
+use biplane_edge::api::client::Gate;
+use biplane_kernel::ledger::Cluster;
+
 use super::authority_dir::{self, BUNDLE};
 use super::census::Survey;
 use super::renew::{self, OutputArgs};
 use super::rotation::{Rotation, Stage};
-use crate::cli::exit::{Exit, Failure};
-use crate::cli::reach::Reach;
-use crate::cli::{Context, block_on, print, print_json, say};
-use crate::config::parse_cluster;
-use crate::edge::api::ConfigBody;
-use crate::edge::api::client::Gate;
-use crate::kernel::ledger::Cluster;
+use crate::exit::{Exit, Failure};
+use crate::reach::Reach;
+use crate::{Context, block_on, print, print_json, say};
 
 /// Pause between two questions to the controllers while a party lags.
 const PAUSE: Duration = Duration::from_millis(250);

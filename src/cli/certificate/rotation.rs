@@ -10,11 +10,12 @@ use std::fs;
 use std::io::ErrorKind;
 use std::path::Path;
 
+use biplane_edge::identity::{Authority, Fingerprint, Trust};
+use biplane_kernel::ledger::Cluster;
+
 use super::authority_dir::{BUNDLE, KEY, PUBLIC, SECRET, replace, unwritten};
-use crate::cli::exit::Failure;
-use crate::cli::reach;
-use crate::edge::identity::{Authority, Fingerprint, Trust};
-use crate::kernel::ledger::Cluster;
+use crate::exit::Failure;
+use crate::reach;
 
 const NEXT: &str = "ca-next.crt";
 const NEXT_KEY: &str = "ca-next.key";

@@ -4,6 +4,8 @@ use std::ffi::OsString;
 use std::fmt::Write as _;
 use std::path::Path;
 
+use biplane_kernel::domain::{MemberId, MemberName, SiteName};
+
 use super::super::exit::Failure;
 use super::super::init::{GATEWAY_ADMIN, InitOptions, NewMember, entropy_needed, init};
 use super::super::new_cluster::entropy;
@@ -13,7 +15,6 @@ use super::child::args;
 use super::load::NAME;
 use super::ports::{Block, NODES, PLANES, SERVICES};
 use super::story::GROUP;
-use crate::kernel::domain::{MemberId, MemberName, SiteName};
 
 /// The demo's files are not meant to be kept.
 const CERTIFICATE_DAYS: u16 = 365;
@@ -130,9 +131,10 @@ pub(super) fn gateway_args(dir: &Path) -> Vec<OsString> {
 
 #[cfg(test)]
 mod tests {
+    use biplane_config::{parse_cluster, parse_gateway};
+    use biplane_kernel::ledger::Mode;
+
     use super::*;
-    use crate::config::{parse_cluster, parse_gateway};
-    use crate::kernel::ledger::Mode;
 
     #[test]
     fn the_cluster_file_is_sound_and_warns_of_nothing() {

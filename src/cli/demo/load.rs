@@ -5,6 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_edge::dns::ask_addresses;
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Empty, Limited};
 use hyper::Request;
@@ -16,8 +17,6 @@ use tokio_util::task::AbortOnDropHandle;
 
 use super::log::{Asked, ClientLog, Heard};
 use super::ports::{Block, NODES, PLANES};
-use crate::edge::dns::ask_addresses;
-use crate::edge::task;
 
 /// 100 questions a second, of each kind.
 const EVERY: Duration = Duration::from_millis(10);
@@ -54,14 +53,14 @@ where
     A: Fn() -> F + Send + 'static,
     F: Future<Output = Heard> + Send + 'static,
 {
-    AbortOnDropHandle::new(task::spawn(async move {
+    AbortOnDropHandle::new(tokio::spawn(async move {
         let mut ticks = tokio::time::interval(EVERY);
         // A machine that froze owes no burst of users.
         ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
         loop {
             ticks.tick().await;
             let (log, sent, answer) = (Arc::clone(&log), log.now(), ask());
-            task::spawn(async move {
+            tokio::spawn(async move {
                 let heard = tokio::time::timeout(PATIENCE, answer).await;
                 let heard = heard.unwrap_or_else(|_| Heard::Fault("no answer in time".to_owned()));
                 log.note(asked, sent, heard);
@@ -81,7 +80,7 @@ async fn get(gateway: SocketAddr) -> Result<Heard, String> {
     let _ = stream.set_nodelay(true);
     let (mut sender, connection) =
         http1::handshake(TokioIo::new(stream)).await.map_err(|error| error.to_string())?;
-    let connection = AbortOnDropHandle::new(task::spawn(connection));
+    let connection = AbortOnDropHandle::new(tokio::spawn(connection));
     let request = Request::get("/")
         .header("host", NAME)
         .header("connection", "close")

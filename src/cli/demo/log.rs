@@ -9,7 +9,6 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use super::onlooker::{Sight, Stages};
-use crate::kernel::domain::Order as _;
 
 /// Newest entries in memory: several minutes. The file has all.
 const HELD: usize = 200_000;
@@ -224,7 +223,7 @@ impl ClientLog {
             let of_span = |e: &&Entry| e.asked == Asked::Gateway && (from..to).contains(&e.sent);
             inner.entries.iter().filter(of_span).cloned().collect()
         };
-        asked.order_by_key(|entry| entry.sent);
+        asked.sort_by_key(|entry| entry.sent);
         let failed = |entry: &Entry| matches!(entry.heard, Heard::Fault(_));
         let Some(first) = asked.iter().position(failed) else { return Duration::ZERO };
         let last = asked.iter().rposition(failed).unwrap_or(first);

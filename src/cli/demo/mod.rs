@@ -24,11 +24,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::ValueEnum;
-use tokio::signal::unix::{Signal, SignalKind, signal};
-
-use super::exit::{Exit, Failure};
-use super::reach::Reach;
-use super::{Context, print_json};
 use load::Load;
 use log::{Asked, ClientLog};
 use ports::{Block, PLANES};
@@ -36,6 +31,11 @@ use room::Room;
 use story::Story;
 use summary::Summary;
 use tell::Timeline;
+use tokio::signal::unix::{Signal, SignalKind, signal};
+
+use super::exit::{Exit, Failure};
+use super::reach::Reach;
+use super::{Context, print_json};
 pub use world::Fault;
 use world::World;
 

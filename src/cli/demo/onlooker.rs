@@ -5,15 +5,14 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_kernel::controller::{Explanation, GroupStatus};
+use biplane_kernel::domain::{HealthState, whole_ms};
 use serde::Serialize;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::super::reach::Reach;
 use super::log::ClientLog;
 use super::story::GROUP;
-use crate::edge::task;
-use crate::kernel::controller::{Explanation, GroupStatus};
-use crate::kernel::domain::{HealthState, whole_ms};
 
 /// Between an answer and the next question: figures are as fine as this and the answer's time.
 const PAUSE: Duration = Duration::from_millis(2);
@@ -113,7 +112,7 @@ pub(super) struct Onlooker {
 impl Onlooker {
     /// Begins to look, through a client of its own.
     pub(super) fn start(reach: Reach, log: Arc<ClientLog>) -> Self {
-        let task = task::spawn(async move {
+        let task = tokio::spawn(async move {
             let path = format!("/v1/explain/{GROUP}");
             loop {
                 let sent = log.now();

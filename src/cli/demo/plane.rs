@@ -20,7 +20,6 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Semaphore, mpsc, watch};
 
 use super::super::exit::{Exit, Failure};
-use crate::edge::task;
 
 /// Connections served at once, over all services.
 const CONNECTIONS: usize = 1024;
@@ -88,7 +87,7 @@ async fn serve(args: PlaneArgs) -> Result<Exit, Failure> {
         set_queue(&listener, QUEUE)?;
         let listener = Arc::new(listener);
         let voice = Arc::new(Voice { plane: args.name.clone(), service, mood: moods.clone() });
-        task::spawn(accept(Arc::clone(&listener), voice, moods.clone(), Arc::clone(&slots)));
+        tokio::spawn(accept(Arc::clone(&listener), voice, moods.clone(), Arc::clone(&slots)));
         listeners.push(listener);
     }
     echo("ready")?;
@@ -189,7 +188,7 @@ async fn accept(
         // Out of file descriptors, or the client is gone already.
         let Ok((stream, _)) = accepted else { continue };
         let voice = Arc::clone(&voice);
-        task::spawn(async move {
+        tokio::spawn(async move {
             let answer = service_fn(move |_: Request<hyper::body::Incoming>| {
                 std::future::ready(Ok::<_, Infallible>(voice.answer()))
             });

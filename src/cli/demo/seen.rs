@@ -1,8 +1,9 @@
 //! Checks of the cluster's own status. They do not replace checks from outside.
 
+use biplane_kernel::controller::{Explanation, GroupStatus, Status};
+
 use super::super::reach::Reach;
 use super::ports::NODES;
-use crate::kernel::controller::{Explanation, GroupStatus, Status};
 
 /// Guards that do not block a switchover.
 const NO_HINDRANCE: [&str; 3] = ["source", "mode", "sites"];
@@ -30,7 +31,7 @@ impl Look {
 
     /// The leader's name.
     pub(super) fn leader(&self) -> Option<&str> {
-        self.status.leader.as_ref().map(crate::kernel::domain::MemberName::as_str)
+        self.status.leader.as_ref().map(biplane_kernel::domain::MemberName::as_str)
     }
 
     /// The cluster's decision about the group.
@@ -138,7 +139,7 @@ mod tests {
         for seen in bad.group.group.services[0].planes.values_mut() {
             seen.reports
                 .values_mut()
-                .for_each(|s| *s = crate::kernel::domain::HealthState::Unknown);
+                .for_each(|s| *s = biplane_kernel::domain::HealthState::Unknown);
         }
         assert!(bad.all_verdicts_are_up().unwrap_err().contains("unknown"));
     }

@@ -4,6 +4,13 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use biplane_edge::api::client::{ANY, Answer};
+use biplane_edge::api::{AcceptedBody, SwitchBody};
+use biplane_kernel::controller::SwitchoverRecord;
+use biplane_kernel::domain::bits::hex;
+use biplane_kernel::domain::{PlaneName, whole_ms};
+use biplane_runtime::clock::Clock;
+
 use super::super::follow;
 use super::super::reach::Reach;
 use super::log::{Asked, ClientLog, Heard};
@@ -13,12 +20,6 @@ use super::seen::{Look, dns_word};
 use super::summary::{Outage, Step, Summary, Timing};
 use super::tell::Timeline;
 use super::world::{Fault, World};
-use crate::edge::api::client::{ANY, Answer};
-use crate::edge::api::{AcceptedBody, SwitchBody};
-use crate::kernel::controller::SwitchoverRecord;
-use crate::kernel::domain::bits::hex;
-use crate::kernel::domain::{PlaneName, whole_ms};
-use crate::runtime::clock::Clock;
 
 /// The group of the demo.
 pub(super) const GROUP: &str = "shop";

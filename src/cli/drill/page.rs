@@ -3,11 +3,12 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
+use biplane_kernel::controller::{DrillReport, SwitchoverRecord};
+use biplane_kernel::domain::{LedgerTime, Verdict, WallTime};
+use biplane_kernel::drill::{Drill, DrillKind};
+
 use super::super::page::{page as whole, text};
 use super::super::render::{duration, millis};
-use crate::kernel::controller::{DrillReport, SwitchoverRecord};
-use crate::kernel::domain::{LedgerTime, Verdict, WallTime};
-use crate::kernel::drill::{Drill, DrillKind};
 
 /// The size of a chart, in its own units.
 const WIDE: f64 = 900.0;

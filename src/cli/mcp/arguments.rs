@@ -2,14 +2,14 @@
 //!
 //! A value never selects an option or a path. It is either joined to its own option by `=`, or it is a name behind `--`.
 
+use biplane_kernel::domain::GroupName;
+use biplane_kernel::domain::legible::steers;
+use biplane_kernel::ledger::limits::REASON_MAX;
 use serde_json::{Map, Value, json};
 
 use super::output::short;
-use crate::cli::exit::Failure;
-use crate::cli::typed;
-use crate::kernel::domain::GroupName;
-use crate::kernel::domain::legible::steers;
-use crate::kernel::ledger::limits::REASON_MAX;
+use crate::exit::Failure;
+use crate::typed;
 
 /// One argument of a tool.
 #[derive(Clone, Copy, Debug)]

@@ -7,9 +7,9 @@ use serde_json::{Map, Value};
 use super::arguments;
 use super::output::{self, Keep};
 use super::tools::{Effect, Tool};
-use crate::cli::capture::{Printed, printed_by};
-use crate::cli::exit::Failure;
-use crate::cli::{Command, Context, Shared, parse, run, switch};
+use crate::capture::{Printed, printed_by};
+use crate::exit::Failure;
+use crate::{Command, Context, Shared, parse, run, switch};
 
 /// The result of a call, clean and within the limits.
 #[derive(Debug)]

@@ -12,16 +12,16 @@ mod tools;
 
 use std::io::IsTerminal as _;
 
+use biplane_edge::api::Whoami;
+use biplane_kernel::domain::AccessRole;
 use rmcp::ServiceExt as _;
 use rmcp::service::ServerInitializeError;
 use rmcp::transport::async_rw::AsyncRwTransport;
+use server::Server;
 
 use super::exit::{Exit, Failure};
 use super::reach::Reach;
 use super::{Context, Shared, block_on, say};
-use crate::edge::api::Whoami;
-use crate::kernel::domain::AccessRole;
-use server::Server;
 
 /// Serves one client until it closes standard input.
 pub(super) fn run(context: &Context) -> Result<Exit, Failure> {

@@ -2,12 +2,13 @@
 //!
 //! Reasons, probe responses and error texts come from other people and programs.
 
+use std::collections::BTreeMap;
+
+use biplane_kernel::domain::legible::steers;
 use serde_json::{Map, Value};
 
 use super::limits::{CUTS_NAMED, FIELDS_KEPT, JSON_BYTES, QUOTED_BYTES, STRING_BYTES, TEXT_BYTES};
-use crate::cli::exit::Failure;
-use crate::kernel::domain::SortedMap;
-use crate::kernel::domain::legible::steers;
+use crate::exit::Failure;
 
 /// Room for the line that says that a text was cut.
 const NOTE_ROOM: usize = 200;
@@ -105,7 +106,7 @@ pub(super) fn json(mut whole: Map<String, Value>, failure: Option<&Failure>, kee
         );
     }
     let with = |items: usize| {
-        let value = Cut { items, keep, missing: SortedMap::new() }.apply(&whole);
+        let value = Cut { items, keep, missing: BTreeMap::new() }.apply(&whole);
         (value.to_string().len() <= JSON_BYTES).then_some(value)
     };
     if let Some(all) = with(usize::MAX) {
@@ -129,7 +130,7 @@ struct Cut {
     items: usize,
     keep: Keep,
     /// Items, or bytes of a string, that were left out.
-    missing: SortedMap<String, usize>,
+    missing: BTreeMap<String, usize>,
 }
 
 impl Cut {

@@ -16,9 +16,8 @@ use super::call::{Answer, call};
 use super::output::short;
 use super::tools::{Effect, TOOLS, Tool};
 use super::{arguments, limits};
-use crate::cli::Shared;
-use crate::cli::exit::Failure;
-use crate::edge::task;
+use crate::Shared;
+use crate::exit::Failure;
 
 const GUIDE: &str = include_str!("../../../docs/guides/troubleshooting.md");
 const GUIDE_URI: &str = "biplane://guides/troubleshooting";
@@ -50,7 +49,7 @@ impl Server {
                 .into();
         };
         let (shared, given) = (self.shared.clone(), request.arguments.unwrap_or_default());
-        let called = task::spawn_blocking(move || {
+        let called = tokio::task::spawn_blocking(move || {
             // A call keeps its place until it ends, even if the client has cancelled it.
             let _permit = permit;
             call(tool, &given, &shared)

@@ -2,11 +2,9 @@
 
 use std::ops::Range;
 
+use biplane_kernel::domain::Address;
+use biplane_kernel::ledger::{Member, key_as_written};
 use toml::de::DeTable;
-
-use crate::kernel::domain::Address;
-use crate::kernel::domain::Order as _;
-use crate::kernel::ledger::{Member, key_as_written};
 
 /// The text with `new` in the place of `old`. Nothing if it has no such controller. The caller checks the result: a name that is
 /// written several times, in dotted keys, is changed only once.
@@ -34,7 +32,7 @@ pub(crate) fn exchanged(text: &str, old: &Member, new: &Member) -> Option<String
     if new.name != old.name {
         edits.push((name.span(), key_as_written(new.name.as_str())));
     }
-    edits.order_by_key(|(span, _)| std::cmp::Reverse(span.start));
+    edits.sort_by_key(|(span, _)| std::cmp::Reverse(span.start));
     let mut text = text.to_owned();
     for (span, value) in edits {
         text.replace_range(span, &value);
@@ -44,9 +42,10 @@ pub(crate) fn exchanged(text: &str, old: &Member, new: &Member) -> Option<String
 
 #[cfg(test)]
 mod tests {
+    use biplane_config::parse_cluster;
+    use biplane_kernel::domain::{MemberId, MemberName};
+
     use super::*;
-    use crate::config::parse_cluster;
-    use crate::kernel::domain::{MemberId, MemberName};
 
     #[test]
     fn only_the_values_of_that_controller_change_whatever_the_line_ends() {

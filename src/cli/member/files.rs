@@ -3,19 +3,20 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::cli::certificate::authority_dir::{self, BUNDLE, KEY, PUBLIC, SECRET};
-use crate::cli::certificate::strangers_to;
-use crate::cli::client_dir::Surroundings;
-use crate::cli::exit::Failure;
-use crate::cli::init::{NO_TOKENS, hosts_of, node_toml};
-use crate::cli::new_cluster::entropy;
-use crate::cli::reach::Reach;
-use crate::cli::token::{day_of, in_days};
-use crate::cli::{Context, reach};
-use crate::edge::identity::{OwnCertificate, TlsFiles};
-use crate::edge::storage::{BIRTH_TOKEN_FILE, join_token, with_lineage};
-use crate::kernel::domain::{Lineage, MemberName};
-use crate::kernel::ledger::{Cluster, Member};
+use biplane_edge::identity::{OwnCertificate, TlsFiles};
+use biplane_edge::storage::{BIRTH_TOKEN_FILE, join_token, with_lineage};
+use biplane_kernel::domain::{Lineage, MemberName};
+use biplane_kernel::ledger::{Cluster, Member};
+
+use crate::certificate::authority_dir::{self, BUNDLE, KEY, PUBLIC, SECRET};
+use crate::certificate::strangers_to;
+use crate::client_dir::Surroundings;
+use crate::exit::Failure;
+use crate::init::{NO_TOKENS, hosts_of, node_toml};
+use crate::new_cluster::entropy;
+use crate::reach::Reach;
+use crate::token::{day_of, in_days};
+use crate::{Context, reach};
 
 /// Where the files go, and who signs the certificate.
 #[derive(Debug, clap::Args)]

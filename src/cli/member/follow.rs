@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
-use biplane_wire::Encode;
+use biplane_edge::api::client::{Answer, ApiError};
+use biplane_kernel::controller::MemberChanges;
+use biplane_kernel::domain::{MemberId, MemberName};
+use biplane_kernel::ledger::ReplacementStep;
+use serde::Serialize;
 
-use crate::cli::exit::{Exit, Failure};
-use crate::cli::reach::Reach;
-use crate::cli::{Context, print, print_json, render};
-use crate::edge::api::client::{Answer, ApiError};
-use crate::kernel::controller::MemberChanges;
-use crate::kernel::domain::{MemberId, MemberName};
-use crate::kernel::ledger::ReplacementStep;
+use crate::exit::{Exit, Failure};
+use crate::reach::Reach;
+use crate::{Context, print, print_json, render};
 
 pub(super) const CHANGES: &str = "/v1/members/changes";
 /// Time between two looks at a replacement.
@@ -36,7 +36,7 @@ pub(super) async fn changes(reach: &Reach) -> Result<MemberChanges, ApiError> {
 pub(super) async fn request(
     reach: &Reach,
     path: &str,
-    body: &(impl Encode + Sync),
+    body: &(impl Serialize + Sync),
 ) -> Result<(), Failure> {
     match reach.client.post_json::<_, ()>(path, body, None).await {
         Ok(Answer { .. }) => Ok(()),

@@ -1,11 +1,12 @@
 //! `biplane member list`.
 
+use biplane_kernel::controller::{MemberChanges, MemberStatus};
+
 use super::follow::CHANGES;
-use crate::cli::exit::{Exit, Failure};
-use crate::cli::reach::Reach;
-use crate::cli::render::{self, Table};
-use crate::cli::{Context, block_on, output};
-use crate::kernel::controller::{MemberChanges, MemberStatus};
+use crate::exit::{Exit, Failure};
+use crate::reach::Reach;
+use crate::render::{self, Table};
+use crate::{Context, block_on, output};
 
 pub(super) fn run(reach: Reach, context: &Context) -> Result<Exit, Failure> {
     let (members, changes): (Vec<MemberStatus>, MemberChanges) = block_on(async {

@@ -6,11 +6,12 @@ mod follow;
 mod list;
 mod replace;
 
+use biplane_edge::api::ReasonBody;
+use biplane_kernel::domain::MemberName;
+
 use super::exit::{Exit, Failure};
 use super::reach::Reach;
 use super::{Context, block_on};
-use crate::edge::api::ReasonBody;
-use crate::kernel::domain::MemberName;
 
 /// Commands on controllers.
 #[derive(Debug, clap::Subcommand)]

@@ -2,18 +2,19 @@
 
 use std::path::PathBuf;
 
+use biplane_config::parse_cluster;
+use biplane_edge::api::{ConfigBody, MoveBody, ReplaceBody};
+use biplane_kernel::domain::{Address, MemberName, SiteName};
+use biplane_kernel::ledger::{Cluster, Member};
+
 use super::edit::exchanged;
 use super::files::{FileArgs, tokens};
 use super::follow::{self, Aim, CHANGES};
-use crate::cli::config::text_of;
-use crate::cli::exit::{Exit, Failure};
-use crate::cli::reach::Reach;
-use crate::cli::render::wrapped;
-use crate::cli::{Context, print, print_json};
-use crate::config::parse_cluster;
-use crate::edge::api::{ConfigBody, MoveBody, ReplaceBody};
-use crate::kernel::domain::{Address, MemberName, SiteName};
-use crate::kernel::ledger::{Cluster, Member};
+use crate::config::text_of;
+use crate::exit::{Exit, Failure};
+use crate::reach::Reach;
+use crate::render::wrapped;
+use crate::{Context, print, print_json};
 
 /// Arguments of `member replace`.
 #[derive(Debug, clap::Args)]
@@ -212,7 +213,7 @@ impl Active {
 async fn request(
     reach: &Reach,
     path: &str,
-    body: &(impl biplane_wire::Encode + Sync),
+    body: &(impl serde::Serialize + Sync),
     files: &FileArgs,
 ) -> Result<(), Failure> {
     follow::request(reach, path, body).await.inspect_err(|failure| {

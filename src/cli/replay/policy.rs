@@ -2,14 +2,14 @@
 
 use std::path::Path;
 
+use biplane_config::{Faults, parse_cluster};
+use biplane_kernel::ledger::{Cluster, as_written};
+use biplane_twin::what_if::Recording;
 use toml::{Table, Value};
 
-use crate::cli::exit::Failure;
-use crate::cli::render::printable;
-use crate::cli::{reach, toml_values};
-use crate::config::{Faults, parse_cluster};
-use crate::kernel::ledger::{Cluster, as_written};
-use crate::twin::what_if::Recording;
+use crate::exit::Failure;
+use crate::render::printable;
+use crate::{reach, toml_values};
 
 /// Keys that apply to all checks when they are written alone. Other single keys apply to all groups.
 const OF_CHECKS: [&str; 6] = ["interval", "fast_interval", "timeout", "fall", "rise", "slow"];
@@ -129,9 +129,10 @@ fn set(table: &mut Table, parent: &str, path: &[String], value: &Value) -> Resul
 
 #[cfg(test)]
 mod tests {
+    use biplane_kernel::domain::bits::mix;
+    use biplane_kernel::ledger::changes;
+
     use super::*;
-    use crate::kernel::domain::bits::mix;
-    use crate::kernel::ledger::changes;
 
     const EXAMPLE: &str = include_str!("../../../config/cluster.toml");
 

@@ -4,15 +4,15 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use biplane_kernel::domain::WallTime;
+use biplane_twin::what_if::{Comparison, Course, Error, Recording, compare};
+
 use super::policy::{self, Setting, setting};
 use super::{no_journal, quietly, unreadable};
-use crate::cli::config::lines;
-use crate::cli::exit::{Exit, Failure};
-use crate::cli::output;
-use crate::cli::render::{Table, millis, printable, wrapped};
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::WallTime;
-use crate::twin::what_if::{Comparison, Course, Error, Recording, compare};
+use crate::config::lines;
+use crate::exit::{Exit, Failure};
+use crate::output;
+use crate::render::{Table, millis, printable, wrapped};
 
 /// Most groups whose timelines a what-if replay prints. The table and `--json` have all groups.
 const GROUPS_SHOWN: usize = 20;
@@ -35,7 +35,7 @@ pub(super) struct WhatIfArgs {
 }
 
 fn delay(text: &str) -> Result<Duration, String> {
-    let delay = crate::config::duration(text);
+    let delay = biplane_config::duration(text);
     delay.ok_or_else(|| format!("`{text}` is not a time: write for example 0s, 90s or 5m"))
 }
 
@@ -143,7 +143,7 @@ fn timeline(course: &Course, one_day: bool) -> String {
         .iter()
         .map(|it| (it.at, format!("held for {}: {}", millis(it.ms), printable(&it.why))));
     events.extend(held);
-    events.order_by_key(|(at, _)| *at);
+    events.sort_by_key(|(at, _)| *at);
     let mut text = String::new();
     for (at, event) in events.iter().take(EVENTS_SHOWN) {
         // `19:32:20.5`, after the date if the journal has several days.

@@ -1,20 +1,20 @@
 //! The effect of a switchover on its users, from its record.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use biplane_kernel::controller::{StepRecord, SwitchoverRecord};
+use biplane_kernel::domain::{
+    HealthState, OutageId, Verification, VerificationResult, WallTime, whole_ms,
+};
+use biplane_kernel::ledger::{self, Months};
+use biplane_kernel::switchover::{DONE_STEPS, FailedCheck};
 use serde::Serialize;
 
 use super::Goals;
-use crate::cli::render::{duration, millis};
-use crate::cli::show::not_updated;
-use crate::cli::trouble::Trouble;
-use crate::kernel::controller::{StepRecord, SwitchoverRecord};
-use crate::kernel::domain::{
-    HealthState, OutageId, SortedMap, SortedSet, Verification, VerificationResult, WallTime,
-    whole_ms,
-};
-use crate::kernel::ledger::{self, Months};
-use crate::kernel::switchover::{DONE_STEPS, FailedCheck};
+use crate::render::{duration, millis};
+use crate::show::not_updated;
+use crate::trouble::Trouble;
 
 /// An incident report.
 #[derive(Clone, Debug, Serialize)]
@@ -105,7 +105,7 @@ impl Incident {
             said.push(format!("This was a drill, {drill}: no plane had failed."));
         }
         if self.outage {
-            let what: SortedSet<&str> = self.located.iter().map(|it| it.service.as_str()).collect();
+            let what: BTreeSet<&str> = self.located.iter().map(|it| it.service.as_str()).collect();
             let what: Vec<&str> = what.into_iter().collect();
             let what = if what.is_empty() { group.to_string() } else { what.join(", ") };
             said.push(format!(
@@ -221,7 +221,7 @@ fn connections_lost(lost: u64) -> String {
 
 /// The services on the old plane that were down according to the health votes.
 fn located(record: &SwitchoverRecord) -> Vec<Located> {
-    let mut found: SortedMap<String, Vec<String>> = SortedMap::new();
+    let mut found: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for (observer, services) in &record.ballots {
         for (service, planes) in services {
             let state = planes.get(&record.from);
@@ -324,7 +324,7 @@ impl Month {
 
     /// Counts of the stored switchovers by other goals; the newest month first.
     pub(super) fn of(all: &[SwitchoverRecord], goals: &Goals) -> Vec<Self> {
-        let mut months: SortedMap<String, Self> = SortedMap::new();
+        let mut months: BTreeMap<String, Self> = BTreeMap::new();
         for record in all {
             let incident = Incident::of(record, goals);
             let Some(first) = record.steps.first().filter(|_| incident.outage) else { continue };

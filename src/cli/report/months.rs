@@ -4,8 +4,8 @@ use std::fmt::Write as _;
 
 use super::Format;
 use super::incident::Month;
-use crate::cli::page;
-use crate::cli::render::{Table, millis, wrapped};
+use crate::page;
+use crate::render::{Table, millis, wrapped};
 
 const COUNTS: [&str; 6] =
     ["MONTH", "OUTAGES", "DETECTED IN TIME", "LOCATED IN TIME", "RECOVERED IN TIME", "LONGEST"];

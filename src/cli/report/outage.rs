@@ -1,15 +1,17 @@
 //! Reports from the records of outages, which exist with or without a switchover.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+
+use biplane_kernel::domain::{Stamp, whole_ms};
+use biplane_kernel::ledger::{Outage, OutageResult};
+use biplane_kernel::switchover::FailedCheck;
 
 use super::incident::{Incident, Located, Stage, clock};
 use super::months::table;
 use super::{Format, Goals};
-use crate::cli::page;
-use crate::cli::render::millis;
-use crate::kernel::domain::{SortedMap, SortedSet, Stamp, whole_ms};
-use crate::kernel::ledger::{Outage, OutageResult};
-use crate::kernel::switchover::FailedCheck;
+use crate::page;
+use crate::render::millis;
 
 /// One sentence for each result.
 pub(super) fn what_checks_saw(checks: &[FailedCheck]) -> impl Iterator<Item = String> {
@@ -71,7 +73,7 @@ fn summary(outage: &Outage) -> Vec<String> {
 }
 
 fn located(outage: &Outage) -> Vec<Located> {
-    let mut seen: SortedMap<_, SortedSet<String>> = SortedMap::new();
+    let mut seen: BTreeMap<_, BTreeSet<String>> = BTreeMap::new();
     for check in &outage.failed_checks {
         let observers = check.observers.iter().map(ToString::to_string);
         seen.entry((&check.service, &check.plane)).or_default().extend(observers);

@@ -3,9 +3,9 @@
 use std::fmt::Write as _;
 
 use super::incident::{Incident, Located, Stage, clock};
-use crate::cli::page;
-use crate::cli::render::{Table, millis, printable};
-use crate::cli::trouble::{self, Trouble};
+use crate::page;
+use crate::render::{Table, millis, printable};
+use crate::trouble::{self, Trouble};
 
 /// Whether a stage met its goal.
 fn judged(stage: &Stage) -> String {
@@ -148,10 +148,11 @@ pub(super) fn html(incident: &Incident) -> String {
 mod tests {
     use std::time::Duration;
 
+    use biplane_kernel::controller::SwitchoverRecord;
+
     use super::super::incident::Month;
     use super::super::{Format, Goals};
     use super::*;
-    use crate::kernel::controller::SwitchoverRecord;
 
     const GOALS: Goals = Goals {
         detect: Duration::from_secs(60),

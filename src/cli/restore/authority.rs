@@ -2,10 +2,11 @@
 
 use std::path::Path;
 
-use crate::cli::reach;
-use crate::config::{parse_cluster, parse_node};
-use crate::edge::identity::Trust;
-use crate::kernel::ledger::Ledger;
+use biplane_config::{parse_cluster, parse_node};
+use biplane_edge::identity::Trust;
+use biplane_kernel::ledger::Ledger;
+
+use crate::reach;
 
 /// The settings of a controller that runs from the systemd unit.
 const INSTALLED: &str = "/etc/biplane/node.toml";

@@ -4,13 +4,14 @@ use std::net::{TcpStream, ToSocketAddrs as _};
 use std::path::Path;
 use std::time::Duration;
 
-use crate::cli::backup::config_text;
-use crate::cli::exit::Failure;
-use crate::cli::member_text::{set_member_value, set_value};
-use crate::cli::reach;
-use crate::config::parse_cluster;
-use crate::kernel::domain::Address;
-use crate::kernel::ledger::{Backup, Cluster, Member, first_member_id};
+use biplane_config::parse_cluster;
+use biplane_kernel::domain::Address;
+use biplane_kernel::ledger::{Backup, Cluster, Member, first_member_id};
+
+use crate::backup::config_text;
+use crate::exit::Failure;
+use crate::member_text::{set_member_value, set_value};
+use crate::reach;
 
 /// A controller that accepts no connection in this time counts as stopped.
 const ANSWER_MAX: Duration = Duration::from_secs(2);

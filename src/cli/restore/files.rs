@@ -4,18 +4,19 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
+use biplane_edge::audit::{AUDIT_DIR, Archive};
+use biplane_edge::storage::{Identity, birth_token, restore_dir, with_lineage};
+use biplane_kernel::ledger::{AuditRecord, lineage_of};
+
 use super::Plan;
-use crate::cli::exit::Failure;
-use crate::cli::init::{
+use crate::exit::Failure;
+use crate::init::{
     InitError, InitOptions, NO_TOKENS, NewMember, Writer, write_clients, write_member,
     write_observer, write_token,
 };
-use crate::cli::new_cluster::entropy;
-use crate::cli::reach;
-use crate::cli::token::{day_of, in_days};
-use crate::edge::audit::{AUDIT_DIR, Archive};
-use crate::edge::storage::{Identity, birth_token, restore_dir, with_lineage};
-use crate::kernel::ledger::{AuditRecord, lineage_of};
+use crate::new_cluster::entropy;
+use crate::reach;
+use crate::token::{day_of, in_days};
 
 /// The lifetime of the new certificates in days, as with `biplane init`.
 const CERTIFICATE_DAYS: u16 = 3650;

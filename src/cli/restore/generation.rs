@@ -4,9 +4,10 @@
 use std::fs::File;
 use std::path::Path;
 
-use crate::cli::exit::Failure;
-use crate::cli::reach;
-use crate::edge::storage::write_whole;
+use biplane_edge::storage::write_whole;
+
+use crate::exit::Failure;
+use crate::reach;
 
 /// Its name.
 const FILE: &str = "restores";

@@ -13,15 +13,16 @@ use std::path::PathBuf;
 
 pub(super) use recover::{RecoverArgs, run as recover};
 
+use biplane_edge::identity::Authority;
+use biplane_kernel::domain::Lineage;
+use biplane_kernel::ledger::{AuditRecord, Backup, Ledger, Restore};
+use biplane_runtime::clock::Clock;
+use cluster_file::NewFile;
+use routes::RouteArgs;
+
 use super::exit::{Exit, Failure};
 use super::new_cluster::entropy;
 use super::{Context, backup, print};
-use crate::edge::identity::Authority;
-use crate::kernel::domain::Lineage;
-use crate::kernel::ledger::{AuditRecord, Backup, Ledger, Restore};
-use crate::runtime::clock::Clock;
-use cluster_file::NewFile;
-use routes::RouteArgs;
 
 /// Arguments of `biplane restore`.
 #[derive(Debug, clap::Args)]

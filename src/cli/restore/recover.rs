@@ -1,14 +1,16 @@
 //! `biplane recover`: a majority of the disks is lost. The best store that is left becomes a backup, and that is restored. No
 //! store is ever forced to go on alone: two old disks that came back would be a second cluster.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use biplane_edge::storage::{STORE_FILE, StoreError, Survivor};
+use biplane_kernel::domain::MemberName;
+use biplane_kernel::ledger::{Backup, Cluster, replay_store};
+
 use super::{NewCluster, Plan, authority, files, report};
-use crate::cli::exit::{Exit, Failure};
-use crate::cli::{Context, backup, print};
-use crate::edge::storage::{STORE_FILE, StoreError, Survivor};
-use crate::kernel::domain::{MemberName, SortedSet};
-use crate::kernel::ledger::{Backup, Cluster, replay_store};
+use crate::exit::{Exit, Failure};
+use crate::{Context, backup, print};
 
 /// Arguments of `biplane recover`.
 #[derive(Debug, clap::Args)]
@@ -23,7 +25,7 @@ pub struct RecoverArgs {
     new: NewCluster,
 }
 
-pub(in crate::cli) fn run(args: &RecoverArgs, context: &Context) -> Result<Exit, Failure> {
+pub(crate) fn run(args: &RecoverArgs, context: &Context) -> Result<Exit, Failure> {
     files::check_empty(&args.new.out)?;
     let opened = args.from.iter().map(|dir| Ok((dir.as_path(), open(dir)?)));
     let survivors = opened.collect::<Result<Vec<_>, Failure>>()?;
@@ -100,7 +102,7 @@ fn check_members(
     survivors: &[(&Path, Survivor)],
     lost: &[MemberName],
 ) -> Result<(), Failure> {
-    let (mut named, mut able) = (SortedSet::new(), 0);
+    let (mut named, mut able) = (BTreeSet::new(), 0);
     for (dir, store) in survivors {
         let ours =
             (&store.identity.cluster, store.lineage) == (&best.identity.cluster, best.lineage);
@@ -127,7 +129,7 @@ fn check_members(
     let all = config.members.values().map(|member| &member.name);
     let missing: Vec<&str> =
         all.filter(|name| !named.contains(name)).map(MemberName::as_str).collect();
-    let declared: SortedSet<&str> = lost.iter().map(MemberName::as_str).collect();
+    let declared: BTreeSet<&str> = lost.iter().map(MemberName::as_str).collect();
     if declared == missing.iter().copied().collect() {
         return Ok(());
     }

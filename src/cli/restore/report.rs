@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
+use biplane_kernel::domain::spoken_span;
+use biplane_kernel::ledger::Ledger;
+use biplane_runtime::clock::Clock;
+
 use super::Plan;
-use crate::cli::exit::{Exit, Failure};
-use crate::cli::render::Table;
-use crate::cli::{Context, print, print_json};
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::spoken_span;
-use crate::kernel::ledger::Ledger;
-use crate::runtime::clock::Clock;
+use crate::exit::{Exit, Failure};
+use crate::render::Table;
+use crate::{Context, print, print_json};
 
 pub(super) fn print_done(plan: &Plan<'_>, context: &Context) -> Result<Exit, Failure> {
     let (out, generation) = (&plan.new.out, plan.lineage.generation());
@@ -54,7 +54,7 @@ fn valid_tokens(ledger: &Ledger) -> Vec<(u64, String, &'static str)> {
     let valid = ledger.tokens().iter().filter(|(_, token)| token.revoked.is_none());
     let mut all: Vec<_> =
         valid.map(|(name, it)| (it.made.at.0, name.to_string(), it.role.as_str())).collect();
-    all.order();
+    all.sort();
     all
 }
 

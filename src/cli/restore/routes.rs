@@ -1,23 +1,23 @@
 //! Where the users of each group are. They may have moved since the backup, so a person confirms every route.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use biplane_wire::Decode;
+use biplane_edge::api::client::ApiClient;
+use biplane_edge::storage::{STORE_FILE, Survivor};
+use biplane_kernel::domain::{Address, Epoch, GroupName, PlaneName};
+use biplane_kernel::ledger::{Ledger, replay_store};
+use serde::Deserialize;
 
-use crate::cli::exit::Failure;
-use crate::cli::render::Table;
-use crate::cli::{Context, block_on, print};
-use crate::edge::api::client::ApiClient;
-use crate::edge::storage::{STORE_FILE, Survivor};
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::{Address, Epoch, GroupName, PlaneName, SortedMap, SortedSet};
-use crate::kernel::ledger::{Ledger, replay_store};
+use crate::exit::Failure;
+use crate::render::Table;
+use crate::{Context, block_on, print};
 
 /// A warning names at most this many groups.
 const NAMED: usize = 5;
 
 /// The plane and the epoch of each group, as one source knows them.
-type Routes = SortedMap<GroupName, (PlaneName, Epoch)>;
+type Routes = BTreeMap<GroupName, (PlaneName, Epoch)>;
 
 /// Arguments that confirm the routes.
 #[derive(Debug, clap::Args)]
@@ -68,13 +68,13 @@ impl RouteArgs {
 
     /// A warning about the groups whose route only the backup knows. They may have moved in the part of the log that is lost.
     pub(super) fn unchecked(&self, backup: &Ledger, Looked(looked): &Looked) -> Option<String> {
-        let named: SortedSet<_> = self.route.iter().map(|(group, _)| group).collect();
+        let named: BTreeSet<_> = self.route.iter().map(|(group, _)| group).collect();
         let mut groups: Vec<_> = (backup.routes().keys())
             .filter(|group| !named.contains(group))
             .filter(|group| looked.iter().all(|routes| !routes.contains_key(*group)))
             .collect();
         // The wrong plane costs an exclusive group its last writes.
-        groups.order_by_key(|group| !backup.is_exclusive(group));
+        groups.sort_by_key(|group| !backup.is_exclusive(group));
         let first = *groups.first()?;
         let mut names: Vec<_> = groups.iter().take(NAMED).map(ToString::to_string).collect();
         if groups.len() > NAMED {
@@ -94,8 +94,8 @@ impl RouteArgs {
         backup: &Ledger,
         found @ Looked(looked): &Looked,
         context: &Context,
-    ) -> Result<SortedMap<GroupName, PlaneName>, Failure> {
-        let mut chosen: SortedMap<_, _> = self.route.iter().cloned().collect();
+    ) -> Result<BTreeMap<GroupName, PlaneName>, Failure> {
+        let mut chosen: BTreeMap<_, _> = self.route.iter().cloned().collect();
         if let Some((group, _)) = self.route.iter().find(|(group, plane)| chosen[group] != *plane) {
             return Err(Failure::usage(
                 format!("--route names two planes for {group}"),
@@ -153,19 +153,19 @@ fn routes_of(ledger: &Ledger) -> Routes {
 }
 
 /// The page `/routes` of a gateway, or the table in its `routes.json`.
-#[derive(Decode)]
+#[derive(Deserialize)]
 struct GatewayRoutes {
-    routes: SortedMap<String, GatewayRoute>,
+    routes: BTreeMap<String, GatewayRoute>,
 }
 
-#[derive(Decode)]
+#[derive(Deserialize)]
 struct GatewayRoute {
     group: Option<GroupName>,
     plane: Option<PlaneName>,
     epoch: Option<Epoch>,
 }
 
-#[derive(Decode)]
+#[derive(Deserialize)]
 struct GatewayFile {
     table: GatewayRoutes,
 }

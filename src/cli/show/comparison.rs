@@ -1,23 +1,23 @@
 //! The comparison of the planes as text. Pure.
 
-use super::{push, section};
-use crate::cli::render::{Table, micros, printable, wrapped};
-use crate::kernel::controller::{
+use biplane_kernel::controller::{
     Advice, ComparisonResult, ComparisonSummary, GroupComparison, GroupStatus, Measurement,
 };
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::{GroupName, ServiceName};
+use biplane_kernel::domain::{GroupName, ServiceName};
+
+use super::{push, section};
+use crate::render::{Table, micros, printable, wrapped};
 
 /// The most groups whose findings `status` shows in full.
 const FINDINGS: usize = 5;
 
 /// `label: text`, folded for a terminal.
-pub(in crate::cli) fn labelled(label: &str, text: &str) -> String {
+pub(crate) fn labelled(label: &str, text: &str) -> String {
     wrapped(&printable(&format!("{label}: {text}")), "  ")
 }
 
 /// Whether to switch, and why the target may not carry the load.
-pub(in crate::cli) fn advice(advice: Option<&Advice>, capacity: Option<&str>) -> String {
+pub(crate) fn advice(advice: Option<&Advice>, capacity: Option<&str>) -> String {
     let advice = advice.map(|it| labelled("advice", &it.text));
     advice.into_iter().chain(capacity.map(|it| labelled("warning", it))).collect()
 }
@@ -57,7 +57,7 @@ fn summary(group: &GroupName, summary: &ComparisonSummary) -> String {
 pub(super) fn findings(groups: &[GroupStatus]) -> String {
     let all = groups.iter().filter_map(|group| Some((&group.name, group.comparison.as_ref()?)));
     let mut unusual: Vec<_> = all.filter(|(_, it)| it.finding.is_some()).collect();
-    unusual.order_by_key(|(_, it)| it.result == ComparisonResult::StandbyWorse);
+    unusual.sort_by_key(|(_, it)| it.result == ComparisonResult::StandbyWorse);
     let mut text = String::new();
     for (group, compared) in unusual.iter().take(FINDINGS) {
         text.push('\n');
@@ -114,7 +114,7 @@ pub(super) fn group(compared: &GroupComparison) -> String {
 }
 
 /// `biplane compare`: groups with an unusual result first.
-pub(in crate::cli) fn groups(groups: &[GroupComparison]) -> String {
+pub(crate) fn groups(groups: &[GroupComparison]) -> String {
     if groups.is_empty() {
         return "no group is compared: see `exclude` under [comparison] in cluster.toml\n"
             .to_owned();

@@ -1,8 +1,9 @@
 //! The lease of an exclusive group and its fencing, as tables.
 
+use biplane_kernel::controller::{FencingRecord, HolderStatus, LeaseStatus};
+
 use super::super::render::Table;
 use super::{millis, yes_no};
-use crate::kernel::controller::{FencingRecord, HolderStatus, LeaseStatus};
 
 /// Agents and gateways that may run the service, or still might, and their fencing devices.
 pub(super) fn holders(lease: &LeaseStatus) -> Table {

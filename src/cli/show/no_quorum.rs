@@ -1,7 +1,8 @@
 //! The first lines of a status without a quorum.
 
-use crate::cli::render::millis;
-use crate::kernel::controller::{MemberStatus, Status};
+use biplane_kernel::controller::{MemberStatus, Status};
+
+use crate::render::millis;
 
 /// Roles of controllers that do not take part.
 const MISSING: [&str; 2] = ["lost", "apart"];

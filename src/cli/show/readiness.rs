@@ -1,9 +1,10 @@
 //! Readiness and verification as text for a terminal of 80 columns. Pure.
 
+use biplane_kernel::controller::{GroupStatus, Readiness, ReadinessCheck, ReadinessResult};
+use biplane_kernel::domain::Verification;
+
 use super::comparison::labelled;
-use crate::cli::render::{printable, wrapped};
-use crate::kernel::controller::{GroupStatus, Readiness, ReadinessCheck, ReadinessResult};
-use crate::kernel::domain::Verification;
+use crate::render::{printable, wrapped};
 
 /// Most groups that `status` names as not ready.
 const NOT_READY_SHOWN: usize = 5;
@@ -11,12 +12,12 @@ const NOT_READY_SHOWN: usize = 5;
 const INDENT: &str = "            ";
 
 /// `biplane ready GROUP`.
-pub(in crate::cli) fn one(readiness: &Readiness) -> String {
+pub(crate) fn one(readiness: &Readiness) -> String {
     headline(readiness) + &readiness.checks.iter().map(check).collect::<String>()
 }
 
 /// `biplane ready`: groups that are not ready come last, where a terminal leaves them in sight.
-pub(in crate::cli) fn all(groups: &[Readiness]) -> String {
+pub(crate) fn all(groups: &[Readiness]) -> String {
     if let [only] = groups {
         return one(only);
     }
@@ -70,7 +71,7 @@ pub(super) fn totals(groups: &[GroupStatus]) -> String {
 }
 
 /// The paths of a switchover that showed nothing.
-pub(in crate::cli) fn unproven(verification: &Verification) -> String {
+pub(crate) fn unproven(verification: &Verification) -> String {
     verification.unproven.iter().map(|it| labelled("unproven", &it.to_string())).collect()
 }
 

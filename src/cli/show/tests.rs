@@ -1,7 +1,10 @@
 //! The text output.
 
+use std::collections::BTreeMap;
+
+use biplane_kernel::domain::MemberName;
+
 use super::*;
-use crate::kernel::domain::{MemberName, SortedMap};
 
 fn status_of_a_cluster() -> Status {
     serde_json::from_value(serde_json::json!({
@@ -116,7 +119,7 @@ fn a_switchover_tells_its_steps_with_the_time_between_them() {
 fn a_plan_names_what_is_in_the_way() {
     let mut shown = Plan {
         advice: None,
-        group: crate::kernel::domain::GroupName::new("shop").unwrap(),
+        group: biplane_kernel::domain::GroupName::new("shop").unwrap(),
         epoch: "1.7".parse().unwrap(),
         from: "east".to_owned(),
         to: "west".to_owned(),
@@ -144,9 +147,9 @@ fn an_explanation_shows_guards_conditions_and_the_last_switchover() {
         would_switch_if: vec!["east is down".to_owned()],
         last: Some(record()),
         question: None,
-        sums: SortedMap::new(),
-        observers: SortedMap::new(),
-        probes: SortedMap::new(),
+        sums: BTreeMap::new(),
+        observers: BTreeMap::new(),
+        probes: BTreeMap::new(),
     };
     let text = explanation(&explained, false);
     for part in ["dwell      no   20 s left", "  - east is down", "switchover s9-0"] {

@@ -1,14 +1,15 @@
 //! `biplane simulate --compare`: tests the plane comparison on a model of services, with faults and without.
 
+use std::collections::BTreeMap;
+
+use biplane_sim::campaign::spread;
+use biplane_sim::comparison::{Kind, Mistake, Outcome, calm_day, with_faults};
 use serde::Serialize;
 
 use super::SimulateArgs;
-use crate::cli::exit::{Exit, Failure};
-use crate::cli::output;
-use crate::cli::render::{Table, wrapped};
-use crate::kernel::domain::SortedMap;
-use crate::sim::campaign::spread;
-use crate::sim::comparison::{Kind, Mistake, Outcome, calm_day, with_faults};
+use crate::exit::{Exit, Failure};
+use crate::output;
+use crate::render::{Table, wrapped};
 
 /// Seeds of a run that names none.
 const SEEDS: u64 = 1_000;
@@ -27,7 +28,7 @@ const MISTAKES_SHOWN: usize = 10;
 struct Report {
     seeds: u64,
     simulated_seconds: u64,
-    faults: SortedMap<Kind, Found>,
+    faults: BTreeMap<Kind, Found>,
     wrong_plane: Vec<Mistake>,
     calm_days: u64,
     false_alarms: Vec<Mistake>,
@@ -140,8 +141,9 @@ impl Report {
 
 #[cfg(test)]
 mod tests {
+    use biplane_kernel::insight::Signal;
+
     use super::*;
-    use crate::kernel::insight::Signal;
 
     fn report(found: u64, wrong: usize, false_alarms: usize) -> Report {
         let mistake =

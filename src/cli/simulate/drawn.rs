@@ -2,13 +2,14 @@
 
 use std::path::{Path, PathBuf};
 
+use biplane_sim::campaign::Outcome;
+use biplane_sim::picture::{self, Head, Picture};
+use biplane_sim::scenario::Report;
+use biplane_sim::world::Violation;
+
 use super::SimulateArgs;
-use crate::cli::exit::Failure;
-use crate::cli::say;
-use crate::sim::campaign::Outcome;
-use crate::sim::picture::{self, Head, Picture};
-use crate::sim::scenario::Report;
-use crate::sim::world::Violation;
+use crate::exit::Failure;
+use crate::say;
 
 /// The runs to trace, and the output.
 #[derive(Debug)]

@@ -2,15 +2,15 @@
 
 use std::path::Path;
 
+use biplane_sim::campaign::spread;
+use biplane_sim::scenario::{Report, Scenario};
+use biplane_sim::world::Violation;
 use serde::Serialize;
 
 use super::drawn::{self, Traced};
 use super::{SimulateArgs, StorageArg, build, shell_word};
-use crate::cli::exit::{Exit, Failure};
-use crate::cli::{print, print_json, reach, say};
-use crate::sim::campaign::spread;
-use crate::sim::scenario::{Report, Scenario};
-use crate::sim::world::Violation;
+use crate::exit::{Exit, Failure};
+use crate::{print, print_json, reach, say};
 
 /// The JSON output for one scenario.
 #[derive(Serialize)]

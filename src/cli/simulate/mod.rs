@@ -13,13 +13,13 @@ use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use biplane_sim::campaign::{Options, StorageChoice};
+use biplane_sim::swarm::Profile;
+use biplane_sim::trace;
 use clap::{Args, ValueEnum};
 
 use super::Context;
 use super::exit::{Exit, Failure};
-use crate::sim::campaign::{Options, StorageChoice};
-use crate::sim::swarm::Profile;
-use crate::sim::trace;
 
 /// Options of `biplane simulate`.
 #[derive(Clone, Debug, Args)]
@@ -124,7 +124,7 @@ const JOBS_MAX: i64 = 256;
 const TIME_MAX: Duration = Duration::from_secs(7 * 24 * 3600);
 
 fn parse_time(text: &str) -> Result<Duration, String> {
-    let time = crate::config::duration(text).filter(|time| !time.is_zero() && *time <= TIME_MAX);
+    let time = biplane_config::duration(text).filter(|time| !time.is_zero() && *time <= TIME_MAX);
     time.ok_or_else(|| format!("`{text}` is not a time: write 90s, 10m or 2h, up to seven days"))
 }
 
@@ -255,7 +255,7 @@ fn build() -> String {
 
 #[cfg(any(feature = "mutants", debug_assertions))]
 fn plant(name: Option<&str>) -> Result<(), Failure> {
-    use crate::kernel::mutants::{Mutant, plant};
+    use biplane_kernel::mutants::{Mutant, plant};
     let Some(name) = name else { return Ok(()) };
     let known = Mutant::ALL.map(|mutant| format!("M{}", mutant as u8)).join(", ");
     let mutant = Mutant::named(name).ok_or_else(|| {

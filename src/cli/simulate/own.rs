@@ -5,15 +5,16 @@ mod told;
 use std::ops::RangeInclusive;
 use std::path::Path;
 
+use biplane_config::{Checked, parse_cluster};
+use biplane_sim::adopt::{Adopted, adopt};
+use biplane_sim::campaign::{Options, spread};
+use biplane_sim::trial::{Examiner, Trial};
+
 use super::drawn::Traced;
 use super::search::{self, SEEDS};
 use super::{SimulateArgs, TrialArg};
-use crate::cli::exit::{Exit, Failure};
-use crate::cli::{print, print_json, reach, say};
-use crate::config::{Checked, parse_cluster};
-use crate::sim::adopt::{Adopted, adopt};
-use crate::sim::campaign::{Options, spread};
-use crate::sim::trial::{Examiner, Trial};
+use crate::exit::{Exit, Failure};
+use crate::{print, print_json, reach, say};
 
 /// Most seeds of each trial: problems with settings appear soon.
 const TRIED: u64 = 20;

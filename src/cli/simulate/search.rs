@@ -1,18 +1,18 @@
 //! `biplane simulate --search`, `--seeds`, `--time`: a run drawn from each seed.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use biplane_sim::campaign::{self, Options, Outcome, Summary};
+use biplane_sim::queue::SECOND;
+use biplane_sim::world::Violation;
 use serde::Serialize;
 
 use super::drawn::{self, Traced};
 use super::progress::{Done, Goal, Progress};
 use super::{SEEDS_MAX, SimulateArgs, build};
-use crate::cli::exit::{Exit, Failure};
-use crate::cli::{print, print_json, say};
-use crate::kernel::domain::SortedMap;
-use crate::sim::campaign::{self, Options, Outcome, Summary};
-use crate::sim::queue::SECOND;
-use crate::sim::world::Violation;
+use crate::exit::{Exit, Failure};
+use crate::{print, print_json, say};
 
 /// Seeds of a search that names neither seeds nor a time.
 pub(super) const SEEDS: u64 = 2_000;
@@ -23,7 +23,7 @@ struct CampaignJson<'a> {
     seeds: u64,
     simulated_seconds: u64,
     digest: String,
-    classes: SortedMap<&'a str, ClassJson>,
+    classes: BTreeMap<&'a str, ClassJson>,
     fewest_faults: u64,
     missed: &'a [String],
     violations: Vec<ViolationJson<'a>>,

@@ -3,14 +3,14 @@
 use std::io::Write as _;
 use std::path::PathBuf;
 
+use biplane_sim::campaign;
+use biplane_sim::shrink::shrink;
 use serde::Serialize;
 
 use super::{SimulateArgs, build};
-use crate::cli::exit::{Exit, Failure};
-use crate::cli::simulate::progress::{Goal, Progress};
-use crate::cli::{print, print_json};
-use crate::sim::campaign;
-use crate::sim::shrink::shrink;
+use crate::exit::{Exit, Failure};
+use crate::simulate::progress::{Goal, Progress};
+use crate::{print, print_json};
 
 /// The JSON output.
 #[derive(Serialize)]

@@ -1,20 +1,21 @@
 //! `biplane upgrade check`. It relies only on what every released version answers.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use biplane_config::parse_cluster;
+use biplane_edge::api::ConfigBody;
+use biplane_edge::api::client::ApiClient;
+use biplane_kernel::controller::{MemberStatus, Status, UpgradeStatus};
+use biplane_kernel::domain::{MemberName, Quorum};
+use biplane_kernel::ledger::{Cluster, RULESET, WATCHED_SINCE};
 use futures_util::future::join_all;
 use serde::Serialize;
 
-use crate::cli::exit::{Exit, Failure};
-use crate::cli::reach::Reach;
-use crate::cli::render::Table;
-use crate::cli::{Context, config_check, print, print_json};
-use crate::config::parse_cluster;
-use crate::edge::api::ConfigBody;
-use crate::edge::api::client::ApiClient;
-use crate::kernel::controller::{MemberStatus, Status, UpgradeStatus};
-use crate::kernel::domain::{MemberName, Quorum, SortedMap};
-use crate::kernel::ledger::{Cluster, RULESET, WATCHED_SINCE};
+use crate::exit::{Exit, Failure};
+use crate::reach::Reach;
+use crate::render::Table;
+use crate::{Context, config_check, print, print_json};
 
 /// The version of this program.
 const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -49,7 +50,7 @@ async fn ask(client: ApiClient) -> Option<(MemberName, Option<String>, Option<Up
 
 async fn controllers(reach: &Reach, status: &Status) -> Vec<Controller> {
     let answers: Vec<_> = join_all(reach.each().map(ask)).await.into_iter().flatten().collect();
-    let mut rulesets = SortedMap::new();
+    let mut rulesets = BTreeMap::new();
     for known in answers.iter().filter_map(|(_, _, upgrade)| Some(&upgrade.as_ref()?.known)) {
         rulesets.extend(known.iter().filter_map(|(name, ruleset)| Some((name, (*ruleset)?))));
     }
@@ -172,7 +173,7 @@ fn described(
     for it in all {
         let [version, ruleset] = [it.version.clone(), it.ruleset.map(|it| it.to_string())]
             .map(|known| known.unwrap_or_else(|| "unknown".to_owned()));
-        let upgraded = crate::cli::render::yes_no(it.upgraded).to_owned();
+        let upgraded = crate::render::yes_no(it.upgraded).to_owned();
         table.row([it.name.to_string(), it.role.clone(), version, ruleset, upgraded]);
     }
     let mut text = format!(

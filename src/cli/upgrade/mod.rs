@@ -4,12 +4,13 @@ mod check;
 
 use std::path::PathBuf;
 
+use biplane_edge::api::FinishBody;
+use biplane_kernel::controller::UpgradeStatus;
+use biplane_kernel::domain::MemberName;
+
 use super::exit::{Exit, Failure};
 use super::reach::Reach;
 use super::{Context, backup, block_on, print, print_json};
-use crate::edge::api::FinishBody;
-use crate::kernel::controller::UpgradeStatus;
-use crate::kernel::domain::MemberName;
 
 /// Commands of an upgrade.
 #[derive(Debug, clap::Subcommand)]

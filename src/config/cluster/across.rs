@@ -1,13 +1,16 @@
 //! What can only be seen of the whole: probe load, size, sites, quorum, front doors.
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use biplane_kernel::consensus::limits::PROPOSAL_BYTES;
+use biplane_kernel::domain::{Endpoint, GroupName, HostName};
+use biplane_kernel::health::probe_rate;
+use biplane_kernel::lease::{Enforcement, Exclusive};
+use biplane_kernel::ledger::{Cluster, Mode};
+use biplane_kernel::policy::{Going, Presence};
+
 use super::super::limits;
 use super::super::reader::Section;
-use crate::kernel::consensus::limits::PROPOSAL_BYTES;
-use crate::kernel::domain::{Endpoint, GroupName, HostName, SortedMap, SortedSet};
-use crate::kernel::health::probe_rate;
-use crate::kernel::lease::{Enforcement, Exclusive};
-use crate::kernel::ledger::{Cluster, Mode};
-use crate::kernel::policy::{Going, Presence};
 
 /// Maximum size of the data that a log entry holds in addition to the settings, in bytes.
 const ENVELOPE_BYTES: usize = 64 << 10;
@@ -84,7 +87,7 @@ pub(super) fn warnings(cluster: &Cluster) -> Vec<String> {
                 .to_owned(),
         );
     }
-    let mut doors = SortedMap::new();
+    let mut doors = BTreeMap::new();
     for (name, route) in &cluster.routes {
         let Some(door) = &route.front_door else { continue };
         if let Some(other) = doors.insert(door, name) {
@@ -118,7 +121,7 @@ pub(super) fn warnings(cluster: &Cluster) -> Vec<String> {
 
 /// What both planes use and stands on a host of one of them: it is gone with that plane, and nothing moves by itself then.
 fn one_sided(cluster: &Cluster) -> Vec<String> {
-    let shared: SortedSet<_> = cluster.groups.values().flat_map(|group| &group.shared).collect();
+    let shared: BTreeSet<_> = cluster.groups.values().flat_map(|group| &group.shared).collect();
     let targets = |name| {
         let checks = cluster.services.get(name).into_iter().flat_map(|it| it.checks.values());
         checks
@@ -126,9 +129,9 @@ fn one_sided(cluster: &Cluster) -> Vec<String> {
             .map(|(plane, target)| (plane, &target.endpoint.host))
     };
     let own = cluster.services.keys().filter(|name| !shared.contains(name));
-    let hosts: SortedMap<_, SortedSet<_>> =
-        own.flat_map(targets).fold(SortedMap::new(), |mut all, (plane, host)| {
-            all.entry(host).or_insert_with(SortedSet::new).insert(plane);
+    let hosts: BTreeMap<_, BTreeSet<_>> =
+        own.flat_map(targets).fold(BTreeMap::new(), |mut all, (plane, host)| {
+            all.entry(host).or_insert_with(BTreeSet::new).insert(plane);
             all
         });
     let mut warnings = Vec::new();
@@ -234,11 +237,12 @@ fn lease_warnings(name: &GroupName, exclusive: &Exclusive) -> Vec<String> {
 mod tests {
     use std::sync::Arc;
 
+    use biplane_kernel::domain::{LedgerTime, MemberId, ProbeKind, WallTime};
+    use biplane_kernel::ledger::{Command, Envelope, FORMAT};
+
     use super::super::super::reader::Reader;
     use super::super::parse_cluster;
     use super::*;
-    use crate::kernel::domain::{LedgerTime, MemberId, ProbeKind, WallTime};
-    use crate::kernel::ledger::{Command, Envelope, FORMAT};
 
     const EXAMPLE: &str = include_str!("../../../config/cluster.toml");
 

@@ -1,19 +1,22 @@
 //! The addresses of a route or a DNS name that does not write its own: the endpoints of one of its group's services.
 
+use std::collections::BTreeMap;
+
+use biplane_kernel::domain::{Endpoint, GroupName, PlaneName, ServiceName};
+
 use super::super::reader::Section;
 use super::groups::Groups;
 use super::services::Services;
-use crate::kernel::domain::{Endpoint, GroupName, PlaneName, ServiceName, SortedMap};
 
 /// An endpoint on each plane.
-pub(super) type Endpoints = SortedMap<PlaneName, Endpoint>;
+pub(super) type Endpoints = BTreeMap<PlaneName, Endpoint>;
 
 /// Where routes and names take their addresses from.
 pub(super) struct Defaults<'a> {
     pub(super) groups: &'a Groups,
     pub(super) services: &'a Services,
     /// The key `endpoints` of each service. The settings keep only the endpoints of checks, which may differ.
-    pub(super) endpoints: &'a SortedMap<ServiceName, Endpoints>,
+    pub(super) endpoints: &'a BTreeMap<ServiceName, Endpoints>,
 }
 
 /// The kind of table that takes its addresses from a service.

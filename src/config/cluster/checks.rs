@@ -2,15 +2,16 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
+use biplane_edge::probe::limits::BODY_BYTES;
+use biplane_kernel::domain::{
+    DnsProbe, DnsType, ExecProbe, GrpcProbe, HttpProbe, ProbeKind, PrometheusProbe, TlsProbe,
+};
+
 use super::super::host::{asked_host, in_ascii};
 use super::super::limits;
 use super::super::reader::Section;
 use super::requests;
 use super::zones::domain_name;
-use crate::edge::probe::limits::BODY_BYTES;
-use crate::kernel::domain::{
-    DnsProbe, DnsType, ExecProbe, GrpcProbe, HttpProbe, ProbeKind, PrometheusProbe, TlsProbe,
-};
 
 /// The API of Prometheus for instant queries.
 const QUERY_PATH: &str = "/api/v1/query";

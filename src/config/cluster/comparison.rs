@@ -1,12 +1,15 @@
 //! `[comparison]`: how the planes are compared, and queries for what users experience.
 
+use std::collections::BTreeMap;
+
+use biplane_kernel::domain::{Endpoint, PlaneName};
+use biplane_kernel::ledger::{ComparisonSettings, Metric, MetricLabels, MetricSource};
+
 use super::super::host::endpoint;
 use super::super::limits;
 use super::super::reader::Section;
 use super::groups::{self, Groups};
 use super::{checks, endpoints};
-use crate::kernel::domain::{Endpoint, PlaneName, SortedMap};
-use crate::kernel::ledger::{ComparisonSettings, Metric, MetricLabels, MetricSource};
 
 pub(super) fn read(
     top: &Section<'_>,
@@ -38,7 +41,7 @@ fn read_source(section: &Section<'_>, planes: Option<&[PlaneName; 2]>) -> Option
 fn read_servers(
     section: &Section<'_>,
     planes: Option<&[PlaneName; 2]>,
-) -> Option<SortedMap<PlaneName, Endpoint>> {
+) -> Option<BTreeMap<PlaneName, Endpoint>> {
     let one = section.parsed_or_none("endpoint", "\"HOST:PORT\"", endpoint);
     let each = section.section("endpoints").map(|table| endpoints(table, planes));
     if section.has("endpoint") == section.has("endpoints") {
@@ -53,7 +56,7 @@ fn read_servers(
     one.map_or_else(|| each.flatten(), both)
 }
 
-fn read_queries(section: &Section<'_>) -> SortedMap<Metric, String> {
+fn read_queries(section: &Section<'_>) -> BTreeMap<Metric, String> {
     let read = |(key, metric)| {
         // Long queries are written over several lines.
         let joined = |text: &str| {

@@ -1,11 +1,13 @@
 //! Warns of addresses that users are sent to, but that no health check covers: a failover may then lead to nowhere.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
+use biplane_kernel::domain::{Endpoint, GroupName, PlaneName, ServiceName};
+use biplane_kernel::ledger::{Cluster, GatewayRoute};
+use biplane_kernel::zone::ZoneName;
+
 use super::addresses::Endpoints;
-use crate::kernel::domain::{Endpoint, GroupName, PlaneName, ServiceName, SortedMap, SortedSet};
-use crate::kernel::ledger::{Cluster, GatewayRoute};
-use crate::kernel::zone::ZoneName;
 
 /// Checked endpoints that one warning lists.
 const LISTED: usize = 3;
@@ -13,7 +15,7 @@ const LISTED: usize = 3;
 /// `endpoints` has the key of that name for each service.
 pub(super) fn warnings(
     cluster: &Cluster,
-    endpoints: &SortedMap<ServiceName, Endpoints>,
+    endpoints: &BTreeMap<ServiceName, Endpoints>,
 ) -> Vec<String> {
     let coverage = Coverage { cluster, endpoints };
     let routes = cluster.routes.iter().flat_map(|(name, route)| coverage.of_route(name, route));
@@ -26,14 +28,14 @@ pub(super) fn warnings(
 
 struct Coverage<'a> {
     cluster: &'a Cluster,
-    endpoints: &'a SortedMap<ServiceName, Endpoints>,
+    endpoints: &'a BTreeMap<ServiceName, Endpoints>,
 }
 
 impl Coverage<'_> {
     /// The endpoints that the checks of a group cover on a plane. A check on another port of a service's host, such as a
     /// management port, covers the service's endpoint too.
-    fn checked(&self, group: &GroupName, plane: &PlaneName) -> SortedSet<&Endpoint> {
-        let mut checked = SortedSet::new();
+    fn checked(&self, group: &GroupName, plane: &PlaneName) -> BTreeSet<&Endpoint> {
+        let mut checked = BTreeSet::new();
         let group = self.cluster.groups.get(group).into_iter();
         for name in group.flat_map(|group| group.services.iter().chain(&group.shared)) {
             let own = self.endpoints.get(name).and_then(|endpoints| endpoints.get(plane));

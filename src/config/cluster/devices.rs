@@ -1,14 +1,17 @@
 //! Fencing devices: what cuts off which hosts, and for which exclusive groups.
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use biplane_kernel::domain::{DeviceName, GroupName, HostName};
+use biplane_kernel::ledger::Device;
+
 use super::super::limits;
 use super::super::reader::Section;
 use super::groups::Groups;
 use super::named_sections;
-use crate::kernel::domain::{DeviceName, GroupName, HostName, SortedMap, SortedSet};
-use crate::kernel::ledger::Device;
 
-pub(super) fn read(top: &Section<'_>, groups: &Groups) -> SortedMap<DeviceName, Device> {
-    let mut all: SortedMap<DeviceName, Device> = SortedMap::new();
+pub(super) fn read(top: &Section<'_>, groups: &Groups) -> BTreeMap<DeviceName, Device> {
+    let mut all: BTreeMap<DeviceName, Device> = BTreeMap::new();
     for (name, section) in named_sections(top, "devices", DeviceName::new) {
         let hosts = hosts(&section, &all);
         let groups = served(&section, groups);
@@ -32,7 +35,7 @@ pub(super) fn read(top: &Section<'_>, groups: &Groups) -> SortedMap<DeviceName, 
 }
 
 /// The hosts of a device. Each has one that cuts it off: two that answer for it would have to agree.
-fn hosts(section: &Section<'_>, before: &SortedMap<DeviceName, Device>) -> SortedSet<HostName> {
+fn hosts(section: &Section<'_>, before: &BTreeMap<DeviceName, Device>) -> BTreeSet<HostName> {
     let list =
         section.list("hosts", "a list of the hosts that it cuts off, for example [\"db-1\"]");
     if section.is_empty("hosts") {
@@ -41,7 +44,7 @@ fn hosts(section: &Section<'_>, before: &SortedMap<DeviceName, Device>) -> Sorte
             "write the hosts of the agents and gateways, with the names from `host` in their files";
         section.fault(&place, "hosts", "has no hosts".to_owned(), write);
     }
-    let mut hosts = SortedSet::new();
+    let mut hosts = BTreeSet::new();
     for item in list {
         let host = match HostName::new(&item.value) {
             Ok(host) => host,
@@ -67,8 +70,8 @@ fn hosts(section: &Section<'_>, before: &SortedMap<DeviceName, Device>) -> Sorte
 }
 
 /// The groups for which a device is asked: exclusive ones.
-fn served(section: &Section<'_>, groups: &Groups) -> SortedSet<GroupName> {
-    let mut served = SortedSet::new();
+fn served(section: &Section<'_>, groups: &Groups) -> BTreeSet<GroupName> {
+    let mut served = BTreeSet::new();
     for item in section.list("groups", "a list of exclusive groups, for example [\"ledger\"]") {
         let named = GroupName::new(&item.value).ok();
         let known = named.as_ref().and_then(|name| groups.sound.get(name));

@@ -1,12 +1,15 @@
 //! Drills of a group that begin by themselves.
 
+use std::collections::BTreeSet;
+
+use biplane_kernel::domain::{ProbeTarget, RuleName};
+use biplane_kernel::drill::{AbortRule, DrillKind, RegularDrill};
+use biplane_kernel::schedule::{Schedule, Window, Written, in_full};
+
 use super::super::host::endpoint;
 use super::super::limits;
 use super::super::reader::Section;
 use super::checks;
-use crate::kernel::domain::{ProbeTarget, RuleName, SortedSet};
-use crate::kernel::drill::{AbortRule, DrillKind, RegularDrill};
-use crate::kernel::schedule::{Schedule, Window, Written, in_full};
 
 /// What a group's table `drill` says.
 pub(super) fn read(group: &Section<'_>) -> Option<RegularDrill> {
@@ -23,8 +26,8 @@ pub(super) fn read(group: &Section<'_>) -> Option<RegularDrill> {
 }
 
 /// Whether there are such rules is seen when all groups are read.
-fn read_overrides(section: &Section<'_>) -> SortedSet<RuleName> {
-    let mut rules = SortedSet::new();
+fn read_overrides(section: &Section<'_>) -> BTreeSet<RuleName> {
+    let mut rules = BTreeSet::new();
     for item in section.list("override", "a list of safety rules, for example [\"db-first\"]") {
         match RuleName::new(&item.value) {
             Ok(rule) => {

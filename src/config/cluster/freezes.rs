@@ -1,15 +1,18 @@
 //! Times at which nothing moves groups by itself.
 
+use std::collections::BTreeMap;
+
+use biplane_kernel::domain::FreezeName;
+use biplane_kernel::ledger::FreezeWindow;
+
 use super::super::limits;
 use super::super::reader::Section;
 use super::drills::read_when;
 use super::groups::{Groups, listed};
 use super::named_sections;
-use crate::kernel::domain::{FreezeName, SortedMap};
-use crate::kernel::ledger::FreezeWindow;
 
-pub(super) fn read(top: &Section<'_>, groups: &Groups) -> SortedMap<FreezeName, FreezeWindow> {
-    let mut all = SortedMap::new();
+pub(super) fn read(top: &Section<'_>, groups: &Groups) -> BTreeMap<FreezeName, FreezeWindow> {
+    let mut all = BTreeMap::new();
     let sections = named_sections(top, "freezes", FreezeName::new);
     let count = sections.len();
     for (name, section) in sections {

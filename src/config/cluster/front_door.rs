@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use biplane_kernel::domain::{Endpoint, ProbeKind};
+use biplane_kernel::ledger::DoorCheck;
+
 use super::super::host::endpoint;
 use super::super::limits;
 use super::super::reader::Section;
 use super::checks;
-use crate::kernel::domain::{Endpoint, ProbeKind};
-use crate::kernel::ledger::DoorCheck;
 
 /// A check that says no timeout gets this long: the way from outside is longer than a probe's.
 const PATIENCE: Duration = Duration::from_secs(1);

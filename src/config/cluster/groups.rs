@@ -1,16 +1,18 @@
 //! Groups and their policies.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+
+use biplane_kernel::domain::{GroupName, PlaneName, ServiceName};
+use biplane_kernel::health::Check;
+use biplane_kernel::ledger::{
+    Budget, FlapLimit, Group, Mode, OnSwitch, OutWhen, Policy, Timing, WhenBothDown,
+};
 
 use super::super::limits;
 use super::super::reader::Section;
 use super::services::Services;
 use super::{Named, drills, hooks, leases, named_sections_or};
-use crate::kernel::domain::{GroupName, PlaneName, ServiceName, SortedMap, SortedSet};
-use crate::kernel::health::Check;
-use crate::kernel::ledger::{
-    Budget, FlapLimit, Group, Mode, OnSwitch, OutWhen, Policy, Timing, WhenBothDown,
-};
 
 /// Groups by name.
 pub(super) type Groups = Named<GroupName, Group>;
@@ -27,7 +29,7 @@ pub(super) fn read(
     let mut groups = Groups::new();
     let mut unread = Vec::new();
     let note = |name: &str| unread.push(name.to_owned());
-    let mut owner: SortedMap<ServiceName, GroupName> = SortedMap::new();
+    let mut owner: BTreeMap<ServiceName, GroupName> = BTreeMap::new();
     for (name, section) in named_sections_or(top, "groups", GroupName::new, note) {
         if TAKEN.contains(&name.value.as_str()) {
             let what =
@@ -48,7 +50,7 @@ fn read_group(
     planes: Option<&[PlaneName; 2]>,
     services: &Services,
     name: &GroupName,
-    owner: &mut SortedMap<ServiceName, GroupName>,
+    owner: &mut BTreeMap<ServiceName, GroupName>,
     timing: Option<&Timing>,
 ) -> Option<Group> {
     let members = read_members(section, services, name, owner);
@@ -127,7 +129,7 @@ fn read_members(
     section: &Section<'_>,
     services: &Services,
     name: &GroupName,
-    owner: &mut SortedMap<ServiceName, GroupName>,
+    owner: &mut BTreeMap<ServiceName, GroupName>,
 ) -> Members {
     let list = section.list("services", "a list of services, for example [\"web\"]");
     if section.is_empty("services") {
@@ -277,8 +279,8 @@ pub(super) fn listed(
     section: &Section<'_>,
     key: &'static str,
     groups: &Groups,
-) -> SortedSet<GroupName> {
-    let mut listed = SortedSet::new();
+) -> BTreeSet<GroupName> {
+    let mut listed = BTreeSet::new();
     for item in section.list(key, "a list of groups, for example [\"shop\"]") {
         match GroupName::new(&item.value).ok().filter(|name| groups.sound.contains_key(name)) {
             Some(name) => {

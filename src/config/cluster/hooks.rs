@@ -1,9 +1,10 @@
 //! Programs that the switchovers of a group run.
 
+use biplane_kernel::switchover::{HookProgram, Hooks, Replication};
+
 use super::super::limits;
 use super::super::reader::Section;
 use super::checks::absolute;
-use crate::kernel::switchover::{HookProgram, Hooks, Replication};
 
 /// What a group's tables `hooks` and `replication` say.
 pub(super) fn read(group: &Section<'_>, exclusive: bool) -> Hooks {

@@ -1,9 +1,10 @@
 //! Leases of exclusive groups: how long, and whether that can hold.
 
+use biplane_kernel::lease::{Enforcement, Exclusive, Pace, Terms};
+use biplane_kernel::ledger::Timing;
+
 use super::super::limits;
 use super::super::reader::Section;
-use crate::kernel::lease::{Enforcement, Exclusive, Pace, Terms};
-use crate::kernel::ledger::Timing;
 
 /// What a group's `kind` and its table `lease` say; nothing for a shared group.
 pub(super) fn read(group: &Section<'_>, timing: Option<&Timing>) -> Option<Exclusive> {

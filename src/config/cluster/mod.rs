@@ -28,16 +28,19 @@ use std::net::SocketAddr;
 
 use self::addresses::{Defaults, User};
 pub(super) use self::zones::{domain_name, name_inside};
+use std::collections::{BTreeMap, BTreeSet};
+
+use biplane_kernel::domain::nearest;
+use biplane_kernel::domain::{
+    Address, Endpoint, MemberId, MemberName, NameError, PlaneName, ServiceName, SiteName,
+};
+use biplane_kernel::ledger::{Cluster, GatewayRoute, Member, Plane, ProxyProtocol, Role, Timing};
+
 use super::fault::Faults;
 use super::host::endpoint;
 use super::limits;
 use super::reader::{Placed, Reader, Section};
 use super::taken::Taken;
-use crate::kernel::domain::{
-    Address, Endpoint, MemberId, MemberName, NameError, PlaneName, ServiceName, SiteName,
-};
-use crate::kernel::domain::{SortedMap, SortedSet, nearest};
-use crate::kernel::ledger::{Cluster, GatewayRoute, Member, Plane, ProxyProtocol, Role, Timing};
 
 /// A checked cluster file, and what an operator should know of it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -63,13 +66,13 @@ pub fn parse_cluster(file: &str, text: &str) -> Result<Checked, Faults> {
 /// What stands in a file under names of one kind. The faulty ones are remembered: whoever names one of them makes no
 /// fault of his own.
 struct Named<N, T> {
-    sound: SortedMap<N, Placed<T>>,
-    faulty: SortedSet<String>,
+    sound: BTreeMap<N, Placed<T>>,
+    faulty: BTreeSet<String>,
 }
 
 impl<N: Ord + Borrow<str>, T> Named<N, T> {
     const fn new() -> Self {
-        Self { sound: SortedMap::new(), faulty: SortedSet::new() }
+        Self { sound: BTreeMap::new(), faulty: BTreeSet::new() }
     }
 
     fn note(&mut self, name: Placed<N>, value: Option<T>) {
@@ -95,7 +98,7 @@ impl<N: Ord + Borrow<str>, T> Named<N, T> {
         }
     }
 
-    fn into_values(self) -> SortedMap<N, T> {
+    fn into_values(self) -> BTreeMap<N, T> {
         self.sound.into_iter().map(|(name, placed)| (name, placed.value)).collect()
     }
 }
@@ -200,7 +203,7 @@ fn read_planes(top: &Section<'_>) -> Option<[Plane; 2]> {
 
 /// The ids that were given away so far: whose each is, in words, and in which line.
 #[derive(Default)]
-struct Ids(SortedMap<MemberId, (String, usize)>);
+struct Ids(BTreeMap<MemberId, (String, usize)>);
 
 impl Ids {
     /// Notes whose id this is; false, with a fault, when it is somebody's already.
@@ -217,8 +220,8 @@ impl Ids {
     }
 }
 
-fn read_members(top: &Section<'_>, ids: &mut Ids) -> SortedMap<MemberId, Member> {
-    let mut members: SortedMap<MemberId, Member> = SortedMap::new();
+fn read_members(top: &Section<'_>, ids: &mut Ids) -> BTreeMap<MemberId, Member> {
+    let mut members: BTreeMap<MemberId, Member> = BTreeMap::new();
     let sections = named_sections(top, "members", MemberName::new);
     let count = u64::try_from(sections.len()).unwrap_or(u64::MAX);
     let mut taken = Taken::default();
@@ -313,9 +316,9 @@ fn both_endpoints(
     section: &Section<'_>,
     planes: Option<&[PlaneName; 2]>,
     found: &[(Placed<String>, Option<Endpoint>)],
-) -> Option<SortedMap<PlaneName, Endpoint>> {
+) -> Option<BTreeMap<PlaneName, Endpoint>> {
     let planes = planes?;
-    let mut endpoints = SortedMap::new();
+    let mut endpoints = BTreeMap::new();
     for plane in planes {
         match found.iter().find(|(name, _)| name.value == plane.as_str()) {
             Some((_, Some(endpoint))) => {
@@ -337,7 +340,7 @@ fn both_endpoints(
 fn endpoints(
     mut section: Section<'_>,
     planes: Option<&[PlaneName; 2]>,
-) -> Option<SortedMap<PlaneName, Endpoint>> {
+) -> Option<BTreeMap<PlaneName, Endpoint>> {
     let keys = section.keys();
     let mut found = Vec::new();
     for key in keys {
@@ -370,9 +373,9 @@ fn read_routes(
     planes: Option<&[PlaneName; 2]>,
     defaults: &Defaults<'_>,
     timing: Option<&Timing>,
-) -> SortedMap<ServiceName, GatewayRoute> {
+) -> BTreeMap<ServiceName, GatewayRoute> {
     let in_time = timing.map(|timing| timing.verify_timeout);
-    let mut routes = SortedMap::new();
+    let mut routes = BTreeMap::new();
     for (name, section) in named_sections(top, "routes", ServiceName::new) {
         let group = groups::known(&section, "group", defaults.groups);
         let upstream = if section.has("upstream") {
@@ -392,8 +395,8 @@ fn read_routes(
     routes
 }
 
-fn read_references(top: &Section<'_>) -> SortedMap<SiteName, Vec<Endpoint>> {
-    let mut references = SortedMap::new();
+fn read_references(top: &Section<'_>) -> BTreeMap<SiteName, Vec<Endpoint>> {
+    let mut references = BTreeMap::new();
     let Some(mut section) = top.section("references") else { return references };
     for key in section.keys() {
         let list = section.named_list(&key, "a list of \"HOST:PORT\"");

@@ -1,14 +1,17 @@
 //! Who is told of alarms.
 
+use std::collections::BTreeMap;
+
+use biplane_edge::notify::{Address, check_template};
+use biplane_kernel::domain::{Endpoint, NotifyName};
+use biplane_kernel::ledger::{Format, Notify, NotifyKind};
+
 use super::super::limits;
 use super::super::reader::Section;
 use super::named_sections;
-use crate::edge::notify::{Address, check_template};
-use crate::kernel::domain::{Endpoint, NotifyName, SortedMap};
-use crate::kernel::ledger::{Format, Notify, NotifyKind};
 
-pub(super) fn read(top: &Section<'_>) -> SortedMap<NotifyName, Notify> {
-    let mut all = SortedMap::new();
+pub(super) fn read(top: &Section<'_>) -> BTreeMap<NotifyName, Notify> {
+    let mut all = BTreeMap::new();
     for (name, section) in named_sections(top, "notify", NotifyName::new) {
         let webhook = section.parsed_or_none("webhook", "the URL of a webhook", |text| {
             Address::parse(text).map(|_| text.to_owned())

@@ -1,17 +1,20 @@
 //! Observers beside the members.
 
+use std::collections::BTreeMap;
+
+use biplane_kernel::domain::{MemberId, MemberName, SiteName};
+use biplane_kernel::ledger::{Member, Observer};
+
 use super::super::limits;
 use super::super::reader::Section;
 use super::{Ids, named_sections};
-use crate::kernel::domain::{MemberId, MemberName, SiteName, SortedMap};
-use crate::kernel::ledger::{Member, Observer};
 
 pub(super) fn read(
     top: &Section<'_>,
-    members: &SortedMap<MemberId, Member>,
+    members: &BTreeMap<MemberId, Member>,
     ids: &mut Ids,
-) -> SortedMap<MemberId, Observer> {
-    let mut observers: SortedMap<MemberId, Observer> = SortedMap::new();
+) -> BTreeMap<MemberId, Observer> {
+    let mut observers: BTreeMap<MemberId, Observer> = BTreeMap::new();
     let sections = named_sections(top, "observers", MemberName::new);
     let count = u64::try_from(sections.len()).unwrap_or(u64::MAX);
     for (name, section) in sections {

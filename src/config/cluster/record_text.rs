@@ -1,6 +1,6 @@
 //! One record, as people write it or paste it from a provider's panel → its data. Pure.
 
-use crate::kernel::zone::{Caa, DomainName, Mx, Srv};
+use biplane_kernel::zone::{Caa, DomainName, Mx, Srv};
 
 /// The longest name, without its final dot (RFC 1035, section 2.3.4).
 const NAME_LEN: usize = 253;
@@ -141,10 +141,10 @@ fn quoted(text: &str) -> Result<(String, &str), String> {
 
 #[cfg(test)]
 mod tests {
+    use biplane_kernel::zone::FixedData;
     use proptest::prelude::*;
 
     use super::*;
-    use crate::kernel::zone::FixedData;
 
     #[test]
     fn texts_are_read_as_they_are_or_as_a_zone_file_has_them() {

@@ -1,15 +1,16 @@
 //! `[zones.Z.records]`: names whose records follow no group.
 
+use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, Ipv6Addr};
+
+use biplane_kernel::domain::nearest;
+use biplane_kernel::zone::{DomainName, FixedData, FixedSet, RECORD_TYPES};
 
 use super::super::limits;
 use super::super::reader::{Placed, Section};
 use super::record_text::{caa, mx, srv, target, txt};
 use super::zone_rules::{Entry, Has};
 use super::zones::{entry, name_inside};
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::{SortedMap, nearest};
-use crate::kernel::zone::{DomainName, FixedData, FixedSet, RECORD_TYPES};
 
 /// Octets of a record in an answer beside its data, and of its strings' lengths.
 const BESIDE: usize = 16;
@@ -19,8 +20,8 @@ pub(super) fn read(
     zone: &Section<'_>,
     origin: &str,
     entries: &mut Vec<Entry>,
-) -> SortedMap<DomainName, Vec<FixedSet>> {
-    let mut records: SortedMap<DomainName, Vec<FixedSet>> = SortedMap::new();
+) -> BTreeMap<DomainName, Vec<FixedSet>> {
+    let mut records: BTreeMap<DomainName, Vec<FixedSet>> = BTreeMap::new();
     let Some(mut all) = zone.section("records") else { return records };
     for key in all.keys() {
         let Some(section) = all.named(&key) else { continue };
@@ -87,7 +88,7 @@ fn read_name(
         let write = format!("write one of {}, or remove the name", RECORD_TYPES.join(", "));
         section.fault(&section.place.clone(), "", "has no record".to_owned(), &write);
     }
-    sets.order_by_key(|set| RECORD_TYPES.iter().position(|kind| *kind == set.data.kind()));
+    sets.sort_by_key(|set| RECORD_TYPES.iter().position(|kind| *kind == set.data.kind()));
     sets
 }
 

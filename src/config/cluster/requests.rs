@@ -1,5 +1,8 @@
 //! What a check sends beside its question, whom it trusts, and which statuses pass.
 
+use std::collections::BTreeMap;
+
+use biplane_kernel::domain::{BasicAuth, FieldValue, RequestFields};
 use rustls::RootCertStore;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
@@ -7,8 +10,6 @@ use rustls::pki_types::pem::PemObject as _;
 use super::super::limits;
 use super::super::reader::{Placed, Section};
 use super::checks::{absolute, one_line};
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::{BasicAuth, FieldValue, RequestFields, SortedMap};
 
 /// Where a secret stands, to be copied.
 const SECRET: &str = "{ file = \"/etc/biplane/secrets/NAME\" }";
@@ -38,8 +39,8 @@ pub(super) fn read(section: &Section<'_>) -> Option<Box<RequestFields>> {
     (fields != RequestFields::default()).then(|| Box::new(fields))
 }
 
-fn read_headers(section: &Section<'_>) -> SortedMap<String, FieldValue> {
-    let mut headers = SortedMap::new();
+fn read_headers(section: &Section<'_>) -> BTreeMap<String, FieldValue> {
+    let mut headers = BTreeMap::new();
     let Some(mut table) = section.section("headers") else { return headers };
     let keys = table.keys();
     let most = limits::HEADERS.max;
@@ -238,7 +239,7 @@ pub(super) fn read_statuses(section: &Section<'_>) -> Option<(Statuses, Vec<Stat
         }
         return (!section.has("status")).then(|| ((200, 299), Vec::new()));
     }
-    ranges.order();
+    ranges.sort();
     let mut merged: Vec<(u16, u16)> = Vec::new();
     for (low, high) in ranges {
         match merged.last_mut() {

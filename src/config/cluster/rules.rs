@@ -1,12 +1,15 @@
 //! Safety rules over groups: each says one thing, and all together trap nobody.
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use biplane_kernel::domain::{GroupName, PlaneName, RuleName};
+use biplane_kernel::drill::DrillKind;
+use biplane_kernel::policy::{Demand, Rule, traps};
+
 use super::super::limits;
 use super::super::reader::Section;
 use super::groups::{Groups, listed};
 use super::named_sections;
-use crate::kernel::domain::{GroupName, PlaneName, RuleName, SortedMap, SortedSet};
-use crate::kernel::drill::DrillKind;
-use crate::kernel::policy::{Demand, Rule, traps};
 
 /// The keys of which a rule has one.
 const DEMANDS: [&str; 4] = ["at_least", "at_most", "after", "gate"];
@@ -15,9 +18,9 @@ pub(super) fn read(
     top: &Section<'_>,
     planes: Option<&[PlaneName; 2]>,
     groups: &Groups,
-) -> SortedMap<RuleName, Rule> {
-    let mut all = SortedMap::new();
-    let mut places = SortedMap::new();
+) -> BTreeMap<RuleName, Rule> {
+    let mut all = BTreeMap::new();
+    let mut places = BTreeMap::new();
     for (name, section) in named_sections(top, "rules", RuleName::new) {
         let rule = read_rule(&section, planes, groups);
         section.finish();
@@ -81,11 +84,7 @@ fn read_rule(
     Some(Rule { demand: demand?, of, on })
 }
 
-fn read_demand(
-    section: &Section<'_>,
-    groups: &Groups,
-    of: &SortedSet<GroupName>,
-) -> Option<Demand> {
+fn read_demand(section: &Section<'_>, groups: &Groups, of: &BTreeSet<GroupName>) -> Option<Demand> {
     let [at_least, at_most, after, gate] = DEMANDS.map(|key| section.has(key));
     if [at_least, at_most, after, gate].into_iter().filter(|there| *there).count() != 1 {
         let what = "a rule needs exactly one of at_least, at_most, after and gate".to_owned();
@@ -129,8 +128,8 @@ fn read_demand(
 fn within(
     section: &Section<'_>,
     key: &'static str,
-    named: &SortedSet<GroupName>,
-    of: &SortedSet<GroupName>,
+    named: &BTreeSet<GroupName>,
+    of: &BTreeSet<GroupName>,
 ) {
     if let Some(other) = named.difference(of).next() {
         let what = format!("`{other}` is not one of the rule's groups");

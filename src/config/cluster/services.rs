@@ -1,16 +1,16 @@
 //! Services and their checks.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
+
+use biplane_kernel::domain::{CheckName, Endpoint, PlaneName, ProbeKind, ProbeTarget, ServiceName};
+use biplane_kernel::health::{Check, Require, Service};
 
 use super::super::limits;
 use super::super::reader::Section;
 use super::addresses::Endpoints;
 use super::{Named, checks, endpoints, named_sections, named_sections_or};
-use crate::kernel::domain::{
-    CheckName, Endpoint, PlaneName, ProbeKind, ProbeTarget, ServiceName, SortedMap, SortedSet,
-};
-use crate::kernel::health::{Check, Require, Service};
 
 /// Services by name.
 pub(super) type Services = Named<ServiceName, Service>;
@@ -19,8 +19,8 @@ pub(super) type Services = Named<ServiceName, Service>;
 pub(super) fn read(
     top: &Section<'_>,
     planes: Option<&[PlaneName; 2]>,
-) -> (Services, SortedMap<ServiceName, Endpoints>) {
-    let (mut services, mut endpoints) = (Services::new(), SortedMap::new());
+) -> (Services, BTreeMap<ServiceName, Endpoints>) {
+    let (mut services, mut endpoints) = (Services::new(), BTreeMap::new());
     let mut unread = Vec::new();
     let note = |name: &str| unread.push(name.to_owned());
     let sections = named_sections_or(top, "services", ServiceName::new, note);
@@ -41,7 +41,7 @@ pub(super) fn read(
 }
 
 fn read_calls(section: &Section<'_>, own: &ServiceName, services: &Services) -> Vec<ServiceName> {
-    let mut calls = SortedSet::new();
+    let mut calls = BTreeSet::new();
     for item in section.list("calls", "a list of services, for example [\"cart\"]") {
         match ServiceName::new(&item.value).ok().filter(|it| services.sound.contains_key(it)) {
             Some(name) if name == *own => {
@@ -82,7 +82,7 @@ fn read_service(
     let critical = section.boolean("critical", true);
     let words = [("all", Require::All), ("any", Require::Any)];
     let require = section.word_or_at_least("require", &words, &limits::AT_LEAST, Require::AtLeast);
-    let mut checks = SortedMap::new();
+    let mut checks = BTreeMap::new();
     let sections = named_sections(section, "checks", CheckName::new);
     let written = sections.len();
     for (name, check) in sections {
@@ -111,7 +111,7 @@ fn read_service(
 fn read_check(
     section: &Section<'_>,
     planes: Option<&[PlaneName; 2]>,
-    service: Option<&SortedMap<PlaneName, Endpoint>>,
+    service: Option<&BTreeMap<PlaneName, Endpoint>>,
 ) -> Option<Check> {
     let probe = checks::read(section);
     let own = section.section("endpoints").map(|s| endpoints(s, planes));
@@ -148,10 +148,10 @@ fn read_check(
 }
 
 fn targets(
-    at: SortedMap<PlaneName, Endpoint>,
+    at: BTreeMap<PlaneName, Endpoint>,
     kind: &ProbeKind,
     timeout: Duration,
-) -> SortedMap<PlaneName, Arc<ProbeTarget>> {
+) -> BTreeMap<PlaneName, Arc<ProbeTarget>> {
     at.into_iter()
         .map(|(plane, endpoint)| {
             let kind = kind.for_plane(&plane);

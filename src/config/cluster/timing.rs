@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use biplane_kernel::ledger::{Goals, Timing};
+
 use super::super::limits;
 use super::super::reader::Section;
 use super::services::Services;
-use crate::kernel::ledger::{Goals, Timing};
 
 pub(super) fn read(top: &Section<'_>, services: &Services) -> Option<Timing> {
     let section = top.section("timing");

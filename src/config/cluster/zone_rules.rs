@@ -1,10 +1,11 @@
 //! What the standards demand of the names of a zone together, and of zones inside one another.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+use biplane_kernel::zone::{CNAMES, DomainName, FixedData, ancestors, is_under};
+
 use super::super::reader::Section;
-use crate::kernel::domain::{SortedMap, SortedSet};
-use crate::kernel::zone::{CNAMES, DomainName, FixedData, ancestors, is_under};
 
 /// One thing that a name has, and where the file says so.
 pub(super) struct Entry {
@@ -63,19 +64,19 @@ fn wrong(what: String, write: &str) -> Option<Wrong> {
 /// One zone, to be looked at.
 struct Names<'a> {
     origin: &'a str,
-    zones: &'a SortedMap<DomainName, Vec<Entry>>,
-    by_name: SortedMap<&'a str, Vec<&'a Entry>>,
+    zones: &'a BTreeMap<DomainName, Vec<Entry>>,
+    by_name: BTreeMap<&'a str, Vec<&'a Entry>>,
     /// Its names, and those above them.
-    there: SortedSet<&'a str>,
+    there: BTreeSet<&'a str>,
     /// Delegated names, each with its servers.
-    cuts: SortedMap<&'a str, &'a [DomainName]>,
+    cuts: BTreeMap<&'a str, &'a [DomainName]>,
 }
 
 /// Looks at all zones of a file, by origin.
-pub(super) fn check(top: &Section<'_>, zones: &SortedMap<DomainName, Vec<Entry>>) {
+pub(super) fn check(top: &Section<'_>, zones: &BTreeMap<DomainName, Vec<Entry>>) {
     for (origin, entries) in zones {
         let there = entries.iter().flat_map(|entry| ancestors(&entry.name)).collect();
-        let (by_name, cuts) = (SortedMap::new(), SortedMap::new());
+        let (by_name, cuts) = (BTreeMap::new(), BTreeMap::new());
         let mut names = Names { origin, zones, by_name, there, cuts };
         for entry in entries {
             names.by_name.entry(&entry.name).or_default().push(entry);
@@ -262,7 +263,7 @@ impl<'a> Names<'a> {
 
     /// Aliases of aliases, of this zone: a few are followed, and a circle never ends.
     fn chain(&self, entry: &Entry) -> Option<Wrong> {
-        let mut reached: SortedSet<&DomainName> = entry.aliases().iter().collect();
+        let mut reached: BTreeSet<&DomainName> = entry.aliases().iter().collect();
         for _ in 1..CNAMES {
             let next = reached.iter().flat_map(|name| self.at(name)).flat_map(|it| it.aliases());
             reached = next.collect();

@@ -1,6 +1,12 @@
 //! Zones.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
+
+use biplane_kernel::domain::{GroupName, PlaneName};
+use biplane_kernel::zone::{
+    CutOff, DomainName, EPOCH_LABEL, Fixed, NameServer, Soa, ZoneName, ZoneSettings, is_under,
+};
 
 use super::super::limits::{self, NumberLimit};
 use super::super::reader::{Placed, Section};
@@ -9,18 +15,14 @@ use super::groups;
 use super::record_text::{is_meant_as_name, target};
 use super::records;
 use super::zone_rules::{self, Entry, Has};
-use crate::kernel::domain::{GroupName, PlaneName, SortedMap, SortedSet};
-use crate::kernel::zone::{
-    CutOff, DomainName, EPOCH_LABEL, Fixed, NameServer, Soa, ZoneName, ZoneSettings, is_under,
-};
 
 pub(super) fn read(
     top: &Section<'_>,
     planes: Option<&[PlaneName; 2]>,
     defaults: &Defaults<'_>,
-) -> SortedMap<String, ZoneSettings> {
-    let mut zones = SortedMap::new();
-    let mut entries = SortedMap::new();
+) -> BTreeMap<String, ZoneSettings> {
+    let mut zones = BTreeMap::new();
+    let mut entries = BTreeMap::new();
     let Some(mut all) = top.section("zones") else { return zones };
     for key in all.keys() {
         let Some(section) = all.named(&key) else { continue };
@@ -42,7 +44,7 @@ pub(super) fn read(
 }
 
 /// A lower-case domain name without a trailing dot (RFC 1035, section 2.3.4: labels to 63 octets, 253 in all).
-pub(in crate::config) fn domain_name(text: &str) -> Result<DomainName, String> {
+pub(crate) fn domain_name(text: &str) -> Result<DomainName, String> {
     let name = text.strip_suffix('.').unwrap_or(text).to_ascii_lowercase();
     let label = |label: &str| {
         (1..=63).contains(&label.len())
@@ -175,7 +177,7 @@ fn read_names(
     entries: &mut Vec<Entry>,
 ) -> Vec<ZoneName> {
     let mut names: Vec<ZoneName> = Vec::new();
-    let mut seen = SortedSet::new();
+    let mut seen = BTreeSet::new();
     let Some(mut all) = section.section("names") else { return names };
     for key in all.keys() {
         let Some(entry) = all.named(&key) else { continue };
@@ -205,7 +207,7 @@ fn read_names(
 }
 
 /// The full name of something in a zone: `*.` before it stands for all names there that there are not, `@` for the apex.
-pub(in crate::config) fn name_inside(text: &str, origin: &str) -> Result<DomainName, String> {
+pub(crate) fn name_inside(text: &str, origin: &str) -> Result<DomainName, String> {
     if text == "@" {
         return Ok(origin.to_owned());
     }
@@ -237,7 +239,7 @@ fn check_name(
     text: &str,
     origin: &str,
     servers: &[NameServer],
-    seen: &mut SortedSet<String>,
+    seen: &mut BTreeSet<String>,
 ) -> Result<DomainName, String> {
     let name = name_inside(text, origin)?;
     if servers.iter().any(|server| server.name == name) {
@@ -252,8 +254,8 @@ fn check_name(
 /// Where both planes serve a name.
 #[derive(Default)]
 struct Targets {
-    addresses: SortedMap<PlaneName, Vec<IpAddr>>,
-    aliases: SortedMap<PlaneName, DomainName>,
+    addresses: BTreeMap<PlaneName, Vec<IpAddr>>,
+    aliases: BTreeMap<PlaneName, DomainName>,
 }
 
 /// The addresses of a name on both planes, or the name that it has there. A plane without either would be an empty
@@ -297,7 +299,7 @@ fn read_targets(
 fn hosts_of(entry: &Section<'_>, endpoints: &Endpoints, origin: &str) -> Targets {
     let mut targets = Targets::default();
     let write = "write PLANE = [\"ADDRESS\"] for each plane";
-    let hosts: SortedSet<_> = endpoints.values().map(|endpoint| &endpoint.host).collect();
+    let hosts: BTreeSet<_> = endpoints.values().map(|endpoint| &endpoint.host).collect();
     if hosts.len() == 1 {
         let what = "has no addresses, and its service has the same host on both planes: a DNS answer has no port, so it would move nobody";
         entry.fault(&entry.place, "", what.to_owned(), write);

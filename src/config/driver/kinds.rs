@@ -1,18 +1,20 @@
 //! The keys of each kind of target.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
-use crate::config::cluster::{domain_name, name_inside};
-use crate::config::files::path;
-use crate::config::limits;
-use crate::config::reader::{Placed, Section};
-use crate::edge::actuate::{
+use biplane_edge::actuate::{
     Addresses, FileSettings, HaproxySocket, Kind, KubernetesObject, KubernetesSettings,
     Rfc2136Settings, Route53Settings, Template, Transport,
 };
-use crate::edge::notify::Address as Url;
-use crate::kernel::domain::{Address, PlaneName, SortedMap, SortedSet};
+use biplane_edge::notify::Address as Url;
+use biplane_kernel::domain::{Address, PlaneName};
+
+use crate::cluster::{domain_name, name_inside};
+use crate::files::path;
+use crate::limits;
+use crate::reader::{Placed, Section};
 
 type Read = fn(&Path, &Section<'_>) -> Option<Kind>;
 
@@ -182,12 +184,12 @@ fn kubernetes(
 }
 
 fn http_route(section: &Section<'_>) -> Option<KubernetesObject> {
-    let mut backends = SortedMap::new();
+    let mut backends = BTreeMap::new();
     per_plane(section, "backends", |table, key, plane| {
         let name = table.parsed_named(key, "the name of a backend", object_name);
         backends.extend(name.map(|name| (plane, name)));
     });
-    if backends.values().collect::<SortedSet<_>>().len() < backends.len().max(2) {
+    if backends.values().collect::<BTreeSet<_>>().len() < backends.len().max(2) {
         let what = "needs a different backend for each plane".to_owned();
         let write = "write backends = { PLANE = \"SERVICE\", … }";
         section.fault(&section.place_of("backends"), "backends", what, write);
@@ -212,9 +214,9 @@ fn records(
     Some(Addresses { name: name?, ttl: u32::try_from(ttl?).ok()?, planes })
 }
 
-fn addresses(section: &Section<'_>) -> SortedMap<PlaneName, SortedSet<IpAddr>> {
+fn addresses(section: &Section<'_>) -> BTreeMap<PlaneName, BTreeSet<IpAddr>> {
     const WRITE: &str = "a list of IP addresses";
-    let mut planes = SortedMap::new();
+    let mut planes = BTreeMap::new();
     per_plane(section, "addresses", |table, key, plane| {
         let fault = |place, what| table.fault(place, &key.value, what, &format!("write {WRITE}"));
         let (texts, most) = (table.named_texts(key, WRITE), limits::TARGET_ADDRESSES.max);
@@ -223,7 +225,7 @@ fn addresses(section: &Section<'_>) -> SortedMap<PlaneName, SortedSet<IpAddr>> {
         } else if texts.len() as u64 > most {
             fault(&key.place, format!("has {} addresses; the limit is {most}", texts.len()));
         }
-        let mut addresses = SortedSet::new();
+        let mut addresses = BTreeSet::new();
         for text in &texts {
             match text.value.parse::<IpAddr>() {
                 Ok(address) if !address.is_unspecified() => drop(addresses.insert(address)),

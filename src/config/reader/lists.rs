@@ -2,19 +2,15 @@
 
 use std::ops::Range;
 
+use biplane_kernel::domain::nearest;
 use toml::Spanned;
 use toml::de::DeValue;
 
 use super::{Placed, Section};
-use crate::kernel::domain::nearest;
 
 impl Section<'_> {
     /// The list of texts under a name that [`Self::keys`] gave.
-    pub(in crate::config) fn named_list(
-        &self,
-        key: &Placed<String>,
-        write: &str,
-    ) -> Vec<Placed<String>> {
+    pub(crate) fn named_list(&self, key: &Placed<String>, write: &str) -> Vec<Placed<String>> {
         match self.table.get(key.value.as_str()) {
             Some(value) => self.as_list(&key.value, value, write),
             None => Vec::new(),
@@ -22,11 +18,7 @@ impl Section<'_> {
     }
 
     /// The same, where a single text may stand for a list of one.
-    pub(in crate::config) fn named_texts(
-        &self,
-        key: &Placed<String>,
-        write: &str,
-    ) -> Vec<Placed<String>> {
+    pub(crate) fn named_texts(&self, key: &Placed<String>, write: &str) -> Vec<Placed<String>> {
         let value = self.table.get(key.value.as_str());
         match value.and_then(|value| Some((value.get_ref().as_str()?, value.span()))) {
             Some((text, place)) => vec![Placed { value: text.to_owned(), place }],
@@ -35,17 +27,17 @@ impl Section<'_> {
     }
 
     /// A list of texts, if it is there.
-    pub(in crate::config) fn list(&self, key: &'static str, write: &str) -> Vec<Placed<String>> {
+    pub(crate) fn list(&self, key: &'static str, write: &str) -> Vec<Placed<String>> {
         self.find(key).map_or_else(Vec::new, |value| self.as_list(key, value, write))
     }
 
     /// Whether the table has a key that is a name from the file.
-    pub(in crate::config) fn has_name(&self, key: &str) -> bool {
+    pub(crate) fn has_name(&self, key: &str) -> bool {
         self.table.get(key).is_some()
     }
 
     /// Whether nothing stands under a key: it is absent, or its list has no items.
-    pub(in crate::config) fn is_empty(&self, key: &str) -> bool {
+    pub(crate) fn is_empty(&self, key: &str) -> bool {
         let value = self.table.get(key);
         value.is_none_or(|value| value.get_ref().as_array().is_some_and(|list| list.is_empty()))
     }
@@ -66,7 +58,7 @@ impl Section<'_> {
     }
 
     /// A list of tables, if it is there.
-    pub(in crate::config) fn tables(&self, key: &'static str) -> Vec<Self> {
+    pub(crate) fn tables(&self, key: &'static str) -> Vec<Self> {
         let Some(value) = self.find(key) else { return Vec::new() };
         let Some(array) = value.get_ref().as_array() else {
             self.wrong(key, value, "a list of tables, [[…]]");
@@ -81,7 +73,7 @@ impl Section<'_> {
 
     /// Lists of texts under names that are known only from the file; other keys than these and `beside` are
     /// faults. Each comes with its place.
-    pub(in crate::config) fn lists_by_name<'n>(
+    pub(crate) fn lists_by_name<'n>(
         &self,
         names: impl Iterator<Item = &'n str> + Clone,
         beside: &[&'n str],

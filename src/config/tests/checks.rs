@@ -1,10 +1,11 @@
 //! Every kind of check, its defaults and its limits. Its faults stand in `tests/data/config/cluster-checks.txt`.
 
-use super::*;
-use crate::kernel::domain::{
+use biplane_kernel::domain::{
     BasicAuth, Decimal, DnsProbe, DnsType, ExecProbe, FieldValue, GrpcProbe, HttpProbe, ProbeKind,
     PrometheusProbe, RequestFields, TlsProbe,
 };
+
+use super::*;
 
 /// Reads a check with these lines in the place of the example's check of a port.
 fn read(lines: &str) -> Result<ProbeKind, String> {

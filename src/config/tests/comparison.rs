@@ -1,7 +1,8 @@
 //! `[comparison]` and `calls` in the cluster file.
 
+use biplane_kernel::ledger::Metric;
+
 use super::*;
-use crate::kernel::ledger::Metric;
 
 fn queries(lines: &str) -> Result<Checked, String> {
     check(&format!("{EXAMPLE}\n[comparison.prometheus]\n{lines}\n"))

@@ -1,7 +1,8 @@
 //! Fencing devices: of the cluster file, and of each member's own.
 
+use biplane_kernel::domain::{DeviceName, GroupName};
+
 use super::*;
-use crate::kernel::domain::{DeviceName, GroupName};
 
 /// The example with an exclusive group and these devices.
 fn with(lease: &str, devices: &str) -> Result<Checked, String> {

@@ -1,7 +1,8 @@
 //! Freeze windows of the cluster file.
 
+use biplane_kernel::domain::{FreezeName, GroupName};
+
 use super::*;
-use crate::kernel::domain::{FreezeName, GroupName};
 
 fn with(lines: &str) -> Result<Checked, String> {
     check(&format!("{EXAMPLE}\n[freezes.release]\n{lines}\n"))

@@ -2,7 +2,7 @@
 
 use super::*;
 
-fn read(lines: &str) -> Result<crate::kernel::switchover::Hooks, String> {
+fn read(lines: &str) -> Result<biplane_kernel::switchover::Hooks, String> {
     let kind = "kind = \"shared\"";
     let exclusive = if lines.contains("replication") { "kind = \"exclusive\"" } else { kind };
     let text = edited(kind, exclusive);

@@ -1,7 +1,8 @@
 //! Zones: records beside the names that follow groups, aliases, wildcards, and zones inside one another.
 
+use biplane_kernel::zone::{FixedData, ZoneSettings};
+
 use super::*;
-use crate::kernel::zone::{FixedData, ZoneSettings};
 
 const ZONE: &str = "gslb.example.com";
 

@@ -1,8 +1,9 @@
 //! Safety rules of the cluster file: each fault with what to write, and no set that would trap users.
 
+use biplane_kernel::domain::{GroupName, RuleName};
+use biplane_kernel::policy::Demand;
+
 use super::*;
-use crate::kernel::domain::{GroupName, RuleName};
-use crate::kernel::policy::Demand;
 
 /// The example with another group, and these rules.
 fn with(rules: &str) -> Result<Checked, String> {

@@ -1,9 +1,11 @@
 //! The IP addresses that a target gets for each plane.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
+use biplane_kernel::domain::PlaneName;
+
 use super::interface::{Failure, Wanted};
-use crate::kernel::domain::{PlaneName, SortedMap, SortedSet};
 
 /// The address records of one DNS name, or the endpoints of a service.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -13,7 +15,7 @@ pub struct Addresses {
     /// The TTL in seconds.
     pub ttl: u32,
     /// The addresses of each plane. If the map is empty, the route's upstreams are used.
-    pub planes: SortedMap<PlaneName, SortedSet<IpAddr>>,
+    pub planes: BTreeMap<PlaneName, BTreeSet<IpAddr>>,
 }
 
 impl Addresses {
@@ -22,13 +24,13 @@ impl Addresses {
         &self,
         wanted: &Wanted,
         plane: &PlaneName,
-    ) -> Result<SortedSet<IpAddr>, Failure> {
+    ) -> Result<BTreeSet<IpAddr>, Failure> {
         let found = if self.planes.is_empty() {
             wanted.upstream.get(plane).and_then(|upstream| upstream.ip()).map(|ip| [ip].into())
         } else {
             self.planes.get(plane).cloned()
         };
-        found.filter(|found: &SortedSet<IpAddr>| !found.is_empty()).ok_or_else(|| {
+        found.filter(|found: &BTreeSet<IpAddr>| !found.is_empty()).ok_or_else(|| {
             Failure::Invalid(format!(
                 "plane {plane} has no IP address: add it to `addresses` in driver.toml"
             ))
@@ -63,7 +65,7 @@ mod tests {
         assert_eq!(addresses.check(&wanted), Ok(()));
         wanted.upstream.get_mut("west").unwrap().host = "lb.example".to_owned();
         assert!(addresses.check(&wanted).unwrap_err().to_string().contains("plane west"));
-        addresses.planes.insert(wanted.plane.clone(), SortedSet::new());
+        addresses.planes.insert(wanted.plane.clone(), BTreeSet::new());
         assert!(addresses.of(&wanted, &wanted.plane).is_err());
     }
 }

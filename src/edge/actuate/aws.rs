@@ -4,13 +4,13 @@
 
 use std::path::Path;
 
+use biplane_kernel::domain::WallTime;
+use biplane_kernel::domain::bits::hex;
 use hmac::{Hmac, Mac as _};
 use sha2::{Digest as _, Sha256};
 
 use super::disk;
 use super::interface::Failure;
-use crate::kernel::domain::WallTime;
-use crate::kernel::domain::bits::hex;
 
 /// An access key. It has no `Debug`, so it cannot reach a log.
 pub(super) struct Credentials {

@@ -7,7 +7,7 @@ use tokio::io::AsyncWriteExt as _;
 
 use super::interface::{Failure, detail};
 use super::limits;
-use crate::edge::program::{Group, Tail, command, describe};
+use crate::program::{Group, Tail, command, describe};
 
 /// A program that has ended.
 #[derive(Debug)]

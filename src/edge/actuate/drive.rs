@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_kernel::domain::{Moment, span_words};
 use futures_util::future::BoxFuture;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
@@ -11,7 +12,6 @@ use super::interface::{Failure, Observed, Target, Wanted};
 use super::reconcile::{
     Answer, Call, CallId, News, Reconciler, Request, State, Status, Timing, foreign,
 };
-use crate::kernel::domain::{Moment, span_words};
 
 /// Keeps the target called `name` on the routes from `routes`, and publishes its `status`. Runs until the sender of the routes is
 /// dropped. Needs a multi-threaded runtime, because targets write files.

@@ -1,16 +1,17 @@
 //! A program or a webhook. Both get the same JSON; exit codes and HTTP statuses name the same results.
 
+use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
-use biplane_wire::Decode;
+use biplane_kernel::domain::{Epoch, whole_ms};
+use serde::Deserialize;
 use serde_json::json;
 
 use super::http::{Http, host_of};
 use super::interface::{Failure, Observed, Reply, Stamp, Target, Wanted, detail};
 use super::settings::Transport;
 use super::{command, disk};
-use crate::edge::notify::signature;
-use crate::kernel::domain::{Epoch, SortedMap, whole_ms};
+use crate::notify::signature;
 
 /// The shortest secret of a webhook.
 const SECRET_BYTES: usize = 16;
@@ -27,13 +28,13 @@ pub(super) struct External {
 }
 
 /// The answer to `observe`.
-#[derive(Debug, Decode)]
+#[derive(Debug, Deserialize)]
 struct Shown {
     epoch: Option<Epoch>,
     owner: Option<String>,
     group: Option<String>,
     plane: Option<String>,
-    routes: Option<SortedMap<String, u64>>,
+    routes: Option<BTreeMap<String, u64>>,
 }
 
 impl External {
@@ -148,7 +149,7 @@ impl Target for External {
 mod tests {
     use super::super::interface::tests::wanted;
     use super::*;
-    use crate::edge::names::Names;
+    use crate::names::Names;
 
     #[test]
     fn values_are_compared_by_weights_or_by_plane() {

@@ -15,7 +15,7 @@ use super::interface::{Failure, Observed, Reply, Target, Wanted};
 use super::limits;
 use super::settings::FileSettings;
 use super::template::{Scope, Template};
-use crate::edge::names::Names;
+use crate::names::Names;
 
 /// The driver. It has no precondition of its own.
 #[derive(Debug)]

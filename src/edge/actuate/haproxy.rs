@@ -2,6 +2,7 @@
 //!
 //! The socket has no status codes: a command that works prints nothing, or what was asked for.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
@@ -12,8 +13,7 @@ use tokio::time::Instant;
 use super::interface::{Failure, detail};
 use super::limits;
 use super::settings::HaproxySocket;
-use crate::edge::names::Names;
-use crate::kernel::domain::SortedSet;
+use crate::names::Names;
 
 /// The map that HAProxy loaded from `file`.
 pub(super) struct Map<'a> {
@@ -69,7 +69,7 @@ impl Map<'_> {
         self.check_level().await?;
         self.show().await?;
         let shown = self.ask("show backend").await?;
-        let backends: SortedSet<&str> = shown.lines().collect();
+        let backends: BTreeSet<&str> = shown.lines().collect();
         let mut named = texts.iter().flat_map(|text| text.lines()).filter_map(entry);
         match named.find(|(_, backend)| !backends.contains(backend)) {
             None => Ok(()),

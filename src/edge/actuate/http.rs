@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use biplane_kernel::domain::Endpoint;
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Full, Limited};
 use hyper::header::{CONNECTION, HOST, RETRY_AFTER, USER_AGENT};
@@ -17,11 +18,10 @@ use tokio_rustls::TlsConnector;
 
 use super::interface::{Failure, detail};
 use super::limits;
-use crate::edge::identity::webhook_tls;
-use crate::edge::names::Names;
-use crate::edge::notify::Address as Url;
-use crate::edge::stream::Stream;
-use crate::kernel::domain::Endpoint;
+use crate::identity::webhook_tls;
+use crate::names::Names;
+use crate::notify::Address as Url;
+use crate::stream::Stream;
 
 /// The client of one target.
 #[derive(Debug)]

@@ -1,15 +1,14 @@
 //! The interface that every kind of target implements.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
+use biplane_kernel::controller::RouteEntry;
+use biplane_kernel::domain::{Endpoint, Epoch, GroupName, PlaneName, ServiceName, legible};
 use futures_util::future::BoxFuture;
 
 use super::limits;
-use crate::kernel::controller::RouteEntry;
-use crate::kernel::domain::{
-    Endpoint, Epoch, GroupName, PlaneName, ServiceName, SortedMap, legible,
-};
 
 /// What a target should serve.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,9 +24,9 @@ pub struct Wanted {
     /// The active plane. A target without weights sends all traffic there.
     pub plane: PlaneName,
     /// The percentage of the traffic for each plane. The sum is 100.
-    pub weights: SortedMap<PlaneName, u8>,
+    pub weights: BTreeMap<PlaneName, u8>,
     /// The address of each plane of `weights`.
-    pub upstream: SortedMap<PlaneName, Endpoint>,
+    pub upstream: BTreeMap<PlaneName, Endpoint>,
     /// Whether only the active plane may get traffic, even as a backup.
     pub exclusive: bool,
 }
@@ -203,8 +202,9 @@ pub(super) fn detail(text: &str) -> String {
 
 #[cfg(test)]
 pub(super) mod tests {
+    use biplane_kernel::ledger::OnSwitch;
+
     use super::*;
-    use crate::kernel::ledger::OnSwitch;
 
     fn entry(counter: u64, plane: &str, share: u8) -> RouteEntry {
         let upstream = [("east", "192.0.2.20:443"), ("west", "[2001:db8::20]:8443")];
@@ -245,7 +245,7 @@ pub(super) mod tests {
     #[test]
     fn a_route_that_points_nowhere_is_never_wanted() {
         assert_eq!(of(&entry(1, "north", 0)), None);
-        assert_eq!(of(&RouteEntry { upstream: SortedMap::new(), ..entry(1, "east", 0) }), None);
+        assert_eq!(of(&RouteEntry { upstream: BTreeMap::new(), ..entry(1, "east", 0) }), None);
     }
 
     #[test]

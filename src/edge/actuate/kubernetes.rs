@@ -3,8 +3,10 @@
 //! The stamp is an annotation of the object. A `test` operation on it is the precondition, so changes of the object's status do not
 //! delay a switchover.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+use biplane_kernel::domain::PlaneName;
 use serde_json::{Value, json};
 
 use super::addresses::{Addresses, record_type};
@@ -12,7 +14,6 @@ use super::disk;
 use super::http::{Http, host_of};
 use super::interface::{Failure, Observed, Reply, Stamp, Target, Wanted};
 use super::settings::{KubernetesObject, KubernetesSettings};
-use crate::kernel::domain::{PlaneName, SortedMap};
 
 const ANNOTATION: &str = "biplane/epoch";
 const POINTER: &str = "/metadata/annotations/biplane~1epoch";
@@ -135,7 +136,7 @@ fn items(list: &Value) -> impl Iterator<Item = (usize, &Value)> {
 fn weights(
     object: &Value,
     wanted: &Wanted,
-    backends: &SortedMap<PlaneName, String>,
+    backends: &BTreeMap<PlaneName, String>,
 ) -> Result<Edit, Failure> {
     let invalid = |text: String| Err(Failure::Invalid(text));
     if let Some(plane) = wanted.weights.keys().find(|plane| !backends.contains_key(*plane)) {
@@ -203,7 +204,7 @@ fn dns_records(
         })
     };
     let (mut new, mut all) =
-        (SortedMap::from(["A", "AAAA"].map(|kind| (kind, own(kind)))), Vec::new());
+        (BTreeMap::from(["A", "AAAA"].map(|kind| (kind, own(kind)))), Vec::new());
     let old = &object["spec"]["endpoints"];
     for (_, record) in items(old) {
         let name = record["dnsName"].as_str().unwrap_or_default().trim_end_matches('.');

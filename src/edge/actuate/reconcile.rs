@@ -8,9 +8,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_kernel::domain::{Epoch, Moment, span_words};
+
 use super::interface::{Failure, Observed, Wanted};
 use super::limits;
-use crate::kernel::domain::{Epoch, Moment, span_words};
 
 /// The timers of one target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -2,6 +2,7 @@
 //!
 //! The stamp is the TXT record `_biplane.NAME`. Each update has it as a prerequisite, and replaces it together with the addresses.
 
+use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,9 +18,8 @@ use tokio::time::Instant;
 
 use super::interface::{Failure, Observed, Reply, Stamp, Target, Wanted};
 use super::settings::Rfc2136Settings;
-use crate::edge::identity::TsigKey;
-use crate::edge::names::{Names, Octets};
-use crate::kernel::domain::SortedSet;
+use crate::identity::TsigKey;
+use crate::names::{Names, Octets};
 
 /// The driver.
 #[derive(Debug)]
@@ -71,9 +71,9 @@ impl Rfc2136 {
         };
         let mut found = session.query(&records.name, Rtype::A).await?;
         found.extend(session.query(&records.name, Rtype::AAAA).await?);
-        let expected: SortedSet<_> =
+        let expected: BTreeSet<_> =
             addresses.iter().map(|ip| (records.ttl, data_of(*ip).1)).collect();
-        let matches = found.into_iter().collect::<SortedSet<_>>() == expected;
+        let matches = found.into_iter().collect::<BTreeSet<_>>() == expected;
         Ok(Observed { stamp, matches, version: version.unwrap_or_default() })
     }
 

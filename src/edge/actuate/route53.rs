@@ -3,8 +3,11 @@
 //! The stamp is the TXT record `_biplane.NAME`. A batch of changes is atomic, and deleting a record set fails unless it is named
 //! exactly. So each batch deletes the stamp as it was read: that is the precondition.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::SystemTime;
+
+use biplane_kernel::domain::WallTime;
 
 use super::addresses::record_type;
 use super::aws::{Credentials, Unsigned};
@@ -12,7 +15,6 @@ use super::http::{Http, Response, host_of};
 use super::interface::{Failure, Observed, Reply, Stamp, Target, Wanted};
 use super::settings::Route53Settings;
 use super::{limits, xml};
-use crate::kernel::domain::{SortedSet, WallTime};
 
 /// The driver.
 #[derive(Debug)]
@@ -29,7 +31,7 @@ struct RecordSet {
     identifier: String,
     weight: String,
     ttl: String,
-    values: SortedSet<String>,
+    values: BTreeSet<String>,
 }
 
 impl RecordSet {
@@ -106,15 +108,15 @@ impl Route53 {
         self.request("POST", "", body).await
     }
 
-    fn set(&self, kind: &str, values: SortedSet<String>) -> RecordSet {
+    fn set(&self, kind: &str, values: BTreeSet<String>) -> RecordSet {
         let ttl = self.settings.records.ttl.to_string();
         RecordSet { kind: kind.to_owned(), ttl, values, ..RecordSet::default() }
     }
 
     /// The address records of a route: weighted only during a shift. A plane without traffic has none, because Route 53 answers with a
     /// set of weight 0 if it is the only one of its type.
-    fn record_sets(&self, wanted: &Wanted) -> Result<SortedSet<RecordSet>, Failure> {
-        let (weighted, mut sets) = (wanted.serving().count() > 1, SortedSet::new());
+    fn record_sets(&self, wanted: &Wanted) -> Result<BTreeSet<RecordSet>, Failure> {
+        let (weighted, mut sets) = (wanted.serving().count() > 1, BTreeSet::new());
         for (plane, weight) in wanted.serving() {
             let addresses = self.settings.records.of(wanted, plane)?;
             for kind in addresses.iter().map(record_type) {
@@ -141,7 +143,7 @@ impl Route53 {
         if sets.iter().any(|set| xml::text(set, "Type") == "CNAME") {
             return Err(Failure::of_cname(name));
         }
-        let found: SortedSet<_> = sets.iter().map(|set| RecordSet::parse(set)).collect();
+        let found: BTreeSet<_> = sets.iter().map(|set| RecordSet::parse(set)).collect();
         let version = stamps.iter().chain(&sets).map(|set| format!("<Set>{set}</Set>")).collect();
         Ok(Observed { stamp, matches: found == self.record_sets(wanted)?, version })
     }

@@ -1,6 +1,9 @@
 //! The settings of targets, and the driver for each kind.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+
+use biplane_kernel::domain::{Address, GatewayName, PlaneName, ServiceName};
 
 use super::addresses::Addresses;
 use super::aws::Credentials;
@@ -14,10 +17,9 @@ use super::reconcile::Timing;
 use super::rfc2136::Rfc2136;
 use super::route53::Route53;
 use super::template::Template;
-use crate::edge::identity::TsigKey;
-use crate::edge::names::Names;
-use crate::edge::notify::Address as Url;
-use crate::kernel::domain::{Address, GatewayName, PlaneName, ServiceName, SortedMap};
+use crate::identity::TsigKey;
+use crate::names::Names;
+use crate::notify::Address as Url;
 
 /// One table `[targets.NAME]`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -134,7 +136,7 @@ pub struct KubernetesSettings {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum KubernetesObject {
     /// Weights of the backends; the value is the name of each plane's backend.
-    HttpRoute(SortedMap<PlaneName, String>),
+    HttpRoute(BTreeMap<PlaneName, String>),
     /// The endpoints of a Service without a selector.
     EndpointSlice(Addresses),
     /// Records for external-dns.

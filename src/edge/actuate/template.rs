@@ -4,10 +4,10 @@
 
 use std::path::Path;
 
+use biplane_kernel::domain::{PlaneName, nearest};
+
 use super::interface::{Failure, Wanted};
 use super::limits;
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::{PlaneName, nearest};
 
 const VARIABLES: [&str; 12] = [
     "address",
@@ -116,7 +116,7 @@ impl<'a> Scope<'a> {
             "slots" => {
                 // The other plane takes the slots from below, so a growing share moves nobody back.
                 let mut serving: Vec<_> = wanted.serving().collect();
-                serving.order_by_key(|(plane, _)| **plane == wanted.plane);
+                serving.sort_by_key(|(plane, _)| **plane == wanted.plane);
                 let slots = |(plane, weight): (_, u8)| std::iter::repeat_n(plane, weight.into());
                 serving.into_iter().flat_map(slots).collect()
             }

@@ -5,7 +5,7 @@ use std::convert::Infallible;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode, json};
+use biplane_kernel::domain::{Epoch, GroupName, HolderName, PlaneName};
 use bytes::Bytes;
 use http_body_util::Full;
 use hyper::body::Incoming;
@@ -13,20 +13,19 @@ use hyper::header::CONTENT_TYPE;
 use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
+use serde::{Deserialize, Serialize};
 use tokio::net::{TcpListener, UnixListener};
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
 use super::limits::{ASK_BYTES, ASK_PATIENCE, ASKERS};
 use super::watchdog::WatchdogState;
-use crate::edge::stream::Stream;
-use crate::edge::task;
-use crate::kernel::domain::{Epoch, GroupName, HolderName, PlaneName};
+use crate::stream::Stream;
 
 const PLAIN: &str = "text/plain; charset=utf-8";
 
 /// The answer to `GET /may-act/GROUP`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MayAct {
     /// The group.
     pub group: GroupName,
@@ -45,7 +44,7 @@ pub struct MayAct {
 }
 
 /// The answer to `GET /ready/GROUP`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ready {
     /// The group.
     pub group: GroupName,
@@ -59,7 +58,7 @@ pub struct Ready {
 }
 
 /// The answer to `GET /status`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct AgentStatus {
     /// The agent's name.
     pub name: HolderName,
@@ -78,7 +77,7 @@ pub struct AgentStatus {
 }
 
 /// A watchdog device.
-#[derive(Clone, Debug, PartialEq, Eq, Encode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct WatchdogStatus {
     /// Its path.
     pub device: PathBuf,
@@ -89,7 +88,7 @@ pub struct WatchdogStatus {
 }
 
 /// One group.
-#[derive(Clone, Debug, PartialEq, Eq, Encode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct GroupStatus {
     /// As `GET /may-act/GROUP` shows it.
     #[serde(flatten)]
@@ -147,7 +146,7 @@ pub async fn serve_unix(asked: Arc<dyn Asked>, listener: UnixListener, stop: Can
 fn serve_one(asked: &Arc<dyn Asked>, stream: Stream, room: &Arc<Semaphore>) {
     let Ok(permit) = Arc::clone(room).try_acquire_owned() else { return };
     let asked = Arc::clone(asked);
-    task::spawn(async move {
+    tokio::spawn(async move {
         let service = service_fn(|request| {
             let answer = answer(asked.as_ref(), &request);
             async { Ok::<_, Infallible>(answer) }
@@ -192,7 +191,7 @@ fn answer(asked: &dyn Asked, request: &Request<Incoming>) -> Response<Full<Bytes
 }
 
 /// With a status too, for those who ask with a shell, and for checks.
-fn answer_of<T: Encode>(known: Option<T>, yes: impl Fn(&T) -> bool) -> Response<Full<Bytes>> {
+fn answer_of<T: Serialize>(known: Option<T>, yes: impl Fn(&T) -> bool) -> Response<Full<Bytes>> {
     match known {
         Some(said) if yes(&said) => json(StatusCode::OK, &said),
         Some(said) => json(StatusCode::SERVICE_UNAVAILABLE, &said),
@@ -200,8 +199,8 @@ fn answer_of<T: Encode>(known: Option<T>, yes: impl Fn(&T) -> bool) -> Response<
     }
 }
 
-fn json<T: Encode>(status: StatusCode, value: &T) -> Response<Full<Bytes>> {
-    let body = json::to_vec(value).expect("names, numbers and words are all JSON");
+fn json<T: Serialize>(status: StatusCode, value: &T) -> Response<Full<Bytes>> {
+    let body = serde_json::to_vec(value).expect("names, numbers and words are all JSON");
     typed(status, "application/json", body.into())
 }
 

@@ -1,23 +1,24 @@
 //! Hooks that have begun and not ended: on the disk before they do anything. When the agent is killed they go on, and an `activate`
 //! among them could start the service after the next agent has fenced: so that one kills them before it does anything else.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use biplane_wire::{Decode, Encode};
+use biplane_kernel::domain::GroupName;
+use biplane_kernel::lease::HookKind;
+use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use super::cgroup;
 use super::kept::{KeptError, put, read};
 use super::limits::{LEFT_LOOK, LEFT_PATIENCE};
 use super::process;
-use crate::kernel::domain::{GroupName, SortedMap};
-use crate::kernel::lease::HookKind;
 
 /// Its name in the agent's directory.
 const NAME: &str = "running.json";
 
 /// One hook that runs.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct HookProcess {
     /// Which hook.
@@ -71,7 +72,7 @@ pub struct LeftHook {
 #[derive(Debug)]
 pub struct Begun {
     dir: PathBuf,
-    held: SortedMap<GroupName, HookProcess>,
+    held: BTreeMap<GroupName, HookProcess>,
 }
 
 impl Begun {

@@ -7,8 +7,8 @@ use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
-use crate::kernel::domain::GroupName;
-use crate::kernel::lease::HookKind;
+use biplane_kernel::domain::GroupName;
+use biplane_kernel::lease::HookKind;
 
 /// Why hooks do not run in cgroups.
 #[derive(Debug, thiserror::Error)]

@@ -5,6 +5,7 @@
 
 use std::process::Stdio;
 
+use biplane_kernel::lease::HookKind;
 use rustix::fs::{Access, access};
 use tokio::io::AsyncWriteExt as _;
 use tokio::process::{Child, ChildStdin};
@@ -14,9 +15,7 @@ use super::begun::HookProcess;
 use super::cgroup::HookCgroup;
 use super::limits::{HOOK_GRACE, HOOK_WORDS};
 use super::process;
-use crate::edge::program::{Tail, command, describe};
-use crate::edge::task;
-use crate::kernel::lease::HookKind;
+use crate::program::{Tail, command, describe};
 
 /// Waits for a word, then becomes the hook; where none comes, the agent has ended, and it does too. What the shell adds to its
 /// environment is not handed on.
@@ -146,7 +145,7 @@ impl WaitingHook {
             // One that hangs in the kernel does nothing more, for it is killed: nobody waits for it, least of all a fence.
             let mut gone = Box::pin(async move { child.wait().await });
             if tokio::time::timeout(HOOK_GRACE, &mut gone).await.is_err() {
-                task::spawn(gone);
+                tokio::spawn(gone);
             }
         }
         HookEnd { said: output.text(HOOK_GRACE).await, ..end }

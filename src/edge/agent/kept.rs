@@ -1,17 +1,19 @@
 //! What was fenced, by group: on the disk before anybody hears that it has stopped. And the processes that ran on this disk: the
 //! directory is locked, so that whoever runs knows that those before it have ended.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{File, OpenOptions};
 use std::io::{Read as _, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
-use biplane_wire::{Decode, Encode, json};
+use biplane_kernel::domain::{Epoch, GroupName};
+use biplane_kernel::lease::Run;
 use rustix::fs::{FlockOperation, flock};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 
 use super::limits::{KEPT_BYTES, RUNS_KEPT};
-use crate::kernel::domain::{Epoch, GroupName, SortedMap, SortedSet};
-use crate::kernel::lease::Run;
 
 /// Its name in the agent's directory.
 const NAME: &str = "fenced.json";
@@ -44,12 +46,12 @@ pub enum KeptError {
 }
 
 /// What the file holds.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Held {
     /// Up to which epoch each group was fenced.
     #[serde(default)]
-    fenced: SortedMap<GroupName, Epoch>,
+    fenced: BTreeMap<GroupName, Epoch>,
     /// The processes that ran here and for which nobody has answered yet; the newest is the one that runs.
     #[serde(default)]
     runs: Vec<Run>,
@@ -99,8 +101,8 @@ impl Kept {
     ///
     /// # Errors
     /// When the disk does not have it.
-    pub fn begin(&mut self, run: Run) -> Result<SortedSet<Run>, KeptError> {
-        let before: SortedSet<Run> = self.held.runs.iter().copied().collect();
+    pub fn begin(&mut self, run: Run) -> Result<BTreeSet<Run>, KeptError> {
+        let before: BTreeSet<Run> = self.held.runs.iter().copied().collect();
         self.change(|held| {
             // Of too many the oldest stay: one of them may have held something, and the others only tried to start.
             held.runs.truncate(RUNS_KEPT - 1);
@@ -113,7 +115,7 @@ impl Kept {
     ///
     /// # Errors
     /// When the disk does not have it: they are told once more by the next process, which does no harm.
-    pub fn answered(&mut self, runs: &SortedSet<Run>) -> Result<(), KeptError> {
+    pub fn answered(&mut self, runs: &BTreeSet<Run>) -> Result<(), KeptError> {
         self.change(|held| held.runs.retain(|run| !runs.contains(run)))
     }
 
@@ -150,7 +152,7 @@ impl Kept {
 ///
 /// # Errors
 /// When it cannot be read; `next` says what is not known then, and what to see to.
-pub(super) fn read<T: Decode>(file: &Path, next: &str) -> Result<Option<T>, KeptError> {
+pub(super) fn read<T: DeserializeOwned>(file: &Path, next: &str) -> Result<Option<T>, KeptError> {
     let fault = |why| KeptError::File { file: file.to_owned(), why };
     match File::open(file) {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
@@ -158,7 +160,7 @@ pub(super) fn read<T: Decode>(file: &Path, next: &str) -> Result<Option<T>, Kept
         Ok(opened) => {
             let mut text = String::new();
             opened.take(KEPT_BYTES).read_to_string(&mut text).map_err(fault)?;
-            json::from_str(&text).map(Some).map_err(|why| KeptError::Unreadable {
+            serde_json::from_str(&text).map(Some).map_err(|why| KeptError::Unreadable {
                 file: file.to_owned(),
                 why: format!("{why}; {next}"),
             })
@@ -170,10 +172,10 @@ pub(super) fn read<T: Decode>(file: &Path, next: &str) -> Result<Option<T>, Kept
 ///
 /// # Errors
 /// When it does not: then the file holds what it held, or this.
-pub(super) fn put<T: Encode>(dir: &Path, name: &str, held: &T) -> Result<(), KeptError> {
+pub(super) fn put<T: Serialize>(dir: &Path, name: &str, held: &T) -> Result<(), KeptError> {
     let (file, new) = (dir.join(name), dir.join(format!("{name}.new")));
     let written = || {
-        let bytes = json::to_vec(held)?;
+        let bytes = serde_json::to_vec(held)?;
         let mut options = OpenOptions::new();
         let mut to = options.write(true).create(true).truncate(true).mode(0o600).open(&new)?;
         to.write_all(&bytes)?;

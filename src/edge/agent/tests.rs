@@ -3,12 +3,12 @@
 use std::os::unix::fs::PermissionsExt as _;
 use std::time::Duration;
 
+use biplane_kernel::domain::{Epoch, GroupName, HolderName, PlaneName};
+use biplane_kernel::lease::{HookKind, Run};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio_util::sync::CancellationToken;
 
 use super::*;
-use crate::kernel::domain::{Epoch, GroupName, HolderName, PlaneName};
-use crate::kernel::lease::{HookKind, Run};
 
 mod device;
 mod left;

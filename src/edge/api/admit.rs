@@ -9,8 +9,10 @@ use axum::extract::{MatchedPath, Request, State};
 use axum::http::{HeaderMap, HeaderValue, Method, Uri, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
-use biplane_wire::{Decode, json};
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::{Principal, WallTime};
 use futures_util::FutureExt as _;
+use serde::Deserialize;
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::ApiState;
@@ -23,9 +25,7 @@ use super::problem::{Problem, ProblemKind};
 use super::reauthorize::Leave;
 use super::roles;
 use super::site::refuse_foreign;
-use crate::edge::identity::Fingerprint;
-use crate::kernel::controller::View;
-use crate::kernel::domain::{Principal, WallTime};
+use crate::identity::Fingerprint;
 
 /// Which node answered.
 pub(super) const NODE: &str = "biplane-node";
@@ -173,7 +173,7 @@ async fn enter(
     if let Allowed::DryRun { otherwise } = allowed {
         let body =
             read_body(std::mem::take(request.body_mut()), BODY_BYTES, state.limits.body).await?;
-        if !json::from_slice::<DryRun>(&body).is_ok_and(|body| body.dry_run) {
+        if !serde_json::from_slice::<DryRun>(&body).is_ok_and(|body| body.dry_run) {
             return Err(otherwise);
         }
         *request.body_mut() = body.into();
@@ -192,7 +192,7 @@ enum Allowed {
 }
 
 /// The part of a body that makes a request a dry run.
-#[derive(Decode)]
+#[derive(Deserialize)]
 struct DryRun {
     dry_run: bool,
 }

@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::Response;
-use biplane_wire::{Decode, Encode};
+use biplane_kernel::controller::Action;
+use biplane_kernel::domain::{AlarmId, AskId};
+use serde::{Deserialize, Serialize};
 
 use super::ApiState;
 use super::caller::Caller;
@@ -13,12 +15,10 @@ use super::extract::{Named, Payload, reason};
 use super::limits::BODY_BYTES;
 use super::problem::Problem;
 use super::read::{Seen, no_such};
-use crate::edge::schema::JsonSchema;
-use crate::kernel::controller::Action;
-use crate::kernel::domain::{AlarmId, AskId};
 
 /// Body of the answers to asks and alarms.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ReasonBody {
     /// Why, or what is done about it.

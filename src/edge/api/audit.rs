@@ -6,14 +6,14 @@ use axum::extract::{FromRequestParts, Query, State};
 use axum::http::StatusCode;
 use axum::http::request::Parts;
 use axum::response::Response;
-use biplane_wire::Decode;
+use serde::Deserialize;
 
 use super::ApiState;
 use super::command::rendered;
 use super::problem::{Problem, ProblemKind};
 use super::read::Seen;
 
-#[derive(Debug, Default, Decode)]
+#[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct FromQuery {
     #[serde(default)]

@@ -2,16 +2,16 @@
 
 use std::sync::Arc;
 
+use biplane_kernel::controller::{
+    Action, CarrierReport, DataPlaneHint, Explanation, GatewayReport, NameTable, Offer, Response,
+    RouteTable, Status, SwitchoverRecord, View,
+};
+use biplane_kernel::domain::{GroupName, Lineage, Moment, WallTime};
+use biplane_kernel::ledger::AuditPage;
 use futures_util::future::BoxFuture;
 use tokio::sync::watch;
 
 use super::parties::{Party, Visit};
-use crate::kernel::controller::{
-    Action, CarrierReport, DataPlaneHint, Explanation, GatewayReport, NameTable, Offer, Response,
-    RouteTable, Status, SwitchoverRecord, View,
-};
-use crate::kernel::domain::{GroupName, Lineage, Moment, WallTime};
-use crate::kernel::ledger::AuditPage;
 
 /// The node behind the API. The runtime implements it with channels to the kernel's thread.
 pub trait Backend: Send + Sync + 'static {

@@ -4,13 +4,13 @@ use std::ops::Deref;
 
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
+use biplane_kernel::controller::{Action, Response as Reply, SwitchKind};
+use biplane_kernel::domain::{AccessRole, Principal, reasons};
 
 use super::ApiState;
 use super::extract::idempotency_key;
 use super::problem::{Problem, ProblemKind};
 use super::read::internal;
-use crate::kernel::controller::{Action, Response as Reply, SwitchKind};
-use crate::kernel::domain::{AccessRole, Principal, reasons};
 
 /// The authenticated sender of a command.
 #[derive(Clone, Debug)]

@@ -1,11 +1,21 @@
 //! Writes: an operator's commands, a gateway's reports and hints.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use axum::extract::State;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
-use biplane_wire::{Decode, Encode, json};
+use biplane_kernel::controller::{
+    Action, DataPlaneHint, GatewayReport, Response as Reply, SwitchKind, SwitchRequest,
+};
+use biplane_kernel::domain::{
+    AccessRole, AskId, Epoch, GatewayName, GroupName, Incarnation, PlaneName, RuleName, ServiceName,
+};
+use biplane_kernel::ledger::{Cluster, Ledger};
+use biplane_kernel::shift::Traffic;
+use biplane_kernel::switchover::AcceptedLoss;
+use serde::{Deserialize, Serialize};
 
 use super::ApiState;
 use super::alarm::ReasonBody;
@@ -17,20 +27,10 @@ use super::holder::LeasesBody;
 use super::limits::{BODY_BYTES, REPORT_BYTES, SPAN_MAX_MS};
 use super::problem::{Problem, ProblemKind};
 use super::read::{json_bytes, no_such_group, no_such_plane};
-use crate::edge::schema::JsonSchema;
-use crate::kernel::controller::{
-    Action, DataPlaneHint, GatewayReport, Response as Reply, SwitchKind, SwitchRequest,
-};
-use crate::kernel::domain::{
-    AccessRole, AskId, Epoch, GatewayName, GroupName, Incarnation, PlaneName, RuleName,
-    ServiceName, SortedMap, SortedSet,
-};
-use crate::kernel::ledger::{Cluster, Ledger};
-use crate::kernel::shift::Traffic;
-use crate::kernel::switchover::AcceptedLoss;
 
 /// Body of `POST /v1/groups/{name}/switch`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct SwitchBody {
     /// To where; the other plane when absent.
@@ -50,15 +50,16 @@ pub struct SwitchBody {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub accept_loss: Option<String>,
     /// Safety rules that are not to stand in the way, by their names. The record says which were broken.
-    #[serde(default, rename = "override", skip_serializing_if = "SortedSet::is_empty")]
-    pub overrides: SortedSet<RuleName>,
+    #[serde(default, rename = "override", skip_serializing_if = "BTreeSet::is_empty")]
+    pub overrides: BTreeSet<RuleName>,
     /// Why.
     #[serde(default)]
     pub reason: String,
 }
 
 /// Body of `POST /v1/freeze` and `/v1/groups/{name}/freeze`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct FreezeBody {
     /// On or off.
@@ -68,7 +69,7 @@ pub struct FreezeBody {
     pub reason: String,
     /// For how long, in milliseconds; until thawed when absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(range(min = 1, max = 31_536_000_000_u64))]
+    #[cfg_attr(test, schemars(range(min = 1, max = 31_536_000_000_u64)))]
     pub for_ms: Option<u64>,
     /// Whether switchovers under way turn back, as far as their route has not changed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -76,7 +77,8 @@ pub struct FreezeBody {
 }
 
 /// Body of `POST /v1/planes/{name}/drain`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct DrainBody {
     /// On or off.
@@ -86,12 +88,13 @@ pub struct DrainBody {
     pub reason: String,
     /// For how long, in milliseconds; until lifted when absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(range(min = 1, max = 31_536_000_000_u64))]
+    #[cfg_attr(test, schemars(range(min = 1, max = 31_536_000_000_u64)))]
     pub for_ms: Option<u64>,
 }
 
 /// The answer to an accepted switch.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct AcceptedBody {
     /// The id of the switchover.
     pub switchover: String,
@@ -102,7 +105,8 @@ pub struct AcceptedBody {
 }
 
 /// Body of `POST /v1/groups/{name}/certify-fenced`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct CertifyBody {
     /// The plane on whose hosts nobody acts any more.
@@ -116,7 +120,8 @@ pub struct CertifyBody {
 }
 
 /// The answer where another person has to approve.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct AskedBody {
     /// The ask that another person answers.
     pub ask: AskId,
@@ -124,22 +129,24 @@ pub struct AskedBody {
     pub url: String,
 }
 
-#[derive(Debug, Decode, JsonSchema)]
+#[derive(Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub(super) struct ReportBody {
     gateway: GatewayName,
     incarnation: Incarnation,
-    groups: SortedMap<GroupName, Epoch>,
+    groups: BTreeMap<GroupName, Epoch>,
     connections_failed: u64,
     /// The same by group; groups that lost none are left out.
     #[serde(default)]
-    lost: SortedMap<GroupName, u64>,
+    lost: BTreeMap<GroupName, u64>,
     /// What became of the connections of each group since its route changed.
     #[serde(default)]
-    traffic: SortedMap<GroupName, Traffic>,
+    traffic: BTreeMap<GroupName, Traffic>,
 }
 
-#[derive(Debug, Decode, JsonSchema)]
+#[derive(Debug, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub(super) struct HintBody {
     gateway: GatewayName,
@@ -464,7 +471,7 @@ fn accepted(switchover: String, repeated: bool) -> Result<Response, Problem> {
 }
 
 /// It stands in the log, and can be followed there.
-pub(super) fn accepted_at<T: Encode>(url: &str, body: &T) -> Result<Response, Problem> {
+pub(super) fn accepted_at<T: Serialize>(url: &str, body: &T) -> Result<Response, Problem> {
     let location = HeaderValue::from_str(url);
     let mut response = rendered(StatusCode::ACCEPTED, body)?;
     if let Ok(location) = location {
@@ -473,8 +480,8 @@ pub(super) fn accepted_at<T: Encode>(url: &str, body: &T) -> Result<Response, Pr
     Ok(response)
 }
 
-pub(super) fn rendered<T: Encode>(status: StatusCode, value: &T) -> Result<Response, Problem> {
-    let json = json::to_vec(value).map_err(|error| {
+pub(super) fn rendered<T: Serialize>(status: StatusCode, value: &T) -> Result<Response, Problem> {
+    let json = serde_json::to_vec(value).map_err(|error| {
         Problem::new(ProblemKind::Internal, error.to_string(), "report this with the log")
     })?;
     Ok(json_bytes(status, json.into()))

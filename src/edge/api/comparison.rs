@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use axum::response::Response;
+use biplane_kernel::domain::GroupName;
 
 use super::extract::Named;
 use super::problem::{Problem, ProblemKind};
 use super::read::{Seen, no_such_group};
-use crate::kernel::domain::GroupName;
 
 pub(super) async fn all(seen: Seen) -> Result<Response, Problem> {
     let view = Arc::clone(seen.view());

@@ -1,12 +1,16 @@
 //! `/v1/config`: the configuration in force, earlier ones, and another in its place.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use axum::extract::State;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::Response;
-use biplane_wire::{Decode, Encode, json};
+use biplane_kernel::controller::{Action, ConfigPlan, ConfigRequest, Response as Reply};
+use biplane_kernel::domain::WallTime;
+use biplane_kernel::ledger::{Cluster, KeptConfig, Ledger};
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 use tokio::sync::SemaphorePermit;
 
 use super::ApiState;
@@ -17,17 +21,13 @@ use super::limits::CONFIG_BYTES;
 use super::problem::{Problem, ProblemKind};
 use super::read::{Seen, internal, no_such};
 use super::response_memory::Shared;
-use crate::edge::schema::JsonSchema;
-use crate::edge::task;
-use crate::kernel::controller::{Action, ConfigPlan, ConfigRequest, Response as Reply};
-use crate::kernel::domain::{SortedMap, WallTime};
-use crate::kernel::ledger::{Cluster, KeptConfig, Ledger};
 
 /// From the text of a cluster file to its settings and its warnings, or to its faults in words.
 pub type ReadConfig = Arc<dyn Fn(&str) -> Result<(Cluster, Vec<String>), String> + Send + Sync>;
 
 /// The answer to a dry run of `PUT /v1/config`.
-#[derive(Debug, Encode, JsonSchema)]
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub(super) struct ConfigDryRun {
     #[serde(flatten)]
     plan: ConfigPlan,
@@ -37,7 +37,8 @@ pub(super) struct ConfigDryRun {
 }
 
 /// Who put a configuration in force, when and why.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct ConfigOrigin {
     /// Who.
     pub by: String,
@@ -48,7 +49,8 @@ pub struct ConfigOrigin {
 }
 
 /// `GET /v1/config` and `GET /v1/config/{version}`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct ConfigBody {
     /// Its number; also in `ETag`.
     pub version: u64,
@@ -61,11 +63,12 @@ pub struct ConfigBody {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<ConfigOrigin>,
     /// The configurations that are kept, by number. Each is at `/v1/config/{version}`.
-    pub kept: SortedMap<u64, ConfigOrigin>,
+    pub kept: BTreeMap<u64, ConfigOrigin>,
 }
 
 /// Body of `PUT /v1/config`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ConfigWish {
     /// The whole cluster file.
@@ -79,7 +82,8 @@ pub struct ConfigWish {
 }
 
 /// The answer to a configuration that is in force now.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct ConfiguredBody {
     /// Its number; also in `ETag`.
     pub version: u64,
@@ -117,8 +121,8 @@ pub(super) async fn kept(
 #[derive(Debug, Default)]
 pub(super) struct Shown {
     in_force: u64,
-    kept: SortedMap<u64, Arc<KeptConfig>>,
-    texts: SortedMap<u64, Bytes>,
+    kept: BTreeMap<u64, Arc<KeptConfig>>,
+    texts: BTreeMap<u64, Bytes>,
 }
 
 impl Shown {
@@ -127,7 +131,7 @@ impl Shown {
         let (in_force, kept) = (ledger.config_version(), ledger.configs());
         // What is the same in memory is not compared sign by sign.
         if self.in_force != in_force || self.kept != *kept {
-            *self = Self { in_force, kept: kept.clone(), texts: SortedMap::new() };
+            *self = Self { in_force, kept: kept.clone(), texts: BTreeMap::new() };
         }
     }
 }
@@ -145,7 +149,8 @@ async fn show(state: &ApiState, seen: Seen, version: u64) -> Result<Response, Pr
     let text = match shown.texts.get(&version) {
         Some(text) => text.clone(),
         None => {
-            let json = task::spawn_blocking(move || json::to_vec(&body_of(&ledger, version)));
+            let json =
+                tokio::task::spawn_blocking(move || serde_json::to_vec(&body_of(&ledger, version)));
             let json = json.await.map_err(|error| internal(&error.to_string()))?;
             let json = json.map_err(|error| internal(&error.to_string()))?;
             let text = state.under_way.counted(Bytes::from(json))?;
@@ -217,7 +222,7 @@ pub(super) async fn checked(
     text: String,
 ) -> Result<(String, (Cluster, Vec<String>)), Problem> {
     let read = Arc::clone(&state.read_config);
-    let checked = task::spawn_blocking(move || read(&text).map(|cluster| (text, cluster)));
+    let checked = tokio::task::spawn_blocking(move || read(&text).map(|cluster| (text, cluster)));
     let checked = checked.await.map_err(|error| {
         Problem::new(ProblemKind::Internal, error.to_string(), "report this with the log")
     })?;

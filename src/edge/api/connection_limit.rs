@@ -1,16 +1,15 @@
 //! How many connections each address has: no single one may take all the room, and consoles have a room of their own.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use crate::kernel::domain::SortedMap;
-
 /// Connections by address. Bounded by the number of connections.
 #[derive(Debug, Default)]
 struct Crowd {
-    by_address: Mutex<SortedMap<IpAddr, usize>>,
+    by_address: Mutex<BTreeMap<IpAddr, usize>>,
 }
 
 /// One connection's place; given back when it is dropped.

@@ -1,11 +1,15 @@
 //! `/v1/drills`: moves that are practised.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
-use biplane_wire::{Decode, Encode};
+use biplane_kernel::controller::{Action, DrillRequest};
+use biplane_kernel::domain::{DrillId, GroupName, RuleName, whole_ms};
+use biplane_kernel::drill::{DrillKind, limits};
+use serde::{Deserialize, Serialize};
 
 use super::ApiState;
 use super::alarm::ReasonBody;
@@ -16,13 +20,10 @@ use super::limits::{BODY_BYTES, SPAN_MAX_MS};
 use super::listing::{Listing, Newest};
 use super::problem::Problem;
 use super::read::{LAST, Seen, confirmed, no_such, no_such_group};
-use crate::edge::schema::JsonSchema;
-use crate::kernel::controller::{Action, DrillRequest};
-use crate::kernel::domain::{DrillId, GroupName, RuleName, SortedSet, whole_ms};
-use crate::kernel::drill::{DrillKind, limits};
 
 /// Body of `POST /v1/drills`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct DrillBody {
     /// The group.
@@ -32,15 +33,15 @@ pub struct DrillBody {
     pub kind: DrillKind,
     /// Users are to be served by the other plane after so many milliseconds; later the drill has failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(range(min = 1, max = 31_536_000_000_u64))]
+    #[cfg_attr(test, schemars(range(min = 1, max = 31_536_000_000_u64)))]
     pub goal_ms: Option<u64>,
     /// For so many milliseconds the group stays there: a minute when absent, at most a week.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(range(max = 604_800_000_u64))]
+    #[cfg_attr(test, schemars(range(max = 604_800_000_u64)))]
     pub stay_ms: Option<u64>,
     /// Safety rules that are not to stand in its way, by their names. The record says which were broken.
-    #[serde(default, rename = "override", skip_serializing_if = "SortedSet::is_empty")]
-    pub overrides: SortedSet<RuleName>,
+    #[serde(default, rename = "override", skip_serializing_if = "BTreeSet::is_empty")]
+    pub overrides: BTreeSet<RuleName>,
     /// Only say what would happen.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub dry_run: bool,
@@ -50,7 +51,8 @@ pub struct DrillBody {
 }
 
 /// The answer to a drill that stands in the log.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct DrillBegun {
     /// The drill. What came of it, a refusal too, stands in its record.
     pub drill: DrillId,

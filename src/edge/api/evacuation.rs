@@ -1,11 +1,16 @@
 //! `/v1/evacuations`: a plane that is left by all.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
-use biplane_wire::{Decode, Encode};
+use biplane_kernel::controller::{Action, View};
+use biplane_kernel::domain::{EvacuationId, GroupName, PlaneName};
+use biplane_kernel::ledger::{self, RefusalReason};
+use biplane_kernel::switchover::Kind;
+use serde::{Deserialize, Serialize};
 
 use super::ApiState;
 use super::alarm::ReasonBody;
@@ -15,11 +20,6 @@ use super::extract::{Named, Payload, reason, within};
 use super::limits::BODY_BYTES;
 use super::problem::Problem;
 use super::read::{LAST, Seen, confirmed, no_such, no_such_plane};
-use crate::edge::schema::JsonSchema;
-use crate::kernel::controller::{Action, View};
-use crate::kernel::domain::{EvacuationId, GroupName, PlaneName, SortedMap, SortedSet};
-use crate::kernel::ledger::{self, RefusalReason};
-use crate::kernel::switchover::Kind;
 
 /// Groups that leave a plane at a time when nobody says.
 const AT_ONCE: u32 = 10;
@@ -27,12 +27,13 @@ const AT_ONCE: u32 = 10;
 const WARNINGS: usize = 100;
 
 /// Body of `POST /v1/planes/{name}/evacuate`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct EvacuateBody {
     /// So many groups move at a time: ten when absent, at most 500.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(range(min = 1, max = 500))]
+    #[cfg_attr(test, schemars(range(min = 1, max = 500)))]
     pub at_once: Option<u32>,
     /// Only say what would happen.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -43,14 +44,15 @@ pub struct EvacuateBody {
 }
 
 /// What an evacuation would do as things are now.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct EvacuationPlan {
     /// The plane that would be left, and drained.
     pub plane: PlaneName,
     /// Groups that would leave it.
-    pub leave: SortedSet<GroupName>,
+    pub leave: BTreeSet<GroupName>,
     /// Groups that would stay, each with the reason.
-    pub stay: SortedMap<GroupName, String>,
+    pub stay: BTreeMap<GroupName, String>,
     /// What would keep it from beginning now; absent when nothing would.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub obstacles: Vec<String>,
@@ -60,7 +62,8 @@ pub struct EvacuationPlan {
 }
 
 /// The answer to an evacuation that stands in the log.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct EvacuationBegun {
     /// Its id.
     pub evacuation: EvacuationId,
@@ -116,7 +119,7 @@ fn plan(view: &View, plane: PlaneName) -> Result<EvacuationPlan, Problem> {
         return Err(no_such_plane(plane.as_str(), view.cluster.as_deref()));
     }
     let ledger = &view.ledger;
-    let (mut leave, mut stay) = (SortedSet::new(), SortedMap::new());
+    let (mut leave, mut stay) = (BTreeSet::new(), BTreeMap::new());
     let to = view.cluster.as_ref().and_then(|config| config.other_plane(&plane));
     for (group, why) in ledger::evacuation_plan(ledger, &plane) {
         match why.or_else(|| view.unreachable(&group, to?)) {

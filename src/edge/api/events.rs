@@ -10,9 +10,12 @@ use axum::extract::{FromRequestParts, Query, State};
 use axum::http::HeaderMap;
 use axum::http::request::Parts;
 use axum::response::Response;
-use biplane_wire::{Decode, Encode, json};
+use biplane_kernel::controller::{Action, Response as Reply, View};
+use biplane_kernel::domain::{EventId, GroupName, Principal};
+use biplane_kernel::ledger::{About, EventKind, LoggedEvent};
 use bytes::Bytes;
 use futures_util::stream;
+use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tokio::time::Interval;
 use tokio_util::sync::CancellationToken;
@@ -23,10 +26,6 @@ use super::limits::Limits;
 use super::listing::{COUNT, Listing, NAME, Parameter, Parameters};
 use super::problem::{Problem, ProblemKind};
 use super::watch::{KEEP_ALIVE, Place, event_stream, keep_alive};
-use crate::edge::schema::JsonSchema;
-use crate::kernel::controller::{Action, Response as Reply, View};
-use crate::kernel::domain::{EventId, GroupName, Principal};
-use crate::kernel::ledger::{About, EventKind, LoggedEvent};
 
 /// The event that says that others are not kept any more.
 pub(super) const GAP: &str = "gap";
@@ -34,7 +33,8 @@ pub(super) const GAP: &str = "gap";
 pub(super) const LAST_EVENT_ID: &str = "last-event-id";
 
 /// `GET /v1/events`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct EventsBody {
     /// Oldest first.
     pub events: Vec<LoggedEvent>,
@@ -47,7 +47,7 @@ pub struct EventsBody {
     pub more: bool,
 }
 
-#[derive(Debug, Default, Decode)]
+#[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct SinceQuery {
     since: Option<String>,
@@ -77,7 +77,7 @@ impl FromRequestParts<Arc<ApiState>> for Since {
 }
 
 /// Which events a list holds.
-#[derive(Debug, Default, Decode)]
+#[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(super) struct EventFilter {
     since: Option<EventId>,
@@ -247,7 +247,7 @@ impl Watcher {
         }
         for event in events.after(self.last) {
             // JSON by serde_json holds no line break: one data line is enough.
-            let data = json::to_string(&event.shown()).expect("texts and numbers render");
+            let data = serde_json::to_string(&event.shown()).expect("texts and numbers render");
             let (kind, id) = (event.kind.as_str(), event.id);
             self.ready.push_back(Bytes::from(format!("event: {kind}\nid: {id}\ndata: {data}\n\n")));
             self.last = event.id;

@@ -8,17 +8,16 @@ use axum::body::{Body, HttpBody as _};
 use axum::extract::{FromRequest, FromRequestParts, Path, Request};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, header};
-use biplane_wire::decode::Slot;
-use biplane_wire::{Decode, Seed};
+use biplane_kernel::domain::Epoch;
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, LengthLimitError, Limited};
-use serde::de::{DeserializeSeed as _, IgnoredAny};
+use serde::de::DeserializeOwned;
+use serde::de::IgnoredAny;
 use serde_json::error::Category;
 
 use super::ApiState;
 use super::limits::{KEY_CHARS, REASON_CHARS};
 use super::problem::{Problem, ProblemKind};
-use crate::kernel::domain::Epoch;
 
 /// Header of a repeatable request.
 pub(super) const IDEMPOTENCY_KEY: &str = "idempotency-key";
@@ -94,7 +93,7 @@ impl Payload {
     /// A JSON body of at most `limit` bytes. An empty one counts as `{}`. Unknown fields are refused by name.
     ///
     /// Whoever may refuse for other reasons reads it first: a body that is left unread closes the connection under the client's next request.
-    pub(super) async fn json<T: Decode>(self, limit: usize) -> Result<T, Problem> {
+    pub(super) async fn json<T: DeserializeOwned>(self, limit: usize) -> Result<T, Problem> {
         parse(&json_bytes(self, limit).await?)
     }
 }
@@ -130,13 +129,7 @@ pub(super) fn within(name: &str, value: u64, least: u64, most: u64) -> Result<()
 /// Text → value: syntax faults are 400 with a position, others 422 with a path.
 ///
 /// Serde would take an array for a struct, field by field: `[]` would be a switch to the other plane.
-fn parse<T: Decode>(bytes: &[u8]) -> Result<T, Problem> {
-    let mut value = None;
-    parse_into(bytes, &mut value)?;
-    Ok(value.expect("it was read"))
-}
-
-fn parse_into(bytes: &[u8], slot: &mut dyn Slot) -> Result<(), Problem> {
+fn parse<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Problem> {
     if bytes.trim_ascii_start().first() != Some(&b'{') {
         serde_json::from_slice::<IgnoredAny>(bytes).map_err(|error| fault(error, "."))?;
         return Err(Problem::new(
@@ -146,11 +139,12 @@ fn parse_into(bytes: &[u8], slot: &mut dyn Slot) -> Result<(), Problem> {
         ));
     }
     let mut json = serde_json::Deserializer::from_slice(bytes);
-    let mut track = serde_path_to_error::Track::new();
-    let read =
-        Seed(slot).deserialize(serde_path_to_error::Deserializer::new(&mut json, &mut track));
-    read.map_err(|error| fault(error, &track.path().to_string()))?;
-    json.end().map_err(|error| fault(error, "."))
+    let value = serde_path_to_error::deserialize(&mut json).map_err(|error| {
+        let path = error.path().to_string();
+        fault(error.into_inner(), &path)
+    })?;
+    json.end().map_err(|error| fault(error, "."))?;
+    Ok(value)
 }
 
 fn fault(error: serde_json::Error, path: &str) -> Problem {

@@ -1,10 +1,15 @@
 //! What holders of exclusive groups say: agents and gateways.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::Response;
-use biplane_wire::{Decode, Encode};
+use biplane_kernel::controller::Action;
+use biplane_kernel::domain::{Epoch, GroupName, HolderName, HostName, PlaneName};
+use biplane_kernel::lease::{Holder, Renewal, Run, Unwell};
+use biplane_kernel::ledger::RefusalReason;
+use serde::{Deserialize, Serialize};
 
 use super::ApiState;
 use super::alarm::ReasonBody;
@@ -13,16 +18,10 @@ use super::command::{command, reaches};
 use super::extract::{Named, Payload, reason};
 use super::limits::{BODY_BYTES, REPORT_BYTES};
 use super::problem::{Problem, ProblemKind};
-use crate::edge::schema::JsonSchema;
-use crate::kernel::controller::Action;
-use crate::kernel::domain::{
-    Epoch, GroupName, HolderName, HostName, PlaneName, SortedMap, SortedSet,
-};
-use crate::kernel::lease::{Holder, Renewal, Run, Unwell};
-use crate::kernel::ledger::RefusalReason;
 
 /// Body of `PUT /v1/holders/{name}/register`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct RegisterBody {
     /// Who.
@@ -30,49 +29,52 @@ pub struct RegisterBody {
     /// On which host it runs: what a fencing device cuts off.
     pub host: HostName,
     /// On which planes.
-    pub planes: SortedSet<PlaneName>,
+    pub planes: BTreeSet<PlaneName>,
     /// Of which groups.
-    pub groups: SortedSet<GroupName>,
+    pub groups: BTreeSet<GroupName>,
     /// Processes of its name that ran before it on its disk, and have ended; what they left it has stopped.
-    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-    pub after: SortedSet<Run>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub after: BTreeSet<Run>,
     /// Whether it is a gateway: of a plane with agents one of those says that the service acts.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub gateway: bool,
 }
 
 /// Body of `PUT /v1/holders/{name}/started`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct StartedBody {
     /// Who.
     pub holder: Holder,
     /// For which groups, on which plane, at which epoch.
-    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
-    pub acts: SortedMap<GroupName, (PlaneName, Epoch)>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub acts: BTreeMap<GroupName, (PlaneName, Epoch)>,
     /// For which groups what it started is not well.
-    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
-    pub unwell: SortedMap<GroupName, Unwell>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub unwell: BTreeMap<GroupName, Unwell>,
 }
 
 /// Body of `PUT /v1/holders/{name}/return`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ReturnBody {
     /// Who.
     pub holder: Holder,
     /// The entries that fenced, by group.
-    pub fences: SortedMap<GroupName, u64>,
+    pub fences: BTreeMap<GroupName, u64>,
     /// Processes of its name that ran before it on its disk, and have ended.
-    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-    pub after: SortedSet<Run>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub after: BTreeSet<Run>,
     /// Groups for which this process has stopped and asks for nothing any more, whatever fence stands: it ends.
-    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-    pub resigns: SortedSet<GroupName>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub resigns: BTreeSet<GroupName>,
 }
 
 /// Body of `PUT /v1/holders/{name}/renew`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct RenewBody {
     /// One for each group.
@@ -80,18 +82,19 @@ pub struct RenewBody {
 }
 
 /// The answer to a holder's word about several groups.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct LeasesBody {
     /// The groups for which it was not taken, each with the reason.
-    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
-    pub refused: SortedMap<GroupName, String>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub refused: BTreeMap<GroupName, String>,
     /// Those among them in which the holder has no seat: it registers again.
-    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-    pub unseated: SortedSet<GroupName>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub unseated: BTreeSet<GroupName>,
 }
 
-impl From<SortedMap<GroupName, RefusalReason>> for LeasesBody {
-    fn from(refused: SortedMap<GroupName, RefusalReason>) -> Self {
+impl From<BTreeMap<GroupName, RefusalReason>> for LeasesBody {
+    fn from(refused: BTreeMap<GroupName, RefusalReason>) -> Self {
         let unseated = refused.iter().filter(|(_, why)| why.is_unseated());
         let unseated = unseated.map(|(group, _)| group.clone()).collect();
         let refused = refused.into_iter().map(|(group, why)| (group, why.to_string())).collect();

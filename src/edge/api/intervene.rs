@@ -4,7 +4,10 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::Response;
-use biplane_wire::{Decode, Encode};
+use biplane_kernel::controller::Action;
+use biplane_kernel::domain::SwitchoverId;
+use biplane_kernel::switchover::Intervention;
+use serde::{Deserialize, Serialize};
 
 use super::ApiState;
 use super::caller::Caller;
@@ -13,13 +16,10 @@ use super::extract::{Named, Payload, reason};
 use super::limits::BODY_BYTES;
 use super::problem::{Problem, ProblemKind};
 use super::read::no_such;
-use crate::edge::schema::JsonSchema;
-use crate::kernel::controller::Action;
-use crate::kernel::domain::SwitchoverId;
-use crate::kernel::switchover::Intervention;
 
 /// Body of `POST /v1/switchovers/{id}/{retry|skip|abort|pause|resume}`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct InterveneBody {
     /// To skip the wait for a target that is behind: how much may be lost, a whole number with `ms`, `s`, `m` or `h`, or `any`.

@@ -1,11 +1,15 @@
 //! `/v1/backup` and `/v1/upgrade`.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use axum::extract::State;
 use axum::http::{HeaderValue, header};
 use axum::response::Response;
-use biplane_wire::{Decode, Encode};
+use biplane_kernel::controller::Action;
+use biplane_kernel::domain::MemberName;
+use biplane_kernel::ledger::{Backup, Ledger};
+use serde::{Deserialize, Serialize};
 
 use super::ApiState;
 use super::caller::Caller;
@@ -14,21 +18,17 @@ use super::extract::Payload;
 use super::limits::BODY_BYTES;
 use super::problem::{Problem, ProblemKind};
 use super::read::{Seen, internal};
-use crate::edge::schema::JsonSchema;
-use crate::edge::task;
-use crate::kernel::controller::Action;
-use crate::kernel::domain::{MemberName, SortedSet};
-use crate::kernel::ledger::{Backup, Ledger};
 
 /// Body of `POST /v1/upgrade/finish`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct FinishBody {
     /// The ruleset to put in force. Every controller must know it.
     pub ruleset: u32,
     /// Controllers that are lost, and cannot say which ruleset they know.
     #[serde(default)]
-    pub lost: SortedSet<MemberName>,
+    pub lost: BTreeSet<MemberName>,
 }
 
 /// `GET /v1/backup`.
@@ -41,7 +41,7 @@ pub(super) async fn backup(
         let next = "start a majority of the controllers, and try again";
         Problem::new(ProblemKind::Unavailable, "the cluster has no configuration yet", next)
     })?;
-    let packed = task::spawn_blocking(move || backup.to_bytes()).await;
+    let packed = tokio::task::spawn_blocking(move || backup.to_bytes()).await;
     let mut response = seen.with(packed.map_err(|error| internal(&error.to_string()))?, None);
     let binary = HeaderValue::from_static("application/octet-stream");
     response.headers_mut().insert(header::CONTENT_TYPE, binary);

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::kernel::consensus::limits::PROPOSAL_BYTES;
+use biplane_kernel::consensus::limits::PROPOSAL_BYTES;
 
 /// Bounds of one API server. [`Limits::default`] is what a node runs with; tests make them smaller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use axum::extract::{FromRequestParts, Query};
 use axum::http::Uri;
 use axum::http::request::Parts;
-use biplane_wire::Decode;
+use biplane_kernel::domain::GroupName;
+use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 use super::ApiState;
 use super::problem::{Problem, ProblemKind};
 use super::read::Seen;
-use crate::kernel::domain::GroupName;
 
 /// The parameters of one kind of list, except `stale`.
 pub(super) trait Parameters: DeserializeOwned + Send {
@@ -46,7 +46,7 @@ impl<P: Parameters> FromRequestParts<Arc<ApiState>> for Listing<P> {
     }
 }
 
-#[derive(Decode)]
+#[derive(Deserialize)]
 struct Stale {
     #[serde(default)]
     stale: bool,
@@ -58,7 +58,7 @@ fn parse<T: DeserializeOwned>(words: &[&str]) -> Result<T, String> {
 }
 
 /// The newest switchovers, drills or shifts.
-#[derive(Debug, Default, Decode)]
+#[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(super) struct Newest {
     group: Option<GroupName>,

@@ -1,11 +1,11 @@
 //! Who knocked and was not let in: bounded, so that guessing costs the guesser and not this node.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
 use super::limits::{FAILED_LOGINS_WITHIN, KNOCKERS};
-use crate::kernel::domain::SortedMap;
 
 /// What to do with one more failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,7 +24,7 @@ pub(super) struct Knocks {
     /// So many are answered.
     limit: u32,
     /// How many since when.
-    seen: Mutex<SortedMap<IpAddr, (u32, Instant)>>,
+    seen: Mutex<BTreeMap<IpAddr, (u32, Instant)>>,
 }
 
 impl Knocks {

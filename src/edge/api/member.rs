@@ -4,7 +4,10 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::Response;
-use biplane_wire::{Decode, Encode};
+use biplane_kernel::controller::Action;
+use biplane_kernel::domain::MemberId;
+use biplane_kernel::ledger::{MemberWish, NewFile};
+use serde::{Deserialize, Serialize};
 
 use super::ApiState;
 use super::alarm::ReasonBody;
@@ -15,13 +18,10 @@ use super::extract::{Payload, reason};
 use super::limits::{BODY_BYTES, CONFIG_BYTES};
 use super::problem::{Problem, ProblemKind};
 use super::read::Seen;
-use crate::edge::schema::JsonSchema;
-use crate::kernel::controller::Action;
-use crate::kernel::domain::MemberId;
-use crate::kernel::ledger::{MemberWish, NewFile};
 
 /// Body of `POST /v1/members/changes`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ReplaceBody {
     /// The number of the active configuration.
@@ -43,7 +43,8 @@ pub struct ReplaceBody {
 }
 
 /// Body of `POST /v1/members/move`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct MoveBody {
     /// The number of the active configuration.

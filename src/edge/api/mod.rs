@@ -83,8 +83,9 @@ pub use shift::{ShiftBegun, ShiftBody};
 pub use token::{NewToken, TokenShown};
 pub use watch::RouteChange;
 
-use crate::edge::identity::{ApiTls, CompanyTls, Current};
-use crate::kernel::domain::{Principal, WallTime};
+use biplane_kernel::domain::{Principal, WallTime};
+
+use crate::identity::{ApiTls, CompanyTls, Current};
 
 /// From a token of this node's own file to its owner at this time, or why it is nobody's.
 pub type CheckToken = Arc<dyn Fn(&str, WallTime) -> Result<Principal, String> + Send + Sync>;

@@ -1,5 +1,6 @@
 //! Writes `docs/reference/openapi.json` from the routes, and checks that the committed file is current.
 
+use biplane_kernel::controller::GroupPage;
 use schemars::generate::{SchemaGenerator, SchemaSettings};
 use serde_json::{Map, Value, json};
 
@@ -8,7 +9,6 @@ use super::listing::{Newest, Parameters as _};
 use super::problem::Problem;
 use super::route::Route;
 use super::routes::ROUTES;
-use crate::kernel::controller::GroupPage;
 
 /// The document.
 pub(super) fn document() -> Value {

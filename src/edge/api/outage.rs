@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use axum::response::Response;
+use biplane_kernel::ledger::{Outage, find_outage, outages};
 
 use super::extract::Named;
 use super::listing::{Listing, Newest};
 use super::problem::Problem;
 use super::read::{LAST, Seen, no_such};
-use crate::kernel::ledger::{Outage, find_outage, outages};
 
 pub(super) async fn all(Listing(newest, seen): Listing<Newest>) -> Result<Response, Problem> {
     let ledger = Arc::clone(&seen.view().ledger);

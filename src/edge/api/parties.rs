@@ -5,15 +5,14 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::response::Response;
-use biplane_wire::{Decode, Encode};
+use biplane_kernel::domain::{AccessRole, Principal, PrincipalName, WallTime, named};
+use serde::{Deserialize, Serialize};
 
 use super::ApiState;
 use super::admit::{Peer, has_token};
 use super::problem::Problem;
 use super::read::Seen;
-use crate::edge::identity::{AUTHORITIES_MAX, Fingerprint};
-use crate::edge::schema::JsonSchema;
-use crate::kernel::domain::{AccessRole, Principal, PrincipalName, WallTime, named};
+use crate::identity::{AUTHORITIES_MAX, Fingerprint};
 
 /// The request header in which a client lists the authorities that it trusts, separated by commas.
 pub(super) const TRUSTS: &str = "biplane-trusts";
@@ -24,9 +23,8 @@ const NAME_CHARS: usize = 128;
 
 named! {
     /// What a party is.
-    #[derive(
-        Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, JsonSchema,
-    )]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+    #[cfg_attr(test, derive(schemars::JsonSchema))]
     pub enum PartyKind {
         /// A controller or a witness.
         Controller = "controller",
@@ -42,7 +40,8 @@ named! {
 }
 
 /// A process or a person that connects to controllers.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Party {
     /// What it is.
     pub kind: PartyKind,
@@ -69,7 +68,8 @@ impl Party {
 }
 
 /// `GET /v1/certificates`. A gateway, agent or client may be known to only one controller, so ask each.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct PartiesBody {
     /// Controllers, observers, gateways, agents and clients.
     pub parties: Vec<Party>,

@@ -5,6 +5,8 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
+use biplane_kernel::controller::CarrierReport;
+use biplane_kernel::domain::GroupName;
 
 use super::ApiState;
 use super::command::{rendered, reports_for_itself, taken};
@@ -12,8 +14,6 @@ use super::extract::{Named, Payload};
 use super::limits::REPORT_BYTES;
 use super::problem::{Problem, ProblemKind};
 use super::read::{Seen, no_such_group};
-use crate::kernel::controller::CarrierReport;
-use crate::kernel::domain::GroupName;
 
 /// `GET /v1/readiness`.
 pub(super) async fn all(seen: Seen) -> Result<Response, Problem> {

@@ -5,14 +5,13 @@ use std::fmt;
 
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use biplane_wire::{Decode, Encode, json};
-
-use crate::edge::schema::JsonSchema;
-use crate::kernel::controller::{Refusal, RefusalKind};
-use crate::kernel::domain::Reasons;
+use biplane_kernel::controller::{Refusal, RefusalKind};
+use biplane_kernel::domain::Reasons;
+use serde::{Deserialize, Serialize};
 
 /// One error, as sent and as read by the client.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Problem {
     /// A URI for programs: `urn:biplane:problem:WORD`.
     #[serde(rename = "type")]
@@ -176,7 +175,7 @@ impl fmt::Display for Problem {
 impl IntoResponse for Problem {
     fn into_response(self) -> Response {
         let status = StatusCode::from_u16(self.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-        let body = json::to_vec(&self).unwrap_or_default();
+        let body = serde_json::to_vec(&self).unwrap_or_default();
         let mut response = (status, body).into_response();
         let headers = response.headers_mut();
         headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/problem+json"));

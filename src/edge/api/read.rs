@@ -6,9 +6,14 @@ use axum::extract::{FromRequestParts, Query, State};
 use axum::http::request::Parts;
 use axum::http::{HeaderName, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
-use biplane_wire::{Decode, Encode, json};
+use biplane_kernel::controller::{
+    Action, Explanation, Response as Reply, ServiceStatus, SwitchoverRecord, View,
+};
+use biplane_kernel::domain::{GroupName, Moment, Principal, nearest};
+use biplane_kernel::ledger::{Cluster, months_until};
 use bytes::Bytes;
 use serde::Serializer as _;
+use serde::{Deserialize, Serialize};
 
 use super::ApiState;
 use super::admit::sign;
@@ -16,13 +21,6 @@ use super::backend::Shows;
 use super::extract::Named;
 use super::listing::{Listing, Newest};
 use super::problem::{Problem, ProblemKind};
-use crate::edge::schema::JsonSchema;
-use crate::edge::task;
-use crate::kernel::controller::{
-    Action, Explanation, Response as Reply, ServiceStatus, SwitchoverRecord, View,
-};
-use crate::kernel::domain::{GroupName, Moment, Principal, nearest};
-use crate::kernel::ledger::{Cluster, months_until};
 
 /// The word that stands for the newest switchover.
 pub(super) const LAST: &str = "last";
@@ -30,7 +28,8 @@ pub(super) const LAST: &str = "last";
 const STALE: HeaderName = HeaderName::from_static("biplane-stale");
 
 /// A service, and the group it moves with: `GET /v1/services`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct ServiceInGroup {
     /// The group.
     pub group: GroupName,
@@ -39,7 +38,7 @@ pub struct ServiceInGroup {
     pub service: ServiceStatus,
 }
 
-#[derive(Debug, Default, Decode)]
+#[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct ReadQuery {
     #[serde(default)]
@@ -144,7 +143,7 @@ impl Seen {
     /// Renders apart from the threads that serve sockets: ten thousand groups take their time.
     pub(super) async fn answer<T, F>(self, make: F) -> Result<Response, Problem>
     where
-        T: Encode,
+        T: Serialize,
         F: FnOnce(&dyn Shows, Moment) -> Result<T, Problem> + Send + 'static,
     {
         self.answer_tagged(move |shows, now| make(shows, now).map(|value| (value, None))).await
@@ -153,12 +152,12 @@ impl Seen {
     /// The same, with an entity tag.
     pub(super) async fn answer_tagged<T, F>(self, make: F) -> Result<Response, Problem>
     where
-        T: Encode,
+        T: Serialize,
         F: FnOnce(&dyn Shows, Moment) -> Result<(T, Option<String>), Problem> + Send + 'static,
     {
         self.render(Box::new(move |shows, now| {
             let (value, tag) = make(shows, now)?;
-            Ok((json::to_vec(&value).map_err(unwritten)?, tag))
+            Ok((serde_json::to_vec(&value).map_err(unwritten)?, tag))
         }))
         .await
     }
@@ -166,7 +165,7 @@ impl Seen {
     /// The same, for what is made while it is written.
     async fn render(self, write: Box<Render>) -> Result<Response, Problem> {
         let (shows, now) = (Arc::clone(&self.shows), self.now);
-        let rendered = task::spawn_blocking(move || write(shows.as_ref(), now));
+        let rendered = tokio::task::spawn_blocking(move || write(shows.as_ref(), now));
         let (json, tag) = rendered.await.map_err(|error| internal(&error.to_string()))??;
         Ok(self.with(json, tag))
     }

@@ -9,13 +9,13 @@ use axum::body::{Body, HttpBody};
 use axum::extract::Request;
 use axum::http::{HeaderMap, header};
 use axum::response::Response;
+use biplane_kernel::domain::Principal;
 use bytes::Bytes;
 use hyper::body::Frame;
 
 use super::ApiState;
 use super::admit::{Peer, authenticate};
 use super::parties::{PartyKind, Visit};
-use crate::kernel::domain::Principal;
 
 /// By what somebody was let in.
 pub(super) struct Leave {
@@ -89,12 +89,12 @@ impl HttpBody for Watched {
 
 #[cfg(test)]
 mod tests {
+    use biplane_kernel::domain::{AccessRole, PrincipalName};
     use tokio_util::sync::CancellationToken;
 
     use super::super::Limits;
     use super::super::tests::fixture::{Node, settings};
     use super::*;
-    use crate::kernel::domain::{AccessRole, PrincipalName};
 
     #[tokio::test]
     async fn of_a_request_only_what_says_who_asks_is_kept() {

@@ -5,18 +5,18 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
-use biplane_wire::{Decode, Encode};
+use biplane_kernel::controller::{NameTable, Offer};
+use serde::{Deserialize, Serialize};
 
 use super::ApiState;
 use super::command::rendered;
 use super::extract::Payload;
 use super::limits::REPORT_BYTES;
 use super::problem::Problem;
-use crate::edge::schema::JsonSchema;
-use crate::kernel::controller::{NameTable, Offer};
 
 /// Body of `PUT /v1/gateways/{name}/names`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct NamesBody {
     /// The revision of the table that the gateway has from a controller that is in touch.
@@ -27,7 +27,8 @@ pub struct NamesBody {
 }
 
 /// The answer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct NamesWanted {
     /// Whether this controller is out of touch and knows an older table.
     pub wanted: bool,

@@ -1,10 +1,10 @@
 //! Who may ask what, by the table of routes.
 
 use axum::http::Method;
+use biplane_kernel::domain::AccessRole;
 
 use super::route::Route;
 use super::routes::ROUTES;
-use crate::kernel::domain::AccessRole;
 
 /// The row for a request that the router has matched.
 pub(super) fn row_of(method: &Method, path: &str) -> Option<&'static Route> {

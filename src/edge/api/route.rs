@@ -7,11 +7,11 @@ use axum::extract::Request;
 use axum::handler::Handler;
 use axum::response::Response;
 use axum::routing::{self, MethodRouter};
+use biplane_kernel::domain::AccessRole;
 use futures_util::future::BoxFuture;
 
 use super::ApiState;
-use crate::edge::schema::JsonSchema;
-use crate::kernel::domain::AccessRole;
+use crate::schema::JsonSchema;
 
 /// Makes the schema of a body.
 #[derive(Clone, Copy)]

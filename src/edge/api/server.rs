@@ -28,9 +28,8 @@ use super::limits::{ACCEPT_AGAIN, ACCEPT_PAUSE, HEADER_BYTES, HEADER_COUNT, Limi
 use super::problem::{Problem, ProblemKind};
 use super::stall::StallGuard;
 use super::{ApiSettings, ApiState, CheckCertificate, router};
-use crate::edge::identity::{ApiTls, CompanyTls, Current};
-use crate::edge::stream::Stream;
-use crate::edge::task;
+use crate::identity::{ApiTls, CompanyTls, Current};
+use crate::stream::Stream;
 
 /// Listens and serves until `shutdown`; then connections get a short time to end.
 ///
@@ -63,7 +62,7 @@ pub(super) fn serve_on(
     let consoles = Arc::new(Room::new(most, most.div_ceil(2)));
     let door =
         ApiListener { tls, company, check_certificate, state, router, consoles, limits, shutdown };
-    task::spawn(door.run(listener))
+    tokio::spawn(door.run(listener))
 }
 
 #[derive(Clone)]
@@ -101,11 +100,7 @@ impl ApiListener {
                 }
             };
             let Some(seat) = room.enter(from.ip()) else { continue };
-            connections.spawn(task::boxed(self.clone().connection(
-                stream,
-                from.ip(),
-                Seating::new(seat),
-            )));
+            connections.spawn(self.clone().connection(stream, from.ip(), Seating::new(seat)));
         }
         drop(listener);
         let ended = async { while connections.join_next().await.is_some() {} };

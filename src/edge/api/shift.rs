@@ -5,7 +5,11 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
-use biplane_wire::{Decode, Encode};
+use biplane_kernel::controller::{Action, ShiftRequest};
+use biplane_kernel::domain::{GroupName, ShiftId, whole_ms};
+use biplane_kernel::ledger::ShiftControl;
+use biplane_kernel::shift::limits;
+use serde::{Deserialize, Serialize};
 
 use super::ApiState;
 use super::alarm::ReasonBody;
@@ -16,14 +20,10 @@ use super::limits::BODY_BYTES;
 use super::listing::{Listing, Newest};
 use super::problem::{Problem, ProblemKind};
 use super::read::{LAST, Seen, confirmed, no_such, no_such_group};
-use crate::edge::schema::JsonSchema;
-use crate::kernel::controller::{Action, ShiftRequest};
-use crate::kernel::domain::{GroupName, ShiftId, whole_ms};
-use crate::kernel::ledger::ShiftControl;
-use crate::kernel::shift::limits;
 
 /// Body of `POST /v1/shifts`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ShiftBody {
     /// The group.
@@ -31,19 +31,19 @@ pub struct ShiftBody {
     /// Of a hundred users so many are sent to the other plane, one step after the other, each greater than the one before; then all.
     /// 1, 5, 25 and 50 when absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(min = 1, max = 20), inner(range(min = 1, max = 99)))]
+    #[cfg_attr(test, schemars(length(min = 1, max = 20), inner(range(min = 1, max = 99))))]
     pub steps: Option<Vec<u8>>,
     /// For so many milliseconds the planes are compared at each step: five minutes when absent, at most a week.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(range(min = 1, max = 604_800_000_u64))]
+    #[cfg_attr(test, schemars(range(min = 1, max = 604_800_000_u64)))]
     pub bake_ms: Option<u64>,
     /// Each plane has to answer so many connections before a step is over: 1,000 when absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(range(min = 500, max = 1_000_000))]
+    #[cfg_attr(test, schemars(range(min = 500, max = 1_000_000)))]
     pub answers: Option<u64>,
     /// More users are admitted to the other plane only while it answers so many of a thousand connections well.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(range(min = 1, max = 1_000))]
+    #[cfg_attr(test, schemars(range(min = 1, max = 1_000)))]
     pub admit_permille: Option<u16>,
     /// Bring everybody home after the last step, as good as it went: proof that the other plane serves users.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -57,7 +57,8 @@ pub struct ShiftBody {
 }
 
 /// The answer to a shift that stands in the log.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct ShiftBegun {
     /// The shift. What came of it, a refusal too, stands in its record.
     pub shift: ShiftId,

@@ -1,10 +1,14 @@
 //! `/v1/tokens`: who may come in.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::Response;
-use biplane_wire::{Decode, Encode};
+use biplane_kernel::controller::Action;
+use biplane_kernel::domain::{AccessRole, GroupName, PrincipalName, WallTime};
+use biplane_kernel::ledger::{Done, TokenChange, TokenState};
+use serde::{Deserialize, Serialize};
 
 use super::ApiState;
 use super::caller::Caller;
@@ -13,18 +17,15 @@ use super::extract::{Named, Payload};
 use super::limits::BODY_BYTES;
 use super::problem::{Problem, ProblemKind};
 use super::read::{Seen, no_such};
-use crate::edge::schema::JsonSchema;
-use crate::kernel::controller::Action;
-use crate::kernel::domain::{AccessRole, GroupName, PrincipalName, SortedMap, SortedSet, WallTime};
-use crate::kernel::ledger::{Done, TokenChange, TokenState};
 
 /// One token, as `GET /v1/tokens` shows it.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct TokenShown {
     /// What it may do.
     pub role: AccessRole,
     /// The groups that it may act on; all when empty.
-    pub groups: SortedSet<GroupName>,
+    pub groups: BTreeSet<GroupName>,
     /// It is good until then.
     pub expires: Option<WallTime>,
     /// Who made it.
@@ -34,7 +35,8 @@ pub struct TokenShown {
 }
 
 /// Body of `POST /v1/tokens`. The token itself never leaves its owner.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct NewToken {
     /// Whose: stands in every record that it makes.
@@ -42,10 +44,10 @@ pub struct NewToken {
     /// What it may do.
     pub role: AccessRole,
     /// The groups that it may act on; all when empty.
-    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-    pub groups: SortedSet<GroupName>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub groups: BTreeSet<GroupName>,
     /// Hex of SHA-256 of the token.
-    #[schemars(regex(pattern = r"^[0-9a-f]{64}$"))]
+    #[cfg_attr(test, schemars(regex(pattern = r"^[0-9a-f]{64}$")))]
     pub hash: String,
     /// It is good until then, in milliseconds since 1970.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -56,7 +58,7 @@ pub struct NewToken {
 pub(super) async fn list(seen: Seen) -> Result<Response, Problem> {
     let tokens = Arc::clone(seen.view().ledger.tokens());
     seen.answer(move |_, _| {
-        let shown: SortedMap<PrincipalName, TokenShown> =
+        let shown: BTreeMap<PrincipalName, TokenShown> =
             tokens.iter().map(|(name, token)| (name.clone(), shown(token))).collect();
         Ok(shown)
     })

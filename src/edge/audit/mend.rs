@@ -6,10 +6,9 @@ use std::io::{self, BufRead as _, BufReader, BufWriter, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
-use biplane_wire::json;
+use biplane_kernel::ledger::AuditLine;
 
 use super::limits::DAMAGED_KEPT;
-use crate::kernel::ledger::AuditLine;
 
 /// Stands behind the name of a segment that is kept for evidence, with a number behind it.
 const DAMAGED: &str = "damaged";
@@ -42,7 +41,7 @@ pub(super) fn read(
             break;
         }
         found.whole += bytes.len() as u64;
-        match json::from_slice::<AuditLine>(&bytes) {
+        match serde_json::from_slice::<AuditLine>(&bytes) {
             Ok(line) if line.is_sound() => {
                 sound(&bytes)?;
                 found.last = Some((line.index, line.head));

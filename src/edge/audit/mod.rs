@@ -25,10 +25,7 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
-use biplane_wire::json;
-
-use crate::kernel::domain::Order as _;
-use crate::kernel::ledger::AuditRecord;
+use biplane_kernel::ledger::AuditRecord;
 
 /// The directory of the archive in a node's data directory.
 pub const AUDIT_DIR: &str = "audit";
@@ -110,7 +107,7 @@ impl Archive {
             None => false,
         };
         let line = record.line();
-        let mut text = json::to_string(&line).map_err(io::Error::other)?;
+        let mut text = serde_json::to_string(&line).map_err(io::Error::other)?;
         text.push('\n');
         let full = self.segment.as_ref().is_none_or(|open| open.bytes >= self.segment_bytes());
         if !fits || full {
@@ -183,7 +180,7 @@ fn segments(dir: &Path) -> io::Result<Vec<(PathBuf, u64)>> {
             all.push((path, entry.metadata()?.len()));
         }
     }
-    all.order();
+    all.sort();
     Ok(all)
 }
 

@@ -4,10 +4,9 @@ use std::fs::File;
 use std::io::{self, BufRead as _, BufReader};
 use std::path::Path;
 
-use biplane_wire::json;
+use biplane_kernel::ledger::{AuditLine, AuditPage};
 
 use super::{AUDIT_DIR, first_of, limits, segments};
-use crate::kernel::ledger::{AuditLine, AuditPage};
 
 /// Lines from an entry on, as many as fit one answer, of a node's data directory.
 ///
@@ -37,7 +36,7 @@ pub fn page(data_dir: &Path, from: u64) -> io::Result<AuditPage> {
         let mut text = String::new();
         while reader.read_line(&mut text)? > 0 {
             // The end of a line may still be on its way.
-            let line = json::from_str::<AuditLine>(&text);
+            let line = serde_json::from_str::<AuditLine>(&text);
             let (Ok(line), true) = (line, text.ends_with('\n')) else { return Ok(page) };
             if line.index >= from {
                 bytes += text.len();

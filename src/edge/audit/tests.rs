@@ -1,7 +1,8 @@
 //! The archive on real disks: what a crash tears, what is missing, and its limit.
 
+use biplane_kernel::ledger::Audit;
+
 use super::*;
-use crate::kernel::ledger::Audit;
 
 /// A chain of so many entries, from the first on.
 fn chain(count: u64, size: usize) -> Vec<AuditRecord> {

@@ -9,11 +9,12 @@ mod program;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::kernel::controller::FenceOrder;
-use crate::kernel::domain::{DeviceName, HostName, SortedMap};
+use biplane_kernel::controller::FenceOrder;
+use biplane_kernel::domain::{DeviceName, HostName};
 
 /// Bounds of fencing devices.
 pub mod limits {
@@ -30,12 +31,12 @@ pub mod limits {
 /// The programs of this node: each with its arguments.
 #[derive(Clone, Debug, Default)]
 pub struct Devices {
-    programs: Arc<SortedMap<DeviceName, Vec<String>>>,
+    programs: Arc<BTreeMap<DeviceName, Vec<String>>>,
 }
 
 impl Devices {
     /// Those that this node's file names.
-    pub fn new(programs: SortedMap<DeviceName, Vec<String>>) -> Self {
+    pub fn new(programs: BTreeMap<DeviceName, Vec<String>>) -> Self {
         Self { programs: Arc::new(programs) }
     }
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::limits::{OUTPUT_BYTES, OUTPUT_GRACE, SAID_CHARS};
-use crate::edge::program::{Group, Tail, command, describe};
+use crate::program::{Group, Tail, command, describe};
 
 pub(super) async fn run(
     program: &[String],

@@ -3,8 +3,9 @@
 use std::path::Path;
 use std::time::Instant;
 
+use biplane_kernel::domain::{Epoch, GroupName, PlaneName};
+
 use super::*;
-use crate::kernel::domain::{Epoch, GroupName, PlaneName};
 
 const PATIENCE: Duration = Duration::from_secs(30);
 

@@ -4,6 +4,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 use std::time::Instant;
 
+use biplane_kernel::zone::{Zone, is_under};
 use domain::base::iana::{Class, OptRcode, Rcode};
 use domain::base::opt::Cookie;
 use domain::base::{Rtype, Serial};
@@ -13,7 +14,6 @@ use super::compose::{compose, compose_greeting, compose_header};
 use super::find::Finding;
 use super::limits::{COOKIE_AHEAD, COOKIE_LIFE, NSID_MAX};
 use super::query::{Edns, NameText, Query, Unfit};
-use crate::kernel::zone::{Zone, is_under};
 
 /// How a query came; decides how long an answer may be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -6,14 +6,14 @@ use std::str::FromStr;
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::Duration;
 
+use biplane_kernel::zone::{EPOCH_LABEL, EpochRecord};
 use domain::base::iana::{Class, Rcode};
 use domain::base::{MessageBuilder, Name, ParsedName, Rtype};
 use domain::rdata::{A, Aaaa, Soa, Txt};
 use tokio::time::timeout;
 
 use super::limits::UDP_PAYLOAD;
-use crate::edge::names::{Octets, exchange};
-use crate::kernel::zone::{EPOCH_LABEL, EpochRecord};
+use crate::names::{Octets, exchange};
 
 /// How the error begins that says that no process listens at a server's address.
 pub const NOTHING_LISTENS: &str = "nothing listens at ";

@@ -2,6 +2,7 @@
 
 use std::mem;
 
+use biplane_kernel::zone::{DomainName, RecordSet, Zone};
 use domain::base::iana::{OptRcode, OptionCode, Rcode};
 use domain::base::message_builder::{MessageBuilder, PushError, StaticCompressor};
 use domain::base::opt::Cookie;
@@ -16,7 +17,6 @@ use super::query::{Edns, HEADER_LEN, Query, greeting};
 use super::records::{
     Additional, Answer, Unwritten, push_records, push_server_addresses, servers, soa, wire,
 };
-use crate::kernel::zone::{DomainName, RecordSet, Zone};
 
 /// Octets of an OPT record without options.
 const OPT_LEN: usize = 11;

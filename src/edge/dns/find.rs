@@ -2,13 +2,13 @@
 
 use std::net::{Ipv4Addr, Ipv6Addr};
 
+use biplane_kernel::domain::{LOTS, lot};
+use biplane_kernel::zone::{CNAMES, DomainName, FixedData, Found, RecordSet, Share, Zone};
 use domain::base::Rtype;
 use domain::base::iana::{OptRcode, Rcode};
 
 use super::answer::Asker;
 use super::limits::ANY_TTL;
-use crate::kernel::domain::{LOTS, lot};
-use crate::kernel::zone::{CNAMES, DomainName, FixedData, Found, RecordSet, Share, Zone};
 
 /// What there is to say to a well-formed query.
 #[derive(Debug)]

@@ -34,14 +34,15 @@ pub use tally::DnsCounters;
 pub use transfer::{Secondary, SecondaryAddress, Transfers, TsigKey};
 pub use withheld::{Pulse, Withheld};
 
-use crate::kernel::domain::SortedMap;
-use crate::kernel::zone::{CutOff, Zone};
+use std::collections::BTreeMap;
+
+use biplane_kernel::zone::{CutOff, Zone};
 
 /// What a node serves.
 #[derive(Clone, Debug, Default)]
 pub struct Published {
     /// Zones by origin: lower case, no trailing dot.
-    pub zones: Arc<SortedMap<String, Arc<Zone>>>,
+    pub zones: Arc<BTreeMap<String, Arc<Zone>>>,
     /// Origins of zones that this node will serve, and whose records it does not know yet.
     pub awaited: Arc<[String]>,
     /// Since when this node has known nothing of what the quorum agrees on, if it does not.

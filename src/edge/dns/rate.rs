@@ -7,8 +7,9 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
+use biplane_kernel::domain::bits::mix;
+
 use super::limits::{RATE_BUCKETS, RATE_PER_NETWORK, RATE_SLIP};
-use crate::kernel::domain::bits::mix;
 
 /// What an asker gets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -79,8 +80,9 @@ fn network(asker: IpAddr) -> u64 {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use super::*;
-    use crate::kernel::domain::SortedMap;
 
     fn ip(text: &str) -> IpAddr {
         text.parse().unwrap()
@@ -106,7 +108,7 @@ mod tests {
         let mut rates = Rates::new(7);
         let mut networks = (1_u32 << 8..126 << 16).map(|n| IpAddr::from((n << 8).to_be_bytes()));
         // One for each place.
-        let mut askers = SortedMap::new();
+        let mut askers = BTreeMap::new();
         while askers.len() < RATE_BUCKETS {
             let asker = networks.next().expect("there are far more networks than places");
             askers.entry(rates.place_of(network(asker))).or_insert(asker);

@@ -2,6 +2,7 @@
 
 use std::str::FromStr;
 
+use biplane_kernel::zone::{FixedData, RecordSet, Zone};
 use domain::base::charstr::CharStr;
 use domain::base::message_builder::{
     AdditionalBuilder, AnswerBuilder, PushError, StaticCompressor,
@@ -13,7 +14,6 @@ use domain::rdata::rfc1035::TxtBuilder;
 use domain::rdata::{A, Aaaa, Caa, Cname, Hinfo, Mx, Ns, Soa, Srv, Txt};
 
 use super::find::Records;
-use crate::kernel::zone::{FixedData, RecordSet, Zone};
 
 pub(super) type WireName = Name<Vec<u8>>;
 pub(super) type Answer = AnswerBuilder<StaticCompressor<Vec<u8>>>;

@@ -1,15 +1,17 @@
 //! Zones and queries for this module's tests.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::Published;
-use crate::kernel::domain::{Epoch, GroupName, PlaneName, Route, SortedMap};
-use crate::kernel::zone::{
+use biplane_kernel::domain::{Epoch, GroupName, PlaneName, Route};
+use biplane_kernel::zone::{
     Caa, CutOff, Fixed, FixedData, FixedSet, Mx, NameServer, Soa, Srv, Zone, ZoneName,
     ZoneSettings, render,
 };
+
+use super::Published;
 
 pub(super) const A: u16 = 1;
 pub(super) const NS: u16 = 2;
@@ -33,7 +35,7 @@ pub(super) fn follows(name: &str, east: Vec<IpAddr>, west: Vec<IpAddr>) -> ZoneN
         name: name.into(),
         group: GroupName::new("shop").unwrap(),
         addresses,
-        aliases: SortedMap::new(),
+        aliases: BTreeMap::new(),
     }
 }
 
@@ -121,7 +123,7 @@ pub(super) fn published() -> Published {
         settings("stale.test", vec![in_stale], CutOff::ServeStale),
         with_records(),
     ];
-    let zones: SortedMap<String, Arc<Zone>> = zones
+    let zones: BTreeMap<String, Arc<Zone>> = zones
         .iter()
         .map(|zone| (zone.origin.clone(), Arc::new(render(zone, 42, |_| Some(&east)))))
         .collect();

@@ -19,7 +19,6 @@ use super::socket::Socket as UdpDoor;
 use super::tally::Tally;
 use super::transfer::{self, Transfers, is_for_secondaries};
 use super::{DnsCounters, Published, tcp, udp};
-use crate::edge::task;
 
 /// The shape of [`answer`].
 pub(super) type Engine = fn(&Published, Instant, &[u8], &Asker<'_>, &mut Vec<u8>) -> Verdict;
@@ -180,11 +179,7 @@ impl DnsServer {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let shared = Arc::clone(&server.shared);
         if let Some(transfers) = shared.transfers.clone() {
-            runtime.spawn(task::boxed(transfer::announce(
-                transfers,
-                Arc::clone(&shared.published),
-                local.ip(),
-            )));
+            runtime.spawn(transfer::announce(transfers, Arc::clone(&shared.published), local.ip()));
         }
         server.spawn("dns-tcp".to_owned(), move || {
             runtime.block_on(tcp::serve(listener, shared));

@@ -1,5 +1,6 @@
 //! DNS over TCP (RFC 7766): all connections on one thread, a bounded number of them, each to be quick.
 
+use std::collections::BTreeMap;
 use std::net::{IpAddr, TcpListener};
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,8 +17,6 @@ use super::limits::{
 };
 use super::server::Shared;
 use super::transfer::answer_tcp;
-use crate::edge::task;
-use crate::kernel::domain::SortedMap;
 
 /// One for each connection, and one in [`ConnectionSlots`].
 type Seat = Arc<()>;
@@ -25,7 +24,7 @@ type Seat = Arc<()>;
 /// Who is connected, and how often.
 #[derive(Default)]
 struct ConnectionSlots {
-    by_address: SortedMap<IpAddr, Seat>,
+    by_address: BTreeMap<IpAddr, Seat>,
     all: Seat,
 }
 
@@ -71,7 +70,7 @@ pub(super) async fn serve(listener: TcpListener, shared: Arc<Shared>) {
             Ok((stream, peer)) => match seats.take(peer.ip().to_canonical()) {
                 Some(taken) => {
                     shared.tally.tcp_accepted.up();
-                    connections.spawn(task::boxed(converse(stream, taken, Arc::clone(&shared))));
+                    connections.spawn(converse(stream, taken, Arc::clone(&shared)));
                 }
                 None => {
                     shared.tally.tcp_turned_away.up();

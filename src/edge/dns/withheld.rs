@@ -1,17 +1,19 @@
 //! Zones that this server does not answer for now, so that resolvers ask another one.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
+use biplane_kernel::domain::whole_ms;
+
 use super::limits::PULSE_MISSED;
-use crate::kernel::domain::{SortedSet, whole_ms};
 
 /// What is withheld: SERVFAIL.
 #[derive(Clone, Debug, Default)]
 pub struct Withheld {
     /// The origins of these zones.
-    pub zones: Arc<SortedSet<String>>,
+    pub zones: Arc<BTreeSet<String>>,
     /// Beats while somebody keeps what is published up to date. None where there is no other server to ask.
     pub pulse: Option<Arc<Pulse>>,
 }
@@ -62,7 +64,7 @@ mod tests {
     fn a_zone_is_withheld_by_name_and_every_zone_after_the_process_stood_still() {
         let now = Instant::now();
         let pulse = Arc::new(Pulse::new(now));
-        let zones = Arc::new(SortedSet::from(["a.test".to_owned()]));
+        let zones = Arc::new(BTreeSet::from(["a.test".to_owned()]));
         let withheld = Withheld { zones, pulse: Some(Arc::clone(&pulse)) };
         assert!(withheld.holds("a.test", now) && !withheld.holds("b.test", now));
         let later = now + PULSE_MISSED + Duration::from_millis(2);

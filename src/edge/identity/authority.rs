@@ -2,6 +2,8 @@
 
 use std::path::Path;
 
+use biplane_kernel::domain::bits::hex;
+use biplane_kernel::domain::{AccessRole, PrincipalName};
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose, date_time_ymd,
@@ -10,8 +12,6 @@ use rustls::pki_types::CertificateDer;
 
 use super::IdentityError;
 use super::pem::{certificates_in, without_marks};
-use crate::kernel::domain::bits::hex;
-use crate::kernel::domain::{AccessRole, PrincipalName};
 
 /// A certificate and its key, as PEM.
 #[derive(Clone)]

@@ -3,13 +3,13 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use biplane_kernel::domain::WallTime;
 use rustls::ServerConfig;
 use rustls::pki_types::CertificateDer;
 
 use super::own::covers;
 use super::pem::{certificate_ends, certificates, key};
 use super::tls::{ApiTls, provider};
-use crate::kernel::domain::WallTime;
 
 /// `[console]` of `node.toml`, or one of the `certificates` of a listener in `gateway.toml`.
 #[derive(Clone, Debug, PartialEq, Eq)]

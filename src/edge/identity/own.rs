@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use biplane_kernel::domain::WallTime;
 use rustls::ClientConfig;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use webpki::{EndEntityCert, Error, KeyUsage};
@@ -9,7 +10,6 @@ use webpki::{EndEntityCert, Error, KeyUsage};
 use super::pem::{certificate_ends, certificates, key};
 use super::tls::{self, ApiTls, MemberTls, TlsFiles};
 use super::{Fingerprint, IdentityError, Trust};
-use crate::kernel::domain::WallTime;
 
 /// What the three files of a controller or an observer hold.
 #[derive(Debug, PartialEq, Eq)]

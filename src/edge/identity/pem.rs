@@ -4,11 +4,11 @@ use std::fs::File;
 use std::io::Read as _;
 use std::path::Path;
 
+use biplane_kernel::domain::WallTime;
 use rustls::pki_types::pem::{Error, PemObject};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 use super::IdentityError;
-use crate::kernel::domain::WallTime;
 
 /// Maximum size of a file with certificates or a key, in bytes.
 const FILE_BYTES: u64 = 4 << 20;

@@ -1,7 +1,9 @@
 //! The certificates of a gateway's `http` listener. The name that a client asks for (SNI) selects one.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use biplane_kernel::domain::WallTime;
 use rustls::ServerConfig;
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
@@ -11,12 +13,11 @@ use super::IdentityError;
 use super::company::CompanyFiles;
 use super::pem::{certificate_ends, certificates, key};
 use super::tls::provider;
-use crate::kernel::domain::{SortedMap, WallTime};
 
 #[derive(Debug, Default)]
 struct ByName {
     /// By each of their names, in lower case. A wildcard keeps its `*`.
-    named: SortedMap<String, Arc<CertifiedKey>>,
+    named: BTreeMap<String, Arc<CertifiedKey>>,
     /// For all other names.
     first: Option<Arc<CertifiedKey>>,
 }

@@ -2,11 +2,13 @@
 
 use std::fs;
 
+use biplane_kernel::domain::{
+    AccessRole, MemberId, MemberName, Principal, PrincipalName, WallTime,
+};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 
 use super::*;
-use crate::kernel::domain::{AccessRole, MemberId, MemberName, Principal, PrincipalName, WallTime};
 
 fn members() -> Vec<(MemberId, MemberName)> {
     ["a", "b"]

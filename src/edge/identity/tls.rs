@@ -1,9 +1,11 @@
 //! TLS settings from files.
 
+use std::collections::BTreeSet;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use biplane_kernel::domain::{MemberId, MemberName, Principal, PrincipalName};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::server::WebPkiClientVerifier;
@@ -12,7 +14,6 @@ use rustls::{ClientConfig, RootCertStore, ServerConfig};
 use super::authority::{member_server_name, observer_name};
 use super::pem::{certificates, key};
 use super::{IdentityError, OwnCertificate, Trust};
-use crate::kernel::domain::{MemberId, MemberName, Principal, PrincipalName, SortedSet};
 
 /// Minimum size of a secret that signs, in bytes.
 const SECRET_BYTES_MIN: usize = 16;
@@ -203,7 +204,7 @@ pub fn peer_client(certificates: &[CertificateDer<'_>], cluster: &str) -> Option
     leaf.valid_dns_names().find_map(|name| {
         let (name, role) = name.strip_suffix(&suffix)?.split_once('.')?;
         let (name, role) = (PrincipalName::new(name).ok()?, role.parse().ok()?);
-        Some(Principal { name, role, groups: SortedSet::new() })
+        Some(Principal { name, role, groups: BTreeSet::new() })
     })
 }
 

@@ -1,14 +1,15 @@
 //! Tokens of clients: shown once, kept as hashes.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
+use biplane_kernel::domain::bits::hex;
+use biplane_kernel::domain::{
+    AccessRole, GroupName, NoSuchRole, Principal, PrincipalName, WallTime,
+};
 use sha2::{Digest, Sha256};
 
 use super::IdentityError;
-use crate::kernel::domain::bits::hex;
-use crate::kernel::domain::{
-    AccessRole, GroupName, NoSuchRole, Principal, PrincipalName, SortedSet, WallTime,
-};
 
 /// What a token starts with, so that people and scanners know one.
 const PREFIX: &str = "bp_";
@@ -114,7 +115,7 @@ fn read_line(line: &str) -> Result<TokenEntry, String> {
         return Err("the hash is 64 hex digits, the SHA-256 of the token".to_owned());
     }
     let mut entry = TokenEntry {
-        principal: Principal { name, role, groups: SortedSet::new() },
+        principal: Principal { name, role, groups: BTreeSet::new() },
         hash: hash.to_ascii_lowercase(),
         expires: None,
     };

@@ -5,23 +5,23 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use biplane_kernel::domain::WallTime;
+use biplane_kernel::domain::bits::hex;
 use rustls::RootCertStore;
 use rustls::pki_types::{CertificateDer, TrustAnchor, UnixTime};
+use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use webpki::{EndEntityCert, KeyUsage};
 
 use super::IdentityError;
 use super::pem::{certificate_ends, certificates_in, file, read};
-use crate::edge::schema::JsonSchema;
-use crate::kernel::domain::WallTime;
-use crate::kernel::domain::bits::hex;
 
 /// Most authorities that a process names when it says what it trusts.
 pub const AUTHORITIES_MAX: usize = 8;
 
 /// Names an authority: the first 16 hex digits of the SHA-256 fingerprint of its certificate.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(try_from = "String")]
 pub struct Fingerprint(String);
 

@@ -4,11 +4,8 @@ use std::fs::{self, File};
 use std::io::{self, BufReader};
 use std::path::{Path, PathBuf};
 
-use biplane_wire::{binary, json};
-
 use super::block::{self, BlockError, Kind};
 use super::{Beginning, End, Header, JOURNAL_DIR, Turns, limits, read_kernel};
-use crate::kernel::domain::Order as _;
 
 /// A directory with a journal in it.
 #[derive(Debug, PartialEq, Eq)]
@@ -39,7 +36,7 @@ pub(super) fn list(dir: &Path) -> io::Result<Vec<PathBuf>> {
             segments.push(path);
         }
     }
-    segments.order();
+    segments.sort();
     Ok(segments)
 }
 
@@ -147,17 +144,17 @@ impl SegmentReader {
     }
 
     fn header(&mut self) -> Result<Header, Trouble> {
-        #[derive(biplane_wire::Decode)]
+        #[derive(serde::Deserialize)]
         struct Format {
             format: u32,
         }
         let (at, content) = self.expect(Kind::Header)?;
         let damaged = |error: serde_json::Error| Trouble::Damaged { at, what: error.to_string() };
-        let Format { format } = json::from_slice(&content).map_err(damaged)?;
+        let Format { format } = serde_json::from_slice(&content).map_err(damaged)?;
         if format > limits::FORMAT {
             return Err(Trouble::Newer(format));
         }
-        json::from_slice(&content).map_err(damaged)
+        serde_json::from_slice(&content).map_err(damaged)
     }
 
     fn beginning(&mut self) -> Result<Beginning, Trouble> {
@@ -171,11 +168,11 @@ impl SegmentReader {
         let damaged = |what: String| Trouble::Damaged { at, what };
         match kind {
             Kind::Turns => {
-                let turns = binary::from_bytes(&content);
+                let turns = postcard::from_bytes(&content);
                 turns.map(|turns| Some(Part::Turns(turns))).map_err(|e| damaged(e.to_string()))
             }
             Kind::End => {
-                let end = json::from_slice(&content);
+                let end = serde_json::from_slice(&content);
                 end.map(|end| Some(Part::End(end))).map_err(|error| damaged(error.to_string()))
             }
             Kind::Header | Kind::Beginning => {

@@ -1,15 +1,15 @@
 //! What stands in a segment.
 
-use biplane_wire::{Decode, Encode};
+use biplane_kernel::controller::{Boot, Controller, Input, OutputDigest, OutputKind};
+use biplane_kernel::domain::{Incarnation, MemberId, Moment, WallTime};
+use biplane_kernel::ledger::RULESET;
+use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 use super::limits;
-use crate::kernel::controller::{Boot, Controller, Input, OutputDigest, OutputKind};
-use crate::kernel::domain::{Incarnation, MemberId, Moment, WallTime};
-use crate::kernel::ledger::RULESET;
 
 /// Whose inputs a segment holds, and from when. JSON, so that every version can say what it cannot read.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Header {
     /// [`limits::FORMAT`] of the writer.
     pub format: u32,
@@ -34,7 +34,7 @@ pub struct Header {
 }
 
 /// Inputs that the journal does not hold.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Gap {
     /// How many.
     pub inputs: u64,
@@ -52,7 +52,7 @@ pub enum Beginning {
 }
 
 /// One input and what came of it.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Turn {
     /// Its `now`, in microseconds after the turn before it; of the first one, after the segment's beginning.
     pub after: u64,
@@ -70,7 +70,7 @@ impl Turn {
 }
 
 /// A block of turns. `digest` is that of every output since the segment's beginning.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Turns {
     /// The turns.
     pub turns: Vec<Turn>,
@@ -79,7 +79,7 @@ pub struct Turns {
 }
 
 /// Why a segment ends. A segment without an end is being written, or its writer was killed.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum End {
     /// It was long enough: the next one follows without a gap.

@@ -6,8 +6,6 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
-use biplane_wire::{binary, json};
-
 use super::block::{self, Kind};
 use super::read::list;
 use super::{End, Header, Turns, limits};
@@ -106,7 +104,7 @@ impl Ring {
 
     /// Adds turns to the segment.
     pub fn append(&mut self, turns: &Turns) -> Result<(), RingError> {
-        let content = binary::to_vec(turns).map_err(io::Error::other)?;
+        let content = postcard::to_stdvec(turns).map_err(io::Error::other)?;
         let bytes = block::pack(Kind::Turns, &content);
         let most = self.limit / limits::SEGMENT_PART;
         if self.current.as_ref().is_some_and(|c| c.bytes + bytes.len() as u64 > most) {
@@ -165,6 +163,6 @@ impl Ring {
     }
 }
 
-fn to_json(value: &impl biplane_wire::Encode) -> io::Result<Vec<u8>> {
-    json::to_vec(value).map_err(io::Error::other)
+fn to_json(value: &impl serde::Serialize) -> io::Result<Vec<u8>> {
+    serde_json::to_vec(value).map_err(io::Error::other)
 }

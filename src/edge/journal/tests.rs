@@ -3,9 +3,10 @@
 use std::fs;
 use std::path::Path;
 
+use biplane_kernel::domain::{Incarnation, MemberId};
+
 use super::limits::FILES;
 use super::{Header, Ring, find};
-use crate::kernel::domain::{Incarnation, MemberId};
 
 /// So many segments of a first process: links to one empty file, which are made quickly.
 fn segments(dir: &Path, count: usize) {

@@ -1,8 +1,11 @@
 //! One thing after the other: nothing is told to the kernel before what was told it before has ended.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use biplane_kernel::domain::{Epoch, Moment, labelled};
+use biplane_kernel::lease::{Holder, Renewal};
 use tokio::sync::{mpsc, oneshot};
 
 use super::limits::{EARLY, GATE_ORDERS};
@@ -10,9 +13,6 @@ use super::pass::{GateSettings, Pass, Protocol, Way};
 use super::program::Nft;
 use super::slots::Slots;
 use super::text::{self, Number};
-use crate::edge::task;
-use crate::kernel::domain::{Epoch, Moment, SortedMap, SortedSet, labelled};
-use crate::kernel::lease::{Holder, Renewal};
 
 /// Reads the clock that leases go by.
 type Clock = Arc<dyn Fn() -> Moment + Send + Sync>;
@@ -62,7 +62,7 @@ impl std::fmt::Debug for KernelGate {
 /// All ways, and whether the kernel took what it was told last.
 #[derive(Debug, Default)]
 struct Ways {
-    all: SortedMap<Way, Known>,
+    all: BTreeMap<Way, Known>,
     failed: bool,
     failures: u64,
 }
@@ -106,7 +106,7 @@ impl KernelGate {
             ways: Arc::clone(&ways),
             clock: Arc::clone(&clock),
         };
-        task::spawn(worker.run(queue));
+        tokio::spawn(worker.run(queue));
         Self { orders, ways, clock }
     }
 
@@ -327,7 +327,7 @@ impl Worker {
 
     fn ungated(&self, renewals: Vec<Renewal>) -> Vec<Renewal> {
         let ways = locked(&self.ways);
-        let gated: SortedSet<&Way> = ways.all.keys().collect();
+        let gated: BTreeSet<&Way> = ways.all.keys().collect();
         let free =
             |renewal: &Renewal| !gated.contains(&(renewal.group.clone(), renewal.plane.clone()));
         renewals.into_iter().filter(free).collect()

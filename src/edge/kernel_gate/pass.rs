@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::num::NonZeroU16;
 use std::path::PathBuf;
 
-use crate::kernel::domain::{GroupName, PlaneName, labelled};
+use biplane_kernel::domain::{GroupName, PlaneName, labelled};
 
 /// What a lease is of: a group on a plane.
 pub type Way = (GroupName, PlaneName);

@@ -8,7 +8,7 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::process::Child;
 
 use super::limits::{NFT_PATIENCE, NFT_WORDS};
-use crate::edge::program::command;
+use crate::program::command;
 
 /// The program.
 #[derive(Clone, Debug)]

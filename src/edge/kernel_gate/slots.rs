@@ -1,7 +1,8 @@
 //! Which renewal each slot of a way is for. What the kernel has of it may run out sooner, and never lasts for longer.
 
+use biplane_kernel::domain::Moment;
+
 use super::limits::SLOTS;
-use crate::kernel::domain::Moment;
 
 /// One slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -8,12 +8,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use biplane_kernel::domain::{Epoch, GroupName, HolderName, Moment, PlaneName};
+use biplane_kernel::lease::{Holder, Renewal, Run};
+
 use super::limits::{EARLY, GATE_ORDERS, NFT_PATIENCE, NFT_WORDS, SLOTS};
 use super::program::Nft;
 use super::slots::Slots;
 use super::{GateSettings, GateStatus, KernelGate, Pass, Protocol, Way, text};
-use crate::kernel::domain::{Epoch, GroupName, HolderName, Moment, PlaneName};
-use crate::kernel::lease::{Holder, Renewal, Run};
 
 const LEASE: Duration = Duration::from_secs(4);
 

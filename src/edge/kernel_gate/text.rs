@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use super::limits::SLOTS;
 use super::pass::{Pass, Protocol};
-use crate::kernel::domain::Order as _;
 
 /// Names of sets and chains of a way: its number among those of its process.
 pub(super) type Number = usize;
@@ -40,7 +39,7 @@ pub(super) fn make(own: &str, passes: &[(Number, Pass)], left: &[&str]) -> Strin
     // Writing into a string does not fail, here and below.
     let mut text = format!("add table inet {own}\ndelete table inet {own}\ntable inet {own} {{\n");
     let mut ways: Vec<Number> = passes.iter().map(|(way, _)| *way).collect();
-    ways.order();
+    ways.sort();
     ways.dedup();
     for way in ways {
         for slot in 0..SLOTS {

@@ -10,7 +10,6 @@ use tokio::time::Instant;
 use super::kept::Known;
 use super::limits;
 use super::lookup::{Answer, Found};
-use crate::kernel::domain::Order as _;
 
 /// What came of a question, for all who wait for it.
 #[derive(Clone, Debug)]
@@ -132,7 +131,7 @@ impl Book {
         let there = self.names.iter().filter(|(_, entry)| !entry.gone);
         let known = there.map(|(name, entry)| (name.clone(), entry.addresses()));
         let mut known: Known = known.filter(|(_, addresses)| !addresses.is_empty()).collect();
-        known.order();
+        known.sort();
         known
     }
 

@@ -9,7 +9,6 @@ use tokio::time::{MissedTickBehavior, interval};
 
 use super::Names;
 use super::limits;
-use crate::edge::task;
 
 /// Each name with its addresses.
 pub(super) type Known = Vec<(String, Vec<IpAddr>)>;
@@ -39,7 +38,7 @@ impl Names {
             if known != kept {
                 let (file, text) = (file.clone(), written(&known));
                 // A full disk has room again some day.
-                let done = task::spawn_blocking(move || write(&file, &text)).await;
+                let done = tokio::task::spawn_blocking(move || write(&file, &text)).await;
                 if matches!(done, Ok(Ok(()))) {
                     kept = known;
                 }

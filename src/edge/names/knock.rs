@@ -3,13 +3,13 @@
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
+use biplane_kernel::domain::Endpoint;
 use tokio::net::TcpSocket;
 use tokio::time::Instant;
 
 use super::connect::race;
 use super::limits;
 use super::resolver::{Names, Unconnected};
-use crate::kernel::domain::Endpoint;
 
 /// Returns the address at which an endpoint accepts connections.
 ///

@@ -5,6 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use biplane_kernel::domain::{Address, Endpoint};
 use tokio::net::TcpStream;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, timeout_at};
@@ -16,8 +17,6 @@ use super::kept::Known;
 use super::limits;
 use super::lookup::{Answer, look_up};
 use super::sources;
-use crate::edge::task;
-use crate::kernel::domain::{Address, Endpoint};
 
 /// Why a name gives no address.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -127,7 +126,7 @@ impl Names {
     /// Asks for a name that will be needed: the first connection has little time, and name servers may be gone by then.
     pub fn prepare(&self, endpoint: &Endpoint) {
         let (names, endpoint) = (self.clone(), endpoint.clone());
-        task::spawn(async move { names.addresses(&endpoint, Instant::now()).await });
+        tokio::spawn(async move { names.addresses(&endpoint, Instant::now()).await });
     }
 
     /// Every name with its last known addresses.
@@ -240,7 +239,7 @@ impl Names {
     fn start(&self, setup: Arc<Setup>, name: String) -> Awaited {
         let (told, awaited) = watch::channel(None);
         let shared = Arc::clone(&self.0);
-        task::spawn(async move {
+        tokio::spawn(async move {
             // Never closed.
             let Ok(place) = Arc::clone(&shared.places).acquire_owned().await else { return };
             let asked = Instant::now();

@@ -1,5 +1,6 @@
 //! The name servers of this host, and which of them answer.
 
+use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -17,8 +18,6 @@ use tokio::time::{Instant, sleep_until, timeout};
 use super::exchange::{self, Octets, exchange};
 use super::limits;
 use super::resolv::ResolvConf;
-use crate::edge::task;
-use crate::kernel::domain::SortedMap;
 
 /// Asked in the order of the file; one that was silent comes last, until it answers again.
 #[derive(Debug)]
@@ -82,7 +81,7 @@ impl Servers {
             }
             // Goes on when another one was faster, to know whether this one answers.
             let place = Arc::clone(place);
-            let asked = task::spawn(async move {
+            let asked = tokio::spawn(async move {
                 let said = server.ask(&query, by_tcp).await;
                 server.answered(!matches!(said, Said::Unknown { silent: true, .. }));
                 drop(place);
@@ -141,8 +140,8 @@ struct Round {
     servers: Vec<(Arc<Server>, bool)>,
     /// Silent ones above a "no" are asked too. For IPv6 addresses, which most names do not have, that would only cost time.
     thorough: bool,
-    asked: SortedMap<usize, Instant>,
-    said: SortedMap<usize, Said>,
+    asked: BTreeMap<usize, Instant>,
+    said: BTreeMap<usize, Said>,
 }
 
 impl Round {
@@ -151,7 +150,7 @@ impl Round {
             let away = server.away().is_some();
             (server, away)
         });
-        let (asked, said) = (SortedMap::new(), SortedMap::new());
+        let (asked, said) = (BTreeMap::new(), BTreeMap::new());
         Self { servers: servers.collect(), thorough, asked, said }
     }
 

@@ -5,11 +5,13 @@ mod changes;
 mod connecting;
 mod files;
 
+use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use biplane_kernel::domain::Endpoint;
 use domain::base::iana::Rcode;
 use domain::base::message::Message;
 use domain::base::{MessageBuilder, Name, Rtype, Ttl};
@@ -18,7 +20,6 @@ use tokio::net::UdpSocket;
 use tokio::time::Instant;
 
 use super::{NameFault, Names};
-use crate::kernel::domain::{Endpoint, SortedMap};
 
 /// Nothing here takes this long unless it is broken.
 const PATIENCE: Duration = Duration::from_secs(20);

@@ -20,14 +20,15 @@ pub use format::{TemplateError, check_template};
 pub use sign::signature;
 pub use webhook::{Address, AddressError};
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
+use biplane_kernel::domain::{EventId, NotifyName};
+use biplane_kernel::ledger::{Format, Notify, NotifyKind};
 use rustls::ClientConfig;
 
-use crate::edge::names::Names;
-use crate::kernel::domain::{EventId, NotifyName, SortedMap};
-use crate::kernel::ledger::{Format, Notify, NotifyKind};
+use crate::names::Names;
 
 /// Bounds of telling.
 pub mod limits {
@@ -125,7 +126,7 @@ pub struct Told {
 /// Tells.
 #[derive(Clone, Debug, Default)]
 pub struct Notifier {
-    local: Arc<SortedMap<NotifyName, Local>>,
+    local: Arc<BTreeMap<NotifyName, Local>>,
     /// For those of whom this node knows nothing: a format of others needs no secret.
     others: Arc<Local>,
     names: Names,
@@ -133,7 +134,7 @@ pub struct Notifier {
 
 impl Notifier {
     /// With what this node knows of each.
-    pub fn new(local: SortedMap<NotifyName, Local>) -> Self {
+    pub fn new(local: BTreeMap<NotifyName, Local>) -> Self {
         Self { local: Arc::new(local), others: Arc::default(), names: Names::of_system() }
     }
 

@@ -2,11 +2,12 @@
 
 use std::os::unix::fs::PermissionsExt as _;
 
+use biplane_kernel::domain::{Endpoint, NotifyName};
+use biplane_kernel::ledger::{Notify, NotifyKind};
+
 use super::webhook::{self, Address};
 use super::{Notifier, limits, short};
-use crate::edge::names::knock;
-use crate::kernel::domain::{Endpoint, NotifyName};
-use crate::kernel::ledger::{Notify, NotifyKind};
+use crate::names::knock;
 
 impl Notifier {
     /// Checks that this node has the receiver's secret, token or program, and can connect to it. Only a message shows whether the

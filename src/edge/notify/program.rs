@@ -5,7 +5,7 @@ use std::process::Stdio;
 use tokio::io::AsyncWriteExt as _;
 
 use super::Told;
-use crate::edge::program::{Group, command};
+use crate::program::{Group, command};
 
 pub(super) async fn run(program: &[String], told: &Told) -> Result<(), String> {
     let Some((path, arguments)) = program.split_first() else {

@@ -1,9 +1,8 @@
 //! The signature of a webhook's body.
 
+use biplane_kernel::domain::bits::hex;
 use hmac::{Hmac, Mac as _};
 use sha2::Sha256;
-
-use crate::kernel::domain::bits::hex;
 
 /// `t=SECONDS,v1=HEX`: HMAC-SHA-256 over `SECONDS.BODY`, so that neither can be changed and an old one is known as old.
 pub fn signature(secret: &[u8], seconds: u64, body: &[u8]) -> String {

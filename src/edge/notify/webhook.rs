@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use biplane_kernel::domain::Endpoint;
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::Body;
@@ -17,9 +18,8 @@ use tokio_rustls::TlsConnector;
 use super::answer::{NotTold, judge};
 use super::format::Letter;
 use super::limits;
-use crate::edge::names::Names;
-use crate::edge::stream::Stream;
-use crate::kernel::domain::Endpoint;
+use crate::names::Names;
+use crate::stream::Stream;
 
 /// Who tells, in the receiver's logs.
 const AGENT: &str = concat!("biplane-notify/", env!("CARGO_PKG_VERSION"));

@@ -2,6 +2,10 @@
 
 use std::net::SocketAddr;
 
+use biplane_kernel::domain::{
+    HttpProbe, MetricSample, Moment, ProbeFault, ProbeId, ProbeKind, ProbeResult, ProbeTarget,
+    ProbeTimings,
+};
 use tokio::io::AsyncReadExt as _;
 use tokio::time::Instant;
 
@@ -11,12 +15,8 @@ use super::progress::{Collected, Progress, Stage};
 use super::sent::Sent;
 use super::tls::{Protocol, Tls, Trust};
 use super::{certificate, dns, fault, grpc, http, limits, prometheus};
-use crate::edge::names::{self, Names};
-use crate::edge::stream::Stream;
-use crate::kernel::domain::{
-    HttpProbe, MetricSample, Moment, ProbeFault, ProbeId, ProbeKind, ProbeResult, ProbeTarget,
-    ProbeTimings,
-};
+use crate::names::{self, Names};
+use crate::stream::Stream;
 
 /// What every probe needs.
 pub(super) struct Senses {

@@ -2,13 +2,13 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use biplane_kernel::domain::{ProbeFault, TlsProbe};
 use rustls::pki_types::CertificateDer;
 use tokio::net::TcpStream;
 use tokio_rustls::client::TlsStream;
 use x509_parser::time::ASN1Time;
 
 use super::fault::short;
-use crate::kernel::domain::{ProbeFault, TlsProbe};
 
 const DAY: i64 = 86_400;
 

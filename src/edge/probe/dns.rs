@@ -4,6 +4,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::str::FromStr;
 
+use biplane_kernel::domain::{DnsProbe, DnsType, ProbeFault, ProbeTimings};
 use domain::base::iana::{Class, Rcode};
 use domain::base::{MessageBuilder, Name, ParsedName, Rtype};
 use domain::rdata::AllRecordData;
@@ -11,8 +12,7 @@ use tokio::time::Instant;
 
 use super::fault::{self, short};
 use super::limits;
-use crate::edge::names::{self, Octets};
-use crate::kernel::domain::{DnsProbe, DnsType, ProbeFault, ProbeTimings};
+use crate::names::{self, Octets};
 
 /// Asks the addresses until one answers, and judges. A lost question is repeated at half of the time that is left.
 pub(super) async fn ask(

@@ -8,6 +8,7 @@ use std::process::ExitStatus;
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_kernel::domain::{Endpoint, ExecProbe, ProbeFault};
 use tokio::io::unix::AsyncFd;
 use tokio::io::{AsyncRead, AsyncReadExt as _};
 use tokio::process::Child;
@@ -15,9 +16,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::fault::short;
 use super::limits;
-use crate::edge::program::{Group, command, describe};
-use crate::edge::task;
-use crate::kernel::domain::{Endpoint, ExecProbe, ProbeFault};
+use crate::program::{Group, command, describe};
 
 /// What may be run, and how many at once.
 #[derive(Clone, Debug)]
@@ -102,7 +101,7 @@ impl Programs {
             let group = Group::spawn(&mut command).map_err(|error| cannot_run(&program, &error))?;
             Ok(Running { group, _room: room })
         };
-        let started = task::spawn_blocking(start).await;
+        let started = tokio::task::spawn_blocking(start).await;
         started.map_err(|error| ProbeFault::NotProbed(short(error)))?
     }
 }

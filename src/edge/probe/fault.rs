@@ -2,11 +2,11 @@
 
 use std::io;
 
+use biplane_kernel::domain::ProbeFault;
 use rustix::io::Errno;
 
 use super::limits;
-use crate::edge::names::{self, NameFault};
-use crate::kernel::domain::ProbeFault;
+use crate::names::{self, NameFault};
 
 /// Cuts a text and takes control characters out of it, so that a hostile target can neither fill the log nor
 /// steer a terminal.

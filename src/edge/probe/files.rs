@@ -1,17 +1,17 @@
 //! Files of this node that checks name: secrets and authorities. One that changes is read again.
 
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Read as _};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use biplane_kernel::domain::ProbeFault;
 use tokio::time::Instant;
 
 use super::fault::short;
 use super::limits;
-use crate::edge::task;
-use crate::kernel::domain::{ProbeFault, SortedMap};
 
 /// What a file is read for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -46,7 +46,7 @@ struct Known {
     content: Option<Result<Arc<[u8]>, String>>,
 }
 
-type Shelf = SortedMap<(Use, String), Arc<tokio::sync::Mutex<Known>>>;
+type Shelf = BTreeMap<(Use, String), Arc<tokio::sync::Mutex<Known>>>;
 
 /// The files that were read so far.
 #[derive(Debug)]
@@ -69,7 +69,7 @@ impl Files {
         if known.looked.is_none_or(|looked| looked.elapsed() >= limits::FILE_AGE) {
             let (dirs, path, stamp) = (Arc::clone(&self.dirs), path.to_owned(), known.stamp);
             let look = move || look(kind, &dirs, Path::new(&path), stamp);
-            let found = task::spawn_blocking(look).await;
+            let found = tokio::task::spawn_blocking(look).await;
             match found.map_err(|error| ProbeFault::NotProbed(short(error)))? {
                 Ok(None) => {}
                 Ok(Some((stamp, content))) => {

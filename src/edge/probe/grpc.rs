@@ -2,6 +2,7 @@
 //!
 //! The two messages have one field each, so they are written and read here, within bounds.
 
+use biplane_kernel::domain::{Endpoint, GrpcProbe, ProbeFault, ProbeTimings};
 use bytes::{BufMut as _, Bytes, BytesMut};
 use h2::{RecvStream, client};
 use hyper::header::{CONTENT_TYPE, HeaderMap, USER_AGENT};
@@ -12,7 +13,6 @@ use tokio::time::Instant;
 use super::fault::{self, short};
 use super::http::{AGENT, authority};
 use super::limits;
-use crate::kernel::domain::{Endpoint, GrpcProbe, ProbeFault, ProbeTimings};
 
 const METHOD: &str = "/grpc.health.v1.Health/Check";
 /// Of every message: whether it is compressed, and its length.

@@ -1,10 +1,11 @@
 //! Range queries of a Prometheus (`/api/v1/query_range`), for `biplane backtest`.
 
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_wire::Decode;
+use biplane_kernel::domain::{Endpoint, read_json};
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Full, LengthLimitError, Limited};
 use hyper::client::conn::http1;
@@ -13,14 +14,14 @@ use hyper::{Request, Uri};
 use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
+use serde::Deserialize;
 use tokio::time::Instant;
 use tokio_rustls::TlsConnector;
 
 use super::http::authority;
 use super::prometheus::escaped;
-use crate::edge::names::Names;
-use crate::edge::stream::Stream;
-use crate::kernel::domain::{Endpoint, SortedMap, read_json};
+use crate::names::Names;
+use crate::stream::Stream;
 
 /// Maximum size of Prometheus' answer to one page of a backtest, in bytes.
 const PAGE_BYTES: usize = 64 << 20;
@@ -30,24 +31,24 @@ const ANSWER: Duration = Duration::from_secs(130);
 const AGENT: &str = concat!("biplane-backtest/", env!("CARGO_PKG_VERSION"));
 
 /// One series of an answer.
-#[derive(Clone, Debug, PartialEq, Decode)]
+#[derive(Clone, Debug, PartialEq, Deserialize)]
 pub struct RangeSeries {
     /// Its labels.
     #[serde(default)]
-    pub metric: SortedMap<String, String>,
+    pub metric: BTreeMap<String, String>,
     /// Seconds since 1970, each with its value as text. Full for a native histogram.
     #[serde(default)]
     pub values: Vec<(f64, String)>,
 }
 
-#[derive(Decode)]
+#[derive(Deserialize)]
 struct Answer {
     #[serde(default)]
     error: String,
     data: Option<Data>,
 }
 
-#[derive(Decode)]
+#[derive(Deserialize)]
 struct Data {
     result: Vec<RangeSeries>,
 }

@@ -1,6 +1,7 @@
 //! One HTTP GET over a connection that is used for nothing else: what is asked, and whether the answer is good. `http1` and
 //! `http2` carry it.
 
+use biplane_kernel::domain::{Endpoint, HttpProbe, ProbeFault};
 use hyper::Request;
 use hyper::header::{
     ACCEPT, ACCEPT_ENCODING, CONNECTION, HOST, HeaderMap, HeaderValue, USER_AGENT,
@@ -10,7 +11,6 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use super::fault::short;
 use super::progress::Progress;
 use super::{http1, http2};
-use crate::kernel::domain::{Endpoint, HttpProbe, ProbeFault};
 
 /// Who asks, in the target's logs.
 pub(super) const AGENT: &str = concat!("biplane-probe/", env!("CARGO_PKG_VERSION"));

@@ -1,6 +1,7 @@
 //! One GET in HTTP/1.1 (RFC 9112), its answer read as `curl` reads it. Libraries are stricter, and would call a server down that
 //! serves its users: this reader takes bare line feeds, odd lengths and an answer that ends with its connection.
 
+use biplane_kernel::domain::ProbeFault;
 use bytes::{Buf as _, BytesMut};
 use hyper::header::{CONTENT_LENGTH, HeaderMap, HeaderName, HeaderValue, TRANSFER_ENCODING};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
@@ -10,7 +11,6 @@ use super::fault::{self, short};
 use super::http::{Body, Head, Question};
 use super::limits;
 use super::progress::{Progress, Stage};
-use crate::kernel::domain::ProbeFault;
 
 /// How HTTP/1.1 begins.
 const VERSION: &[u8] = b"HTTP/";

@@ -1,5 +1,6 @@
 //! One GET in HTTP/2 (RFC 9113).
 
+use biplane_kernel::domain::ProbeFault;
 use bytes::Bytes;
 use h2::client;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -9,7 +10,6 @@ use super::fault;
 use super::http::{Body, Head, Question};
 use super::limits;
 use super::progress::{Progress, Stage};
-use crate::kernel::domain::ProbeFault;
 
 /// Sends a request and reads the answer; an answer whose head is not as it should be is not read on. The
 /// connection is driven here, not in a task of its own: dropping this future closes the socket.

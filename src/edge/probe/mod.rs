@@ -1,4 +1,4 @@
-//! Probing: carries out a [`crate::kernel::domain::ProbeOrder`] on real sockets and says what came of it.
+//! Probing: carries out a [`biplane_kernel::domain::ProbeOrder`] on real sockets and says what came of it.
 //!
 //! What fails for reasons of this node (out of sockets, no name server, not scheduled in time) is
 //! `NotProbed`, so that a sick observer does not call its targets sick.

@@ -3,6 +3,8 @@
 use std::io;
 use std::net::IpAddr;
 
+use biplane_kernel::controller::{HttpCheck, PathCheck, PathResult};
+use biplane_kernel::domain::{Endpoint, HttpProbe, Moment, ProbeFault};
 use hyper::HeaderMap;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout};
@@ -13,10 +15,8 @@ use super::files::Files;
 use super::progress::Progress;
 use super::tls::{Protocol, Tls};
 use super::{http, limits};
-use crate::edge::names::{self, Names, Unconnected, knock};
-use crate::edge::stream::Stream;
-use crate::kernel::controller::{HttpCheck, PathCheck, PathResult};
-use crate::kernel::domain::{Endpoint, HttpProbe, Moment, ProbeFault};
+use crate::names::{self, Names, Unconnected, knock};
+use crate::stream::Stream;
 
 /// A connection on which a check is to run.
 #[derive(Debug)]

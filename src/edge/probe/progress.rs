@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use biplane_kernel::domain::{MetricSample, Moment, ProbeFault, ProbeTarget, ProbeTimings};
+
 use super::fault::short;
 use super::limits;
 use super::sent::Sent;
 use super::travel::Travel;
-use crate::kernel::domain::{MetricSample, Moment, ProbeFault, ProbeTarget, ProbeTimings};
 
 /// What a probe waits for.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -1,7 +1,9 @@
 //! One instant query of a Prometheus: each sample is held against the bounds.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
+use biplane_kernel::domain::{Endpoint, MetricSample, ProbeFault, PrometheusProbe};
 use hyper::header::HeaderMap;
 use serde::Deserialize;
 use serde_json::Value;
@@ -11,7 +13,6 @@ use super::fault::short;
 use super::http;
 use super::http::{Head, Question};
 use super::progress::Progress;
-use crate::kernel::domain::{Endpoint, MetricSample, ProbeFault, PrometheusProbe, SortedMap};
 
 /// What it answers, as far as it is of use.
 #[derive(Deserialize)]
@@ -33,10 +34,10 @@ struct Data {
 }
 
 /// One of a vector.
-#[derive(biplane_wire::Decode)]
+#[derive(serde::Deserialize)]
 struct Sample {
     #[serde(default)]
-    metric: SortedMap<String, String>,
+    metric: BTreeMap<String, String>,
     /// When, and what as a text. One of a native histogram has none.
     value: Option<(Value, String)>,
 }
@@ -135,7 +136,7 @@ fn samples(data: Data) -> Result<Vec<Sample>, ProbeFault> {
     match data.result_type.as_str() {
         "scalar" => {
             let value = Some(serde_json::from_value(data.result).map_err(unread)?);
-            Ok(vec![Sample { metric: SortedMap::new(), value }])
+            Ok(vec![Sample { metric: BTreeMap::new(), value }])
         }
         "vector" => serde_json::from_value(data.result).map_err(unread),
         other => {
@@ -144,7 +145,7 @@ fn samples(data: Data) -> Result<Vec<Sample>, ProbeFault> {
     }
 }
 
-fn name_of(metric: &SortedMap<String, String>) -> String {
+fn name_of(metric: &BTreeMap<String, String>) -> String {
     let name = metric.get("__name__").map_or("", String::as_str);
     let labels: Vec<String> = metric
         .iter()
@@ -180,7 +181,7 @@ fn judge_samples(probe: &PrometheusProbe, samples: &[Sample]) -> Result<(), Prob
 fn fits(probe: &PrometheusProbe, value: &str) -> bool {
     let number = |text: &str| text.parse::<f64>().ok();
     let Some(value) = number(value) else { return false };
-    let bound = |bound: Option<crate::kernel::domain::Decimal>| number(&bound?.to_string());
+    let bound = |bound: Option<biplane_kernel::domain::Decimal>| number(&bound?.to_string());
     let (above, below) = (bound(probe.above), bound(probe.below));
     (above.is_some() || below.is_some())
         && above.is_none_or(|above| value > above)

@@ -3,7 +3,7 @@
 use std::sync::Mutex;
 use std::time::Duration;
 
-use crate::kernel::domain::Moment;
+use biplane_kernel::domain::Moment;
 
 /// Lets so many through in a second, and as many at once after a quiet one.
 #[derive(Debug)]

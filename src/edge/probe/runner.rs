@@ -3,9 +3,13 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use biplane_kernel::domain::{
+    MetricSample, Moment, ProbeFault, ProbeId, ProbeOrder, ProbeResult, ProbeTarget, ProbeTimings,
+};
 use rustls::RootCertStore;
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, mpsc};
+use tokio::time::Instant;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::ask::{Senses, Taken, finished};
@@ -14,13 +18,7 @@ use super::files::Files;
 use super::rate::Rate;
 use super::tls::Tls;
 use super::{fault, limits};
-use crate::edge::task;
-use tokio::time::Instant;
-
-use crate::edge::names::Names;
-use crate::kernel::domain::{
-    MetricSample, Moment, ProbeFault, ProbeId, ProbeOrder, ProbeResult, ProbeTarget, ProbeTimings,
-};
+use crate::names::Names;
 
 /// How much a runner may do, and what.
 #[derive(Clone, Debug)]
@@ -127,7 +125,7 @@ impl ProbeRunner {
         }
         let world = Arc::clone(&self.world);
         let stop = self.stop.clone();
-        self.runtime.spawn(task::boxed(async move {
+        self.runtime.spawn(async move {
             let probe = async {
                 let result = world.senses.probe(order.id, &order.target, Taken::IsEnough).await;
                 count(&order.target, &result);
@@ -136,7 +134,7 @@ impl ProbeRunner {
             };
             stop.run_until_cancelled(probe).await;
             drop(permit);
-        }));
+        });
     }
 
     /// What runs a check by itself.

@@ -1,10 +1,10 @@
 //! What a check sends beside its question. Its secrets are kept out of everything that is said of it.
 
+use biplane_kernel::domain::{BasicAuth, FieldValue, ProbeFault, RequestFields, base64};
 use hyper::header::{AUTHORIZATION, HeaderMap, HeaderName, HeaderValue};
 
 use super::fault::short;
 use super::files::{Files, Use};
-use crate::kernel::domain::{BasicAuth, FieldValue, ProbeFault, RequestFields, base64};
 
 /// Header fields with their values, and what may not be told.
 #[derive(Debug, Default)]

@@ -14,6 +14,10 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use biplane_kernel::domain::{
+    Endpoint, HttpProbe, Moment, ProbeFault, ProbeId, ProbeKind, ProbeOrder, ProbeResult,
+    ProbeTarget,
+};
 use rcgen::CertificateParams;
 use rustls::RootCertStore;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -23,11 +27,7 @@ use tokio::sync::mpsc;
 use tokio_rustls::TlsAcceptor;
 
 use super::{ProbeRunner, ProbeSettings};
-use crate::edge::names::Names;
-use crate::kernel::domain::{
-    Endpoint, HttpProbe, Moment, ProbeFault, ProbeId, ProbeKind, ProbeOrder, ProbeResult,
-    ProbeTarget,
-};
+use crate::names::Names;
 
 const TIMEOUT: Duration = Duration::from_millis(500);
 

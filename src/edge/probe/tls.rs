@@ -1,7 +1,9 @@
 //! TLS for probes: with a certificate that must be good, or with any.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use biplane_kernel::domain::{Endpoint, ProbeFault};
 use rustls::client::danger::ServerCertVerifier;
 use rustls::crypto::ring;
 use rustls::pki_types::ServerName;
@@ -14,7 +16,6 @@ use super::fault::{self, short};
 use super::files::{Files, Use};
 use super::limits;
 use super::verify::{Anybody, Authorities};
-use crate::kernel::domain::{Endpoint, ProbeFault, SortedMap};
 
 /// Where systems keep the certificates they trust, in one file.
 const SYSTEM_ROOTS: [&str; 4] = [
@@ -65,7 +66,7 @@ struct Made {
 #[derive(Default)]
 pub(super) struct Tls {
     given: Option<Arc<RootCertStore>>,
-    made: Mutex<SortedMap<(Whose, Protocol), Made>>,
+    made: Mutex<BTreeMap<(Whose, Protocol), Made>>,
 }
 
 impl Tls {
@@ -74,7 +75,7 @@ impl Tls {
         Self { given: roots, ..Self::default() }
     }
 
-    /// Whom a check trusts: `ca` is as [`crate::kernel::domain::HttpProbe`] has it.
+    /// Whom a check trusts: `ca` is as [`biplane_kernel::domain::HttpProbe`] has it.
     pub(super) async fn trust(
         &self,
         files: &Files,

@@ -8,11 +8,11 @@ use std::pin::pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use biplane_kernel::domain::RoundTrip;
+use biplane_kernel::health::limits::TRAVEL;
 use tokio::time::{Instant, timeout_at};
 
 use super::limits::FIRST_FLIGHT_BYTES;
-use crate::kernel::domain::RoundTrip;
-use crate::kernel::health::limits::TRAVEL;
 
 /// Shared by the steps of a probe, which extend it, and by its timer.
 #[derive(Clone, Debug, Default)]

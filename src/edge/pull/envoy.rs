@@ -3,8 +3,11 @@
 //! Envoy accepts any version, and repeats the last accepted one in each request. So the version names the epoch of each route,
 //! and a controller that has an older one refuses to answer.
 
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
+use biplane_kernel::domain::Epoch;
+use biplane_kernel::ledger::GatewayRoute;
 use futures_util::future::try_join_all;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -13,9 +16,7 @@ use tokio::time::Instant;
 use super::http::Refusal;
 use super::limits::{MAX_RESOURCES, RESOLVE_WAIT};
 use super::table::{Placement, Table};
-use crate::edge::names::Names;
-use crate::kernel::domain::{Epoch, SortedSet};
-use crate::kernel::ledger::GatewayRoute;
+use crate::names::Names;
 
 const ASSIGNMENT: &str = "type.googleapis.com/envoy.config.endpoint.v3.ClusterLoadAssignment";
 
@@ -25,7 +26,7 @@ pub(super) struct Request {
     #[serde(default, alias = "versionInfo")]
     version_info: String,
     #[serde(default, alias = "resourceNames")]
-    resource_names: SortedSet<String>,
+    resource_names: BTreeSet<String>,
 }
 
 impl Request {

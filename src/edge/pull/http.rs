@@ -16,7 +16,6 @@ use tokio::sync::OwnedSemaphorePermit;
 use super::limits::{BODY_BYTES, HEADER_BYTES, REQUEST_WAIT};
 use super::server::{Interfaces, Known, NO_ROUTES, Outcome, STALE};
 use super::{envoy, health, traefik};
-use crate::edge::task;
 
 pub(super) type Answer = Response<Full<Bytes>>;
 
@@ -145,7 +144,7 @@ async fn services(interfaces: &Interfaces, query: &str) -> Result<(Outcome, Answ
     let outcome = Outcome::of(&known);
     // Thousands of routes take their time, and health checks must not wait for them.
     let render = move || Ok(Large { json: traefik::answer(&known, &options)?.to_string(), _room });
-    let rendered = task::spawn_blocking(render).await;
+    let rendered = tokio::task::spawn_blocking(render).await;
     let large = rendered.unwrap_or_else(|error| Err(Refusal::withheld(error.to_string())))?;
     Ok((outcome, json(Bytes::from_owner(large))))
 }

@@ -1,5 +1,6 @@
 //! The listeners, and the state that their answers come from.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -19,9 +20,7 @@ use super::limits::{
 use super::standing::Standing;
 use super::table::Table;
 use super::{agent, http};
-use crate::edge::names::Names;
-use crate::edge::task;
-use crate::kernel::domain::SortedMap;
+use crate::names::Names;
 
 /// Whether a client with this address may connect.
 pub type Allows = Box<dyn Fn(IpAddr) -> bool + Send + Sync>;
@@ -97,7 +96,7 @@ impl Interfaces {
         F: Future<Output = ()> + Send + 'static,
     {
         // Each connection holds a clone of the entry for its address.
-        let mut clients: SortedMap<IpAddr, Arc<()>> = SortedMap::new();
+        let mut clients: BTreeMap<IpAddr, Arc<()>> = BTreeMap::new();
         let mut connections = JoinSet::new();
         let mut refusals = Refusals::new();
         loop {
@@ -126,11 +125,11 @@ impl Interfaces {
                 continue;
             }
             let conversation = timeout(CONNECTION_LIFE, converse(Arc::clone(&self), stream));
-            connections.spawn(task::boxed(async move {
+            connections.spawn(async move {
                 // A client that is too slow sees its connection end.
                 let _ = conversation.await;
                 drop(open);
-            }));
+            });
         }
     }
 

@@ -1,11 +1,12 @@
 //! Where the users of each group go, as the pull interfaces serve it.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use crate::kernel::domain::{GroupName, PlaneName, Route, ServiceName, SortedMap};
-use crate::kernel::lease::LeaseEntry;
-use crate::kernel::ledger::GatewayRoute;
+use biplane_kernel::domain::{GroupName, PlaneName, Route, ServiceName};
+use biplane_kernel::lease::LeaseEntry;
+use biplane_kernel::ledger::GatewayRoute;
 
 /// The lease of an exclusive group.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -53,20 +54,20 @@ pub struct Table {
     pub(super) planes: [PlaneName; 2],
     /// The number of the configuration that `routes` are from.
     pub(super) config: u64,
-    pub(super) routes: Arc<SortedMap<ServiceName, GatewayRoute>>,
-    pub(super) groups: SortedMap<GroupName, Placement>,
+    pub(super) routes: Arc<BTreeMap<ServiceName, GatewayRoute>>,
+    pub(super) groups: BTreeMap<GroupName, Placement>,
     /// When this controller saw a group change its plane.
-    pub(super) moved: SortedMap<GroupName, Instant>,
+    pub(super) moved: BTreeMap<GroupName, Instant>,
 }
 
 impl Table {
     /// `routes` are those of the configuration with the number `config`.
     pub fn new(
         planes: [PlaneName; 2],
-        (config, routes): (u64, Arc<SortedMap<ServiceName, GatewayRoute>>),
-        groups: SortedMap<GroupName, Placement>,
+        (config, routes): (u64, Arc<BTreeMap<ServiceName, GatewayRoute>>),
+        groups: BTreeMap<GroupName, Placement>,
     ) -> Self {
-        Self { planes, config, routes, groups, moved: SortedMap::new() }
+        Self { planes, config, routes, groups, moved: BTreeMap::new() }
     }
 
     /// This table as the successor of `previous`: no group goes back to an older epoch.

@@ -1,9 +1,12 @@
 //! The four forms, for each state of a group and each standing of the controller.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use biplane_kernel::domain::{Endpoint, Epoch, GroupName, PlaneName, Route, ServiceName};
+use biplane_kernel::ledger::GatewayRoute;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -13,9 +16,7 @@ use tokio::sync::watch;
 use super::limits::{MAX_PER_ADDRESS, STOOD_STILL};
 use super::server::{Known, Outcome};
 use super::*;
-use crate::edge::names::Names;
-use crate::kernel::domain::{Endpoint, Epoch, GroupName, PlaneName, Route, ServiceName, SortedMap};
-use crate::kernel::ledger::GatewayRoute;
+use crate::names::Names;
 
 const OVERLAP: Duration = Duration::from_secs(3);
 const LEASE: Duration = Duration::from_secs(5);
@@ -46,7 +47,7 @@ fn table_with(group: Placement, west: &str) -> Table {
         proxy_protocol: None,
         door_check: None,
     };
-    let routes = Arc::new(SortedMap::from([(ServiceName::new("web").unwrap(), route)]));
+    let routes = Arc::new(BTreeMap::from([(ServiceName::new("web").unwrap(), route)]));
     Table::new([plane("east"), plane("west")], (4, routes), [(shop, group)].into())
 }
 

@@ -1,20 +1,22 @@
 //! Traefik's HTTP provider: each route as a weighted HTTP service, a weighted TCP service, and a middleware with its epoch.
 
+use std::collections::BTreeSet;
+
+use biplane_kernel::domain::{Endpoint, ServiceName};
+use biplane_kernel::ledger::GatewayRoute;
 use serde_json::{Map, Value, json};
 
 use super::http::Refusal;
 use super::server::{Known, STALE};
 use super::table::Placement;
-use crate::kernel::domain::{Endpoint, ServiceName, SortedSet};
-use crate::kernel::ledger::GatewayRoute;
 
 /// The parameters of the URL.
 #[derive(Debug, Default)]
 pub(super) struct Options {
     /// Only these routes; all if it is empty.
-    routes: SortedSet<String>,
+    routes: BTreeSet<String>,
     /// Routes whose upstreams speak HTTPS on another port than 443.
-    https: SortedSet<String>,
+    https: BTreeSet<String>,
     /// The `serversTransport` of the HTTP services.
     transport: Option<String>,
     /// Whether routes that may be old are better than none.

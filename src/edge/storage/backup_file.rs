@@ -5,7 +5,7 @@ use std::io::{self, Read as _, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
-use crate::kernel::ledger::Backup;
+use biplane_kernel::ledger::Backup;
 
 /// Largest backup that is read, in bytes. A packed state is far smaller.
 const BACKUP_BYTES: u64 = 1 << 30;

@@ -10,10 +10,11 @@ use std::io::{self, Read};
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::Path;
 
+use biplane_kernel::domain::MemberId;
+use biplane_kernel::domain::bits::hex;
+
 use super::error::StoreError;
 use super::redb_store::{Identity, RedbStore};
-use crate::kernel::domain::MemberId;
-use crate::kernel::domain::bits::hex;
 
 /// The token's file in a data directory.
 pub const BIRTH_TOKEN_FILE: &str = "birth-token";

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::kernel::domain::MemberId;
+use biplane_kernel::domain::MemberId;
 
 /// Why a store cannot be used.
 #[derive(Debug, thiserror::Error)]

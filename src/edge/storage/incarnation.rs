@@ -5,8 +5,9 @@ use std::io::{self, Read as _, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::Path;
 
+use biplane_kernel::domain::Incarnation;
+
 use super::error::StoreError;
-use crate::kernel::domain::Incarnation;
 
 /// The number's file.
 const FILE: &str = "incarnation";

@@ -26,7 +26,7 @@ pub use redb_store::{Identity, RedbStore};
 pub use restored::{restore_dir, with_lineage};
 pub use sim_disk::{DiskCounts, DiskFaults, SimDisk};
 
-use crate::kernel::consensus::{PersistBatch, Recovered};
+use biplane_kernel::consensus::{PersistBatch, Recovered};
 
 /// Limits of the store.
 pub mod limits {

@@ -3,9 +3,10 @@
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use biplane_kernel::consensus::{PersistBatch, Recovered};
+
 use super::Store;
 use super::error::StoreError;
-use crate::kernel::consensus::{PersistBatch, Recovered};
 
 /// A store in memory. Clones share what is durable, so a clone is the same disk after a restart.
 #[derive(Clone, Debug, Default)]

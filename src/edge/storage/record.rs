@@ -1,8 +1,8 @@
 //! Records as they lie on disk: a format byte, a checksum, and postcard. redb guards its pages' structure, not
 //! every byte of a value against rot; the checksum does.
 
-use biplane_wire::Decode;
-use biplane_wire::{Encode, binary};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use sha2::{Digest, Sha256};
 
 use super::error::StoreError;
@@ -12,17 +12,17 @@ const FORMAT: u8 = 1;
 /// Bytes of the checksum: the head of a SHA-256.
 const SUM: usize = 8;
 
-pub(super) fn encode<T: Encode>(record: &T) -> Result<Vec<u8>, StoreError> {
+pub(super) fn encode<T: Serialize>(record: &T) -> Result<Vec<u8>, StoreError> {
     let mut bytes = vec![FORMAT];
     bytes.extend([0; SUM]);
-    let mut bytes = binary::to_extend(record, bytes)
+    let mut bytes = postcard::to_extend(record, bytes)
         .map_err(|error| StoreError::Failed(format!("a record cannot be written: {error}")))?;
     let sum = checksum(&bytes[1 + SUM..]);
     bytes[1..=SUM].copy_from_slice(&sum);
     Ok(bytes)
 }
 
-pub(super) fn decode<T: Decode>(what: &str, bytes: &[u8]) -> Result<T, StoreError> {
+pub(super) fn decode<T: DeserializeOwned>(what: &str, bytes: &[u8]) -> Result<T, StoreError> {
     let corrupt = |why: &str| StoreError::Corrupt(format!("{what}: {why}"));
     let (format, rest) = bytes.split_first().ok_or_else(|| corrupt("empty"))?;
     if *format != FORMAT {
@@ -33,7 +33,7 @@ pub(super) fn decode<T: Decode>(what: &str, bytes: &[u8]) -> Result<T, StoreErro
         return Err(corrupt("its checksum does not match"));
     }
     let (record, left) =
-        binary::take_from_bytes(body).map_err(|error| corrupt(&error.to_string()))?;
+        postcard::take_from_bytes(body).map_err(|error| corrupt(&error.to_string()))?;
     if left.is_empty() { Ok(record) } else { Err(corrupt("bytes are left over")) }
 }
 

@@ -6,6 +6,8 @@ use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 
+use biplane_kernel::consensus::{HardState, LogEntry, PersistBatch, Recovered};
+use biplane_kernel::domain::{Incarnation, Lineage, MemberId};
 use redb::{
     Database, DatabaseError, ReadableDatabase, ReadableTable, StorageBackend, TableDefinition,
     WriteTransaction,
@@ -13,8 +15,6 @@ use redb::{
 
 use super::error::StoreError;
 use super::{Store, limits, record};
-use crate::kernel::consensus::{HardState, LogEntry, PersistBatch, Recovered};
-use crate::kernel::domain::{Incarnation, Lineage, MemberId};
 
 const META: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("meta");
 const LOG: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("log");
@@ -334,7 +334,7 @@ fn must<T>(found: Option<T>, what: &str) -> Result<T, StoreError> {
     found.ok_or_else(|| StoreError::Corrupt(format!("its record `{what}` is missing")))
 }
 
-fn get<T: biplane_wire::Decode>(
+fn get<T: serde::de::DeserializeOwned>(
     meta: &impl ReadableTable<&'static str, &'static [u8]>,
     key: &str,
 ) -> Result<Option<T>, StoreError> {
@@ -342,7 +342,7 @@ fn get<T: biplane_wire::Decode>(
     found.map(|bytes| record::decode(key, bytes.value())).transpose()
 }
 
-fn put<T: biplane_wire::Encode>(
+fn put<T: serde::Serialize>(
     meta: &mut redb::Table<'_, &'static str, &'static [u8]>,
     key: &'static str,
     value: &T,

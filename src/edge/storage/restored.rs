@@ -2,13 +2,14 @@
 
 use std::path::Path;
 
+use biplane_kernel::consensus::{HardState, Membership, PersistBatch, SnapshotRecord};
+use biplane_kernel::domain::Lineage;
+use biplane_kernel::ledger::Ledger;
+
 use super::Store as _;
 use super::birth::open_dir;
 use super::error::StoreError;
 use super::redb_store::{Identity, RedbStore};
-use crate::kernel::consensus::{HardState, Membership, PersistBatch, SnapshotRecord};
-use crate::kernel::domain::Lineage;
-use crate::kernel::ledger::Ledger;
 
 /// The word of a birth token that names its lineage.
 const LINEAGE: &str = "lineage=";
@@ -53,9 +54,10 @@ pub fn restore_dir(dir: &Path, identity: &Identity, ledger: &Ledger) -> Result<(
 
 #[cfg(test)]
 mod tests {
+    use biplane_kernel::domain::MemberId;
+
     use super::super::{BIRTH_TOKEN_FILE, Survivor, birth_token};
     use super::*;
-    use crate::kernel::domain::MemberId;
 
     #[test]
     fn a_restored_store_has_its_lineage_and_its_state_and_never_starts_once_it_is_sealed() {

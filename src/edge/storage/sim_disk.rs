@@ -4,9 +4,8 @@
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use biplane_kernel::domain::bits::next_splitmix;
 use redb::StorageBackend;
-
-use crate::kernel::domain::bits::next_splitmix;
 
 /// What a crash may tear apart: nothing smaller than this is written in part.
 const SECTOR: usize = 512;

@@ -1,11 +1,12 @@
 //! The comparison of the planes as gauges.
 
+use biplane_kernel::controller::{ComparisonResult, GroupComparison, ServiceMeasured};
+
 use super::names::{
     COMPARISON_CAPACITY, COMPARISON_CULPRIT, COMPARISON_FAILURES, COMPARISON_LATENCY,
     COMPARISON_LOAD, COMPARISON_RESULT,
 };
 use super::status::number;
-use crate::kernel::controller::{ComparisonResult, GroupComparison, ServiceMeasured};
 
 /// Rows of measurements that have their own gauges; further ones are visible only through the API.
 pub const LABELLED_SERVICES: usize = 200;

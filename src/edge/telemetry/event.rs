@@ -1,7 +1,8 @@
 //! Kernel events as log lines and counts.
 
+use biplane_kernel::controller::{Event, Level};
+
 use super::names::{EVENTS, SWITCHOVERS};
-use crate::kernel::controller::{Event, Level};
 
 /// Events of these kinds end a switchover: what follows the dash is its result.
 const SWITCHOVER_ENDED: [&str; 4] =

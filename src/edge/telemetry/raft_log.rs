@@ -2,9 +2,8 @@
 
 use std::fmt::{self, Write as _};
 
+use biplane_kernel::domain::MemberId;
 use slog::KV as _;
-
-use crate::kernel::domain::MemberId;
 
 /// A logger for the `raft` crate, which names the member in each line.
 pub fn raft_logger(member: MemberId) -> slog::Logger {

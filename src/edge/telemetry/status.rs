@@ -1,13 +1,16 @@
 //! The state of the cluster as gauges.
 
+use std::collections::BTreeMap;
+
+use biplane_kernel::controller::{GroupStatus, MemberStatus, Status};
+use biplane_kernel::domain::HealthState;
+use biplane_kernel::ledger::AlarmKind;
+
 use super::names::{
     ACTIVE_PLANE, ALARMS, APPLIED_INDEX, CERTIFICATE_DAYS, CLOCK_DIFFERENCE, DRILL_COVERAGE,
     DRILL_OVERDUE, DRILLED, GROUP_READY, GROUP_UNPROVEN, LAG, LEADER, OPEN_QUESTIONS, QUORUM,
     REPLICATION_LAG, REPORT, ROUTE_EPOCH, TERM, TRIED, VERDICT,
 };
-use crate::kernel::controller::{GroupStatus, MemberStatus, Status};
-use crate::kernel::domain::{HealthState, SortedMap};
-use crate::kernel::ledger::AlarmKind;
 
 /// Groups that have their own gauges; further ones are visible only through the API. Each series costs a scraper resources for as
 /// long as the scraper keeps it.
@@ -36,7 +39,7 @@ pub fn record_status(status: &Status) {
 }
 
 /// Of every kind, so that one that is over goes to nothing.
-pub fn record_alarms(open: &SortedMap<String, usize>) {
+pub fn record_alarms(open: &BTreeMap<String, usize>) {
     for kind in AlarmKind::ALL {
         let count = open.get(kind.as_str()).copied().unwrap_or_default();
         metrics::gauge!(ALARMS, "kind" => kind.as_str()).set(number(count as u64));

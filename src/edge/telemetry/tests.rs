@@ -1,18 +1,19 @@
 //! What the log and the metrics say.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
+
+use biplane_kernel::controller::{
+    Event, GroupStatus, Level, PlaneStatus, ServiceOnPlane, ServiceStatus, Status,
+};
+use biplane_kernel::domain::{
+    Epoch, GroupName, LedgerTime, MemberName, PlaneName, Reasons, ServiceName, SiteName,
+};
+use biplane_kernel::ledger::Mode;
 
 use super::logging::capture::logged;
 use super::metrics::local;
 use super::*;
-use crate::kernel::controller::{
-    Event, GroupStatus, Level, PlaneStatus, ServiceOnPlane, ServiceStatus, Status,
-};
-use crate::kernel::domain::{
-    Epoch, GroupName, LedgerTime, MemberName, PlaneName, Reasons, ServiceName, SiteName, SortedMap,
-    SortedSet,
-};
-use crate::kernel::ledger::Mode;
 
 fn told(level: Level) -> Event {
     let group = Some(GroupName::new("shop").unwrap());
@@ -71,7 +72,7 @@ fn status(groups: usize) -> Status {
     let on = |verdict: &str| ServiceOnPlane {
         verdict: verdict.to_owned(),
         since: None,
-        reports: SortedMap::new(),
+        reports: BTreeMap::new(),
     };
     let group = |number: usize| GroupStatus {
         comparison: None,
@@ -182,7 +183,7 @@ fn every_metric_renders_with_its_help_and_type() {
 #[test]
 fn the_table_has_no_doubles_and_keeps_to_the_conventions() {
     let names: Vec<_> = METRICS.iter().map(|row| row.name).collect();
-    let unique: SortedSet<_> = names.iter().collect();
+    let unique: BTreeSet<_> = names.iter().collect();
     assert_eq!(unique.len(), names.len());
     for row in METRICS {
         assert!(row.name.starts_with("biplane_"), "{}", row.name);
@@ -216,7 +217,7 @@ fn visit(folder: &Path, see: &mut dyn FnMut(&Path, &str)) {
 
 #[test]
 fn every_metric_that_the_sources_name_stands_in_the_table() {
-    let known: SortedSet<_> = METRICS.iter().map(|row| row.name).collect();
+    let known: BTreeSet<_> = METRICS.iter().map(|row| row.name).collect();
     let (mut seen, mut strangers) = (0, Vec::new());
     visit(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../../src"), &mut |path, text| {
         for name in quoted_names(text) {

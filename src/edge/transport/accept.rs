@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Instant;
 
+use biplane_kernel::domain::MemberId;
 use rustls::pki_types::CertificateDer;
 use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpListener, TcpStream};
@@ -18,8 +19,6 @@ use super::hello::{Answer, Greeting, Hello, Lane, Mismatch, Postscript, decode, 
 use super::limits::{ACCEPT_PAUSE, HANDSHAKE_TIMEOUT, MAX_BULK_FRAME, MAX_HELLO, MAX_NORMAL_FRAME};
 use super::roster::{self, Standing};
 use super::{Incoming, Shared, Shown, outlet};
-use crate::edge::task;
-use crate::kernel::domain::MemberId;
 
 /// More connections are open from somewhere than may be before they say who they are.
 const CROWD: &str = "too many connections have not sent a hello";
@@ -52,12 +51,12 @@ pub(super) async fn run(listener: TcpListener, shared: Arc<Shared>) {
                 }
                 let (shared, door) = (Arc::clone(&shared), door.clone());
                 let stop = shared.stop.clone();
-                shared.tasks.clone().spawn(task::boxed(async move {
+                shared.tasks.clone().spawn(async move {
                     tokio::select! {
                         () = stop.cancelled() => {}
                         () = receive(socket, stranger, door, &shared) => {}
                     }
-                }));
+                });
             }
             Err(error) => {
                 shared.refusals.refused("the operating system", &format!("accept: {error}"));

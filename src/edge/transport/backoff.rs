@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use biplane_kernel::domain::bits::splitmix;
+
 use super::limits::{BACKOFF_MAX, BACKOFF_MIN};
-use crate::kernel::domain::bits::splitmix;
 
 /// Doubles from [`BACKOFF_MIN`] to [`BACKOFF_MAX`], each wait shortened by up to a half so that members that lost
 /// each other at one moment do not all return at one moment.

@@ -2,6 +2,7 @@
 
 use std::io;
 
+use biplane_kernel::domain::MemberId;
 use rustls::pki_types::ServerName;
 use socket2::{SockRef, TcpKeepalive};
 use tokio::net::TcpStream;
@@ -16,7 +17,6 @@ use super::limits::{
 };
 use super::link::Link;
 use super::{Peer, Shared, lineage};
-use crate::kernel::domain::MemberId;
 
 /// An open, mutually known connection.
 pub(super) type Connection = tokio_rustls::client::TlsStream<TcpStream>;

@@ -1,15 +1,15 @@
 //! Who is connected: those who have not yet shown who they are, and the members.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
+use biplane_kernel::domain::MemberId;
 use tokio_util::sync::CancellationToken;
 
 use super::hello::Lane;
 use super::limits::{CONTEST, CONTEST_SPAN, MAX_STRANGERS, MAX_STRANGERS_PER_ADDRESS};
-use crate::kernel::domain::{MemberId, SortedMap};
 
 /// The connections of one transport.
 #[derive(Clone, Debug, Default)]
@@ -18,11 +18,11 @@ pub(super) struct Admission(Arc<Mutex<Guests>>);
 #[derive(Debug, Default)]
 struct Guests {
     /// Connections that have not shown who they are, by address, oldest first.
-    strangers: SortedMap<IpAddr, VecDeque<(u64, CancellationToken)>>,
+    strangers: BTreeMap<IpAddr, VecDeque<(u64, CancellationToken)>>,
     /// The newest connection of each member and lane. At most two a member, so bounded by the settings.
-    members: SortedMap<(MemberId, Lane), (u64, CancellationToken)>,
+    members: BTreeMap<(MemberId, Lane), (u64, CancellationToken)>,
     /// When living connections of a member were last replaced; at most [`CONTEST`] each.
-    replaced: SortedMap<(MemberId, Lane), VecDeque<Instant>>,
+    replaced: BTreeMap<(MemberId, Lane), VecDeque<Instant>>,
     /// Numbers the connections.
     next: u64,
 }

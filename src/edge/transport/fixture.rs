@@ -2,15 +2,15 @@
 
 use std::sync::Arc;
 
+use biplane_kernel::domain::MemberId;
 use rcgen::{
     BasicConstraints, CertificateParams, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose,
 };
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
-use super::Identify;
-use crate::edge::identity::{Current, MemberTls, Trust};
-use crate::kernel::domain::MemberId;
+// The runtime's tests include this file too, so it names nothing by `crate::`.
+use super::{Current, Identify, MemberTls, Trust};
 
 /// A certificate authority.
 pub(crate) struct Ca {

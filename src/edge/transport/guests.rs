@@ -1,11 +1,12 @@
 //! What the connected members and observers present and trust.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
+use biplane_kernel::domain::MemberId;
 use rustls::pki_types::CertificateDer;
 
-use crate::edge::identity::Fingerprint;
-use crate::kernel::domain::{MemberId, SortedMap};
+use crate::identity::Fingerprint;
 
 /// What a peer showed when it connected.
 #[derive(Debug)]
@@ -18,7 +19,7 @@ pub struct Shown {
 
 /// The peers that are connected. Clones share them.
 #[derive(Clone, Debug, Default)]
-pub struct Guests(Arc<Mutex<SortedMap<MemberId, Weak<Shown>>>>);
+pub struct Guests(Arc<Mutex<BTreeMap<MemberId, Weak<Shown>>>>);
 
 impl Guests {
     /// What this peer showed, if it is connected.
@@ -33,7 +34,7 @@ impl Guests {
         all.insert(peer, Arc::downgrade(shown));
     }
 
-    fn lock(&self) -> MutexGuard<'_, SortedMap<MemberId, Weak<Shown>>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<MemberId, Weak<Shown>>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -3,11 +3,11 @@
 //! Four bytes of magic, then a postcard record. The record may grow at its end: a reader takes the fields that it
 //! knows and leaves the rest, so that members of different versions can still tell each other why they part.
 
+use biplane_kernel::controller::Traffic;
+use biplane_kernel::domain::MemberId;
 use serde::{Deserialize, Serialize};
 
-use crate::edge::identity::Fingerprint;
-use crate::kernel::controller::Traffic;
-use crate::kernel::domain::MemberId;
+use crate::identity::Fingerprint;
 
 /// The first four bytes of a hello and of its answer.
 const MAGIC: &[u8; 4] = b"BPLM";

@@ -2,15 +2,17 @@
 //! answer end with the speaker's lineage. One that has none is of a cluster that was never restored.
 //! A member that learns of a later generation from another member stops.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
+use biplane_kernel::controller::limits::OLD_CONTROLLERS;
+use biplane_kernel::domain::{Kinship, Lineage};
+
 use super::hello::{Answer, Hello, Lane, Mismatch, Postscript, decode};
 use super::limits::OLD_CONTROLLER_HEARD;
 use super::{Shared, TransportSettings};
-use crate::kernel::controller::limits::OLD_CONTROLLERS;
-use crate::kernel::domain::{Kinship, Lineage, SortedMap};
 
 /// The lineages that a transport has met. Clones share them.
 #[derive(Clone, Debug, Default)]
@@ -21,7 +23,7 @@ struct Met {
     /// Of an observer, which has none of its own: the greatest one so far.
     newest: Lineage,
     /// When a member of an older one last connected from each address.
-    old: SortedMap<IpAddr, Instant>,
+    old: BTreeMap<IpAddr, Instant>,
 }
 
 fn compare(theirs: Lineage, ours: Lineage) -> Result<(), Mismatch> {
@@ -102,9 +104,10 @@ impl Lineages {
 
 #[cfg(test)]
 mod tests {
+    use biplane_kernel::domain::MemberId;
+
     use super::super::hello::encode;
     use super::*;
-    use crate::kernel::domain::MemberId;
 
     #[test]
     fn an_observer_never_goes_back_to_an_older_lineage_and_silence_is_the_oldest() {

@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll};
 use std::time::Instant;
 
+use biplane_kernel::domain::MemberId;
 use bytes::{Bytes, BytesMut};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf};
 use tokio::sync::Notify;
@@ -24,7 +25,6 @@ use super::limits::{
 use super::queue::FrameQueue;
 use super::renewal::Renewal;
 use super::{Incoming, Peer, Shared};
-use crate::kernel::domain::MemberId;
 
 /// The state of a link, for metrics and status.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -44,15 +44,19 @@ pub use lineage::Lineages;
 pub use link::PeerState;
 pub use roster::{Gone, Roster, Rosters};
 
-use crate::edge::identity::{Current, MemberTls};
-use crate::edge::names::Names;
-use crate::edge::task;
-use crate::kernel::controller::Traffic;
-use crate::kernel::domain::{Address, Lineage, MemberId, SortedMap};
+use std::collections::BTreeMap;
+
+use biplane_kernel::controller::Traffic;
+use biplane_kernel::domain::{Address, Lineage, MemberId};
 use hello::Lane;
 use outlet::Outlets;
 use refusal::RefusalLog;
 use roster::Links;
+
+#[cfg(test)]
+use crate::identity::Trust;
+use crate::identity::{Current, MemberTls};
+use crate::names::Names;
 
 /// Says which member a certificate chain (leaf first, already verified against the cluster's CA) belongs to.
 pub type Identify = Arc<dyn Fn(&[CertificateDer<'static>]) -> Option<MemberId> + Send + Sync>;
@@ -76,7 +80,7 @@ pub struct TransportSettings {
     /// Where to listen for members.
     pub listen: SocketAddr,
     /// The members at the start, with or without this one. [`Rosters`] changes them.
-    pub peers: SortedMap<MemberId, Peer>,
+    pub peers: BTreeMap<MemberId, Peer>,
     /// This member's certificate, and the authorities that it trusts. When they change, every link connects again.
     pub tls: Current<MemberTls>,
     /// Certificate → member at the start. It names whoever is refused.
@@ -236,7 +240,7 @@ impl Transport {
         let address = listener.local_addr()?;
         let shared = Arc::new(Shared::new(settings, incoming, Lane::Normal));
         roster::adjust(&shared, None);
-        shared.tasks.spawn(task::boxed(accept::run(listener, Arc::clone(&shared))));
+        shared.tasks.spawn(accept::run(listener, Arc::clone(&shared)));
         shared.tasks.close();
         Ok(Self { shared, address })
     }
@@ -279,7 +283,7 @@ impl Transport {
     }
 
     /// The state of the link to each peer, for metrics and status.
-    pub fn peers(&self) -> SortedMap<MemberId, PeerState> {
+    pub fn peers(&self) -> BTreeMap<MemberId, PeerState> {
         self.shared.links.all().iter().map(|(id, link)| (*id, link.state())).collect()
     }
 

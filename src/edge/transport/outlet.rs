@@ -1,7 +1,9 @@
 //! Observers beside the members: they connect, and both sides speak on their connection.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use biplane_kernel::domain::MemberId;
 use bytes::{Bytes, BytesMut};
 use rustls::pki_types::CertificateDer;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -14,7 +16,6 @@ use super::hello::Mismatch;
 use super::limits::MAX_OBSERVER_FRAME;
 use super::queue::FrameQueue;
 use super::{Incoming, Shared};
-use crate::kernel::domain::{MemberId, SortedMap};
 
 /// What waits for one observer.
 #[derive(Debug, Default)]
@@ -45,10 +46,10 @@ impl Outlet {
 
 /// The observers that are connected.
 #[derive(Debug, Default)]
-pub(super) struct Outlets(Mutex<SortedMap<MemberId, Arc<Outlet>>>);
+pub(super) struct Outlets(Mutex<BTreeMap<MemberId, Arc<Outlet>>>);
 
 impl Outlets {
-    fn all(&self) -> MutexGuard<'_, SortedMap<MemberId, Arc<Outlet>>> {
+    fn all(&self) -> MutexGuard<'_, BTreeMap<MemberId, Arc<Outlet>>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -1,15 +1,15 @@
 //! Refusals are logged once for each peer and reason, not in a loop.
 
+use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
 use super::limits::{REFUSAL_AGAIN, REFUSALS};
-use crate::kernel::domain::SortedMap;
 
 /// Remembers what was logged.
 #[derive(Debug, Default)]
 pub(super) struct RefusalLog {
-    seen: Mutex<SortedMap<(String, String), Said>>,
+    seen: Mutex<BTreeMap<(String, String), Said>>,
 }
 
 /// When a refusal was said last, and how.

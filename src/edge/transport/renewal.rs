@@ -9,7 +9,7 @@ use super::dial::{self, Connection, DialError};
 use super::frame::FrameError;
 use super::limits::RENEW_AGAIN;
 use super::link::Link;
-use crate::edge::identity::{Changes, MemberTls};
+use crate::identity::{Changes, MemberTls};
 
 /// Decides when the connection of a link is replaced.
 pub(super) struct Renewal {

@@ -1,9 +1,11 @@
 //! Who the other members are, and the links to them. Both change while the process runs.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use arc_swap::ArcSwap;
+use biplane_kernel::domain::{Address, MemberId, MemberName};
 use rustls::pki_types::{CertificateDer, ServerName};
 use tokio::sync::watch;
 
@@ -11,17 +13,15 @@ use super::hello::{Greeting, Lane};
 use super::limits::UNKNOWN_MEMBERS;
 use super::link::Link;
 use super::{Peer, Shared, bulk};
-use crate::edge::identity::member_server_name;
-use crate::edge::task;
-use crate::kernel::domain::{Address, MemberId, MemberName, SortedMap};
+use crate::identity::member_server_name;
 
 /// The members, as this process knows them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Roster {
     /// Those that it connects to. It may be among them itself.
-    pub peers: SortedMap<MemberId, Peer>,
+    pub peers: BTreeMap<MemberId, Peer>,
     /// Those that have left.
-    pub gone: SortedMap<MemberId, Gone>,
+    pub gone: BTreeMap<MemberId, Gone>,
     /// A higher id belongs to a member that joined while this one was away.
     pub highest_id: MemberId,
 }
@@ -56,9 +56,9 @@ fn is_for(chain: &[CertificateDer<'static>], name: &str) -> bool {
 
 impl Roster {
     /// These members, and nobody has left.
-    pub fn of(peers: SortedMap<MemberId, Peer>) -> Self {
+    pub fn of(peers: BTreeMap<MemberId, Peer>) -> Self {
         let highest_id = peers.keys().next_back().copied().unwrap_or(MemberId(0));
-        Self { peers, gone: SortedMap::new(), highest_id }
+        Self { peers, gone: BTreeMap::new(), highest_id }
     }
 
     /// Whether the certificate has the name of a member.
@@ -111,10 +111,10 @@ impl Roster {
 
 /// The links of a transport.
 pub(super) struct Links {
-    all: ArcSwap<SortedMap<MemberId, Arc<Link>>>,
+    all: ArcSwap<BTreeMap<MemberId, Arc<Link>>>,
     roster: watch::Sender<Roster>,
     /// Members that have connected, and that the roster does not name yet. Whoever changes `all` holds this lock.
-    newer: Mutex<SortedMap<MemberId, Peer>>,
+    newer: Mutex<BTreeMap<MemberId, Peer>>,
 }
 
 impl Links {
@@ -131,7 +131,7 @@ impl Links {
         self.all.load().get(&id).cloned()
     }
 
-    pub(super) fn all(&self) -> Arc<SortedMap<MemberId, Arc<Link>>> {
+    pub(super) fn all(&self) -> Arc<BTreeMap<MemberId, Arc<Link>>> {
         self.all.load_full()
     }
 
@@ -154,7 +154,7 @@ pub(super) fn adjust(shared: &Arc<Shared>, newcomer: Option<(MemberId, Peer)>) {
     wanted.extend(roster.peers);
     wanted.remove(&shared.settings.me);
     let mut all = links.all().as_ref().clone();
-    for (_, link) in all.take_if(|id, link| wanted.get(id) != Some(&link.peer)) {
+    for (_, link) in all.extract_if(.., |id, link| wanted.get(id) != Some(&link.peer)) {
         link.dropped.cancel();
     }
     for (id, peer) in wanted {
@@ -165,9 +165,9 @@ pub(super) fn adjust(shared: &Arc<Shared>, newcomer: Option<(MemberId, Peer)>) {
 
 fn open(shared: &Arc<Shared>, id: MemberId, peer: Peer) -> Arc<Link> {
     let link = Arc::new(Link::new(id, peer, shared.lane));
-    shared.tasks.spawn(task::boxed(Arc::clone(&link).run_normal(Arc::clone(shared))));
+    shared.tasks.spawn(Arc::clone(&link).run_normal(Arc::clone(shared)));
     if shared.lane != Lane::Observer {
-        shared.tasks.spawn(task::boxed(bulk::run(Arc::clone(&link), Arc::clone(shared))));
+        shared.tasks.spawn(bulk::run(Arc::clone(&link), Arc::clone(shared)));
     }
     link
 }

@@ -29,7 +29,7 @@ fn settings(
     ca: &Ca,
     me: u64,
     name: &str,
-    peers: &SortedMap<MemberId, SocketAddr>,
+    peers: &BTreeMap<MemberId, SocketAddr>,
 ) -> TransportSettings {
     let tls = ca.tls(name);
     let peer = |id: &MemberId, address: &SocketAddr| {
@@ -92,9 +92,9 @@ async fn until(what: &str, condition: impl Fn() -> bool) {
 }
 
 /// Nodes 1 to `count` of one cluster, all connected.
-async fn cluster(ca: &Ca, count: u64) -> (Vec<Node>, SortedMap<MemberId, SocketAddr>) {
+async fn cluster(ca: &Ca, count: u64) -> (Vec<Node>, BTreeMap<MemberId, SocketAddr>) {
     let mut listeners = Vec::new();
-    let mut peers = SortedMap::new();
+    let mut peers = BTreeMap::new();
     for id in 1..=count {
         let (listener, address) = listen().await;
         listeners.push(listener);
@@ -147,7 +147,7 @@ async fn three_members_exchange_frames_in_order() {
         }
     }
     for node in &mut nodes {
-        let mut next: SortedMap<MemberId, u8> = SortedMap::new();
+        let mut next: BTreeMap<MemberId, u8> = BTreeMap::new();
         for _ in 0..40 {
             let Incoming::Frame { from, frame } = node.next().await else { panic!("no frame") };
             let n = next.entry(from).or_default();
@@ -181,7 +181,7 @@ async fn stops(ours: Lineage, theirs: Lineage, name: &str, we_connect: bool) -> 
     let ca = Ca::new();
     let ((own, own_at), (other, other_at), (_mute, mute_at)) =
         (listen().await, listen().await, listen().await);
-    let peers = |first, second| SortedMap::from([(MemberId(1), first), (MemberId(2), second)]);
+    let peers = |first, second| BTreeMap::from([(MemberId(1), first), (MemberId(2), second)]);
     let (our_peers, their_peers) = if we_connect {
         (peers(own_at, other_at), peers(mute_at, other_at))
     } else {
@@ -372,7 +372,7 @@ async fn a_knock_without_a_word_is_no_refusal() {
 /// A member's certificate in the hands of somebody who does not speak the protocol.
 async fn rogue(
     ca: &Ca,
-    peers: &SortedMap<MemberId, SocketAddr>,
+    peers: &BTreeMap<MemberId, SocketAddr>,
 ) -> tokio_rustls::client::TlsStream<TcpStream> {
     let client = ca.tls(&name_of(2)).get().client;
     let socket = TcpStream::connect(peers[&MemberId(1)]).await.unwrap();
@@ -424,7 +424,7 @@ async fn the_newest_connection_of_a_member_wins() {
 async fn visited(shows: &str, known: Arc<AtomicBool>) -> (Node, Visits, mpsc::Receiver<Incoming>) {
     let ca = Ca::new();
     let (listener, address) = listen().await;
-    let mut member = settings(&ca, 1, &name_of(1), &SortedMap::new());
+    let mut member = settings(&ca, 1, &name_of(1), &BTreeMap::new());
     member.observers = Arc::new(move |chain| {
         let leaf = webpki::EndEntityCert::try_from(chain.first()?).ok()?;
         let name = leaf.valid_dns_names().find_map(|name| name.strip_prefix("probe-"))?;

@@ -4,6 +4,8 @@ use std::error::Error as _;
 use std::pin::pin;
 use std::sync::{Arc, OnceLock};
 
+use biplane_kernel::controller::RouteEntry;
+use biplane_kernel::domain::PlaneName;
 use hyper::body::Incoming;
 use hyper::http::uri::Scheme;
 use hyper::{Response, StatusCode};
@@ -16,11 +18,9 @@ use super::pool::{Checkout, Connection, Owner};
 use super::request::{Kind, Outgoing};
 use super::session::Session;
 use super::{headers, login, plane};
-use crate::gateway::lane::{Lane, Served};
-use crate::gateway::limits;
-use crate::gateway::link::Unlinked;
-use crate::kernel::controller::RouteEntry;
-use crate::kernel::domain::PlaneName;
+use crate::lane::{Lane, Served};
+use crate::limits;
+use crate::link::Unlinked;
 
 /// The head of a plane's response, and the connection that its body comes on.
 pub(super) struct Answer {

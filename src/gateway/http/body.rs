@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use super::pool::Checkout;
 use super::session::Busy;
-use crate::gateway::limits;
+use crate::limits;
 
 type Broken = Box<dyn std::error::Error + Send + Sync>;
 type Polled = Poll<Option<Result<Frame<Bytes>, Broken>>>;

@@ -7,6 +7,7 @@ use std::pin::pin;
 use std::sync::OnceLock;
 use std::sync::atomic::Ordering;
 
+use biplane_kernel::domain::PlaneName;
 use bytes::Bytes;
 use futures_util::future::{Either, select};
 use hyper::body::Incoming;
@@ -25,9 +26,8 @@ use super::front::Backend;
 use super::headers;
 use super::request::Outgoing;
 use super::session::{Busy, Session};
-use crate::gateway::lane::Served;
-use crate::gateway::{limits, link};
-use crate::kernel::domain::PlaneName;
+use crate::lane::Served;
+use crate::{limits, link};
 
 /// Answers a request, with a plane's response or with an error.
 pub(super) async fn handle(busy: Busy, request: Request<Incoming>) -> Response<ResponseBody> {

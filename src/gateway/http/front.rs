@@ -1,5 +1,6 @@
 //! A running `http` listener: its rules, and a backend for each of its routes.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -11,13 +12,10 @@ use super::pool::Pool;
 use super::rules::Rule;
 use super::settings::UpstreamSettings;
 use super::tls::{PlaneTls, Tls};
-use crate::edge::task;
-use crate::gateway::client::Told;
-use crate::gateway::route::CarriedRoute;
-use crate::gateway::settings::Listen;
-use crate::gateway::shared::Shared;
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::SortedMap;
+use crate::client::Told;
+use crate::route::CarriedRoute;
+use crate::settings::Listen;
+use crate::shared::Shared;
 
 /// One route of a listener.
 pub(super) struct Backend {
@@ -30,7 +28,7 @@ pub(super) struct Backend {
 }
 
 /// What all connections of a listener share.
-pub(in crate::gateway) struct Front {
+pub(crate) struct Front {
     /// In the order of precedence.
     rules: Vec<(Rule, Arc<Backend>)>,
     /// For requests that match no rule.
@@ -43,7 +41,7 @@ pub(in crate::gateway) struct Front {
 
 impl Front {
     /// None for a `tcp` listener. The gateway must already listen for its routes.
-    pub(in crate::gateway) fn start(
+    pub(crate) fn start(
         shared: &Shared,
         listen: &Listen,
         tls: &Tls,
@@ -62,11 +60,11 @@ impl Front {
             };
             (name, Arc::new(backend))
         };
-        let backends: SortedMap<_, _> = listen.routes().map(backend).collect();
+        let backends: BTreeMap<_, _> = listen.routes().map(backend).collect();
         let rule = |rule: &Rule| (rule.clone(), Arc::clone(&backends[&rule.route]));
         let mut rules: Vec<_> = mode.rules.iter().map(rule).collect();
-        rules.order_by_key(|(rule, _)| rule.rank());
-        task::spawn(close_idle(backends.values().map(|it| Arc::downgrade(&it.pool)).collect()));
+        rules.sort_by_key(|(rule, _)| rule.rank());
+        tokio::spawn(close_idle(backends.values().map(|it| Arc::downgrade(&it.pool)).collect()));
         Some(Arc::new(Self {
             rules,
             default: Arc::clone(&backends[&listen.route]),

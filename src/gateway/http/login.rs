@@ -3,6 +3,7 @@
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use biplane_kernel::domain::PlaneName;
 use hyper::header::{
     AUTHORIZATION, HeaderMap, HeaderName, PROXY_AUTHENTICATE, PROXY_AUTHORIZATION, WWW_AUTHENTICATE,
 };
@@ -10,8 +11,7 @@ use hyper::{Response, StatusCode};
 
 use super::headers;
 use super::pool::Connection;
-use crate::gateway::route::CarriedRoute;
-use crate::kernel::domain::PlaneName;
+use crate::route::CarriedRoute;
 
 /// The authentication schemes that servers may apply to a whole connection.
 const SCHEMES: [&str; 4] = ["NTLM", "Negotiate", "Nego2", "Kerberos"];

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::task::{Context, Poll, ready};
 
+use biplane_kernel::controller::RouteEntry;
 use futures_util::FutureExt as _;
 use hyper::client::conn::{http1, http2};
 use hyper::rt::Executor as _;
@@ -20,12 +21,10 @@ use tokio_util::sync::CancellationToken;
 use super::front::Backend;
 use super::pool::{Connection, Sender, Tasks};
 use super::session::Session;
-use crate::edge::task;
-use crate::gateway::lane::{Lane, OpenGuard};
-use crate::gateway::link::{self, Link, Right, Unlinked};
-use crate::gateway::shared::Shared;
-use crate::gateway::{limits, upstream};
-use crate::kernel::controller::RouteEntry;
+use crate::lane::{Lane, OpenGuard};
+use crate::link::{self, Link, Right, Unlinked};
+use crate::shared::Shared;
+use crate::{limits, upstream};
 
 /// A connection's place among the gateway's connections to planes.
 struct Slot(Arc<Shared>);
@@ -167,12 +166,12 @@ pub(super) async fn connect(
     let held = Arc::new(held);
     let socket = Socket { stream, held: Arc::clone(&held), ended: (false, false), broken: false };
     let (watched, epoch) = (Arc::clone(route), entry.epoch);
-    tasks.tracker.spawn(task::boxed(async move {
+    tasks.tracker.spawn(async move {
         let revoked = link::revoked(&held.slot.0, &watched, (&held.lane.plane, epoch), &held.right);
         if held.closed.run_until_cancelled(revoked).await.is_some() {
             held.cut.cancel();
         }
-    }));
+    });
 
     let host = entry.upstream.get(plane).map_or("", |endpoint| &endpoint.host);
     let patience = lane.connect_timeout(shared.settings.load().connect_timeout);

@@ -1,8 +1,11 @@
 //! Connections to planes that further requests may use.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use biplane_kernel::controller::RouteEntry;
+use biplane_kernel::domain::PlaneName;
 use futures_util::FutureExt as _;
 use futures_util::future::select;
 use hyper::body::Incoming;
@@ -15,11 +18,9 @@ use tokio_util::task::TaskTracker;
 
 use super::body::RequestBody;
 use super::login::Logins;
-use crate::gateway::limits;
-use crate::gateway::route::CarriedRoute;
-use crate::gateway::when_woken::WhenWoken;
-use crate::kernel::controller::RouteEntry;
-use crate::kernel::domain::{PlaneName, SortedMap};
+use crate::limits;
+use crate::route::CarriedRoute;
+use crate::when_woken::WhenWoken;
 
 /// Connections that are looked at for one request. An HTTP/1 connection that has just come back may not be ready yet.
 const LOOKED_AT: usize = 8;
@@ -114,10 +115,10 @@ struct Kept {
 
 /// The connections of one route. The gateway's `connections` limits their number.
 #[derive(Default)]
-pub(super) struct Pool(Mutex<SortedMap<PlaneName, Kept>>);
+pub(super) struct Pool(Mutex<BTreeMap<PlaneName, Kept>>);
 
 impl Pool {
-    fn planes(&self) -> MutexGuard<'_, SortedMap<PlaneName, Kept>> {
+    fn planes(&self) -> MutexGuard<'_, BTreeMap<PlaneName, Kept>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -3,39 +3,35 @@
 use std::io;
 use std::sync::Arc;
 
+use biplane_edge::probe::PathConnection;
+use biplane_kernel::domain::ServiceName;
 use rustls::pki_types::ServerName;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
 use super::settings::{HttpMode, UpstreamSettings};
 use super::tls::{PlaneTls, Tls};
-use crate::edge::probe::PathConnection;
-use crate::kernel::domain::ServiceName;
 
 #[derive(Clone, Debug)]
-pub(in crate::gateway) struct PlaneProtocol {
+pub(crate) struct PlaneProtocol {
     settings: UpstreamSettings,
     tls: Option<PlaneTls>,
 }
 
 impl PlaneProtocol {
-    pub(in crate::gateway) fn of(mode: &HttpMode, tls: &Tls, route: &ServiceName) -> Self {
+    pub(crate) fn of(mode: &HttpMode, tls: &Tls, route: &ServiceName) -> Self {
         Self {
             settings: mode.upstreams.get(route).cloned().unwrap_or_default(),
             tls: tls.planes.get(route).cloned(),
         }
     }
 
-    pub(in crate::gateway) const fn uses_tls(&self) -> bool {
+    pub(crate) const fn uses_tls(&self) -> bool {
         self.tls.is_some()
     }
 
     /// Completes the TLS handshake, if the route has one, with the authority and the name that users' requests would use.
-    pub(in crate::gateway) async fn secure(
-        &self,
-        stream: TcpStream,
-        host: &str,
-    ) -> io::Result<PathConnection> {
+    pub(crate) async fn secure(&self, stream: TcpStream, host: &str) -> io::Result<PathConnection> {
         let http2 = self.settings.http2;
         let Some((tls, settings)) = self.tls.as_ref().zip(self.settings.tls.as_ref()) else {
             return Ok(PathConnection::Plain { stream, http2 });

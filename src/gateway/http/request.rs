@@ -2,6 +2,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use biplane_kernel::domain::Endpoint;
 use hyper::body::{Body as _, Incoming};
 use hyper::header::{CONTENT_TYPE, EXPECT, HOST, HeaderMap, HeaderValue, TE, TRANSFER_ENCODING};
 use hyper::http::uri::{Authority, PathAndQuery, Scheme};
@@ -12,7 +13,6 @@ use super::body::{RequestBody, Upload};
 use super::failure::Failure;
 use super::session::Session;
 use super::{headers, login};
-use crate::kernel::domain::Endpoint;
 
 /// What a request asks for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::str::FromStr;
 
-use crate::kernel::domain::ServiceName;
+use biplane_kernel::domain::ServiceName;
 
 /// The hosts that a rule is for. Names are in ASCII and in lower case.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -22,12 +22,12 @@ use super::body::ResponseBody;
 use super::forward;
 use super::front::Front;
 use super::session::Session;
-use crate::gateway::client::{self, Accepted};
-use crate::gateway::route::CarriedRoute;
-use crate::gateway::settings::Listen;
-use crate::gateway::shared::Place;
-use crate::gateway::when_woken::WhenWoken;
-use crate::gateway::{limits, upstream};
+use crate::client::{self, Accepted};
+use crate::route::CarriedRoute;
+use crate::settings::Listen;
+use crate::shared::Place;
+use crate::when_woken::WhenWoken;
+use crate::{limits, upstream};
 
 /// A connection with or without TLS. With one type for both, hyper is compiled once.
 type Stream = Either<TcpStream, Box<TlsStream<TcpStream>>>;
@@ -36,7 +36,7 @@ type Stream = Either<TcpStream, Box<TlsStream<TcpStream>>>;
 const PREFACE: &[u8; 4] = b"PRI ";
 
 /// Serves requests until the client leaves, the connection is idle, or the gateway stops.
-pub(in crate::gateway) async fn serve(
+pub(crate) async fn serve(
     front: Arc<Front>,
     (route, listen): (&CarriedRoute, &Listen),
     mut accepted: Accepted,

@@ -7,8 +7,8 @@ use hyper::header::HeaderValue;
 
 use super::front::Front;
 use super::login::Logins;
-use crate::gateway::client::Client;
-use crate::gateway::shared::{Place, Shared};
+use crate::client::Client;
+use crate::shared::{Place, Shared};
 
 /// Times in one `idle_timeout` that a connection looks whether it was used.
 const LOOKS: u32 = 8;

@@ -1,12 +1,14 @@
 //! The settings of an `http` listener.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use biplane_edge::identity::CompanyFiles;
+use biplane_kernel::domain::ServiceName;
+
 use super::rules::Rule;
-use crate::edge::identity::CompanyFiles;
-use crate::gateway::limits;
-use crate::kernel::domain::{ServiceName, SortedMap};
+use crate::limits;
 
 /// What an `http` listener has beyond a `tcp` one.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,7 +20,7 @@ pub struct HttpMode {
     /// A client's connection is closed after this long without a request.
     pub idle_timeout: Duration,
     /// For those of its routes that differ from the default.
-    pub upstreams: SortedMap<ServiceName, UpstreamSettings>,
+    pub upstreams: BTreeMap<ServiceName, UpstreamSettings>,
 }
 
 impl HttpMode {

@@ -1,16 +1,17 @@
 //! Reads the certificates and authorities of an `http` listener.
 
+use std::collections::BTreeMap;
 use std::io::Read as _;
 use std::path::Path;
 use std::sync::Arc;
 
+use biplane_edge::identity::{sites_tls, webhook_tls};
+use biplane_kernel::domain::ServiceName;
 use rustls::{ClientConfig, ServerConfig};
 use sha2::{Digest as _, Sha256};
 
 use super::settings::HttpMode;
-use crate::edge::identity::{sites_tls, webhook_tls};
-use crate::gateway::limits;
-use crate::kernel::domain::{ServiceName, SortedMap};
+use crate::limits;
 
 /// TLS towards planes.
 #[derive(Clone, Debug)]
@@ -23,7 +24,7 @@ pub(super) struct PlaneTls {
 #[derive(Clone, Debug, Default)]
 pub struct Tls {
     pub(super) clients: Option<Arc<ServerConfig>>,
-    pub(super) planes: SortedMap<ServiceName, PlaneTls>,
+    pub(super) planes: BTreeMap<ServiceName, PlaneTls>,
     digest: [u8; 32],
 }
 
@@ -48,7 +49,7 @@ impl Tls {
         let clients = (!mode.certificates.is_empty()).then(|| sites_tls(&mode.certificates));
         let clients =
             clients.transpose().map_err(|why| format!("{why}; correct its `certificates`"))?;
-        let (mut planes, mut by_authority) = (SortedMap::new(), SortedMap::new());
+        let (mut planes, mut by_authority) = (BTreeMap::new(), BTreeMap::new());
         for (route, settings) in &mode.upstreams {
             let Some(tls) = &settings.tls else { continue };
             let read = by_authority.entry(&tls.ca).or_insert_with(|| to_planes(tls.ca.as_deref()));

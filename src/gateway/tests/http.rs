@@ -12,10 +12,10 @@ use http_body_util::{BodyExt as _, Full};
 use hyper::client::conn::http1::SendRequest;
 use hyper::{Request, Response};
 use hyper_util::rt::TokioIo;
+use server::{Behaviour, Server};
 
 use super::super::{HostPattern, HttpMode, Rule, UpstreamSettings};
 use super::*;
-use server::{Behaviour, Server};
 
 /// A gateway whose first listener is in `http` mode, and follows east.
 struct Site {

@@ -1,8 +1,9 @@
 //! Listeners that change while connections go on, and proxies before and behind them.
 
+use biplane_kernel::ledger::ProxyProtocol;
+
 use super::super::Network;
 use super::*;
-use crate::kernel::ledger::ProxyProtocol;
 
 fn web() -> ServiceName {
     name(ServiceName::new("web"))

@@ -7,7 +7,7 @@ use raft::{Raft, StateRole, eraftpb as pb};
 use super::limits;
 use super::log::{MemoryLog, from_conf_state};
 use super::wire_error::WireError;
-use crate::kernel::mutants::{self, Mutant};
+use crate::mutants::{self, Mutant};
 
 /// Whether a correct raft could have sent this message at all.
 pub(super) fn possible(message: &pb::Message) -> Result<(), WireError> {

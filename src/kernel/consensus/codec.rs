@@ -13,7 +13,7 @@ use super::log::{entry_type, from_conf_state, kind_of, to_conf_state};
 use super::record::Membership;
 use super::wire_error::{FORMAT, WireError};
 use super::{admit, limits};
-use crate::kernel::domain::MemberId;
+use crate::domain::MemberId;
 
 /// What the numbers of a message or an entry mostly take at the most: a buffer that is large enough is not copied.
 const HEAD_ROOM: usize = 40;

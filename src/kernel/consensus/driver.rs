@@ -11,7 +11,7 @@ mod saved;
 mod shown;
 mod tie;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 
 use bytes::Bytes;
@@ -24,9 +24,8 @@ use super::{
     ConsensusError, ConsensusOutput, ConsensusSettings, NotProposed, ReadContext, WireError, admit,
     codec, election, limits,
 };
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::{Incarnation, MemberId, SortedMap};
-use crate::kernel::mutants::{self, Mutant};
+use crate::domain::{Incarnation, MemberId};
+use crate::mutants::{self, Mutant};
 
 /// The second half of a ready: what waits for the disk.
 struct Half {
@@ -53,7 +52,7 @@ pub struct Consensus {
     role: (u64, u64, bool),
     ticks: u64,
     /// When, in ticks, each peer was last heard.
-    heard: SortedMap<u64, u64>,
+    heard: BTreeMap<u64, u64>,
     /// The last tick at which a leader was known.
     leader_known_at: u64,
     outputs: VecDeque<ConsensusOutput>,
@@ -112,7 +111,7 @@ impl Consensus {
             unjudged: VecDeque::new(),
             role,
             ticks: 0,
-            heard: SortedMap::new(),
+            heard: BTreeMap::new(),
             leader_known_at: 0,
             outputs: VecDeque::new(),
             settled: false,
@@ -403,7 +402,7 @@ impl Consensus {
 
     /// Messages in a fixed order of receivers: raft's own order is that of a hash map.
     fn send(&mut self, mut messages: Vec<pb::Message>) {
-        messages.order_by_key(|message| message.to);
+        messages.sort_by_key(|message| message.to);
         // A read that a member forwards for another one would arrive under a false name: it is lost, as reads may.
         messages.retain(|message| message.from == self.settings.id.0);
         for message in messages {

@@ -1,6 +1,6 @@
 //! Election timeouts as a function: the one place where raft would roll dice.
 
-use crate::kernel::domain::bits::splitmix;
+use crate::domain::bits::splitmix;
 
 /// A timeout in `min..max` ticks: a hash of who, in which term and process. It changes with each real election,
 /// so split votes do not repeat, and it is the same in every run with the same seed.
@@ -19,12 +19,13 @@ pub(super) fn timeout(
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use super::*;
-    use crate::kernel::domain::SortedSet;
 
     #[test]
     fn a_timeout_stays_in_its_range_and_differs_between_members_and_terms() {
-        let mut seen = SortedSet::new();
+        let mut seen = BTreeSet::new();
         for id in 1..=3 {
             for term in 0..20 {
                 let ticks = timeout(7, id, term, 1, (10, 20));
@@ -32,7 +33,7 @@ mod tests {
                 seen.insert((id, term, ticks));
             }
         }
-        let distinct: SortedSet<_> = seen.iter().map(|(_, _, t)| *t).collect();
+        let distinct: BTreeSet<_> = seen.iter().map(|(_, _, t)| *t).collect();
         assert!(distinct.len() > 5, "{distinct:?}");
         assert_eq!(timeout(7, 1, 1, 1, (10, 10)), 10);
     }

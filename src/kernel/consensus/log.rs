@@ -11,7 +11,7 @@ use raft::{Error, StorageError};
 
 use super::limits;
 use super::record::{HardState, LogEntry, Membership, Recovered, SnapshotRecord};
-use crate::kernel::mutants::{self, Mutant};
+use crate::mutants::{self, Mutant};
 pub(super) use saved::SavedLog;
 
 /// Raft's storage.

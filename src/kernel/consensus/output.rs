@@ -1,14 +1,13 @@
 //! What consensus wants, and what it refuses.
 
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use super::record::{LogEntry, PersistBatch, SnapshotRecord};
-use biplane_wire::{Decode, Encode};
-
-use crate::kernel::domain::{Incarnation, MemberId};
+use crate::domain::{Incarnation, MemberId};
 
 /// Names one round of reads for ever: an answer to another round, or to another process, is not taken for it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ReadContext {
     /// The member that asks.
     pub member: MemberId,

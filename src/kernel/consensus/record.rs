@@ -1,14 +1,15 @@
 //! What consensus asks of a disk: own records, with no protobuf in them.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
-use biplane_wire::{Decode, Encode};
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{Incarnation, SortedSet};
+use crate::domain::Incarnation;
 
 /// Raft's term, vote and commit index (Raft paper, figure 2: persistent state).
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HardState {
     /// The latest term this member has seen.
     pub term: u64,
@@ -19,7 +20,7 @@ pub struct HardState {
 }
 
 /// One entry of the log.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogEntry {
     /// Position, from 1.
     pub index: u64,
@@ -39,7 +40,7 @@ impl LogEntry {
 }
 
 /// Who votes, as of a snapshot. Compared by meaning, never by bytes.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Membership {
     /// Voters.
     pub voters: Vec<u64>,
@@ -58,7 +59,7 @@ impl Membership {
     pub fn same_as(&self, other: &Self) -> bool {
         let Self { voters, learners, voters_outgoing, learners_next, auto_leave } = other;
         let same = |mine: &[u64], theirs: &[u64]| {
-            mine.iter().collect::<SortedSet<_>>() == theirs.iter().collect::<SortedSet<_>>()
+            mine.iter().collect::<BTreeSet<_>>() == theirs.iter().collect::<BTreeSet<_>>()
         };
         same(&self.voters, voters)
             && same(&self.learners, learners)
@@ -80,7 +81,7 @@ impl Membership {
     /// Whether a correct leader could have made it. Raft panics at others.
     pub(super) fn is_sound(&self) -> bool {
         let distinct = |ids: &[u64]| {
-            !ids.contains(&0) && ids.iter().collect::<SortedSet<_>>().len() == ids.len()
+            !ids.contains(&0) && ids.iter().collect::<BTreeSet<_>>().len() == ids.len()
         };
         [&self.voters, &self.learners, &self.voters_outgoing].into_iter().all(|ids| distinct(ids))
             && !self.voters.is_empty()
@@ -98,14 +99,14 @@ impl fmt::Display for Membership {
             (" and learners", &self.learners),
         ];
         for (name, ids) in parts.into_iter().filter(|(_, ids)| !ids.is_empty()) {
-            write!(f, "{name} {:?}", ids.iter().collect::<SortedSet<_>>())?;
+            write!(f, "{name} {:?}", ids.iter().collect::<BTreeSet<_>>())?;
         }
         Ok(())
     }
 }
 
 /// The applied state at an index: what a log below it may be forgotten for.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SnapshotRecord {
     /// Index of the last entry in the state.
     pub index: u64,
@@ -153,7 +154,7 @@ impl PersistBatch {
 }
 
 /// What a store holds when a process starts.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Recovered {
     /// Of this start: already raised, durably.
     pub incarnation: Incarnation,

@@ -1,15 +1,14 @@
 //! Who takes part in consensus, and the rhythm.
 
-use biplane_wire::{Decode, Encode};
 use raft::{Config, ReadOnlyOption};
+use serde::{Deserialize, Serialize};
 
 use super::limits;
-use crate::kernel::domain::MemberId;
-use crate::kernel::domain::Order as _;
-use crate::kernel::mutants::{self, Mutant};
+use crate::domain::MemberId;
+use crate::mutants::{self, Mutant};
 
 /// Who takes part, and the rhythm.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ConsensusSettings {
     /// This member.
     pub id: MemberId,
@@ -42,7 +41,7 @@ impl ConsensusSettings {
     /// Raft's configuration. Safe reads always: the other kind served stale ones to cut off clients.
     pub(super) fn raft_config(&self, applied: u64) -> Result<Config, ConsensusError> {
         let mut distinct = self.voters.clone();
-        distinct.order();
+        distinct.sort();
         distinct.dedup();
         if distinct.len() != self.voters.len() || distinct.len() > limits::MEMBERS {
             let why = format!("the voters {:?} must be distinct and few", self.voters);

@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::member::distances::Distances;
-use crate::kernel::domain::{Incarnation, MemberId, Moment, WallTime, whole_ms};
-use crate::kernel::ledger::{Cluster, Ledger, Roster, Timing};
+use crate::domain::{Incarnation, MemberId, Moment, WallTime, whole_ms};
+use crate::ledger::{Cluster, Ledger, Roster, Timing};
 
 /// Parts receive it by shared reference. Only the controller moves the time and applies entries.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Context {
     pub(crate) me: MemberId,
     pub(crate) incarnation: Incarnation,
@@ -19,7 +19,7 @@ pub(crate) struct Context {
     pub(crate) now: Moment,
     /// The last reading of the wall clock, and when it arrived.
     pub(crate) wall: (WallTime, Moment),
-    #[serde(with = "crate::kernel::ledger::indexed")]
+    #[serde(deserialize_with = "Ledger::deserialize_indexed")]
     pub(crate) ledger: Ledger,
     /// Round trips to the others, for timeouts that must allow for them.
     #[serde(default)]

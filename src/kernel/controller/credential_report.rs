@@ -1,11 +1,11 @@
 //! What a controller knows about certificates and tokens: an input, and a frame to the others.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{PrincipalName, WallTime};
+use crate::domain::{PrincipalName, WallTime};
 
 /// The certificate or token with which a gateway, an agent or a client last logged in.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Login {
     /// Who logged in, such as `gateway edge-1`.
     pub party: String,
@@ -18,7 +18,7 @@ pub struct Login {
 }
 
 /// What one controller knows about certificates and tokens.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CredentialReport {
     /// Why it does not use its changed certificate files.
     pub fault: Option<String>,

@@ -1,7 +1,7 @@
 //! What came of an input, in a few bytes: a journal keeps these, and a replay compares them.
 
 use super::{Output, Response, View};
-use crate::kernel::lease::Answer;
+use crate::lease::Answer;
 
 /// A running hash of outputs. It tells runs of one kernel apart; it is no guard against forgery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -90,7 +90,7 @@ impl OutputDigest {
         digest
     }
 
-    fn persist(&mut self, batch: &crate::kernel::consensus::PersistBatch) {
+    fn persist(&mut self, batch: &crate::consensus::PersistBatch) {
         self.word(batch.number);
         self.word(batch.first_index.unwrap_or_default());
         self.word(u64::from(batch.reset_log));

@@ -1,11 +1,11 @@
 //! The log lines that every member writes when the ledger changes.
 
 use super::{Level, Sink};
-use crate::kernel::domain::{AlarmId, AskId, DrillId, ShiftId, SwitchoverId};
-use crate::kernel::drill::Drill;
-use crate::kernel::ledger::{AskState, Ledger, Phase};
-use crate::kernel::shift::Shift;
-use crate::kernel::switchover::State;
+use crate::domain::{AlarmId, AskId, DrillId, ShiftId, SwitchoverId};
+use crate::drill::Drill;
+use crate::ledger::{AskState, Ledger, Phase};
+use crate::shift::Shift;
+use crate::switchover::State;
 
 /// Tells people that a switchover took a step.
 pub(crate) fn tell_switchover(ledger: &Ledger, out: &mut Sink, id: SwitchoverId) {

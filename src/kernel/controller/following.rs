@@ -16,19 +16,18 @@
 //! This machine is as pure as the kernel, and beside it: it works when the kernel's disk is full and when the kernel does
 //! not answer. Its shell (`runtime::following`, or the simulator) feeds it.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::limits::{IN_TOUCH_WINS, RELAYED, ZONES_ASKED};
-use crate::kernel::controller::view::names::NameTable;
-use crate::kernel::controller::view::published::View;
-use crate::kernel::domain::{
-    Address, GroupName, MemberId, Moment, Route, SortedMap, SortedSet, is_before_restore,
-};
-use crate::kernel::ledger::{Cluster, Member, WATCHED_SINCE};
-use crate::kernel::zone::{Zone, is_newer, render};
+use crate::controller::view::names::NameTable;
+use crate::controller::view::published::View;
+use crate::domain::{Address, GroupName, MemberId, Moment, Route, is_before_restore};
+use crate::ledger::{Cluster, Member, WATCHED_SINCE};
+use crate::zone::{Zone, is_newer, render};
 
 /// Zones by origin.
-type Zones = Arc<SortedMap<String, Arc<Zone>>>;
+type Zones = Arc<BTreeMap<String, Arc<Zone>>>;
 
 /// What a DNS server answers from.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -36,7 +35,7 @@ pub struct Served {
     /// Zones by origin.
     pub zones: Zones,
     /// The origins of those for which it says SERVFAIL.
-    pub withheld: Arc<SortedSet<String>>,
+    pub withheld: Arc<BTreeSet<String>>,
 }
 
 /// One question to another DNS server: the serial of a zone.
@@ -66,7 +65,7 @@ pub enum Offer {
 struct Own {
     in_quorum: bool,
     cluster: Option<Arc<Cluster>>,
-    routes: Arc<SortedMap<GroupName, Route>>,
+    routes: Arc<BTreeMap<GroupName, Route>>,
     zones: Zones,
     revision: u64,
     config: u64,
@@ -92,9 +91,9 @@ pub struct Following {
     followed: Zones,
     made_of: Option<(u64, Zones)>,
     /// The newest serial that another server answered with, by zone.
-    elsewhere: SortedMap<String, u32>,
+    elsewhere: BTreeMap<String, u32>,
     /// The controllers that are followed now.
-    followees: SortedSet<MemberId>,
+    followees: BTreeSet<MemberId>,
     /// When a gateway last told what it follows.
     relayed: Option<Moment>,
 }
@@ -112,8 +111,8 @@ impl Following {
             learned: None,
             followed: Arc::default(),
             made_of: None,
-            elsewhere: SortedMap::new(),
-            followees: SortedSet::new(),
+            elsewhere: BTreeMap::new(),
+            followees: BTreeSet::new(),
             relayed: None,
         }
     }
@@ -328,7 +327,7 @@ impl Following {
             let newer = |told: &&Route| own.is_none_or(|own| own.epoch <= told.epoch);
             told.filter(newer).or(own)
         };
-        let mut zones = SortedMap::new();
+        let mut zones = BTreeMap::new();
         for (origin, settings) in &cluster.zones {
             let own = self.own.zones.get(origin).map_or(0, |zone| zone.serial);
             let told = learned.serials.get(origin).copied().unwrap_or(own);

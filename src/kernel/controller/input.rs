@@ -1,29 +1,29 @@
 //! What can happen to a controller.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use super::credential_report::CredentialReport;
 use super::ids::RequestId;
 use super::paths::report::{CarrierReport, ControllerReport};
 use super::upkeep_report::UpkeepReport;
-use crate::kernel::domain::{
+use crate::domain::{
     AlarmId, AskId, DrillId, Epoch, GatewayName, GroupName, HolderName, HostName, Incarnation,
     MemberId, MemberName, MetricSample, PlaneName, PrincipalName, ProbeResult, RuleName,
-    ServiceName, ShiftId, SortedMap, SortedSet, SwitchoverId, WallTime, as_text,
+    ServiceName, ShiftId, SwitchoverId, WallTime, as_text,
 };
-use crate::kernel::drill::DrillKind;
-use crate::kernel::lease::{Holder, Renewal, Run, Unwell};
-use crate::kernel::ledger::{Cluster, MemberWish, ShiftControl, TokenChange};
-use crate::kernel::schema::JsonSchema;
-use crate::kernel::shift::Traffic;
-use crate::kernel::switchover::{AcceptedLoss, Intervention};
-use crate::kernel::zone::EpochRecord;
+use crate::drill::DrillKind;
+use crate::lease::{Holder, Renewal, Run, Unwell};
+use crate::ledger::{Cluster, MemberWish, ShiftControl, TokenChange};
+use crate::shift::Traffic;
+use crate::switchover::{AcceptedLoss, Intervention};
+use crate::zone::EpochRecord;
 
 /// One event. `now` is read after the input was taken from the queue, anew for each input.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Input {
     /// Time passed: the moment of the last `WaitUntil` has come (or it is called early; no harm).
     TimePassed,
@@ -115,7 +115,7 @@ impl Input {
 }
 
 /// A client's request, authenticated.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClientRequest {
     /// Echoed by the reply.
     pub id: RequestId,
@@ -136,7 +136,7 @@ impl ClientRequest {
 }
 
 /// What a client may ask.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Action {
     /// A linearizable read: the reply's view holds everything acknowledged before the request arrived.
     Read,
@@ -213,11 +213,11 @@ pub enum Action {
         /// On which host it runs.
         host: HostName,
         /// On which planes.
-        planes: SortedSet<PlaneName>,
+        planes: BTreeSet<PlaneName>,
         /// Of which groups.
-        groups: SortedSet<GroupName>,
+        groups: BTreeSet<GroupName>,
         /// Processes of its name that ran before it on its disk, and have ended.
-        after: SortedSet<Run>,
+        after: BTreeSet<Run>,
         /// Whether it is a gateway.
         gateway: bool,
     },
@@ -262,20 +262,20 @@ pub enum Action {
         /// Who.
         holder: Holder,
         /// For which groups, on which plane, at which epoch.
-        acts: SortedMap<GroupName, (PlaneName, Epoch)>,
+        acts: BTreeMap<GroupName, (PlaneName, Epoch)>,
         /// For which groups what it started is not well.
-        unwell: SortedMap<GroupName, Unwell>,
+        unwell: BTreeMap<GroupName, Unwell>,
     },
     /// A holder has stopped, for these fences.
     Return {
         /// Who.
         holder: Holder,
         /// The entries that fenced, by group.
-        fences: SortedMap<GroupName, u64>,
+        fences: BTreeMap<GroupName, u64>,
         /// Processes of its name that ran before it on its disk, and have ended.
-        after: SortedSet<Run>,
+        after: BTreeSet<Run>,
         /// For these groups whatever fence stands or comes: it ends.
-        resigns: SortedSet<GroupName>,
+        resigns: BTreeSet<GroupName>,
     },
     /// A person says that nobody acts any more on any host of a plane that is fenced. Another one has to approve.
     Certify {
@@ -307,7 +307,7 @@ pub enum Action {
         /// Which.
         ruleset: u32,
         /// The members that cannot say whether they know it.
-        lost: SortedSet<MemberName>,
+        lost: BTreeSet<MemberName>,
     },
     /// Whoever is called so is granted nothing any more.
     RemoveHolder {
@@ -319,7 +319,7 @@ pub enum Action {
 }
 
 /// A configuration for the whole cluster.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConfigRequest {
     /// The cluster file, as it was written.
     pub text: String,
@@ -335,7 +335,8 @@ pub struct ConfigRequest {
 }
 
 /// Planned: graceful, prechecked. Forced: the source is given up, prechecks are skipped and listed.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum SwitchKind {
     /// Stops at any failed precheck.
@@ -346,7 +347,7 @@ pub enum SwitchKind {
 }
 
 /// An operator's switch of one group.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SwitchRequest {
     /// The group.
     pub group: GroupName,
@@ -367,7 +368,7 @@ pub struct SwitchRequest {
     pub accept_loss: Option<AcceptedLoss>,
     /// Safety rules that are not to stand in the way.
     #[serde(default)]
-    pub overrides: Arc<SortedSet<RuleName>>,
+    pub overrides: Arc<BTreeSet<RuleName>>,
     /// It begins when another person has approved.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub proposed: bool,
@@ -377,7 +378,7 @@ pub struct SwitchRequest {
 }
 
 /// A drill of one group.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DrillRequest {
     /// The group.
     pub group: GroupName,
@@ -388,14 +389,14 @@ pub struct DrillRequest {
     /// For so many milliseconds the group stays there.
     pub stay_ms: u64,
     /// Safety rules that are not to stand in its way.
-    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-    pub overrides: SortedSet<RuleName>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub overrides: BTreeSet<RuleName>,
     /// Why.
     pub reason: String,
 }
 
 /// A shift of one group.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ShiftRequest {
     /// The group.
     pub group: GroupName,
@@ -416,7 +417,8 @@ pub struct ShiftRequest {
 }
 
 /// A connect failure or a reset that a gateway saw. It asks; it never votes.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct DataPlaneHint {
     /// Who saw it.
     pub gateway: GatewayName,
@@ -427,26 +429,27 @@ pub struct DataPlaneHint {
 }
 
 /// What a gateway follows now. Sent on every change and every second.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct GatewayReport {
     /// Its name.
     pub gateway: GatewayName,
     /// Of its process.
     pub incarnation: Incarnation,
     /// Which epoch of each group it has carried out.
-    pub groups: SortedMap<GroupName, Epoch>,
+    pub groups: BTreeMap<GroupName, Epoch>,
     /// Connections lost since the process started: neither plane took them, or they broke before an answer, or were cut.
     pub connections_failed: u64,
     /// The same by group; groups that lost none are left out.
     #[serde(default)]
-    pub lost: SortedMap<GroupName, u64>,
+    pub lost: BTreeMap<GroupName, u64>,
     /// What became of the connections of each group since its route changed.
     #[serde(default)]
-    pub traffic: SortedMap<GroupName, Traffic>,
+    pub traffic: BTreeMap<GroupName, Traffic>,
 }
 
 /// What came of an effect.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Receipt {
     /// Of the order.
     pub id: super::ids::EffectId,
@@ -455,7 +458,7 @@ pub struct Receipt {
 }
 
 /// What an effect saw.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ReceiptOutcome {
     /// The epoch record that a DNS server answered.
     Dns(EpochRecord),

@@ -2,11 +2,10 @@
 
 use super::sink::LeaderAt;
 use super::{Controller, Level};
-use crate::kernel::drill::State;
-use crate::kernel::ledger::Command;
-use crate::kernel::mutants::{self, Mutant};
-
-use crate::kernel::switchover::Event;
+use crate::drill::State;
+use crate::ledger::Command;
+use crate::mutants::{self, Mutant};
+use crate::switchover::Event;
 
 impl Controller {
     /// The role changed, or an entry was applied: take office or leave it.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::kernel::consensus::limits::PROPOSAL_BYTES;
+use crate::consensus::limits::PROPOSAL_BYTES;
 
 /// An observer's message or a request to the leader is sent again after this time without effect.
 pub const RESEND: Duration = Duration::from_millis(500);

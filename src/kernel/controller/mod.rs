@@ -110,7 +110,6 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
 use compare::part::Comparing;
 use leader::Leader;
 use member::agreement::Agreement;
@@ -124,14 +123,15 @@ use publish_state::Publishing;
 use request::clients::Requests;
 use request::logins::Logins;
 use request::reads::Reads;
+use serde::{Deserialize, Serialize};
 use soft_state::SoftState;
 
-use crate::kernel::consensus::{Consensus, ConsensusSettings, Membership, Recovered};
-use crate::kernel::domain::{MemberId, Moment, Timer, WallTime, packed};
-use crate::kernel::ledger::{Cluster, Ledger};
+use crate::consensus::{Consensus, ConsensusSettings, Membership, Recovered};
+use crate::domain::{MemberId, Moment, Timer, WallTime, packed};
+use crate::ledger::{Cluster, Ledger};
 
 /// What a controller is started with.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Boot {
     /// Who it is.
     pub me: MemberId,
@@ -151,7 +151,7 @@ pub struct Boot {
     pub seed: u64,
     /// Entries above which the log is compacted: [`limits::LOG_ENTRIES`], or fewer in a simulation.
     pub log_entries: usize,
-    /// The newest ruleset that it says it knows: [`crate::kernel::ledger::RULESET`], or less to stand for an older version.
+    /// The newest ruleset that it says it knows: [`crate::ledger::RULESET`], or less to stand for an older version.
     #[serde(default = "newest_ruleset")]
     pub ruleset: u32,
     /// When it raises the ruleset, as the leader.
@@ -163,7 +163,7 @@ pub struct Boot {
 }
 
 /// One member of a cluster. It owns the parts, and passes each input to those that it concerns.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Controller {
     cx: Context,
     out: Sink,

@@ -5,8 +5,8 @@ use super::observer::turn::Suspects;
 use super::peer::PeerMessage;
 use super::sink::LeaderAt;
 use super::{Controller, limits};
-use crate::kernel::domain::reasons;
-use crate::kernel::ledger::votes_on_health;
+use crate::domain::reasons;
+use crate::ledger::votes_on_health;
 
 impl Controller {
     pub(super) fn observe(&mut self) {

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use super::events::{tell_alarm, tell_ask, tell_config, tell_drill, tell_shift, tell_switchover};
 use super::peer::PeerMessage;
 use super::{Controller, Level, Measure, Output, Traffic, limits};
-use crate::kernel::consensus::limits::TAIL;
-use crate::kernel::consensus::{ConsensusOutput, LogEntry, SnapshotRecord};
-use crate::kernel::ledger::{Applied, AuditRecord, Ledger};
-use crate::kernel::mutants::{self, Mutant};
+use crate::consensus::limits::TAIL;
+use crate::consensus::{ConsensusOutput, LogEntry, SnapshotRecord};
+use crate::ledger::{Applied, AuditRecord, Ledger};
+use crate::mutants::{self, Mutant};
 
 impl Controller {
     /// Counts consensus' time. Ticks that were missed are not made up for: a paused process must not think

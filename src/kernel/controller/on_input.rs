@@ -1,5 +1,6 @@
 //! One arm per kind of input; each is short and leaves the work to the turn.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -11,9 +12,9 @@ use super::observer::unmade::UNASKED;
 use super::paths::registry::pass_on;
 use super::peer::{PeerMessage, Present};
 use super::{CarrierReport, Controller, DataPlaneHint, GatewayReport, Input, Level, Sink};
-use crate::kernel::consensus::{FORGOTTEN, SnapshotRecord, WireError, is_answer};
-use crate::kernel::domain::{MemberId, ServiceName, SortedMap, read_json, reasons};
-use crate::kernel::ledger::{Command, Ledger, MemberCommand};
+use crate::consensus::{FORGOTTEN, SnapshotRecord, WireError, is_answer};
+use crate::domain::{MemberId, ServiceName, read_json, reasons};
+use crate::ledger::{Command, Ledger, MemberCommand};
 
 /// Whether a leader's snapshot can take the place of this node's ledger.
 fn readable(snapshot: &SnapshotRecord) -> Result<(), String> {
@@ -283,7 +284,7 @@ impl Controller {
         }
     }
 
-    fn on_round_trips(&mut self, from: MemberId, row: SortedMap<MemberId, u64>) {
+    fn on_round_trips(&mut self, from: MemberId, row: BTreeMap<MemberId, u64>) {
         if self.cx.distances.on_shared(from, row) {
             self.out.view_changed();
         }

@@ -1,25 +1,25 @@
 //! What a controller wants done. The shell makes no choices: it does what an output says and returns a
 //! receipt as an input.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use super::compare::shown::Advice;
 use super::ids::{EffectId, RequestId};
 use super::view::published::View;
-use crate::kernel::consensus::PersistBatch;
-use crate::kernel::domain::{
+use crate::consensus::PersistBatch;
+use crate::domain::{
     Address, AskId, DeviceName, DrillId, Endpoint, Epoch, EvacuationId, EventId, GroupName,
     HostName, MemberId, Moment, NotifyName, PlaneName, ProbeOrder, ProbeTarget, Reason, ShiftId,
-    SortedMap, SwitchoverId, Timer,
+    SwitchoverId, Timer,
 };
-use crate::kernel::lease::Answer;
-use crate::kernel::ledger::{AuditRecord, Change, Notify, RefusalReason};
-use crate::kernel::schema::JsonSchema;
-use crate::kernel::switchover::Hook;
+use crate::lease::Answer;
+use crate::ledger::{AuditRecord, Change, Notify, RefusalReason};
+use crate::switchover::Hook;
 
 /// What a program is told of the switchover that runs it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -215,7 +215,7 @@ pub enum Effect {
 }
 
 /// One fence for which a device is asked.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FenceOrder {
     /// The group.
     pub group: GroupName,
@@ -244,7 +244,7 @@ pub enum Response {
     /// Committed for a holder's groups, but for those that are named, each with the reason.
     Leases {
         /// Those.
-        refused: SortedMap<GroupName, RefusalReason>,
+        refused: BTreeMap<GroupName, RefusalReason>,
     },
     /// What a holder's renewals come to, each with the renewal itself.
     Renewed(Vec<Answer>),
@@ -289,7 +289,8 @@ pub enum Response {
 }
 
 /// What a dry run shows.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Plan {
     /// The group.
     pub group: GroupName,
@@ -312,7 +313,8 @@ pub struct Plan {
 }
 
 /// What a dry run of a configuration shows.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct ConfigPlan {
     /// The number of the configuration that it is compared with: the one in force.
     pub version: u64,
@@ -329,7 +331,7 @@ pub struct ConfigPlan {
 }
 
 /// Why a request was refused, and what to do next.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Refusal {
     /// For programs.
     pub kind: RefusalKind,
@@ -340,7 +342,7 @@ pub struct Refusal {
 }
 
 /// Classes of refusal; the API maps each to a status.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum RefusalKind {
     /// 404: no such group, plane or switchover.

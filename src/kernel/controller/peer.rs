@@ -1,19 +1,20 @@
 //! What members tell each other, as bytes: postcard behind a format number. Commands inside are JSON, so that
 //! an older leader logs what a newer member says without understanding it all.
 
-use biplane_wire::{Decode, Encode, binary, json};
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use super::credential_report::CredentialReport;
 use super::input::{DataPlaneHint, GatewayReport};
 use super::upkeep_report::UpkeepReport;
-use crate::kernel::domain::{
-    Epoch, GatewayName, GroupName, Incarnation, MemberId, QuestionId, ServiceName, SortedMap,
-    SwitchoverId,
+use crate::domain::{
+    Epoch, GatewayName, GroupName, Incarnation, MemberId, QuestionId, ServiceName, SwitchoverId,
 };
-use crate::kernel::lease::Holder;
-use crate::kernel::ledger::{Ballot, Command, ObserverState};
-use crate::kernel::shift::Traffic;
+use crate::lease::Holder;
+use crate::ledger::{Ballot, Command, ObserverState};
+use crate::shift::Traffic;
 
 /// The format of these frames.
 const FORMAT: u8 = 1;
@@ -23,10 +24,10 @@ const COMMANDS_MAX: usize = 64;
 const BYTES_MAX: usize = 1 << 20;
 
 /// One frame.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum PeerMessage {
     /// Consensus' own.
-    Raft(#[serde(with = "biplane_wire::byte_string")] Vec<u8>),
+    Raft(#[serde(with = "serde_bytes")] Vec<u8>),
     /// "I live", and whether this member stands apart from consensus: to everybody.
     Heartbeat { incarnation: Incarnation, applied: u64, ruleset: u32, apart: bool },
     /// Commands for the leader to log.
@@ -55,29 +56,29 @@ pub(super) enum PeerMessage {
     /// The agents and gateways whose renewals this member was asked for since it said so last: to everybody who knows ruleset 5.
     Holders(Vec<Holder>),
     /// How many connections of each group a gateway's process has lost so far: to everybody who knows ruleset 5.
-    Losses(GatewayName, Incarnation, SortedMap<GroupName, u64>),
+    Losses(GatewayName, Incarnation, BTreeMap<GroupName, u64>),
     /// What a gateway counted of the groups that it carries: to everybody who knows ruleset 5.
-    Traffic(GatewayName, SortedMap<GroupName, Traffic>),
+    Traffic(GatewayName, BTreeMap<GroupName, Traffic>),
     /// What this member knows about certificates and tokens: to everybody who knows ruleset 9.
     Credentials(CredentialReport),
     /// What this member knows about its backups and about old controllers: to everybody who knows ruleset 9.
     Upkeep(UpkeepReport),
     /// From the leader: whom verifications wait for. Since ruleset 10.
-    Awaited(SortedMap<SwitchoverId, Vec<String>>),
+    Awaited(BTreeMap<SwitchoverId, Vec<String>>),
     /// The path report of a gateway or driver, as JSON: to everybody who knows ruleset 12.
-    CarrierPaths(#[serde(with = "biplane_wire::byte_string")] Vec<u8>),
+    CarrierPaths(#[serde(with = "serde_bytes")] Vec<u8>),
     /// This member's own path report, as JSON: to everybody who knows ruleset 12.
-    OwnPaths(#[serde(with = "biplane_wire::byte_string")] Vec<u8>),
+    OwnPaths(#[serde(with = "serde_bytes")] Vec<u8>),
     /// The round trip from this member to each other member and observer, in milliseconds. Since ruleset 12.
-    RoundTrips(SortedMap<MemberId, u64>),
+    RoundTrips(BTreeMap<MemberId, u64>),
 }
 
 /// What members pass on of a [`GatewayReport`]: what it counted travels by itself, for older members.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct GatewayWord {
     gateway: GatewayName,
     incarnation: Incarnation,
-    groups: SortedMap<GroupName, Epoch>,
+    groups: BTreeMap<GroupName, Epoch>,
     connections_failed: u64,
 }
 
@@ -97,14 +98,14 @@ impl From<GatewayWord> for GatewayReport {
             incarnation,
             groups,
             connections_failed,
-            lost: SortedMap::new(),
-            traffic: SortedMap::new(),
+            lost: BTreeMap::new(),
+            traffic: BTreeMap::new(),
         }
     }
 }
 
 /// What an observer beside the members says of itself.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Present {
     pub(super) incarnation: Incarnation,
     /// It knows what briefs up to this log index said.
@@ -118,7 +119,7 @@ pub(super) struct Present {
 }
 
 /// What a member tells an observer beside the members, after its own apply.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Brief {
     /// The log index of what it says.
     pub(super) index: u64,
@@ -133,18 +134,18 @@ pub(super) struct Brief {
 }
 
 /// [`PeerMessage::Raft`] without a copy of what it holds: most frames are of this kind.
-#[derive(Encode)]
+#[derive(Serialize)]
 enum RaftFrame<'a> {
-    Raft(#[serde(with = "biplane_wire::byte_string")] &'a [u8]),
+    Raft(#[serde(with = "serde_bytes")] &'a [u8]),
 }
 
 /// Room for what most frames take.
 const ROOM: usize = 64;
 
-fn written(message: &impl Encode, room: usize) -> Bytes {
+fn written(message: &impl Serialize, room: usize) -> Bytes {
     let mut bytes = Vec::with_capacity(room);
     bytes.push(FORMAT);
-    let bytes = binary::to_extend(message, bytes)
+    let bytes = postcard::to_extend(message, bytes)
         .expect("frames hold numbers, text and lists of known length: postcard takes them all");
     Bytes::from(bytes)
 }
@@ -172,7 +173,7 @@ impl PeerMessage {
         if *format != FORMAT {
             return None;
         }
-        let (message, left) = binary::take_from_bytes::<Self>(rest).ok()?;
+        let (message, left) = postcard::take_from_bytes::<Self>(rest).ok()?;
         left.is_empty().then_some(message)
     }
 
@@ -181,7 +182,7 @@ impl PeerMessage {
         let mut frames = Vec::new();
         let (mut frame, mut size) = (Vec::new(), 0);
         for command in commands {
-            let bytes = json::to_vec(command);
+            let bytes = serde_json::to_vec(command);
             let bytes = bytes.expect("commands hold only text keys: all JSON");
             if !frame.is_empty() && (frame.len() >= COMMANDS_MAX || size + bytes.len() > BYTES_MAX)
             {
@@ -200,19 +201,20 @@ impl PeerMessage {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
     use std::sync::Arc;
 
     use proptest::prelude::*;
 
     use super::*;
-    use crate::kernel::domain::{HealthState, HolderName, PlaneName, SortedSet, StatePair};
-    use crate::kernel::lease::Run;
-    use crate::kernel::ledger::RequestKey;
+    use crate::domain::{HealthState, HolderName, PlaneName, StatePair};
+    use crate::lease::Run;
+    use crate::ledger::RequestKey;
 
     fn brief() -> Brief {
         let web = ServiceName::new("web").expect("a good name");
         let pair = StatePair([HealthState::Up, HealthState::Down]);
-        let states = SortedMap::from([(web.clone(), pair)]);
+        let states = BTreeMap::from([(web.clone(), pair)]);
         let incarnation = Incarnation(2);
         let (seq, isolated, lost) = (5, false, true);
         let ballot = Ballot { incarnation, seq, isolated, states: states.clone() };
@@ -236,12 +238,12 @@ mod tests {
         let report = GatewayReport {
             gateway: gateway.clone(),
             incarnation: Incarnation(4),
-            groups: SortedMap::from([(group.clone(), Epoch { generation: 1, counter: 300 })]),
+            groups: BTreeMap::from([(group.clone(), Epoch { generation: 1, counter: 300 })]),
             connections_failed: 2,
-            lost: SortedMap::new(),
-            traffic: SortedMap::new(),
+            lost: BTreeMap::new(),
+            traffic: BTreeMap::new(),
         };
-        let lost = SortedMap::from([(group.clone(), 300)]);
+        let lost = BTreeMap::from([(group.clone(), 300)]);
         let losses = PeerMessage::Losses(gateway.clone(), Incarnation(4), lost);
         let heartbeat = PeerMessage::Heartbeat {
             incarnation: Incarnation(3),
@@ -305,7 +307,7 @@ mod tests {
         let freeze = |reason: usize| Command::Freeze {
             request: RequestKey::new(MemberId(1), Incarnation(1), 1),
             by: String::new(),
-            groups: SortedSet::new(),
+            groups: BTreeSet::new(),
             on: true,
             reason: "r".repeat(reason),
             for_ms: None,

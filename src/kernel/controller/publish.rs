@@ -1,11 +1,12 @@
 //! Publishing: what DNS, gateways and people are shown. Everything in it is committed and durable.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::member::participation::{BEHIND, SLOW_DISK};
 use super::view::distance;
 use super::{Controller, Output, ReadDetails, View, limits};
-use crate::kernel::domain::{SortedMap, SwitchoverId};
+use crate::domain::SwitchoverId;
 
 impl Controller {
     pub(super) fn publish(&mut self) {
@@ -82,7 +83,7 @@ impl Controller {
             wiring: self.soft.paths.wiring(&self.cx.ledger),
             holders: Arc::clone(self.soft.holders.heard()),
             details,
-            seen: SortedMap::new(),
+            seen: BTreeMap::new(),
             apart: self
                 .soft
                 .peers

@@ -1,19 +1,20 @@
 //! What was published last, and what is new since.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{GroupName, Moment, SortedMap, SortedSet};
-use crate::kernel::ledger::Ledger;
-use crate::kernel::zone::{Zone, render, render_changed};
+use crate::domain::{GroupName, Moment};
+use crate::ledger::Ledger;
+use crate::zone::{Zone, render, render_changed};
 
 /// What was published last, and what is new since.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Publishing {
     all_zones: bool,
-    routed: SortedSet<GroupName>,
-    zones: Arc<SortedMap<String, Arc<Zone>>>,
+    routed: BTreeSet<GroupName>,
+    zones: Arc<BTreeMap<String, Arc<Zone>>>,
     in_quorum: bool,
     /// Since when it is not.
     cut_off_since: Moment,
@@ -41,7 +42,7 @@ impl Publishing {
         self.in_quorum = in_quorum;
     }
 
-    pub(crate) fn zones(&self) -> Arc<SortedMap<String, Arc<Zone>>> {
+    pub(crate) fn zones(&self) -> Arc<BTreeMap<String, Arc<Zone>>> {
         Arc::clone(&self.zones)
     }
 
@@ -61,7 +62,7 @@ impl Publishing {
             return;
         }
         let routes = Arc::clone(ledger.routes());
-        let mut zones = SortedMap::new();
+        let mut zones = BTreeMap::new();
         for (origin, settings) in &config.zones {
             let serial = ledger.serials().get(origin).copied().unwrap_or(1);
             let before = self.zones.get(origin).filter(|_| !all);

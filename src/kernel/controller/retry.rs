@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::{Context, Effect, EffectId, Receipt, Sink, limits};
-use crate::kernel::domain::Moment;
+use crate::domain::Moment;
 
 /// An effect that is ordered repeatedly, one attempt at a time.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Retry {
     /// The current attempt, and when its receipt counts as lost.
     under_way: Option<(EffectId, Moment)>,
@@ -76,7 +76,7 @@ pub(crate) fn backoff(failures: u32, first: Duration, doublings: u32, max: Durat
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::tests::fixture::*;
+    use crate::controller::tests::fixture::*;
 
     #[test]
     fn the_pause_doubles_up_to_either_limit() {

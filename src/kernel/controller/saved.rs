@@ -1,9 +1,7 @@
 //! A whole controller as bytes, and back, for a journal. Here, so that the code for all that it holds is made once.
 
-use biplane_wire::json;
-
 use super::{Boot, Controller};
-use crate::kernel::domain::read_json;
+use crate::domain::read_json;
 
 impl Boot {
     /// What a process was started with, as JSON.
@@ -12,7 +10,7 @@ impl Boot {
     ///
     /// Says which part cannot be written.
     pub fn to_json(&self) -> Result<Vec<u8>, String> {
-        json::to_vec(self).map_err(|error| error.to_string())
+        serde_json::to_vec(self).map_err(|error| error.to_string())
     }
 
     /// Reads what [`Self::to_json`] wrote.
@@ -32,7 +30,7 @@ impl Controller {
     ///
     /// Says which part cannot be written.
     pub fn to_json(&self) -> Result<Vec<u8>, String> {
-        json::to_vec(self).map_err(|error| error.to_string())
+        serde_json::to_vec(self).map_err(|error| error.to_string())
     }
 
     /// Reads what [`Self::to_json`] wrote. Of bytes that no controller ever was it may panic.

@@ -3,13 +3,13 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use super::peer::PeerMessage;
 use super::{Context, Effect, EffectId, EffectOrder, Event, Level, Output, Traffic, limits};
-use crate::kernel::domain::{GroupName, MemberId};
-use crate::kernel::ledger::{Command, ConfigCommand};
+use crate::domain::{GroupName, MemberId};
+use crate::ledger::{Command, ConfigCommand};
 
 /// Where commands have to go to be logged.
 #[derive(Clone, Copy, Debug)]
@@ -20,7 +20,7 @@ pub(crate) enum LeaderAt {
 }
 
 /// Outputs and commands, each in the order in which they were added.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Sink {
     #[serde(skip)]
     outputs: VecDeque<Output>,

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::Context;
 use super::compare::part::Comparing;
@@ -24,11 +24,11 @@ use super::paths::survey::Survey;
 use super::shift::compare::Shifting;
 use super::switchover::awaited::Awaited;
 use super::switchover::losses::Losses;
-use crate::kernel::domain::WallTime;
-use crate::kernel::ledger::RULESET;
+use crate::domain::WallTime;
+use crate::ledger::RULESET;
 
 /// The parts that every member keeps current, because any member may lead next.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct SoftState {
     pub(crate) peers: Peers,
     pub(crate) cards: Cards,

@@ -1,9 +1,9 @@
 //! What a node knows about its backups and about old controllers, and its kernel cannot see.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 /// What is wrong with the scheduled backups of a controller.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BackupTrouble {
     /// The last one could not be written, for this reason.
     Failed(String),
@@ -12,7 +12,7 @@ pub enum BackupTrouble {
 }
 
 /// The report of one controller. It is empty while all is well.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpkeepReport {
     /// What is wrong with its scheduled backups.
     pub backup: Option<BackupTrouble>,

@@ -1,13 +1,14 @@
 //! The versions of the members, and the setting that says when their newest ruleset comes into force.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{MemberId, Moment, SortedMap};
+use crate::domain::{MemberId, Moment};
 
 /// When a leader raises the ruleset that every member knows.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Raise {
     /// As soon as the last member has said so.
     #[default]
@@ -22,7 +23,7 @@ pub enum Raise {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct UpgradeShown {
     /// The newest ruleset of each member that has said it.
-    pub known: SortedMap<MemberId, u32>,
+    pub known: BTreeMap<MemberId, u32>,
     /// This node's setting.
     pub raise: Raise,
     /// A ruleset above the one in force that every member knows, and since when.

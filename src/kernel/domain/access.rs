@@ -1,16 +1,16 @@
 //! Who may do what: roles of clients, and how far a role reaches.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::{GroupName, PrincipalName};
-use crate::kernel::domain::sorted::SortedSet;
-use crate::kernel::schema::JsonSchema;
 
 /// What a client may do.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum AccessRole {
     /// Read everything but tokens, and run dry runs.
@@ -63,15 +63,15 @@ impl FromStr for AccessRole {
 }
 
 /// A client that was let in.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Principal {
     /// Who: stands in every record that it makes.
     pub name: PrincipalName,
     /// What it may do.
     pub role: AccessRole,
     /// The groups that it may act on; all when empty.
-    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-    pub groups: SortedSet<GroupName>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub groups: BTreeSet<GroupName>,
 }
 
 impl Principal {

@@ -3,16 +3,16 @@
 use std::fmt;
 use std::net::SocketAddr;
 
-use biplane_wire::{Data, Decode, Encode, Sink, impl_serde};
+use serde::{Deserialize, Serialize, Serializer};
 
 use super::Endpoint;
-use crate::kernel::schema::JsonSchema;
 
 /// An IP address or a DNS name, and a port. A name is looked up for each new connection, so that a process may come back at another
 /// address.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(try_from = "String")]
-#[schemars(with = "String")]
+#[cfg_attr(feature = "schemas", schemars(with = "String"))]
 pub enum Address {
     /// An IP address and a port.
     Socket(SocketAddr),
@@ -62,13 +62,11 @@ impl fmt::Display for Address {
     }
 }
 
-impl Encode for Address {
-    fn encode(&self, to: Sink<'_>) {
-        to(Data::Display(self));
+impl Serialize for Address {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        to.collect_str(self)
     }
 }
-
-impl_serde!(Serialize for Address);
 
 impl From<SocketAddr> for Address {
     fn from(address: SocketAddr) -> Self {

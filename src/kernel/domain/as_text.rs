@@ -1,16 +1,17 @@
 //! What was made for JSON (fields that may be missing), inside a format that knows no names: as JSON text.
 
-use biplane_wire::{Data, Decode, Decoded, Encode, Sink, Source, json};
+use serde::de::{DeserializeOwned, Error as _};
+use serde::ser::Error as _;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// For `#[serde(with)]`.
-pub fn encode(value: &impl Encode, to: Sink<'_>) {
-    match json::to_string(value) {
-        Ok(text) => to(Data::Text(&text)),
-        Err(error) => to(Data::Error(&error.to_string())),
-    }
+pub fn serialize<T: Serialize, S: Serializer>(value: &T, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_str(&serde_json::to_string(value).map_err(S::Error::custom)?)
 }
 
 /// For `#[serde(with)]`.
-pub fn decode<T: Decode>(from: &mut dyn Source) -> Decoded<T> {
-    from.parse("a string", json::from_str)
+pub fn deserialize<'de, T: DeserializeOwned, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<T, D::Error> {
+    serde_json::from_str(&String::deserialize(deserializer)?).map_err(D::Error::custom)
 }

@@ -3,13 +3,12 @@
 use std::fmt;
 use std::str::FromStr;
 
-use biplane_wire::{Decode, Encode};
-
-use crate::kernel::schema::JsonSchema;
+use serde::{Deserialize, Serialize};
 
 /// (ledger generation, counter): grows with every change of a group's route, never reused for a name,
 /// carried into every actuator. Written `generation.counter`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(into = "String", try_from = "String")]
 pub struct Epoch {
     /// Raised by a restore or a break-glass; 1 in a fresh cluster.

@@ -3,13 +3,13 @@
 use std::fmt;
 use std::str::FromStr;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::mutants::{self, Mutant};
+use crate::mutants::{self, Mutant};
 
 /// Names one history of the log: 32 bits of its generation, then 96 random bits. So a later restore has the greater lineage.
 /// The default, 0, is that of a cluster that was never restored.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Lineage(pub u128);
 

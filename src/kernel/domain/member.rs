@@ -2,12 +2,11 @@
 
 use std::fmt;
 
-use biplane_wire::{Decode, Encode};
-
-use crate::kernel::schema::JsonSchema;
+use serde::{Deserialize, Serialize};
 
 /// A member's number: its Raft id, which belongs to one disk for ever. Never zero.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(transparent)]
 pub struct MemberId(pub u64);
 
@@ -19,8 +18,9 @@ impl fmt::Display for MemberId {
 
 /// A counter that a data directory raises durably at every start of its process.
 #[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema,
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(transparent)]
 pub struct Incarnation(pub u64);
 
@@ -43,7 +43,7 @@ impl Quorum {
 
     /// The fewest voters of which any two sets share one: n / 2 + 1.
     pub fn majority(self) -> usize {
-        if crate::kernel::mutants::active(crate::kernel::mutants::Mutant::M39HalfIsAMajority) {
+        if crate::mutants::active(crate::mutants::Mutant::M39HalfIsAMajority) {
             return self.configured / 2;
         }
         self.configured / 2 + 1

@@ -2,22 +2,16 @@
 
 use std::time::Duration;
 
-use biplane_wire::{Decode, Decoded, Encode, Sink, Source};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::whole_ms;
 
 /// For `#[serde(with)]`.
-pub fn encode(span: &Duration, to: Sink<'_>) {
-    whole_ms(*span).encode(to);
+pub fn serialize<S: Serializer>(span: &Duration, serializer: S) -> Result<S::Ok, S::Error> {
+    whole_ms(*span).serialize(serializer)
 }
 
 /// For `#[serde(with)]`.
-pub fn decode(from: &mut dyn Source) -> Decoded<Duration> {
-    u64::decode(from).map(Duration::from_millis)
-}
-
-/// Writes the default of a field into its schema.
-#[cfg(feature = "schemas")]
-pub fn serialize<S: serde::Serializer>(span: &Duration, to: S) -> Result<S::Ok, S::Error> {
-    to.serialize_u64(whole_ms(*span))
+pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Duration, D::Error> {
+    u64::deserialize(deserializer).map(Duration::from_millis)
 }

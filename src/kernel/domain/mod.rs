@@ -7,6 +7,7 @@ mod base64;
 pub mod bits;
 mod decimal;
 mod epoch;
+mod from_text;
 mod json;
 pub mod legible;
 mod lineage;
@@ -26,14 +27,13 @@ mod round_trip;
 mod route;
 #[cfg(feature = "schemas")]
 mod schemas;
-pub mod sorted;
 mod state;
 mod time;
 pub mod transitions;
 mod verdict;
 mod verification;
 
-pub use crate::kernel::enums::{labelled, listed, named};
+pub use crate::enums::{labelled, listed, named};
 pub use access::{AccessRole, NoSuchRole, Principal};
 pub use address::Address;
 pub use base64::base64;
@@ -65,7 +65,6 @@ pub use reason::{Field, Form, Reason, Reasons, catalogue as reasons};
 pub use request::{BasicAuth, FieldValue, RequestFields};
 pub use round_trip::RoundTrip;
 pub use route::Route;
-pub use sorted::{Order, SortedMap, SortedSet};
 pub use state::{HealthState, StatePair};
 pub use time::{
     LedgerTime, Moment, Timer, WallTime, lag_in_words, span_words, spoken_span, whole_ms,

@@ -4,7 +4,9 @@
 use std::borrow::Borrow;
 use std::fmt;
 
-use biplane_wire::{Data, Decode, Decoded, Encode, Sink, Source, impl_serde};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use super::from_text;
 #[cfg(feature = "schemas")]
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use smol_str::SmolStr;
@@ -68,19 +70,17 @@ macro_rules! names {
             }
         }
 
-        impl Encode for $name {
-            fn encode(&self, to: Sink<'_>) {
-                to(Data::Text(&self.0));
+        impl Serialize for $name {
+            fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+                to.serialize_str(&self.0)
             }
         }
 
-        impl Decode for $name {
-            fn decode(from: &mut dyn Source) -> Decoded<Self> {
-                from.parse("a name", Self::new)
+        impl<'de> Deserialize<'de> for $name {
+            fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+                from_text::deserialize(from, "a name", Self::new)
             }
         }
-
-        impl_serde!($name);
 
         impl Borrow<str> for $name {
             fn borrow(&self) -> &str {

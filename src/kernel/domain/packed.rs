@@ -1,28 +1,28 @@
 //! Plain data with many bytes in it, inside JSON: its compact form as hexadecimal text.
 
-use biplane_wire::{Data, Decode, Decoded, Encode, Sink, Source, binary};
+use serde::de::{DeserializeOwned, Error as _};
+use serde::ser::Error as _;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::bits::hex;
 
 /// For `#[serde(with)]`.
-pub fn encode(value: &impl Encode, to: Sink<'_>) {
-    match binary::to_vec(value) {
-        Ok(bytes) => to(Data::Text(&hex(&bytes))),
-        Err(error) => to(Data::Error(&error.to_string())),
-    }
+pub fn serialize<T: Serialize, S: Serializer>(value: &T, serializer: S) -> Result<S::Ok, S::Error> {
+    let bytes = postcard::to_stdvec(value).map_err(S::Error::custom)?;
+    serializer.serialize_str(&hex(&bytes))
 }
 
 /// For `#[serde(with)]`.
-pub fn decode<T: Decode>(from: &mut dyn Source) -> Decoded<T> {
-    let bytes = from.parse("a string", from_hex)?;
-    from.checked(binary::from_bytes(&bytes))
-}
-
-fn from_hex(text: &str) -> Result<Vec<u8>, &'static str> {
+pub fn deserialize<'de, T: DeserializeOwned, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<T, D::Error> {
+    let text = String::deserialize(deserializer)?;
     let digit = |byte: u8| char::from(byte).to_digit(16).and_then(|digit| u8::try_from(digit).ok());
     let byte = |pair: &[u8]| match pair {
         [high, low] => Some(digit(*high)? << 4 | digit(*low)?),
         _ => None,
     };
-    text.as_bytes().chunks(2).map(byte).collect::<Option<_>>().ok_or("not hexadecimal")
+    let bytes: Option<Vec<u8>> = text.as_bytes().chunks(2).map(byte).collect();
+    let bytes = bytes.ok_or_else(|| D::Error::custom("not hexadecimal"))?;
+    postcard::from_bytes(&bytes).map_err(D::Error::custom)
 }

@@ -1,19 +1,23 @@
 //! Maps whose keys are not text, inside JSON: lists of pairs.
 
-use biplane_wire::{Decode, Decoded, Encode, Sink, Source};
+use std::collections::BTreeMap;
 
-use crate::kernel::domain::sorted::SortedMap;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// For `#[serde(with)]`.
-pub fn encode<K: Encode, V: Encode>(map: &SortedMap<K, V>, to: Sink<'_>) {
-    let mut pairs: Vec<(&dyn Encode, &dyn Encode)> = Vec::with_capacity(map.len());
-    for (key, value) in map {
-        pairs.push((key, value));
-    }
-    pairs.encode(to);
+pub fn serialize<K: Serialize, V: Serialize, S: Serializer>(
+    map: &BTreeMap<K, V>,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    serializer.collect_seq(map)
 }
 
 /// For `#[serde(with)]`.
-pub fn decode<K: Decode + Ord, V: Decode>(from: &mut dyn Source) -> Decoded<SortedMap<K, V>> {
-    Some(Vec::<(K, V)>::decode(from)?.into_iter().collect())
+pub fn deserialize<'de, K, V, D>(deserializer: D) -> Result<BTreeMap<K, V>, D::Error>
+where
+    K: Deserialize<'de> + Ord,
+    V: Deserialize<'de>,
+    D: Deserializer<'de>,
+{
+    Ok(Vec::<(K, V)>::deserialize(deserializer)?.into_iter().collect())
 }

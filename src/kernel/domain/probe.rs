@@ -4,15 +4,15 @@ use std::fmt;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use biplane_wire::{Data, Decode, Encode, Sink, impl_serde};
+use serde::{Deserialize, Serialize, Serializer};
 
 use super::{Moment, ProbeKind};
-use crate::kernel::schema::JsonSchema;
 
 /// A host and a port. The host is an address or a DNS name; names are resolved at each probe.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(try_from = "String")]
-#[schemars(into = "String")]
+#[cfg_attr(feature = "schemas", schemars(into = "String"))]
 pub struct Endpoint {
     /// An IP address, or a DNS name without a trailing dot.
     pub host: String,
@@ -47,13 +47,11 @@ impl fmt::Display for Endpoint {
     }
 }
 
-impl Encode for Endpoint {
-    fn encode(&self, to: Sink<'_>) {
-        to(Data::Display(self));
+impl Serialize for Endpoint {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        to.collect_str(self)
     }
 }
-
-impl_serde!(Serialize for Endpoint);
 
 impl TryFrom<String> for Endpoint {
     type Error = String;
@@ -76,7 +74,7 @@ impl TryFrom<String> for Endpoint {
 }
 
 /// What is probed: two checks with equal targets are probed once.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ProbeTarget {
     /// Where.
     pub endpoint: Endpoint,
@@ -87,12 +85,12 @@ pub struct ProbeTarget {
 }
 
 /// Numbers the probes that one process started; never reused in a process.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct ProbeId(pub u64);
 
 /// "Probe this now."
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProbeOrder {
     /// Echoed by the result.
     pub id: ProbeId,
@@ -101,7 +99,7 @@ pub struct ProbeOrder {
 }
 
 /// Why a probe failed.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ProbeFault {
     /// Nobody listens there.
@@ -135,7 +133,7 @@ impl fmt::Display for ProbeFault {
 }
 
 /// Where a probe's time went; zero for a stage that was not reached.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProbeTimings {
     /// Until connected.
     pub connect: Duration,
@@ -148,7 +146,7 @@ pub struct ProbeTimings {
 }
 
 /// What came of a probe.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProbeResult {
     /// Of the order.
     pub id: ProbeId,
@@ -161,7 +159,7 @@ pub struct ProbeResult {
 }
 
 /// One sample of a query's result.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MetricSample {
     /// The values of the two labels that were asked for; empty for a label that it lacks.
     pub labels: [String; 2],

@@ -1,6 +1,6 @@
 //! How a target is probed: what is asked, and what is demanded of the answer.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::{Decimal, PlaneName, RequestFields};
 
@@ -8,7 +8,7 @@ use super::{Decimal, PlaneName, RequestFields};
 const FIELDS_SINCE: u32 = 8;
 
 /// What an HTTP probe asks and demands.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct HttpProbe {
     /// Path and query, starting with `/`.
     pub path: String,
@@ -45,7 +45,7 @@ pub struct HttpProbe {
 }
 
 /// What a TLS probe demands of a certificate.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct TlsProbe {
     /// The server name that is asked for (RFC 6066, section 3); the endpoint's host when empty.
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -62,7 +62,7 @@ pub struct TlsProbe {
 }
 
 /// The types of record that a DNS probe asks for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "UPPERCASE")]
 pub enum DnsType {
     /// IPv4 addresses.
@@ -109,7 +109,7 @@ impl DnsType {
 }
 
 /// What a DNS probe asks and demands: NOERROR and a record of the type.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct DnsProbe {
     /// The name, lower case, without a trailing dot.
     pub name: String,
@@ -123,7 +123,7 @@ pub struct DnsProbe {
 }
 
 /// What a gRPC probe asks of the standard health service: SERVING is demanded.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct GrpcProbe {
     /// The service that is asked about; the server as a whole when empty.
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -147,7 +147,7 @@ pub struct GrpcProbe {
 }
 
 /// What a Prometheus probe asks and demands of every sample of the answer, which must have one at least.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct PrometheusProbe {
     /// In PromQL; gives a scalar or an instant vector.
     pub query: String,
@@ -178,7 +178,7 @@ pub struct PrometheusProbe {
 }
 
 /// A program that a probe runs: exit status 0 is demanded.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ExecProbe {
     /// An absolute path. It runs only on nodes that allow its directory.
     pub program: String,
@@ -188,7 +188,7 @@ pub struct ExecProbe {
 }
 
 /// The kinds of probe.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ProbeKind {
     /// Connect, then close.
@@ -303,7 +303,7 @@ impl ProbeKind {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::domain::{BasicAuth, FieldValue};
+    use crate::domain::{BasicAuth, FieldValue};
 
     #[test]
     fn kinds_are_written_as_committed() {

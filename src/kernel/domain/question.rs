@@ -3,9 +3,9 @@
 use std::fmt;
 use std::str::FromStr;
 
-use biplane_wire::{Data, Decode, Decoded, Encode, Sink, Source, impl_serde};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::kernel::schema::JsonSchema;
+use super::from_text;
 
 /// A question: the (term, index) of the log entry that asked it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -23,8 +23,9 @@ impl fmt::Display for QuestionId {
 }
 
 /// A switchover: the index of the log entry that decided it, and its place among that entry's.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, JsonSchema)]
-#[schemars(into = "String", try_from = "String")]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", schemars(into = "String", try_from = "String"))]
 pub struct SwitchoverId {
     /// Raft index of the entry.
     pub index: u64,
@@ -41,19 +42,9 @@ impl fmt::Display for SwitchoverId {
 macro_rules! numbered {
     ($($(#[$doc:meta])* $name:ident = $letter:literal, $what:literal, $example:literal;)*) => {$(
         $(#[$doc])*
-        #[derive(
-            Clone,
-            Copy,
-            Debug,
-            Default,
-            PartialEq,
-            Eq,
-            PartialOrd,
-            Ord,
-            Hash,
-            JsonSchema,
-        )]
-        #[schemars(into = "String", try_from = "String")]
+        #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+        #[cfg_attr(feature = "schemas", schemars(into = "String", try_from = "String"))]
         pub struct $name {
             /// Raft index of the entry.
             pub index: u64,
@@ -77,19 +68,17 @@ macro_rules! numbered {
             }
         }
 
-        impl Encode for $name {
-            fn encode(&self, to: Sink<'_>) {
-                write_id(to, ($letter, self.index), ('-', self.nth.into()));
+        impl Serialize for $name {
+            fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+                write_id(to, ($letter, self.index), ('-', self.nth.into()))
             }
         }
 
-        impl Decode for $name {
-            fn decode(from: &mut dyn Source) -> Decoded<Self> {
-                from.parse("a string", str::parse)
+        impl<'de> Deserialize<'de> for $name {
+            fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+                from_text::deserialize(from, "a string", str::parse)
             }
         }
-
-        impl_serde!($name);
     )*};
 }
 
@@ -125,7 +114,11 @@ fn two_numbers<A: FromStr, B: FromStr>(text: &str, first: char, between: char) -
 }
 
 /// An id as its text, made on the stack: a state holds thousands of them, and is written whole for each of its digests.
-fn write_id(to: Sink<'_>, (letter, first): (char, u64), (between, second): (char, u64)) {
+fn write_id<S: Serializer>(
+    to: S,
+    (letter, first): (char, u64),
+    (between, second): (char, u64),
+) -> Result<S::Ok, S::Error> {
     // Two signs, and two numbers of up to twenty digits.
     let mut text = [0; 42];
     let mut at = text.len();
@@ -141,36 +134,32 @@ fn write_id(to: Sink<'_>, (letter, first): (char, u64), (between, second): (char
         at -= 1;
         text[at] = u8::try_from(sign).unwrap_or(b'?');
     }
-    to(Data::Text(std::str::from_utf8(&text[at..]).unwrap_or_default()));
+    to.serialize_str(std::str::from_utf8(&text[at..]).unwrap_or_default())
 }
 
-impl Encode for QuestionId {
-    fn encode(&self, to: Sink<'_>) {
-        write_id(to, ('q', self.term), ('.', self.index));
+impl Serialize for QuestionId {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        write_id(to, ('q', self.term), ('.', self.index))
     }
 }
 
-impl Decode for QuestionId {
-    fn decode(from: &mut dyn Source) -> Decoded<Self> {
-        from.parse("a string", str::parse)
+impl<'de> Deserialize<'de> for QuestionId {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        from_text::deserialize(from, "a string", str::parse)
     }
 }
 
-impl_serde!(QuestionId);
-
-impl Encode for SwitchoverId {
-    fn encode(&self, to: Sink<'_>) {
-        write_id(to, ('s', self.index), ('-', self.nth.into()));
+impl Serialize for SwitchoverId {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        write_id(to, ('s', self.index), ('-', self.nth.into()))
     }
 }
 
-impl Decode for SwitchoverId {
-    fn decode(from: &mut dyn Source) -> Decoded<Self> {
-        from.parse("a string", str::parse)
+impl<'de> Deserialize<'de> for SwitchoverId {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        from_text::deserialize(from, "a string", str::parse)
     }
 }
-
-impl_serde!(SwitchoverId);
 
 impl FromStr for QuestionId {
     type Err = IdError;

@@ -1,14 +1,13 @@
 //! What a check sends beside its question: header fields and a user. Secrets are named by the file that holds them, so
 //! that their values never enter the log.
 
-use biplane_wire::decode::{Found, Want};
-use biplane_wire::shape::{Names, Presence, Record};
-use biplane_wire::{Data, Decode, Decoded, Encode, Sink, Source, impl_serde};
+use std::collections::BTreeMap;
 
-use crate::kernel::domain::sorted::SortedMap;
+use serde::{Deserialize, Serialize};
 
 /// The value of a header field that a check sends.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(untagged, expecting = "a header must be text or a file")]
 pub enum FieldValue {
     /// This text.
     Text(String),
@@ -17,46 +16,13 @@ pub enum FieldValue {
         /// An absolute path.
         file: String,
         /// Sent before it, for example `Bearer `.
+        #[serde(default, skip_serializing_if = "String::is_empty")]
         prefix: String,
     },
 }
 
-const FILE: Record = Record {
-    expected: "text or a file",
-    names: &["file", "prefix"],
-    presence: &[Presence::Required, Presence::Defaulted],
-    closed: false,
-};
-
-impl_serde!(FieldValue);
-
-/// Without the name of the variant.
-impl Encode for FieldValue {
-    fn encode(&self, to: Sink<'_>) {
-        match self {
-            Self::Text(text) => text.encode(to),
-            Self::File { file, prefix } => to(Data::Struct(
-                &Names { name: "FieldValue", parts: FILE.names },
-                &[Some(file), (!prefix.is_empty()).then_some(prefix)],
-            )),
-        }
-    }
-}
-
-impl Decode for FieldValue {
-    fn decode(from: &mut dyn Source) -> Decoded<Self> {
-        let (mut found, mut file, mut prefix) = (Found::List, None, Some(String::new()));
-        from.read(Want::Any(&mut found, &mut None::<()>, &FILE, &mut [&mut file, &mut prefix]))?;
-        match found {
-            Found::Text(text) => Some(Self::Text(text)),
-            Found::Struct => Some(Self::File { file: file?, prefix: prefix? }),
-            Found::Number(_) | Found::List => from.checked(Err("a header must be text or a file")),
-        }
-    }
-}
-
 /// A user and a password (RFC 7617).
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct BasicAuth {
     /// The user.
     pub user: String,
@@ -65,11 +31,11 @@ pub struct BasicAuth {
 }
 
 /// What a check sends beside its question.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RequestFields {
     /// Header fields by their names, which are lower case.
-    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
-    pub headers: SortedMap<String, FieldValue>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub headers: BTreeMap<String, FieldValue>,
     /// Who asks.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub basic_auth: Option<BasicAuth>,

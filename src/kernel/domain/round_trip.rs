@@ -3,11 +3,11 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 /// The smallest of the last measurements. Queues, retransmissions and busy hosts only add time, so the minimum is closest to
 /// the distance.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RoundTrip(VecDeque<Duration>);
 
 impl RoundTrip {

@@ -1,12 +1,12 @@
 //! Where a group's users are sent.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::{Epoch, PlaneName};
-use crate::kernel::schema::JsonSchema;
 
 /// The route of a group: the plane that serves it, as of an epoch.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Route {
     /// The plane that users are sent to.
     pub plane: PlaneName,

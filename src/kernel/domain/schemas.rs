@@ -1,12 +1,10 @@
 //! The JSON schemas that cannot be derived.
 
 use std::borrow::Cow;
-use std::collections as standard;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 
 use super::reason::{Reason, Reasons};
-use super::sorted::{SortedMap, SortedSet};
 
 /// The API shows a field of this type only after [`Reasons::render`].
 impl JsonSchema for Reason {
@@ -49,29 +47,3 @@ impl JsonSchema for Reasons {
         })
     }
 }
-
-macro_rules! schema_of {
-    ($ours:ident as $theirs:ident<$($parameter:ident),+>) => {
-        #[allow(clippy::disallowed_types, reason = "only its schema is used")]
-        impl<$($parameter: JsonSchema),+> JsonSchema for $ours<$($parameter),+> {
-            fn inline_schema() -> bool {
-                standard::$theirs::<$($parameter),+>::inline_schema()
-            }
-
-            fn schema_name() -> Cow<'static, str> {
-                standard::$theirs::<$($parameter),+>::schema_name()
-            }
-
-            fn schema_id() -> Cow<'static, str> {
-                standard::$theirs::<$($parameter),+>::schema_id()
-            }
-
-            fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-                standard::$theirs::<$($parameter),+>::json_schema(generator)
-            }
-        }
-    };
-}
-
-schema_of!(SortedMap as BTreeMap<K, V>);
-schema_of!(SortedSet as BTreeSet<T>);

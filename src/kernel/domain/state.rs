@@ -3,14 +3,15 @@
 use std::convert::Infallible;
 use std::fmt;
 
-use biplane_wire::{Data, Decode, Decoded, Encode, Sink, Source, impl_serde};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::kernel::schema::JsonSchema;
+use super::from_text;
 
 /// The state of a (service, plane) as an observer reports it or as its ballot says.
 #[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema,
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub enum HealthState {
     /// Not known: cold start, restart, or no probe that answers the question. Counts for nothing.
     #[default]
@@ -66,13 +67,13 @@ impl fmt::Display for HealthState {
 pub struct StatePair(pub [HealthState; 2]);
 
 /// Without a text of its own for each: a state holds thousands.
-impl Encode for StatePair {
-    fn encode(&self, to: Sink<'_>) {
+impl Serialize for StatePair {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         let mut letters = [0; 2];
         for (letter, state) in letters.iter_mut().zip(self.0) {
             state.letter().encode_utf8(std::slice::from_mut(letter));
         }
-        to(Data::Text(std::str::from_utf8(&letters).unwrap_or_default()));
+        to.serialize_str(std::str::from_utf8(&letters).unwrap_or_default())
     }
 }
 
@@ -82,13 +83,11 @@ impl From<StatePair> for String {
     }
 }
 
-impl Decode for StatePair {
-    fn decode(from: &mut dyn Source) -> Decoded<Self> {
-        from.parse("a string", |text| Ok::<_, Infallible>(Self::from(text)))
+impl<'de> Deserialize<'de> for StatePair {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        from_text::deserialize(from, "a string", |text| Ok::<_, Infallible>(Self::from(text)))
     }
 }
-
-impl_serde!(StatePair);
 
 impl From<&str> for StatePair {
     fn from(text: &str) -> Self {

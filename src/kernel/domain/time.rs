@@ -5,14 +5,14 @@ use std::fmt;
 use std::ops::Add;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
-
-use crate::kernel::schema::JsonSchema;
+use serde::{Deserialize, Serialize};
 
 /// A point on one process's monotonic clock, in microseconds since an arbitrary start.
 ///
 /// Moments of different processes are never compared.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 #[serde(transparent)]
 pub struct Moment(u64);
 
@@ -48,7 +48,7 @@ impl Add<Duration> for Moment {
 }
 
 /// Why a machine wants to be woken: every wake-up carries its reason.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Timer {
     /// Consensus counts one tick.
@@ -73,8 +73,9 @@ pub enum Timer {
 
 /// Milliseconds that the log itself carries. It can lag true time, never outrun it beyond drift.
 #[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema,
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(transparent)]
 pub struct LedgerTime(pub u64);
 
@@ -125,8 +126,9 @@ pub fn spoken_span(span: Duration) -> String {
 
 /// Milliseconds since 1970-01-01T00:00:00Z by some member's wall clock: for calendars and display only.
 #[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema,
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(transparent)]
 pub struct WallTime(pub u64);
 

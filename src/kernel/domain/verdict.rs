@@ -1,13 +1,13 @@
 //! What came of what people began, and when.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::{LedgerTime, WallTime, named};
-use crate::kernel::schema::JsonSchema;
 
 named! {
     /// What came of a drill, or of a shift.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
     pub enum Verdict {
         /// All went well, and within the goal.
         Succeeded = "succeeded",
@@ -21,7 +21,8 @@ named! {
 }
 
 /// When something was, by both clocks of the log.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Stamp {
     /// Ledger time.
     pub at: LedgerTime,

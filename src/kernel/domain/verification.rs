@@ -1,15 +1,15 @@
 //! The evidence that users reach the plane to which a switchover has sent them.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::reason::{Reason, Reasons};
 use super::time::WallTime;
-use crate::kernel::enums::named;
-use crate::kernel::schema::JsonSchema;
+use crate::enums::named;
 
 named! {
     /// What the evidence about a new route amounts to.
-    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
     pub enum VerificationResult {
         /// Every path by which users reach the group has shown that the new plane serves.
         Verified = "verified",
@@ -23,7 +23,8 @@ named! {
 
 /// What the paths of a group showed after its route had changed. A path is a gateway, a driver's target, an address in a DNS
 /// answer, a secondary or a public endpoint.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Verification {
     /// The result.
     pub result: VerificationResult,

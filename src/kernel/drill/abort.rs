@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::ProbeTarget;
+use crate::domain::ProbeTarget;
 
 /// What a group's table `abort` says: of each of its drills, whoever began it.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AbortRule {
     /// Users are to be served by the other plane within this, or the drill turns back.
     #[serde(default, skip_serializing_if = "Option::is_none")]

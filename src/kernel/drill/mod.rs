@@ -26,4 +26,4 @@ pub mod limits {
     pub const DECIDED_WITHIN: Duration = Duration::from_secs(60);
 }
 
-crate::kernel::domain::text_fields!(DrillKind);
+crate::domain::text_fields!(DrillKind);

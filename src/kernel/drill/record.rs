@@ -1,17 +1,19 @@
 //! What is known of a drill: kept in the ledger, and shown as it is kept.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
 
 use super::table::State;
-use crate::kernel::domain::{
-    DrillId, GroupName, LedgerTime, PlaneName, Reason, Reasons, RuleName, SortedSet, Stamp,
-    SwitchoverId, Verdict, Verification, VerificationResult, WallTime, named, reasons,
+use crate::domain::{
+    DrillId, GroupName, LedgerTime, PlaneName, Reason, Reasons, RuleName, Stamp, SwitchoverId,
+    Verdict, Verification, VerificationResult, WallTime, named, reasons,
 };
-use crate::kernel::schema::JsonSchema;
 
 named! {
     /// What is practised.
-    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
     pub enum DrillKind {
         /// A planned switchover to the other plane, and one home.
         #[default]
@@ -26,7 +28,8 @@ named! {
 }
 
 /// A drill of one group: `GET /v1/drills/{id}`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Drill {
     /// Its id.
     pub id: DrillId,
@@ -52,8 +55,8 @@ pub struct Drill {
     /// For so many milliseconds the group stays there.
     pub stay_ms: u64,
     /// Safety rules that are not to stand in the way of the switchover there, by their names.
-    #[serde(default, rename = "override", skip_serializing_if = "SortedSet::is_empty")]
-    pub overrides: SortedSet<RuleName>,
+    #[serde(default, rename = "override", skip_serializing_if = "BTreeSet::is_empty")]
+    pub overrides: BTreeSet<RuleName>,
     /// Of `controllers`: the term whose leader is to hand over.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub term: Option<u64>,
@@ -177,7 +180,7 @@ mod tests {
             scheduled: None,
             goal_ms,
             stay_ms: 0,
-            overrides: SortedSet::new(),
+            overrides: BTreeSet::new(),
             term: None,
             state: State::Returning,
             began: stamp,

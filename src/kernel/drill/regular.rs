@@ -1,15 +1,16 @@
 //! Drills that begin by themselves.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::record::DrillKind;
-use crate::kernel::domain::{RuleName, SortedSet};
-use crate::kernel::schedule::Written;
+use crate::domain::RuleName;
+use crate::schedule::Written;
 
 /// What a group's table `drill` says.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RegularDrill {
     /// When.
     pub when: Written,
@@ -23,6 +24,6 @@ pub struct RegularDrill {
     /// One that could not be begun within this is not made up for.
     pub late: Duration,
     /// Safety rules that are not to stand in its way.
-    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-    pub overrides: SortedSet<RuleName>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub overrides: BTreeSet<RuleName>,
 }

@@ -1,13 +1,13 @@
 //! The state machine of a drill. The picture in `docs/reference/drill.dot` is made from the table and compared by a test.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{named, transitions};
-use crate::kernel::schema::JsonSchema;
+use crate::domain::{named, transitions};
 
 named! {
     /// Where a drill stands.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
     pub enum State {
         /// The group is to go to the other plane.
         Leaving = "leaving",
@@ -22,7 +22,7 @@ named! {
 
 named! {
     /// What can happen to it. All of it follows from the ledger, on every node alike.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
     pub enum Event {
         /// The group is on the other plane, and users follow.
         Arrive = "arrive",

@@ -3,21 +3,22 @@
 //! A probe that connects measures its own round trip, and `edge::probe` extends its timeout. A program or a DNS query cannot, so
 //! it gets the round trip to the plane's site, which the probes of reference targets measure.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::limits::TRAVEL;
-use crate::kernel::domain::{Endpoint, ProbeFault, ProbeResult, ProbeTarget, RoundTrip, SortedMap};
+use crate::domain::{Endpoint, ProbeFault, ProbeResult, ProbeTarget, RoundTrip};
 
 /// The round trips to the sites of both planes.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct PlaneDistances {
     /// By plane, the reference targets that stand for its site. None for a plane at the observer's own site.
     landmarks: [Vec<Endpoint>; 2],
     /// Has an entry, perhaps without measurements, for each landmark whose first probe has ended.
-    measured: SortedMap<Endpoint, RoundTrip>,
+    measured: BTreeMap<Endpoint, RoundTrip>,
 }
 
 impl PlaneDistances {
@@ -66,7 +67,7 @@ impl PlaneDistances {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::domain::{ExecProbe, Moment, ProbeId, ProbeKind, ProbeTimings};
+    use crate::domain::{ExecProbe, Moment, ProbeId, ProbeKind, ProbeTimings};
 
     const fn ms(millis: u64) -> Duration {
         Duration::from_millis(millis)

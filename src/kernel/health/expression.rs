@@ -1,7 +1,7 @@
 //! A service's state on a plane from the states of its checks.
 
 use super::Require;
-use crate::kernel::domain::HealthState;
+use crate::domain::HealthState;
 
 /// What is known of one check on one plane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

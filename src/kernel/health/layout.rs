@@ -1,18 +1,16 @@
 //! What is probed and for whom: equal checks of one endpoint are probed once.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::{Require, Service, limits};
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::{
-    CheckName, Endpoint, PlaneName, ProbeKind, ProbeTarget, ServiceName, SortedMap,
-};
+use crate::domain::{CheckName, Endpoint, PlaneName, ProbeKind, ProbeTarget, ServiceName};
 
 /// One target with everything that decides how and how often it is probed and how it is judged.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(super) struct ProbeSpec {
     pub(super) judged: Judged,
     pub(super) interval: Duration,
@@ -20,7 +18,7 @@ pub(super) struct ProbeSpec {
 }
 
 /// The part of a spec on which the meaning of past results rests: while it stays, they stay.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(super) struct Judged {
     pub(super) target: Arc<ProbeTarget>,
     pub(super) fall: u32,
@@ -29,7 +27,7 @@ pub(super) struct Judged {
 }
 
 /// A service: its checks by name, each with the number of its target on each plane.
-#[derive(Debug, Encode, Decode)]
+#[derive(Debug, Serialize, Deserialize)]
 pub(super) struct ServiceLayout {
     pub(super) name: ServiceName,
     pub(super) require: Require,
@@ -39,7 +37,7 @@ pub(super) struct ServiceLayout {
 }
 
 /// Never changes once it is made, so that a prober is cheap to clone.
-#[derive(Debug, Default, Encode, Decode)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Layout {
     /// In order; a target's number is its place here.
     pub(super) specs: Vec<ProbeSpec>,
@@ -54,11 +52,11 @@ pub(super) struct Layout {
 impl Layout {
     pub(super) fn new(
         planes: &[PlaneName; 2],
-        services: &SortedMap<ServiceName, Service>,
+        services: &BTreeMap<ServiceName, Service>,
         references: &[Endpoint],
         reference_interval: Duration,
     ) -> Self {
-        let mut numbers: SortedMap<ProbeSpec, usize> = SortedMap::new();
+        let mut numbers: BTreeMap<ProbeSpec, usize> = BTreeMap::new();
         for check in services.values().flat_map(|service| service.checks.values()) {
             for target in planes.iter().filter_map(|plane| check.targets.get(plane)) {
                 numbers.insert(spec_of(check, target), 0);
@@ -93,12 +91,12 @@ impl Layout {
             })
             .collect();
         for list in &mut users {
-            list.order();
+            list.sort();
             list.dedup();
         }
         let mut references: Vec<usize> =
             references.iter().filter_map(|spec| numbers.get(spec).copied()).collect();
-        references.order();
+        references.sort();
         references.dedup();
         Self { specs: numbers.into_keys().collect(), users, services, references }
     }
@@ -129,7 +127,7 @@ impl Layout {
 /// thresholds are not equal. Intervals are jittered, so it may be up to a ninth more for a while.
 pub fn probe_rate(
     planes: &[PlaneName; 2],
-    services: &SortedMap<ServiceName, Service>,
+    services: &BTreeMap<ServiceName, Service>,
     references: &[Endpoint],
     reference_interval: Duration,
 ) -> u64 {

@@ -21,4 +21,4 @@ pub use seen::{CheckSeen, SampleSeen, Seen};
 pub use settings::{Check, Require, Service};
 pub use verdict::{Verdict, verdict};
 
-crate::kernel::domain::text_fields!(Verdict);
+crate::domain::text_fields!(Verdict);

@@ -1,19 +1,19 @@
 //! Everything that one observer probes, and what it makes of the results.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::distance::PlaneDistances;
 use super::layout::{Judged, Layout};
 use super::seen::CheckSeen;
 use super::target::Target;
 use super::{CheckState, Service, evaluate};
-use crate::kernel::domain::{
+use crate::domain::{
     CheckName, Endpoint, HealthState, Moment, PlaneName, ProbeFault, ProbeId, ProbeOrder,
-    ProbeResult, ServiceName, SortedMap, SortedSet, StatePair,
+    ProbeResult, ServiceName, StatePair,
 };
 
 /// What a result changed. Lists are in the order of the services' names and name nothing twice.
@@ -35,7 +35,7 @@ pub struct Changes {
 }
 
 /// What was last made known of a (service, plane).
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Known {
     state: HealthState,
     suspect: bool,
@@ -46,7 +46,7 @@ struct Known {
 /// Equal checks of one endpoint are probed once. One probe of a target is in flight, and at most one more beside it, for
 /// a question that the first cannot answer because it began before. One whose result does not come within its timeout,
 /// [`super::limits::TRAVEL`] and [`super::limits::RESULT_GRACE`] is given up and says nothing.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Prober {
     seed: u64,
     last_id: u64,
@@ -54,14 +54,14 @@ pub struct Prober {
     /// By the target's number.
     targets: Vec<Target>,
     /// Each target once, by its `due`.
-    queue: SortedSet<(Moment, usize)>,
-    in_flight: SortedMap<ProbeId, usize>,
+    queue: BTreeSet<(Moment, usize)>,
+    in_flight: BTreeMap<ProbeId, usize>,
     /// By the service's place, then plane.
     known: Vec<[Known; 2]>,
-    reports: SortedMap<ServiceName, StatePair>,
-    suspects: SortedMap<ServiceName, [bool; 2]>,
+    reports: BTreeMap<ServiceName, StatePair>,
+    suspects: BTreeMap<ServiceName, [bool; 2]>,
     /// Targets whose checks are unknown because they cannot be made.
-    unmade: SortedSet<usize>,
+    unmade: BTreeSet<usize>,
     #[serde(default)]
     distances: PlaneDistances,
     /// What probes that were given up have changed since it was last asked for: targets, and what was known of them.
@@ -77,12 +77,12 @@ impl Prober {
             last_id: 0,
             layout: Arc::default(),
             targets: Vec::new(),
-            queue: SortedSet::new(),
-            in_flight: SortedMap::new(),
+            queue: BTreeSet::new(),
+            in_flight: BTreeMap::new(),
             known: Vec::new(),
-            reports: SortedMap::new(),
-            suspects: SortedMap::new(),
-            unmade: SortedSet::new(),
+            reports: BTreeMap::new(),
+            suspects: BTreeMap::new(),
+            unmade: BTreeSet::new(),
             distances: PlaneDistances::default(),
             given_up: Vec::new(),
         }
@@ -94,12 +94,12 @@ impl Prober {
         &mut self,
         now: Moment,
         planes: &[PlaneName; 2],
-        services: &SortedMap<ServiceName, Service>,
+        services: &BTreeMap<ServiceName, Service>,
         references: &[Endpoint],
         reference_interval: Duration,
     ) {
         let layout = Layout::new(planes, services, references, reference_interval);
-        let mut kept: SortedMap<Judged, VecDeque<Target>> = SortedMap::new();
+        let mut kept: BTreeMap<Judged, VecDeque<Target>> = BTreeMap::new();
         for (spec, target) in self.layout.specs.iter().zip(std::mem::take(&mut self.targets)) {
             kept.entry(spec.judged.clone()).or_default().push_back(target);
         }
@@ -320,13 +320,13 @@ impl Prober {
 
     /// Probes the targets of these services at once, because a hint speaks against them; a target in flight is probed
     /// again after it. No target is probed more often than its `fast_interval`.
-    pub fn hasten(&mut self, now: Moment, services: &SortedSet<ServiceName>) {
+    pub fn hasten(&mut self, now: Moment, services: &BTreeSet<ServiceName>) {
         self.hasten_services(now, services, false);
     }
 
     /// The same for a question that is seen now, and for the reference targets: what is in flight began before it and does
     /// not answer it, so a fresh probe starts beside it.
-    pub fn question(&mut self, now: Moment, services: &SortedSet<ServiceName>) {
+    pub fn question(&mut self, now: Moment, services: &BTreeSet<ServiceName>) {
         self.hasten_services(now, services, true);
         let layout = Arc::clone(&self.layout);
         for number in &layout.references {
@@ -334,7 +334,7 @@ impl Prober {
         }
     }
 
-    fn hasten_services(&mut self, now: Moment, services: &SortedSet<ServiceName>, beside: bool) {
+    fn hasten_services(&mut self, now: Moment, services: &BTreeSet<ServiceName>, beside: bool) {
         let layout = Arc::clone(&self.layout);
         for place in services.iter().filter_map(|name| layout.service(name)) {
             for number in layout.targets_of(place) {
@@ -372,13 +372,13 @@ impl Prober {
     }
 
     /// The debounced view of every configured service.
-    pub fn reports(&self) -> &SortedMap<ServiceName, StatePair> {
+    pub fn reports(&self) -> &BTreeMap<ServiceName, StatePair> {
         &self.reports
     }
 
     /// The services against which something speaks, by plane: a check whose newest probe failed, or a report
     /// of down or degraded. Services without suspicion are not listed.
-    pub fn suspects(&self) -> &SortedMap<ServiceName, [bool; 2]> {
+    pub fn suspects(&self) -> &BTreeMap<ServiceName, [bool; 2]> {
         &self.suspects
     }
 
@@ -417,7 +417,7 @@ impl Prober {
         &self,
         service: &ServiceName,
         now: Moment,
-    ) -> Option<[SortedMap<CheckName, CheckSeen>; 2]> {
+    ) -> Option<[BTreeMap<CheckName, CheckSeen>; 2]> {
         let service = &self.layout.services[self.layout.service(service)?];
         Some([0, 1].map(|plane| {
             let seen = service.checks.iter().filter_map(|(name, numbers)| {
@@ -430,7 +430,7 @@ impl Prober {
     }
 
     /// What is known of each check of a service, in words, by plane; nothing for an unknown service.
-    pub fn describe(&self, service: &ServiceName) -> Option<[SortedMap<CheckName, String>; 2]> {
+    pub fn describe(&self, service: &ServiceName) -> Option<[BTreeMap<CheckName, String>; 2]> {
         let service = &self.layout.services[self.layout.service(service)?];
         Some([0, 1].map(|plane| {
             let words = service.checks.iter().map(|(name, numbers)| {

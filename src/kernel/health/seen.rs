@@ -1,18 +1,15 @@
 //! What one observer has seen of each check: thresholds, state, and the last samples, for people.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::limits;
-use crate::kernel::domain::{
-    CheckName, Moment, PlaneName, ProbeFault, ProbeResult, ServiceName, SortedMap, whole_ms,
-};
-use crate::kernel::schema::JsonSchema;
+use crate::domain::{CheckName, Moment, PlaneName, ProbeFault, ProbeResult, ServiceName, whole_ms};
 
 /// One probe that ended.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Sample {
     began: Moment,
     took: Duration,
@@ -20,7 +17,7 @@ pub(super) struct Sample {
 }
 
 /// The last probes of one target, oldest first.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Samples(VecDeque<Sample>);
 
 impl Samples {
@@ -43,7 +40,8 @@ impl Samples {
 }
 
 /// One probe that ended, as people read it.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct SampleSeen {
     /// Milliseconds since it began.
     pub ago_ms: u64,
@@ -55,7 +53,8 @@ pub struct SampleSeen {
 }
 
 /// What one observer makes of one check on one plane.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct CheckSeen {
     /// `unknown`, `up`, `slow`, `down`: after so many results in a row.
     pub state: String,
@@ -80,4 +79,4 @@ pub struct CheckSeen {
 }
 
 /// Of one observer: service → plane → check.
-pub type Seen = SortedMap<ServiceName, SortedMap<PlaneName, SortedMap<CheckName, CheckSeen>>>;
+pub type Seen = BTreeMap<ServiceName, BTreeMap<PlaneName, BTreeMap<CheckName, CheckSeen>>>;

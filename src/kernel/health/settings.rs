@@ -1,14 +1,15 @@
 //! What the cluster file says of a service and its checks.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{CheckName, PlaneName, ProbeKind, ProbeTarget, ServiceName, SortedMap};
+use crate::domain::{CheckName, PlaneName, ProbeKind, ProbeTarget, ServiceName};
 
 /// How many of a service's checks must pass for its expression to hold.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Require {
     /// Every one.
@@ -21,10 +22,10 @@ pub enum Require {
 }
 
 /// One check of a service, with its target on each plane.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Check {
     /// What is probed on each plane; both planes are there.
-    pub targets: SortedMap<PlaneName, Arc<ProbeTarget>>,
+    pub targets: BTreeMap<PlaneName, Arc<ProbeTarget>>,
     /// Between the starts of two probes while report and results agree.
     pub interval: Duration,
     /// The same while they disagree.
@@ -39,12 +40,12 @@ pub struct Check {
 }
 
 /// A service.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Service {
     /// Whether its outage takes the group out; a supporting service is only shown.
     pub critical: bool,
     /// Its checks; never empty.
-    pub checks: SortedMap<CheckName, Check>,
+    pub checks: BTreeMap<CheckName, Check>,
     /// How many of them must pass.
     #[serde(default)]
     pub require: Require,

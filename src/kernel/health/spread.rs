@@ -4,7 +4,7 @@ use std::hash::{Hash, Hasher};
 use std::time::Duration;
 
 use super::limits;
-use crate::kernel::domain::bits::splitmix;
+use crate::domain::bits::splitmix;
 
 /// FNV-1a, 64 bits (Fowler, Noll, Vo): the same on every run, unlike the standard library's default.
 struct Fnv(u64);

@@ -2,18 +2,18 @@
 
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::layout::{Judged, ProbeSpec};
 use super::seen::{CheckSeen, Samples};
 use super::spread;
 use super::{CheckState, Debounce};
-use crate::kernel::domain::{
+use crate::domain::{
     HealthState, Moment, ProbeFault, ProbeId, ProbeKind, ProbeResult, ProbeTimings, whole_ms,
 };
 
 /// A probe under way.
-#[derive(Clone, Copy, Debug, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(super) struct Flight {
     pub(super) id: ProbeId,
     began: Moment,
@@ -23,7 +23,7 @@ pub(super) struct Flight {
 
 /// One target's state. Its place in the queue is `due`: the next start, or the moment at which a probe
 /// in flight is given up.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Target {
     hash: u64,
     /// How many probes were started.

@@ -1,13 +1,13 @@
 //! The verdict of the quorum on one service on one plane.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{HealthState, Quorum, named};
-use crate::kernel::mutants::{self, Mutant};
+use crate::domain::{HealthState, Quorum, named};
+use crate::mutants::{self, Mutant};
 
 named! {
     /// What the quorum says.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
     pub enum Verdict {
         /// Fewer than a majority say anything that counts.
         NoData = "no-data",

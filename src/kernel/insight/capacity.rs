@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 /// Hourly peaks that are kept: 28 days.
 const HOURS_KEPT: usize = 672;
@@ -13,7 +13,7 @@ const PERCENTILE: usize = 95;
 const HOUR: u64 = 3_600;
 
 /// The highest rate that a plane has served well.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Served {
     /// The rate.
     pub rate: u64,
@@ -22,7 +22,7 @@ pub struct Served {
 }
 
 /// Whether a plane can carry the whole group for the next hour.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Capacity {
     /// It has served as much as the next hour may need.
@@ -46,7 +46,7 @@ pub enum Capacity {
 /// The hourly peaks of one group and what each plane has served well, in at most 6 kB.
 ///
 /// Rates have any one unit, such as requests a second. Rates above 2^32 - 1 count as that.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Room {
     /// The oldest first. `None` for an hour without a measurement.
     peaks: VecDeque<Option<u32>>,

@@ -1,6 +1,6 @@
 //! The plane comparison for one group: each plane is the control group of the other.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::culprits::{Calls, Culprit, culprits};
 use super::failures::Failures;
@@ -15,7 +15,7 @@ pub const WINDOW_SECONDS: u64 = 10;
 /// Windows to learn before the first finding: five minutes.
 pub const LEARNING_WINDOWS: u32 = 30;
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Service {
     latency: Latency,
     failures: Failures,
@@ -40,7 +40,7 @@ impl Service {
 /// Compares the services of one group on two planes, one window at a time.
 ///
 /// A service takes about 200 bytes, and 16 more for each of up to 20 load classes.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Comparison {
     services: Box<[Service]>,
     classes: Classes,

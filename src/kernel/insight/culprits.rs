@@ -1,22 +1,20 @@
 //! Likely culprits: the services whose rise is not explained by the services that they call.
 
 use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 
-use biplane_wire::{Decode, Encode};
-
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::{SortedMap, SortedSet};
+use serde::{Deserialize, Serialize};
 
 /// Likely culprits that are named.
 pub const MAX_CULPRITS: usize = 3;
 
 /// Who calls whom, and how often each service is called. The default knows of no calls.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Calls {
     /// Caller and callee.
-    edges: SortedSet<(usize, usize)>,
-    rates: SortedMap<usize, u64>,
-    exempt: SortedSet<usize>,
+    edges: BTreeSet<(usize, usize)>,
+    rates: BTreeMap<usize, u64>,
+    exempt: BTreeSet<usize>,
 }
 
 impl Calls {
@@ -58,7 +56,7 @@ impl FromIterator<(usize, usize)> for Calls {
 }
 
 /// A likely culprit. Rises have the unit of the signal.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Culprit {
     /// Its index.
     pub service: usize,
@@ -89,7 +87,7 @@ pub fn culprits(rises: &[Option<i64>], calls: &Calls) -> Vec<Culprit> {
         })
         .filter(|(Reverse(own), service)| *own > 0 && !calls.exempt.contains(service))
         .collect();
-    ranked.order();
+    ranked.sort();
     ranked
         .into_iter()
         .take(MAX_CULPRITS)

@@ -3,7 +3,7 @@
 //! A few probes say little about a share of failures, and failures come in clumps. So a finding needs a cumulative sum (CUSUM)
 //! to which no single window adds much, and a χ² test over all that was counted since that sum left zero.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::finding::{Evidence, Place, Values};
 use super::window::Reading;
@@ -34,7 +34,7 @@ const MILLION: u64 = 1_000_000;
 const PLACES: [Place; 3] = [Place::Plane(0), Place::Plane(1), Place::Both];
 
 /// Requests on one plane, and the failures among them.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Count {
     requests: u32,
     failures: u32,
@@ -65,7 +65,7 @@ fn root(ppm: u64) -> i64 {
 }
 
 /// The growing suspicion of a problem at one place.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Run {
     /// The cumulative sum, in hundredths of a deviation.
     sum: u16,
@@ -128,7 +128,7 @@ impl Run {
 }
 
 /// The failures of one service.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Failures {
     collected: [Count; 2],
     /// Windows since the last comparison.

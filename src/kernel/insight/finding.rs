@@ -1,11 +1,11 @@
 //! What the plane comparison answers.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::culprits::Culprit;
 
 /// What is compared.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Signal {
     /// Median latency. Its values are microseconds.
@@ -15,7 +15,7 @@ pub enum Signal {
 }
 
 /// The result of the comparison after a window.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Assessment {
     /// No service has had enough windows with readings from both planes.
@@ -60,7 +60,7 @@ impl Assessment {
 }
 
 /// The service that shows a problem best. Values have the unit of the signal.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Finding {
     /// Its index: the likeliest culprit among the services that are unusual.
     pub service: usize,
@@ -84,7 +84,7 @@ impl Finding {
 }
 
 /// Where one signal of one service places a problem.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Place {
     /// On this plane only.
     Plane(u8),

@@ -1,6 +1,6 @@
 //! The latency of one service over time: what is learned, and when a problem counts as confirmed.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::finding::{Evidence, Place};
 use super::level::{follow, level, stored};
@@ -27,7 +27,7 @@ const FASTER_WINDOWS: u8 = 6;
 const CLASS_WINDOWS: u32 = 12;
 
 /// Comparisons in a row that place a problem in the same way.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Streak {
     place: Place,
     samples: u8,
@@ -59,7 +59,7 @@ impl Streak {
 }
 
 /// The last answers of one plane that no comparison has used yet, in microseconds.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Collected {
     micros: [u32; ANSWERS],
     count: u8,
@@ -83,7 +83,7 @@ impl Collected {
 }
 
 /// The latency of one service.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Latency {
     /// By the slot of the load class.
     usual: Vec<Usual>,

@@ -1,6 +1,6 @@
 //! Load classes: four to a doubling of the request rate, each with a slot for what is usual at that load.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::level::{DOUBLING, level};
 
@@ -11,7 +11,7 @@ const CLASSES_KEPT: usize = 20;
 pub(super) type Class = Option<u8>;
 
 /// The load classes that a group has seen.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Classes {
     /// By slot: the class, and the window in which it was last seen.
     slots: Vec<(Class, u64)>,

@@ -1,6 +1,6 @@
 //! Unusual values: those well outside the range of the last 28 days.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 /// Days whose lowest and highest value are kept.
 const DAYS_KEPT: u64 = 28;
@@ -17,7 +17,7 @@ const WIDTH_PERCENT: i128 = 5;
 const DAY: u64 = 86_400;
 
 /// On which side of the range a value lies.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Side {
     /// Above.
@@ -27,7 +27,7 @@ pub enum Side {
 }
 
 /// A value well outside the usual range, in the unit of the signal.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Unusual {
     /// Above or below.
     pub side: Side,
@@ -57,7 +57,7 @@ struct Ends {
 }
 
 /// The daily minima and maxima of one signal, in at most 280 bytes.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Range {
     /// The second at which today began.
     today: u64,

@@ -3,7 +3,7 @@
 //! A plane is named only if three things hold: the difference between the planes is unusual, that plane's own rise explains it,
 //! and it is slower than the other plane now. A plane that gets faster, or recovers, meets only the first.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::finding::{Place, Values};
 use super::level::{BUCKET, level, number};
@@ -23,7 +23,7 @@ const LEAST_MICROS: u32 = 1_000;
 const PEERS_NEEDED: usize = 3;
 
 /// From which load class a sample has its usual values.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Basis {
     Own,
     Higher,
@@ -31,7 +31,7 @@ pub(super) enum Basis {
 }
 
 /// The latencies of one comparison, beside the usual ones.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Sample {
     /// By plane.
     pub(super) micros: [u32; 2],

@@ -1,6 +1,6 @@
 //! The usual latency of one service on both planes, in one load class.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::level::{BUCKET, follow};
 
@@ -8,7 +8,7 @@ use super::level::{BUCKET, follow};
 pub(super) const MEMORY: u16 = 256;
 
 /// Moving means, in levels.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Usual {
     /// Plane 0 minus plane 1.
     difference: i32,

@@ -1,6 +1,6 @@
 //! One window of one service on one plane: its answers and failures, and the reading that they yield.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 /// Latencies that a window keeps. Of more answers it keeps an even sample.
 const SAMPLES_KEPT: usize = 32;
@@ -8,7 +8,7 @@ const SAMPLES_KEPT: usize = 32;
 const PLACES: u32 = 11;
 
 /// What one service did on one plane in one window. The default is a missing reading, which is no evidence.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reading {
     /// The median latency of the good answers, in microseconds.
     pub median_us: Option<u64>,
@@ -38,7 +38,7 @@ impl Reading {
 }
 
 /// Collects the results of one service on one plane until the window ends. 72 bytes, nothing on the heap.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Window {
     samples: [u16; SAMPLES_KEPT],
     answers: u32,

@@ -9,18 +9,18 @@ mod held;
 mod ready;
 mod watch;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
 use exchange::AGAIN;
 use held::Held;
+use serde::{Deserialize, Serialize};
 use watch::Watch;
 
 use super::hold::{Phase, Right};
 use super::renewal::{Answer, Holder, Refusal, Unwell};
-use crate::kernel::domain::{Epoch, GroupName, Moment, PlaneName, SortedMap, SortedSet};
-use crate::kernel::mutants::{self, Mutant};
+use crate::domain::{Epoch, GroupName, Moment, PlaneName};
+use crate::mutants::{self, Mutant};
 
 pub use exchange::{AgentInput, AgentOutput, CheckRule, HookKind};
 
@@ -28,9 +28,9 @@ pub use exchange::{AgentInput, AgentOutput, CheckRule, HookKind};
 const RESIGNING: Duration = Duration::from_secs(2);
 
 /// What is asked of the controllers again and again until it is answered.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 struct Asked {
-    what: SortedSet<GroupName>,
+    what: BTreeSet<GroupName>,
     again: Option<Moment>,
 }
 
@@ -42,14 +42,14 @@ enum Heard {
 }
 
 /// The agent of one host.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Agent {
     holder: Holder,
     plane: PlaneName,
     /// How long the first fence may take: of terms nothing is known yet.
     patience: Duration,
     now: Moment,
-    groups: SortedMap<GroupName, Held>,
+    groups: BTreeMap<GroupName, Held>,
     registering: Asked,
     starting: Asked,
     ailing: Asked,
@@ -68,7 +68,7 @@ impl Agent {
     pub fn new(
         holder: &Holder,
         plane: &PlaneName,
-        fenced: SortedMap<GroupName, Option<Epoch>>,
+        fenced: BTreeMap<GroupName, Option<Epoch>>,
         patience: Duration,
         now: Moment,
     ) -> Self {
@@ -106,7 +106,7 @@ impl Agent {
 
     /// Looks at what acts, for these groups.
     #[must_use]
-    pub fn with_checks(mut self, rules: SortedMap<GroupName, CheckRule>) -> Self {
+    pub fn with_checks(mut self, rules: BTreeMap<GroupName, CheckRule>) -> Self {
         for (group, rule) in rules {
             if let Some(held) = self.groups.get_mut(&group) {
                 held.check = Some(rule);
@@ -336,7 +336,7 @@ impl Agent {
                 && fenced.is_none_or(|fence| fence.plane != *plane)
         };
         let wanted = self.groups.iter().filter(|(_, held)| wants(held));
-        let wanted: SortedSet<GroupName> = wanted.map(|(group, _)| group.clone()).collect();
+        let wanted: BTreeSet<GroupName> = wanted.map(|(group, _)| group.clone()).collect();
         if self.registering.is_due(&wanted, self.now) {
             for group in &wanted {
                 // Whether or not it hears of it.
@@ -353,7 +353,7 @@ impl Agent {
             .iter()
             .filter(|(_, held)| held.seated)
             .filter_map(|(group, held)| Some((group.clone(), (plane.clone(), held.acts?))));
-        let acts: SortedMap<GroupName, (PlaneName, Epoch)> = acts.collect();
+        let acts: BTreeMap<GroupName, (PlaneName, Epoch)> = acts.collect();
         if self.starting.is_due(&acts.keys().cloned().collect(), self.now) {
             self.outputs.push_back(AgentOutput::Started(acts));
         }
@@ -362,7 +362,7 @@ impl Agent {
     fn tell_unwell(&mut self) {
         let seated = self.groups.iter().filter(|(_, held)| held.seated);
         let said = seated.filter_map(|(group, held)| Some((group.clone(), held.unwell.clone()?)));
-        let said: SortedMap<GroupName, Unwell> = said.collect();
+        let said: BTreeMap<GroupName, Unwell> = said.collect();
         if self.ailing.is_due(&said.keys().cloned().collect(), self.now) {
             self.outputs.push_back(AgentOutput::Unwell(said));
         }
@@ -378,14 +378,14 @@ impl Agent {
             }
             Some((group.clone(), held.hold.owed()?))
         });
-        let fences: SortedMap<GroupName, u64> = fences.collect();
+        let fences: BTreeMap<GroupName, u64> = fences.collect();
         if self.returning.is_due(&fences.keys().cloned().collect(), self.now) {
             self.outputs.push_back(AgentOutput::Return(fences));
         }
     }
 
     /// The groups in which it may have a seat, and needs none any more.
-    fn to_resign(&self) -> SortedSet<GroupName> {
+    fn to_resign(&self) -> BTreeSet<GroupName> {
         let free = |held: &Held| held.known && held.cleared && held.kept >= held.hold.fenced();
         self.groups.iter().filter(|(_, held)| free(held)).map(|(group, _)| group.clone()).collect()
     }
@@ -412,7 +412,7 @@ impl Agent {
 
 impl Asked {
     /// Whether this is to be asked now: because it is new, or because nobody has answered for a while.
-    fn is_due(&mut self, wanted: &SortedSet<GroupName>, now: Moment) -> bool {
+    fn is_due(&mut self, wanted: &BTreeSet<GroupName>, now: Moment) -> bool {
         if wanted.is_empty() {
             *self = Self::default();
             return false;

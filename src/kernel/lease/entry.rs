@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::tenure::GroupLease;
 use super::terms::Terms;
-use crate::kernel::domain::{Epoch, PlaneName, millis};
-use crate::kernel::schema::JsonSchema;
+use crate::domain::{Epoch, PlaneName, millis};
 
 /// One exclusive group, as its holders follow it.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct LeaseEntry {
     /// The plane that may act; nobody may while a fence stands.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -22,20 +22,20 @@ pub struct LeaseEntry {
     pub fence: Option<FenceEntry>,
     /// A holder has stopped so long after it sent the renewal that was granted last.
     #[serde(rename = "length_ms", with = "millis")]
-    #[schemars(with = "u64")]
+    #[cfg_attr(feature = "schemas", schemars(with = "u64"))]
     pub length: Duration,
     /// How long it needs to stop.
     #[serde(rename = "stop_ms", with = "millis")]
-    #[schemars(with = "u64")]
+    #[cfg_attr(feature = "schemas", schemars(with = "u64"))]
     pub stop: Duration,
     /// Between two renewals.
     #[serde(rename = "renew_ms", with = "millis")]
-    #[schemars(with = "u64")]
+    #[cfg_attr(feature = "schemas", schemars(with = "u64"))]
     pub renew: Duration,
     /// A member that has not answered a holder after so long is still heard, and the next one is asked; 0 where nobody said how
     /// long.
     #[serde(rename = "timeout_ms", with = "millis", default)]
-    #[schemars(with = "u64")]
+    #[cfg_attr(feature = "schemas", schemars(with = "u64"))]
     pub timeout: Duration,
     /// Whether a holder that hears nothing goes on until it is fenced.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -46,7 +46,8 @@ pub struct LeaseEntry {
 }
 
 /// A fence that stands.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct FenceEntry {
     /// The entry that fenced: a Return names it.
     pub index: u64,

@@ -1,11 +1,11 @@
 //! Who says that a host is cut off.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::DeviceName;
+use crate::domain::DeviceName;
 
 /// A request to a device, as the log knows it: its answer counts for this one alone.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Asked {
     /// The entry that says that it is asked. It is asked after that was applied, and so after the fence.
     pub index: u64,
@@ -14,7 +14,7 @@ pub struct Asked {
 }
 
 /// Who says that a host is cut off.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum FencedBy {
     /// A device.

@@ -3,7 +3,7 @@
 
 use super::renewal::{Answer, Refusal, Renewal};
 use super::tenure::GroupLease;
-use crate::kernel::domain::GroupName;
+use crate::domain::GroupName;
 
 /// Answers renewals from a state that holds everything that was committed before they arrived.
 pub fn answer<'a>(

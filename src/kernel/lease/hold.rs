@@ -1,18 +1,19 @@
 //! The holder's side: when it may act, and when it must stop by itself. It rests on its own clock alone, read at the point of use;
 //! timers are hints (rule 1).
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::limits::RENEWALS_SENT;
 use super::renewal::{Holder, Renewal};
 use super::terms::Terms;
-use crate::kernel::domain::{Epoch, GroupName, Moment, PlaneName, SortedMap};
-use crate::kernel::mutants::{self, Mutant};
+use crate::domain::{Epoch, GroupName, Moment, PlaneName};
+use crate::mutants::{self, Mutant};
 
 /// Where a holder stands with one group.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Phase {
     /// It does not act, and nothing of it runs.
@@ -47,7 +48,7 @@ impl Phase {
 }
 
 /// What it may do.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Right {
     /// At this epoch.
     pub epoch: Epoch,
@@ -56,7 +57,7 @@ pub struct Right {
 }
 
 /// What is to be done now.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Order {
     /// Start to act at this epoch; what does not end before the deadline is killed.
     Start {
@@ -79,7 +80,7 @@ pub enum Order {
     },
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 struct Sent {
     at: Moment,
     epoch: Epoch,
@@ -89,7 +90,7 @@ struct Sent {
 }
 
 /// A lease that was granted.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 struct Lease {
     epoch: Epoch,
     /// It has stopped by then; never, where it is kept until a fence.
@@ -99,14 +100,14 @@ struct Lease {
 }
 
 /// One holder and one group.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct HeldLease {
     holder: Holder,
     group: GroupName,
     plane: PlaneName,
     terms: Terms,
     seq: u64,
-    sent: SortedMap<u64, Sent>,
+    sent: BTreeMap<u64, Sent>,
     lease: Option<Lease>,
     /// Nothing at this epoch or an older one is ever held again: it was fenced here, or before this process.
     fenced: Option<Epoch>,
@@ -132,7 +133,7 @@ impl HeldLease {
             plane,
             terms,
             seq: 0,
-            sent: SortedMap::new(),
+            sent: BTreeMap::new(),
             lease: None,
             fenced,
             owed: None,

@@ -1,19 +1,20 @@
 //! When a controller's own process applied what is waited for, on its own clock: rule 4 of the wait.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::tenure::{GroupLease, Proof};
-use crate::kernel::domain::{GroupName, Moment, SortedMap, pairs};
-use crate::kernel::mutants::{self, Mutant};
+use crate::domain::{GroupName, Moment, pairs};
+use crate::mutants::{self, Mutant};
 
 /// Under M41 alone: where the append of a fence is noted, whose index is not known yet.
 const APPENDED: u64 = u64::MAX;
 
 /// Notes of one process. A process that is started again notes anew when it applies again, which is later and never too early.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Encode, Decode)]
-pub struct FenceTimes(#[serde(with = "pairs")] SortedMap<(GroupName, u64), Moment>);
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct FenceTimes(#[serde(with = "pairs")] BTreeMap<(GroupName, u64), Moment>);
 
 impl FenceTimes {
     /// This process has just applied the entry at an index, which fences the group or ends a registration.

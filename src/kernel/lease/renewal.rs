@@ -3,13 +3,13 @@
 use std::fmt;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{Epoch, GroupName, HolderName, PlaneName, millis};
-use crate::kernel::schema::JsonSchema;
+use crate::domain::{Epoch, GroupName, HolderName, PlaneName, millis};
 
 /// The hook `check` of an agent fails.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Unwell {
     /// On which plane.
@@ -22,9 +22,10 @@ pub struct Unwell {
 }
 
 /// 128 random bits, drawn when a process starts: no two processes are one holder, whatever they are called.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(into = "String", try_from = "String")]
-#[schemars(with = "String", extend("pattern" = "^[0-9a-fA-F]{32}$"))]
+#[cfg_attr(feature = "schemas", schemars(with = "String", extend("pattern" = "^[0-9a-fA-F]{32}$")))]
 pub struct Run(pub u128);
 
 impl Run {
@@ -64,7 +65,8 @@ impl fmt::Debug for Run {
 }
 
 /// One process of an agent or a gateway.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Holder {
     /// What it is called.
     pub name: HolderName,
@@ -79,7 +81,8 @@ impl fmt::Display for Holder {
 }
 
 /// A holder asks to go on. The grant echoes all of it, so that an answer to another question is never taken for this one's.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Renewal {
     /// Who.
     pub holder: Holder,
@@ -93,7 +96,7 @@ pub struct Renewal {
     pub epoch: Epoch,
     /// D, as the holder goes by it.
     #[serde(rename = "length_ms", with = "millis")]
-    #[schemars(with = "u64")]
+    #[cfg_attr(feature = "schemas", schemars(with = "u64"))]
     pub lease: Duration,
     /// See [`super::Terms::keep`], as the holder goes by it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -102,8 +105,9 @@ pub struct Renewal {
 
 /// Why a renewal is refused. The holder goes on for as long as it was granted before, and no longer.
 #[derive(
-    Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema, thiserror::Error,
+    Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, thiserror::Error,
 )]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub enum Refusal {
     /// The group has no lease at all.
     #[error("there is no exclusive group of this name")]
@@ -132,7 +136,7 @@ pub enum Refusal {
     OtherTerms {
         /// D in force.
         #[serde(rename = "length_ms", with = "millis")]
-        #[schemars(with = "u64")]
+        #[cfg_attr(feature = "schemas", schemars(with = "u64"))]
         lease: Duration,
         /// See [`super::Terms::keep`].
         keep: bool,
@@ -140,7 +144,8 @@ pub enum Refusal {
 }
 
 /// What a controller answers.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub enum Answer {
     /// Granted: until D after this renewal was sent.
     Granted(Renewal),

@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::terms::Terms;
-use crate::kernel::domain::named;
+use crate::domain::named;
 
 named! {
     /// What keeps a plane from acting whose lease has ended.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
     pub enum Enforcement {
         /// An agent alone: what it watches goes on while the agent is paused.
         Cooperative = "cooperative",
@@ -21,7 +21,7 @@ named! {
 }
 
 /// An exclusive group: one plane may act.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Exclusive {
     /// The terms of its leases.
     pub terms: Terms,

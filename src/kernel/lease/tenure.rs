@@ -1,17 +1,18 @@
 //! What the log says of an exclusive group's lease: who may act, who might still, and what is accounted for. Part of the ledger's
 //! state: a fold of commands, each total, each refused with a reason that changes nothing.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::fenced_by::Asked;
 use super::limits::{REGISTERED, RUNS_FOLLOWED};
 use super::renewal::{Holder, Run, Unwell};
 use super::tenure_error::{Outcome, TenureError};
 use super::terms::Terms;
-use crate::kernel::domain::{Epoch, HolderName, HostName, PlaneName, SortedMap, SortedSet, pairs};
-use crate::kernel::mutants::{self, Mutant};
+use crate::domain::{Epoch, HolderName, HostName, PlaneName, pairs};
+use crate::mutants::{self, Mutant};
 
 mod fenced;
 mod judge;
@@ -20,7 +21,7 @@ mod restored;
 pub use restored::RestoredFence;
 
 /// Whether a registered process may still be granted anything.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum RegistrationState {
     /// It may.
@@ -33,7 +34,7 @@ pub enum RegistrationState {
 }
 
 /// One process as a holder on one plane: a gateway is one on both.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RegisteredHolder {
     /// On which plane.
     pub plane: PlaneName,
@@ -42,7 +43,7 @@ pub struct RegisteredHolder {
 }
 
 /// One seat: it may act for the group, or might.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Registration {
     /// On which host: what a fencing device confirms.
     pub host: HostName,
@@ -60,8 +61,8 @@ pub struct Registration {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub gateway: bool,
     /// Those of its name that ran before it: what they said is late, and takes its seat from nobody.
-    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-    pub after: SortedSet<Run>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub after: BTreeSet<Run>,
 }
 
 impl Registration {
@@ -72,7 +73,7 @@ impl Registration {
 }
 
 /// A fence under way, or done.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Fence {
     /// The entry that fenced: everything that ends it names it.
     pub index: u64,
@@ -91,7 +92,7 @@ pub struct Fence {
 }
 
 /// Why nobody acts on a fenced plane any more.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Proof {
     /// Whoever says so has waited W since it applied the fence.
@@ -101,7 +102,7 @@ pub enum Proof {
 }
 
 /// The lease of one group.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct GroupLease {
     /// Which plane may act, and at which epoch.
     active: Option<(PlaneName, Epoch)>,
@@ -109,10 +110,10 @@ pub struct GroupLease {
     last: Epoch,
     fence: Option<Fence>,
     #[serde(with = "pairs")]
-    seats: SortedMap<RegisteredHolder, Registration>,
+    seats: BTreeMap<RegisteredHolder, Registration>,
     /// What was asked last to cut off each host whose holders are waited for.
-    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
-    asked: SortedMap<HostName, Asked>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    asked: BTreeMap<HostName, Asked>,
     /// Whether somebody has resigned from the plane that may act, since it may.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     resigned: bool,
@@ -133,8 +134,8 @@ impl GroupLease {
     /// A group begins: this plane may act, at this epoch.
     pub const fn new(plane: PlaneName, epoch: Epoch, terms: Terms) -> Self {
         let active = Some((plane, epoch));
-        let seats = SortedMap::new();
-        let asked = SortedMap::new();
+        let seats = BTreeMap::new();
+        let asked = BTreeMap::new();
         let (fence, resigned) = (None, false);
         let (last, longest, began) = (epoch, terms, 0);
         Self { active, last, fence, seats, asked, resigned, terms, longest, began }
@@ -189,7 +190,7 @@ impl GroupLease {
     }
 
     /// Everybody who is registered, or was and is waited for.
-    pub const fn seats(&self) -> &SortedMap<RegisteredHolder, Registration> {
+    pub const fn seats(&self) -> &BTreeMap<RegisteredHolder, Registration> {
         &self.seats
     }
 
@@ -227,7 +228,7 @@ impl GroupLease {
     pub fn register(
         &mut self,
         seat: RegisteredHolder,
-        (host, after): (HostName, &SortedSet<Run>),
+        (host, after): (HostName, &BTreeSet<Run>),
         index: u64,
     ) -> Outcome {
         if let Some(fence) = self.fence.as_ref().filter(|fence| fence.plane == seat.plane) {
@@ -258,7 +259,7 @@ impl GroupLease {
         let theirs = self.seats.iter().filter(|(other, known)| followed(other, known));
         let theirs = theirs.flat_map(|(_, known)| known.after.iter());
         let all = after.iter().chain(theirs).copied().filter(|run| *run != seat.holder.run);
-        let mut before = SortedSet::new();
+        let mut before = BTreeSet::new();
         for run in all {
             if before.len() < RUNS_FOLLOWED {
                 before.insert(run);
@@ -400,7 +401,7 @@ impl GroupLease {
     ///
     /// # Errors
     /// When that fence does not stand, or the process is not waited for.
-    pub fn returned(&mut self, holder: &Holder, after: &SortedSet<Run>, fence: u64) -> Outcome {
+    pub fn returned(&mut self, holder: &Holder, after: &BTreeSet<Run>, fence: u64) -> Outcome {
         let fence = self.mistaken(fence, Mutant::M43AnyReturnCounts);
         let plane = self.under_way(fence)?.plane.clone();
         let all = mutants::active(Mutant::M65OneStandsForTwins);

@@ -2,15 +2,15 @@
 
 use std::fmt;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::limits::REGISTERED;
-use crate::kernel::domain::{Epoch, Field, PlaneName, Reason, reasons};
+use crate::domain::{Epoch, Field, PlaneName, Reason, reasons};
 
 pub(crate) type Outcome = Result<(), TenureError>;
 
 /// A command that does nothing, and why.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum TenureError {
     /// A fence stands.
     Fencing {

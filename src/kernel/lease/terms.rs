@@ -3,15 +3,15 @@
 
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::limits::DRIFT_PPM;
-use crate::kernel::mutants::{self, Mutant};
+use crate::mutants::{self, Mutant};
 
 const MILLION: u128 = 1_000_000;
 
 /// The terms of a group's leases. Replicated; D travels in each renewal and grant.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Terms {
     /// D: a holder has stopped so long after it sent the renewal that was granted, on its own clock.
     pub lease: Duration,

@@ -1,9 +1,10 @@
 //! A lease from its first renewal to the other plane's, and each way in which a weaker rule would break.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::*;
-use crate::kernel::domain::{Epoch, GroupName, HolderName, HostName, Moment, PlaneName, SortedSet};
+use crate::domain::{Epoch, GroupName, HolderName, HostName, Moment, PlaneName};
 
 mod fenced;
 mod seats;
@@ -45,8 +46,8 @@ fn host(name: &str) -> HostName {
 }
 
 /// On this host, and nobody before it.
-fn alone(at: &str) -> (HostName, &'static SortedSet<Run>) {
-    static NOBODY: SortedSet<Run> = SortedSet::new();
+fn alone(at: &str) -> (HostName, &'static BTreeSet<Run>) {
+    static NOBODY: BTreeSet<Run> = BTreeSet::new();
     (host(at), &NOBODY)
 }
 
@@ -201,18 +202,18 @@ fn the_other_plane_opens_when_all_have_returned_for_this_very_fence() {
     let mut tenure = tenure();
     let (east, west) = (holder("agent-e", 1), holder("agent-w", 2));
     assert_eq!(
-        tenure.returned(&east, &SortedSet::new(), 4),
+        tenure.returned(&east, &BTreeSet::new(), 4),
         Err(TenureError::NotFenced {}),
         "of no fence"
     );
     assert_eq!(tenure.fence(7), Ok(()));
     assert!(matches!(tenure.fence(8), Err(TenureError::Fencing { .. })));
     assert_eq!(
-        tenure.returned(&east, &SortedSet::new(), 4),
+        tenure.returned(&east, &BTreeSet::new(), 4),
         Err(TenureError::OtherFence { named: 4, stands: 7 })
     );
     assert_eq!(
-        tenure.returned(&west, &SortedSet::new(), 7),
+        tenure.returned(&west, &BTreeSet::new(), 7),
         Err(TenureError::Unknown {}),
         "nobody waits for it"
     );
@@ -222,7 +223,7 @@ fn the_other_plane_opens_when_all_have_returned_for_this_very_fence() {
         tenure.register(seat("agent-f", 3, "east"), alone("east-1"), 8),
         Err(TenureError::Fencing { .. })
     ));
-    assert_eq!(tenure.returned(&east, &SortedSet::new(), 7), Ok(()));
+    assert_eq!(tenure.returned(&east, &BTreeSet::new(), 7), Ok(()));
     assert_eq!(tenure.fence_done(7, Proof::Accounted), Ok(()));
     assert_eq!(tenure.fence_done(7, Proof::Waited), Err(TenureError::Done {}));
     let old = TenureError::OldEpoch { epoch: epoch(1), last: epoch(1) };
@@ -326,7 +327,7 @@ fn who_goes_on_until_it_is_fenced_is_not_outwaited_and_stops_in_time_when_it_is(
     assert_eq!(hold.ends(), Some(by));
     hold.stopped();
     assert_eq!(hold.order(at(900_100)), Some(Order::Return { fence: 7 }));
-    assert_eq!(tenure.returned(&holder("agent-e", 1), &SortedSet::new(), 7), Ok(()));
+    assert_eq!(tenure.returned(&holder("agent-e", 1), &BTreeSet::new(), 7), Ok(()));
     assert_eq!(tenure.fence_done(7, Proof::Accounted), Ok(()));
     assert!(!tenure.keeps());
 }
@@ -386,8 +387,8 @@ fn one_process_has_a_seat_on_both_planes_and_says_where_it_acts() {
     assert_eq!(tenure.started(&seat("agent-e", 9, "east"), epoch(1)), Err(TenureError::Unknown {}));
     // What it returns is its seat on the plane that was fenced; on the other it goes on.
     assert_eq!(tenure.fence(6), Ok(()));
-    assert_eq!(tenure.returned(&east.holder, &SortedSet::new(), 6), Ok(()));
-    assert_eq!(tenure.returned(&holder("agent-e", 1), &SortedSet::new(), 6), Ok(()));
+    assert_eq!(tenure.returned(&east.holder, &BTreeSet::new(), 6), Ok(()));
+    assert_eq!(tenure.returned(&holder("agent-e", 1), &BTreeSet::new(), 6), Ok(()));
     assert_eq!(tenure.fence_done(6, Proof::Accounted), Ok(()));
     assert_eq!(tenure.activate(plane("west"), epoch(2)), Ok(()));
     assert_eq!(tenure.started(&west, epoch(2)), Ok(()));
@@ -402,7 +403,7 @@ fn one_process_has_a_seat_on_both_planes_and_says_where_it_acts() {
 fn a_process_answers_for_those_that_ended_before_it_on_its_disk_and_for_no_others() {
     let mut tenure = tenure();
     tenure.set_terms(Terms { keep: true, ..terms() });
-    let after: SortedSet<Run> = [Run(1)].into();
+    let after: BTreeSet<Run> = [Run(1)].into();
     // Elsewhere nothing is known of what the one before it left.
     let mut elsewhere = tenure.clone();
     assert_eq!(elsewhere.register(seat("agent-e", 5, "east"), (host("east-9"), &after), 9), Ok(()));
@@ -410,12 +411,12 @@ fn a_process_answers_for_those_that_ended_before_it_on_its_disk_and_for_no_other
     assert_eq!(tenure.register(seat("agent-e", 5, "east"), (host("east-1"), &after), 9), Ok(()));
     assert_eq!(tenure.buried().count(), 0);
     assert_eq!(tenure.fence(11), Ok(()));
-    assert_eq!(tenure.returned(&holder("agent-e", 5), &SortedSet::new(), 11), Ok(()));
+    assert_eq!(tenure.returned(&holder("agent-e", 5), &BTreeSet::new(), 11), Ok(()));
     // Where a fence stood already when it started, its word is theirs too.
     let mut late = self::tenure();
     assert_eq!(late.fence(11), Ok(()));
     let again = holder("agent-e", 5);
-    assert_eq!(late.returned(&again, &SortedSet::new(), 11), Err(TenureError::Unknown {}));
+    assert_eq!(late.returned(&again, &BTreeSet::new(), 11), Err(TenureError::Unknown {}));
     assert_eq!(late.returned(&again, &after, 11), Ok(()));
     assert_eq!(late.accounted(), Ok(()));
     assert_eq!(

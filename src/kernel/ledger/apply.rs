@@ -17,7 +17,7 @@ use super::shift::apply::follow_shifts;
 use super::state::{Entry, Ledger};
 use super::switchover::failback::send_home;
 use super::{Applied, Envelope, RefusalReason, Refused, limits};
-use crate::kernel::domain::{LedgerTime, whole_ms};
+use crate::domain::{LedgerTime, whole_ms};
 
 impl Ledger {
     /// Applies one committed entry. Total: what cannot be done is refused with a reason.

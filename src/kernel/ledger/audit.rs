@@ -2,16 +2,15 @@
 
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use super::limits::AUDIT_LINKS;
-use crate::kernel::domain::bits::hex;
-use crate::kernel::schema::JsonSchema;
+use crate::domain::bits::hex;
 
 /// One link: the entry's place and the chain's head after it.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuditLink {
     /// Raft index.
     pub index: u64,
@@ -20,7 +19,7 @@ pub struct AuditLink {
 }
 
 /// The chain's head, its length and its last links.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Audit {
     /// Entries chained so far.
     pub count: u64,
@@ -87,7 +86,8 @@ impl AuditRecord {
 }
 
 /// One line of the audit trail.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct AuditLine {
     /// Raft index of the entry.
     pub index: u64,
@@ -118,7 +118,8 @@ impl AuditLine {
 }
 
 /// Lines of one node's archive: `GET /v1/audit`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct AuditPage {
     /// The first entry that this node still has, if it has any.
     pub oldest: Option<u64>,
@@ -129,7 +130,8 @@ pub struct AuditPage {
 }
 
 /// Where the chain stands: `GET /v1/audit/head`. Who notes it down can see later whether anything up to here was changed.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct AuditHead {
     /// Entries chained so far.
     pub count: u64,

@@ -1,11 +1,10 @@
 //! Who wanted something, and in which words.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
 use super::limits;
-use crate::kernel::domain::{Incarnation, MemberId, Reason, WallTime};
-use crate::kernel::schema::JsonSchema;
+use crate::domain::{Incarnation, MemberId, Reason, WallTime};
 
 /// What a person wants of a freeze or a drain.
 #[derive(Debug)]
@@ -27,7 +26,8 @@ pub(super) fn shortened(reason: String) -> String {
 }
 
 /// Who did something, and when by the wall clock of the leader.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Done {
     /// Who.
     pub by: String,
@@ -36,7 +36,7 @@ pub struct Done {
 }
 
 /// Names one request of one process for ever: (member, incarnation, counter).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RequestKey {
     /// The idempotency key that its client gave. It comes first, so that requests with one key sort together. Since ruleset 10.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -57,7 +57,7 @@ impl RequestKey {
 }
 
 /// A client's idempotency key and its request, as hashes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ClientKey {
     /// Of the principal and the key.
     pub(super) key: [u64; 2],

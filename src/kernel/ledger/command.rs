@@ -1,9 +1,10 @@
 //! What can be logged. Commands are self-describing JSON: unknown fields are kept in the bytes and ignored,
 //! an unknown command is refused with a reason.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::access::token::TokenChange;
 use super::author::RequestKey;
@@ -12,23 +13,22 @@ use super::lease::proof::FenceProof;
 use super::member::command::MemberCommand;
 use super::outage::state::SharedFault;
 use super::switchover::command::{HookReceipt, InterveneCommand};
-use crate::kernel::domain::{
+use crate::domain::{
     AlarmId, AskId, DeviceName, DrillId, Epoch, EventId, FreezeName, GatewayName, GroupName,
     HolderName, HostName, Incarnation, MemberId, NotifyName, PlaneName, PrincipalName, QuestionId,
-    Reason, ServiceName, ShiftId, SortedMap, SortedSet, StatePair, SwitchoverId, Verification,
-    WallTime,
+    Reason, ServiceName, ShiftId, StatePair, SwitchoverId, Verification, WallTime,
 };
-use crate::kernel::lease::{Holder, RegisteredHolder, Run, Unwell};
-use crate::kernel::ledger::alarm::state::Condition;
-use crate::kernel::ledger::evacuation::command::{AbortEvacuationCommand, EvacuateCommand};
-use crate::kernel::ledger::settings::cluster::Cluster;
-use crate::kernel::ledger::shift::command::{ShiftCommand, SteerCommand};
-use crate::kernel::ledger::switchover::command::{Move, SwitchCommand};
-use crate::kernel::shift::Compared;
-use crate::kernel::switchover::Event;
+use crate::lease::{Holder, RegisteredHolder, Run, Unwell};
+use crate::ledger::alarm::state::Condition;
+use crate::ledger::evacuation::command::{AbortEvacuationCommand, EvacuateCommand};
+use crate::ledger::settings::cluster::Cluster;
+use crate::ledger::shift::command::{ShiftCommand, SteerCommand};
+use crate::ledger::switchover::command::{Move, SwitchCommand};
+use crate::shift::Compared;
+use crate::switchover::Event;
 
 /// A configuration takes the place of the one in force.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConfigCommand {
     /// Which request.
     pub request: RequestKey,
@@ -46,7 +46,7 @@ pub struct ConfigCommand {
 }
 
 /// A command.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Command {
     /// The cluster's settings: configuration 1 by the first leader.
@@ -75,7 +75,7 @@ pub enum Command {
         /// Whether it cannot reach other sites.
         isolated: bool,
         /// Services whose states changed since the ledger last heard.
-        states: SortedMap<ServiceName, StatePair>,
+        states: BTreeMap<ServiceName, StatePair>,
     },
     /// What an observer's failed checks saw. It precedes the report or ballot that it explains, and decides nothing. Since
     /// ruleset 12.
@@ -95,7 +95,7 @@ pub enum Command {
     /// Every observer is asked about these groups.
     Question {
         /// Which groups.
-        groups: SortedSet<GroupName>,
+        groups: BTreeSet<GroupName>,
         /// The configuration that the question is about.
         config: u64,
         /// What made the leader ask, for people.
@@ -114,7 +114,7 @@ pub enum Command {
         /// Whether it cannot reach other sites, by probes begun after the question.
         isolated: bool,
         /// States by probes begun after the question.
-        states: SortedMap<ServiceName, StatePair>,
+        states: BTreeMap<ServiceName, StatePair>,
     },
     /// The quorum's ballots are enough: move these groups. Ratified by every node at apply.
     Decide {
@@ -154,7 +154,7 @@ pub enum Command {
         /// Who.
         by: String,
         /// Which groups.
-        groups: SortedSet<GroupName>,
+        groups: BTreeSet<GroupName>,
         /// On or off.
         on: bool,
         /// Why.
@@ -255,12 +255,12 @@ pub enum Command {
         /// On which host it runs: what a fencing device cuts off.
         host: HostName,
         /// On which planes.
-        planes: SortedSet<PlaneName>,
+        planes: BTreeSet<PlaneName>,
         /// Of which groups.
-        groups: SortedSet<GroupName>,
+        groups: BTreeSet<GroupName>,
         /// Processes of its name that ran before it on its disk, and have ended; what they left it has stopped.
-        #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-        after: SortedSet<Run>,
+        #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+        after: BTreeSet<Run>,
         /// Whether it is a gateway.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         gateway: bool,
@@ -272,10 +272,10 @@ pub enum Command {
         /// Who.
         holder: Holder,
         /// For which groups, on which plane, at which epoch.
-        acts: SortedMap<GroupName, (PlaneName, Epoch)>,
+        acts: BTreeMap<GroupName, (PlaneName, Epoch)>,
         /// For which groups what it started is not well. Since ruleset 5.
-        #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
-        unwell: SortedMap<GroupName, Unwell>,
+        #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+        unwell: BTreeMap<GroupName, Unwell>,
     },
     /// A process has stopped for good, for these fences. Since ruleset 4.
     Return {
@@ -284,13 +284,13 @@ pub enum Command {
         /// Who.
         holder: Holder,
         /// The entries that fenced, by group.
-        fences: SortedMap<GroupName, u64>,
+        fences: BTreeMap<GroupName, u64>,
         /// Processes of its name that ran before it on its disk, and have ended.
-        #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-        after: SortedSet<Run>,
+        #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+        after: BTreeSet<Run>,
         /// For these groups whatever fence stands or comes: the process ends.
-        #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-        resigns: SortedSet<GroupName>,
+        #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+        resigns: BTreeSet<GroupName>,
     },
     /// Whoever is called so is granted nothing from now on. Since ruleset 4.
     RemoveHolder {
@@ -428,7 +428,7 @@ pub enum Command {
         /// Which host.
         host: HostName,
         /// The entries that fenced, by group.
-        fences: SortedMap<GroupName, u64>,
+        fences: BTreeMap<GroupName, u64>,
     },
     /// It has cut off the host. Since ruleset 4.
     Confirm {
@@ -439,7 +439,7 @@ pub enum Command {
         /// The entry that said that it is asked.
         asked: u64,
         /// The entries that fenced, by group.
-        fences: SortedMap<GroupName, u64>,
+        fences: BTreeMap<GroupName, u64>,
         /// The newest of what it wrote.
         #[serde(default, skip_serializing_if = "String::is_empty")]
         said: String,
@@ -453,7 +453,7 @@ pub enum Command {
         /// The entry that said that it is asked.
         asked: u64,
         /// The entries that fenced, by group.
-        fences: SortedMap<GroupName, u64>,
+        fences: BTreeMap<GroupName, u64>,
         /// In words, with the newest of what it wrote.
         why: Reason,
     },

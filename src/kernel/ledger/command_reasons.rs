@@ -1,7 +1,7 @@
 //! The reasons that the leader composes and sends in commands.
 
 use super::command::Command;
-use crate::kernel::domain::Form;
+use crate::domain::Form;
 
 impl Command {
     /// Brings its reasons into `form`. A member below ruleset 9 cannot parse a structured one.

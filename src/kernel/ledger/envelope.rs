@@ -1,10 +1,10 @@
 //! One log entry: a batch of commands with its time stamps.
 
-use biplane_wire::{Decode, Encode, json};
+use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 use super::command::Command;
-use crate::kernel::domain::{LedgerTime, MemberId, WallTime, read_json};
+use crate::domain::{LedgerTime, MemberId, WallTime, read_json};
 
 /// The format that this version writes. Readers take every format up to it.
 pub const FORMAT: u32 = 1;
@@ -18,7 +18,7 @@ pub const RULESET: u32 = 12;
 const HEAD: &[u8] = b"{\"format\":";
 
 /// What one log entry holds.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Envelope {
     /// [`FORMAT`] of the writer.
     pub format: u32,
@@ -46,7 +46,7 @@ struct Loose<'a> {
 impl Envelope {
     /// The bytes that are logged.
     pub fn encode(&self) -> Vec<u8> {
-        json::to_vec(self).expect("commands hold only text keys, numbers and text: all JSON")
+        serde_json::to_vec(self).expect("commands hold only text keys, numbers and text: all JSON")
     }
 
     /// The format of logged bytes, if they begin as every format does.

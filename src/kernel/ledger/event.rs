@@ -3,17 +3,17 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::event_about::About;
 use super::limits;
 use super::store::store;
-use crate::kernel::domain::{EventId, GroupName, Reason, Reasons, WallTime, named};
-use crate::kernel::schema::JsonSchema;
+use crate::domain::{EventId, GroupName, Reason, Reasons, WallTime, named};
 
 named! {
     /// What kind of thing happened.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
     pub enum EventKind {
         /// Another configuration is in force.
         Configured = "configured",
@@ -51,7 +51,8 @@ named! {
 }
 
 /// One thing that happened.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct LoggedEvent {
     /// Its number; grows from event to event, with gaps.
     pub id: EventId,
@@ -83,7 +84,7 @@ impl LoggedEvent {
 }
 
 /// The newest events.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Events {
     /// Oldest first.
     pub kept: VecDeque<Arc<LoggedEvent>>,

@@ -1,12 +1,12 @@
 //! Who and what an event is about, for programs that filter and link events.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{AlarmId, AskId, DrillId, EvacuationId, Reason, ShiftId, SwitchoverId};
-use crate::kernel::schema::JsonSchema;
+use crate::domain::{AlarmId, AskId, DrillId, EvacuationId, Reason, ShiftId, SwitchoverId};
 
 /// The names and ids in an event. Events stored below ruleset 9 have none.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct About {
     /// Who did it: the name of a token, or a part of Biplane.

@@ -1,16 +1,16 @@
 //! Collects the facts that a decision about a group needs from all capabilities. Read-only.
 
+use std::collections::BTreeSet;
+
 use super::drill::status::{licensed, rehearsed};
 use super::guard::rules::rules_against;
 use super::question::verdicts::{Evidence, verdicts};
 use super::since::OWN_DWELL_SINCE;
 use super::{AskState, Ledger};
-use crate::kernel::domain::{
-    GroupName, HealthState, PlaneName, Reason, RuleName, ServiceName, SiteName, SortedSet,
-};
-use crate::kernel::health::Verdict;
-use crate::kernel::mutants::{self, Mutant};
-use crate::kernel::policy::{Decision, Facts, decide};
+use crate::domain::{GroupName, HealthState, PlaneName, Reason, RuleName, ServiceName, SiteName};
+use crate::health::Verdict;
+use crate::mutants::{self, Mutant};
+use crate::policy::{Decision, Facts, decide};
 
 impl Ledger {
     /// Everything that a decision about a group needs; nothing for an unknown group.
@@ -93,9 +93,9 @@ pub fn unstable(ledger: &Ledger, group: &GroupName, plane: &PlaneName) -> bool {
 }
 
 /// Groups and the planes that flapped too often to be their target.
-pub fn unstable_planes(ledger: &Ledger) -> SortedSet<(GroupName, PlaneName)> {
-    let Some(config) = ledger.config() else { return SortedSet::new() };
-    let flapping: SortedSet<&GroupName> =
+pub fn unstable_planes(ledger: &Ledger) -> BTreeSet<(GroupName, PlaneName)> {
+    let Some(config) = ledger.config() else { return BTreeSet::new() };
+    let flapping: BTreeSet<&GroupName> =
         ledger.votes.flaps().keys().filter_map(|service| ledger.group_of(service)).collect();
     let both = |group: &GroupName| {
         let planes = config.planes.each_ref().map(|plane| (group.clone(), plane.name.clone()));
@@ -126,7 +126,7 @@ fn two_sites_voted(
             .iter()
             .filter(|name| config.services.get(*name).is_some_and(|service| service.critical))
     };
-    let sites: SortedSet<&SiteName> = config
+    let sites: BTreeSet<&SiteName> = config
         .all_observers()
         .filter(|(id, ..)| {
             critical().any(|name| against(ledger.voice(*id, name, source, evidence)))

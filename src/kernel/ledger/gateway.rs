@@ -4,8 +4,8 @@ use super::alarm::apply::clear_alarm;
 use super::author::shortened;
 use super::state::{Entry, Ledger};
 use super::{AlarmKind, Applied, EventKind, Evidence, Outcome, RefusalReason, Refused, limits};
-use crate::kernel::domain::{AlarmId, Epoch, GatewayName, GroupName, Reason, reasons};
-use crate::kernel::switchover::State;
+use crate::domain::{AlarmId, Epoch, GatewayName, GroupName, Reason, reasons};
+use crate::switchover::State;
 
 /// A gateway is gone for good: what stands against it is over, and nobody waits for it.
 pub(super) fn remove_gateway(

@@ -1,8 +1,9 @@
 //! The state of each group. It is stored as one record, but each capability can change only its own fields.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::Cluster;
 use super::approval::ask::ApprovalKey;
@@ -13,15 +14,14 @@ use super::question::state::QuestionKey;
 use super::shift::state::ShiftKey;
 use super::store::store;
 use super::switchover::kept::{HomeWell, KeptBack, SwitchoverKey};
-use crate::kernel::domain::{
-    AskId, GroupName, LedgerTime, QuestionId, Reason, SortedMap, SortedSet, Stamp, SwitchoverId,
-    WallTime,
+use crate::domain::{
+    AskId, GroupName, LedgerTime, QuestionId, Reason, Stamp, SwitchoverId, WallTime,
 };
-use crate::kernel::shift::Tried;
-use crate::kernel::switchover::KnownLag;
+use crate::shift::Tried;
+use crate::switchover::KnownLag;
 
 /// What the cluster has agreed of one group, beside its route.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GroupState {
     /// The open question about it.
     pub question: Option<QuestionId>,
@@ -76,7 +76,7 @@ pub struct GroupState {
 store! {
     /// The state of all groups, by name.
     GroupStore {
-        all: Arc<SortedMap<GroupName, GroupState>>,
+        all: Arc<BTreeMap<GroupName, GroupState>>,
     }
 }
 
@@ -100,7 +100,7 @@ impl GroupStore {
     }
 
     /// The names of the groups that meet a condition.
-    pub(crate) fn select(&self, which: impl Fn(&GroupState) -> bool) -> SortedSet<GroupName> {
+    pub(crate) fn select(&self, which: impl Fn(&GroupState) -> bool) -> BTreeSet<GroupName> {
         self.all.iter().filter(|(_, state)| which(state)).map(|(name, _)| name.clone()).collect()
     }
 }

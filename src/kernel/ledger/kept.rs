@@ -1,23 +1,24 @@
 //! The running and the recent drills or shifts.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{GroupName, SortedMap};
+use crate::domain::GroupName;
 
 /// Records by id, oldest first. At most one runs for each group.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Kept<Id: Ord, T> {
     /// Those that go on, and the newest of the others.
-    pub kept: SortedMap<Id, Arc<T>>,
+    pub kept: BTreeMap<Id, Arc<T>>,
     /// Those that go on.
-    pub live: SortedMap<GroupName, Id>,
+    pub live: BTreeMap<GroupName, Id>,
 }
 
 impl<Id: Ord, T> Default for Kept<Id, T> {
     fn default() -> Self {
-        Self { kept: SortedMap::new(), live: SortedMap::new() }
+        Self { kept: BTreeMap::new(), live: BTreeMap::new() }
     }
 }
 

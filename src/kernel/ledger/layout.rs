@@ -1,10 +1,12 @@
 //! The fields of a snapshot: one flat object, whichever store holds a field.
 //! Members of different versions compare these bytes, so names, order and omissions must not change.
 
+use std::fmt;
 use std::sync::Arc;
 
-use biplane_wire::shape::{Names, Presence, Record};
-use biplane_wire::{Data, Decode, Decoded, Encode, Sink, Source, impl_serde};
+use serde::de::{Error, IgnoredAny, MapAccess, Visitor};
+use serde::ser::SerializeStruct as _;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::Ledger;
 use super::access::token::AccessStore;
@@ -24,41 +26,55 @@ use super::settings::kept::SettingsStore;
 use super::shift::state::ShiftStore;
 use super::switchover::state::SwitchoverStore;
 
-/// Implements `Encode` and `Decode` as the derives would for a struct with these fields.
+/// Implements `Serialize` and `Deserialize` as the derives would for a struct with these fields.
 macro_rules! layout {
     ($ledger:ident: $($read:ident $field:ident = $value:expr $(, unless $omit:expr)?;)* => $build:expr) => {
-        const NAMES: Names = Names { name: "Ledger", parts: &[$(stringify!($field)),*] };
-        const RECORD: Record = Record {
-            expected: "struct Ledger",
-            names: NAMES.parts,
-            presence: &[$(layout!($read)),*],
-            closed: false,
-        };
-
-        impl Encode for Ledger {
-            fn encode(&self, to: Sink<'_>) {
+        impl Serialize for Ledger {
+            fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
                 let $ledger = self;
-                $(let $field = $value;)*
-                to(Data::Struct(&NAMES, &[$($(if $omit { None } else)? { Some($field) }),*]));
+                $(let $field = Some($value)$(.filter(|$field| !$omit))?;)*
+                let mut to = to.serialize_struct("Ledger", 0 $(+ usize::from($field.is_some()))*)?;
+                $(match $field {
+                    Some(value) => to.serialize_field(stringify!($field), value)?,
+                    None => to.skip_field(stringify!($field))?,
+                })*
+                to.end()
             }
         }
 
-        impl Decode for Ledger {
-            fn decode(from: &mut dyn Source) -> Decoded<Self> {
-                $(let mut $field = layout!($read slot);)*
-                from.fields(&RECORD, &mut [$(&mut $field),*])?;
-                let ($(Some($field),)*) = ($($field,)*) else { return None };
-                Some($build)
+        impl<'de> Deserialize<'de> for Ledger {
+            fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+                from.deserialize_struct("Ledger", &[$(stringify!($field)),*], Reader)
+            }
+        }
+
+        impl<'de> Visitor<'de> for Reader {
+            type Value = Ledger;
+
+            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                f.write_str("struct Ledger")
+            }
+
+            fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Ledger, A::Error> {
+                $(let mut $field = None;)*
+                while let Some(key) = map.next_key::<String>()? {
+                    match key.as_str() {
+                        $(stringify!($field) => if $field.replace(map.next_value()?).is_some() {
+                            return Err(Error::duplicate_field(stringify!($field)));
+                        })*
+                        _ => { map.next_value::<IgnoredAny>()?; }
+                    }
+                }
+                $(let $field = layout!($read $field);)*
+                Ok($build)
             }
         }
     };
-    (required) => { Presence::Required };
-    (optional) => { Presence::Optional };
-    (required slot) => { None };
-    (optional slot) => { Some(Default::default()) };
+    (required $field:ident) => { $field.ok_or_else(|| Error::missing_field(stringify!($field)))? };
+    (optional $field:ident) => { $field.unwrap_or_default() };
 }
 
-impl_serde!(Ledger);
+struct Reader;
 
 // A new field also belongs in `Ledger::look`. Derived fields start empty: `snapshot` rebuilds them.
 layout! {

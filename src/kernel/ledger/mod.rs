@@ -50,7 +50,7 @@ mod upgrade;
 #[cfg(test)]
 mod tests;
 
-pub use crate::kernel::policy::{Budget, FlapLimit, Mode, OutWhen, Policy, WhenBothDown};
+pub use crate::policy::{Budget, FlapLimit, Mode, OutWhen, Policy, WhenBothDown};
 pub use access::apply::logins_told;
 pub use access::token::{TokenChange, TokenState};
 pub use alarm::format::Format;
@@ -120,7 +120,7 @@ pub use since::{
     KEYS_SINCE, KINDS_SINCE, LEASES_SINCE, MEMBERS_SINCE, MONTHS_SINCE, PROPOSER_SINCE,
     REASONS_SINCE, RECONFIGURE_SINCE, RESTORE_SINCE, TOKENS_SINCE, WATCHED_SINCE,
 };
-pub use snapshot::{SnapshotError, indexed};
+pub use snapshot::SnapshotError;
 pub use state::Ledger;
 pub use state_digest::Look;
 pub use switchover::admit::{By, against_switch, takes_two};

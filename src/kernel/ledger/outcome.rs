@@ -1,24 +1,25 @@
 //! What came of a command: apply is total, a committed command never fails; it is refused with a reason.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::{Phase, RequestKey, limits};
-use crate::kernel::domain::{
+use crate::domain::{
     AlarmId, AskId, DeviceName, DrillId, Epoch, EvacuationId, Field, Form, GatewayName, GroupName,
     HostName, MemberId, PlaneName, PrincipalName, QuestionId, Reason, RuleName, ServiceName,
-    ShiftId, SortedMap, SortedSet, SwitchoverId, reasons,
+    ShiftId, SwitchoverId, reasons,
 };
-use crate::kernel::lease::TenureError;
-use crate::kernel::mutants::{self, Mutant};
-use crate::kernel::policy::Hold;
-use crate::kernel::shift;
-use crate::kernel::switchover::{Event, Hook, State};
+use crate::lease::TenureError;
+use crate::mutants::{self, Mutant};
+use crate::policy::Hold;
+use crate::shift;
+use crate::switchover::{Event, Hook, State};
 
 /// What came of a request.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Outcome {
     /// The switchover stands in the ledger; `true` when an earlier request made it.
@@ -30,8 +31,8 @@ pub enum Outcome {
     /// Done for these groups of a holder, but for those that are named.
     Leases {
         /// Each with the reason.
-        #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
-        refused: SortedMap<GroupName, RefusalReason>,
+        #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+        refused: BTreeMap<GroupName, RefusalReason>,
     },
     /// People are asked, by this ask.
     Asked(AskId),
@@ -86,7 +87,7 @@ impl<T: Into<Self>> From<Result<T, RefusalReason>> for Outcome {
 }
 
 /// Why a command was refused.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum RefusalReason {
     /// This version does not know the command.
@@ -262,7 +263,7 @@ pub enum Applied {
     /// A question was asked.
     Asked(QuestionId),
     /// A question about these groups was closed. It may be forgotten already.
-    Closed(QuestionId, Arc<SortedSet<GroupName>>),
+    Closed(QuestionId, Arc<BTreeSet<GroupName>>),
     /// Ballots for a question changed for these services.
     Voted(QuestionId, Vec<ServiceName>),
     /// Reports changed for these services.
@@ -282,7 +283,7 @@ pub enum Applied {
     /// Whoever has applied this entry waits from now on for those who could act for the group before.
     Waits(GroupName, u64),
     /// The leader's request to a device stands in the log: for this host, and these fences.
-    DeviceAsked(DeviceName, HostName, SortedMap<GroupName, u64>),
+    DeviceAsked(DeviceName, HostName, BTreeMap<GroupName, u64>),
     /// A person was asked, or an ask took a step.
     Ask(AskId),
     /// Something happened to an alarm.

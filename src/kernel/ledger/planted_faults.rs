@@ -1,8 +1,8 @@
 //! Planted faults that make apply depend on the node that applies: they need to know which one that is.
 
 use super::Ledger;
-use crate::kernel::domain::WallTime;
-use crate::kernel::mutants::{self, Mutant};
+use crate::domain::WallTime;
+use crate::mutants::{self, Mutant};
 
 impl Ledger {
     /// Tells where (a number that differs between processes) and when the next entry is applied.

@@ -1,5 +1,6 @@
 //! What others may see of the state.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::{
@@ -7,12 +8,12 @@ use super::{
     GroupState, KeptConfig, Ledger, Members, Months, ObserverState, Outcome, Question, RequestKey,
     Restriction, Shifts, TokenState,
 };
-use crate::kernel::domain::{
+use crate::domain::{
     AskId, EvacuationId, GroupName, LedgerTime, MemberId, PlaneName, PrincipalName, QuestionId,
-    Reason, Route, ServiceName, SortedMap, Stamp, SwitchoverId, WallTime,
+    Reason, Route, ServiceName, Stamp, SwitchoverId, WallTime,
 };
-use crate::kernel::lease::GroupLease;
-use crate::kernel::switchover::Switchover;
+use crate::lease::GroupLease;
+use crate::switchover::Switchover;
 
 impl Ledger {
     /// Raft index of the last applied entry.
@@ -51,17 +52,17 @@ impl Ledger {
     }
 
     /// Texts of the newest configurations, by number; the one in force may lack.
-    pub fn configs(&self) -> &SortedMap<u64, Arc<KeptConfig>> {
+    pub fn configs(&self) -> &BTreeMap<u64, Arc<KeptConfig>> {
         self.settings.configs()
     }
 
     /// Tokens by name, revoked ones among them.
-    pub const fn tokens(&self) -> &Arc<SortedMap<PrincipalName, Arc<TokenState>>> {
+    pub const fn tokens(&self) -> &Arc<BTreeMap<PrincipalName, Arc<TokenState>>> {
         self.access.tokens()
     }
 
     /// Questions to people, by id.
-    pub const fn asks(&self) -> &Arc<SortedMap<AskId, Arc<ApprovalRequest>>> {
+    pub const fn asks(&self) -> &Arc<BTreeMap<AskId, Arc<ApprovalRequest>>> {
         self.approvals.asks()
     }
 
@@ -86,7 +87,7 @@ impl Ledger {
     }
 
     /// Who drained the planes, and until when.
-    pub const fn drains(&self) -> &SortedMap<PlaneName, Restriction> {
+    pub const fn drains(&self) -> &BTreeMap<PlaneName, Restriction> {
         self.freezes.drains()
     }
 
@@ -101,22 +102,22 @@ impl Ledger {
     }
 
     /// Routes by group.
-    pub const fn routes(&self) -> &Arc<SortedMap<GroupName, Route>> {
+    pub const fn routes(&self) -> &Arc<BTreeMap<GroupName, Route>> {
         self.routing.routes()
     }
 
     /// Groups by name.
-    pub fn groups(&self) -> &SortedMap<GroupName, GroupState> {
+    pub fn groups(&self) -> &BTreeMap<GroupName, GroupState> {
         self.groups.all()
     }
 
     /// Observers by member.
-    pub const fn observers(&self) -> &SortedMap<MemberId, ObserverState> {
+    pub const fn observers(&self) -> &BTreeMap<MemberId, ObserverState> {
         self.votes.observers()
     }
 
     /// Questions, open and recently closed.
-    pub fn questions(&self) -> &SortedMap<QuestionId, Arc<Question>> {
+    pub fn questions(&self) -> &BTreeMap<QuestionId, Arc<Question>> {
         self.votes.questions()
     }
 
@@ -126,17 +127,17 @@ impl Ledger {
     }
 
     /// Switchovers by id.
-    pub fn switchovers(&self) -> &SortedMap<SwitchoverId, Arc<Switchover>> {
+    pub fn switchovers(&self) -> &BTreeMap<SwitchoverId, Arc<Switchover>> {
         self.switchovers.switchovers()
     }
 
     /// Drained planes, each with the reason.
-    pub const fn drained(&self) -> &SortedMap<PlaneName, Reason> {
+    pub const fn drained(&self) -> &BTreeMap<PlaneName, Reason> {
         self.freezes.drained()
     }
 
     /// Serials by zone.
-    pub const fn serials(&self) -> &SortedMap<String, u32> {
+    pub const fn serials(&self) -> &BTreeMap<String, u32> {
         self.routing.serials()
     }
 
@@ -181,7 +182,7 @@ impl Ledger {
     }
 
     /// Leases by group.
-    pub fn tenures(&self) -> &SortedMap<GroupName, Arc<GroupLease>> {
+    pub fn tenures(&self) -> &BTreeMap<GroupName, Arc<GroupLease>> {
         self.leases.tenures()
     }
 

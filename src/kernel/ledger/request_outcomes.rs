@@ -1,39 +1,39 @@
 //! Requests that were settled, so that a repetition is not done twice; bounded in number and in time.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
 
 use super::{ClientKey, Outcome, RefusalReason, RequestKey, limits};
-use crate::kernel::domain::{
-    Incarnation, LedgerTime, MemberId, SortedMap, SortedSet, SwitchoverId, pairs,
-};
-use crate::kernel::mutants::{self, Mutant};
+use crate::domain::{Incarnation, LedgerTime, MemberId, SwitchoverId, pairs};
+use crate::mutants::{self, Mutant};
 
 /// A principal and the idempotency key that it gave.
 type GivenKey = (String, String);
 
 /// What came of requests, by what names them.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "Written")]
 pub(super) struct Settled {
     #[serde(with = "pairs")]
-    requests: SortedMap<RequestKey, (LedgerTime, Outcome)>,
+    requests: BTreeMap<RequestKey, (LedgerTime, Outcome)>,
     /// When, hash of the body, what it made.
     #[serde(with = "pairs")]
-    keys: SortedMap<GivenKey, (LedgerTime, String, SwitchoverId)>,
+    keys: BTreeMap<GivenKey, (LedgerTime, String, SwitchoverId)>,
     /// The same by age, the oldest first: every entry asks for it, and they are many.
     #[serde(skip)]
-    requests_by_age: SortedSet<(LedgerTime, RequestKey)>,
+    requests_by_age: BTreeSet<(LedgerTime, RequestKey)>,
     #[serde(skip)]
-    keys_by_age: SortedSet<(LedgerTime, GivenKey)>,
+    keys_by_age: BTreeSet<(LedgerTime, GivenKey)>,
 }
 
 /// As it stands in a snapshot.
-#[derive(Decode)]
+#[derive(Deserialize)]
 struct Written {
     #[serde(with = "pairs")]
-    requests: SortedMap<RequestKey, (LedgerTime, Outcome)>,
+    requests: BTreeMap<RequestKey, (LedgerTime, Outcome)>,
     #[serde(with = "pairs")]
-    keys: SortedMap<GivenKey, (LedgerTime, String, SwitchoverId)>,
+    keys: BTreeMap<GivenKey, (LedgerTime, String, SwitchoverId)>,
 }
 
 impl From<Written> for Settled {

@@ -1,20 +1,21 @@
 //! What DNS servers and gateways follow. Switchovers, shifts and configurations change it.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::store::store;
 use super::{Cluster, Restored, limits};
-use crate::kernel::domain::{Epoch, GroupName, Route, SortedMap, SortedSet};
-use crate::kernel::mutants::{self, Mutant};
-use crate::kernel::zone::next_serial;
+use crate::domain::{Epoch, GroupName, Route};
+use crate::mutants::{self, Mutant};
+use crate::zone::next_serial;
 
 store! {
     /// The route of each group and the serial of each zone.
     RouteStore {
         generation: u32,
         revision: u64,
-        routes: Arc<SortedMap<GroupName, Route>>,
-        serials: SortedMap<String, u32>,
+        routes: Arc<BTreeMap<GroupName, Route>>,
+        serials: BTreeMap<String, u32>,
         /// The restores that began the latest generations, oldest first.
         restores: Vec<Arc<Restored>>,
     }
@@ -64,7 +65,7 @@ impl RouteStore {
     /// A zone's serial grows by one when its rendered content changes: when a route that it shows does.
     pub(super) fn raise_serials(
         &mut self,
-        routed: &SortedSet<GroupName>,
+        routed: &BTreeSet<GroupName>,
         config: Option<&Cluster>,
         index: u64,
     ) {

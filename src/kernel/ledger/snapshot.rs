@@ -1,14 +1,14 @@
 //! The whole state as bytes: self-describing JSON with a format number.
 
-use std::io::{Read as _, Write};
+use std::io::{BufWriter, Read as _, Write};
 
-use biplane_wire::{Decode, Decoded, Encode, Sink, Source, json};
 use lz4_flex::frame::{FrameDecoder, FrameEncoder, FrameInfo};
+use serde::{Deserialize, Deserializer, Serialize};
 use sha2::{Digest, Sha256};
 
 use super::Ledger;
-use crate::kernel::domain::bits::hex;
-use crate::kernel::domain::read_json;
+use crate::domain::bits::hex;
+use crate::domain::read_json;
 
 /// The snapshot format that this version writes and the newest that it reads.
 const FORMAT: u32 = 1;
@@ -26,18 +26,18 @@ pub enum SnapshotError {
     Unreadable(String),
 }
 
-#[derive(Encode)]
+#[derive(Serialize)]
 struct Written<'a> {
     format: u32,
     ledger: &'a Ledger,
 }
 
-#[derive(Decode)]
+#[derive(Deserialize)]
 struct Format {
     format: u32,
 }
 
-#[derive(Decode)]
+#[derive(Deserialize)]
 struct Read {
     ledger: Ledger,
 }
@@ -87,29 +87,21 @@ impl Ledger {
         write_json(self, &mut sum);
         hex(&sum.finalize())
     }
-}
 
-/// For `#[serde(with)]`: a state that stands in another structure.
-pub mod indexed {
-    use super::{Decode, Decoded, Encode, Ledger, Sink, Source, index_all};
-
-    /// Writes it.
-    pub fn encode(ledger: &Ledger, to: Sink<'_>) {
-        ledger.encode(to);
-    }
-
-    /// Reads it, and rebuilds its derived fields.
-    pub fn decode(from: &mut dyn Source) -> Decoded<Ledger> {
-        let mut ledger = Ledger::decode(from)?;
+    /// Deserializes a ledger that is a field of another structure, and rebuilds its derived fields.
+    pub fn deserialize_indexed<'de, D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        let mut ledger = Self::deserialize(from)?;
         index_all(&mut ledger);
-        Some(ledger)
+        Ok(ledger)
     }
 }
 
 /// In pieces: for thousands of groups, the JSON would be tens of megabytes at once.
 fn write_json(ledger: &Ledger, to: &mut dyn Write) {
-    json::to_writer(to, &Written { format: FORMAT, ledger })
+    let mut to = BufWriter::with_capacity(16 << 10, to);
+    serde_json::to_writer(&mut to, &Written { format: FORMAT, ledger })
         .expect("the state's maps have text and number keys: all JSON; and memory takes all");
+    to.flush().expect("writing to memory cannot fail");
 }
 
 fn from_json(bytes: &[u8]) -> Result<Ledger, SnapshotError> {

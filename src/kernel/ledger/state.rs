@@ -1,5 +1,6 @@
 //! The replicated state: one store for each capability. Cheap to clone: the large parts are shared until they change.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::access::token::AccessStore;
@@ -23,9 +24,7 @@ use super::since::EVENTS_SINCE;
 use super::since::REASONS_SINCE;
 use super::switchover::state::SwitchoverStore;
 use super::{Applied, Audit, RefusalReason, Refused};
-use crate::kernel::domain::{
-    EventId, Form, GroupName, LedgerTime, Reason, Reasons, SortedSet, WallTime,
-};
+use crate::domain::{EventId, Form, GroupName, LedgerTime, Reason, Reasons, WallTime};
 
 /// What the cluster has agreed. Any capability can read any store, but changes that of another only through its functions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -79,7 +78,7 @@ pub(crate) struct Entry {
     /// Shifts that this entry began so far.
     pub(super) shifted: u32,
     /// Groups whose route changed.
-    pub(super) routed: SortedSet<GroupName>,
+    pub(super) routed: BTreeSet<GroupName>,
     pub(super) applied: Vec<Applied>,
 }
 

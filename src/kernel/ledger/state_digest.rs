@@ -3,17 +3,17 @@
 use std::any::Any;
 use std::sync::Arc;
 
-use biplane_wire::Encode;
+use serde::Serialize;
 
 use super::Ledger;
 
 /// Looks at a state.
 pub trait Look {
     /// A part that states share until it changes. Each has a place of its own.
-    fn shared<T: Encode + Any + Send + Sync>(&mut self, place: usize, part: &Arc<T>);
+    fn shared<T: Serialize + Any + Send + Sync>(&mut self, place: usize, part: &Arc<T>);
 
     /// A part that is small, or changes with every entry.
-    fn own(&mut self, part: &impl Encode);
+    fn own(&mut self, part: &impl Serialize);
 }
 
 impl Ledger {
@@ -90,7 +90,7 @@ mod tests {
     }
 
     impl Look for Seen {
-        fn shared<T: Encode + Any + Send + Sync>(&mut self, place: usize, part: &Arc<T>) {
+        fn shared<T: Serialize + Any + Send + Sync>(&mut self, place: usize, part: &Arc<T>) {
             let known = self.parts.get(place - 1);
             let same = known.is_some_and(|known| std::ptr::addr_eq(&**known, &**part));
             self.same += usize::from(same);
@@ -100,8 +100,8 @@ mod tests {
             self.own(part);
         }
 
-        fn own(&mut self, part: &impl Encode) {
-            self.bytes += biplane_wire::json::to_vec(part).expect("all of a state is JSON").len();
+        fn own(&mut self, part: &impl Serialize) {
+            self.bytes += serde_json::to_vec(part).expect("all of a state is JSON").len();
         }
     }
 
@@ -113,7 +113,7 @@ mod tests {
         let _ = ledger.apply(1, 1, b"");
         ledger.look(&mut seen);
         assert_eq!(seen.same, 17);
-        ledger.groups.ensure(&crate::kernel::domain::GroupName::new("shop").expect("a good name"));
+        ledger.groups.ensure(&crate::domain::GroupName::new("shop").expect("a good name"));
         seen.same = 0;
         ledger.look(&mut seen);
         assert_eq!(seen.same, 16, "it was changed, and is no longer the one that is held");

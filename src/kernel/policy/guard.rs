@@ -4,12 +4,12 @@
 use std::fmt;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::settings::{Budget, Mode, OutWhen, Policy};
 use super::sum::PlaneSum;
-use crate::kernel::domain::{Field, LedgerTime, PlaneName, Reason, RuleName, ServiceName, reasons};
-use crate::kernel::mutants::{self, Mutant};
+use crate::domain::{Field, LedgerTime, PlaneName, Reason, RuleName, ServiceName, reasons};
+use crate::mutants::{self, Mutant};
 
 /// What is known of a group when a decision is due.
 #[derive(Clone, Debug)]
@@ -74,7 +74,7 @@ impl Facts<'_> {
 }
 
 /// Why an automatic switch is held.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Hold {
     /// A switchover of the group is under way.

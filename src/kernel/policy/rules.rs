@@ -3,14 +3,14 @@
 //! They bind whoever moves a group that is well where it is. Nobody is kept on a plane that is out but the groups that a rule names
 //! as those that give way.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::{BTreeMap, BTreeSet};
 
-use crate::kernel::domain::{
-    GroupName, PlaneName, Reason, RuleName, SortedMap, SortedSet, reasons,
-};
+use serde::{Deserialize, Serialize};
+
+use crate::domain::{GroupName, PlaneName, Reason, RuleName, reasons};
 
 /// What a rule wants of its groups.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Demand {
     /// At least so many stay on the plane.
@@ -23,28 +23,28 @@ pub enum Demand {
         /// How many.
         count: usize,
         /// Those that stay out when their plane is out and there is no room on the other; they do not count against the others then.
-        #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-        yields: SortedSet<GroupName>,
+        #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+        yields: BTreeSet<GroupName>,
     },
     /// Where all move, they go after these: when a plane is left by all, and on the way home.
     After {
         /// Which.
-        groups: SortedSet<GroupName>,
+        groups: BTreeSet<GroupName>,
     },
     /// They go to the plane only where all of these are there.
     Gate {
         /// Which.
-        groups: SortedSet<GroupName>,
+        groups: BTreeSet<GroupName>,
     },
 }
 
 /// A safety rule.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rule {
     /// What it wants.
     pub demand: Demand,
     /// Of which groups.
-    pub of: SortedSet<GroupName>,
+    pub of: BTreeSet<GroupName>,
     /// On which plane; on each when absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub on: Option<PlaneName>,
@@ -147,7 +147,7 @@ impl Rule {
     }
 
     /// The groups after which its own go.
-    pub const fn first(&self) -> Option<&SortedSet<GroupName>> {
+    pub const fn first(&self) -> Option<&BTreeSet<GroupName>> {
         match &self.demand {
             Demand::After { groups } | Demand::Gate { groups } => Some(groups),
             _ => None,
@@ -155,7 +155,7 @@ impl Rule {
     }
 
     /// The groups that have to be on a plane before this one goes there.
-    pub fn before(&self, group: &GroupName, to: &PlaneName) -> Option<&SortedSet<GroupName>> {
+    pub fn before(&self, group: &GroupName, to: &PlaneName) -> Option<&BTreeSet<GroupName>> {
         self.first().filter(|_| self.of.contains(group) && self.binds(to))
     }
 }
@@ -180,7 +180,7 @@ pub struct Trap {
 ///
 /// Moves away from a plane that is out only add to the other one, and `at_least` and `gate` bind nobody who is out: so users are trapped
 /// exactly where an `at_most` has more groups that do not give way than it lets in.
-pub fn traps(rules: &SortedMap<RuleName, Rule>, planes: [&PlaneName; 2]) -> Vec<Trap> {
+pub fn traps(rules: &BTreeMap<RuleName, Rule>, planes: [&PlaneName; 2]) -> Vec<Trap> {
     let full = rules.iter().filter_map(|(name, rule)| no_room(name, rule, planes));
     let circles = [0, 1].into_iter().filter_map(|to| circle(rules, planes[to]));
     let mut traps: Vec<Trap> = full.chain(circles).collect();
@@ -211,8 +211,8 @@ fn no_room(name: &RuleName, rule: &Rule, planes: [&PlaneName; 2]) -> Option<Trap
 }
 
 /// Groups that would wait for each other.
-fn circle(rules: &SortedMap<RuleName, Rule>, to: &PlaneName) -> Option<Trap> {
-    let mut waits: SortedMap<&GroupName, SortedSet<&GroupName>> = SortedMap::new();
+fn circle(rules: &BTreeMap<RuleName, Rule>, to: &PlaneName) -> Option<Trap> {
+    let mut waits: BTreeMap<&GroupName, BTreeSet<&GroupName>> = BTreeMap::new();
     for rule in rules.values() {
         for group in &rule.of {
             waits.entry(group).or_default().extend(rule.before(group, to).into_iter().flatten());
@@ -241,7 +241,7 @@ fn circle(rules: &SortedMap<RuleName, Rule>, to: &PlaneName) -> Option<Trap> {
         next = waits.get(next)?.iter().copied().find(|first| waits.contains_key(*first))?;
     }
     let circle = &met[met.iter().position(|group| *group == next)?..];
-    let within = |before: &SortedSet<GroupName>| circle.iter().any(|one| before.contains(*one));
+    let within = |before: &BTreeSet<GroupName>| circle.iter().any(|one| before.contains(*one));
     let rule = rules
         .iter()
         .find(|(_, rule)| circle.iter().any(|group| rule.before(group, to).is_some_and(within)));

@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::named;
-use crate::kernel::schema::JsonSchema;
+use crate::domain::named;
 
 named! {
     /// Who decides.
-    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
     pub enum Mode {
         /// Biplane judges, a person confirms.
         #[default]
@@ -22,7 +22,7 @@ named! {
 }
 
 /// When the source counts as out.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum OutWhen {
     /// A critical service is down there.
@@ -33,7 +33,7 @@ pub enum OutWhen {
 }
 
 /// What happens when neither plane is good.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum WhenBothDown {
     /// The route stays and DNS goes on answering it.
@@ -45,7 +45,7 @@ pub enum WhenBothDown {
 }
 
 /// At most `switches` automatic switchovers of a group within `window`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Budget {
     /// How many.
     pub switches: u32,
@@ -54,7 +54,7 @@ pub struct Budget {
 }
 
 /// A plane whose verdict went down `downs` times within `window` is unstable: no target until calm.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FlapLimit {
     /// How many times.
     pub downs: u32,
@@ -63,7 +63,7 @@ pub struct FlapLimit {
 }
 
 /// How a group may be moved without a person.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Policy {
     /// Who decides.
     pub mode: Mode,

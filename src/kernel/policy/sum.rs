@@ -1,8 +1,8 @@
 //! Verdicts of services → what a plane is worth to a group.
 
-use crate::kernel::domain::{Reason, ServiceName, reasons};
-use crate::kernel::health::Verdict;
-use crate::kernel::policy::settings::OutWhen;
+use crate::domain::{Reason, ServiceName, reasons};
+use crate::health::Verdict;
+use crate::policy::settings::OutWhen;
 
 /// A group's critical services on one plane, counted by verdict. Supporting services are not in it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -8,20 +8,20 @@ mod cron;
 #[cfg(test)]
 mod tests;
 
-use biplane_wire::{Decode, Encode};
+use cron::Cron;
 use jiff::civil::{Date, DateTime};
 use jiff::tz::{TimeZone, TimeZoneDatabase};
 use jiff::{Timestamp, ToSpan as _};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{Reason, WallTime, reasons};
-use crate::kernel::schema::JsonSchema;
-use cron::Cron;
+use crate::domain::{Reason, WallTime, reasons};
 
 /// So far ahead the next time is looked for: the 29th of February may be eight years away.
 const DAYS_AHEAD: usize = 9 * 366;
 
 /// A part of the calendar, by the clocks of the schedule's time zone: `2026-12-20`, or `2026-12-20T18:00`.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Window {
     /// From here on.
     pub from: String,
@@ -30,7 +30,7 @@ pub struct Window {
 }
 
 /// When, as a person wrote it.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Written {
     /// `MINUTE HOUR DAY MONTH WEEKDAY`.
     pub at: String,

@@ -14,8 +14,8 @@ use std::time::Duration;
 
 use super::tally::{BUCKETS, Tally, bucket};
 use super::windows::Windows;
-use crate::kernel::domain::{Reason, reasons};
-use crate::kernel::mutants::{self, Mutant};
+use crate::domain::{Reason, reasons};
+use crate::mutants::{self, Mutant};
 
 /// When it is looked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

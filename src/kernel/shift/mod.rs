@@ -43,4 +43,4 @@ pub mod limits {
     pub const BACK_PACE: Duration = Duration::from_secs(10);
 }
 
-crate::kernel::domain::text_fields!(State);
+crate::domain::text_fields!(State);

@@ -1,17 +1,17 @@
 //! What is known of a shift: kept in the ledger, and shown as it is kept.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::table::State;
 use super::tally::Tally;
-use crate::kernel::domain::{
+use crate::domain::{
     Epoch, GroupName, LedgerTime, PlaneName, Reason, Reasons, ShiftId, Stamp, SwitchoverId,
     Verdict, WallTime,
 };
-use crate::kernel::schema::JsonSchema;
 
 /// What the leader found when it compared the planes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum Found {
     /// The other plane is not worse.
@@ -23,7 +23,8 @@ pub enum Found {
 }
 
 /// What gateways saw of one plane during a step.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Seen {
     /// Connections that the plane answered.
     pub answered: u64,
@@ -49,7 +50,8 @@ impl From<&Tally> for Seen {
 }
 
 /// How the planes compared at the end of a step.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Compared {
     /// What was found.
     pub found: Found,
@@ -66,7 +68,8 @@ pub struct Compared {
 }
 
 /// One step of a shift, there or back.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Rung {
     /// Of a hundred users so many were on the other plane.
     pub share: u8,
@@ -80,7 +83,8 @@ pub struct Rung {
 }
 
 /// What the last trial of a group's other plane came to.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Tried {
     /// The shift that tried it.
     pub shift: ShiftId,
@@ -107,7 +111,8 @@ impl Tried {
 }
 
 /// A shift of one group: `GET /v1/shifts/{id}`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Shift {
     /// Its id.
     pub id: ShiftId,

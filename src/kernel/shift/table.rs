@@ -1,13 +1,13 @@
 //! The state machine of a shift. The picture in `docs/reference/shift.dot` is made from the table and compared by a test.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{named, transitions};
-use crate::kernel::schema::JsonSchema;
+use crate::domain::{named, transitions};
 
 named! {
     /// Where a shift stands.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
     pub enum State {
         /// Some users are on the other plane, and the planes are compared.
         Comparing = "comparing",
@@ -24,7 +24,7 @@ named! {
 
 named! {
     /// What can happen to it.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
     pub enum Event {
         /// More users go to the other plane.
         Raise = "raise",

@@ -1,11 +1,11 @@
 //! What gateways count of a group's connections to one plane.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{Epoch, PlaneName, SortedMap};
-use crate::kernel::schema::JsonSchema;
+use crate::domain::{Epoch, PlaneName};
 
 /// The finest wait that is told from others.
 const FIRST: u128 = 64;
@@ -15,9 +15,10 @@ const EIGHTHS: [u128; 8] = [1_024, 1_117, 1_218, 1_328, 1_448, 1_579, 1_722, 1_8
 pub const BUCKETS: u8 = 200;
 
 /// How long a plane took to answer: connections by bucket. Each bucket begins 9 % later than the one before it.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(transparent)]
-pub struct Waits(SortedMap<u8, u64>);
+pub struct Waits(BTreeMap<u8, u64>);
 
 impl Waits {
     /// Counts one.
@@ -72,7 +73,8 @@ fn begin(bucket: u8) -> u128 {
 }
 
 /// What became of a group's connections to one plane.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Tally {
     /// The plane answered them.
     pub answered: u64,
@@ -110,12 +112,13 @@ impl Tally {
 }
 
 /// What one gateway counted of a group since its route has an epoch.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Traffic {
     /// Which epoch.
     pub epoch: Epoch,
     /// By plane.
-    pub planes: SortedMap<PlaneName, Tally>,
+    pub planes: BTreeMap<PlaneName, Tally>,
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@
 //! chapter 9), over the variance that independent failures would have. It counts only where the windows of a plane differ by more than
 //! chance: two standard deviations of the dispersion.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::limits;
 
@@ -15,7 +15,7 @@ type Window = [(u64, u64); 2];
 /// Fewer windows say nothing of clumps.
 const FEWEST: usize = 8;
 /// The counts of a step, window by window, each as long as the others.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Windows {
     full: Vec<Window>,
     /// The one that is being filled, and of how many parts it has so many.

@@ -1,16 +1,15 @@
 //! What a failed health check saw, as records keep it.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{
-    CheckName, Field, MemberName, PlaneName, Reason, ServiceName, SortedSet, reasons,
-};
-use crate::kernel::schema::JsonSchema;
+use crate::domain::{CheckName, Field, MemberName, PlaneName, Reason, ServiceName, reasons};
 
 /// One result of a failed or slow check, and who saw it.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct FailedCheck {
     /// The service.
     pub service: ServiceName,
@@ -22,7 +21,7 @@ pub struct FailedCheck {
     /// For example `connection refused`. It may quote the service: treat it as untrusted text.
     pub saw: String,
     /// The observers that saw it.
-    pub observers: SortedSet<MemberName>,
+    pub observers: BTreeSet<MemberName>,
 }
 
 impl FailedCheck {

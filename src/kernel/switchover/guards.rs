@@ -1,10 +1,11 @@
 //! What each guard said of a group at one moment, as values: kept in the record of a switchover that was decided then.
 
-use crate::kernel::domain::{Form, Reason};
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
+
+use crate::domain::{Form, Reason};
 
 /// The guards of a group. Spans are milliseconds of ledger time.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Guards {
     /// The rules that were in force.
     pub ruleset: u32,

@@ -1,20 +1,19 @@
 //! Programs that a switchover runs on the host of the leader, what came of them, and what an operator may do to it.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{LedgerTime, PlaneName, SortedMap, WallTime, millis, named};
-use crate::kernel::domain::{Reason, lag_in_words};
-use crate::kernel::schema::JsonSchema;
+use crate::domain::{LedgerTime, PlaneName, WallTime, millis, named};
+use crate::domain::{Reason, lag_in_words};
 
 named! {
     /// Which.
-    #[derive(
-        Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema,
-    )]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
     pub enum Hook {
         /// Before anything is changed. Of a planned switchover only; one that does not end well ends it.
         Before = "before",
@@ -26,7 +25,7 @@ named! {
 }
 
 /// A program, and how long it may take.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HookProgram {
     /// An absolute path and arguments; no shell reads them. It runs only on nodes that allow its directory.
     pub program: Vec<String>,
@@ -38,7 +37,7 @@ pub struct HookProgram {
 pub const LAGGED: &str = "replication lag";
 
 /// How far behind a target may be when it is opened.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Replication {
     /// Says how far.
     pub program: HookProgram,
@@ -51,7 +50,7 @@ pub struct Replication {
 }
 
 /// The programs of a group.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hooks {
     /// Before a planned switchover changes anything.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -81,7 +80,7 @@ impl Hooks {
 }
 
 /// What came of one, as the record keeps it: of several attempts the last.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HookNote {
     /// Whether it ended well.
     pub passed: bool,
@@ -103,7 +102,7 @@ pub struct HookNote {
 }
 
 /// How far a plane's data was behind that of the plane that acts, as it was said last between switchovers.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KnownLag {
     /// The plane that is behind.
     pub plane: PlaneName,
@@ -116,10 +115,10 @@ pub struct KnownLag {
 }
 
 /// The hooks of a record.
-pub type HookNotes = SortedMap<Hook, HookNote>;
+pub type HookNotes = BTreeMap<Hook, HookNote>;
 
 /// How much of what the source wrote a person is ready to lose.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum AcceptedLoss {
     /// What was written in so many milliseconds at the most.
@@ -177,7 +176,8 @@ pub fn parse_lag(text: &str) -> Option<u64> {
 
 named! {
     /// What an operator does to a switchover.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Encode, Decode, JsonSchema)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
     pub enum Intervention {
         /// The step at which it is stuck is done again.
         Retry = "retry",

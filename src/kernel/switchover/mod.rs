@@ -21,6 +21,6 @@ pub use record::{
 };
 pub use table::{Event, IllegalEvent, State, TABLE, picture};
 
-pub use crate::kernel::domain::lag_in_words;
+pub use crate::domain::lag_in_words;
 
-crate::kernel::domain::text_fields!(AcceptedLoss, Hook, Kind, State);
+crate::domain::text_fields!(AcceptedLoss, Hook, Kind, State);

@@ -1,6 +1,6 @@
 //! What a switchover will do, in words: nothing is left to choose at execution time.
 
-use crate::kernel::domain::{Reason, reasons};
+use crate::domain::{Reason, reasons};
 /// The steps of a planned switchover.
 pub const PLANNED_STEPS: &[&str] = &[
     "precheck: a majority of observers confirm that every critical service is up on the target",

@@ -1,24 +1,24 @@
 //! A switchover and its record: they are one thing, kept in the ledger.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::failed_check::FailedCheck;
 use super::guards::Guards;
 use super::hooks::{AcceptedLoss, HookNotes, KnownLag};
 use super::table::{Event, IllegalEvent, State};
-use crate::kernel::domain::{
+use crate::domain::{
     DrillId, Epoch, EvacuationId, Form, GroupName, HostName, LedgerTime, MemberId, PlaneName,
-    QuestionId, Reason, Reasons, ServiceName, ShiftId, SortedMap, StatePair, SwitchoverId,
-    Verification, VerificationResult, WallTime, named,
+    QuestionId, Reason, Reasons, ServiceName, ShiftId, StatePair, SwitchoverId, Verification,
+    VerificationResult, WallTime, named,
 };
-use crate::kernel::lease::{Enforcement, FencedBy};
-use crate::kernel::schema::JsonSchema;
+use crate::lease::{Enforcement, FencedBy};
 
 named! {
     /// Who set it off, and how much is checked first.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
     pub enum Kind {
         /// By an operator, with every precheck.
         Planned = "planned",
@@ -39,7 +39,7 @@ impl Kind {
 }
 
 /// When something was done.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StepTime {
     /// `detected`, `decided`, `fenced`, `routed`, `verified`, or an event of the table.
     pub step: String,
@@ -52,7 +52,7 @@ pub struct StepTime {
 }
 
 /// One attempt to make sure that a host acts no more.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fencing {
     /// Which host.
     pub host: HostName,
@@ -68,7 +68,8 @@ pub struct Fencing {
 }
 
 /// What kept a group on a plane that was out.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Delay {
     /// In words, as they were when it began.
     pub why: Reason,
@@ -89,7 +90,7 @@ impl Delay {
 }
 
 /// One move of one group.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Switchover {
     /// Its id.
     pub id: SwitchoverId,
@@ -114,7 +115,7 @@ pub struct Switchover {
     /// The question whose ballots decided it.
     pub question: Option<QuestionId>,
     /// Those ballots, for the group's services: two letters a service, one a plane.
-    pub ballots: SortedMap<MemberId, SortedMap<ServiceName, StatePair>>,
+    pub ballots: BTreeMap<MemberId, BTreeMap<ServiceName, StatePair>>,
     /// What each guard said when it was decided; records of earlier rules do not say it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub guards: Option<Arc<Guards>>,
@@ -153,13 +154,13 @@ pub struct Switchover {
 }
 
 /// How a switchover hands the service over: enforcement, hooks and replication lag.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Handover {
     /// What keeps a plane of an exclusive group from acting after its lease, as the settings said when it was decided.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub enforcement: Option<Enforcement>,
     /// What came of the programs that it ran.
-    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub hooks: HookNotes,
     /// How far the target was behind when it was last asked before the source was fenced.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -173,7 +174,7 @@ pub struct Handover {
 }
 
 /// What a switchover cost its users.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Impact {
     /// How many connections gateways lost for it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -193,7 +194,7 @@ pub struct Impact {
 }
 
 /// A plane that did worse than usual, compared with the other.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WorsePlane {
     /// Which.
     pub plane: PlaneName,
@@ -294,7 +295,7 @@ impl Switchover {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::domain::{Epoch, SwitchoverId};
+    use crate::domain::{Epoch, SwitchoverId};
 
     #[test]
     fn a_record_keeps_so_many_steps_and_not_one_more() {
@@ -310,7 +311,7 @@ mod tests {
             by: Reason::default(),
             cause: Reason::default(),
             question: None,
-            ballots: SortedMap::new(),
+            ballots: BTreeMap::new(),
             guards: None,
             handover: Handover::default(),
             impact: Impact::default(),

@@ -2,13 +2,13 @@
 //! its fence. The table is the machine; the picture in
 //! `docs/reference/switchover.dot` is made from it and compared by a test.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{named, transitions};
+use crate::domain::{named, transitions};
 
 named! {
     /// Where a switchover stands.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
     pub enum State {
         /// Accepted; nothing done.
         Planned = "planned",
@@ -41,7 +41,7 @@ named! {
 
 named! {
     /// What can happen to it. Each is a command in the log.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
     pub enum Event {
         /// Prechecks begin, or begin anew after the hook `before`.
         Precheck = "precheck",

@@ -1,10 +1,9 @@
 //! Records that follow no group, as the cluster file has them.
 
+use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, Ipv6Addr};
 
-use biplane_wire::{Decode, Encode};
-
-use crate::kernel::domain::SortedMap;
+use serde::{Deserialize, Serialize};
 
 /// Lower-case domain name without a trailing dot, every label 1–63 octets, 253 octets at most.
 /// `config` checks it; below it is taken as given.
@@ -14,19 +13,19 @@ pub type DomainName = String;
 pub const FIXED_TTL: u32 = 3600;
 
 /// What of a zone follows no group.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fixed {
     /// TTL in seconds of NS, SOA, the name servers' addresses, and of records without one of their own.
     #[serde(default = "usual_ttl", skip_serializing_if = "is_usual_ttl")]
     pub ttl: u32,
     /// Records by full name; one set of each type.
-    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
-    pub records: SortedMap<DomainName, Vec<FixedSet>>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub records: BTreeMap<DomainName, Vec<FixedSet>>,
 }
 
 impl Default for Fixed {
     fn default() -> Self {
-        Self { ttl: FIXED_TTL, records: SortedMap::new() }
+        Self { ttl: FIXED_TTL, records: BTreeMap::new() }
     }
 }
 
@@ -47,7 +46,7 @@ const fn is_usual_ttl(ttl: &u32) -> bool {
 }
 
 /// The records of one type at one name.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FixedSet {
     /// Their TTL in seconds; [`Fixed::ttl`] when absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -57,7 +56,7 @@ pub struct FixedSet {
 }
 
 /// Records of one type, never none of them. Names are full names; an empty one is the root (`.`), "no host".
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum FixedData {
     /// IPv4 addresses.
@@ -79,7 +78,7 @@ pub enum FixedData {
 }
 
 /// A mail exchanger (RFC 1035, section 3.3.9).
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Mx {
     /// The lowest is tried first.
     pub preference: u16,
@@ -88,7 +87,7 @@ pub struct Mx {
 }
 
 /// A certification authority's authorisation (RFC 8659).
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Caa {
     /// 128: an authority that does not know the tag must not issue.
     pub flags: u8,
@@ -99,7 +98,7 @@ pub struct Caa {
 }
 
 /// Where a service is (RFC 2782).
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Srv {
     /// The lowest is tried first.
     pub priority: u16,

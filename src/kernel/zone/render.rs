@@ -1,18 +1,19 @@
 //! Settings and routes → the records of a zone.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::EPOCH_LABEL;
 use super::records::{DomainName, FIXED_TTL, FixedData, FixedSet};
 use super::settings::{CutOff, NameServer, Soa, ZoneName, ZoneSettings};
-use crate::kernel::domain::{Epoch, GroupName, PlaneName, Route, SortedMap, SortedSet};
-use crate::kernel::mutants::{self, Mutant};
+use crate::domain::{Epoch, GroupName, PlaneName, Route};
+use crate::mutants::{self, Mutant};
 
 /// The records of one name.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordSet {
     /// A records.
     pub a: Vec<Ipv4Addr>,
@@ -34,7 +35,7 @@ pub struct RecordSet {
 }
 
 /// While a group is shifted: the records that some of those who ask for a name are answered instead.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Share {
     /// So many of a hundred.
     pub percent: u8,
@@ -43,7 +44,7 @@ pub struct Share {
 }
 
 /// Which route a name shows: served as TXT at `_biplane.NAME`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EpochRecord {
     /// The group.
     pub group: GroupName,
@@ -74,7 +75,7 @@ impl EpochRecord {
 }
 
 /// A zone as it is served: equal serial ⇒ equal content, on every node.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Zone {
     /// The apex.
     pub origin: DomainName,
@@ -88,13 +89,13 @@ pub struct Zone {
     #[serde(default = "usual_ttl")]
     pub fixed_ttl: u32,
     /// Records by full lower-case name; empty non-terminals are there with an empty set.
-    pub names: SortedMap<DomainName, Arc<RecordSet>>,
+    pub names: BTreeMap<DomainName, Arc<RecordSet>>,
     /// The names from which on other servers answer.
-    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-    pub delegations: SortedSet<DomainName>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub delegations: BTreeSet<DomainName>,
     /// By name, of groups that are shifted.
     #[serde(default)]
-    pub shares: SortedMap<DomainName, Share>,
+    pub shares: BTreeMap<DomainName, Share>,
     /// When cut off from the quorum.
     pub cut_off: CutOff,
 }
@@ -119,9 +120,9 @@ pub fn render<'a>(
         soa: settings.soa.clone(),
         ttl: settings.ttl,
         fixed_ttl: settings.fixed.ttl,
-        names: SortedMap::new(),
-        delegations: SortedSet::new(),
-        shares: SortedMap::new(),
+        names: BTreeMap::new(),
+        delegations: BTreeSet::new(),
+        shares: BTreeMap::new(),
         cut_off: settings.cut_off,
     };
     zone.put_name_servers(settings);
@@ -142,7 +143,7 @@ pub fn render_changed<'a>(
     previous: &Zone,
     settings: &ZoneSettings,
     serial: u32,
-    changed: &SortedSet<GroupName>,
+    changed: &BTreeSet<GroupName>,
     route_of: impl Fn(&GroupName) -> Option<&'a Route>,
 ) -> Zone {
     let mut zone = Zone { serial, ..previous.clone() };
@@ -265,7 +266,7 @@ impl<'a> Target<'a> {
             Self::Addresses(all) => (all, None),
             Self::Alias(target) => (&[][..], Some(target.clone())),
         };
-        for address in addresses.iter().collect::<SortedSet<_>>() {
+        for address in addresses.iter().collect::<BTreeSet<_>>() {
             match address {
                 IpAddr::V4(v4) => a.push(*v4),
                 IpAddr::V6(v6) => aaaa.push(*v6),

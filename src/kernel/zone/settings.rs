@@ -1,15 +1,16 @@
 //! What the cluster file says of a zone.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::records::{DomainName, Fixed};
-use crate::kernel::domain::{GroupName, PlaneName, SortedMap};
+use crate::domain::{GroupName, PlaneName};
 
 /// What a node answers for a zone after it has been cut off from the quorum for longer than a bound.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum CutOff {
     /// Go on with the last known records (RFC 8767 in spirit).
@@ -19,7 +20,7 @@ pub enum CutOff {
 }
 
 /// The fields of the SOA record that an operator chooses (RFC 1035, section 3.3.13).
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Soa {
     /// Primary name server.
     pub mname: DomainName,
@@ -36,7 +37,7 @@ pub struct Soa {
 }
 
 /// A name server of the zone.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NameServer {
     /// Its name.
     pub name: DomainName,
@@ -45,17 +46,17 @@ pub struct NameServer {
 }
 
 /// A name that follows a group's route: on each plane it has addresses, or another name that it stands for.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ZoneName {
     /// The full name; `*.NAME` for all names below NAME that there are not.
     pub name: DomainName,
     /// The group whose route it follows.
     pub group: GroupName,
     /// Addresses by plane; never empty for a plane without an alias.
-    pub addresses: SortedMap<PlaneName, Vec<IpAddr>>,
+    pub addresses: BTreeMap<PlaneName, Vec<IpAddr>>,
     /// By plane, the name that is answered instead of addresses, as a CNAME.
-    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
-    pub aliases: SortedMap<PlaneName, DomainName>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub aliases: BTreeMap<PlaneName, DomainName>,
 }
 
 impl ZoneName {
@@ -66,7 +67,7 @@ impl ZoneName {
 }
 
 /// A zone that every controller serves with authority.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ZoneSettings {
     /// The apex.
     pub origin: DomainName,

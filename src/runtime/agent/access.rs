@@ -3,14 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_config::AgentSettings;
+use biplane_edge::api::PartyKind;
+use biplane_edge::api::client::{ApiClient, ClientTimes};
+use biplane_edge::identity::{Trust, trusting_client_tls};
+
 use super::AgentError;
-use crate::config::AgentSettings;
-use crate::edge::api::PartyKind;
-use crate::edge::api::client::{ApiClient, ClientTimes};
-use crate::edge::identity::{Trust, trusting_client_tls};
-use crate::runtime::holder_client::credential;
-use crate::runtime::limits::{REPORT_CONNECT, WATCH_SILENCE};
-use crate::runtime::reload::{Reload, off_thread};
+use crate::holder_client::credential;
+use crate::limits::{REPORT_CONNECT, WATCH_SILENCE};
+use crate::reload::{Reload, off_thread};
 
 /// Reads the files, and makes a client that waits this long for an answer.
 pub(super) fn client(settings: &AgentSettings, answer: Duration) -> Result<ApiClient, AgentError> {

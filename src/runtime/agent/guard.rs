@@ -4,11 +4,12 @@ use std::path::PathBuf;
 use std::sync::Mutex;
 use std::time::Duration;
 
+use biplane_edge::agent::{Watchdog, WatchdogError, WatchdogState, WatchdogStatus};
+use biplane_edge::telemetry::names::{AGENT_WATCHDOG_FAILURES, AGENT_WATCHDOG_OPEN};
+use biplane_kernel::domain::{Moment, whole_ms};
+
 use super::super::clock::Clock;
 use super::locked;
-use crate::edge::agent::{Watchdog, WatchdogError, WatchdogState, WatchdogStatus};
-use crate::edge::telemetry::names::{AGENT_WATCHDOG_FAILURES, AGENT_WATCHDOG_OPEN};
-use crate::kernel::domain::{Moment, whole_ms};
 
 /// It, if the agent's file names one.
 #[derive(Debug)]

@@ -3,17 +3,16 @@
 use std::os::unix::fs::PermissionsExt as _;
 use std::sync::{Arc, Mutex};
 
+use biplane_config::{AgentSettings, Hooks, KillHooksBy};
+use biplane_edge::agent::{Begun, Cgroups, HookCgroup, HookEnd, HookProcess, HookRun, WaitingHook};
+use biplane_edge::telemetry::names::AGENT_HOOK_FAILURES;
+use biplane_kernel::domain::{Epoch, GroupName, Moment};
+use biplane_kernel::lease::HookKind;
 use tokio_util::sync::CancellationToken;
 
 use super::super::clock::Clock;
 use super::super::limits::HOOK_NOTED;
 use super::{AgentError, locked};
-use crate::config::{AgentSettings, Hooks, KillHooksBy};
-use crate::edge::agent::{Begun, Cgroups, HookCgroup, HookEnd, HookProcess, HookRun, WaitingHook};
-use crate::edge::task;
-use crate::edge::telemetry::names::AGENT_HOOK_FAILURES;
-use crate::kernel::domain::{Epoch, GroupName, Moment};
-use crate::kernel::lease::HookKind;
 
 /// A hook that the machine wants run.
 #[derive(Clone, Debug)]
@@ -166,7 +165,7 @@ impl HookHands {
             Err(why) => HookEnd::not_run(&why),
         };
         let (begun, name) = (Arc::clone(&self.begun), group.clone());
-        let ended = task::spawn_blocking(move || locked(&begun).ended(&name));
+        let ended = tokio::task::spawn_blocking(move || locked(&begun).ended(&name));
         if let Ok(Ok(Err(why))) = tokio::time::timeout(HOOK_NOTED, ended).await {
             tracing::warn!(%group, hook = hook.as_str(), "cannot record that the hook ended: {why}");
         }
@@ -200,7 +199,8 @@ impl HookHands {
     async fn begins(&self, group: GroupName, process: HookProcess) -> Result<(), String> {
         let begun = Arc::clone(&self.begun);
         let write = move || locked(&begun).begins(&group, process);
-        let written = task::spawn_blocking(write).await.map_err(|error| error.to_string())?;
+        let written =
+            tokio::task::spawn_blocking(write).await.map_err(|error| error.to_string())?;
         written.map_err(|error| error.to_string())
     }
 

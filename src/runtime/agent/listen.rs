@@ -4,15 +4,14 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use biplane_config::AgentSettings;
+use biplane_edge::agent::{Asked, serve_tcp, serve_unix};
 use tokio::net::{TcpListener, UnixListener};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::AgentError;
 use super::teller::Teller;
-use crate::config::AgentSettings;
-use crate::edge::agent::{Asked, serve_tcp, serve_unix};
-use crate::edge::task;
 
 pub(super) async fn listen(
     settings: &AgentSettings,
@@ -25,18 +24,14 @@ pub(super) async fn listen(
             let (at, next) = (address.to_string(), next_for_address(&why));
             AgentError::Listen { at, why, next }
         })?;
-        tasks.spawn(task::boxed(serve_tcp(
-            Arc::clone(&told) as Arc<dyn Asked>,
-            listener,
-            end.clone(),
-        )));
+        tasks.spawn(serve_tcp(Arc::clone(&told) as Arc<dyn Asked>, listener, end.clone()));
     }
     if let Some(path) = &settings.socket {
         let listener = bind_unix(path).map_err(|why| {
             let (at, next) = (path.display().to_string(), next_for_socket(path, &why));
             AgentError::Listen { at, why, next }
         })?;
-        tasks.spawn(task::boxed(serve_unix(told, listener, end.clone())));
+        tasks.spawn(serve_unix(told, listener, end.clone()));
     }
     Ok(())
 }

@@ -2,19 +2,20 @@
 
 use std::sync::{Arc, Mutex};
 
+use biplane_edge::agent::{AgentStatus, Asked, GroupStatus, MayAct, Ready};
+use biplane_edge::kernel_gate::KernelGate;
+use biplane_edge::telemetry::Metrics;
+use biplane_edge::telemetry::names::{AGENT_ACTING, AGENT_CHECK_FAILING};
+use biplane_kernel::domain::{GroupName, HolderName, PlaneName, whole_ms};
+use biplane_kernel::lease::{Agent, Phase};
+
 use super::super::clock::Clock;
 use super::super::kernel_gate;
 use super::guard::Guard;
 use super::hooks::HookHands;
 use super::locked;
 use super::unheld::Unheld;
-use crate::edge::agent::{AgentStatus, Asked, GroupStatus, MayAct, Ready};
-use crate::edge::kernel_gate::KernelGate;
-use crate::edge::telemetry::Metrics;
-use crate::edge::telemetry::names::{AGENT_ACTING, AGENT_CHECK_FAILING};
-use crate::kernel::domain::{GroupName, HolderName, PlaneName, whole_ms};
-use crate::kernel::lease::{Agent, Phase};
-use crate::runtime::holder_client::Unheard;
+use crate::holder_client::Unheard;
 
 /// Answers applications, each time by a clock that was just read.
 #[derive(Debug)]

@@ -1,20 +1,22 @@
 //! Groups of an agent's file that it will never hold: the cluster has no such exclusive group, or the disk knows newer epochs.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Mutex;
 use std::time::Duration;
 
+use biplane_kernel::controller::RouteTable;
+use biplane_kernel::domain::{Epoch, GroupName, Moment};
+use biplane_kernel::lease::Agent;
+
 use super::locked;
-use crate::kernel::controller::RouteTable;
-use crate::kernel::domain::{Epoch, GroupName, Moment, SortedMap};
-use crate::kernel::lease::Agent;
 
 /// Those, each with the reason and what to do. Nobody else could say it: of a group that is not there no controller hears.
 #[derive(Debug, Default)]
 pub(super) struct Unheld {
-    missing: Mutex<SortedMap<GroupName, String>>,
+    missing: Mutex<BTreeMap<GroupName, String>>,
     /// Since when the disk keeps a group from acting, and what was said of it.
-    barred: Mutex<SortedMap<GroupName, (Moment, Option<String>)>>,
+    barred: Mutex<BTreeMap<GroupName, (Moment, Option<String>)>>,
 }
 
 /// A controller that is behind shows old epochs, too, and not for so long.
@@ -24,7 +26,7 @@ impl Unheld {
     /// Judges the groups of the file by what the controllers tell, and says what is new.
     pub(super) fn judge(&self, groups: &[GroupName], table: &RouteTable) {
         let unheld = groups.iter().filter(|group| !table.leases.contains_key(*group));
-        let unheld: SortedMap<_, _> =
+        let unheld: BTreeMap<_, _> =
             unheld.map(|group| (group.clone(), reason(group, table))).collect();
         let mut before = locked(&self.missing);
         for (group, why) in unheld.iter().filter(|(group, why)| before.get(*group) != Some(*why)) {
@@ -79,9 +81,10 @@ fn barred(group: &GroupName, data_dir: &Path, (fenced, says): (Epoch, Epoch)) ->
 
 #[cfg(test)]
 mod tests {
+    use biplane_kernel::domain::PlaneName;
+    use biplane_kernel::lease::AgentInput;
+
     use super::*;
-    use crate::kernel::domain::PlaneName;
-    use crate::kernel::lease::AgentInput;
 
     #[test]
     fn a_group_that_is_not_there_and_one_that_is_shared_are_told_apart() {

@@ -2,14 +2,15 @@
 
 use std::sync::Arc;
 
-use crate::config::DriverSettings;
-use crate::edge::actuate::TargetSettings;
-use crate::edge::api::PartyKind;
-use crate::edge::api::client::{ApiClient, ClientTimes, NewestLog};
-use crate::edge::identity::{Trust, trusting_client_tls};
-use crate::runtime::holder_client::credential;
-use crate::runtime::limits::{REPORT_ANSWER, REPORT_CONNECT, WATCH_SILENCE};
-use crate::runtime::reload::{Reload, off_thread};
+use biplane_config::DriverSettings;
+use biplane_edge::actuate::TargetSettings;
+use biplane_edge::api::PartyKind;
+use biplane_edge::api::client::{ApiClient, ClientTimes, NewestLog};
+use biplane_edge::identity::{Trust, trusting_client_tls};
+
+use crate::holder_client::credential;
+use crate::limits::{REPORT_ANSWER, REPORT_CONNECT, WATCH_SILENCE};
+use crate::reload::{Reload, off_thread};
 
 /// Reads the files, and makes a client.
 pub(super) fn client(settings: &DriverSettings) -> Result<ApiClient, String> {

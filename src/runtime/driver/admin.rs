@@ -2,13 +2,12 @@
 
 use std::sync::Arc;
 
+use biplane_config::DriverSettings;
+use biplane_edge::actuate::{State, Status};
+use biplane_edge::telemetry::Metrics;
+use biplane_gateway::Page;
 use serde_json::{Map, json};
 use tokio::sync::watch;
-
-use crate::config::DriverSettings;
-use crate::edge::actuate::{State, Status};
-use crate::edge::telemetry::Metrics;
-use crate::gateway::Page;
 
 /// What the pages are made from.
 pub(super) struct Pages {

@@ -2,11 +2,11 @@
 
 use std::time::Instant;
 
+use biplane_kernel::controller::{Action, EffectId, RequestId};
+use biplane_kernel::domain::{Incarnation, MemberId, Moment, PlaneName, ProbeId, ServiceName};
 use bytes::Bytes;
 
 use super::*;
-use crate::kernel::controller::{Action, EffectId, RequestId};
-use crate::kernel::domain::{Incarnation, MemberId, Moment, PlaneName, ProbeId, ServiceName};
 
 const PATIENCE: Duration = Duration::from_secs(20);
 
@@ -113,10 +113,10 @@ fn requests_hints_and_gateways_are_refused_when_there_are_too_many() {
     let report = |i: usize| GatewayReport {
         gateway: GatewayName::new(&format!("g{i}")).unwrap(),
         incarnation: Incarnation(1),
-        groups: SortedMap::new(),
+        groups: BTreeMap::new(),
         connections_failed: 0,
-        lost: SortedMap::new(),
-        traffic: SortedMap::new(),
+        lost: BTreeMap::new(),
+        traffic: BTreeMap::new(),
     };
     let reports = (0..2 * GATEWAY_INPUTS).filter(|i| inbox.gateway(report(*i))).count();
     assert_eq!(reports, GATEWAY_INPUTS);

@@ -1,8 +1,18 @@
 //! Three whole nodes in one process: real disks, sockets, TLS, probes, DNS and API.
 
+use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, TcpListener as StdListener, UdpSocket};
 use std::time::Duration;
 
+use biplane_config::{self as config, LogSettings};
+use biplane_edge::api::client::ApiClient;
+use biplane_edge::dns::ask_addresses;
+use biplane_edge::identity::{Authority, api_client_tls, token_hash};
+use biplane_edge::storage::BIRTH_TOKEN_FILE;
+use biplane_gateway::Listen;
+use biplane_kernel::controller::{Status, SwitchoverRecord};
+use biplane_kernel::domain::{Endpoint, GatewayName, GroupName, PlaneName, ServiceName};
+use biplane_kernel::ledger::GatewayRoute;
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -13,15 +23,6 @@ use super::super::fixture::{EAST_ADDRESS, WEST_ADDRESS, cluster};
 use super::super::gateway::{GatewayParts, RunningGateway};
 use super::super::limits::API_NICE;
 use super::*;
-use crate::config::{self, LogSettings};
-use crate::edge::api::client::ApiClient;
-use crate::edge::dns::ask_addresses;
-use crate::edge::identity::{Authority, api_client_tls, token_hash};
-use crate::edge::storage::BIRTH_TOKEN_FILE;
-use crate::gateway::Listen;
-use crate::kernel::controller::{Status, SwitchoverRecord};
-use crate::kernel::domain::{Endpoint, GatewayName, GroupName, PlaneName, ServiceName, SortedMap};
-use crate::kernel::ledger::GatewayRoute;
 
 const PATIENCE: Duration = Duration::from_secs(30);
 const TOKEN: &str = "s3cret";
@@ -187,15 +188,15 @@ impl World {
             secrets: Vec::new(),
             exec: Vec::new(),
             dns_threads: 1,
-            notify: SortedMap::new(),
-            devices: SortedMap::new(),
+            notify: BTreeMap::new(),
+            devices: BTreeMap::new(),
             audit_mib: 8,
             journal_mib: 1,
             backup: None,
             console: None,
             pull: None,
-            secondaries: SortedMap::new(),
-            raise: crate::kernel::controller::Raise::AtOnce,
+            secondaries: BTreeMap::new(),
+            raise: biplane_kernel::controller::Raise::AtOnce,
             log: log(),
         }
     }

@@ -1,38 +1,39 @@
 //! The loop in which a gateway or a driver's target checks both planes of its routes: regularly, and at once when a route changes.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use biplane_edge::api::client::ApiClient;
+use biplane_kernel::controller::{
+    CarrierReport, GroupUsers, PathCheck, PathResult, PlaneChecked, RoutePaths, limits as kernel,
+};
+use biplane_kernel::domain::{Endpoint, Epoch, PlaneName, ServiceName};
 use futures_util::future::BoxFuture;
 use tokio::sync::watch;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep};
 
 use super::senders::Senders;
-use crate::edge::api::client::ApiClient;
-use crate::kernel::controller::{
-    CarrierReport, GroupUsers, PathCheck, PathResult, PlaneChecked, RoutePaths, limits as kernel,
-};
-use crate::kernel::domain::{Endpoint, Epoch, PlaneName, ServiceName, SortedMap};
-use crate::runtime::limits::{
+use crate::limits::{
     PATH_CHECK_EVERY, PATH_FAILURES, PATH_LOOK, PATH_LOOK_SETTLING, PATH_RECHECK, PATH_RETRY,
     PATH_SETTLES,
 };
 
 /// What a carrier follows for one route.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::runtime) struct Followed {
+pub(crate) struct Followed {
     pub(super) epoch: Epoch,
-    pub(super) upstream: SortedMap<PlaneName, Endpoint>,
+    pub(super) upstream: BTreeMap<PlaneName, Endpoint>,
 }
 
 /// The result of one check, and the address that accepted its connection.
 pub(super) type Checked = (PathResult, Option<IpAddr>);
 
 /// A gateway, or a driver's target.
-pub(in crate::runtime) trait Carrier: Send {
+pub(crate) trait Carrier: Send {
     /// The routes that it is set up for. None for a route of which no controller has told.
-    fn routes(&self) -> SortedMap<ServiceName, Option<Followed>>;
+    fn routes(&self) -> BTreeMap<ServiceName, Option<Followed>>;
 
     /// Begins a check. None if this carrier runs no checks.
     fn check(
@@ -133,7 +134,7 @@ impl Slot {
 /// The checks of all paths of one carrier.
 #[derive(Default)]
 struct Checker {
-    slots: SortedMap<Path, Slot>,
+    slots: BTreeMap<Path, Slot>,
     running: JoinSet<(Path, Checked)>,
 }
 
@@ -143,9 +144,9 @@ impl Checker {
         &mut self,
         carrier: &dyn Carrier,
         senders: &Senders,
-    ) -> SortedMap<ServiceName, RoutePaths> {
+    ) -> BTreeMap<ServiceName, RoutePaths> {
         let (now, checks) = (Instant::now(), senders.checks());
-        let (mut before, mut routes) = (std::mem::take(&mut self.slots), SortedMap::new());
+        let (mut before, mut routes) = (std::mem::take(&mut self.slots), BTreeMap::new());
         for (route, followed) in carrier.routes().into_iter().take(kernel::ROUTES_CHECKED) {
             let mut paths = RoutePaths::default();
             let wanted = checks.as_ref().and_then(|checks| checks.routes.get(&route));
@@ -197,7 +198,7 @@ impl Checker {
 }
 
 /// Checks and reports until it is dropped.
-pub(in crate::runtime) async fn run(mut carrier: impl Carrier, client: Arc<ApiClient>) {
+pub(crate) async fn run(mut carrier: impl Carrier, client: Arc<ApiClient>) {
     let reports = watch::Sender::<Option<Arc<CarrierReport>>>::new(None);
     let (mut checker, mut senders) =
         (Checker::default(), Senders::new(client, reports.subscribe()));
@@ -231,8 +232,8 @@ pub(in crate::runtime) async fn run(mut carrier: impl Carrier, client: Arc<ApiCl
 
 /// The paths that failed before, and now pass or have another upstream.
 fn repaired<'a>(
-    before: &'a SortedMap<ServiceName, RoutePaths>,
-    now: &'a SortedMap<ServiceName, RoutePaths>,
+    before: &'a BTreeMap<ServiceName, RoutePaths>,
+    now: &'a BTreeMap<ServiceName, RoutePaths>,
 ) -> impl Iterator<Item = (&'a ServiceName, &'a PlaneName)> {
     let paths = before
         .iter()

@@ -3,28 +3,29 @@
 //!
 //! Each kind has its own loop, so that a silent host delays no other kind.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_edge::dns::{Transfers, ask_serial};
+use biplane_edge::names::Names;
+use biplane_edge::names::knock;
+use biplane_edge::probe::{PathProber, unconnected};
+use biplane_kernel::controller::{
+    AddressCheck, AddressChecked, ControllerReport, HttpCheck, PathCheck, PathResult, View,
+};
+use biplane_kernel::domain::{Address, Endpoint, Epoch, GroupName};
+use biplane_kernel::ledger::Cluster;
 use futures_util::future::{join_all, select_ok};
 use futures_util::{FutureExt as _, StreamExt as _, stream};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::secondaries;
-use crate::edge::dns::{Transfers, ask_serial};
-use crate::edge::names::Names;
-use crate::edge::names::knock;
-use crate::edge::probe::{PathProber, unconnected};
-use crate::kernel::controller::{
-    AddressCheck, AddressChecked, ControllerReport, HttpCheck, PathCheck, PathResult, View,
-};
-use crate::kernel::domain::{Address, Endpoint, Epoch, GroupName, SortedMap, SortedSet};
-use crate::kernel::ledger::Cluster;
-use crate::runtime::effects::{Tools, knock as check_public_endpoint};
-use crate::runtime::inbox::Inbox;
-use crate::runtime::limits::{
+use crate::effects::{Tools, knock as check_public_endpoint};
+use crate::inbox::Inbox;
+use crate::limits::{
     PATH_CHECK_EVERY, PATH_FAILURES, PATH_QUERY, PATH_RECHECK, PATH_RETRY, PATHS_AT_ONCE,
     PUBLIC_ENDPOINTS_CHECKED, RARE_CHECK_EVERY,
 };
@@ -32,7 +33,7 @@ use crate::runtime::limits::{
 pub(super) type Views = watch::Receiver<Option<Arc<View>>>;
 
 /// What the loops of one controller share.
-pub(in crate::runtime) struct ControllerChecks {
+pub(crate) struct ControllerChecks {
     views: Views,
     tools: Tools,
     transfers: Option<Arc<Transfers>>,
@@ -40,7 +41,7 @@ pub(in crate::runtime) struct ControllerChecks {
 }
 
 impl ControllerChecks {
-    pub(in crate::runtime) fn new(
+    pub(crate) fn new(
         views: Views,
         tools: Tools,
         transfers: Option<Arc<Transfers>>,
@@ -52,7 +53,7 @@ impl ControllerChecks {
     }
 
     /// Checks, and reports to the kernel, until it is dropped.
-    pub(in crate::runtime) async fn run(self, inbox: Inbox) {
+    pub(crate) async fn run(self, inbox: Inbox) {
         tokio::join!(
             self.tell_kernel(inbox),
             self.addresses(),
@@ -173,7 +174,7 @@ impl ControllerChecks {
                     .addresses(&endpoint, Instant::now() + PATH_QUERY)
                     .await
                     .ok()?;
-                let ips: SortedSet<IpAddr> = found.iter().map(SocketAddr::ip).collect();
+                let ips: BTreeSet<IpAddr> = found.iter().map(SocketAddr::ip).collect();
                 Some((endpoint.host, ips.into_iter().collect::<Vec<_>>()))
             };
             let hosts: Vec<String> = view.wiring.host_names().iter().cloned().collect();
@@ -190,7 +191,7 @@ impl ControllerChecks {
             let (view, config) = self.configured().await;
             let routes = config.routes.iter().filter(|(_, route)| route.front_door.is_some());
             let check = |(name, route)| {
-                let (config, route): (&Cluster, &crate::kernel::ledger::GatewayRoute) =
+                let (config, route): (&Cluster, &biplane_kernel::ledger::GatewayRoute) =
                     (&config, route);
                 // During a shift, either plane may answer.
                 let checks: Vec<_> = match view.routes.get(&route.group) {
@@ -206,11 +207,10 @@ impl ControllerChecks {
                 });
                 fault.map(move |fault| (Clone::clone(name), fault.err()))
             };
-            let faults: SortedMap<_, _> =
-                join_all(routes.take(PUBLIC_ENDPOINTS_CHECKED).map(check))
-                    .await
-                    .into_iter()
-                    .collect();
+            let faults: BTreeMap<_, _> = join_all(routes.take(PUBLIC_ENDPOINTS_CHECKED).map(check))
+                .await
+                .into_iter()
+                .collect();
             let pause = pause_after(faults.values());
             self.set(|report| &mut report.public_endpoints, faults);
             self.pause(&view, pause).await;
@@ -228,7 +228,7 @@ impl ControllerChecks {
                 };
                 (server.to_string(), confirmed(attempt).await.err())
             };
-            let faults: SortedMap<_, _> =
+            let faults: BTreeMap<_, _> =
                 join_all(name_servers(&config).into_iter().map(ask)).await.into_iter().collect();
             let pause = pause_after(faults.values());
             self.set(|report| &mut report.name_servers, faults);
@@ -246,7 +246,7 @@ impl ControllerChecks {
                 let fault = knocked.err().filter(|error| !error.is_own());
                 (member.id, fault.map(|error| unconnected(&error).to_string()))
             });
-            let faults: SortedMap<_, _> = join_all(each).await.into_iter().collect();
+            let faults: BTreeMap<_, _> = join_all(each).await.into_iter().collect();
             let pause = pause_after(faults.values());
             self.set(|report| &mut report.controllers, faults);
             self.pause(&view, pause).await;
@@ -275,7 +275,7 @@ impl ControllerChecks {
                 confirmed(move || notifier.preflight(name, settings))
                     .map(move |fault| (name.clone(), fault.err()))
             });
-            let faults: SortedMap<_, _> = join_all(each).await.into_iter().collect();
+            let faults: BTreeMap<_, _> = join_all(each).await.into_iter().collect();
             let pause = pause_after(faults.values());
             self.set(|report| &mut report.receivers, faults);
             self.pause(&view, pause).await;
@@ -371,8 +371,8 @@ fn at_ports(failure: PathResult, ports: &[u16]) -> PathResult {
 }
 
 /// The controllers' DNS servers and the zones' other name server addresses, each with a zone to ask for.
-fn name_servers(config: &Cluster) -> SortedMap<Address, String> {
-    let mut servers = SortedMap::new();
+fn name_servers(config: &Cluster) -> BTreeMap<Address, String> {
+    let mut servers = BTreeMap::new();
     let own = || config.serving().filter_map(|member| member.dns_address.clone());
     // Resolvers ask only port 53. Controllers on other ports stand behind something that a check cannot know.
     let public = own().all(|address| address.to_string().ends_with(":53"));

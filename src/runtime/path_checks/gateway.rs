@@ -1,27 +1,26 @@
 //! A gateway as a carrier: its routes, its checks, and what its users got.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use biplane_edge::probe::local_addresses;
+use biplane_gateway::Gateway;
+use biplane_kernel::controller::limits::LISTENERS_REPORTED;
+use biplane_kernel::controller::{CarrierKind, CarrierReport, GroupUsers, PathCheck, UserCounts};
+use biplane_kernel::domain::{Endpoint, Epoch, GroupName, PlaneName, ServiceName};
+use biplane_kernel::shift::Traffic;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::carrier::{Carrier, Checked, Followed};
-use crate::edge::probe::local_addresses;
-use crate::gateway::Gateway;
-use crate::kernel::controller::limits::LISTENERS_REPORTED;
-use crate::kernel::controller::{CarrierKind, CarrierReport, GroupUsers, PathCheck, UserCounts};
-use crate::kernel::domain::{
-    Endpoint, Epoch, GroupName, PlaneName, ServiceName, SortedMap, SortedSet,
-};
-use crate::kernel::shift::Traffic;
-use crate::runtime::limits::{PATH_CHECK_EVERY, USERS_RECENT};
+use crate::limits::{PATH_CHECK_EVERY, USERS_RECENT};
 
-pub(in crate::runtime) struct GatewayCarrier {
+pub(crate) struct GatewayCarrier {
     gateway: Arc<Gateway>,
     changes: watch::Receiver<u64>,
-    activity: SortedMap<GroupName, Activity>,
+    activity: BTreeMap<GroupName, Activity>,
     /// Where it listens, and until when that is taken as current.
     listeners: (Vec<Endpoint>, Instant),
 }
@@ -33,7 +32,7 @@ struct Activity {
     last_user: Option<Instant>,
     busy: bool,
     /// The counts when the path to the active plane was last repaired. Users before that say nothing about it now.
-    before_repair: SortedMap<PlaneName, UserCounts>,
+    before_repair: BTreeMap<PlaneName, UserCounts>,
 }
 
 impl Activity {
@@ -61,18 +60,18 @@ impl Activity {
 }
 
 impl GatewayCarrier {
-    pub(in crate::runtime) fn new(gateway: Arc<Gateway>) -> Self {
+    pub(crate) fn new(gateway: Arc<Gateway>) -> Self {
         Self {
             changes: gateway.changes(),
             gateway,
-            activity: SortedMap::new(),
+            activity: BTreeMap::new(),
             listeners: (Vec::new(), Instant::now()),
         }
     }
 
     fn listeners(&mut self) -> Vec<Endpoint> {
         if Instant::now() >= self.listeners.1 {
-            let (mut all, local) = (SortedSet::new(), local_addresses());
+            let (mut all, local) = (BTreeSet::new(), local_addresses());
             for (address, _) in self.gateway.listening() {
                 let ips =
                     if address.ip().is_unspecified() { local.clone() } else { vec![address.ip()] };
@@ -91,7 +90,7 @@ impl GatewayCarrier {
 }
 
 impl Carrier for GatewayCarrier {
-    fn routes(&self) -> SortedMap<ServiceName, Option<Followed>> {
+    fn routes(&self) -> BTreeMap<ServiceName, Option<Followed>> {
         let known = self.gateway.followed().routes.into_iter();
         let known = known
             .map(|(name, it)| (name, Some(Followed { epoch: it.epoch, upstream: it.upstream })));
@@ -128,14 +127,14 @@ impl Carrier for GatewayCarrier {
     fn describe(&mut self) -> CarrierReport {
         let report = self.gateway.report();
         self.activity.retain(|group, _| report.groups.contains_key(group));
-        let mut users = SortedMap::new();
+        let mut users = BTreeMap::new();
         for (group, &epoch) in &report.groups {
             let idle = || Activity {
                 epoch,
                 count: 0,
                 last_user: None,
                 busy: false,
-                before_repair: SortedMap::new(),
+                before_repair: BTreeMap::new(),
             };
             let of_group = self
                 .activity

@@ -2,16 +2,16 @@
 
 use std::sync::Arc;
 
+use biplane_edge::dns::{SecondaryAddress, Transfers, ask_serial};
+use biplane_kernel::controller::limits::{VERIFY_PAUSE, ZONES_ASKED};
+use biplane_kernel::controller::{ControllerReport, SecondaryChecked, View};
+use biplane_kernel::zone::is_newer;
 use futures_util::future::join_all;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::controller::{Views, confirmed};
-use crate::edge::dns::{SecondaryAddress, Transfers, ask_serial};
-use crate::kernel::controller::limits::{VERIFY_PAUSE, ZONES_ASKED};
-use crate::kernel::controller::{ControllerReport, SecondaryChecked, View};
-use crate::kernel::zone::is_newer;
-use crate::runtime::limits::{PATH_CHECK_EVERY, PATH_QUERY, PATH_RECHECK, SECONDARY_STALE};
+use crate::limits::{PATH_CHECK_EVERY, PATH_QUERY, PATH_RECHECK, SECONDARY_STALE};
 
 /// Runs until it is dropped.
 pub(super) async fn watch(

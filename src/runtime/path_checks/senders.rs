@@ -2,22 +2,22 @@
 //!
 //! Each controller is asked separately. That shows which of them the carrier could follow after the loss of a site.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_edge::api::client::ApiClient;
+use biplane_kernel::controller::limits::PATH_REPORT_LIFE;
+use biplane_kernel::controller::{CarrierChecks, CarrierReport};
+use biplane_kernel::domain::{Address, MemberName};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use crate::edge::api::client::ApiClient;
-use crate::kernel::controller::limits::PATH_REPORT_LIFE;
-use crate::kernel::controller::{CarrierChecks, CarrierReport};
-use crate::kernel::domain::{Address, MemberName, SortedMap, SortedSet};
-
 type Reports = watch::Receiver<Option<Arc<CarrierReport>>>;
 
 /// The last answer of each controller, and when it came.
-type Answers = SortedMap<MemberName, (Arc<CarrierChecks>, Instant)>;
+type Answers = BTreeMap<MemberName, (Arc<CarrierChecks>, Instant)>;
 
 pub(super) struct Senders {
     client: Arc<ApiClient>,
@@ -54,7 +54,7 @@ impl Senders {
     }
 
     /// The controllers that have accepted a report lately.
-    pub(super) fn reached(&self) -> SortedSet<MemberName> {
+    pub(super) fn reached(&self) -> BTreeSet<MemberName> {
         let answers = self.answers.borrow();
         answers
             .iter()

@@ -1,20 +1,21 @@
 //! A driver's target as a carrier. The driver checks the planes only if the target runs on its own host.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use biplane_edge::actuate::{Kind, State, Status, TargetSettings};
+use biplane_edge::names::Names;
+use biplane_edge::probe::PathProber;
+use biplane_edge::probe::local_addresses;
+use biplane_kernel::controller::{CarrierKind, CarrierReport, PathCheck};
+use biplane_kernel::domain::{Incarnation, PlaneName, ServiceName};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use tokio::sync::watch;
 
 use super::carrier::{Carrier, Checked, Followed};
-use crate::edge::actuate::{Kind, State, Status, TargetSettings};
-use crate::edge::names::Names;
-use crate::edge::probe::PathProber;
-use crate::edge::probe::local_addresses;
-use crate::kernel::controller::{CarrierKind, CarrierReport, PathCheck};
-use crate::kernel::domain::{Incarnation, PlaneName, ServiceName, SortedMap};
 
-pub(in crate::runtime) struct TargetCarrier {
+pub(crate) struct TargetCarrier {
     route: ServiceName,
     blank: CarrierReport,
     status: watch::Receiver<Status>,
@@ -23,7 +24,7 @@ pub(in crate::runtime) struct TargetCarrier {
 }
 
 impl TargetCarrier {
-    pub(in crate::runtime) fn new(
+    pub(crate) fn new(
         target: &TargetSettings,
         incarnation: Incarnation,
         status: watch::Receiver<Status>,
@@ -43,7 +44,7 @@ impl TargetCarrier {
 }
 
 impl Carrier for TargetCarrier {
-    fn routes(&self) -> SortedMap<ServiceName, Option<Followed>> {
+    fn routes(&self) -> BTreeMap<ServiceName, Option<Followed>> {
         let wanted = self.status.borrow().wanted.clone();
         let followed = wanted.map(|it| Followed { epoch: it.epoch, upstream: it.upstream.clone() });
         [(self.route.clone(), followed)].into()

@@ -4,35 +4,37 @@
 #[path = "../../edge/transport/fixture.rs"]
 mod fixture;
 
+use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
+use biplane_edge::api::Backend;
+use biplane_edge::device::Devices;
+use biplane_edge::identity::{Current, MemberTls, Trust};
+use biplane_edge::names::Names;
+use biplane_edge::notify::Notifier;
+use biplane_edge::probe::Programs;
+use biplane_edge::transport::{Identify, Peer, TransportSettings};
+use biplane_kernel::consensus::Recovered;
+use biplane_kernel::controller::{Action, Output, Response, SwitchKind, SwitchRequest};
+use biplane_kernel::domain::{
+    Address, GroupName, Incarnation, MemberId, Moment, ProbeFault, ProbeOrder, ProbeResult,
+    ProbeTimings,
+};
+use biplane_kernel::ledger::Cluster;
+use biplane_kernel::zone::EpochRecord;
 use tokio::net::TcpListener;
 
 use self::fixture::{Ca, identify, name_of};
 use super::super::effects::{AskDns, Tools};
 use super::super::fixture::{EAST, cluster};
 use super::*;
-use crate::edge::api::Backend;
-use crate::edge::device::Devices;
-use crate::edge::names::Names;
-use crate::edge::notify::Notifier;
-use crate::edge::probe::Programs;
-use crate::edge::transport::{Identify, Peer, TransportSettings};
-use crate::kernel::consensus::Recovered;
-use crate::kernel::controller::{Action, Output, Response, SwitchKind, SwitchRequest};
-use crate::kernel::domain::{
-    Address, GroupName, Incarnation, MemberId, Moment, ProbeFault, ProbeOrder, ProbeResult,
-    ProbeTimings, SortedMap,
-};
-use crate::kernel::ledger::Cluster;
-use crate::kernel::zone::EpochRecord;
 
 const PATIENCE: Duration = Duration::from_secs(30);
 
-type Views = Arc<Mutex<SortedMap<SocketAddr, watch::Receiver<Option<Arc<View>>>>>>;
+type Views = Arc<Mutex<BTreeMap<SocketAddr, watch::Receiver<Option<Arc<View>>>>>>;
 
 /// A disk that survives its shell.
 #[derive(Clone, Default)]
@@ -104,7 +106,7 @@ impl World {
             None => TcpListener::bind(member.member_address.to_string()).await.unwrap(),
         };
         let tls = self.ca.tls(&name_of(id));
-        let peer = |(id, member): (&MemberId, &crate::kernel::ledger::Member)| {
+        let peer = |(id, member): (&MemberId, &biplane_kernel::ledger::Member)| {
             (*id, Peer { address: member.member_address.clone(), server_name: name_of(id.0) })
         };
         let settings = TransportSettings {
@@ -115,7 +117,7 @@ impl World {
             tls,
             observers: Arc::new(|_| None),
             identify: identify(),
-            lineage: crate::kernel::domain::Lineage::default(),
+            lineage: biplane_kernel::domain::Lineage::default(),
         };
         let (sender, incoming) = mpsc::channel(64);
         let disk = self.disks[index].clone();
@@ -129,9 +131,9 @@ impl World {
                 certificate_until: None,
                 recovered: disk.recover(),
                 seed: id,
-                log_entries: crate::kernel::controller::limits::LOG_ENTRIES,
-                ruleset: crate::kernel::ledger::RULESET,
-                raise: crate::kernel::controller::Raise::AtOnce,
+                log_entries: biplane_kernel::controller::limits::LOG_ENTRIES,
+                ruleset: biplane_kernel::ledger::RULESET,
+                raise: biplane_kernel::controller::Raise::AtOnce,
                 learned: Default::default(),
             },
             clock: Clock,
@@ -319,9 +321,9 @@ fn a_fresh_node_that_nobody_answers_sleeps_between_its_timers() {
         certificate_until: None,
         recovered: Disk::default().recover(),
         seed: 7,
-        log_entries: crate::kernel::controller::limits::LOG_ENTRIES,
-        ruleset: crate::kernel::ledger::RULESET,
-        raise: crate::kernel::controller::Raise::AtOnce,
+        log_entries: biplane_kernel::controller::limits::LOG_ENTRIES,
+        ruleset: biplane_kernel::ledger::RULESET,
+        raise: biplane_kernel::controller::Raise::AtOnce,
         learned: Default::default(),
     };
     let mut controller = Controller::start(now, boot).unwrap();

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use biplane_kernel::domain::{ServiceName, whole_ms};
+use biplane_kernel::ledger::{Budget, Cluster, Mode};
+use biplane_kernel::switchover::Hooks;
+
 use super::group;
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::{ServiceName, whole_ms};
-use crate::kernel::ledger::{Budget, Cluster, Mode};
-use crate::kernel::switchover::Hooks;
 
 /// How many other configurations there are.
 pub const OTHERS: u64 = 8;
@@ -96,6 +96,6 @@ fn apart(cluster: &mut Cluster) {
         name.name = format!("{extra}.{}", zone.origin);
         name.group = extra.clone();
         zone.names.push(name);
-        zone.names.order_by(|one, other| one.name.cmp(&other.name));
+        zone.names.sort_by(|one, other| one.name.cmp(&other.name));
     }
 }

@@ -1,7 +1,7 @@
 //! The load of the group: a daily wave with bursts, spread evenly or unevenly over the planes.
 
 use super::ONE;
-use crate::sim::rng::Rng;
+use crate::rng::Rng;
 
 /// Windows in a day.
 pub(super) const DAY: u32 = 8_640;

@@ -2,16 +2,16 @@
 
 use std::ops::Range;
 
-use biplane_wire::Encode;
+use serde::Serialize;
 
 use super::ONE;
-use crate::sim::rng::Rng;
+use crate::rng::Rng;
 
 /// Episodes in one seed.
 const EPISODES: usize = 4;
 
 /// What happens in an episode.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Kind {
     /// One service on one plane works 2 to 10 times slower.

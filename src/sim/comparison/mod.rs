@@ -1,7 +1,7 @@
 //! Tests the plane comparison on a model: services that call each other on two planes, under noisy probes, load and faults.
 //!
-//! The model feeds the kernel's [`Window`](crate::kernel::insight::Window)s answer by answer, and its
-//! [`Comparison`](crate::kernel::insight::Comparison) window by window, as a controller does. It leaves out the cluster, so a
+//! The model feeds the kernel's [`Window`](biplane_kernel::insight::Window)s answer by answer, and its
+//! [`Comparison`](biplane_kernel::insight::Comparison) window by window, as a controller does. It leaves out the cluster, so a
 //! simulated day takes a fraction of a second. Factors are in thousandths.
 
 mod demand;

@@ -1,13 +1,14 @@
 //! Judges the comparison's results against the faults that were injected.
 
-use biplane_wire::Encode;
+use std::collections::BTreeMap;
+
+use biplane_kernel::insight::{Assessment, Signal, WINDOW_SECONDS};
+use serde::Serialize;
 
 use super::faults::{Episode, Kind};
-use crate::kernel::domain::SortedMap;
-use crate::kernel::insight::{Assessment, Signal, WINDOW_SECONDS};
 
 /// A plane that was named although it had no fault of its own.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Mistake {
     /// The seed of the run.
     pub seed: u64,
@@ -27,7 +28,7 @@ pub struct Score {
     /// Episodes in which some service was at least twice as slow, or at least 60 probes failed.
     pub episodes: u64,
     /// Those that got the right result (their plane, or "shared"), counted by the seconds that it took.
-    pub delays: SortedMap<u64, u64>,
+    pub delays: BTreeMap<u64, u64>,
     /// Those found that have one service as their cause.
     pub with_culprit: u64,
     /// Those of them in which it was the first culprit at once.
@@ -58,7 +59,7 @@ pub struct Outcome {
     /// Each time that a plane without a fault was named.
     pub mistakes: Vec<Mistake>,
     /// By kind of episode.
-    pub scores: SortedMap<Kind, Score>,
+    pub scores: BTreeMap<Kind, Score>,
 }
 
 impl Outcome {

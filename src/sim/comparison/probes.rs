@@ -1,9 +1,10 @@
 //! Probes: what observers measure of the truth, with the noise of real machines and networks.
 
+use biplane_kernel::insight::{Reading, Window};
+
 use super::ONE;
 use super::stack::Truth;
-use crate::kernel::insight::{Reading, Window};
-use crate::sim::rng::Rng;
+use crate::rng::Rng;
 
 /// Windows after a stall in which the same plane has no other. Two in a row would be a slowdown.
 const STALLS_APART: u32 = 6;

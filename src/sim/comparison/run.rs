@@ -1,12 +1,13 @@
 //! One run: the model drives the comparison, and the oracle watches.
 
+use biplane_kernel::insight::{Assessment, Comparison, LEARNING_WINDOWS};
+
 use super::demand::{DAY, Demand, Load};
 use super::faults::{self, Episode, Fault, Kind};
 use super::oracle::{Oracle, Outcome};
 use super::probes::Probes;
 use super::stack::Stack;
-use crate::kernel::insight::{Assessment, Comparison, LEARNING_WINDOWS};
-use crate::sim::rng::{Rng, Stream};
+use crate::rng::{Rng, Stream};
 
 /// Windows after the last episode, in which its end must not be blamed on a plane.
 const AFTERMATH: u32 = 30;

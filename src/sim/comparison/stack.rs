@@ -1,9 +1,10 @@
 //! The services of one group, and how they truly do on each plane.
 
+use biplane_kernel::insight::Calls;
+
 use super::ONE;
 use super::faults::{Effect, Fault};
-use crate::kernel::insight::Calls;
-use crate::sim::rng::Rng;
+use crate::rng::Rng;
 
 const MILLION: u64 = 1_000_000;
 

@@ -5,15 +5,15 @@
 
 mod target;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_edge::actuate::{Answer, Call, CallId, Failure, Reconciler, Request, Timing, Wanted};
+use biplane_kernel::domain::{Endpoint, Epoch, GroupName, Moment, PlaneName, ServiceName};
+
 use super::queue::{MS, Micros, Queue, SECOND};
 use super::rng::{Rng, Stream};
-use crate::edge::actuate::{Answer, Call, CallId, Failure, Reconciler, Request, Timing, Wanted};
-use crate::kernel::domain::{
-    Endpoint, Epoch, GroupName, Moment, PlaneName, ServiceName, SortedMap,
-};
 pub use target::Flaw;
 use target::Target;
 
@@ -29,7 +29,7 @@ const LATE: Micros = 5 * SECOND;
 const END: Micros = STORM + 30 * SECOND;
 
 /// How often each fault happened in a run, by name.
-pub type Faults = SortedMap<&'static str, u64>;
+pub type Faults = BTreeMap<&'static str, u64>;
 
 #[derive(Debug)]
 enum Event {

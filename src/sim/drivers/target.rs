@@ -1,7 +1,7 @@
 //! A simulated target: a stamp and two values, like the A and AAAA records of a name.
 
-use crate::edge::actuate::{Observed, Stamp, Wanted};
-use crate::kernel::domain::{Epoch, PlaneName};
+use biplane_edge::actuate::{Observed, Stamp, Wanted};
+use biplane_kernel::domain::{Epoch, PlaneName};
 
 /// A breach of the contract of targets, which a run must find.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

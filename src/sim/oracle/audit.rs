@@ -1,27 +1,27 @@
 //! The audit trail is one hash chain: the same link at the same index on every node and in every life of its process, each
 //! from the one before, nothing skipped, and one for every entry that was applied.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use biplane_kernel::consensus::PersistBatch;
+use biplane_kernel::controller::View;
+use biplane_kernel::ledger::AuditRecord;
 use sha2::{Digest, Sha256};
 
 use super::{Book, Committed, Finding, Oracle};
-use crate::kernel::consensus::PersistBatch;
-use crate::kernel::controller::View;
-use crate::kernel::domain::{SortedMap, SortedSet};
-use crate::kernel::ledger::AuditRecord;
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 /// The chain as nodes gave it out.
 #[derive(Debug, Default)]
 pub(super) struct Audit {
     /// By index; with how many there are up to this one.
-    links: SortedMap<u64, (AuditRecord, u64)>,
+    links: BTreeMap<u64, (AuditRecord, u64)>,
     /// Up to which index each node gave out its links.
-    last: SortedMap<usize, u64>,
+    last: BTreeMap<usize, u64>,
     /// Up to which indexes the snapshots that it wrote have them. What stood in the log before one is applied first, and
     /// the next one may be written meanwhile.
-    taken: SortedMap<usize, SortedSet<u64>>,
+    taken: BTreeMap<usize, BTreeSet<u64>>,
 }
 
 /// The head after an entry: SHA-256 of the head before, index, term and bytes, in hexadecimal digits.

@@ -1,16 +1,16 @@
 //! What the oracles see: logs and disks as they were written, entries with their true times, the committed
 //! chain, every probe. Kept from observable things only; no decision of the kernel is asked for.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
+use biplane_kernel::consensus::{PersistBatch, Recovered};
+use biplane_kernel::domain::{GroupName, Incarnation, MemberId, WallTime};
+use biplane_kernel::ledger::{Cluster, Command, Envelope, FAILBACK, Ledger};
+use biplane_kernel::switchover::Switchover;
+
 use super::{Memberships, Reports, Settings};
-use crate::kernel::consensus::{PersistBatch, Recovered};
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::{GroupName, Incarnation, MemberId, SortedMap, WallTime};
-use crate::kernel::ledger::{Cluster, Command, Envelope, FAILBACK, Ledger};
-use crate::kernel::switchover::Switchover;
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 /// One entry that some node wrote.
 #[derive(Clone, Debug)]
@@ -30,7 +30,7 @@ pub struct Terms {
     base: (u64, u64),
     terms: VecDeque<u64>,
     /// What compactions took away and nobody has shown as applied yet.
-    compacted: SortedMap<u64, u64>,
+    compacted: BTreeMap<u64, u64>,
 }
 
 impl Terms {
@@ -142,7 +142,7 @@ pub struct NodeBook {
 #[derive(Debug, Default)]
 pub struct Book {
     /// By (index, term).
-    pub entries: SortedMap<(u64, u64), Known>,
+    pub entries: BTreeMap<(u64, u64), Known>,
     /// By node.
     pub nodes: Vec<NodeBook>,
     /// The index of the last restore; 0 before the first.
@@ -154,21 +154,21 @@ pub struct Book {
     /// Its memberships.
     pub memberships: Memberships,
     /// The place of each member that joined later.
-    pub seats: SortedMap<MemberId, usize>,
+    pub seats: BTreeMap<MemberId, usize>,
     /// What observers report in it.
     pub reports: Reports,
     /// What wall clocks showed at the beginning, in milliseconds; nothing once one of them has jumped.
     pub wall_began: Option<WallTime>,
     /// Probes by who, what and where.
-    pub probes: SortedMap<Watched, VecDeque<ProbeSeen>>,
+    pub probes: BTreeMap<Watched, VecDeque<ProbeSeen>>,
     /// When each observer's process reached another site: probes that were answered, from when to when.
-    pub outside: SortedMap<(MemberId, Incarnation), VecDeque<(Micros, Micros)>>,
+    pub outside: BTreeMap<(MemberId, Incarnation), VecDeque<(Micros, Micros)>>,
     /// Since when all members run and hear each other at once.
     pub calm_since: Option<Micros>,
     /// Since when everybody has heard at once what gateways say, too.
     pub heard_since: Option<Micros>,
     /// Since when a critical service of a group has truly been bad on a plane: by group, plane, service.
-    pub bad_since: SortedMap<(GroupName, usize, usize), Micros>,
+    pub bad_since: BTreeMap<(GroupName, usize, usize), Micros>,
     /// Since when nothing at all speaks against any plane: no sick service, no cut way, no lost probe.
     pub well_since: Option<Micros>,
     /// No clock of a member ran faster or slower by more, in millionths.
@@ -327,7 +327,7 @@ impl Book {
         let falls = self.sleeps.iter().map(|(from, _)| (*from, 1_i32));
         let wakes = self.sleeps.iter().map(|(_, until)| (*until, -1));
         let mut turns: Vec<(Micros, i32)> = falls.chain(wakes).collect();
-        turns.order();
+        turns.sort();
         let (mut asleep, mut since, mut slept) = (0, 0, 0);
         for (at, change) in turns {
             if 2 * asleep > i32::try_from(self.nodes.len()).unwrap_or(i32::MAX) {

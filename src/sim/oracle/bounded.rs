@@ -2,31 +2,30 @@
 //! a time, and nobody is asked about it again and again. Since ruleset 8 a dwell begins with an automatic switchover alone, and a dead plane
 //! is left within it, once.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::{AskId, GroupName, HealthState, ServiceName, SwitchoverId};
+use biplane_kernel::ledger::{Cluster, Command, FAILBACK};
+use biplane_kernel::switchover::{Event, Kind, Switchover};
+
 use super::{Book, Committed, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{
-    AskId, GroupName, HealthState, ServiceName, SortedMap, SortedSet, SwitchoverId,
-};
-use crate::kernel::ledger::{Cluster, Command, FAILBACK};
-use crate::kernel::switchover::{Event, Kind, Switchover};
-use crate::sim::queue::{MS, Micros, SECOND};
+use crate::queue::{MS, Micros, SECOND};
 
 /// What was decided and routed when, in true time.
 #[derive(Debug, Default)]
 pub(super) struct Bounded {
     /// When a step that moves a route was first logged. One that is refused and comes again errs short.
-    stepped: SortedMap<(SwitchoverId, Event), Micros>,
-    judged: SortedSet<SwitchoverId>,
+    stepped: BTreeMap<(SwitchoverId, Event), Micros>,
+    judged: BTreeSet<SwitchoverId>,
     /// The entries that raised the ruleset.
-    raised: SortedMap<u64, u32>,
+    raised: BTreeMap<u64, u32>,
     /// The index and the time of each automatic one.
-    decided: SortedMap<GroupName, Vec<(u64, Micros)>>,
+    decided: BTreeMap<GroupName, Vec<(u64, Micros)>>,
     /// The newest ask, and when each was first shown.
-    asked: (Option<AskId>, SortedMap<GroupName, VecDeque<Micros>>),
+    asked: (Option<AskId>, BTreeMap<GroupName, VecDeque<Micros>>),
 }
 
 /// Since this ruleset a person's switch makes no automatic one wait, and a dead plane is left at once.
@@ -166,7 +165,7 @@ impl Oracle for Bounded {
 
     fn published(&mut self, book: &Book, at: Micros, _node: usize, view: &View) -> Finding {
         self.ask(at, view)?;
-        let mut in_flight: SortedMap<&GroupName, SwitchoverId> = SortedMap::new();
+        let mut in_flight: BTreeMap<&GroupName, SwitchoverId> = BTreeMap::new();
         for (id, switchover) in view.ledger.switchovers() {
             if switchover.state.in_flight()
                 && let Some(other) = in_flight.insert(&switchover.group, *id)

@@ -1,11 +1,14 @@
 //! What is arranged for a time of the calendar is done at that time, once, whoever leads: each time begins one drill at most, and none
 //! is passed over.
 
+use std::collections::BTreeMap;
+
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::{DrillId, GroupName, WallTime};
+use biplane_kernel::ledger::{self, Cluster, FreezeWindow};
+
 use super::{Book, End, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{DrillId, GroupName, SortedMap, WallTime};
-use crate::kernel::ledger::{self, Cluster, FreezeWindow};
-use crate::sim::queue::{Micros, SECOND};
+use crate::queue::{Micros, SECOND};
 
 /// Times of the simulator's calendars are minutes.
 const MINUTE: u64 = 60_000;
@@ -18,7 +21,7 @@ const ELECTED: Micros = 4 * SECOND;
 /// What began by itself, by group and time.
 #[derive(Debug, Default)]
 pub(super) struct Calendar {
-    begun: SortedMap<(GroupName, WallTime), DrillId>,
+    begun: BTreeMap<(GroupName, WallTime), DrillId>,
     shown: u64,
 }
 

@@ -1,9 +1,10 @@
 //! Convergence: when a healed quorum has come to rest, its members that have applied the same hold the same state, to
 //! the last byte, and none is far behind.
 
+use std::collections::BTreeMap;
+
 use super::{Book, End, Finding, Oracle};
-use crate::kernel::domain::SortedMap;
-use crate::sim::rest::BEHIND;
+use crate::rest::BEHIND;
 
 /// It looks at the end only.
 #[derive(Debug, Default)]
@@ -15,7 +16,7 @@ impl Oracle for Convergence {
     }
 
     fn ended(&mut self, _book: &Book, end: &End<'_>) -> Finding {
-        let mut states: SortedMap<u64, (u64, String)> = SortedMap::new();
+        let mut states: BTreeMap<u64, (u64, String)> = BTreeMap::new();
         let highest = end.healthy.iter().map(|view| view.applied).max().unwrap_or_default();
         for view in &end.healthy {
             let digest = view.ledger.digest();

@@ -1,20 +1,22 @@
 //! Whoever is to be told of alarms is told of each, or it waits for him: what the log calls told has been handed over, and what it does
 //! not waits in the queue.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::{EventId, NotifyName};
+use biplane_kernel::ledger::Alarms;
+
 use super::{Book, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{EventId, NotifyName, SortedSet};
-use crate::kernel::ledger::Alarms;
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 /// Notices that somebody is still to be told, and what was handed over.
 #[derive(Debug, Default)]
 pub(super) struct Delivered {
-    waiting: SortedSet<EventId>,
+    waiting: BTreeSet<EventId>,
     newest: EventId,
-    handed: SortedSet<(NotifyName, EventId)>,
+    handed: BTreeSet<(NotifyName, EventId)>,
     last: Option<Arc<Alarms>>,
     shown: u64,
 }

@@ -2,25 +2,28 @@
 //! group at home, and had it stay away for as long as was wanted; one that takes too long turns back; and one that is over has left
 //! nothing behind.
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::{DrillId, GroupName, SwitchoverId, Verdict};
+use biplane_kernel::drill::{Drill, DrillKind, State};
+use biplane_kernel::ledger::{self, Command};
+use biplane_kernel::switchover::Switchover;
+
 use super::fold::{Fold, Guarded};
 use super::{Book, Committed, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{DrillId, GroupName, SortedMap, SortedSet, SwitchoverId, Verdict};
-use crate::kernel::drill::{Drill, DrillKind, State};
-use crate::kernel::ledger::{self, Command};
-use crate::kernel::switchover::Switchover;
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 /// The oracle's own count of the log.
 #[derive(Debug, Default)]
 pub(super) struct Drills {
     fold: Fold,
     /// The groups with which drills were wanted, by index, each with what was frozen then.
-    wanted: SortedMap<u64, Vec<(GroupName, DrillKind, Guarded)>>,
+    wanted: BTreeMap<u64, Vec<(GroupName, DrillKind, Guarded)>>,
     /// What was frozen after each entry, where it changed.
-    after: SortedMap<u64, Guarded>,
-    judged: SortedSet<SwitchoverId>,
-    ended: SortedSet<DrillId>,
+    after: BTreeMap<u64, Guarded>,
+    judged: BTreeSet<SwitchoverId>,
+    ended: BTreeSet<DrillId>,
     /// The highest index that any controller has published.
     shown: u64,
 }

@@ -1,18 +1,18 @@
 //! P5, durable: what is shown as applied lies on a majority of disks and on the disk of whoever shows it; what a
 //! client was told is in the log, for good; and the order of the log is one that every client can have seen.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::{Book, Committed, End, Finding, Oracle, majority};
-use crate::kernel::controller::View;
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::SortedMap;
-use crate::kernel::ledger::{
+use biplane_kernel::controller::View;
+use biplane_kernel::ledger::{
     AbortEvacuationCommand, Cluster, Command, DrillCommand, EvacuateCommand, InterveneCommand,
     MemberCommand, ShiftCommand, SteerCommand,
 };
-use crate::sim::client::{Heard, Op, Wish};
-use crate::sim::queue::Micros;
+
+use super::{Book, Committed, End, Finding, Oracle, majority};
+use crate::client::{Heard, Op, Wish};
+use crate::queue::Micros;
 
 /// Where each client's command stands in the log.
 #[derive(Debug)]
@@ -20,12 +20,12 @@ pub(super) struct Durable {
     members: usize,
     /// By the reason that the client gave, which names its request: every place, since one that was refused may
     /// be asked again.
-    logged: SortedMap<String, Vec<u64>>,
+    logged: BTreeMap<String, Vec<u64>>,
 }
 
 impl Durable {
     pub(super) fn new(cluster: &Arc<Cluster>) -> Self {
-        Self { members: cluster.members.len(), logged: SortedMap::new() }
+        Self { members: cluster.members.len(), logged: BTreeMap::new() }
     }
 
     /// The place of a request in the log's order; nothing for one whose effect no client was told.
@@ -125,7 +125,7 @@ impl Oracle for Durable {
             events.push((op.asked, false, place, number));
             events.push((answered, true, place, number));
         }
-        events.order();
+        events.sort();
         let mut highest = 0;
         for (_, answer, place, number) in events {
             if !answer {

@@ -1,12 +1,13 @@
 //! Raft, election safety: at most one leader in a term (Raft paper, figure 3).
 
+use std::collections::BTreeMap;
+
 use super::{Book, Finding, Oracle};
-use crate::kernel::domain::SortedMap;
 
 /// Who led each term.
 #[derive(Debug, Default)]
 pub(super) struct ElectionSafety {
-    leaders: SortedMap<u64, usize>,
+    leaders: BTreeMap<u64, usize>,
 }
 
 impl Oracle for ElectionSafety {

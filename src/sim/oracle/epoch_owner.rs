@@ -1,11 +1,14 @@
 //! P1, where the far side refuses older epochs: whatever writes there, watched or not, early or late, of each epoch one plane does.
 
+use std::collections::BTreeMap;
+
+use biplane_kernel::domain::{Epoch, GroupName};
+
 use super::{Finding, Oracle};
-use crate::kernel::domain::{Epoch, GroupName, SortedMap};
 
 /// The newest epoch at which a store took a write of each group, and from which plane.
 #[derive(Debug, Default)]
-pub(super) struct EpochOwner(SortedMap<GroupName, (Epoch, usize)>);
+pub(super) struct EpochOwner(BTreeMap<GroupName, (Epoch, usize)>);
 
 impl Oracle for EpochOwner {
     fn name(&self) -> &'static str {
@@ -25,7 +28,7 @@ impl Oracle for EpochOwner {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::cluster::group;
+    use crate::cluster::group;
 
     #[test]
     fn an_epoch_that_two_planes_write_at_is_found() {

@@ -1,23 +1,25 @@
 //! The record of an evacuation says where its groups are: one that has left the plane is not there, unless somebody brought it back;
 //! one that it moved is not listed as staying; and none is forgotten.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::{EvacuationId, GroupName};
+use biplane_kernel::ledger::Evacuation;
+use biplane_kernel::switchover::{State, Switchover};
+
 use super::{Book, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{EvacuationId, GroupName, SortedMap, SortedSet};
-use crate::kernel::ledger::Evacuation;
-use crate::kernel::switchover::{State, Switchover};
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 /// What was said of each.
 #[derive(Debug, Default)]
 pub(super) struct Evacuations {
-    listed: SortedMap<EvacuationId, SortedSet<GroupName>>,
+    listed: BTreeMap<EvacuationId, BTreeSet<GroupName>>,
     /// Groups that were looked at when they were first said to have left.
-    left: SortedSet<(EvacuationId, GroupName)>,
+    left: BTreeSet<(EvacuationId, GroupName)>,
     /// The same for groups that were said to stay.
-    stayed: SortedSet<(EvacuationId, GroupName)>,
+    stayed: BTreeSet<(EvacuationId, GroupName)>,
     shown: u64,
 }
 

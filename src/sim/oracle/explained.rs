@@ -1,12 +1,15 @@
 //! P8, explained: each decision stands in the records with who made it, why, by which configuration, and what each guard
 //! said; one that ended says how.
 
+use std::collections::BTreeSet;
+
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::SwitchoverId;
+use biplane_kernel::ledger::Mode;
+use biplane_kernel::switchover::{Kind, Switchover};
+
 use super::{Book, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{SortedSet, SwitchoverId};
-use crate::kernel::ledger::Mode;
-use crate::kernel::switchover::{Kind, Switchover};
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 /// Since this ruleset the guards stand in the record.
 const GUARDS_SINCE: u32 = 3;
@@ -14,9 +17,9 @@ const GUARDS_SINCE: u32 = 3;
 /// What was looked at.
 #[derive(Debug, Default)]
 pub(super) struct Explained {
-    seen: SortedSet<SwitchoverId>,
+    seen: BTreeSet<SwitchoverId>,
     /// Of them, those that have not ended.
-    live: SortedSet<SwitchoverId>,
+    live: BTreeSet<SwitchoverId>,
 }
 
 /// What is missing in the record of a decision, or does not fit the log.

@@ -2,18 +2,20 @@
 //! showed, and stays there when it hears nobody; a DNS server says what its node shows, or a newer route that another one showed. (That nodes without a quorum show
 //! nothing new is for `durable`: what is shown is on the disks of a majority.)
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::{Epoch, GroupName, PlaneName, Route};
+
 use super::{Book, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{Epoch, GroupName, PlaneName, Route, SortedMap};
-use crate::sim::gateway::Gateway;
-use crate::sim::queue::Micros;
+use crate::gateway::Gateway;
+use crate::queue::Micros;
 
 /// What a node showed last.
 #[derive(Debug)]
 struct Shown {
-    routes: Arc<SortedMap<GroupName, Route>>,
+    routes: Arc<BTreeMap<GroupName, Route>>,
     /// The planes of its configuration, in order.
     planes: Vec<PlaneName>,
 }
@@ -22,8 +24,8 @@ struct Shown {
 #[derive(Debug, Default)]
 pub(super) struct FailStatic {
     /// Where each epoch of a group leads.
-    leads: SortedMap<(GroupName, Epoch), PlaneName>,
-    nodes: SortedMap<usize, Shown>,
+    leads: BTreeMap<(GroupName, Epoch), PlaneName>,
+    nodes: BTreeMap<usize, Shown>,
 }
 
 impl FailStatic {

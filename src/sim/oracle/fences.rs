@@ -1,9 +1,10 @@
 //! A fence ends what it names, for good, and nothing else: no process of a host asks again for an epoch that its disk knows to be
 //! fenced, and none that may act at a newer epoch stops for the fence of an older one.
 
+use biplane_kernel::domain::{Epoch, GroupName};
+
 use super::{Finding, Oracle};
-use crate::kernel::domain::{Epoch, GroupName};
-use crate::sim::holders::holder_name;
+use crate::holders::holder_name;
 
 #[derive(Debug, Default)]
 pub(super) struct Fences;

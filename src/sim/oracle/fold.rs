@@ -1,13 +1,14 @@
 //! Freezes and drains as the log has them: a fold of the oracles' own, for all who judge by them.
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use biplane_kernel::domain::{FreezeName, GroupName, LedgerTime, PlaneName, WallTime, whole_ms};
+use biplane_kernel::ledger::{Cluster, Command, FreezeWindow, RequestKey};
+
 use super::{Book, Committed};
-use crate::kernel::domain::{
-    FreezeName, GroupName, LedgerTime, PlaneName, SortedMap, SortedSet, WallTime, whole_ms,
-};
-use crate::kernel::ledger::{Cluster, Command, FreezeWindow, RequestKey};
 
 /// What is frozen, and what is drained.
-pub(super) type Guarded = (SortedSet<GroupName>, SortedSet<PlaneName>);
+pub(super) type Guarded = (BTreeSet<GroupName>, BTreeSet<PlaneName>);
 
 /// A group's freeze.
 #[derive(Clone, Debug)]
@@ -23,15 +24,15 @@ struct Frozen {
 pub(super) struct Fold {
     /// As of the last command.
     pub(super) now: Guarded,
-    frozen: SortedMap<GroupName, Frozen>,
+    frozen: BTreeMap<GroupName, Frozen>,
     /// Until when.
-    drained: SortedMap<PlaneName, Option<LedgerTime>>,
+    drained: BTreeMap<PlaneName, Option<LedgerTime>>,
     /// The last beginning of each window that is done with.
-    begun: SortedMap<FreezeName, WallTime>,
+    begun: BTreeMap<FreezeName, WallTime>,
     time: LedgerTime,
     wall: WallTime,
     /// Requests that were carried out: the same one may be logged again, and then does nothing.
-    done: SortedSet<RequestKey>,
+    done: BTreeSet<RequestKey>,
 }
 
 impl Fold {

@@ -1,11 +1,14 @@
 //! Freezes and drains are what the log says, at every index: each request done once, in the log's order.
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::PlaneName;
+use biplane_kernel::ledger::{Command, RequestKey};
+
 use super::fold::{Fold, Guarded};
 use super::{Book, Committed, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{PlaneName, SortedMap, SortedSet};
-use crate::kernel::ledger::{Command, RequestKey};
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 /// What the log says, as of each index.
 #[derive(Debug, Default)]
@@ -14,12 +17,12 @@ pub(super) struct Guards {
     /// An entry that no log shows any more was never seen here: nothing can be said from then on.
     blind: bool,
     /// As of each index that changed something; and planes that somebody wanted to be left by all, which drains them where that began.
-    after: SortedMap<u64, (Guarded, SortedSet<PlaneName>)>,
-    left: SortedSet<PlaneName>,
+    after: BTreeMap<u64, (Guarded, BTreeSet<PlaneName>)>,
+    left: BTreeSet<PlaneName>,
     /// Drains that were carried out: the same request may be logged again, and then does nothing.
-    done: SortedSet<RequestKey>,
+    done: BTreeSet<RequestKey>,
     /// Up to which index each node was compared.
-    compared: SortedMap<usize, u64>,
+    compared: BTreeMap<usize, u64>,
 }
 
 impl Oracle for Guards {

@@ -2,15 +2,17 @@
 //! nothing that was approved to a plane that has truly been bad for longer than any ballot may be old, nor while all has
 //! truly been well, nor while what both planes use is down. And nobody's plan leads to a drained plane.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::{PlaneName, SwitchoverId};
+use biplane_kernel::ledger::{Cluster, Command};
+use biplane_kernel::switchover::{Kind, Switchover};
 
 use super::fold::{Fold, Guarded};
 use super::{Book, Committed, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{PlaneName, SortedMap, SortedSet, SwitchoverId};
-use crate::kernel::ledger::{Cluster, Command};
-use crate::kernel::switchover::{Kind, Switchover};
-use crate::sim::queue::{Micros, SECOND};
+use crate::queue::{Micros, SECOND};
 
 /// What the log says of freezes and drains, as of each decision.
 #[derive(Debug)]
@@ -19,10 +21,10 @@ pub(super) struct Hold {
     oldest: Micros,
     fold: Fold,
     /// As of each entry with a decision.
-    at_decision: SortedMap<u64, Guarded>,
+    at_decision: BTreeMap<u64, Guarded>,
     /// Planes that were drained before an entry, all through it and after it.
-    drained: SortedMap<u64, SortedSet<PlaneName>>,
-    judged: SortedSet<SwitchoverId>,
+    drained: BTreeMap<u64, BTreeSet<PlaneName>>,
+    judged: BTreeSet<SwitchoverId>,
 }
 
 impl Hold {
@@ -31,9 +33,9 @@ impl Hold {
         Self {
             oldest: Micros::try_from(window).unwrap_or(Micros::MAX) + SECOND,
             fold: Fold::default(),
-            at_decision: SortedMap::new(),
-            drained: SortedMap::new(),
-            judged: SortedSet::new(),
+            at_decision: BTreeMap::new(),
+            drained: BTreeMap::new(),
+            judged: BTreeSet::new(),
         }
     }
 

@@ -1,19 +1,21 @@
 //! Pace, and ways home: no more groups leave a plane at once than whoever wants it says; a group is sent home by nobody only when an outage had moved it, after the time that its policy wants, and only so many go
 //! at once.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::SwitchoverId;
+use biplane_kernel::ledger::FAILBACK;
+use biplane_kernel::ledger::limits::FAILBACK_SHARE;
+use biplane_kernel::switchover::Switchover;
+
 use super::{Book, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{SortedSet, SwitchoverId};
-use crate::kernel::ledger::FAILBACK;
-use crate::kernel::ledger::limits::FAILBACK_SHARE;
-use crate::kernel::switchover::Switchover;
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 /// Those that were looked at.
 #[derive(Debug, Default)]
-pub(super) struct Homes(SortedSet<SwitchoverId>);
+pub(super) struct Homes(BTreeSet<SwitchoverId>);
 
 impl Oracle for Homes {
     fn name(&self) -> &'static str {

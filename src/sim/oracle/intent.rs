@@ -1,16 +1,19 @@
 //! No effect without intent: what a controller does to the outside stands in the log before. It asks about a switchover
 //! only while that is being verified, or until those follow who had not by then, and tells people only of what is noted.
 
+use std::collections::BTreeMap;
+
+use biplane_kernel::controller::{Effect, FenceOrder, Size, View};
+use biplane_kernel::domain::GroupName;
+use biplane_kernel::ledger::Group;
+use biplane_kernel::switchover::{Hook, State};
+
 use super::{Book, End, Finding, Oracle};
-use crate::kernel::controller::{Effect, FenceOrder, Size, View};
-use crate::kernel::domain::{GroupName, SortedMap};
-use crate::kernel::ledger::Group;
-use crate::kernel::switchover::{Hook, State};
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 /// What each node did in its last turn that its view before did not explain: the next one must. Each with the reason.
 #[derive(Debug, Default)]
-pub(super) struct Intent(SortedMap<usize, Vec<(Effect, String)>>);
+pub(super) struct Intent(BTreeMap<usize, Vec<(Effect, String)>>);
 
 /// Why a view does not explain an effect; nothing when it does.
 fn unexplained(view: Option<&View>, effect: &Effect) -> Option<String> {

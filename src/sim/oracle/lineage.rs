@@ -1,7 +1,7 @@
 //! A controller from before a restore stops once it reaches one of the restored cluster. Resolvers cannot tell the two apart.
 
 use super::{Finding, Oracle};
-use crate::sim::queue::{Micros, SECOND};
+use crate::queue::{Micros, SECOND};
 
 /// Longer than any wait between two attempts to connect.
 const STOPS_WITHIN: Micros = 5 * SECOND / 2;

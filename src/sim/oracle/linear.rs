@@ -3,9 +3,11 @@
 //! 1993) and Lowe ("Testing for linearizability", 2017): what is under way is put in order only when an answer
 //! demands it, and no situation is looked at twice.
 
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::{SortedSet, SwitchoverId};
-use crate::sim::queue::Micros;
+use std::collections::BTreeSet;
+
+use biplane_kernel::domain::SwitchoverId;
+
+use crate::queue::Micros;
 
 /// What is known of a group: its epoch's counter (0 before it is there), the place of its plane, whether it is frozen.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -92,7 +94,7 @@ pub(super) struct Span {
 }
 
 /// One order so far: the group after it, and which of the deeds under way are done.
-type Situation = (Model, SortedSet<usize>);
+type Situation = (Model, BTreeSet<usize>);
 
 /// Situations that one search may visit.
 const SITUATIONS: usize = 1_000_000;
@@ -120,10 +122,10 @@ fn search_within(spans: &[Span], exclusive: bool, most: usize) -> Verdict {
         events.push((span.from, false, place));
         events.extend(span.until.map(|until| (until.max(span.from), true, place)));
     }
-    events.order();
+    events.sort();
     let mut situations =
-        SortedSet::from([(Model { exclusive, ..Model::default() }, SortedSet::new())]);
-    let mut under_way: SortedSet<usize> = SortedSet::new();
+        BTreeSet::from([(Model { exclusive, ..Model::default() }, BTreeSet::new())]);
+    let mut under_way: BTreeSet<usize> = BTreeSet::new();
     let mut visited = 0;
     for (_, ends, place) in events {
         if !ends {
@@ -155,7 +157,7 @@ fn search_within(spans: &[Span], exclusive: bool, most: usize) -> Verdict {
 
 /// Everything under way that fits here and changes nothing for the others is done here: reads, and switchovers that free the group
 /// again at once.
-fn with_idle(spans: &[Span], under_way: &SortedSet<usize>, situation: Situation) -> Situation {
+fn with_idle(spans: &[Span], under_way: &BTreeSet<usize>, situation: Situation) -> Situation {
     let (model, mut done) = situation;
     for place in under_way {
         let deed = spans[*place].deed;
@@ -185,13 +187,13 @@ fn with_idle(spans: &[Span], under_way: &SortedSet<usize>, situation: Situation)
 /// The situations in which a deed is done, by as few others before it as there may be; none when too many were visited.
 fn with(
     spans: &[Span],
-    under_way: &SortedSet<usize>,
+    under_way: &BTreeSet<usize>,
     wanted: usize,
-    from: SortedSet<Situation>,
+    from: BTreeSet<Situation>,
     (visited, most): (&mut usize, usize),
-) -> Option<SortedSet<Situation>> {
-    let mut found = SortedSet::new();
-    let mut seen: SortedSet<Situation> = SortedSet::new();
+) -> Option<BTreeSet<Situation>> {
+    let mut found = BTreeSet::new();
+    let mut seen: BTreeSet<Situation> = BTreeSet::new();
     let mut next: Vec<Situation> = from.into_iter().collect();
     while let Some(situation) = next.pop() {
         if situation.1.contains(&wanted) {
@@ -209,7 +211,7 @@ fn with(
         // Of equal deeds the one that has to be done first is done first: any order in which it is not is as good the other way round.
         let mut tried: Vec<Deed> = Vec::new();
         let mut rest: Vec<usize> = under_way.difference(&done).copied().collect();
-        rest.order_by_key(|place| spans[*place].until.unwrap_or(Micros::MAX));
+        rest.sort_by_key(|place| spans[*place].until.unwrap_or(Micros::MAX));
         for place in &rest {
             let Span { deed, until, .. } = &spans[*place];
             let deed = *deed;

@@ -2,16 +2,18 @@
 //! question and the answer. It rests on what was asked, heard and shown, at which true time, and not on places in the
 //! log. A write without an answer may be done at any later time, or never.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::{GroupName, SwitchoverId};
+use biplane_kernel::ledger::{Cluster, Command};
+use biplane_kernel::switchover::{Event, Intervention, Kind, Switchover};
 
 use super::linear::{Deed, Shown, Span, Verdict, search};
 use super::{Book, Committed, End, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{GroupName, SortedMap, SortedSet, SwitchoverId};
-use crate::kernel::ledger::{Cluster, Command};
-use crate::kernel::switchover::{Event, Intervention, Kind, Switchover};
-use crate::sim::client::{Heard, Op, Wish};
-use crate::sim::queue::Micros;
+use crate::client::{Heard, Op, Wish};
+use crate::queue::Micros;
 
 /// A switchover as it was first shown.
 #[derive(Debug)]
@@ -34,15 +36,15 @@ struct Begun {
 #[derive(Debug)]
 pub(super) struct Linearizable {
     cluster: Arc<Cluster>,
-    begun: SortedMap<SwitchoverId, Begun>,
+    begun: BTreeMap<SwitchoverId, Begun>,
     /// Those that may still change.
-    live: SortedSet<SwitchoverId>,
+    live: BTreeSet<SwitchoverId>,
     /// Each epoch of each group: its plane, and when it was first shown.
-    routes: SortedMap<(GroupName, u64), (usize, Micros)>,
+    routes: BTreeMap<(GroupName, u64), (usize, Micros)>,
     /// Those that only sent more or fewer users to the other plane.
-    shares: SortedSet<(GroupName, u64)>,
+    shares: BTreeSet<(GroupName, u64)>,
     /// When a step that changes a route was first written.
-    written: SortedMap<SwitchoverId, Micros>,
+    written: BTreeMap<SwitchoverId, Micros>,
     newest: u64,
 }
 
@@ -50,11 +52,11 @@ impl Linearizable {
     pub(super) fn new(cluster: &Arc<Cluster>) -> Self {
         Self {
             cluster: Arc::clone(cluster),
-            begun: SortedMap::new(),
-            live: SortedSet::new(),
-            routes: SortedMap::new(),
-            shares: SortedSet::new(),
-            written: SortedMap::new(),
+            begun: BTreeMap::new(),
+            live: BTreeSet::new(),
+            routes: BTreeMap::new(),
+            shares: BTreeSet::new(),
+            written: BTreeMap::new(),
             newest: 0,
         }
     }
@@ -85,8 +87,8 @@ impl Linearizable {
 
     /// What the cluster did to a group by itself, and what it made of requests.
     fn of_cluster(&self, book: &Book, group: &GroupName, history: &[Op], spans: &mut Vec<Span>) {
-        let asked: SortedMap<String, &Op> = history.iter().map(|op| (op.reason(), op)).collect();
-        let mut made: SortedMap<u64, Micros> = SortedMap::new();
+        let asked: BTreeMap<String, &Op> = history.iter().map(|op| (op.reason(), op)).collect();
+        let mut made: BTreeMap<u64, Micros> = BTreeMap::new();
         for (id, begun) in self.begun.iter().filter(|(_, begun)| begun.group == *group) {
             let born = book.committed(id.index).map_or(0, |entry| entry.born);
             let op = begun.request.as_ref().and_then(|request| asked.get(request));

@@ -1,8 +1,9 @@
 //! Raft, log matching: two logs that hold an entry of the same index and term are the same up to it (Raft
 //! paper, figure 3). By induction it is enough that such entries are equal and follow entries of equal terms.
 
+use biplane_kernel::consensus::PersistBatch;
+
 use super::{Book, Finding, Oracle};
-use crate::kernel::consensus::PersistBatch;
 
 /// Nothing to remember: the book holds every entry.
 #[derive(Debug)]

@@ -1,18 +1,20 @@
 //! Membership: at every index, each member's ledger, Raft and snapshots have the members that the log says. Each entry is on a majority
 //! of their disks. An id is used once, a new member votes only once it has the log, and an old one is let go only when all know.
 
+use std::collections::BTreeSet;
+
+use biplane_kernel::consensus::{Membership, PersistBatch};
+use biplane_kernel::controller::View;
+use biplane_kernel::ledger::{Command, MemberCommand};
+
 use super::{Book, Committed, Finding, Oracle, majority};
-use crate::kernel::consensus::{Membership, PersistBatch};
-use crate::kernel::controller::View;
-use crate::kernel::domain::SortedSet;
-use crate::kernel::ledger::{Command, MemberCommand};
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 /// What is known of ids.
 #[derive(Debug, Default)]
 pub(super) struct Members {
     /// Those that were admitted.
-    admitted: SortedSet<u64>,
+    admitted: BTreeSet<u64>,
     /// Snapshots at entries that nobody has shown yet: node, index, members.
     snapshots: Vec<(usize, u64, Membership)>,
 }

@@ -1,8 +1,9 @@
 //! Who takes part in Raft at each index, folded from the committed commands. Nothing of the kernel is asked.
 
-use crate::kernel::consensus::Membership;
-use crate::kernel::domain::{SortedMap, SortedSet};
-use crate::kernel::ledger::{Command, MemberCommand, MemberWish, NewFile, RequestKey, Transition};
+use std::collections::{BTreeMap, BTreeSet};
+
+use biplane_kernel::consensus::Membership;
+use biplane_kernel::ledger::{Command, MemberCommand, MemberWish, NewFile, RequestKey, Transition};
 
 /// The membership at every index.
 #[derive(Debug, Default)]
@@ -10,9 +11,9 @@ pub struct Memberships {
     /// Each with the index from which it holds; the founders stand first.
     since: Vec<(u64, Membership)>,
     /// The file of each request to replace a member, by its index. A cancellation removes all of them.
-    plans: SortedMap<u64, NewFile>,
+    plans: BTreeMap<u64, NewFile>,
     /// Requests that were carried out: the same one may be logged again.
-    done: SortedSet<RequestKey>,
+    done: BTreeSet<RequestKey>,
     /// The index of the plan whose member was admitted, and its file.
     admitted: Option<(u64, NewFile)>,
 }

@@ -1,7 +1,8 @@
 //! P10, bounded: nothing that a controller keeps grows above its limit.
 
+use biplane_kernel::controller::Size;
+
 use super::{Finding, Oracle};
-use crate::kernel::controller::Size;
 
 /// What a controller keeps, after each of its turns.
 #[derive(Debug, Default)]

@@ -65,16 +65,19 @@ pub use replay::{Recorder, digest_output};
 pub use reports::{Judged, Reports};
 pub use settings::Settings;
 
+use std::collections::BTreeMap;
+
+use biplane_kernel::consensus::{Membership, PersistBatch};
+use biplane_kernel::controller::{Effect, Size, View};
+use biplane_kernel::domain::{Endpoint, Epoch, EventId, GroupName, NotifyName};
+use biplane_kernel::lease::Renewal;
+use biplane_kernel::ledger::{AuditRecord, Cluster, Ledger};
+
 use super::certificates::Party;
 use super::client::Op;
 use super::gateway::Gateway;
 use super::paths::{PathState, Via, Visit};
 use super::queue::Micros;
-use crate::kernel::consensus::{Membership, PersistBatch};
-use crate::kernel::controller::{Effect, Size, View};
-use crate::kernel::domain::{Endpoint, Epoch, EventId, GroupName, NotifyName, SortedMap};
-use crate::kernel::lease::Renewal;
-use crate::kernel::ledger::{AuditRecord, Cluster, Ledger};
 
 /// What an oracle says: nothing, or what is wrong.
 pub type Finding = Result<(), String>;
@@ -189,7 +192,7 @@ pub trait Oracle: Debug {
         &mut self,
         _at: Micros,
         _node: usize,
-        _shown: &SortedMap<GroupName, Epoch>,
+        _shown: &BTreeMap<GroupName, Epoch>,
     ) -> Finding {
         Ok(())
     }
@@ -382,7 +385,7 @@ const fn majority(configured: usize) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::cluster::{Shape, cluster, group};
+    use crate::cluster::{Shape, cluster, group};
 
     #[test]
     fn writes_and_epochs_from_before_a_restore_are_remembered_after_it() {

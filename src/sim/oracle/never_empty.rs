@@ -1,7 +1,8 @@
 //! P3, never empty: whoever resolves a group's name at a node that answers is told an address.
 
+use biplane_kernel::domain::GroupName;
+
 use super::{Finding, Oracle};
-use crate::kernel::domain::GroupName;
 
 /// It looks at answers one by one.
 #[derive(Debug, Default)]
@@ -23,7 +24,7 @@ impl Oracle for NeverEmpty {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::cluster::group;
+    use crate::cluster::group;
 
     #[test]
     fn an_answer_without_an_address_is_found() {

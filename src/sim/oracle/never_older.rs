@@ -1,34 +1,36 @@
 //! P3, never older, never empty: no node and no gateway goes back to an older epoch, restarts included; no
 //! record set is empty; one serial is one content, and serials do not go back.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::{Epoch, GroupName, PlaneName, Route};
+use biplane_kernel::ledger::Cluster;
+use biplane_kernel::zone::{RecordSet, Zone};
+
 use super::{Book, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{Epoch, GroupName, PlaneName, Route, SortedMap, SortedSet};
-use crate::kernel::ledger::Cluster;
-use crate::kernel::zone::{RecordSet, Zone};
-use crate::sim::gateway::Gateway;
-use crate::sim::queue::Micros;
+use crate::gateway::Gateway;
+use crate::queue::Micros;
 
 /// The newest that each actuator showed.
 #[derive(Debug, Default)]
 pub(super) struct NeverOlder {
-    nodes: SortedMap<(usize, GroupName), Epoch>,
-    gateways: SortedMap<(String, GroupName), Epoch>,
+    nodes: BTreeMap<(usize, GroupName), Epoch>,
+    gateways: BTreeMap<(String, GroupName), Epoch>,
     /// The last zone of each node, so that what did not change is not looked at again.
-    zones: SortedMap<(usize, String), Arc<Zone>>,
+    zones: BTreeMap<(usize, String), Arc<Zone>>,
     /// Where an epoch leads, wherever it is shown.
-    planes: SortedMap<(GroupName, Epoch), PlaneName>,
-    contents: SortedMap<(String, u32), Arc<Zone>>,
+    planes: BTreeMap<(GroupName, Epoch), PlaneName>,
+    contents: BTreeMap<(String, u32), Arc<Zone>>,
     /// What each node showed last: what it shows again was looked at.
-    shown: SortedMap<usize, Shown>,
+    shown: BTreeMap<usize, Shown>,
 }
 
 /// The parts of a view that are looked at.
 type Shown =
-    (Arc<SortedMap<GroupName, Route>>, Arc<SortedMap<String, Arc<Zone>>>, Option<Arc<Cluster>>);
+    (Arc<BTreeMap<GroupName, Route>>, Arc<BTreeMap<String, Arc<Zone>>>, Option<Arc<Cluster>>);
 
 /// Whether it is the very same, by its place in memory.
 fn is_the_same(one: &Shown, other: &Shown) -> bool {
@@ -87,10 +89,10 @@ fn leads_where_the_routes_do(node: usize, view: &View) -> Finding {
             let alias = set.and_then(|set| set.cname.as_ref());
             let shown = set.map(|set| {
                 let four = set.a.iter().copied().map(IpAddr::V4);
-                four.chain(set.aaaa.iter().copied().map(IpAddr::V6)).collect::<SortedSet<_>>()
+                four.chain(set.aaaa.iter().copied().map(IpAddr::V6)).collect::<BTreeSet<_>>()
             });
             if shown.as_ref().is_none_or(|shown| {
-                !shown.iter().eq(&wanted.iter().copied().collect::<SortedSet<_>>())
+                !shown.iter().eq(&wanted.iter().copied().collect::<BTreeSet<_>>())
                     || alias != name.aliases.get(&route.plane)
             }) {
                 return Err(format!(

@@ -2,9 +2,10 @@
 //! after a switch an old answer is seen for that bound and the time that resolvers keep it. And as long as a server lives
 //! that resolvers can ask, one of them answers.
 
+use biplane_kernel::domain::GroupName;
+
 use super::{Finding, Oracle};
-use crate::kernel::domain::GroupName;
-use crate::sim::queue::{MS, Micros, SECOND};
+use crate::queue::{MS, Micros, SECOND};
 
 /// Until a server notices that it is out of touch (the longest election), and hears of the newer route by another way.
 const BOUND: Micros = 3 * SECOND;
@@ -45,7 +46,7 @@ impl Oracle for OldAnswers {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::cluster::group;
+    use crate::cluster::group;
 
     #[test]
     fn an_old_answer_is_found_after_its_time_and_so_is_silence() {

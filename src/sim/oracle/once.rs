@@ -1,19 +1,22 @@
 //! P5, done once: what an operator asked for is done once, however often the client, or the node that took it, said
 //! it; and a refusal means that nothing was done.
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::SwitchoverId;
+use biplane_kernel::ledger::FAILBACK;
+use biplane_kernel::switchover::Kind;
+
 use super::{Book, End, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{SortedMap, SortedSet, SwitchoverId};
-use crate::kernel::ledger::FAILBACK;
-use crate::kernel::switchover::Kind;
-use crate::sim::client::{Heard, Wish};
-use crate::sim::queue::Micros;
+use crate::client::{Heard, Wish};
+use crate::queue::Micros;
 
 /// Which switchover each request made. Requests are named by the reasons that clients give.
 #[derive(Debug, Default)]
 pub(super) struct Once {
-    made: SortedMap<String, SwitchoverId>,
-    seen: SortedSet<SwitchoverId>,
+    made: BTreeMap<String, SwitchoverId>,
+    seen: BTreeSet<SwitchoverId>,
 }
 
 impl Oracle for Once {

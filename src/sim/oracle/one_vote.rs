@@ -2,11 +2,12 @@
 //! paper, figure 2: `votedFor` is persistent), and nobody leads without the votes of a majority. Read from the frames
 //! between members, by a reader of its own: what left a process was promised, and nothing of the kernel is asked.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use biplane_kernel::ledger::Cluster;
+
 use super::{Book, Finding, Oracle, majority};
-use crate::kernel::domain::{SortedMap, SortedSet};
-use crate::kernel::ledger::Cluster;
 
 /// A vote that was told.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,15 +49,15 @@ impl Vote {
 #[derive(Debug)]
 pub(super) struct OneVote {
     members: usize,
-    votes: SortedMap<(u64, u64), u64>,
+    votes: BTreeMap<(u64, u64), u64>,
     /// Whose votes were counted, and for which term.
-    counted: SortedSet<(u64, usize)>,
+    counted: BTreeSet<(u64, usize)>,
 }
 
 impl OneVote {
     pub(super) fn new(cluster: &Arc<Cluster>) -> Self {
         let members = cluster.members.len();
-        Self { members, votes: SortedMap::new(), counted: SortedSet::new() }
+        Self { members, votes: BTreeMap::new(), counted: BTreeSet::new() }
     }
 }
 

@@ -1,11 +1,14 @@
 //! A switchover that a person has paused takes no step until a person lets it go on, ends it, or wants another one.
 
+use std::collections::BTreeMap;
+
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::SwitchoverId;
+use biplane_kernel::ledger::Command;
+use biplane_kernel::switchover::{Intervention, StepTime, Switchover};
+
 use super::{Book, Committed, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{SortedMap, SwitchoverId};
-use crate::kernel::ledger::Command;
-use crate::kernel::switchover::{Intervention, StepTime, Switchover};
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 /// What a paused switchover may take as its next step.
 const ENDS: [&str; 3] = ["resumed", "abandoned", "overtaken"];
@@ -13,7 +16,7 @@ const ENDS: [&str; 3] = ["resumed", "abandoned", "overtaken"];
 /// How often people let each of them go on.
 #[derive(Debug, Default)]
 pub(super) struct Paused {
-    resumed: SortedMap<SwitchoverId, usize>,
+    resumed: BTreeMap<SwitchoverId, usize>,
     shown: u64,
 }
 

@@ -2,24 +2,26 @@
 //! switchover that a person approved stands that person's yes, to a question about this very move, in the log before it. Where the quorum
 //! needs a licence, a drill has succeeded as short a time ago as that lasts.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::{GroupName, PlaneName, SwitchoverId, Verdict};
+use biplane_kernel::drill::{Drill, DrillKind};
+use biplane_kernel::ledger::{Command, Mode};
+use biplane_kernel::switchover::{Kind, Switchover};
+
 use super::{Book, Committed, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{GroupName, PlaneName, SortedMap, SortedSet, SwitchoverId, Verdict};
-use crate::kernel::drill::{Drill, DrillKind};
-use crate::kernel::ledger::{Command, Mode};
-use crate::kernel::switchover::{Kind, Switchover};
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 /// The oracle's own count of asks and answers.
 #[derive(Debug, Default)]
 pub(super) struct Permitted {
     /// By the index of the entry that asks.
-    asked: SortedMap<u64, Vec<(GroupName, PlaneName)>>,
+    asked: BTreeMap<u64, Vec<(GroupName, PlaneName)>>,
     /// Where somebody said yes, and the index of what was asked.
     approved: Vec<(u64, u64)>,
-    judged: SortedSet<SwitchoverId>,
+    judged: BTreeSet<SwitchoverId>,
 }
 
 impl Permitted {

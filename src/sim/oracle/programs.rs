@@ -2,19 +2,22 @@
 //! target of an exclusive group is opened when its data is near enough, or when a person accepts the loss. The hook `after` of a
 //! completed switchover has been started, or is still queued.
 
+use std::collections::BTreeSet;
+
+use biplane_kernel::controller::{Effect, View};
+use biplane_kernel::domain::SwitchoverId;
+use biplane_kernel::switchover::{Hook, Hooks, Kind, State, Switchover};
+
 use super::{Book, Finding, Oracle};
-use crate::kernel::controller::{Effect, View};
-use crate::kernel::domain::{SortedSet, SwitchoverId};
-use crate::kernel::switchover::{Hook, Hooks, Kind, State, Switchover};
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 /// Those that have changed something, and were looked at then.
 #[derive(Debug, Default)]
 pub(super) struct Programs {
-    left: SortedSet<SwitchoverId>,
-    opened: SortedSet<SwitchoverId>,
+    left: BTreeSet<SwitchoverId>,
+    opened: BTreeSet<SwitchoverId>,
     /// Switchovers whose hook `after` a controller has started.
-    ran_after: SortedSet<SwitchoverId>,
+    ran_after: BTreeSet<SwitchoverId>,
     shown: u64,
 }
 
@@ -64,7 +67,7 @@ impl Oracle for Programs {
         self.shown = view.applied;
         for s in view.ledger.switchovers().values() {
             // By the settings then and now: a program that came or went in between says nothing.
-            let of = |cluster: &crate::kernel::ledger::Cluster| {
+            let of = |cluster: &biplane_kernel::ledger::Cluster| {
                 cluster.groups.get(&s.group).map(|group| group.hooks.clone())
             };
             let then = || book.settings.at(s.id.index).and_then(|cluster| of(cluster));

@@ -2,17 +2,19 @@
 //! for its question from a majority of the *configured* observers, none of them isolated, at two sites; and
 //! behind every ballot a probe that truly began after the question was written and truly ended so.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::{Book, Committed, Finding, Oracle, majority};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::{
     Epoch, GroupName, HealthState, Incarnation, MemberId, PlaneName, QuestionId, ServiceName,
-    SiteName, SortedMap, SortedSet, StatePair, SwitchoverId,
+    SiteName, StatePair, SwitchoverId,
 };
-use crate::kernel::ledger::{Cluster, Command, FAILBACK};
-use crate::kernel::switchover::{Event, Kind, Switchover};
-use crate::sim::queue::Micros;
+use biplane_kernel::ledger::{Cluster, Command, FAILBACK};
+use biplane_kernel::switchover::{Event, Kind, Switchover};
+
+use super::{Book, Committed, Finding, Oracle, majority};
+use crate::queue::Micros;
 
 /// One observer's words to one question.
 #[derive(Clone, Debug, Default)]
@@ -21,28 +23,28 @@ struct Vote {
     /// When the entry was written by which it said last that it reaches other sites; nothing when it said that it does not.
     reaches: Option<Micros>,
     /// What it said, and when the entry that says so was written.
-    states: SortedMap<ServiceName, (StatePair, Micros)>,
+    states: BTreeMap<ServiceName, (StatePair, Micros)>,
 }
 
-type Votes = SortedMap<MemberId, Vote>;
+type Votes = BTreeMap<MemberId, Vote>;
 
 /// The oracle's own count of the log.
 #[derive(Debug)]
 pub(super) struct QuorumDecision {
     cluster: Arc<Cluster>,
     services: Vec<ServiceName>,
-    words: SortedMap<MemberId, (Incarnation, u64)>,
-    votes: SortedMap<QuestionId, Votes>,
+    words: BTreeMap<MemberId, (Incarnation, u64)>,
+    votes: BTreeMap<QuestionId, Votes>,
     /// At each step that routes: the index whose configuration was in force, and the votes as they stood.
-    at_route: SortedMap<SwitchoverId, Vec<(u64, QuestionId, Votes)>>,
-    shown: SortedMap<GroupName, Epoch>,
+    at_route: BTreeMap<SwitchoverId, Vec<(u64, QuestionId, Votes)>>,
+    shown: BTreeMap<GroupName, Epoch>,
     /// The epoch at which each group began that came with a later configuration.
-    began: SortedMap<GroupName, Epoch>,
+    began: BTreeMap<GroupName, Epoch>,
     /// The epoch with which each exclusive group was last seen to act: its route may follow much later, or never.
-    opened: SortedMap<GroupName, Epoch>,
-    judged: SortedSet<SwitchoverId>,
+    opened: BTreeMap<GroupName, Epoch>,
+    judged: BTreeSet<SwitchoverId>,
     /// What people proposed, by the index of that.
-    proposed: SortedMap<u64, Vec<(GroupName, PlaneName)>>,
+    proposed: BTreeMap<u64, Vec<(GroupName, PlaneName)>>,
 }
 
 impl QuorumDecision {
@@ -50,14 +52,14 @@ impl QuorumDecision {
         Self {
             cluster: Arc::clone(cluster),
             services: cluster.services.keys().cloned().collect(),
-            words: SortedMap::new(),
-            votes: SortedMap::new(),
-            at_route: SortedMap::new(),
-            shown: SortedMap::new(),
-            began: SortedMap::new(),
-            opened: SortedMap::new(),
-            judged: SortedSet::new(),
-            proposed: SortedMap::new(),
+            words: BTreeMap::new(),
+            votes: BTreeMap::new(),
+            at_route: BTreeMap::new(),
+            shown: BTreeMap::new(),
+            began: BTreeMap::new(),
+            opened: BTreeMap::new(),
+            judged: BTreeSet::new(),
+            proposed: BTreeMap::new(),
         }
     }
 
@@ -164,7 +166,7 @@ impl QuorumDecision {
         if s.kind == Kind::Planned {
             return Ok(());
         }
-        let mut sites: SortedSet<&SiteName> = SortedSet::new();
+        let mut sites: BTreeSet<&SiteName> = BTreeSet::new();
         let mut out = false;
         for name in settings.services.iter().filter(critical) {
             // In a rehearsal the source may be well, and as many have to say so.
@@ -360,7 +362,7 @@ impl Oracle for QuorumDecision {
             // switchover, both have brought users there at one epoch.
             let opened = of_group.iter().filter_map(|s| Some((s.epoch?, &s.to)));
             let opened = opened.filter(|(epoch, _)| *epoch <= route.epoch);
-            let moved = opened.collect::<SortedSet<_>>().len();
+            let moved = opened.collect::<BTreeSet<_>>().len();
             let has = |s: &Switchover, step: &str| s.steps.iter().any(|x| x.step == step);
             let back = |s: &Switchover| if has(s, "fencing") { "undone" } else { "undoing" };
             let undone = of_group.iter().filter(|s| has(s, back(s))).count();

@@ -1,14 +1,14 @@
 //! P9, replayable: the kernel is a pure function of its inputs. The inputs of one process are kept, a fresh
 //! kernel takes them again, and its outputs must be the same, bit for bit.
 
-use super::resumed::Resumed;
-use crate::kernel::consensus::PersistBatch;
-use crate::kernel::controller::{Boot, Controller, Input, Output, Response, View};
-use crate::kernel::domain::Moment;
-use crate::kernel::ledger::AuditRecord;
+use biplane_kernel::consensus::PersistBatch;
+use biplane_kernel::controller::{Boot, Controller, Input, Output, Response, View};
+use biplane_kernel::domain::Moment;
+use biplane_kernel::ledger::AuditRecord;
 
-use crate::sim::states::States;
-use crate::sim::trace::Digest;
+use super::resumed::Resumed;
+use crate::states::States;
+use crate::trace::Digest;
 
 /// Inputs that are kept; a longer life is checked as far as this.
 const INPUTS_KEPT: usize = 60_000;

@@ -1,10 +1,13 @@
 //! What observers report, as the log has it, and what a majority of them says of each group: the oracles' own count.
 
-use super::{Committed, Settings, majority};
-use crate::kernel::domain::{
-    GroupName, HealthState, Incarnation, MemberId, ServiceName, SortedMap, SortedSet, StatePair,
+use std::collections::{BTreeMap, BTreeSet};
+
+use biplane_kernel::domain::{
+    GroupName, HealthState, Incarnation, MemberId, ServiceName, StatePair,
 };
-use crate::kernel::ledger::{Cluster, Command, MemberCommand};
+use biplane_kernel::ledger::{Cluster, Command, MemberCommand};
+
+use super::{Committed, Settings, majority};
 
 /// What one observer has said.
 #[derive(Debug, Default)]
@@ -12,24 +15,24 @@ struct Said {
     word: (Incarnation, u64),
     lost: bool,
     isolated: bool,
-    states: SortedMap<ServiceName, StatePair>,
+    states: BTreeMap<ServiceName, StatePair>,
 }
 
 /// What a majority says, as of an entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Judged {
     /// Groups all of whose critical services are up, each with the plane.
-    pub good: SortedSet<(GroupName, usize)>,
+    pub good: BTreeSet<(GroupName, usize)>,
     /// Groups that need a service which is down on both planes.
-    pub in_vain: SortedSet<GroupName>,
+    pub in_vain: BTreeSet<GroupName>,
 }
 
 /// All of them.
 #[derive(Debug, Default)]
 pub struct Reports {
-    observers: SortedMap<MemberId, Said>,
+    observers: BTreeMap<MemberId, Said>,
     /// As of each entry that changed something.
-    judged: SortedMap<u64, Judged>,
+    judged: BTreeMap<u64, Judged>,
 }
 
 impl Reports {
@@ -146,7 +149,7 @@ impl Reports {
 
     /// What held after an entry.
     pub(super) fn at(&self, index: u64) -> &Judged {
-        static NOTHING: Judged = Judged { good: SortedSet::new(), in_vain: SortedSet::new() };
+        static NOTHING: Judged = Judged { good: BTreeSet::new(), in_vain: BTreeSet::new() };
         self.judged.range(..=index).next_back().map_or(&NOTHING, |(_, judged)| judged)
     }
 
@@ -156,7 +159,9 @@ impl Reports {
         entries: std::ops::RangeInclusive<u64>,
         what: &(GroupName, usize),
     ) -> bool {
-        let mut since = self.judged.range(entries.clone()).map(|(_, judged)| judged);
+        let mut since = (self.judged.range(entries.start()..))
+            .take_while(|(index, _)| *index <= entries.end())
+            .map(|(_, judged)| judged);
         self.at(entries.start().saturating_sub(1)).good.contains(what)
             || since.any(|judged| judged.good.contains(what))
     }

@@ -1,18 +1,21 @@
 //! A restore moves no traffic, freezes every group, and uses no epoch and no member id again. An exclusive group stays closed until
 //! one person has certified that the old controllers are off, and another one has approved.
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::GroupName;
+use biplane_kernel::ledger::{Command, Ledger};
+
 use super::{Book, Committed, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{GroupName, SortedMap, SortedSet};
-use crate::kernel::ledger::{Command, Ledger};
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 #[derive(Debug, Default)]
 pub(super) struct Restores {
     /// The exclusive groups that must stay closed.
-    closed: SortedSet<GroupName>,
+    closed: BTreeSet<GroupName>,
     /// Who certified for which group, by log index.
-    certified: SortedMap<u64, Vec<(GroupName, String)>>,
+    certified: BTreeMap<u64, Vec<(GroupName, String)>>,
 }
 
 impl Oracle for Restores {

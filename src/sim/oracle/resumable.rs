@@ -2,23 +2,25 @@
 //! group twice, and none is left lying when the cluster has come to rest. Its epoch leads where it was to go, and when it
 //! is undone the next one leads back.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::{Epoch, GroupName, PlaneName, Route, SwitchoverId};
+use biplane_kernel::ledger::AlarmKind;
+use biplane_kernel::switchover::{State, Switchover};
+
 use super::{Book, End, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{Epoch, GroupName, PlaneName, Route, SortedMap, SwitchoverId};
-use crate::kernel::ledger::AlarmKind;
-use crate::kernel::switchover::{State, Switchover};
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 /// How far each switchover has come.
 #[derive(Debug, Default)]
 pub(super) struct Resumable {
-    seen: SortedMap<SwitchoverId, (u64, State, Option<Epoch>)>,
+    seen: BTreeMap<SwitchoverId, (u64, State, Option<Epoch>)>,
     /// Where each epoch of a group leads, as it was first shown.
-    leads: SortedMap<(GroupName, Epoch), PlaneName>,
+    leads: BTreeMap<(GroupName, Epoch), PlaneName>,
     /// The routes that each node showed last.
-    routes: SortedMap<usize, Arc<SortedMap<GroupName, Route>>>,
+    routes: BTreeMap<usize, Arc<BTreeMap<GroupName, Route>>>,
 }
 
 /// A switchover's life never goes to a lower number.

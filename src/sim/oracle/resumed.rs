@@ -1,11 +1,12 @@
 //! P9, replayable, from mid-life: a kernel that was written down and read back must do what the first one does, for
 //! all inputs to come, and later both must be the same to the last field.
 
-use crate::kernel::controller::{Controller, Input};
-use crate::kernel::domain::Moment;
-use crate::kernel::domain::bits::next_splitmix;
-use crate::sim::states::States;
-use crate::sim::trace::Digest;
+use biplane_kernel::controller::{Controller, Input};
+use biplane_kernel::domain::Moment;
+use biplane_kernel::domain::bits::next_splitmix;
+
+use crate::states::States;
+use crate::trace::Digest;
 
 /// The first copy begins within so many inputs.
 const FIRST: u64 = 1_000;
@@ -119,12 +120,13 @@ mod tests {
     use std::sync::Arc;
     use std::time::Duration;
 
+    use biplane_kernel::consensus::Recovered;
+    use biplane_kernel::controller::Boot;
+    use biplane_kernel::domain::MemberId;
+
     use super::*;
-    use crate::kernel::consensus::Recovered;
-    use crate::kernel::controller::Boot;
-    use crate::kernel::domain::MemberId;
-    use crate::sim::cluster::{Shape, cluster};
-    use crate::sim::oracle::replay::digest_whole;
+    use crate::cluster::{Shape, cluster};
+    use crate::oracle::replay::digest_whole;
 
     /// Runs a kernel and a copy of it; from input 1,500 on the copy hears something else.
     fn run(honest: bool) -> Result<(), String> {
@@ -137,8 +139,8 @@ mod tests {
             recovered: Recovered::default(),
             seed: 1,
             log_entries: 100,
-            ruleset: crate::kernel::ledger::RULESET,
-            raise: crate::kernel::controller::Raise::AtOnce,
+            ruleset: biplane_kernel::ledger::RULESET,
+            raise: biplane_kernel::controller::Raise::AtOnce,
             learned: Arc::default(),
         };
         let mut now = Moment::ZERO;

@@ -1,20 +1,23 @@
 //! Safety rules: while all has long been well nobody moves a group so that a rule is broken, unless its record names that rule; and in an
 //! outage those stay out that a rule names as giving way, where there is no room for them. What it knows of the other groups are their switchovers; where these do not say for certain where a group is, it says nothing.
 
+use std::collections::BTreeSet;
+
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::{GroupName, LedgerTime, PlaneName, SwitchoverId};
+use biplane_kernel::ledger::Cluster;
+use biplane_kernel::policy::{Demand, Rule};
+use biplane_kernel::switchover::{State, Switchover};
+
 use super::{Book, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{GroupName, LedgerTime, PlaneName, SortedSet, SwitchoverId};
-use crate::kernel::ledger::Cluster;
-use crate::kernel::policy::{Demand, Rule};
-use crate::kernel::switchover::{State, Switchover};
-use crate::sim::queue::{Micros, SECOND};
+use crate::queue::{Micros, SECOND};
 
 /// What observers report follows the truth within this, by far.
 const LONG: Micros = 10 * SECOND;
 
 /// Those that were looked at.
 #[derive(Debug, Default)]
-pub(super) struct Rules(SortedSet<SwitchoverId>);
+pub(super) struct Rules(BTreeSet<SwitchoverId>);
 
 impl Oracle for Rules {
     fn name(&self) -> &'static str {

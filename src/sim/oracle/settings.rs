@@ -1,11 +1,13 @@
 //! Which configuration is in force where in the log: one by one, each based on the one before, and nothing else is shown.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::GroupName;
+use biplane_kernel::ledger::{Cluster, Command, NewFile};
+
 use super::{Committed, Finding};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{GroupName, SortedMap};
-use crate::kernel::ledger::{Cluster, Command, NewFile};
 
 /// A configuration that stands in the log, and may have been refused.
 #[derive(Debug)]
@@ -24,7 +26,7 @@ pub struct Settings {
     /// Number 1 stands first: the index of its entry, and itself.
     in_force: Vec<(u64, Arc<Cluster>)>,
     /// What each node showed last, and as which number, so that it is compared once.
-    shown: SortedMap<usize, (u64, Arc<Cluster>)>,
+    shown: BTreeMap<usize, (u64, Arc<Cluster>)>,
     /// An entry that no log shows any more was never seen here.
     blind: bool,
 }

@@ -2,23 +2,26 @@
 //! it may, but where a person says so; none goes on to a plane that serves users plainly worse; one that waits for a person has an alarm
 //! that says so; and one that is over has left nobody behind.
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::{GroupName, ShiftId};
+use biplane_kernel::ledger::{AlarmKind, Command, ShiftControl};
+use biplane_kernel::shift::{Compared, Found, Rung, Seen, Shift, State};
+
 use super::{Book, Committed, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{GroupName, ShiftId, SortedMap, SortedSet};
-use crate::kernel::ledger::{AlarmKind, Command, ShiftControl};
-use crate::kernel::shift::{Compared, Found, Rung, Seen, Shift, State};
-use crate::sim::queue::{Micros, SECOND};
+use crate::queue::{Micros, SECOND};
 
 /// What persons wanted of shifts, by the log.
 #[derive(Debug, Default)]
 pub(super) struct Shifts {
     /// Of which groups, by index.
-    wanted: SortedMap<u64, Vec<GroupName>>,
+    wanted: BTreeMap<u64, Vec<GroupName>>,
     /// How often a person let one take its next step.
-    skipped: SortedMap<ShiftId, usize>,
-    ended: SortedSet<ShiftId>,
+    skipped: BTreeMap<ShiftId, usize>,
+    ended: BTreeSet<ShiftId>,
     /// Since when each that waits for a person has been shown so.
-    waits: SortedMap<ShiftId, Micros>,
+    waits: BTreeMap<ShiftId, Micros>,
 }
 
 impl Shifts {

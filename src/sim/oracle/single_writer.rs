@@ -1,13 +1,16 @@
 //! P1, single writer: of an exclusive group one plane writes. What is watched are writes as they arrive, in true time, and not
 //! anybody's gate: none comes at an older epoch than one that came before, and an epoch is one plane's.
 
+use std::collections::BTreeMap;
+
+use biplane_kernel::domain::{Epoch, GroupName};
+
 use super::{Finding, Oracle};
-use crate::kernel::domain::{Epoch, GroupName, SortedMap};
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 /// The newest write of each group: its epoch, its plane, and when it came.
 #[derive(Debug, Default)]
-pub(super) struct SingleWriter(SortedMap<GroupName, (Epoch, usize, Micros)>);
+pub(super) struct SingleWriter(BTreeMap<GroupName, (Epoch, usize, Micros)>);
 
 impl Oracle for SingleWriter {
     fn name(&self) -> &'static str {

@@ -1,35 +1,37 @@
 //! Raft, state machine safety: no two nodes apply different entries at one index (Raft paper, figure 3), and
 //! what they show for an index is the same: routes always, the whole state now and then.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::{GroupName, Route};
+
 use super::{Book, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{GroupName, Route, SortedMap};
-use crate::sim::queue::Micros;
-use crate::sim::states::States;
-use crate::sim::trace::Digest;
+use crate::queue::Micros;
+use crate::states::States;
+use crate::trace::Digest;
 
 /// What was shown for each applied index.
 #[derive(Debug)]
 pub(super) struct StateMachineSafety {
     /// The whole state is compared at every index that this divides.
     compared: u64,
-    applied: SortedMap<usize, u64>,
-    routes: SortedMap<u64, Arc<SortedMap<GroupName, Route>>>,
-    digests: SortedMap<u64, Digest>,
+    applied: BTreeMap<usize, u64>,
+    routes: BTreeMap<u64, Arc<BTreeMap<GroupName, Route>>>,
+    digests: BTreeMap<u64, Digest>,
     /// By node.
-    states: SortedMap<usize, States>,
+    states: BTreeMap<usize, States>,
 }
 
 impl StateMachineSafety {
     pub(super) const fn new(compared: u64) -> Self {
         Self {
             compared,
-            applied: SortedMap::new(),
-            routes: SortedMap::new(),
-            digests: SortedMap::new(),
-            states: SortedMap::new(),
+            applied: BTreeMap::new(),
+            routes: BTreeMap::new(),
+            digests: BTreeMap::new(),
+            states: BTreeMap::new(),
         }
     }
 }

@@ -1,7 +1,7 @@
 //! A rotation locks nobody out: every party trusts the signer of every certificate, whenever either of them reloads or restarts.
 
 use super::{Finding, Oracle};
-use crate::sim::certificates::Party;
+use crate::certificates::Party;
 
 #[derive(Debug)]
 pub(super) struct Trust;
@@ -29,7 +29,7 @@ impl Oracle for Trust {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::certificates::{Certificate, Files};
+    use crate::certificates::{Certificate, Files};
 
     #[test]
     fn a_signer_that_a_party_lacks_now_or_after_its_restart_is_found() {

@@ -1,20 +1,23 @@
 //! Where two persons have to want a switch, nobody moves a group that is well where it is by himself.
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::{GroupName, SwitchoverId};
+use biplane_kernel::ledger::{Command, FAILBACK};
+use biplane_kernel::switchover::{Kind, Switchover};
+
 use super::{Book, Committed, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{GroupName, SortedMap, SortedSet, SwitchoverId};
-use crate::kernel::ledger::{Command, FAILBACK};
-use crate::kernel::switchover::{Kind, Switchover};
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 /// The oracle's own count of who wanted what.
 #[derive(Debug, Default)]
 pub(super) struct TwoPersons {
     /// Of which group, and who, by the index of that.
-    proposed: SortedMap<u64, Vec<(GroupName, String)>>,
+    proposed: BTreeMap<u64, Vec<(GroupName, String)>>,
     /// The index of what was proposed, and who approved, by the index of that.
-    approved: SortedMap<u64, Vec<(u64, String)>>,
-    judged: SortedSet<SwitchoverId>,
+    approved: BTreeMap<u64, Vec<(u64, String)>>,
+    judged: BTreeSet<SwitchoverId>,
 }
 
 impl TwoPersons {

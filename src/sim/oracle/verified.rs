@@ -2,34 +2,34 @@
 //! DNS have shown its epoch, in their answers and, for a group without names, in their routes; each front door of the group was open since
 //! its route changed; and of the gateways that everybody hears one follows at least.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::{Endpoint, Epoch, GatewayName, GroupName, Route, SwitchoverId};
+use biplane_kernel::ledger::Command;
+use biplane_kernel::switchover::{Event, Intervention, State, Switchover};
+
 use super::{Book, Committed, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{
-    Endpoint, Epoch, GatewayName, GroupName, Route, SortedMap, SortedSet, SwitchoverId,
-};
-use crate::kernel::ledger::Command;
-use crate::kernel::switchover::{Event, Intervention, State, Switchover};
-use crate::sim::gateway::Gateway;
-use crate::sim::queue::{Micros, SECOND};
+use crate::gateway::Gateway;
+use crate::queue::{Micros, SECOND};
 
 /// Who showed what, and when first.
 #[derive(Debug, Default)]
 pub(super) struct Verified {
     /// When each node first showed an epoch, or a newer one.
-    shown: SortedMap<(GroupName, usize), Vec<(Epoch, Micros)>>,
+    shown: BTreeMap<(GroupName, usize), Vec<(Epoch, Micros)>>,
     /// The routes that each node showed last.
-    routes: SortedMap<usize, Arc<SortedMap<GroupName, Route>>>,
+    routes: BTreeMap<usize, Arc<BTreeMap<GroupName, Route>>>,
     /// When a leader first wrote that a switchover is verified; those that nobody has shown to be done.
-    written: SortedMap<SwitchoverId, Micros>,
-    seen: SortedSet<SwitchoverId>,
+    written: BTreeMap<SwitchoverId, Micros>,
+    seen: BTreeSet<SwitchoverId>,
     /// When its route was to change first.
-    routed: SortedMap<SwitchoverId, Micros>,
+    routed: BTreeMap<SwitchoverId, Micros>,
     /// When nodes heard that a front door is open.
-    opened: SortedMap<Endpoint, Vec<Micros>>,
+    opened: BTreeMap<Endpoint, Vec<Micros>>,
     /// When each gateway first followed an epoch, or a newer one.
-    followed: SortedMap<(GroupName, GatewayName), Vec<(Epoch, Micros)>>,
+    followed: BTreeMap<(GroupName, GatewayName), Vec<(Epoch, Micros)>>,
 }
 
 /// A gateway whose words reach everybody has been heard by then, and so is what it follows.
@@ -136,7 +136,7 @@ impl Oracle for Verified {
         Ok(())
     }
 
-    fn served(&mut self, at: Micros, node: usize, shown: &SortedMap<GroupName, Epoch>) -> Finding {
+    fn served(&mut self, at: Micros, node: usize, shown: &BTreeMap<GroupName, Epoch>) -> Finding {
         shown.iter().for_each(|(group, epoch)| self.show(at, node, group, *epoch));
         Ok(())
     }

@@ -4,12 +4,15 @@
 //! `single_writer` sees a short wait only if the holder is unreachable, has a slow clock and stops at the last instant. This
 //! oracle assumes such a holder for every grant.
 
+use std::collections::BTreeMap;
+
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::{Epoch, GroupName, SwitchoverId};
+use biplane_kernel::lease::{Proof, Renewal};
+use biplane_kernel::ledger::{Command, FenceProof};
+
 use super::{Book, Committed, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{Epoch, GroupName, SortedMap, SwitchoverId};
-use crate::kernel::lease::{Proof, Renewal};
-use crate::kernel::ledger::{Command, FenceProof};
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 const MILLION: u64 = 1_000_000;
 
@@ -18,13 +21,13 @@ pub(super) struct Waits {
     /// The highest index that any controller has published.
     shown: u64,
     /// The permitted clock drift of each exclusive group, in millionths.
-    drift_ppm: SortedMap<GroupName, u64>,
+    drift_ppm: BTreeMap<GroupName, u64>,
     /// The true time at which the last lease of an epoch ends on the slowest permitted clock.
-    ends: SortedMap<(GroupName, Epoch), Micros>,
+    ends: BTreeMap<(GroupName, Epoch), Micros>,
     /// What a switchover waits for, by the index of its fence.
-    fences: SortedMap<(SwitchoverId, u64), (GroupName, Epoch)>,
+    fences: BTreeMap<(SwitchoverId, u64), (GroupName, Epoch)>,
     /// The highest fenced epoch of each group.
-    fenced: SortedMap<GroupName, Epoch>,
+    fenced: BTreeMap<GroupName, Epoch>,
 }
 
 impl Waits {
@@ -114,11 +117,12 @@ impl Oracle for Waits {
 mod tests {
     use std::time::Duration;
 
+    use biplane_kernel::lease::{Holder, Run};
+
     use super::*;
-    use crate::kernel::lease::{Holder, Run};
-    use crate::sim::cluster::{group, plane};
-    use crate::sim::holders::holder_name;
-    use crate::sim::queue::SECOND;
+    use crate::cluster::{group, plane};
+    use crate::holders::holder_name;
+    use crate::queue::SECOND;
 
     const EPOCH: Epoch = Epoch { generation: 1, counter: 3 };
 

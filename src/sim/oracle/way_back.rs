@@ -1,15 +1,18 @@
 //! What is rolled back goes to a plane that is up: a majority of the observers said so when the route went back.
 
+use std::collections::BTreeSet;
+
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::SwitchoverId;
+use biplane_kernel::switchover::Switchover;
+
 use super::{Book, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{SortedSet, SwitchoverId};
-use crate::kernel::switchover::Switchover;
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 /// Those that were looked at.
 #[derive(Debug, Default)]
 pub(super) struct WayBack {
-    judged: SortedSet<SwitchoverId>,
+    judged: BTreeSet<SwitchoverId>,
     /// Up to which entry the cluster's state was shown.
     shown: u64,
 }

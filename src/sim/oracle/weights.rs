@@ -1,25 +1,27 @@
 //! DNS sends users where routes say, and as many of them: each name leads to the plane of its group's route, and a share of those who
 //! ask to the other one while a shift has some there.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::{PlaneName, Route};
+use biplane_kernel::zone::{RecordSet, Zone, ZoneName};
+
 use super::{Book, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{PlaneName, Route, SortedMap, SortedSet};
-use crate::kernel::zone::{RecordSet, Zone, ZoneName};
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 /// The zones that each node showed last.
 #[derive(Debug, Default)]
-pub(super) struct Weights(SortedMap<usize, Arc<SortedMap<String, Arc<Zone>>>>);
+pub(super) struct Weights(BTreeMap<usize, Arc<BTreeMap<String, Arc<Zone>>>>);
 
 fn leads_to(set: &RecordSet, name: &ZoneName, plane: &PlaneName) -> bool {
     let v4 = set.a.iter().copied().map(IpAddr::from);
-    let shown: SortedSet<IpAddr> = v4.chain(set.aaaa.iter().copied().map(IpAddr::from)).collect();
+    let shown: BTreeSet<IpAddr> = v4.chain(set.aaaa.iter().copied().map(IpAddr::from)).collect();
     name.addresses
         .get(plane)
-        .is_some_and(|all| all.iter().copied().collect::<SortedSet<_>>() == shown)
+        .is_some_and(|all| all.iter().copied().collect::<BTreeSet<_>>() == shown)
 }
 
 fn judge(zone: &Zone, name: &ZoneName, route: &Route) -> Finding {

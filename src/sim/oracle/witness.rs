@@ -10,17 +10,19 @@
 //!
 //! Claims about a gateway count only while every controller hears it.
 
-use super::{Book, Committed, Finding, Oracle};
-use crate::kernel::controller::{ReadinessResult, ReadinessTopic, View};
-use crate::kernel::domain::{
-    DrillId, GroupName, SortedMap, SortedSet, SwitchoverId, Verdict, Verification,
-    VerificationResult,
+use std::collections::{BTreeMap, BTreeSet};
+
+use biplane_kernel::controller::{ReadinessResult, ReadinessTopic, View};
+use biplane_kernel::domain::{
+    DrillId, GroupName, SwitchoverId, Verdict, Verification, VerificationResult,
 };
-use crate::kernel::ledger::Command;
-use crate::kernel::switchover::{Event, State, Switchover};
-use crate::sim::gateway;
-use crate::sim::paths::{PathState, Via, Visit};
-use crate::sim::queue::{Micros, SECOND};
+use biplane_kernel::ledger::Command;
+use biplane_kernel::switchover::{Event, State, Switchover};
+
+use super::{Book, Committed, Finding, Oracle};
+use crate::gateway;
+use crate::paths::{PathState, Via, Visit};
+use crate::queue::{Micros, SECOND};
 
 /// Controllers know of a fault on a path after this time: one check, and one regular report.
 const NOTICED: Micros = 7 * SECOND;
@@ -30,16 +32,16 @@ const DRILL_NOTICES: Micros = 3 * SECOND;
 /// What users received, and the claims that are still to be compared with it.
 #[derive(Debug, Default)]
 pub(super) struct Witness {
-    visits: SortedMap<GroupName, Vec<(Micros, Visit)>>,
+    visits: BTreeMap<GroupName, Vec<(Micros, Visit)>>,
     /// Since when a gateway's checks cannot arrive at a plane.
-    misled: SortedMap<(usize, usize), Micros>,
+    misled: BTreeMap<(usize, usize), Micros>,
     /// When a leader wrote the first entry about each switchover's route.
-    routed: SortedMap<SwitchoverId, Micros>,
+    routed: BTreeMap<SwitchoverId, Micros>,
     /// When a leader wrote that a switchover is done.
-    done: SortedMap<SwitchoverId, Micros>,
+    done: BTreeMap<SwitchoverId, Micros>,
     /// Those of them that are not judged yet.
-    claims: SortedSet<SwitchoverId>,
-    drills: SortedSet<DrillId>,
+    claims: BTreeSet<SwitchoverId>,
+    drills: BTreeSet<DrillId>,
     next_readiness: Micros,
 }
 
@@ -76,7 +78,7 @@ impl Witness {
         }
         match claim.result {
             VerificationResult::Verified => {
-                let paths: SortedSet<Via> = visits.clone().map(|it| it.via).collect();
+                let paths: BTreeSet<Via> = visits.clone().map(|it| it.via).collect();
                 let mut known =
                     paths.into_iter().filter(|via| *via == Via::Dns || is_heard(book, routed));
                 match known.find(|via| !visits.clone().any(|it| it.via == *via && arrived(it))) {
@@ -116,7 +118,7 @@ impl Witness {
             else {
                 continue;
             };
-            let mut at_home = SortedMap::new();
+            let mut at_home = BTreeMap::new();
             for (at, visit) in
                 self.visits(&drill.group, from, until).filter(|(_, it)| it.via != Via::Dns)
             {
@@ -220,7 +222,8 @@ impl Oracle for Witness {
         let done = |id: &SwitchoverId| {
             view.ledger.switchovers().get(id).filter(|it| it.state == State::Done)
         };
-        for switchover in self.claims.take_if(|id| done(id).is_some()).iter().filter_map(done) {
+        let finished: Vec<_> = self.claims.extract_if(.., |id| done(id).is_some()).collect();
+        for switchover in finished.iter().filter_map(done) {
             let to = view.cluster.as_ref().and_then(|cluster| cluster.plane_index(&switchover.to));
             if let Some((to, claim)) = to.zip(switchover.impact.verification.as_ref()) {
                 self.judge_switchover(book, to, switchover, claim)?;

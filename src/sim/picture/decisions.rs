@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
+use biplane_kernel::controller::{Event as Said, Level, View};
+use biplane_kernel::domain::{GroupName, MemberId, PlaneName, Reason};
+use biplane_kernel::ledger::{Ballot, Question};
+use biplane_kernel::switchover::Switchover;
+
 use super::model::Class;
 use super::recorder::{ROUTE, Recorder, SWITCHOVER};
-use crate::kernel::controller::{Event as Said, Level, View};
-use crate::kernel::domain::{GroupName, MemberId, PlaneName, Reason};
-use crate::kernel::ledger::{Ballot, Question};
-use crate::kernel::switchover::Switchover;
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 impl Recorder {
     /// A member told something.
@@ -166,12 +167,12 @@ fn ballots(view: &View, question: &Question) -> String {
     if all.is_empty() { "no ballots".to_owned() } else { all.join("; ") }
 }
 
-fn both(pair: crate::kernel::domain::StatePair) -> String {
+fn both(pair: biplane_kernel::domain::StatePair) -> String {
     let word = |state| match state {
-        crate::kernel::domain::HealthState::Unknown => "unknown",
-        crate::kernel::domain::HealthState::Up => "up",
-        crate::kernel::domain::HealthState::Degraded => "degraded",
-        crate::kernel::domain::HealthState::Down => "down",
+        biplane_kernel::domain::HealthState::Unknown => "unknown",
+        biplane_kernel::domain::HealthState::Up => "up",
+        biplane_kernel::domain::HealthState::Degraded => "degraded",
+        biplane_kernel::domain::HealthState::Down => "down",
     };
     pair.0.map(word).join("/")
 }

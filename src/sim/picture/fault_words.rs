@@ -1,9 +1,9 @@
 //! Words for what is broken.
 
-use crate::sim::action::{Action, Outsider, Rough};
-use crate::sim::plane::{Planes, ServiceState};
-use crate::sim::queue::{MS, Micros, SECOND};
-use crate::sim::ways::Ways;
+use crate::action::{Action, Outsider, Rough};
+use crate::plane::{Planes, ServiceState};
+use crate::queue::{MS, Micros, SECOND};
+use crate::ways::Ways;
 
 /// Which ways from outside to a member are shut, lossy or slow.
 pub(super) fn from_outside(ways: &Ways, member: usize) -> Option<String> {

@@ -5,15 +5,15 @@ use super::fault_words::{
 };
 use super::model::{Class, LaneKind};
 use super::recorder::{Broken, Recorder};
-use crate::sim::action::{Action, Doom, Frames};
-use crate::sim::frame::Kind;
-use crate::sim::gateway::{Gateway, NAMES};
-use crate::sim::network::{Network, Weather};
-use crate::sim::paths::Via;
-use crate::sim::plane::Planes;
-use crate::sim::programs::Does;
-use crate::sim::queue::Micros;
-use crate::sim::ways::Ways;
+use crate::action::{Action, Doom, Frames};
+use crate::frame::Kind;
+use crate::gateway::{Gateway, NAMES};
+use crate::network::{Network, Weather};
+use crate::paths::Via;
+use crate::plane::Planes;
+use crate::programs::Does;
+use crate::queue::Micros;
+use crate::ways::Ways;
 
 impl Recorder {
     /// What is cut and sick now, after something was done.

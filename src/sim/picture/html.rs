@@ -1,14 +1,15 @@
 //! A picture for people: one page that needs nothing else. Its own script and style are files beside this one; the
 //! data lie in it as JSON, in columns, with each text once.
 
+use std::collections::BTreeMap;
+
+use biplane_kernel::domain::base64;
 use serde::Serialize;
 use sha2::{Digest as _, Sha256};
 
 use super::jsonl::FORMAT;
 use super::model::{Head, Picture};
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::{SortedMap, base64};
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 const BODY: &str = include_str!("page/body.html");
 const STYLE: &str = include_str!("page/style.css");
@@ -128,7 +129,7 @@ impl<const N: usize> Columns<N> {
 /// Each text once.
 #[derive(Default)]
 struct Texts<'a> {
-    places: SortedMap<&'a str, u64>,
+    places: BTreeMap<&'a str, u64>,
     texts: Vec<&'a str>,
 }
 
@@ -163,7 +164,7 @@ impl<'a> Data<'a> {
             let (kind, text) = (texts.place(band.kind), texts.place(&band.text));
             (band.from, [band.until - band.from, band.lane as u64, kind, text])
         }));
-        let mut sorts = SortedMap::new();
+        let mut sorts = BTreeMap::new();
         let messages = Columns::new(picture.messages.iter().map(|message| {
             let (from, to) = (message.from as u64, message.to as u64);
             let (kind, text) = (texts.place(message.kind), texts.place(&message.text));
@@ -173,7 +174,7 @@ impl<'a> Data<'a> {
             (message.sent, [message.ended - message.sent, sort])
         }));
         let mut in_order: Vec<_> = sorts.into_iter().collect();
-        in_order.order_by_key(|(_, place)| *place);
+        in_order.sort_by_key(|(_, place)| *place);
         Self {
             format: FORMAT,
             title: &head.title,

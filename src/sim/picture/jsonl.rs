@@ -15,8 +15,7 @@
 use serde::Serialize;
 
 use super::model::{Head, Picture};
-use crate::kernel::domain::Order as _;
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 /// The format of these lines, and of the data in a page.
 pub(super) const FORMAT: u32 = 1;
@@ -130,6 +129,6 @@ fn rest(picture: &Picture) -> impl Iterator<Item = Line<'_>> {
         (message.sent, line)
     });
     let mut lines: Vec<_> = states.chain(faults).chain(events).chain(messages).collect();
-    lines.order_by_key(|(at, _)| *at);
+    lines.sort_by_key(|(at, _)| *at);
     lines.into_iter().map(|(_, line)| line)
 }

@@ -1,6 +1,6 @@
 //! What a picture holds.
 
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 /// A finished picture of one run.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -2,8 +2,8 @@
 
 use super::model::Class;
 use super::recorder::{Broken, Recorder, Role};
-use crate::sim::queue::Micros;
-use crate::sim::trace::{self, Note};
+use crate::queue::Micros;
+use crate::trace::{self, Note};
 
 /// The first strip of a member.
 const ROLE: usize = 0;

@@ -1,13 +1,15 @@
 //! Told of a run as it goes; gives the picture at its end.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use biplane_kernel::controller::{Event as Said, View};
+use biplane_kernel::domain::{GroupName, PlaneName, QuestionId, Route, SwitchoverId};
+use biplane_kernel::ledger::Cluster;
+use biplane_kernel::switchover::State;
+
 use super::model::{Band, Class, Event, Fate, Lane, LaneKind, Message, Picture, Strip};
-use crate::kernel::controller::{Event as Said, View};
-use crate::kernel::domain::{GroupName, PlaneName, QuestionId, Route, SortedMap, SwitchoverId};
-use crate::kernel::ledger::Cluster;
-use crate::kernel::switchover::State;
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 /// The strips of a group.
 pub(super) const ROUTE: usize = 0;
@@ -50,7 +52,7 @@ pub(super) struct Role {
     pub(super) disk_failed: bool,
     /// As it believes itself.
     pub(super) word: &'static str,
-    pub(super) routes: Option<Arc<SortedMap<GroupName, Route>>>,
+    pub(super) routes: Option<Arc<BTreeMap<GroupName, Route>>>,
 }
 
 /// Keeps what is told.
@@ -62,17 +64,17 @@ pub struct Recorder {
     pub(super) gateways: usize,
     pub(super) planes: Vec<PlaneName>,
     lanes: Vec<Lane>,
-    pub(super) groups: SortedMap<GroupName, usize>,
+    pub(super) groups: BTreeMap<GroupName, usize>,
     events: Vec<Event>,
     bands: Vec<Band>,
-    broken: SortedMap<Broken, (Micros, usize, &'static str, String)>,
+    broken: BTreeMap<Broken, (Micros, usize, &'static str, String)>,
     messages: Vec<Message>,
     /// Messages under way, by link and time of arrival.
-    under_way: SortedMap<(usize, usize, Micros), Vec<usize>>,
+    under_way: BTreeMap<(usize, usize, Micros), Vec<usize>>,
     pub(super) roles: Vec<Role>,
     pub(super) applied: u64,
-    pub(super) switchovers: SortedMap<SwitchoverId, (State, usize)>,
-    pub(super) questions: SortedMap<QuestionId, (bool, usize)>,
+    pub(super) switchovers: BTreeMap<SwitchoverId, (State, usize)>,
+    pub(super) questions: BTreeMap<QuestionId, (bool, usize)>,
 }
 
 impl Recorder {
@@ -99,16 +101,16 @@ impl Recorder {
             gateways: gateways.len(),
             planes: cluster.planes.iter().map(|plane| plane.name.clone()).collect(),
             lanes: members.chain(beside).chain(planes).chain(doors).chain(last).collect(),
-            groups: SortedMap::new(),
+            groups: BTreeMap::new(),
             events: Vec::new(),
             bands: Vec::new(),
-            broken: SortedMap::new(),
+            broken: BTreeMap::new(),
             messages: Vec::new(),
-            under_way: SortedMap::new(),
+            under_way: BTreeMap::new(),
             roles: vec![Role { dead: true, ..Role::default() }; count],
             applied: 0,
-            switchovers: SortedMap::new(),
-            questions: SortedMap::new(),
+            switchovers: BTreeMap::new(),
+            questions: BTreeMap::new(),
         };
         for member in 0..count {
             recorder.lanes[member].strips.push(strip("role"));

@@ -1,10 +1,10 @@
 //! What a picture keeps, and how it is written.
 
 use super::*;
-use crate::sim::campaign::{Options, run_seed};
-use crate::sim::cluster::{Shape, cluster};
-use crate::sim::queue::{Micros, SECOND};
-use crate::sim::scenario::Scenario;
+use crate::campaign::{Options, run_seed};
+use crate::cluster::{Shape, cluster};
+use crate::queue::{Micros, SECOND};
+use crate::scenario::Scenario;
 
 fn drawn(text: &str) -> Picture {
     let mut scenario = Scenario::parse(text).unwrap_or_else(|errors| panic!("{errors:#?}"));

@@ -2,16 +2,17 @@
 
 use std::fmt;
 
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::{GroupName, PlaneName, ServiceName, Verdict, VerificationResult};
+use biplane_kernel::health::Verdict as Health;
+use biplane_kernel::ledger::Evidence;
+use biplane_kernel::switchover::{Kind, State};
+
 use super::words::{group, micros, plane, plane_name, service_name, time};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{GroupName, PlaneName, ServiceName, Verdict, VerificationResult};
-use crate::kernel::health::Verdict as Health;
-use crate::kernel::ledger::Evidence;
-use crate::kernel::switchover::{Kind, State};
-use crate::sim::certificates::Step;
-use crate::sim::cluster::PLANES;
-use crate::sim::queue::{MS, Micros, SECOND};
-use crate::sim::world::{Mark, World};
+use crate::certificates::Step;
+use crate::cluster::PLANES;
+use crate::queue::{MS, Micros, SECOND};
+use crate::world::{Mark, World};
 
 /// How a fact is demanded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -16,6 +16,10 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 pub use expect::{Claim, Expectation, Fact};
 pub use parse::ScenarioError;
 
+use std::collections::BTreeMap;
+
+use biplane_kernel::ledger::ReplacementStep;
+
 use super::action::Action;
 use super::client::Wish;
 use super::counts::Counts;
@@ -24,9 +28,6 @@ use super::queue::{Micros, SECOND};
 use super::rest;
 use super::trace::panic_words;
 use super::world::{Mark, Params, Violation, World, watching};
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::SortedMap;
-use crate::kernel::ledger::ReplacementStep;
 
 /// A scenario.
 #[derive(Clone, Debug)]
@@ -218,7 +219,7 @@ impl Scenario {
             world.act_at(*at, action.clone());
         }
         let mut read = 0;
-        let mut fired: SortedMap<usize, Micros> = SortedMap::new();
+        let mut fired: BTreeMap<usize, Micros> = BTreeMap::new();
         let mut after = |world: &mut World| {
             while let Some((_, mark)) = world.watch().marks.get(read).cloned() {
                 read += 1;
@@ -247,7 +248,7 @@ impl Scenario {
         &self,
         world: &mut World,
         mut findings: Vec<Violation>,
-        fired: &SortedMap<usize, Micros>,
+        fired: &BTreeMap<usize, Micros>,
         trace: bool,
     ) -> Report {
         let unmet: Vec<Unmet> = self
@@ -299,11 +300,11 @@ impl Scenario {
         let done = done.map(|(at, action)| (at, 0, format!("> {}", verb::write(action))));
         let seen = world.watch().told(world.cluster()).map(|(at, told)| (at, 1, told));
         let mut lines: Vec<(Micros, u8, String)> = done.chain(seen).collect();
-        lines.order_by_key(|(at, rank, _)| (*at, *rank));
+        lines.sort_by_key(|(at, rank, _)| (*at, *rank));
         lines.into_iter().map(|(at, _, told)| watching::line(at, &told)).collect()
     }
 
-    fn fire(&self, world: &mut World, mark: &Mark, fired: &mut SortedMap<usize, Micros>) {
+    fn fire(&self, world: &mut World, mark: &Mark, fired: &mut BTreeMap<usize, Micros>) {
         for (number, (trigger, action)) in self.triggers.iter().enumerate() {
             if trigger.matches(mark) && !fired.contains_key(&number) {
                 fired.insert(number, world.now());

@@ -1,14 +1,13 @@
 //! Text → scenario. One verb a line.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
 use super::expect::Expectation;
 use super::words::{member, micros, number, time};
 use super::{Scenario, Trigger, sense, settings, verb};
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::SortedSet;
-use crate::sim::action::Action;
-use crate::sim::queue::Micros;
+use crate::action::Action;
+use crate::queue::Micros;
 
 /// A line that is not understood.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,7 +30,7 @@ pub(super) const LINES: usize = 10_000;
 pub(super) fn parse(text: &str) -> Result<Scenario, Vec<ScenarioError>> {
     let mut scenario = Scenario::default();
     let mut errors = Vec::new();
-    let mut said: SortedSet<&str> = SortedSet::new();
+    let mut said: BTreeSet<&str> = BTreeSet::new();
     let mut times: Vec<(usize, Micros)> = Vec::new();
     let (mut lines, mut on) = (Vec::new(), Vec::new());
     // Some editors put a mark of the order of bytes first.
@@ -62,7 +61,7 @@ pub(super) fn parse(text: &str) -> Result<Scenario, Vec<ScenarioError>> {
         on.extend((scenario.triggers.len() > before.1).then_some(number));
     }
     errors.extend(sense::missing(&scenario, &lines, &on));
-    errors.order_by_key(|error| error.line);
+    errors.sort_by_key(|error| error.line);
     let end = scenario.length;
     errors.extend(times.into_iter().filter(|(_, at)| *at > end).map(|(line, _)| {
         let what = format!("the run is over after {}: it needs a longer `run TIME`", time(end));

@@ -1,18 +1,19 @@
 //! What a scenario speaks of must be there in its run: a fault that strikes nothing, and a demand about nothing, prove nothing.
 
+use biplane_kernel::domain::GroupName;
+
 use super::expect::{Expectation, Fact};
 use super::parse::ScenarioError;
 use super::words::{MEMBERS, SERVICES};
 use super::{Scenario, Trigger};
-use crate::kernel::domain::GroupName;
-use crate::sim::action::{Action, Who};
-use crate::sim::client::Wish;
-use crate::sim::cluster::{EXTRA, OTHERS, WITH_EXTRA, WITH_EXTRA_SHARED};
-use crate::sim::holders::{AGENTS, gateway_at};
-use crate::sim::lifecycle::LifecycleAction;
-use crate::sim::paths::Via;
-use crate::sim::queue::Micros;
-use crate::sim::world::Params;
+use crate::action::{Action, Who};
+use crate::client::Wish;
+use crate::cluster::{EXTRA, OTHERS, WITH_EXTRA, WITH_EXTRA_SHARED};
+use crate::holders::{AGENTS, gateway_at};
+use crate::lifecycle::LifecycleAction;
+use crate::paths::Via;
+use crate::queue::Micros;
+use crate::world::Params;
 
 /// The second group, and the place of its service.
 const SECOND: (&str, usize) = ("mail", SERVICES.len() - 1);

@@ -1,15 +1,18 @@
 //! `cluster …` and `world …`: what a run is made of. Each setting has one line, left out where it is the usual one.
 
+use std::collections::BTreeSet;
+
+use biplane_kernel::domain::{GroupName, SiteName};
+use biplane_kernel::ledger::{Budget, FlapLimit, Mode, WhenBothDown};
+use biplane_kernel::policy::{Demand, Rule};
+
 use super::words::{duration, micros, number, span, thousandths, time};
-use crate::kernel::domain::{GroupName, SiteName, SortedSet};
-use crate::kernel::ledger::{Budget, FlapLimit, Mode, WhenBothDown};
-use crate::kernel::policy::{Demand, Rule};
-use crate::sim::cluster::{Arranged, Shape, group};
-use crate::sim::disk::Pace;
-use crate::sim::distance::Distance;
-use crate::sim::network::Weather;
-use crate::sim::queue::{MS, Micros, SECOND};
-use crate::sim::world::Params;
+use crate::cluster::{Arranged, Shape, group};
+use crate::disk::Pace;
+use crate::distance::Distance;
+use crate::network::Weather;
+use crate::queue::{MS, Micros, SECOND};
+use crate::world::Params;
 
 pub(super) fn cluster(shape: &mut Shape, words: &[&str]) -> Result<(), String> {
     match words {
@@ -67,10 +70,10 @@ pub(super) fn cluster(shape: &mut Shape, words: &[&str]) -> Result<(), String> {
 /// A safety rule over `mail` and `shop`.
 fn read_rule(words: &[&str]) -> Result<Rule, String> {
     let known = |name: &str| match name {
-        "mail" | "shop" => Ok(SortedSet::from([group(name)])),
+        "mail" | "shop" => Ok(BTreeSet::from([group(name)])),
         _ => Err(format!("`{name}` is not a group: write mail, shop")),
     };
-    let both = SortedSet::from([group("mail"), group("shop")]);
+    let both = BTreeSet::from([group("mail"), group("shop")]);
     let (demand, of) = match words {
         ["at_least", "1"] => (Demand::AtLeast { count: 1 }, both),
         ["at_most", "1", "yields", name] => {
@@ -93,7 +96,7 @@ fn read_rule(words: &[&str]) -> Result<Rule, String> {
 }
 
 fn write_rule(rule: &Rule) -> String {
-    let names = |groups: &SortedSet<GroupName>| {
+    let names = |groups: &BTreeSet<GroupName>| {
         groups.iter().map(GroupName::as_str).collect::<Vec<_>>().join(" ")
     };
     match &rule.demand {

@@ -1,10 +1,10 @@
 //! Every scenario under `simulations/` passes, and each of its demands can fail.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use super::*;
-use crate::kernel::domain::{SortedMap, SortedSet};
-use crate::sim::campaign::{Options, drawn};
+use crate::campaign::{Options, drawn};
 
 fn scenarios() -> Vec<(String, Scenario)> {
     let dir = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../simulations");
@@ -28,7 +28,7 @@ fn scenarios() -> Vec<(String, Scenario)> {
 
 /// Of each file some runs, spread over its matrix: a debug build takes minutes for all. `tests/run --all` runs all of them.
 fn some_of_each() -> Vec<(String, Scenario)> {
-    let mut files: SortedMap<String, Vec<(String, Scenario)>> = SortedMap::new();
+    let mut files: BTreeMap<String, Vec<(String, Scenario)>> = BTreeMap::new();
     for (name, scenario) in scenarios() {
         let file = name.split(' ').next().unwrap_or_default().to_owned();
         files.entry(file).or_default().push((name, scenario));
@@ -65,7 +65,7 @@ fn runs(report: &Report, name: &str) {
 fn every_scenario_passes_and_each_of_its_demands_can_fail() {
     let all = scenarios();
     assert!(all.len() >= RUNS, "{} runs", all.len());
-    let troubles: SortedSet<&str> =
+    let troubles: BTreeSet<&str> =
         all.iter().map(|(name, _)| name.split(' ').next().unwrap_or_default()).collect();
     assert!(troubles.len() >= FILES, "{} troubles", troubles.len());
     let some = some_of_each();

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use crate::kernel::domain::{GroupName, PlaneName, ServiceName};
-use crate::sim::action::Who;
-use crate::sim::cluster::{EXTRA, OBSERVERS, PLANES};
-use crate::sim::queue::{MS, Micros, SECOND};
+use biplane_kernel::domain::{GroupName, PlaneName, ServiceName};
+
+use crate::action::Who;
+use crate::cluster::{EXTRA, OBSERVERS, PLANES};
+use crate::queue::{MS, Micros, SECOND};
 
 /// Names of the services, in their order: those of `shop`, then that of `mail`.
 pub(super) const SERVICES: [&str; 4] = ["log", "pay", "web", "web-mail"];

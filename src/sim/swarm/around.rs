@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use super::{Fault, Plan};
-use crate::sim::action::{Action, Frames, Outsider, Rough, Ways, Who};
-use crate::sim::client::Wish;
-use crate::sim::cluster::OTHERS;
-use crate::sim::frame::Kind;
-use crate::sim::plane::ServiceState;
-use crate::sim::queue::{MS, Micros, SECOND};
-use crate::sim::rng::Rng;
-use crate::sim::scenario::Trigger;
+use crate::action::{Action, Frames, Outsider, Rough, Ways, Who};
+use crate::client::Wish;
+use crate::cluster::OTHERS;
+use crate::frame::Kind;
+use crate::plane::ServiceState;
+use crate::queue::{MS, Micros, SECOND};
+use crate::rng::Rng;
+use crate::scenario::Trigger;
 
 /// Longer than any run.
 const FOR_GOOD: Micros = 3_600 * SECOND;

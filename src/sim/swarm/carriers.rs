@@ -1,11 +1,11 @@
 //! What befalls gateways that hold the leases of an exclusive group.
 
 use super::{FAULTS_FROM, HEALED_AT, Plan};
-use crate::sim::action::{Action, AgentTrouble};
-use crate::sim::cluster::Shape;
-use crate::sim::holders::gateway_at;
-use crate::sim::queue::{MS, Micros, SECOND};
-use crate::sim::rng::Rng;
+use crate::action::{Action, AgentTrouble};
+use crate::cluster::Shape;
+use crate::holders::gateway_at;
+use crate::queue::{MS, Micros, SECOND};
+use crate::rng::Rng;
 
 impl Plan {
     /// Whether gateways hold leases.

@@ -2,10 +2,10 @@
 //! certificates expire meanwhile.
 
 use super::{END, FAULTS_FROM, HEALED_AT, Plan};
-use crate::sim::action::Action;
-use crate::sim::certificates::{CertificateAction, Hosts};
-use crate::sim::queue::{MS, Micros, SECOND};
-use crate::sim::rng::Rng;
+use crate::action::Action;
+use crate::certificates::{CertificateAction, Hosts};
+use crate::queue::{MS, Micros, SECOND};
+use crate::rng::Rng;
 
 impl Plan {
     pub(super) fn draw_certificates(&mut self, rng: &mut Rng) {

@@ -2,12 +2,12 @@
 //! again: it is wanted in the middle of its fence, and given when nobody acts any more.
 
 use super::{FAULTS_FROM, HEALED_AT, Plan};
-use crate::sim::action::{Action, AgentTrouble, Who};
-use crate::sim::client::Wish;
-use crate::sim::cluster::{EXTRA, PLANES, WITH_EXTRA, WITH_EXTRA_SHARED, group};
-use crate::sim::holders::AGENTS;
-use crate::sim::queue::{MS, Micros, SECOND};
-use crate::sim::rng::Rng;
+use crate::action::{Action, AgentTrouble, Who};
+use crate::client::Wish;
+use crate::cluster::{EXTRA, PLANES, WITH_EXTRA, WITH_EXTRA_SHARED, group};
+use crate::holders::AGENTS;
+use crate::queue::{MS, Micros, SECOND};
+use crate::rng::Rng;
 
 impl Plan {
     pub(super) fn draw_created(&mut self, rng: &mut Rng, lease: Micros) {

@@ -1,18 +1,19 @@
 //! What becomes of the fencing device of the agents' hosts: it fails, hangs, is late, stops halfway; and now and then a plane is
 //! fenced when that is at its worst. It never lies: that it does not is what fencing rests on.
 
+use biplane_kernel::domain::GroupName;
+
 use super::{FAULTS_FROM, HEALED_AT, Plan};
-use crate::kernel::domain::GroupName;
-use crate::sim::action::{Action, AgentTrouble, DeviceTrouble, Who};
-use crate::sim::client::Wish;
-use crate::sim::cluster::group;
-use crate::sim::holders::AGENTS;
-use crate::sim::queue::{MS, Micros, SECOND};
-use crate::sim::rng::Rng;
+use crate::action::{Action, AgentTrouble, DeviceTrouble, Who};
+use crate::client::Wish;
+use crate::cluster::group;
+use crate::holders::AGENTS;
+use crate::queue::{MS, Micros, SECOND};
+use crate::rng::Rng;
 
 impl Plan {
     /// Whether there is one, and whether nothing else ends a fence of who is silent.
-    pub(super) fn with_devices(shape: &mut crate::sim::cluster::Shape, rng: &mut Rng) {
+    pub(super) fn with_devices(shape: &mut crate::cluster::Shape, rng: &mut Rng) {
         if shape.exclusive.is_some() && rng.chance(400) {
             shape.devices = true;
             shape.keep = rng.chance(300);

@@ -1,7 +1,10 @@
 //! The kinds of fault, and which of them a seed has.
 
-use crate::kernel::domain::{SortedSet, listed};
-use crate::sim::rng::Rng;
+use std::collections::BTreeSet;
+
+use biplane_kernel::domain::listed;
+
+use crate::rng::Rng;
 
 /// Fewest kinds of fault in a seed.
 pub const FEWEST: usize = 3;
@@ -168,7 +171,7 @@ impl Fault {
 }
 
 /// Which faults a seed has.
-pub(super) fn draw(rng: &mut Rng, profile: Profile) -> SortedSet<Fault> {
+pub(super) fn draw(rng: &mut Rng, profile: Profile) -> BTreeSet<Fault> {
     match profile {
         Profile::Swarm if rng.chance(200) => return Fault::PLAIN.into_iter().collect(),
         Profile::Swarm | Profile::Leases => {}
@@ -179,8 +182,7 @@ pub(super) fn draw(rng: &mut Rng, profile: Profile) -> SortedSet<Fault> {
         Profile::Planes => return Fault::PLANES.into_iter().collect(),
     }
     let keep = u32::try_from(rng.between(120, 700)).unwrap_or(300);
-    let mut faults: SortedSet<Fault> =
-        Fault::ALL.into_iter().filter(|_| rng.chance(keep)).collect();
+    let mut faults: BTreeSet<Fault> = Fault::ALL.into_iter().filter(|_| rng.chance(keep)).collect();
     // The product is there for planes that die: most runs have one.
     if rng.chance(900) {
         faults.insert(Fault::Plane);

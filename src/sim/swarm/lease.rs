@@ -1,13 +1,14 @@
 //! What befalls the agents of an exclusive group, their hosts and their leases.
 
+use biplane_kernel::domain::GroupName;
+
 use super::{AT_BOUND, FAULTS_FROM, HEALED_AT, Plan};
-use crate::kernel::domain::GroupName;
-use crate::sim::action::{Action, AgentTrouble, Who};
-use crate::sim::client::Wish;
-use crate::sim::cluster::SHORTER_LEASES;
-use crate::sim::holders::AGENTS;
-use crate::sim::queue::{MS, Micros, SECOND};
-use crate::sim::rng::Rng;
+use crate::action::{Action, AgentTrouble, Who};
+use crate::client::Wish;
+use crate::cluster::SHORTER_LEASES;
+use crate::holders::AGENTS;
+use crate::queue::{MS, Micros, SECOND};
+use crate::rng::Rng;
 
 impl Plan {
     /// Agents have troubles of their own; and now and then a plane is fenced at the worst moment for its leases.

@@ -1,10 +1,10 @@
 //! In a share of the runs, the cluster is restored, upgraded or given new certificates, beside whatever else the run is about.
 
 use super::{END, FAULTS_FROM, HEALED_AT, Plan};
-use crate::sim::action::{Action, Outsider, Who};
-use crate::sim::lifecycle::{LifecycleAction, Return};
-use crate::sim::queue::{MS, Micros, SECOND};
-use crate::sim::rng::Rng;
+use crate::action::{Action, Outsider, Who};
+use crate::lifecycle::{LifecycleAction, Return};
+use crate::queue::{MS, Micros, SECOND};
+use crate::rng::Rng;
 
 /// Of a thousand runs that replace no controller.
 const UPGRADES: u32 = 60;

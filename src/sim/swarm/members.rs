@@ -1,10 +1,10 @@
 //! In a share of the runs, disks are lost and controllers are replaced, beside whatever else the run is about.
 
 use super::{END, FAULTS_FROM, HEALED_AT, Plan};
-use crate::sim::action::{Action, Frames, MemberAction, Ways, Who};
-use crate::sim::frame::Kind;
-use crate::sim::queue::{MS, Micros, SECOND};
-use crate::sim::rng::Rng;
+use crate::action::{Action, Frames, MemberAction, Ways, Who};
+use crate::frame::Kind;
+use crate::queue::{MS, Micros, SECOND};
+use crate::rng::Rng;
 
 /// Of a thousand runs without standalone observers.
 const SHARE: u32 = 200;

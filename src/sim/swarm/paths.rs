@@ -1,12 +1,13 @@
 //! Wrong wiring and blocked paths, around the moves that depend on them.
 
+use biplane_kernel::drill::DrillKind;
+
 use super::{FAULTS_FROM, HEALED_AT, Plan, Profile};
-use crate::kernel::drill::DrillKind;
-use crate::sim::action::{Action, Who};
-use crate::sim::client::Wish;
-use crate::sim::paths::{PathState, Via};
-use crate::sim::queue::{MS, SECOND};
-use crate::sim::rng::Rng;
+use crate::action::{Action, Who};
+use crate::client::Wish;
+use crate::paths::{PathState, Via};
+use crate::queue::{MS, SECOND};
+use crate::rng::Rng;
 
 impl Plan {
     /// In one run of five, paths fail for a while. An operator moves a group shortly before or after each fault begins.
@@ -31,7 +32,7 @@ impl Plan {
                 (rng.place(2), (at + rng.between(SECOND, 12 * SECOND)).min(HEALED_AT - MS));
             self.put(at, Action::Path { via, plane, state });
             self.put(end, Action::Path { via, plane, state: PathState::Open });
-            let group = crate::sim::cluster::group("shop");
+            let group = crate::cluster::group("shop");
             let wish = if rng.chance(500) {
                 Wish::Drill { group, kind: DrillKind::Switch, stay_ms: rng.between(0, 8_000) }
             } else {

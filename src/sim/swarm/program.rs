@@ -1,10 +1,11 @@
 //! What befalls the programs that switchovers run.
 
+use biplane_kernel::switchover::Hook;
+
 use super::{FAULTS_FROM, HEALED_AT, Plan};
-use crate::kernel::switchover::Hook;
-use crate::sim::action::Action;
-use crate::sim::programs::Does;
-use crate::sim::rng::Rng;
+use crate::action::Action;
+use crate::programs::Does;
+use crate::rng::Rng;
 
 impl Plan {
     /// Now and then a program fails, hangs, or says that much is missing. In the end all are well.

@@ -3,16 +3,17 @@
 
 use std::time::Duration;
 
+use biplane_kernel::domain::GroupName;
+use biplane_kernel::drill::DrillKind;
+use biplane_kernel::ledger::{Cluster, Mode, ShiftControl};
+use biplane_kernel::switchover::{AcceptedLoss, Intervention};
+
 use super::{HEALED_AT, Plan};
-use crate::kernel::domain::GroupName;
-use crate::kernel::drill::DrillKind;
-use crate::kernel::ledger::{Cluster, Mode, ShiftControl};
-use crate::kernel::switchover::{AcceptedLoss, Intervention};
-use crate::sim::action::{Action, Who};
-use crate::sim::client::Wish;
-use crate::sim::cluster::{EXTRA, OTHERS, group};
-use crate::sim::queue::{MS, Micros, SECOND};
-use crate::sim::rng::Rng;
+use crate::action::{Action, Who};
+use crate::client::Wish;
+use crate::cluster::{EXTRA, OTHERS, group};
+use crate::queue::{MS, Micros, SECOND};
+use crate::rng::Rng;
 
 /// The first request.
 const FROM: u64 = SECOND;

@@ -1,13 +1,13 @@
 //! Each kind of fault, as actions of a plan: when it begins, and when it ends.
 
 use super::{Fault, HEALED_AT, Plan};
-use crate::sim::action::{Action, Doom, Frames, Ways, Who};
-use crate::sim::client::Wish;
-use crate::sim::frame::Kind;
-use crate::sim::plane::ServiceState;
-use crate::sim::queue::{MS, Micros, SECOND};
-use crate::sim::rng::Rng;
-use crate::sim::scenario::Trigger;
+use crate::action::{Action, Doom, Frames, Ways, Who};
+use crate::client::Wish;
+use crate::frame::Kind;
+use crate::plane::ServiceState;
+use crate::queue::{MS, Micros, SECOND};
+use crate::rng::Rng;
+use crate::scenario::Trigger;
 
 impl Plan {
     /// Puts one fault of this kind into the plan, and its end.

@@ -7,18 +7,19 @@ mod people;
 
 use std::time::Duration;
 
+use biplane_kernel::domain::{GroupName, PlaneName};
+use biplane_kernel::ledger::Cluster;
+
 use super::devices::forced_switch;
 use super::{HEALED_AT, Plan};
-use crate::kernel::domain::{GroupName, PlaneName};
-use crate::kernel::ledger::Cluster;
-use crate::sim::action::{Action, Who};
-use crate::sim::client::Wish;
-use crate::sim::cluster::{Shape, group};
-use crate::sim::disk::Pace;
-use crate::sim::network::Weather;
-use crate::sim::queue::{MS, Micros, SECOND};
-use crate::sim::rng::Rng;
-use crate::sim::world::Params;
+use crate::action::{Action, Who};
+use crate::client::Wish;
+use crate::cluster::{Shape, group};
+use crate::disk::Pace;
+use crate::network::Weather;
+use crate::queue::{MS, Micros, SECOND};
+use crate::rng::Rng;
+use crate::world::Params;
 
 /// The cluster has a leader and its settings.
 const FROM: Micros = 4 * SECOND;

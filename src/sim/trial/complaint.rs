@@ -2,9 +2,10 @@
 
 use std::fmt;
 
+use biplane_kernel::domain::{GroupName, ServiceName};
+
 use super::setting::Setting;
 use super::weather::{ANSWER, CHASE, MOVES, SECOND_OUTAGE, WAIT, told};
-use crate::kernel::domain::{GroupName, ServiceName};
 
 /// One thing that went wrong.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -3,11 +3,12 @@
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
+use biplane_kernel::ledger::Cluster;
+
 use super::Trial;
 use super::complaint::Complaint;
 use super::setting::Setting;
-use crate::kernel::ledger::Cluster;
-use crate::sim::campaign::spread;
+use crate::campaign::spread;
 
 /// What was found.
 #[derive(Clone, Debug)]

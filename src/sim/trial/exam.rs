@@ -1,13 +1,14 @@
 //! All trials of a cluster: what was found, what would cure it, and the same seeds once more with that.
 
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
+use biplane_kernel::ledger::Cluster;
+
 use super::cure::{Cure, cure};
 use super::{Change, Complaint, Trial, changes};
-use crate::kernel::domain::SortedMap;
-use crate::kernel::ledger::Cluster;
-use crate::sim::campaign::spread;
+use crate::campaign::spread;
 
 /// What came of a cluster.
 #[derive(Clone, Debug)]
@@ -65,7 +66,7 @@ pub struct Examiner<'a> {
 }
 
 /// Which complaints there were, and in which seeds.
-type Found = SortedMap<Complaint, Vec<u64>>;
+type Found = BTreeMap<Complaint, Vec<u64>>;
 
 impl Examiner<'_> {
     /// Tries a cluster; `tell` hears what is being done.

@@ -19,11 +19,13 @@ pub use exam::{Advice, Exam, Examiner, Finding, Rerun};
 pub use setting::{Change, Setting, changes};
 pub use weather::ordinary;
 
+use std::collections::BTreeSet;
+
+use biplane_kernel::ledger::{Cluster, Mode};
+use run::{Run, struck};
+
 use super::queue::{Micros, SECOND};
 use super::world::{Params, Violation, World};
-use crate::kernel::domain::SortedSet;
-use crate::kernel::ledger::{Cluster, Mode};
-use run::{Run, struck};
 
 /// The everyday troubles.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -44,7 +46,7 @@ pub enum Trial {
 #[derive(Clone, Debug)]
 pub struct Ran {
     /// What went wrong, each once.
-    pub complaints: SortedSet<Complaint>,
+    pub complaints: BTreeSet<Complaint>,
     /// What an oracle found, if one did.
     pub violation: Option<Violation>,
     /// What happened, in a few words and in order.
@@ -98,7 +100,7 @@ impl Trial {
 
     /// Whether a run has this complaint. It ends as soon as that is certain.
     fn has(self, complaint: &Complaint, cluster: &Arc<Cluster>, seed: u64) -> bool {
-        let certain = |now: &SortedSet<Complaint>| complaint.stays() && now.contains(complaint);
+        let certain = |now: &BTreeSet<Complaint>| complaint.stays() && now.contains(complaint);
         self.run_until(cluster, seed, certain).complaints.contains(complaint)
     }
 
@@ -106,7 +108,7 @@ impl Trial {
         self,
         cluster: &Arc<Cluster>,
         seed: u64,
-        enough: impl Fn(&SortedSet<Complaint>) -> bool,
+        enough: impl Fn(&BTreeSet<Complaint>) -> bool,
     ) -> Ran {
         let cluster = &after_a_drill(cluster);
         let run = Run::new(self, cluster, seed);

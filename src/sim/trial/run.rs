@@ -1,17 +1,19 @@
 //! One run of a trial: what is done when, and what is looked at then.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use biplane_kernel::domain::{GroupName, PlaneName, ServiceName};
+use biplane_kernel::ledger::{ApprovalRequest, AskState, Cluster, Mode};
+use biplane_kernel::switchover::{Kind, State};
+
 use super::{Complaint, Trial, weather};
-use crate::kernel::domain::{GroupName, PlaneName, ServiceName, SortedSet};
-use crate::kernel::ledger::{ApprovalRequest, AskState, Cluster, Mode};
-use crate::kernel::switchover::{Kind, State};
-use crate::sim::action::{Action, Who};
-use crate::sim::client::Wish;
-use crate::sim::plane::ServiceState;
-use crate::sim::queue::{MS, Micros, SECOND};
-use crate::sim::rng::{Rng, Stream};
-use crate::sim::world::{Mark, World};
+use crate::action::{Action, Who};
+use crate::client::Wish;
+use crate::plane::ServiceState;
+use crate::queue::{MS, Micros, SECOND};
+use crate::rng::{Rng, Stream};
+use crate::world::{Mark, World};
 
 /// Watched this long without any trouble.
 const CALM: Micros = 120 * SECOND;
@@ -145,8 +147,8 @@ impl<'a> Run<'a> {
         groups.filter(move |(_, group)| group.policy.mode == mode).map(|(name, _)| name)
     }
 
-    pub(super) fn judge(&self, world: &World) -> SortedSet<Complaint> {
-        let mut complaints = SortedSet::new();
+    pub(super) fn judge(&self, world: &World) -> BTreeSet<Complaint> {
+        let mut complaints = BTreeSet::new();
         let marks = &world.watch().marks;
         match self.trial {
             Trial::Calm => {
@@ -189,7 +191,7 @@ impl<'a> Run<'a> {
         complaints
     }
 
-    fn judge_outages(&self, world: &World, complaints: &mut SortedSet<Complaint>) {
+    fn judge_outages(&self, world: &World, complaints: &mut BTreeSet<Complaint>) {
         let again = self.from + weather::SECOND_OUTAGE;
         let moves = |group: &&GroupName| self.home(group) == self.dies && !self.yields(group);
         for group in self.with_mode(Mode::Auto).filter(moves) {

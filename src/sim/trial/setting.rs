@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::config::limits::{self, NumberLimit, TimeLimit, words};
-use crate::kernel::domain::{GroupName, ServiceName, whole_ms};
-use crate::kernel::health::Check;
-use crate::kernel::ledger::{Cluster, Policy};
-use crate::kernel::zone::ZoneSettings;
+use biplane_config::limits::{self, NumberLimit, TimeLimit, words};
+use biplane_kernel::domain::{GroupName, ServiceName, whole_ms};
+use biplane_kernel::health::Check;
+use biplane_kernel::ledger::{Cluster, Policy};
+use biplane_kernel::zone::ZoneSettings;
 
 /// A setting of a cluster file. Those of a service are those of all its checks; those of a group's checks, of all its
 /// services'.

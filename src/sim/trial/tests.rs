@@ -1,10 +1,11 @@
 //! Trials of the example, and of clusters with one setting that is bad.
 
+use biplane_config::parse_cluster;
+use biplane_kernel::domain::GroupName;
+
 use super::*;
-use crate::config::parse_cluster;
-use crate::kernel::domain::GroupName;
-use crate::sim::adopt::adopt;
-use crate::sim::campaign::{Options, run_seed};
+use crate::adopt::adopt;
+use crate::campaign::{Options, run_seed};
 
 const EXAMPLE: &str = include_str!("../../../config/cluster.toml");
 
@@ -18,7 +19,7 @@ fn example(changes: &[(&str, &str)]) -> Arc<Cluster> {
     adopt(&checked.expect("it is sound").cluster).cluster
 }
 
-fn complaints(trial: Trial, cluster: &Arc<Cluster>) -> SortedSet<Complaint> {
+fn complaints(trial: Trial, cluster: &Arc<Cluster>) -> BTreeSet<Complaint> {
     (1..=2).flat_map(|seed| trial.run(cluster, seed).complaints).collect()
 }
 
@@ -27,7 +28,7 @@ fn the_example_gives_no_reason_to_complain_whoever_decides() {
     for mode in ["ask", "auto"] {
         let cluster = example(&[("mode = \"auto\"", &format!("mode = \"{mode}\""))]);
         for trial in Trial::ALL.into_iter().filter(|trial| trial.pointless(&cluster).is_none()) {
-            assert_eq!(complaints(trial, &cluster), SortedSet::new(), "{mode}: {}", trial.name());
+            assert_eq!(complaints(trial, &cluster), BTreeSet::new(), "{mode}: {}", trial.name());
         }
     }
 }
@@ -46,7 +47,7 @@ fn a_pause_just_under_a_second_moves_no_group_with_default_checks() {
                 checks.page.kind = 'http'\n[groups.web]\nservices = ['web']\nmode = 'auto'\n";
     let cluster = example(&[(&EXAMPLE[EXAMPLE.find("# A service:").expect("a service")..], text)]);
     // If the requests during its pauses were lost instead of answered late, this seed would fail over.
-    assert_eq!(Trial::Hiccup.run(&cluster, 12).complaints, SortedSet::new());
+    assert_eq!(Trial::Hiccup.run(&cluster, 12).complaints, BTreeSet::new());
 }
 
 #[test]
@@ -55,7 +56,7 @@ fn a_drill_requirement_and_a_group_that_yields_are_no_problems_in_an_outage() {
                  checks.port.kind = 'tcp'\n[groups.batch]\nservices = ['batch']\nmode = 'auto'\n\
                  [rules.small]\nat_most = 1\nof = ['batch', 'shop']\non = 'west'\nyields = ['batch']\n[references]";
     let cluster = example(&[("[references]", batch), ("# license =", "license =")]);
-    assert_eq!(Trial::Outage.run(&cluster, 1).complaints, SortedSet::new());
+    assert_eq!(Trial::Outage.run(&cluster, 1).complaints, BTreeSet::new());
 }
 
 /// The example with so many members, the first of them its own.
@@ -80,7 +81,7 @@ fn clusters_of_other_sizes_are_searched_and_tried() {
             let outcome = run_seed(seed, &options);
             assert_eq!(outcome.violation, None, "{size} members, seed {seed}");
         }
-        assert_eq!(complaints(Trial::Calm, &cluster), SortedSet::new(), "{size} members");
+        assert_eq!(complaints(Trial::Calm, &cluster), BTreeSet::new(), "{size} members");
     }
 }
 
@@ -115,12 +116,12 @@ fn names_that_resolvers_keep_for_minutes_are_found_and_a_shorter_time_to_live_is
     let cluster = example(&[("\nttl = 5 ", "\nttl = 300 ")]);
     let shop = GroupName::new("shop").unwrap();
     let remembered = Complaint::Remembered(shop.clone());
-    assert_eq!(complaints(Trial::Outage, &cluster), SortedSet::from([remembered]));
+    assert_eq!(complaints(Trial::Outage, &cluster), BTreeSet::from([remembered]));
     let shorter = Setting::Ttl(shop).with(&cluster, 20);
     let [Change { key, before, after }] = &changes(&cluster, &shorter)[..] else { panic!("one") };
     assert_eq!((key.as_str(), before.as_str()), ("zones.\"gslb.example.com\".ttl", "300"));
     assert_eq!(
         (after.as_str(), complaints(Trial::Outage, &Arc::new(shorter))),
-        ("20", SortedSet::new())
+        ("20", BTreeSet::new())
     );
 }

@@ -1,10 +1,11 @@
 //! What is ordinary: the weather that every trial assumes, and how long people wait. One place; it is printed with
 //! every result.
 
-use crate::config::limits::words;
-use crate::sim::disk::Pace;
-use crate::sim::network::Weather;
-use crate::sim::queue::{MS, Micros, SECOND};
+use biplane_config::limits::words;
+
+use crate::disk::Pace;
+use crate::network::Weather;
+use crate::queue::{MS, Micros, SECOND};
 
 /// Between members: sites of one country, and now and then a packet that is sent a second time.
 pub(super) const NETWORK: Weather = Weather {

@@ -1,17 +1,18 @@
 //! Actions are carried out on the world.
 
+use biplane_kernel::controller::Input;
+
 use super::World;
 use super::certificates::{act_on_certificates, shake_hands};
 use super::drawing::{draw_action, draw_truth};
 use super::lifecycle::act_on_cluster;
 use super::truth::{note_truth, set_path, set_plane};
-use crate::kernel::controller::Input;
-use crate::sim::action::{Action, Who};
-use crate::sim::counts::Class;
-use crate::sim::network::Weather;
-use crate::sim::paths::PathState;
-use crate::sim::queue::{MS, Micros};
-use crate::sim::trace::Note;
+use crate::action::{Action, Who};
+use crate::counts::Class;
+use crate::network::Weather;
+use crate::paths::PathState;
+use crate::queue::{MS, Micros};
+use crate::trace::Note;
 
 /// A process that was asked to stop ends after so long.
 const STOPS_WITHIN: Micros = 300 * MS;
@@ -179,7 +180,7 @@ impl World {
         }
         self.env.params.probe_loss = 0;
         for node in &mut self.processes.nodes {
-            node.disk.pace = crate::sim::disk::Pace::FAIR;
+            node.disk.pace = crate::disk::Pace::FAIR;
         }
         self.programs.calm();
         self.idle.spare(&mut self.processes);

@@ -2,19 +2,22 @@
 
 use std::sync::Arc;
 
+use biplane_kernel::controller::{
+    Action as Asked, ClientRequest, Input, RequestId, Response, View,
+};
+use biplane_kernel::domain::is_before_restore;
+use biplane_kernel::lease::{AgentInput, AgentOutput, Answer};
+use biplane_kernel::ledger;
+
 use super::agents::{Holders, LOOKS};
 use super::env::Env;
 use super::event::{Event, HolderEvent};
 use super::fences::renewed;
 use super::processes::Processes;
-use crate::kernel::controller::{Action as Asked, ClientRequest, Input, RequestId, Response, View};
-use crate::kernel::domain::is_before_restore;
-use crate::kernel::lease::{AgentInput, AgentOutput, Answer};
-use crate::kernel::ledger;
-use crate::sim::action::Outsider;
-use crate::sim::counts::Class;
-use crate::sim::holders::{gateway_of, host_name};
-use crate::sim::queue::{MS, Micros};
+use crate::action::Outsider;
+use crate::counts::Class;
+use crate::holders::{gateway_of, host_name};
+use crate::queue::{MS, Micros};
 
 /// What an agent said in a request, as far as its answer needs it.
 #[derive(Debug)]

@@ -1,15 +1,16 @@
 //! What befalls agents of exclusive groups, gateways that hold their leases, and their hosts.
 
+use biplane_kernel::lease::AgentInput;
+use biplane_kernel::mutants::{self, Mutant};
+
 use super::agents::Holders;
 use super::env::Env;
 use super::event::{Event, HolderEvent};
 use super::gateways::Gateways;
-use crate::kernel::lease::AgentInput;
-use crate::kernel::mutants::{self, Mutant};
-use crate::sim::action::AgentTrouble;
-use crate::sim::counts::Class;
-use crate::sim::holders::{gateway_at, gateway_of, one_process};
-use crate::sim::queue::{Micros, SECOND};
+use crate::action::AgentTrouble;
+use crate::counts::Class;
+use crate::holders::{gateway_at, gateway_of, one_process};
+use crate::queue::{Micros, SECOND};
 
 impl Holders {
     /// The process dies; what it started runs on.

@@ -1,6 +1,11 @@
 //! Holders of exclusive groups, agents on the planes' hosts and gateways: their processes and hooks.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use biplane_kernel::controller::RequestId;
+use biplane_kernel::domain::{Epoch, GroupName, PlaneName, first_index_of};
+use biplane_kernel::lease::{Agent, AgentInput, AgentOutput, CheckRule, Holder, HookKind, Run};
 
 use super::agent_requests::Said;
 use super::devices::DeviceTroubles;
@@ -10,16 +15,13 @@ use super::fences::outlasting;
 use super::gateways::Gateways;
 use super::processes::Processes;
 use super::writing::WRITES;
-use crate::kernel::controller::RequestId;
-use crate::kernel::domain::{Epoch, GroupName, PlaneName, SortedMap, SortedSet, first_index_of};
-use crate::kernel::lease::{Agent, AgentInput, AgentOutput, CheckRule, Holder, HookKind, Run};
-use crate::sim::cluster::{EXTRA, group};
-use crate::sim::counts::Class;
-use crate::sim::holders::{gateway_at, gateway_of, holder_name, one_process, plane_of};
-use crate::sim::host::Host;
-use crate::sim::queue::{MS, Micros};
-use crate::sim::store::Written;
-use crate::sim::trace;
+use crate::cluster::{EXTRA, group};
+use crate::counts::Class;
+use crate::holders::{gateway_at, gateway_of, holder_name, one_process, plane_of};
+use crate::host::Host;
+use crate::queue::{MS, Micros};
+use crate::store::Written;
+use crate::trace;
 
 /// How often an agent looks whether the node that it follows still shows it anything.
 pub(super) const LOOKS: Micros = 300 * MS;
@@ -37,10 +39,10 @@ pub(super) struct Holders {
     pub(super) hosts: Vec<Host>,
     pub(super) device_troubles: DeviceTroubles,
     /// Requests that no node has answered yet.
-    pub(super) said: SortedMap<RequestId, Said>,
+    pub(super) said: BTreeMap<RequestId, Said>,
     pub(super) written: Written,
     /// Who may act for a group, as their applications heard last.
-    pub(super) held: SortedSet<(usize, GroupName)>,
+    pub(super) held: BTreeSet<(usize, GroupName)>,
 }
 
 impl Holders {

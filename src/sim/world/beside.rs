@@ -3,6 +3,8 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
+use biplane_kernel::controller::{Level, Observer, ObserverBoot, ObserverInput, ObserverOutput};
+use biplane_kernel::domain::{Incarnation, MemberId};
 use bytes::Bytes;
 
 use super::carrying::send_frame;
@@ -11,14 +13,12 @@ use super::event::Event;
 use super::idle::IdleActions;
 use super::probes::begin_probe;
 use super::processes::Processes;
-use crate::kernel::controller::{Level, Observer, ObserverBoot, ObserverInput, ObserverOutput};
-use crate::kernel::domain::{Incarnation, MemberId};
-use crate::sim::clock::Clock;
-use crate::sim::counts::Class;
-use crate::sim::plane::Planes;
-use crate::sim::queue::{Micros, SECOND};
-use crate::sim::rng::Rng;
-use crate::sim::trace::{self, Note};
+use crate::clock::Clock;
+use crate::counts::Class;
+use crate::plane::Planes;
+use crate::queue::{Micros, SECOND};
+use crate::rng::Rng;
+use crate::trace::{self, Note};
 
 /// One of them.
 #[derive(Debug)]

@@ -2,6 +2,11 @@
 
 use std::sync::Arc;
 
+use biplane_kernel::consensus::PersistBatch;
+use biplane_kernel::controller::{
+    Effect, EffectOrder, Input, Level, Output, Receipt, ReceiptOutcome, Traffic, View,
+};
+use biplane_kernel::domain::MemberId;
 use bytes::Bytes;
 
 use super::World;
@@ -16,18 +21,13 @@ use super::processes::Processes;
 use super::sites::travel;
 use super::truth::adopt;
 use super::watching::Mark;
-use crate::kernel::consensus::PersistBatch;
-use crate::kernel::controller::{
-    Effect, EffectOrder, Input, Level, Output, Receipt, ReceiptOutcome, Traffic, View,
-};
-use crate::kernel::domain::MemberId;
-use crate::sim::action::{Doom, Outsider};
-use crate::sim::counts::Class;
-use crate::sim::frame::{self, Kind};
-use crate::sim::oracle::{Finding, Vote};
-use crate::sim::picture::Fate;
-use crate::sim::queue::{MS, Micros};
-use crate::sim::trace::{self, Note};
+use crate::action::{Doom, Outsider};
+use crate::counts::Class;
+use crate::frame::{self, Kind};
+use crate::oracle::{Finding, Vote};
+use crate::picture::Fate;
+use crate::queue::{MS, Micros};
+use crate::trace::{self, Note};
 
 impl World {
     pub(super) fn carry_out(&mut self, place: usize, output: Output) {

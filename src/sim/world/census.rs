@@ -1,16 +1,18 @@
 //! What controllers report about certificates: their own files, what their peers present, and the last request of each
 //! gateway and agent. `rotate-ca` knows no more than this.
 
+use std::collections::BTreeSet;
+
+use biplane_edge::api::client::Census;
+use biplane_edge::api::{Party, PartyKind};
+use biplane_edge::identity::Fingerprint;
+
 use super::World;
 use super::certificates::place_of;
-use crate::edge::api::client::Census;
-use crate::edge::api::{Party, PartyKind};
-use crate::edge::identity::Fingerprint;
-use crate::kernel::domain::SortedSet;
-use crate::sim::action::Outsider;
-use crate::sim::certificates::Files;
-use crate::sim::holders::AGENTS;
-use crate::sim::queue::{MS, Micros};
+use crate::action::Outsider;
+use crate::certificates::Files;
+use crate::holders::AGENTS;
+use crate::queue::{MS, Micros};
 
 /// A request that a controller remembers until it restarts.
 #[derive(Clone, Debug)]
@@ -24,7 +26,7 @@ pub(super) fn fingerprint(authority: u32) -> Fingerprint {
     format!("{authority:016x}").try_into().expect("16 hex digits")
 }
 
-pub(super) fn fingerprints(bundle: &SortedSet<u32>) -> Vec<Fingerprint> {
+pub(super) fn fingerprints(bundle: &BTreeSet<u32>) -> Vec<Fingerprint> {
     bundle.iter().copied().map(fingerprint).collect()
 }
 

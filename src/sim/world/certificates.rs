@@ -2,18 +2,20 @@
 //!
 //! A link is cut while one end does not accept the certificate of the other. Real connections outlast an expiry; these do not.
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use biplane_edge::api::client::Gate;
+
 use super::World;
 use super::census::{self, Visit};
 use super::cutting::lift;
 use super::drawing::draw_truth;
 use super::event::Event;
 use super::watching::Mark;
-use crate::edge::api::client::Gate;
-use crate::kernel::domain::{SortedMap, SortedSet};
-use crate::sim::action::{Action, Outsider};
-use crate::sim::certificates::{Certificate, CertificateAction, Files, Hosts, Party, Step};
-use crate::sim::counts::Class;
-use crate::sim::queue::{MS, Micros};
+use crate::action::{Action, Outsider};
+use crate::certificates::{Certificate, CertificateAction, Files, Hosts, Party, Step};
+use crate::counts::Class;
+use crate::queue::{MS, Micros};
 
 /// Between two looks at files and links.
 const LOOK: Micros = 250 * MS;
@@ -32,9 +34,9 @@ pub(super) struct Certificates {
     /// Which of them is that of the gateways.
     pub(super) gateways: usize,
     /// The process of each controller and observer that has loaded its files.
-    lives: SortedMap<usize, u32>,
+    lives: BTreeMap<usize, u32>,
     /// What each controller last heard from the gateways and the agents: by place and party.
-    pub(super) visits: SortedMap<(usize, usize), Visit>,
+    pub(super) visits: BTreeMap<(usize, usize), Visit>,
     /// The authority's directory, with the certificates that were made last. The person's client uses it too.
     pub(super) authority: Option<Files>,
     /// How many steps of `rotate-ca` are done.
@@ -69,7 +71,7 @@ pub(super) const fn place_of(world: &World, party: usize) -> usize {
 }
 
 fn begin(world: &mut World) -> Files {
-    let files = |certificate| Files { bundle: SortedSet::from([FIRST.signer]), certificate };
+    let files = |certificate| Files { bundle: BTreeSet::from([FIRST.signer]), certificate };
     let cluster = &world.env.cluster;
     let members = cluster.members.values().map(|member| &member.name);
     let names = members.chain(cluster.observers.values().map(|observer| &observer.name));
@@ -133,7 +135,7 @@ fn rotate(world: &mut World, authority: &mut Files) -> Result<(), &'static str> 
         Step::Prepare => authority.bundle.extend([newest + 1]),
         Step::Issue => authority.certificate = Some(Certificate { signer: newest, ..FIRST }),
         Step::Finish => {
-            authority.bundle = SortedSet::from([newest]);
+            authority.bundle = BTreeSet::from([newest]);
             world.env.see(Class::AuthorityReplaced);
         }
     }

@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
+use biplane_kernel::ledger::Cluster;
+
 use super::params::Params;
-use crate::kernel::ledger::Cluster;
-use crate::sim::oracle::{self, Finding, Oracle};
-use crate::sim::queue::Micros;
+use crate::oracle::{self, Finding, Oracle};
+use crate::queue::Micros;
 
 /// What an oracle found, or a panic of the kernel.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,18 +1,20 @@
 //! API clients: they send requests, hear responses and retry.
 
+use std::collections::BTreeMap;
+
+use biplane_kernel::controller::{ClientRequest, Input, RequestId, Response};
+use biplane_kernel::ledger::AskState;
+
 use super::drawing::{draw_answer, draw_request};
 use super::env::Env;
 use super::event::Event;
 use super::goals::{Goals, Taken};
 use super::processes::Processes;
-use crate::kernel::controller::{ClientRequest, Input, RequestId, Response};
-use crate::kernel::domain::SortedMap;
-use crate::kernel::ledger::AskState;
-use crate::sim::action::Outsider;
-use crate::sim::client::{Heard, Known, Op, Wish};
-use crate::sim::counts::Class;
-use crate::sim::queue::{MS, Micros, SECOND};
-use crate::sim::trace::Note;
+use crate::action::Outsider;
+use crate::client::{Heard, Known, Op, Wish};
+use crate::counts::Class;
+use crate::queue::{MS, Micros, SECOND};
+use crate::trace::Note;
 
 /// A client asks another node after this long without an answer.
 const CLIENT_PATIENCE: Micros = 4 * SECOND;
@@ -22,7 +24,7 @@ const CLIENT_PATIENCE: Micros = 4 * SECOND;
 pub(super) struct Clients {
     pub(super) history: Vec<Op>,
     /// Requests that a node has received and not answered.
-    requests: SortedMap<RequestId, Taken>,
+    requests: BTreeMap<RequestId, Taken>,
 }
 
 impl Clients {

@@ -6,10 +6,10 @@ use super::event::Event;
 use super::gateways::Gateways;
 use super::processes::Processes;
 use super::truth::note_truth;
-use crate::sim::action::{Action, Outsider, Ways, Who};
-use crate::sim::counts::Class;
-use crate::sim::plane::Planes;
-use crate::sim::queue::Micros;
+use crate::action::{Action, Outsider, Ways, Who};
+use crate::counts::Class;
+use crate::plane::Planes;
+use crate::queue::Micros;
 
 /// Cuts links and numbers the cuts.
 #[derive(Debug, Default)]

@@ -1,20 +1,23 @@
 //! A fencing device of the hosts with agents: it cuts one off when it is asked, and says so; or fails, hangs, is late, stops halfway,
 //! or lies.
 
+use std::collections::BTreeMap;
+
+use biplane_kernel::controller::{EffectId, Input, Receipt, ReceiptOutcome};
+use biplane_kernel::domain::HostName;
+
 use super::agents::Holders;
 use super::env::Env;
 use super::event::{Event, HolderEvent};
 use super::gateways::Gateways;
 use super::processes::Processes;
-use crate::kernel::controller::{EffectId, Input, Receipt, ReceiptOutcome};
-use crate::kernel::domain::{HostName, SortedMap};
-use crate::sim::action::{AgentTrouble, DeviceTrouble};
-use crate::sim::counts::Class;
-use crate::sim::holders::host_name;
-use crate::sim::queue::{MS, Micros, SECOND};
+use crate::action::{AgentTrouble, DeviceTrouble};
+use crate::counts::Class;
+use crate::holders::host_name;
+use crate::queue::{MS, Micros, SECOND};
 
 /// What is wrong with it, by host, and until when.
-pub(super) type DeviceTroubles = SortedMap<usize, (DeviceTrouble, Micros)>;
+pub(super) type DeviceTroubles = BTreeMap<usize, (DeviceTrouble, Micros)>;
 
 impl Holders {
     /// Something is wrong with the device, as far as it sees to this host.

@@ -1,15 +1,16 @@
 //! What the world tells a picture. Nothing of it changes a run; with no picture it costs a look.
 
+use biplane_kernel::domain::{ProbeFault, ProbeOrder};
+
 use super::env::Env;
 use super::gateways::Gateways;
 use super::processes::Processes;
-use crate::kernel::domain::{ProbeFault, ProbeOrder};
-use crate::sim::action::{Action, Who};
-use crate::sim::client::{Heard, Op, Wish};
-use crate::sim::holders::holder_name;
-use crate::sim::picture::{Class, Fate};
-use crate::sim::plane::{Planes, Target};
-use crate::sim::queue::Micros;
+use crate::action::{Action, Who};
+use crate::client::{Heard, Op, Wish};
+use crate::holders::holder_name;
+use crate::picture::{Class, Fate};
+use crate::plane::{Planes, Target};
+use crate::queue::Micros;
 
 /// The beginning: what the network is like.
 pub(super) fn draw_beginning(env: &mut Env) {
@@ -111,7 +112,7 @@ const fn struck_by(action: &Action) -> Option<Who> {
 }
 
 fn wish(op: &Op) -> String {
-    let all = |groups: &[crate::kernel::domain::GroupName]| {
+    let all = |groups: &[biplane_kernel::domain::GroupName]| {
         let names: Vec<&str> = groups.iter().map(|group| group.as_str()).collect();
         if names.is_empty() { "every group".to_owned() } else { names.join(", ") }
     };

@@ -2,21 +2,22 @@
 
 use std::sync::Arc;
 
+use biplane_kernel::ledger::{Cluster, Ledger};
+
 use super::checker::{Checker, Violation};
 use super::event::Event;
 use super::params::Params;
 use super::watching::Watch;
-use crate::kernel::ledger::{Cluster, Ledger};
-use crate::sim::action::Outsider;
-use crate::sim::clock::wall_at;
-use crate::sim::counts::{Class, Counts};
-use crate::sim::network::Network;
-use crate::sim::oracle::{Book, Finding, Memberships, Oracle};
-use crate::sim::picture::Recorder;
-use crate::sim::queue::{MS, Micros, Queue};
-use crate::sim::rng::{Rng, Stream};
-use crate::sim::trace::{Note, Trace};
-use crate::sim::ways::{Passage, Ways};
+use crate::action::Outsider;
+use crate::clock::wall_at;
+use crate::counts::{Class, Counts};
+use crate::network::Network;
+use crate::oracle::{Book, Finding, Memberships, Oracle};
+use crate::picture::Recorder;
+use crate::queue::{MS, Micros, Queue};
+use crate::rng::{Rng, Stream};
+use crate::trace::{Note, Trace};
+use crate::ways::{Passage, Ways};
 
 /// The streams of randomness that a running world draws from.
 #[derive(Debug)]

@@ -2,15 +2,15 @@
 
 use std::sync::Arc;
 
+use biplane_kernel::controller::{Action as Asked, EffectId, Input, RequestId, View};
+use biplane_kernel::domain::{Epoch, GroupName, MemberId, Moment, ProbeFault, ProbeOrder};
+use biplane_kernel::lease::AgentInput;
 use bytes::Bytes;
 
-use crate::kernel::controller::{Action as Asked, EffectId, Input, RequestId, View};
-use crate::kernel::domain::{Epoch, GroupName, MemberId, Moment, ProbeFault, ProbeOrder};
-use crate::kernel::lease::AgentInput;
-use crate::sim::action::Action;
-use crate::sim::client::Heard;
-use crate::sim::plane::Target;
-use crate::sim::queue::Micros;
+use crate::action::Action;
+use crate::client::Heard;
+use crate::plane::Target;
+use crate::queue::Micros;
 
 /// What will happen.
 #[derive(Debug)]

@@ -1,10 +1,11 @@
 //! What agents are told of fences, and what they make of it.
 
+use biplane_kernel::domain::{Epoch, GroupName, Moment};
+use biplane_kernel::lease::{Agent, AgentInput, Answer, Refusal, Renewal};
+
 use super::agents::Holders;
 use super::env::Env;
-use crate::kernel::domain::{Epoch, GroupName, Moment};
-use crate::kernel::lease::{Agent, AgentInput, Answer, Refusal, Renewal};
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 /// A right that an agent has, and the epoch of an older fence that it is told of.
 pub(super) type Outlasts = (GroupName, Epoch, Epoch);

@@ -1,19 +1,22 @@
 //! DNS servers whose nodes may be behind: each follows the other controllers and the gateways that it reaches, and defers to a
 //! server that knows better. The shell of `Following`, in virtual time.
 
+use std::collections::BTreeMap;
+
+use biplane_kernel::controller::{Following, Input, Offer, Receipt, ReceiptOutcome, Served, View};
+use biplane_kernel::domain::{Epoch, GroupName, MemberId, Moment};
+use biplane_kernel::zone::EpochRecord;
+
 use super::env::Env;
 use super::event::{DnsQuery, Event};
 use super::gateways::Gateways;
 use super::processes::Processes;
 use super::sites::travel;
-use crate::kernel::controller::{Following, Input, Offer, Receipt, ReceiptOutcome, Served, View};
-use crate::kernel::domain::{Epoch, GroupName, MemberId, Moment, SortedMap};
-use crate::kernel::zone::EpochRecord;
-use crate::sim::action::Outsider;
-use crate::sim::counts::Class;
-use crate::sim::picture::Fate;
-use crate::sim::queue::{MS, Micros, SECOND};
-use crate::sim::users::epoch;
+use crate::action::Outsider;
+use crate::counts::Class;
+use crate::picture::Fate;
+use crate::queue::{MS, Micros, SECOND};
+use crate::users::epoch;
 
 /// Between two looks of each server at the others, while its node may be behind.
 const LOOK: Micros = 250 * MS;
@@ -46,7 +49,7 @@ pub(super) struct DnsServers {
     /// By node; `None` while its process is dead.
     desks: Vec<Option<Desk>>,
     /// By server and group.
-    late: SortedMap<(usize, GroupName), Missed>,
+    late: BTreeMap<(usize, GroupName), Missed>,
     /// Which servers live and can be asked by resolvers, and since when that has been so.
     pub(super) asked: (Vec<Option<Asked>>, Micros),
 }
@@ -62,7 +65,7 @@ pub(super) struct Asked {
 
 /// The epochs that a server does not show yet, each with the time from which it could have known it.
 #[derive(Debug, Default)]
-struct Missed(SortedMap<Epoch, Micros>);
+struct Missed(BTreeMap<Epoch, Micros>);
 
 impl Missed {
     fn note(&mut self, now: Micros, newest: Epoch, shown: Epoch) {
@@ -84,7 +87,7 @@ impl DnsServers {
     pub(super) fn new(members: usize) -> Self {
         Self {
             desks: (0..members).map(|_| None).collect(),
-            late: SortedMap::new(),
+            late: BTreeMap::new(),
             asked: (Vec::new(), 0),
         }
     }
@@ -133,7 +136,7 @@ impl DnsServers {
         if follows {
             env.see(Class::FollowedAnswer);
         }
-        let shown: SortedMap<GroupName, Epoch> = env
+        let shown: BTreeMap<GroupName, Epoch> = env
             .in_force
             .1
             .groups

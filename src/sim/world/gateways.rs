@@ -2,18 +2,19 @@
 
 use std::sync::Arc;
 
+use biplane_kernel::controller::{Input, View};
+use biplane_kernel::domain::PlaneName;
+
 use super::env::Env;
 use super::event::Event;
 use super::processes::Processes;
 use super::truth::note_truth;
-use crate::kernel::controller::{Input, View};
-use crate::kernel::domain::PlaneName;
-use crate::sim::action::Outsider;
-use crate::sim::counts::Class;
-use crate::sim::gateway::{Gateway, Served};
-use crate::sim::paths::Via;
-use crate::sim::plane::Planes;
-use crate::sim::queue::{MS, Micros, SECOND};
+use crate::action::Outsider;
+use crate::counts::Class;
+use crate::gateway::{Gateway, Served};
+use crate::paths::Via;
+use crate::plane::Planes;
+use crate::queue::{MS, Micros, SECOND};
 
 /// How often a gateway says what it follows.
 const REPORTS: Micros = SECOND;

@@ -1,16 +1,19 @@
 //! What a campaign must reach now and then, or its oracles were never tried: told by what the world truly saw.
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use biplane_kernel::consensus::PersistBatch;
+use biplane_kernel::controller::{Controller, Response, View};
+use biplane_kernel::domain::{GroupName, SwitchoverId};
+use biplane_kernel::ledger::{Command, Envelope};
+use biplane_kernel::switchover::Event;
+
 use super::env::Env;
 use super::processes::Processes;
-use crate::kernel::consensus::PersistBatch;
-use crate::kernel::controller::{Controller, Response, View};
-use crate::kernel::domain::{GroupName, SortedMap, SortedSet, SwitchoverId};
-use crate::kernel::ledger::{Command, Envelope};
-use crate::kernel::switchover::Event;
-use crate::sim::client::Wish;
-use crate::sim::counts::{Class, Counts};
-use crate::sim::oracle::Committed;
-use crate::sim::queue::Micros;
+use crate::client::Wish;
+use crate::counts::{Class, Counts};
+use crate::oracle::Committed;
+use crate::queue::Micros;
 
 /// A request that a process has.
 #[derive(Clone, Copy, Debug)]
@@ -41,13 +44,13 @@ pub(super) struct Goals {
     /// Since when each node runs without reaching a quorum.
     alone_since: Vec<Option<Micros>>,
     /// By index.
-    tried: SortedMap<u64, Vec<Tried>>,
+    tried: BTreeMap<u64, Vec<Tried>>,
     /// Where each operator's switch stands in the log, by its reason, which names the request.
-    switches: SortedMap<String, u64>,
+    switches: BTreeMap<String, u64>,
     /// Switches that came again: the index of the first, and of this one.
-    again: SortedSet<(u64, u64)>,
+    again: BTreeSet<(u64, u64)>,
     /// The newest configuration that anybody showed, and exclusive groups that it does not have, and whose fences stood then.
-    gone: (u64, SortedSet<GroupName>),
+    gone: (u64, BTreeSet<GroupName>),
 }
 
 impl Goals {
@@ -55,10 +58,10 @@ impl Goals {
     pub(super) fn new(members: usize) -> Self {
         Self {
             alone_since: vec![None; members],
-            tried: SortedMap::new(),
-            switches: SortedMap::new(),
-            again: SortedSet::new(),
-            gone: (0, SortedSet::new()),
+            tried: BTreeMap::new(),
+            switches: BTreeMap::new(),
+            again: BTreeSet::new(),
+            gone: (0, BTreeSet::new()),
         }
     }
 
@@ -124,7 +127,7 @@ impl Goals {
             }
         }
         let made = |index| view.ledger.switchovers().contains_key(&SwitchoverId { index, nth: 0 });
-        let shown = self.again.take_if(|(_, again)| *again <= view.applied);
+        let shown = self.again.extract_if(.., |(_, again)| *again <= view.applied);
         for (first, again) in shown {
             if made(first) && !made(again) {
                 counts.see(Class::DuplicateSuppressed);

@@ -3,7 +3,7 @@
 use super::env::Env;
 use super::gateways::Gateways;
 use super::processes::Processes;
-use crate::sim::action::Outsider;
+use crate::action::Outsider;
 
 /// After whatever may keep a gateway's word from somebody, or end that.
 pub(super) fn note_hearing(env: &mut Env, processes: &Processes, gateways: &Gateways) {

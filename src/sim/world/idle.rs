@@ -1,11 +1,12 @@
 //! What was done and struck nobody: whoever wrote it meant something else.
 
+use std::collections::BTreeSet;
+
 use super::env::Env;
 use super::gateways::Gateways;
 use super::processes::Processes;
-use crate::kernel::domain::SortedSet;
-use crate::sim::action::{Action, Frames, Rough, Who};
-use crate::sim::plane::Planes;
+use crate::action::{Action, Frames, Rough, Who};
+use crate::plane::Planes;
 
 /// Collects the actions that had no effect.
 #[derive(Debug, Default)]
@@ -13,7 +14,7 @@ pub(super) struct IdleActions {
     /// Actions aimed at kinds of frame.
     frame_faults: Vec<Action>,
     /// The kinds of frame that such an action hit.
-    pub(super) frames_struck: SortedSet<Frames>,
+    pub(super) frames_struck: BTreeSet<Frames>,
     /// Each with the reason.
     pub(super) in_vain: Vec<(Action, &'static str)>,
 }

@@ -4,21 +4,22 @@
 
 use std::sync::Arc;
 
+use biplane_kernel::consensus::{HardState, PersistBatch, Recovered, SnapshotRecord};
+use biplane_kernel::controller::Boot;
+use biplane_kernel::domain::{Incarnation, Lineage, MemberId};
+use biplane_kernel::ledger::{
+    AskState, Ledger, Member, RESTORE_SINCE, RULESET, Restore, first_member_id, lineage_of,
+};
+
 use super::World;
 use super::goals::Goals;
 use super::old_controllers::{self, Stores};
 use super::replacing::Replacements;
-use crate::kernel::consensus::{HardState, PersistBatch, Recovered, SnapshotRecord};
-use crate::kernel::controller::Boot;
-use crate::kernel::domain::{Incarnation, Lineage, MemberId};
-use crate::kernel::ledger::{
-    AskState, Ledger, Member, RESTORE_SINCE, RULESET, Restore, first_member_id, lineage_of,
-};
-use crate::sim::action::{Action, Who};
-use crate::sim::client::Wish;
-use crate::sim::counts::Class;
-use crate::sim::lifecycle::{LifecycleAction, OLD_RULESET};
-use crate::sim::queue::{MS, Micros, SECOND};
+use crate::action::{Action, Who};
+use crate::client::Wish;
+use crate::counts::Class;
+use crate::lifecycle::{LifecycleAction, OLD_RULESET};
+use crate::queue::{MS, Micros, SECOND};
 
 /// A controller is down for this time while its version changes.
 const RESTART: Micros = 200 * MS;

@@ -48,20 +48,11 @@ mod tests;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use crate::kernel::controller::{Output, View};
-use crate::kernel::domain::GroupName;
-use crate::kernel::ledger::Cluster;
-use crate::sim::action::{Action, Who};
-use crate::sim::counts::{Class, Counts};
-use crate::sim::gateway::Gateway;
-use crate::sim::oracle::End;
-use crate::sim::picture::{Picture, Recorder};
-use crate::sim::plane::Planes;
-use crate::sim::programs::Programs;
-use crate::sim::queue::{MS, Micros};
-use crate::sim::trace::Trace;
 use agents::Holders;
 use beside::Beside;
+use biplane_kernel::controller::{Output, View};
+use biplane_kernel::domain::GroupName;
+use biplane_kernel::ledger::Cluster;
 use certificates::Certificates;
 use clients::Clients;
 use cutting::Cutter;
@@ -81,6 +72,16 @@ use processes::Processes;
 use replacing::Replacements;
 use truth::note_truth;
 use using::Resolvers;
+
+use crate::action::{Action, Who};
+use crate::counts::{Class, Counts};
+use crate::gateway::Gateway;
+use crate::oracle::End;
+use crate::picture::{Picture, Recorder};
+use crate::plane::Planes;
+use crate::programs::Programs;
+use crate::queue::{MS, Micros};
+use crate::trace::Trace;
 
 pub use checker::Violation;
 pub use params::Params;
@@ -321,7 +322,7 @@ impl World {
     }
 
     /// Whether each of them follows one of these nodes.
-    pub(in crate::sim) fn agents_follow(&self, nodes: &[usize]) -> bool {
+    pub(crate) fn agents_follow(&self, nodes: &[usize]) -> bool {
         self.holders.agents_follow(nodes)
     }
 }

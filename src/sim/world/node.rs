@@ -4,22 +4,23 @@ use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
+use biplane_kernel::consensus::Recovered;
+use biplane_kernel::controller::{Boot, Controller, Input, Raise, View};
+use biplane_kernel::domain::{MemberId, Moment};
+use biplane_kernel::ledger::{Cluster, RULESET};
+
 use super::env::Env;
 use super::event::Event;
 use super::following::DnsServers;
 use super::processes::Processes;
-use crate::kernel::consensus::Recovered;
-use crate::kernel::controller::{Boot, Controller, Input, Raise, View};
-use crate::kernel::domain::{MemberId, Moment};
-use crate::kernel::ledger::{Cluster, RULESET};
-use crate::sim::action::Doom;
-use crate::sim::clock::Clock;
-use crate::sim::counts::Class;
-use crate::sim::disk::{Disk, OpenError};
-use crate::sim::lifecycle::OLD_RULESET;
-use crate::sim::oracle::Recorder;
-use crate::sim::queue::{MS, Micros, SECOND};
-use crate::sim::trace::{self, Note};
+use crate::action::Doom;
+use crate::clock::Clock;
+use crate::counts::Class;
+use crate::disk::{Disk, OpenError};
+use crate::lifecycle::OLD_RULESET;
+use crate::oracle::Recorder;
+use crate::queue::{MS, Micros, SECOND};
+use crate::trace::{self, Note};
 
 /// A process that does not run for a while.
 #[derive(Debug)]
@@ -63,7 +64,7 @@ pub(super) struct Node {
     pub(super) doom: Option<(Doom, Micros)>,
     /// It told a vote in this turn.
     pub(super) voted: bool,
-    pub(super) incarnation: crate::kernel::domain::Incarnation,
+    pub(super) incarnation: biplane_kernel::domain::Incarnation,
     pub(super) recorder: Option<Recorder>,
     pub(super) disk_failed: bool,
     /// A bit of its disk has changed: its store may refuse to open, and the node is gone for good.
@@ -96,7 +97,7 @@ impl Node {
             pause: None,
             doom: None,
             voted: false,
-            incarnation: crate::kernel::domain::Incarnation::default(),
+            incarnation: biplane_kernel::domain::Incarnation::default(),
             recorder: None,
             disk_failed: false,
             rotten: false,

@@ -5,24 +5,26 @@
 //! that entry they serve every agent, and afterwards those that have met the restored cluster and must ignore them. If
 //! leases were made longer after the backup, they serve only the latter.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
+
+use biplane_edge::transport::limits::{BACKOFF_MAX, OLD_CONTROLLER_HEARD};
+use biplane_kernel::controller::{
+    Action as Asked, Boot, ClientRequest, Controller, Input, Output, RequestId, Traffic,
+    UpkeepReport, View,
+};
+use biplane_kernel::domain::{Kinship, Lineage, MemberId, Moment, is_before_restore};
+use biplane_kernel::lease::GroupLease;
+use biplane_kernel::ledger::lineage_of;
 
 use super::World;
 use super::agents::LOOKS;
 use super::event::Event;
 use super::watching::Mark;
-use crate::edge::transport::limits::{BACKOFF_MAX, OLD_CONTROLLER_HEARD};
-use crate::kernel::controller::{
-    Action as Asked, Boot, ClientRequest, Controller, Input, Output, RequestId, Traffic,
-    UpkeepReport, View,
-};
-use crate::kernel::domain::{Kinship, Lineage, MemberId, Moment, SortedMap, is_before_restore};
-use crate::kernel::lease::GroupLease;
-use crate::kernel::ledger::lineage_of;
-use crate::sim::counts::Class;
-use crate::sim::lifecycle::Return;
-use crate::sim::oracle::digest_output;
-use crate::sim::queue::{MS, Micros};
+use crate::counts::Class;
+use crate::lifecycle::Return;
+use crate::oracle::digest_output;
+use crate::queue::{MS, Micros};
 
 /// Between two turns. A message or a write takes as long.
 const TURN: Micros = 10 * MS;
@@ -61,7 +63,7 @@ pub(super) struct OldControllers {
     near: bool,
     until: Micros,
     /// When each restored controller last heard one of them.
-    heard: SortedMap<usize, Micros>,
+    heard: BTreeMap<usize, Micros>,
     /// Whether a turn is queued.
     turning: bool,
 }
@@ -132,7 +134,8 @@ pub(super) fn turn(world: &mut World) {
     world.old.running = running;
     let lapsed =
         |_: &usize, at: &mut Micros| u128::from(now - *at) > OLD_CONTROLLER_HEARD.as_micros();
-    for (place, _) in world.old.heard.take_if(lapsed) {
+    let lapsed: Vec<_> = world.old.heard.extract_if(.., lapsed).collect();
+    for (place, _) in lapsed {
         world.feed(place, Input::Upkeep(UpkeepReport::default()));
     }
     world.old.turning = !world.old.running.is_empty() || !world.old.heard.is_empty();

@@ -2,15 +2,16 @@
 
 use std::sync::Arc;
 
-use crate::config::limits::TIMEOUT;
-use crate::kernel::domain::{Address, MemberId, MemberName};
-use crate::kernel::ledger::{Cluster, Member};
-use crate::sim::cluster::{self, Shape};
-use crate::sim::disk::{Pace, Storage};
-use crate::sim::distance::Distance;
-use crate::sim::network::Weather;
-use crate::sim::queue::{MS, Micros};
-use crate::sim::rng::{Rng, Stream};
+use biplane_config::limits::TIMEOUT;
+use biplane_kernel::domain::{Address, MemberId, MemberName};
+use biplane_kernel::ledger::{Cluster, Member};
+
+use crate::cluster::{self, Shape};
+use crate::disk::{Pace, Storage};
+use crate::distance::Distance;
+use crate::network::Weather;
+use crate::queue::{MS, Micros};
+use crate::rng::{Rng, Stream};
 
 /// Everything that is drawn or given before a run.
 #[derive(Clone, Debug)]
@@ -19,7 +20,7 @@ pub struct Params {
     pub seed: u64,
     /// The settings of the built-in cluster.
     pub shape: Shape,
-    /// Another cluster in place of the built-in one: [`crate::sim::adopt`] made it of somebody's file.
+    /// Another cluster in place of the built-in one: [`crate::adopt`] made it of somebody's file.
     pub cluster: Option<Arc<Cluster>>,
     /// The network between members.
     pub weather: Weather,

@@ -2,24 +2,26 @@
 //!
 //! Oracles hear what the users received. Controllers hear only the reports.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+
+use biplane_kernel::controller::{
+    AddressChecked, CarrierChecks, CarrierKind, CarrierReport, ControllerReport, GroupUsers, Input,
+    PathCheck, PathResult, PlaneChecked, RoutePaths, View,
+};
+use biplane_kernel::domain::{GroupName, Route, ServiceName};
+use biplane_kernel::ledger::Cluster;
 
 use super::env::Env;
 use super::event::Event;
 use super::gateways::Gateways;
 use super::processes::Processes;
-use crate::kernel::controller::{
-    AddressChecked, CarrierChecks, CarrierKind, CarrierReport, ControllerReport, GroupUsers, Input,
-    PathCheck, PathResult, PlaneChecked, RoutePaths, View,
-};
-use crate::kernel::domain::{GroupName, Route, ServiceName, SortedMap, SortedSet};
-use crate::kernel::ledger::Cluster;
-use crate::sim::action::Outsider;
-use crate::sim::counts::Class;
-use crate::sim::gateway::{Gateway, Served};
-use crate::sim::paths::{Via, Visit};
-use crate::sim::plane::Planes;
-use crate::sim::queue::{MS, Micros, SECOND};
+use crate::action::Outsider;
+use crate::counts::Class;
+use crate::gateway::{Gateway, Served};
+use crate::paths::{Via, Visit};
+use crate::plane::Planes;
+use crate::queue::{MS, Micros, SECOND};
 
 /// Time between two checks of a path, and between two groups of users at a gateway.
 const CHECK_EVERY: Micros = SECOND;
@@ -31,8 +33,8 @@ const USERS: u64 = 5;
 /// The path checks of all gateways and controllers.
 #[derive(Debug, Default)]
 pub(super) struct PathChecks {
-    gateways: SortedMap<usize, GatewayChecks>,
-    controllers: SortedMap<usize, ControllerChecks>,
+    gateways: BTreeMap<usize, GatewayChecks>,
+    controllers: BTreeMap<usize, ControllerChecks>,
 }
 
 /// What one gateway's process remembers.
@@ -49,10 +51,10 @@ struct GatewayChecks {
 #[derive(Debug, Default)]
 struct ControllerChecks {
     life: u32,
-    routes: Arc<SortedMap<GroupName, Route>>,
+    routes: Arc<BTreeMap<GroupName, Route>>,
     sent: Option<(Arc<ControllerReport>, Micros)>,
     /// The addresses that it has ever reached.
-    reached: SortedSet<(GroupName, String)>,
+    reached: BTreeSet<(GroupName, String)>,
 }
 
 impl PathChecks {
@@ -203,7 +205,7 @@ impl GatewayChecks {
             let ok = visit(env, planes, group, via, sent_to, tried);
             let users = counted.remove(group).filter(|users| users.epoch == epoch);
             let mut users =
-                users.unwrap_or(GroupUsers { epoch, busy: true, planes: SortedMap::new() });
+                users.unwrap_or(GroupUsers { epoch, busy: true, planes: BTreeMap::new() });
             let counts = users.planes.entry(cluster.planes[tried].name.clone()).or_default();
             *(if ok { &mut counts.answered } else { &mut counts.failed }) += USERS;
             if falls_back && !ok {

@@ -2,19 +2,20 @@
 
 use std::time::Duration;
 
+use biplane_kernel::controller::{Input, ObserverInput};
+use biplane_kernel::domain::{
+    ProbeFault, ProbeKind, ProbeOrder, ProbeResult, ProbeTimings, RoundTrip,
+};
+
 use super::World;
 use super::drawing::draw_probe;
 use super::env::Env;
 use super::event::{Event, ProbeUnderWay};
 use super::processes::Processes;
 use super::sites::{distance_to, note_outside, reaches_site};
-use crate::kernel::controller::{Input, ObserverInput};
-use crate::kernel::domain::{
-    ProbeFault, ProbeKind, ProbeOrder, ProbeResult, ProbeTimings, RoundTrip,
-};
-use crate::sim::oracle::ProbeSeen;
-use crate::sim::plane::{Met, Planes, Target, timeout_of};
-use crate::sim::queue::Micros;
+use crate::oracle::ProbeSeen;
+use crate::plane::{Met, Planes, Target, timeout_of};
+use crate::queue::Micros;
 
 impl World {
     /// A probe ends, or what seemed an answer turns out to be silence.

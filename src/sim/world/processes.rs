@@ -2,14 +2,15 @@
 
 use std::sync::Arc;
 
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::{Incarnation, MemberId, Moment};
+
 use super::beside::Beside;
 use super::env::Env;
 use super::following::DnsServers;
 use super::node::Node;
-use crate::kernel::controller::View;
-use crate::kernel::domain::{Incarnation, MemberId, Moment};
-use crate::sim::action::Who;
-use crate::sim::queue::Micros;
+use crate::action::Who;
+use crate::queue::Micros;
 
 /// The members and observers of the cluster.
 #[derive(Debug, Default)]

@@ -5,19 +5,20 @@
 
 use std::sync::Arc;
 
+use biplane_kernel::domain::MemberId;
+use biplane_kernel::ledger::{
+    Cluster, Ledger, MEMBERS_SINCE, Member, MemberWish, NewFile, Replacement, ReplacementStep,
+};
+use biplane_kernel::mutants::{self, Mutant};
+
 use super::World;
 use super::event::Event;
 use super::watching::Mark;
-use crate::kernel::domain::MemberId;
-use crate::kernel::ledger::{
-    Cluster, Ledger, MEMBERS_SINCE, Member, MemberWish, NewFile, Replacement, ReplacementStep,
-};
-use crate::kernel::mutants::{self, Mutant};
-use crate::sim::action::{Action, MemberAction};
-use crate::sim::client::Wish;
-use crate::sim::counts::Class;
-use crate::sim::disk::Disk;
-use crate::sim::queue::{MS, Micros};
+use crate::action::{Action, MemberAction};
+use crate::client::Wish;
+use crate::counts::Class;
+use crate::disk::Disk;
+use crate::queue::{MS, Micros};
 
 /// Between two looks of the person.
 const LOOK: Micros = 200 * MS;

@@ -4,7 +4,7 @@ use super::cutting::lift;
 use super::event::Event;
 use super::hearing::note_hearing;
 use super::{World, certificates, old_controllers};
-use crate::sim::action::Outsider;
+use crate::action::Outsider;
 
 impl World {
     pub(super) fn happen(&mut self, event: Event) {

@@ -2,16 +2,17 @@
 
 use std::sync::Arc;
 
+use biplane_kernel::controller::{Action as Request, ClientRequest, Input, RequestId};
+use biplane_kernel::domain::{ProbeFault, ProbeTarget, WallTime};
+use biplane_kernel::ledger::{Cluster, Ledger};
+
 use super::event::{Event, HolderEvent};
 use super::{Params, Violation, World};
-use crate::kernel::controller::{Action as Request, ClientRequest, Input, RequestId};
-use crate::kernel::domain::{ProbeFault, ProbeTarget, WallTime};
-use crate::kernel::ledger::{Cluster, Ledger};
-use crate::sim::action::{Action, AgentTrouble, Who};
-use crate::sim::clock::wall_at;
-use crate::sim::holders::{AGENTS, plane_of};
-use crate::sim::plane::{Target, timeout_of};
-use crate::sim::queue::{MS, Micros};
+use crate::action::{Action, AgentTrouble, Who};
+use crate::clock::wall_at;
+use crate::holders::{AGENTS, plane_of};
+use crate::plane::{Target, timeout_of};
+use crate::queue::{MS, Micros};
 
 /// What a probe of a service meets.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,7 +32,7 @@ pub struct Scripted {
 }
 
 impl Scripted {
-    /// Starts a cluster that [`crate::sim::adopt`] made. Its wall clocks start at `wall`, but not before November 2023.
+    /// Starts a cluster that [`crate::adopt`] made. Its wall clocks start at `wall`, but not before November 2023.
     pub fn new(cluster: Arc<Cluster>, wall: WallTime) -> Self {
         let mut world = World::new(Params {
             cluster: Some(cluster),

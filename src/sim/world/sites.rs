@@ -1,10 +1,11 @@
 //! Where members and observers stand, and which other sites they reach: what an observer's own word is judged by.
 
+use biplane_kernel::domain::SiteName;
+
 use super::env::Env;
 use super::processes::Processes;
-use crate::kernel::domain::SiteName;
-use crate::sim::plane::Target;
-use crate::sim::queue::Micros;
+use crate::plane::Target;
+use crate::queue::Micros;
 
 /// The site of a member or an observer.
 fn site_of(env: &Env, place: usize) -> Option<&SiteName> {

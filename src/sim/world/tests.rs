@@ -5,24 +5,25 @@ mod in_force;
 mod processes;
 mod trails;
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use biplane_kernel::consensus::{LogEntry, PersistBatch};
+use biplane_kernel::controller::{Boot, Controller, Input, View};
+use biplane_kernel::domain::{Epoch, MemberId, Moment};
+use biplane_kernel::ledger::{Audit, AuditRecord, Budget, Command, RequestKey};
 use bytes::Bytes;
 
 use super::*;
-use crate::kernel::consensus::{LogEntry, PersistBatch};
-use crate::kernel::controller::{Boot, Controller, Input, View};
-use crate::kernel::domain::{Epoch, MemberId, Moment, SortedMap, SortedSet};
-use crate::kernel::ledger::{Audit, AuditRecord, Budget, Command, RequestKey};
-use crate::sim::action::{Doom, Who};
-use crate::sim::client::Heard;
-use crate::sim::client::{Op, Wish};
-use crate::sim::cluster::Shape;
-use crate::sim::cluster::{NODES, PLANES, cluster, group, plane};
-use crate::sim::oracle::{self, Book, Finding, Oracle};
-use crate::sim::oracle::{Committed, Recorder, Vote};
-use crate::sim::plane::ServiceState;
-use crate::sim::queue::SECOND;
+use crate::action::{Doom, Who};
+use crate::client::Heard;
+use crate::client::{Op, Wish};
+use crate::cluster::Shape;
+use crate::cluster::{NODES, PLANES, cluster, group, plane};
+use crate::oracle::{self, Book, Finding, Oracle};
+use crate::oracle::{Committed, Recorder, Vote};
+use crate::plane::ServiceState;
+use crate::queue::SECOND;
 
 #[test]
 fn a_write_at_an_older_epoch_or_from_the_other_plane_at_the_same_is_found() {
@@ -272,13 +273,13 @@ fn a_move_of_a_frozen_group_or_to_a_bad_plane_or_without_any_cause_is_found() {
     let mut world = moved();
     let view = view_of(&world, 0);
     assert_eq!(show(plain("hold").as_mut(), &world, &view), Ok(()));
-    let request = RequestKey::new(MemberId(1), crate::kernel::domain::Incarnation(1), 1);
+    let request = RequestKey::new(MemberId(1), biplane_kernel::domain::Incarnation(1), 1);
     let envelope = world.env.book.chain.iter().find_map(|entry| entry.envelope.clone());
     let mut envelope = envelope.expect("an entry with commands");
     envelope.commands = vec![Command::Freeze {
         request,
         by: "operator".to_owned(),
-        groups: SortedSet::new(),
+        groups: BTreeSet::new(),
         on: true,
         for_ms: None,
         abort: false,

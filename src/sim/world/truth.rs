@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
+use biplane_kernel::domain::GroupName;
+
 use super::env::Env;
 use super::gateways::Gateways;
-use crate::kernel::domain::GroupName;
-use crate::sim::counts::Class;
-use crate::sim::paths::{PathState, Via};
-use crate::sim::plane::{Planes, ServiceState};
-use crate::sim::queue::Micros;
+use crate::counts::Class;
+use crate::paths::{PathState, Via};
+use crate::plane::{Planes, ServiceState};
+use crate::queue::Micros;
 
 pub(super) fn set_plane(
     env: &mut Env,

@@ -3,15 +3,16 @@
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
+use biplane_kernel::controller::{Input, Output, Size};
+use biplane_kernel::domain::Moment;
+
 use super::World;
 use super::event::Event;
-use crate::kernel::controller::{Input, Output, Size};
-use crate::kernel::domain::Moment;
-use crate::sim::action::Doom;
-use crate::sim::counts::Class;
-use crate::sim::oracle;
-use crate::sim::queue::{MS, Micros, SECOND};
-use crate::sim::trace::{self, Note};
+use crate::action::Doom;
+use crate::counts::Class;
+use crate::oracle;
+use crate::queue::{MS, Micros, SECOND};
+use crate::trace::{self, Note};
 
 /// A process that takes more turns than this in a simulated second does not wait for anything.
 const TURNS_PER_SECOND: u64 = 200_000;

@@ -2,17 +2,18 @@
 
 use std::sync::Arc;
 
+use biplane_kernel::domain::GroupName;
+
 use super::env::Env;
 use super::event::Event;
 use super::following::DnsServers;
 use super::gateways::Gateways;
 use super::processes::Processes;
-use crate::kernel::domain::GroupName;
-use crate::sim::action::Outsider;
-use crate::sim::counts::Class;
-use crate::sim::plane::Planes;
-use crate::sim::queue::{MS, Micros};
-use crate::sim::users::{Answer, RESOLVERS, Resolver, answer};
+use crate::action::Outsider;
+use crate::counts::Class;
+use crate::plane::Planes;
+use crate::queue::{MS, Micros};
+use crate::users::{Answer, RESOLVERS, Resolver, answer};
 
 /// A resolver waits so long for a server.
 const PATIENCE: Micros = 800 * MS;

@@ -1,22 +1,24 @@
 //! What happened, in a few marks: for scenarios, and for the classes of a campaign.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::kernel::controller::View;
-use crate::kernel::domain;
-use crate::kernel::domain::VerificationResult;
-use crate::kernel::domain::{
+use biplane_kernel::controller::View;
+use biplane_kernel::domain;
+use biplane_kernel::domain::VerificationResult;
+use biplane_kernel::domain::{
     AskId, DrillId, GroupName, MemberId, MemberName, PlaneName, Route, ServiceName, ShiftId,
-    SortedMap, SortedSet, SwitchoverId,
+    SwitchoverId,
 };
-use crate::kernel::health::Verdict;
-use crate::kernel::ledger::{Cluster, Evidence, FAILBACK, Ledger, ObserverState, ReplacementStep};
-use crate::kernel::switchover::{Kind, State};
-use crate::sim::certificates::Step;
-use crate::sim::counts::{Class, Counts};
-use crate::sim::holders::holder_name;
-use crate::sim::lifecycle::OLD_RULESET;
-use crate::sim::queue::{MS, Micros, SECOND};
+use biplane_kernel::health::Verdict;
+use biplane_kernel::ledger::{Cluster, Evidence, FAILBACK, Ledger, ObserverState, ReplacementStep};
+use biplane_kernel::switchover::{Kind, State};
+
+use crate::certificates::Step;
+use crate::counts::{Class, Counts};
+use crate::holders::holder_name;
+use crate::lifecycle::OLD_RULESET;
+use crate::queue::{MS, Micros, SECOND};
 
 /// Something worth knowing of.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -138,17 +140,17 @@ pub struct Watch {
     applied: u64,
     configured: u64,
     ruleset: u32,
-    states: SortedMap<SwitchoverId, (State, bool)>,
-    shown: SortedMap<(usize, GroupName), PlaneName>,
-    gateways: SortedMap<(usize, GroupName), PlaneName>,
-    down: SortedSet<(ServiceName, usize)>,
+    states: BTreeMap<SwitchoverId, (State, bool)>,
+    shown: BTreeMap<(usize, GroupName), PlaneName>,
+    gateways: BTreeMap<(usize, GroupName), PlaneName>,
+    down: BTreeSet<(ServiceName, usize)>,
     leader: (u64, usize),
     newest_ask: Option<AskId>,
-    drilled: SortedSet<DrillId>,
-    shifted: SortedSet<ShiftId>,
-    routes: SortedMap<usize, Arc<SortedMap<GroupName, Route>>>,
+    drilled: BTreeSet<DrillId>,
+    shifted: BTreeSet<ShiftId>,
+    routes: BTreeMap<usize, Arc<BTreeMap<GroupName, Route>>>,
     /// The settings and the reports that were looked at last.
-    reported: Option<(u64, SortedMap<MemberId, ObserverState>)>,
+    reported: Option<(u64, BTreeMap<MemberId, ObserverState>)>,
 }
 
 /// Marks that are kept; a run has some hundreds.

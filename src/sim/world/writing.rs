@@ -1,13 +1,14 @@
 //! What is written for exclusive groups, as it arrives: at a store that takes everything, and at one that refuses older epochs.
 
+use biplane_kernel::domain::{Epoch, GroupName};
+
 use super::agents::{Holders, exclusive};
 use super::env::Env;
 use super::event::{Event, HolderEvent};
-use crate::kernel::domain::{Epoch, GroupName};
-use crate::sim::counts::Class;
-use crate::sim::holders::gateway_of;
-use crate::sim::queue::{MS, Micros, SECOND};
-use crate::sim::store::Taken;
+use crate::counts::Class;
+use crate::holders::gateway_of;
+use crate::queue::{MS, Micros, SECOND};
+use crate::store::Taken;
 
 /// Between two writes of an application, or of the users that a gateway lets through.
 pub(super) const WRITES: Micros = 40 * MS;

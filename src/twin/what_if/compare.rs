@@ -1,6 +1,10 @@
 //! Puts the recording and its rerun side by side, and says what the result rests on.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+
+use biplane_kernel::domain::{GroupName, PlaneName, WallTime, spoken_span, whole_ms};
+use biplane_kernel::ledger::{Cluster, changes};
 
 use super::history::Track;
 use super::limits;
@@ -9,11 +13,6 @@ use super::report::{Comparison, Course, Error, GroupComparison, Moved, Outage};
 use super::rerun::rerun;
 use super::sight::Sight;
 use super::spans::Spans;
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::{
-    GroupName, PlaneName, SortedMap, SortedSet, WallTime, spoken_span, whole_ms,
-};
-use crate::kernel::ledger::{Cluster, changes};
 
 /// Most differences between a policy and the recorded cluster that an error lists.
 const MISFITS_SHOWN: usize = 10;
@@ -36,8 +35,8 @@ pub fn compare(
 ) -> Result<Comparison, Error> {
     let config = recording.cluster();
     check_fit(config, policy)?;
-    let mut groups: SortedMap<&GroupName, GroupComparison> = SortedMap::new();
-    let mut affected = SortedSet::new();
+    let mut groups: BTreeMap<&GroupName, GroupComparison> = BTreeMap::new();
+    let mut affected = BTreeSet::new();
     for stretch in &recording.stretches {
         let sight = Sight::of(recording, stretch);
         if [config, policy].iter().all(|it| sight.trouble(stretch, it).is_none()) {
@@ -135,7 +134,7 @@ fn extend(course: &mut Course, track: &Track, stretch: &Stretch, down: &[(&Plane
             course.outages.push(Outage { at: WallTime(from), ms: to - from, plane, ongoing });
         }
     }
-    course.outages.order_by_key(|outage| outage.at);
+    course.outages.sort_by_key(|outage| outage.at);
     course.moves.extend(track.moves.iter().cloned());
     course.holds.extend(track.holds.iter().cloned());
 }

@@ -1,14 +1,16 @@
 //! Moves and holds of each group, read from one state of a ledger after the other. The same code follows the real cluster and the
 //! simulated one.
 
+use std::collections::BTreeMap;
+
+use biplane_kernel::domain::{Field, GroupName, PlaneName, Reason, WallTime, whole_ms};
+use biplane_kernel::ledger::{Evidence, FAILBACK, GroupState, Ledger};
+use biplane_kernel::policy::{Decision, Hold};
+use biplane_kernel::switchover::{Kind, State, Switchover};
+
 use super::limits;
 use super::report::{Held, Moved};
 use super::spans::Spans;
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::{Field, GroupName, PlaneName, Reason, SortedMap, WallTime, whole_ms};
-use crate::kernel::ledger::{Evidence, FAILBACK, GroupState, Ledger};
-use crate::kernel::policy::{Decision, Hold};
-use crate::kernel::switchover::{Kind, State, Switchover};
 
 /// When a state of the ledger was seen.
 #[derive(Clone, Copy, Debug)]
@@ -82,7 +84,7 @@ impl Track {
 /// What happened to all groups.
 #[derive(Clone, Debug, Default)]
 pub(super) struct History {
-    pub(super) groups: SortedMap<GroupName, Track>,
+    pub(super) groups: BTreeMap<GroupName, Track>,
 }
 
 impl History {
@@ -124,7 +126,7 @@ impl History {
     pub(super) fn end(&mut self, at: u64) {
         for track in self.groups.values_mut() {
             track.held_by(at, Vec::new());
-            track.holds.order_by_key(|held| held.at);
+            track.holds.sort_by_key(|held| held.at);
         }
     }
 }

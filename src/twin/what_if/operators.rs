@@ -1,12 +1,14 @@
 //! What operators did in the recording, as requests that the simulated cluster gets again.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use biplane_kernel::controller::{Action, SwitchKind, SwitchRequest};
+use biplane_kernel::domain::{AskId, GroupName, LedgerTime, PlaneName};
+use biplane_kernel::ledger::{AskState, CALENDAR, Cluster, FAILBACK, Ledger};
+use biplane_kernel::switchover::{Kind, Switchover};
+
 use super::history::Seen;
-use crate::kernel::controller::{Action, SwitchKind, SwitchRequest};
-use crate::kernel::domain::{AskId, GroupName, LedgerTime, PlaneName, SortedMap, SortedSet};
-use crate::kernel::ledger::{AskState, CALENDAR, Cluster, FAILBACK, Ledger};
-use crate::kernel::switchover::{Kind, Switchover};
 
 /// A recorded approval request.
 #[derive(Clone, Copy, Debug)]
@@ -29,11 +31,11 @@ pub(super) struct Answer {
 pub(super) struct Operators {
     /// Each with its time.
     pub(super) actions: Vec<(u64, Action)>,
-    requests: SortedMap<GroupName, Vec<Request>>,
+    requests: BTreeMap<GroupName, Vec<Request>>,
     /// Frozen groups: `None` if an operator froze it, else the end of the freeze window.
-    frozen: SortedMap<GroupName, Option<LedgerTime>>,
-    drained: SortedSet<PlaneName>,
-    failed_over: SortedSet<GroupName>,
+    frozen: BTreeMap<GroupName, Option<LedgerTime>>,
+    drained: BTreeSet<PlaneName>,
+    failed_over: BTreeSet<GroupName>,
 }
 
 impl Operators {
@@ -72,7 +74,7 @@ impl Operators {
 
     /// Freeze windows are part of the policy, so only their early end is an operator's action.
     fn see_freezes(&mut self, at: u64, ledger: &Ledger) {
-        let mut changed: SortedMap<(bool, String), Vec<GroupName>> = SortedMap::new();
+        let mut changed: BTreeMap<(bool, String), Vec<GroupName>> = BTreeMap::new();
         for (group, state) in ledger.groups() {
             let window = state.frozen_by.as_ref().filter(|placed| placed.by == CALENDAR);
             let change = match (&state.frozen, self.frozen.get(group).copied()) {

@@ -1,19 +1,19 @@
 //! The results of the recording controller's own probes.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
+use biplane_kernel::domain::{CheckName, PlaneName, ProbeFault, ProbeResult, ServiceName};
+use biplane_sim::queue::{MS, Micros};
+use biplane_sim::world::ProbeReply;
+
 use super::spans::Spans;
-use crate::kernel::domain::{
-    CheckName, PlaneName, ProbeFault, ProbeResult, ServiceName, SortedMap,
-};
-use crate::sim::queue::{MS, Micros};
-use crate::sim::world::ProbeReply;
 
 /// One check of a service on a plane.
 pub(super) type CheckKey = (ServiceName, CheckName, PlaneName);
 
 /// The results of each check.
-pub(super) type Probes = SortedMap<CheckKey, Series>;
+pub(super) type Probes = BTreeMap<CheckKey, Series>;
 
 /// A probe result. It stands for the check from halfway since the probe before it.
 #[derive(Clone, Copy, Debug)]

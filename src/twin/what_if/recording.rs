@@ -1,8 +1,17 @@
 //! Reads from a journal what a what-if replay needs, in one pass.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
+
+use biplane_edge::journal::Header;
+use biplane_kernel::controller::{Controller, Input, Output};
+use biplane_kernel::domain::{
+    GroupName, Incarnation, MemberId, MemberName, Moment, ProbeId, ProbeResult, ProbeTarget,
+    WallTime, whole_ms,
+};
+use biplane_kernel::ledger::{Cluster, Ledger};
 
 use super::history::{History, Seen};
 use super::limits;
@@ -11,16 +20,9 @@ use super::probes::{CheckKey, Probes};
 use super::report::Error;
 use super::reports::{Reports, note_reports};
 use super::spans::Spans;
-use crate::edge::journal::Header;
-use crate::kernel::controller::{Controller, Input, Output};
-use crate::kernel::domain::{
-    GroupName, Incarnation, MemberId, MemberName, Moment, ProbeId, ProbeResult, ProbeTarget,
-    SortedMap, WallTime, whole_ms,
-};
-use crate::kernel::ledger::{Cluster, Ledger};
-use crate::twin::replay::replay_to;
-use crate::twin::report::{Outcome, Report};
-use crate::twin::run::Listener;
+use crate::replay::replay_to;
+use crate::report::{Outcome, Report};
+use crate::run::Listener;
 
 /// For this many milliseconds after a controller rejoins the quorum, entries may be old news.
 const CATCHING_UP: u64 = 5_000;
@@ -47,7 +49,7 @@ pub(super) struct Settings {
     /// When it was read from the ledger.
     pub(super) at: u64,
     /// The last successful drill of each group at that time.
-    pub(super) drilled: SortedMap<GroupName, WallTime>,
+    pub(super) drilled: BTreeMap<GroupName, WallTime>,
 }
 
 impl Settings {
@@ -132,7 +134,7 @@ struct Process {
     /// The last entry that was looked at.
     index: u64,
     /// The checks that its running probes stand for.
-    in_flight: SortedMap<ProbeId, Arc<[CheckKey]>>,
+    in_flight: BTreeMap<ProbeId, Arc<[CheckKey]>>,
 }
 
 impl Process {
@@ -147,7 +149,7 @@ struct Recorder {
     now: u64,
     controller: Option<MemberName>,
     /// The active configuration's version, and the checks that each of its targets stands for.
-    checks: (u64, SortedMap<Arc<ProbeTarget>, Arc<[CheckKey]>>),
+    checks: (u64, BTreeMap<Arc<ProbeTarget>, Arc<[CheckKey]>>),
     settings: Option<Settings>,
     had_outage: bool,
     reconfigured: bool,
@@ -290,8 +292,8 @@ impl Listener for Recorder {
 }
 
 /// Equal checks of several services are probed once.
-fn checks_by_target(config: &Cluster) -> SortedMap<Arc<ProbeTarget>, Arc<[CheckKey]>> {
-    let mut checks: SortedMap<Arc<ProbeTarget>, Vec<CheckKey>> = SortedMap::new();
+fn checks_by_target(config: &Cluster) -> BTreeMap<Arc<ProbeTarget>, Arc<[CheckKey]>> {
+    let mut checks: BTreeMap<Arc<ProbeTarget>, Vec<CheckKey>> = BTreeMap::new();
     for (service, settings) in &config.services {
         for (name, check) in &settings.checks {
             for (plane, target) in &check.targets {

@@ -2,10 +2,9 @@
 
 use std::fmt;
 
+use biplane_kernel::domain::{GroupName, PlaneName, WallTime};
+use biplane_kernel::ledger::Change;
 use serde::Serialize;
-
-use crate::kernel::domain::{GroupName, PlaneName, WallTime};
-use crate::kernel::ledger::Change;
 
 /// What happened, beside what would have happened under another policy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]

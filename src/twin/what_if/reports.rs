@@ -1,21 +1,24 @@
 //! What each observer reported, as the recorded ledger shows it.
 
+use std::collections::BTreeMap;
+
+use biplane_kernel::domain::{HealthState, MemberName, PlaneName, ServiceName, whole_ms};
+use biplane_kernel::ledger::{Cluster, Ledger, ObserverState};
+
 use super::spans::Spans;
-use crate::kernel::domain::{HealthState, MemberName, PlaneName, ServiceName, SortedMap, whole_ms};
-use crate::kernel::ledger::{Cluster, Ledger, ObserverState};
 
 /// The reports of one observer.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Reported {
     /// When it reported a service down.
-    pub(super) down: SortedMap<(ServiceName, PlaneName), Spans>,
+    pub(super) down: BTreeMap<(ServiceName, PlaneName), Spans>,
     /// When the leader did not hear it.
     pub(super) silent: Spans,
     last: ObserverState,
 }
 
 /// By the observer's name.
-pub(super) type Reports = SortedMap<MemberName, Reported>;
+pub(super) type Reports = BTreeMap<MemberName, Reported>;
 
 /// Records what has changed in the ledger.
 pub(super) fn note_reports(reports: &mut Reports, at: u64, ledger: &Ledger, config: &Cluster) {

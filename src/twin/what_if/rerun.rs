@@ -1,6 +1,17 @@
 //! Runs a stretch of the recording in the simulator, under another policy.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
+
+use biplane_kernel::controller::Action;
+use biplane_kernel::domain::{
+    AskId, Endpoint, GroupName, PlaneName, ProbeTarget, WallTime, whole_ms,
+};
+use biplane_kernel::ledger::{AskState, Cluster, Evidence, Ledger};
+use biplane_sim::adopt::adopt;
+use biplane_sim::holders::{AGENTS, host_name};
+use biplane_sim::queue::{MS, Micros, SECOND};
+use biplane_sim::world::{ProbeReply, Scripted, Violation};
 
 use super::history::{History, Seen};
 use super::limits;
@@ -10,15 +21,6 @@ use super::recording::{Settings, Stretch};
 use super::report::Error;
 use super::sight::{Dissent, Sight, time_to_report};
 use super::spans::Spans;
-use crate::kernel::controller::Action;
-use crate::kernel::domain::{
-    AskId, Endpoint, GroupName, PlaneName, ProbeTarget, SortedMap, WallTime, whole_ms,
-};
-use crate::kernel::ledger::{AskState, Cluster, Evidence, Ledger};
-use crate::sim::adopt::adopt;
-use crate::sim::holders::{AGENTS, host_name};
-use crate::sim::queue::{MS, Micros, SECOND};
-use crate::sim::world::{ProbeReply, Scripted, Violation};
 
 /// Manual switches in each second of the warm-up.
 const SWITCHES_AT_ONCE: usize = 100;
@@ -56,8 +58,8 @@ fn sources<'a>(
     cluster: &Cluster,
     stretch: &'a Stretch,
     sight: &'a Sight,
-) -> SortedMap<Endpoint, Source<'a>> {
-    let mut sources = SortedMap::new();
+) -> BTreeMap<Endpoint, Source<'a>> {
+    let mut sources = BTreeMap::new();
     for (service, settings) in &cluster.services {
         for (name, check) in &settings.checks {
             for (plane, target) in &check.targets {
@@ -122,7 +124,7 @@ fn warm_up(cluster: &Arc<Cluster>, stretch: &Stretch, wall: u64) -> Result<Scrip
 /// Requests that operators are yet to send, in order of time.
 #[derive(Default)]
 struct Agenda {
-    due: SortedMap<(Micros, usize), Action>,
+    due: BTreeMap<(Micros, usize), Action>,
     added: usize,
     /// The newest approval request that operators have seen.
     asked: Option<AskId>,

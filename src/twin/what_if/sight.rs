@@ -3,14 +3,17 @@
 //! A journal has the probes of one controller, but only the reports of the others. So every simulated observer gets that
 //! controller's probe results, except while its own reports contradict them.
 
+use std::collections::BTreeMap;
+
+use biplane_kernel::domain::{GroupName, MemberName, PlaneName, ServiceName, whole_ms};
+use biplane_kernel::health::{Check, Require, Service};
+use biplane_kernel::ledger::Cluster;
+use biplane_sim::world::ProbeReply;
+
 use super::probes::{Series, at_once};
 use super::recording::{Recording, Stretch};
 use super::reports::Reported;
 use super::spans::Spans;
-use crate::kernel::domain::{GroupName, MemberName, PlaneName, ServiceName, SortedMap, whole_ms};
-use crate::kernel::health::{Check, Require, Service};
-use crate::kernel::ledger::Cluster;
-use crate::sim::world::ProbeReply;
 
 /// How long a report may take to reach the ledger, in milliseconds.
 const COMMIT: u64 = 1_000;
@@ -62,11 +65,11 @@ pub(super) fn time_to_report(check: &Check, count: u32) -> u64 {
 #[derive(Debug, Default)]
 pub(super) struct Sight {
     /// Only of observers that disagreed.
-    dissent: SortedMap<(ServiceName, PlaneName), SortedMap<MemberName, Dissent>>,
+    dissent: BTreeMap<(ServiceName, PlaneName), BTreeMap<MemberName, Dissent>>,
     /// When a majority of the observers saw a service fail.
-    down: SortedMap<(ServiceName, PlaneName), Spans>,
+    down: BTreeMap<(ServiceName, PlaneName), Spans>,
     /// The failures of each plane in which its agents did not answer.
-    pub(super) lost_agents: SortedMap<PlaneName, Spans>,
+    pub(super) lost_agents: BTreeMap<PlaneName, Spans>,
 }
 
 impl Sight {
@@ -125,8 +128,7 @@ impl Sight {
             let timeout = check.targets.get(plane)?.timeout;
             series.trouble(check.slow.map_or(timeout, |slow| slow.min(timeout)))
         });
-        let others =
-            self.dissent.values().flat_map(SortedMap::values).flat_map(|it| it.down.iter());
+        let others = self.dissent.values().flat_map(BTreeMap::values).flat_map(|it| it.down.iter());
         own.chain(others).reduce(|one, other| (one.0.min(other.0), one.1.max(other.1)))
     }
 

@@ -1,7 +1,5 @@
 //! Sets of time spans.
 
-use crate::kernel::domain::Order as _;
-
 /// Half-open spans `from..to` in milliseconds: sorted, not empty, and apart from each other.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Spans(Vec<(u64, u64)>);
@@ -10,7 +8,7 @@ impl FromIterator<(u64, u64)> for Spans {
     /// The union of spans in any order.
     fn from_iter<I: IntoIterator<Item = (u64, u64)>>(spans: I) -> Self {
         let mut all: Vec<_> = spans.into_iter().filter(|(from, to)| from < to).collect();
-        all.order();
+        all.sort();
         let mut merged: Vec<(u64, u64)> = Vec::new();
         for (from, to) in all {
             match merged.last_mut() {
@@ -38,7 +36,7 @@ impl Spans {
     pub(super) fn in_at_least<'a>(count: usize, sets: impl IntoIterator<Item = &'a Self>) -> Self {
         let edges = sets.into_iter().flat_map(Self::iter);
         let mut edges: Vec<_> = edges.flat_map(|(from, to)| [(from, true), (to, false)]).collect();
-        edges.order();
+        edges.sort();
         let (mut found, mut depth) = (Self::default(), 0_usize);
         for (at, begins) in edges {
             depth = if begins { depth + 1 } else { depth - 1 };
@@ -96,8 +94,9 @@ impl Spans {
 
 #[cfg(test)]
 mod tests {
+    use biplane_kernel::domain::bits::mix;
+
     use super::*;
-    use crate::kernel::domain::bits::mix;
 
     #[test]
     fn operations_agree_with_those_on_single_points() {

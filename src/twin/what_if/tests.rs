@@ -1,22 +1,23 @@
 //! Made-up recordings under other policies. `tests/it/cluster/what_if.rs` has a recording of real processes.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
+
+use biplane_kernel::controller::Action;
+use biplane_kernel::domain::{
+    MemberName, Moment, ProbeFault, ProbeId, ProbeResult, ProbeTimings, ServiceName, WallTime,
+};
+use biplane_kernel::ledger::{Cluster, Mode};
+use biplane_sim::cluster::{Arranged, Shape, cluster, group, plane};
+use biplane_sim::queue::SECOND;
+use biplane_sim::world::Scripted;
 
 use super::history::Seen;
 use super::operators::{Answer, switch};
 use super::recording::{Settings, Stretch};
 use super::reports::Reported;
 use super::*;
-use crate::kernel::controller::Action;
-use crate::kernel::domain::{
-    MemberName, Moment, ProbeFault, ProbeId, ProbeResult, ProbeTimings, ServiceName, SortedMap,
-    WallTime,
-};
-use crate::kernel::ledger::{Cluster, Mode};
-use crate::sim::cluster::{Arranged, Shape, cluster, group, plane};
-use crate::sim::queue::SECOND;
-use crate::sim::world::Scripted;
 
 /// 2026-12-21T12:03:00Z, when each recording begins.
 const START: u64 = 1_797_854_580_000;
@@ -57,7 +58,7 @@ fn recorded(config: &Cluster, result: impl Fn(&str, u64) -> Option<u64>) -> Reco
             }
         }
     }
-    let (cluster, drilled) = (Arc::new(config.clone()), SortedMap::new());
+    let (cluster, drilled) = (Arc::new(config.clone()), BTreeMap::new());
     Recording {
         controller: MemberName::new("east").ok(),
         settings: Settings { cluster, version: 1, text: None, at: START, drilled },

@@ -1,6 +1,7 @@
 //! What happens to the three nodes all day: planes flap, people switch, reconfigure, freeze, drain, answer asks,
 //! acknowledge alarms and make tokens; gateways come and go; a node is restarted now and then.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,8 +9,7 @@ use biplane::kernel::controller::{
     Action, ConfigRequest, GatewayReport, Input, Response, SwitchKind, SwitchRequest,
 };
 use biplane::kernel::domain::{
-    AccessRole, GatewayName, GroupName, Incarnation, Moment, PlaneName, PrincipalName, SortedMap,
-    WallTime,
+    AccessRole, GatewayName, GroupName, Incarnation, Moment, PlaneName, PrincipalName, WallTime,
 };
 use biplane::kernel::ledger::TokenChange;
 use biplane_harness::cluster::{NODES, PLANES};
@@ -60,7 +60,7 @@ pub(super) struct Life {
     configs: Vec<Arc<ConfigRequest>>,
     groups: Vec<GroupName>,
     first_port: u16,
-    kinds: SortedMap<u64, Kind>,
+    kinds: BTreeMap<u64, Kind>,
     asked: u64,
     began: Moment,
     pub(super) done: Done,
@@ -78,7 +78,7 @@ impl Life {
             configs,
             groups: (0..groups).map(group).collect(),
             first_port,
-            kinds: SortedMap::new(),
+            kinds: BTreeMap::new(),
             asked: 0,
             began: now,
             done: Done::default(),
@@ -212,10 +212,10 @@ impl Life {
             let report = GatewayReport {
                 gateway: GatewayName::new(&format!("edge-{place}-{number}")).expect("a good name"),
                 incarnation: Incarnation(number + 1),
-                groups: if leaves { SortedMap::new() } else { epochs.collect() },
+                groups: if leaves { BTreeMap::new() } else { epochs.collect() },
                 connections_failed: age,
-                lost: SortedMap::new(),
-                traffic: SortedMap::new(),
+                lost: BTreeMap::new(),
+                traffic: BTreeMap::new(),
             };
             for node in 0..NODES.len() {
                 trio.put(node, BEAT / 4, Input::Gateway(report.clone()));

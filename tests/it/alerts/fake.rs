@@ -4,6 +4,7 @@
 //! and the alarms of backups, restores, paths, lost sites and the plane comparison, which their own tests raise.
 //! Its text is made by the product's own recorder with the names of the product's own table.
 
+use std::collections::BTreeMap;
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
@@ -14,7 +15,6 @@ use biplane::edge::telemetry::names::{
     LAG, OPEN_QUESTIONS, PERSIST_SECONDS, QUEUE_DEPTH, QUEUE_DROPPED, QUORUM,
 };
 use biplane::edge::telemetry::{Metrics, record_alarms};
-use biplane::kernel::domain::SortedMap;
 
 /// What it makes fire.
 pub(super) const FAKED: &[&str] = &[
@@ -116,7 +116,7 @@ fn say(bad: bool) {
         "upgrade",
     ];
     record_alarms(
-        &kinds.map(|kind| (kind.to_owned(), count)).into_iter().collect::<SortedMap<_, _>>(),
+        &kinds.map(|kind| (kind.to_owned(), count)).into_iter().collect::<BTreeMap<_, _>>(),
     );
     metrics::gauge!(CLOCK_DIFFERENCE, "member" => "x").set(or_none(-2.5));
     metrics::gauge!(LAG, "member" => "x").set(or_none(50_000.0));

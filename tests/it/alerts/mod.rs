@@ -12,7 +12,6 @@ use std::process::Command;
 
 use biplane::edge::telemetry::{METRICS, MetricKind, MetricName};
 use biplane::kernel::ledger::AlarmKind;
-
 use rules::{Rule, rules};
 
 /// Below the crate's directory.

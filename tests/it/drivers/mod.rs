@@ -22,10 +22,11 @@ mod suite;
 use std::fmt::Write as _;
 use std::path::Path;
 
-use crate::room::in_a_room;
-use crate::world::{PLANES, World};
 use rig::Rig;
 use server::{Server, run};
+
+use crate::room::in_a_room;
+use crate::world::{PLANES, World};
 
 /// A server: its name, the programs that it needs, and how to set it up in a directory.
 type Entry = (&'static str, &'static [&'static str], fn(&Path) -> Box<dyn Server>);

@@ -105,7 +105,7 @@ impl Api {
     }
 
     /// Sends a command; done again, it does no harm.
-    pub(crate) fn post<B: biplane_wire::Encode + Sync>(
+    pub(crate) fn post<B: serde::Serialize + Sync>(
         &self,
         path: &str,
         body: &B,

@@ -20,9 +20,10 @@ pub(crate) use biplane_harness::cluster::{NODES, PLANES};
 pub(crate) use planes::{EAST, WEST};
 pub(crate) use ports::Block;
 
-use super::process::{BIPLANE, Running, until};
 use planes::Plane;
 use ports::Ports;
+
+use super::process::{BIPLANE, Running, until};
 
 /// The name that users resolve.
 pub(crate) const NAME: &str = "shop.world.test";

@@ -3,14 +3,14 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
+use biplane_sim::adopt::Adopted;
+use biplane_sim::trial::{Advice, Change, Exam, Examiner, Finding, Ran, Trial, ordinary};
 use serde::Serialize;
 
 use super::super::search::Searched;
 use super::super::{SimulateArgs, shell_word};
-use crate::cli::exit::{Exit, Failure};
-use crate::cli::render::printable;
-use crate::sim::adopt::Adopted;
-use crate::sim::trial::{Advice, Change, Exam, Examiner, Finding, Ran, Trial, ordinary};
+use crate::exit::{Exit, Failure};
+use crate::render::printable;
 
 /// The JSON output.
 #[derive(Serialize)]

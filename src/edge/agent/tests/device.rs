@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::edge::agent::{Watchdog, WatchdogState};
+use crate::agent::{Watchdog, WatchdogState};
 
 #[test]
 fn a_device_is_opened_when_it_is_set_first_and_closed_in_good_order() {

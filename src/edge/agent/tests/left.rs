@@ -3,12 +3,12 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use biplane_kernel::lease::HookKind;
 use tokio_util::sync::CancellationToken;
 
 use super::super::process;
 use super::{group, run_hook, shell};
-use crate::edge::agent::{Begun, Cgroups, HookRun, LeftHook, WaitingHook, limits};
-use crate::kernel::lease::HookKind;
+use crate::agent::{Begun, Cgroups, HookRun, LeftHook, WaitingHook, limits};
 
 const LIMIT: Duration = Duration::from_secs(20);
 

@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use axum::http::{HeaderMap, Method};
-use biplane_wire::{Decode, json};
+use biplane_kernel::domain::Address;
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Limited};
 use hyper::body::{Body as _, Incoming};
+use serde::de::DeserializeOwned;
 
 use super::super::limits::ANSWER_BYTES;
 use super::super::problem::Problem;
@@ -14,7 +15,6 @@ use super::Order;
 use super::connection::SendFault;
 use super::error::ApiError;
 use super::settle::{settled_by, unusable};
-use crate::kernel::domain::Address;
 
 /// An answer.
 #[derive(Clone, Debug)]
@@ -67,7 +67,7 @@ pub(super) fn judge(order: &Order, answer: Answer<Bytes>) -> Result<Answer<Bytes
 
 pub(super) fn read_problem(order: &Order, answer: Answer<Bytes>) -> ApiError {
     let Answer { controller, status, body, .. } = answer;
-    match json::from_slice::<Problem>(&body) {
+    match serde_json::from_slice::<Problem>(&body) {
         Ok(Problem { status: 504, detail, settle, .. }) => ApiError::UnknownOutcome {
             why: detail,
             settle: settle.map_or_else(|| settled_by(order.path.path()), String::from),
@@ -77,10 +77,10 @@ pub(super) fn read_problem(order: &Order, answer: Answer<Bytes>) -> ApiError {
     }
 }
 
-pub(super) fn read_json<T: Decode>(answer: Answer<Bytes>) -> Result<Answer<T>, ApiError> {
+pub(super) fn read_json<T: DeserializeOwned>(answer: Answer<Bytes>) -> Result<Answer<T>, ApiError> {
     let Answer { controller, status, headers, body } = answer;
     let text: &[u8] = if body.is_empty() { b"null" } else { &body };
-    match json::from_slice(text) {
+    match serde_json::from_slice(text) {
         Ok(body) => Ok(Answer { controller, status, headers, body }),
         Err(error) => Err(ApiError::BadAnswer { controller, why: error.to_string() }),
     }

@@ -1,12 +1,13 @@
 //! What all controllers together know of the parties.
 
-use crate::edge::api::{Party, PartyKind};
-use crate::kernel::domain::SortedMap;
+use std::collections::BTreeMap;
+
+use crate::api::{Party, PartyKind};
 
 /// The newest reports about each party. Several controllers can see a member at once, so it may have several.
 #[derive(Debug, Default)]
 pub struct Census {
-    newest: SortedMap<(PartyKind, String), Vec<Party>>,
+    newest: BTreeMap<(PartyKind, String), Vec<Party>>,
 }
 
 impl Census {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::{Request, header};
+use biplane_kernel::domain::Address;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use http_body_util::Full;
 use tokio::sync::OnceCell;
@@ -13,7 +14,6 @@ use tokio::time::timeout;
 use super::ApiClient;
 use super::answer::read_all;
 use super::connection::{Connection, SendFault};
-use crate::kernel::domain::Address;
 
 /// After the first controller has named its log index, the others have this long. A distant one needs three round trips.
 const COMPARISON_WAIT: Duration = Duration::from_secs(1);

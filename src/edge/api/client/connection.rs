@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::{Request, Response};
+use biplane_kernel::domain::Address;
 use bytes::Bytes;
 use http_body_util::Full;
 use hyper::body::Incoming;
@@ -14,10 +15,8 @@ use tokio::time::Instant;
 use tokio_rustls::TlsConnector;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::edge::names::Names;
-use crate::edge::stream::Stream;
-use crate::edge::task;
-use crate::kernel::domain::Address;
+use crate::names::Names;
+use crate::stream::Stream;
 
 /// Bytes of an answer's status line and headers together; an answer with more is refused.
 pub(super) const HEADER_BYTES: usize = 32 * 1024;
@@ -144,7 +143,7 @@ impl Connection {
             .handshake(TokioIo::new(stream))
             .await
             .map_err(|error| error.to_string())?;
-        let task = task::spawn(async move {
+        let task = tokio::spawn(async move {
             let error = connection.await.err()?;
             tracing::debug!(%error, "a connection to a controller broke");
             refused_certificate(&error)

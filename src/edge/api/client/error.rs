@@ -1,7 +1,8 @@
 //! What can go wrong between a client and the controllers.
 
+use biplane_kernel::domain::Address;
+
 use super::super::problem::Problem;
-use crate::kernel::domain::Address;
 
 /// Why there is no answer. [`ApiError::UnknownOutcome`] and [`ApiError::BadAnswer`] leave open whether a
 /// write happened; the others say that it did not.

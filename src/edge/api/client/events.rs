@@ -4,13 +4,12 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use biplane_wire::json;
+use biplane_kernel::domain::{Address, EventId};
+use biplane_kernel::ledger::LoggedEvent;
 
 use super::super::events::GAP;
 use super::ApiClient;
 use super::stream::{Broken, Stream};
-use crate::kernel::domain::{Address, EventId};
-use crate::kernel::ledger::LoggedEvent;
 
 /// What a follower hears.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -87,7 +86,7 @@ impl EventWatch {
                 self.ready.push_back(EventNews::Gap);
                 continue;
             }
-            let event = json::from_str(&event.data)
+            let event = serde_json::from_str(&event.data)
                 .map_err(|error| lost(format!("event `{}`: {error}", event.event)))?;
             self.ready.push_back(EventNews::Event(event));
         }

@@ -1,9 +1,10 @@
 //! What every party must have done before a step of `rotate-ca`. The command and the simulator both decide by this.
 
+use biplane_kernel::mutants::{self, Mutant};
+
 use super::census::Census;
-use crate::edge::api::{Party, PartyKind};
-use crate::edge::identity::Fingerprint;
-use crate::kernel::mutants::{self, Mutant};
+use crate::api::{Party, PartyKind};
+use crate::identity::Fingerprint;
 
 /// The condition of a step.
 #[derive(Clone, Debug)]

@@ -28,11 +28,11 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use axum::http::{Method, Request, Response, Uri, header};
-use biplane_wire::Decode;
-use biplane_wire::{Encode, json};
 use bytes::Bytes;
 use http_body_util::Full;
 use hyper::body::Incoming;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 
 pub use answer::Answer;
 pub use census::Census;
@@ -42,14 +42,15 @@ pub use gate::Gate;
 pub use newest::NewestLog;
 pub use watch::{Watch, WatchEvent};
 
-use super::parties::{PARTY, TRUSTS};
-use super::problem::Problem;
-use crate::edge::identity::{Current, Trust};
-use crate::edge::names::Names;
-use crate::kernel::domain::{Address, EventId};
 use answer::{Attempt, AttemptFault, read_all, read_json};
+use biplane_kernel::domain::{Address, EventId};
 use compare::Comparison;
 use connection::{Connection, SendFault};
+
+use super::parties::{PARTY, TRUSTS};
+use super::problem::Problem;
+use crate::identity::{Current, Trust};
+use crate::names::Names;
 
 /// The entity tag that every state has.
 pub const ANY: &str = "*";
@@ -211,12 +212,12 @@ impl ApiClient {
     }
 
     /// Reads a resource. `path` starts with `/` and may hold a query.
-    pub async fn get_json<T: Decode>(&self, path: &str) -> Result<T, ApiError> {
+    pub async fn get_json<T: DeserializeOwned>(&self, path: &str) -> Result<T, ApiError> {
         self.get(path).await.map(|answer| answer.body)
     }
 
     /// Reads a resource, headers included.
-    pub async fn get<T: Decode>(&self, path: &str) -> Result<Answer<T>, ApiError> {
+    pub async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<Answer<T>, ApiError> {
         read_json(self.send(order(Method::GET, path, Bytes::new(), None)?).await?)
     }
 
@@ -235,8 +236,8 @@ impl ApiClient {
         key: Option<&str>,
     ) -> Result<Answer<T>, ApiError>
     where
-        B: Encode + Sync,
-        T: Decode,
+        B: Serialize + Sync,
+        T: DeserializeOwned,
     {
         read_json(self.send(order(Method::POST, path, write_json(body)?, key)?).await?)
     }
@@ -250,8 +251,8 @@ impl ApiClient {
         key: Option<&str>,
     ) -> Result<Answer<T>, ApiError>
     where
-        B: Encode + Sync,
-        T: Decode,
+        B: Serialize + Sync,
+        T: DeserializeOwned,
     {
         let order = order(Method::POST, path, write_json(body)?, key)?;
         read_json(self.send(Order { condition: Some(tag.to_owned()), ..order }).await?)
@@ -260,7 +261,7 @@ impl ApiClient {
     /// Puts a resource.
     pub async fn put_json<B>(&self, path: &str, body: &B) -> Result<(), ApiError>
     where
-        B: Encode + Sync,
+        B: Serialize + Sync,
     {
         self.send(order(Method::PUT, path, write_json(body)?, None)?).await.map(|_| ())
     }
@@ -274,8 +275,8 @@ impl ApiClient {
         patience: Duration,
     ) -> Result<T, ApiError>
     where
-        B: Encode + Sync,
-        T: Decode,
+        B: Serialize + Sync,
+        T: DeserializeOwned,
     {
         let order = order(Method::PUT, path, write_json(body)?, None)?;
         read_json(self.round(&order, patience).await?).map(|answer: Answer<T>| answer.body)
@@ -294,8 +295,8 @@ impl ApiClient {
         tag: &str,
     ) -> Result<Answer<T>, ApiError>
     where
-        B: Encode + Sync,
-        T: Decode,
+        B: Serialize + Sync,
+        T: DeserializeOwned,
     {
         let order = order(Method::PUT, path, write_json(body)?, None)?;
         read_json(self.send(Order { condition: Some(tag.to_owned()), ..order }).await?)
@@ -335,7 +336,7 @@ impl ApiClient {
     async fn refusal(&self, response: Response<Incoming>) -> String {
         let status = response.status();
         let body = read_all(response.into_body(), self.times.answer).await.unwrap_or_default();
-        match json::from_slice::<Problem>(&body) {
+        match serde_json::from_slice::<Problem>(&body) {
             Ok(problem) => format!("it answers {status}: {}", self.helped(problem)),
             Err(_) => format!("it answers {status}"),
         }
@@ -457,6 +458,8 @@ fn order(method: Method, path: &str, body: Bytes, key: Option<&str>) -> Result<O
     Ok(Order { method, path, body, key: key.map(str::to_owned), condition: None, after: None })
 }
 
-fn write_json<B: Encode>(body: &B) -> Result<Bytes, ApiError> {
-    json::to_vec(body).map(Bytes::from).map_err(|error| ApiError::BadRequest(error.to_string()))
+fn write_json<B: Serialize>(body: &B) -> Result<Bytes, ApiError> {
+    serde_json::to_vec(body)
+        .map(Bytes::from)
+        .map_err(|error| ApiError::BadRequest(error.to_string()))
 }

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use axum::http::{HeaderMap, Method};
+use biplane_kernel::domain::{Epoch, first_index_of, generation_at, is_before_restore};
 use bytes::Bytes;
 
 use super::super::admit::APPLIED;
 use super::{ApiClient, ApiError, order};
-use crate::kernel::domain::{Epoch, first_index_of, generation_at, is_before_restore};
 
 /// The highest log index that any controller has named. Clones share it.
 #[derive(Clone, Debug, Default)]

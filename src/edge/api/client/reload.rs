@@ -5,8 +5,8 @@ use std::sync::{Arc, PoisonError};
 use serde_json::Value;
 
 use super::{Access, ApiClient, ApiError};
-use crate::edge::api::PartyKind;
-use crate::edge::identity::Trust;
+use crate::api::PartyKind;
+use crate::identity::Trust;
 
 impl Access {
     fn is_like(&self, other: &Self) -> bool {

@@ -4,6 +4,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use axum::http::Method;
+use biplane_kernel::domain::Address;
 use bytes::Bytes;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 
@@ -11,7 +12,6 @@ use super::answer::{Answer, AttemptFault, judge, read_problem};
 use super::connection::SendFault;
 use super::settle::{settled_by, unusable};
 use super::{ApiClient, ApiError, Order};
-use crate::kernel::domain::Address;
 
 /// Why nobody has answered yet.
 #[derive(Default)]

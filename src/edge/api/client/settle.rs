@@ -1,10 +1,10 @@
 //! What tells later whether a request was carried out whose answer did not come, or was none.
 
 use axum::http::Method;
+use biplane_kernel::domain::Address;
 
 use super::Order;
 use super::error::ApiError;
-use crate::kernel::domain::Address;
 
 /// The path that tells it, by the path that was asked.
 pub(super) fn settled_by(path: &str) -> String {

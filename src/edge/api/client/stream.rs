@@ -1,6 +1,7 @@
 //! One stream of server-sent events from one controller.
 
 use axum::http::{HeaderMap, Method, header};
+use biplane_kernel::domain::Address;
 use bytes::Bytes;
 use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
@@ -9,7 +10,6 @@ use super::super::watch::MEDIA_TYPE;
 use super::connection::{Connection, SendFault};
 use super::sse::{SseEvent, SseReader};
 use super::{ApiClient, order};
-use crate::kernel::domain::Address;
 
 /// Why a stream was not opened, or has ended.
 pub(super) struct Broken {

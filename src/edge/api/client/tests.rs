@@ -106,8 +106,9 @@ async fn who_is_silent_for_too_long_is_still_heard_and_the_next_one_is_asked_too
 
 #[tokio::test]
 async fn a_controller_from_before_a_restore_is_passed_over_and_not_watched() {
+    use biplane_kernel::domain::{Epoch, first_index_of};
+
     use super::{EventNews, EventWatch, NewestLog, WatchEvent};
-    use crate::kernel::domain::{Epoch, first_index_of};
 
     let at = |index: u64, length: usize| {
         let head = format!(

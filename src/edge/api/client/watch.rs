@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
-use biplane_wire::json;
+use biplane_kernel::controller::{NameTable, RouteEntry, RouteTable};
+use biplane_kernel::domain::{Address, ServiceName};
 use tokio::sync::mpsc;
 use tokio_util::task::AbortOnDropHandle;
 
@@ -12,9 +13,6 @@ use super::super::watch::{NAMES, ROUTE, RouteChange, TABLE};
 use super::ApiClient;
 use super::sse::SseEvent;
 use super::stream::Stream;
-use crate::edge::task;
-use crate::kernel::controller::{NameTable, RouteEntry, RouteTable};
-use crate::kernel::domain::{Address, ServiceName};
 
 /// Events that wait for their reader. When the queue is full, the controller sends more slowly.
 const EVENTS: usize = 256;
@@ -56,7 +54,7 @@ impl Watch {
     pub(super) fn start(client: Arc<ApiClient>) -> Self {
         let (sender, events) = mpsc::channel(EVENTS);
         let follower = Follower { client, sender, revision: None, failures: 0 };
-        Self { events, _task: AbortOnDropHandle::new(task::spawn(follower.run())) }
+        Self { events, _task: AbortOnDropHandle::new(tokio::spawn(follower.run())) }
     }
 
     /// The next event. Cancel-safe. `None` only when the runtime stops.
@@ -175,29 +173,30 @@ impl Follower {
 fn understand(event: &SseEvent) -> Result<Option<WatchEvent>, String> {
     let wrong = |error: serde_json::Error| format!("event `{}`: {error}", event.event);
     match event.event.as_str() {
-        TABLE => json::from_str(&event.data).map(WatchEvent::Table).map(Some).map_err(wrong),
+        TABLE => serde_json::from_str(&event.data).map(WatchEvent::Table).map(Some).map_err(wrong),
         ROUTE => {
-            let change: RouteChange = json::from_str(&event.data).map_err(wrong)?;
+            let change: RouteChange = serde_json::from_str(&event.data).map_err(wrong)?;
             let RouteChange { name, entry, revision } = change;
             Ok(Some(WatchEvent::Route { name, entry, revision }))
         }
-        NAMES => json::from_str(&event.data).map(WatchEvent::Names).map(Some).map_err(wrong),
+        NAMES => serde_json::from_str(&event.data).map(WatchEvent::Names).map(Some).map_err(wrong),
         _ => Ok(None),
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
     use std::sync::atomic::AtomicU64;
     use std::time::Duration;
 
+    use biplane_kernel::domain::{Epoch, GroupName, PlaneName};
+    use biplane_kernel::ledger::OnSwitch;
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
     use tokio::net::TcpSocket;
 
     use super::*;
-    use crate::edge::api::watch::MEDIA_TYPE;
-    use crate::kernel::domain::{Epoch, GroupName, PlaneName, SortedMap};
-    use crate::kernel::ledger::OnSwitch;
+    use crate::api::watch::MEDIA_TYPE;
 
     /// Events beyond those that the queue holds: each has 64 KiB of comment, so no socket holds them all.
     const BEYOND: u64 = 200;
@@ -209,7 +208,7 @@ mod tests {
             plane: PlaneName::new("east").unwrap(),
             epoch: Epoch { generation: 1, counter: revision },
             on_switch: OnSwitch::Cut,
-            upstream: SortedMap::new(),
+            upstream: BTreeMap::new(),
             exclusive: false,
             share: 0,
             counted: false,

@@ -1,15 +1,15 @@
 //! The cookie that holds a console's token. Controllers keep no sessions, so it works at each of them, also without a quorum.
 
 use axum::http::{HeaderMap, HeaderValue, header};
+use biplane_kernel::domain::bits::hex;
 
-use crate::edge::api::limits::LOGIN_LASTS;
-use crate::kernel::domain::bits::hex;
+use crate::api::limits::LOGIN_LASTS;
 
 /// With this prefix, browsers accept it only over TLS and never send it to another host.
 const NAME: &str = "__Host-biplane";
 
 /// The token in a request's cookie, if there is a readable one.
-pub(in crate::edge::api) fn token(headers: &HeaderMap) -> Option<String> {
+pub(in crate::api) fn token(headers: &HeaderMap) -> Option<String> {
     // Other programs on this host may have set cookies that are not ASCII.
     let lines = headers.get_all(header::COOKIE).iter();
     let mut cookies = lines.flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
@@ -27,7 +27,7 @@ pub(super) fn set(token: &str) -> HeaderValue {
 }
 
 /// The `Set-Cookie` header that removes it.
-pub(in crate::edge::api) fn clear() -> HeaderValue {
+pub(in crate::api) fn clear() -> HeaderValue {
     header_of("", 0)
 }
 

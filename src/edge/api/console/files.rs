@@ -4,11 +4,11 @@ use std::sync::LazyLock;
 
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
+use biplane_kernel::domain::bits::hex;
 use sha2::{Digest as _, Sha256};
 
-use crate::edge::api::extract::Named;
-use crate::edge::api::problem::{Problem, ProblemKind};
-use crate::kernel::domain::bits::hex;
+use crate::api::extract::Named;
+use crate::api::problem::{Problem, ProblemKind};
 
 macro_rules! files {
     ($($name:literal)*) => { &[$(($name, include_str!(concat!("page/", $name)))),*] };
@@ -29,12 +29,12 @@ static TAG: LazyLock<String> = LazyLock::new(|| {
 });
 
 /// `GET /`.
-pub(in crate::edge::api) async fn page(headers: HeaderMap) -> Response {
+pub(in crate::api) async fn page(headers: HeaderMap) -> Response {
     answer(&headers, "text/html; charset=utf-8", PAGE)
 }
 
 /// `GET /console/{file}`.
-pub(in crate::edge::api) async fn file(
+pub(in crate::api) async fn file(
     Named(name): Named,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {

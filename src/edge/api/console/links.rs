@@ -7,20 +7,20 @@ use std::time::Instant;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
-use biplane_wire::{Decode, Encode};
+use biplane_kernel::domain::bits::hex;
+use serde::{Deserialize, Serialize};
 
-use crate::edge::api::ApiState;
-use crate::edge::api::admit::bearer;
-use crate::edge::api::command::rendered;
-use crate::edge::api::limits::{LOGIN_LINK_LASTS, LOGIN_LINKS};
-use crate::edge::api::problem::{Problem, ProblemKind};
-use crate::edge::api::read::internal;
-use crate::edge::identity::token_hash;
-use crate::edge::schema::JsonSchema;
-use crate::kernel::domain::bits::hex;
+use crate::api::ApiState;
+use crate::api::admit::bearer;
+use crate::api::command::rendered;
+use crate::api::limits::{LOGIN_LINK_LASTS, LOGIN_LINKS};
+use crate::api::problem::{Problem, ProblemKind};
+use crate::api::read::internal;
+use crate::identity::token_hash;
 
 /// The answer of `POST /v1/login/links`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct LoginLink {
     /// For `POST /v1/login`.
     pub code: String,
@@ -65,7 +65,7 @@ impl Links {
 }
 
 /// `POST /v1/login/links`. A cookie is not enough: no script in the page may pass its login on.
-pub(in crate::edge::api) async fn create(
+pub(in crate::api) async fn create(
     State(state): State<Arc<ApiState>>,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {

@@ -1,5 +1,6 @@
 //! Login, logout and `whoami`.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -7,23 +8,23 @@ use axum::Extension;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
-use biplane_wire::{Decode, Encode};
+use biplane_kernel::domain::{AccessRole, GroupName, Principal, PrincipalName, WallTime};
+use serde::{Deserialize, Serialize};
 
 use super::cookie;
-use crate::edge::api::ApiState;
-use crate::edge::api::admit::{Peer, authenticate, has_token, know_state, owner_of, turned_away};
-use crate::edge::api::command::rendered;
-use crate::edge::api::extract::Payload;
-use crate::edge::api::limits::LOGIN_BYTES;
-use crate::edge::api::problem::{Problem, ProblemKind};
-use crate::edge::api::site::refuse_foreign;
-use crate::edge::schema::JsonSchema;
-use crate::kernel::domain::{AccessRole, GroupName, Principal, PrincipalName, SortedSet, WallTime};
+use crate::api::ApiState;
+use crate::api::admit::{Peer, authenticate, has_token, know_state, owner_of, turned_away};
+use crate::api::command::rendered;
+use crate::api::extract::Payload;
+use crate::api::limits::LOGIN_BYTES;
+use crate::api::problem::{Problem, ProblemKind};
+use crate::api::site::refuse_foreign;
 
 /// Body of `POST /v1/login`.
-#[derive(Decode, JsonSchema)]
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields, rename_all = "lowercase")]
-pub(in crate::edge::api) enum LoginBody {
+pub(in crate::api) enum LoginBody {
     /// An API token of a viewer, proposer, operator or admin.
     Token(String),
     /// A code from `POST /v1/login/links`.
@@ -31,14 +32,15 @@ pub(in crate::edge::api) enum LoginBody {
 }
 
 /// `GET /v1/whoami`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Whoami {
     /// The name in records and events.
     pub name: PrincipalName,
     /// What it may do.
     pub role: AccessRole,
     /// The groups that it may act on; all when empty.
-    pub groups: SortedSet<GroupName>,
+    pub groups: BTreeSet<GroupName>,
     /// When it expires. Null if never, and for tokens in a controller's own file.
     pub expires: Option<WallTime>,
     /// Whether a client certificate logged it in. There is no logout then.
@@ -56,7 +58,7 @@ fn shown(state: &ApiState, principal: Principal, certified: Option<&Peer>) -> Wh
 }
 
 /// `GET /v1/whoami`.
-pub(in crate::edge::api) async fn whoami(
+pub(in crate::api) async fn whoami(
     State(state): State<Arc<ApiState>>,
     Extension(principal): Extension<Principal>,
     Extension(peer): Extension<Peer>,
@@ -66,7 +68,7 @@ pub(in crate::edge::api) async fn whoami(
 }
 
 /// `GET /v1/login`. Opening the page is not a failed login.
-pub(in crate::edge::api) async fn state(
+pub(in crate::api) async fn state(
     State(state): State<Arc<ApiState>>,
     Extension(peer): Extension<Peer>,
     headers: HeaderMap,
@@ -86,7 +88,7 @@ pub(in crate::edge::api) async fn state(
 }
 
 /// `POST /v1/login`.
-pub(in crate::edge::api) async fn login(
+pub(in crate::api) async fn login(
     State(state): State<Arc<ApiState>>,
     Extension(peer): Extension<Peer>,
     headers: HeaderMap,
@@ -122,7 +124,7 @@ pub(in crate::edge::api) async fn login(
 }
 
 /// `POST /v1/logout`.
-pub(in crate::edge::api) async fn logout(headers: HeaderMap) -> Result<Response, Problem> {
+pub(in crate::api) async fn logout(headers: HeaderMap) -> Result<Response, Problem> {
     refuse_foreign(&axum::http::Method::POST, &headers)?;
     Ok((StatusCode::NO_CONTENT, [(header::SET_COOKIE, cookie::clear())]).into_response())
 }

@@ -4,20 +4,18 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::Response;
-use biplane_wire::json;
+use biplane_kernel::controller::{Action, GroupPage, Response as Reply, View};
 use bytes::Bytes;
 use futures_util::stream;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 
-use crate::edge::api::limits::{OVERVIEW_PAUSE, OVERVIEW_PAUSE_EACH, OVERVIEW_TICK};
-use crate::edge::api::listing::{COUNT, Listing, Parameter, Parameters};
-use crate::edge::api::problem::{Problem, ProblemKind};
-use crate::edge::api::watch::event_stream;
-use crate::edge::api::{ApiState, Backend, Limits};
-use crate::edge::task;
-use crate::kernel::controller::{Action, GroupPage, Response as Reply, View};
+use crate::api::limits::{OVERVIEW_PAUSE, OVERVIEW_PAUSE_EACH, OVERVIEW_TICK};
+use crate::api::listing::{COUNT, Listing, Parameter, Parameters};
+use crate::api::problem::{Problem, ProblemKind};
+use crate::api::watch::event_stream;
+use crate::api::{ApiState, Backend, Limits};
 
 /// The gauge of open consoles.
 const CONSOLES: &str = "biplane_consoles";
@@ -35,7 +33,7 @@ impl Parameters for GroupPage {
 }
 
 /// `GET /v1/overview`.
-pub(in crate::edge::api) async fn read(
+pub(in crate::api) async fn read(
     Listing(page, seen): Listing<GroupPage>,
 ) -> Result<Response, Problem> {
     let view = Arc::clone(seen.view());
@@ -65,7 +63,7 @@ impl Overviews {
         let (frames, wanted) = (watch::Sender::default(), Arc::new(Notify::new()));
         metrics::gauge!(CONSOLES).increment(0.0);
         let renderer = Renderer { backend, limits, frames: frames.clone(), number: 0 };
-        task::spawn(end.clone().run_until_cancelled_owned(renderer.run(Arc::clone(&wanted))));
+        tokio::spawn(end.clone().run_until_cancelled_owned(renderer.run(Arc::clone(&wanted))));
         Self { frames, wanted, places: Arc::new(Semaphore::new(limits.consoles)), end }
     }
 }
@@ -118,8 +116,8 @@ impl Renderer {
         let cut_off = (!view.in_quorum).then(|| view.made.since(view.cut_off_since).as_millis());
         let tick =
             serde_json::json!({ "now": view.wall, "applied": view.applied, "cut_off_ms": cut_off });
-        let json = move || json::to_string(&view.overview(view.made, &GroupPage::default()));
-        let Ok(Ok(json)) = task::spawn_blocking(json).await else {
+        let json = move || serde_json::to_string(&view.overview(view.made, &GroupPage::default()));
+        let Ok(Ok(json)) = tokio::task::spawn_blocking(json).await else {
             return tracing::error!("the overview could not be rendered: this is a bug");
         };
         // JSON by serde_json holds no line break: one data line is enough.
@@ -168,9 +166,7 @@ impl Drop for Viewer {
 }
 
 /// `GET /v1/overview/watch`.
-pub(in crate::edge::api) async fn watch(
-    State(state): State<Arc<ApiState>>,
-) -> Result<Response, Problem> {
+pub(in crate::api) async fn watch(State(state): State<Arc<ApiState>>) -> Result<Response, Problem> {
     let Overviews { frames, wanted, places, end } = &state.console.overviews;
     let place = Arc::clone(places).try_acquire_owned().map_err(|_| {
         let why = format!("this controller already serves {} consoles", state.limits.consoles);

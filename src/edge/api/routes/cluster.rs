@@ -1,34 +1,35 @@
 //! The routes that are about the cluster itself.
 
-use super::{ADMIN, COMMAND, FOLLOW, OPEN, OPERATE, READ, TELL};
-use crate::edge::api::alarm::{self, ReasonBody};
-use crate::edge::api::command::{self, HintBody, ReportBody};
-use crate::edge::api::config::{self, ConfigBody, ConfigDryRun, ConfigWish, ConfiguredBody};
-use crate::edge::api::console::login::{self, LoginBody, Whoami};
-use crate::edge::api::console::{LoginLink, files, links, overview};
-use crate::edge::api::events::{self, EventsBody};
-use crate::edge::api::lifecycle::{self, FinishBody};
-use crate::edge::api::member::{self, MoveBody, ReplaceBody};
-use crate::edge::api::parties::{self, PartiesBody};
-use crate::edge::api::paths;
-use crate::edge::api::read;
-use crate::edge::api::relayed::{self, NamesBody, NamesWanted};
-use crate::edge::api::route::{Route, delete, get, post, put};
-use crate::edge::api::token::{self, NewToken, TokenShown};
-use crate::edge::api::{audit, watch};
-use crate::edge::schema::JsonSchema;
-use crate::kernel::controller::{
+use std::collections::BTreeMap;
+
+use biplane_kernel::controller::{
     AlarmStatus, CarrierChecks, CarrierReport, Explanation, GatewayStatus, MemberChanges,
     MemberStatus, Overview, RouteTable, UpgradeStatus,
 };
-use crate::kernel::domain::{PrincipalName, SortedMap};
-use crate::kernel::ledger::{AuditHead, AuditPage};
+use biplane_kernel::domain::PrincipalName;
+use biplane_kernel::ledger::{AuditHead, AuditPage};
+
+use super::{ADMIN, COMMAND, FOLLOW, OPEN, OPERATE, READ, TELL};
+use crate::api::alarm::{self, ReasonBody};
+use crate::api::command::{self, HintBody, ReportBody};
+use crate::api::config::{self, ConfigBody, ConfigDryRun, ConfigWish, ConfiguredBody};
+use crate::api::console::login::{self, LoginBody, Whoami};
+use crate::api::console::{LoginLink, files, links, overview};
+use crate::api::events::{self, EventsBody};
+use crate::api::lifecycle::{self, FinishBody};
+use crate::api::member::{self, MoveBody, ReplaceBody};
+use crate::api::parties::{self, PartiesBody};
+use crate::api::paths;
+use crate::api::read;
+use crate::api::relayed::{self, NamesBody, NamesWanted};
+use crate::api::route::{Route, delete, get, post, put};
+use crate::api::token::{self, NewToken, TokenShown};
+use crate::api::{audit, watch};
 
 const LOGGED: &str = "The request is in the log.";
 
 /// The answers of `PUT /v1/config`.
-#[derive(JsonSchema)]
-#[serde(untagged)]
+#[cfg_attr(test, derive(schemars::JsonSchema), serde(untagged))]
 #[expect(dead_code, reason = "only its schema is used")]
 enum Configured {
     /// It is in force.
@@ -37,7 +38,7 @@ enum Configured {
     Plan(ConfigDryRun),
 }
 
-type Tokens = SortedMap<PrincipalName, TokenShown>;
+type Tokens = BTreeMap<PrincipalName, TokenShown>;
 
 /// Probes, metrics and the console.
 pub(super) fn process() -> Vec<Route> {

@@ -5,11 +5,11 @@ mod traffic;
 
 use std::sync::LazyLock;
 
+use biplane_kernel::domain::AccessRole::{self, Admin, Gateway, Operator, Proposer, Viewer};
 use cluster::{members, process, records, settings};
 use traffic::{drills, groups, leases, shifts, switchovers};
 
 use super::route::Route;
-use crate::kernel::domain::AccessRole::{self, Admin, Gateway, Operator, Proposer, Viewer};
 
 /// Every route, in the order of `docs/reference/roles.md`.
 pub static ROUTES: LazyLock<Vec<Route>> = LazyLock::new(|| {

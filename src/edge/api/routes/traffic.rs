@@ -1,31 +1,30 @@
 //! The routes that are about groups, and what moves them.
 
-use super::{COMMAND, FOLLOW, OPERATE, PROPOSE, READ, TELL};
-use crate::edge::api::alarm::{self, ReasonBody};
-use crate::edge::api::command::{
-    self, AcceptedBody, AskedBody, CertifyBody, DrainBody, FreezeBody, SwitchBody,
-};
-use crate::edge::api::comparison;
-use crate::edge::api::drill::{self, DrillBegun, DrillBody};
-use crate::edge::api::evacuation::{self, EvacuateBody, EvacuationBegun, EvacuationPlan};
-use crate::edge::api::holder::{
-    self, LeasesBody, RegisterBody, RenewBody, ReturnBody, StartedBody,
-};
-use crate::edge::api::intervene::{self, InterveneBody};
-use crate::edge::api::outage;
-use crate::edge::api::paths;
-use crate::edge::api::read::{self, ServiceInGroup};
-use crate::edge::api::route::{Route, get, post, put};
-use crate::edge::api::shift::{self, ShiftBegun, ShiftBody};
-use crate::kernel::controller::{
+use biplane_kernel::controller::{
     AskStatus, DrillPlan, DrillReport, GroupComparison, GroupStatus, Plan, PlaneStatus, Readiness,
     ShiftPlan, ShiftReport, Status, SwitchoverRecord,
 };
-use crate::kernel::domain::AccessRole::{Proposer, Viewer};
-use crate::kernel::drill::Drill;
-use crate::kernel::lease::Answer;
-use crate::kernel::ledger::{Evacuation, Months, Outage};
-use crate::kernel::shift::Shift;
+use biplane_kernel::domain::AccessRole::{Proposer, Viewer};
+use biplane_kernel::drill::Drill;
+use biplane_kernel::lease::Answer;
+use biplane_kernel::ledger::{Evacuation, Months, Outage};
+use biplane_kernel::shift::Shift;
+
+use super::{COMMAND, FOLLOW, OPERATE, PROPOSE, READ, TELL};
+use crate::api::alarm::{self, ReasonBody};
+use crate::api::command::{
+    self, AcceptedBody, AskedBody, CertifyBody, DrainBody, FreezeBody, SwitchBody,
+};
+use crate::api::comparison;
+use crate::api::drill::{self, DrillBegun, DrillBody};
+use crate::api::evacuation::{self, EvacuateBody, EvacuationBegun, EvacuationPlan};
+use crate::api::holder::{self, LeasesBody, RegisterBody, RenewBody, ReturnBody, StartedBody};
+use crate::api::intervene::{self, InterveneBody};
+use crate::api::outage;
+use crate::api::paths;
+use crate::api::read::{self, ServiceInGroup};
+use crate::api::route::{Route, get, post, put};
+use crate::api::shift::{self, ShiftBegun, ShiftBody};
 
 const ASKED: &str = "The approval request is open; Location says where another person answers it.";
 const REJECTED: &str = "The groups for which the report was rejected.";

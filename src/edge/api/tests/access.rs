@@ -1,12 +1,14 @@
 //! Who is let in, and what for: each route in each role, over real sockets.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use biplane_kernel::controller::*;
+use biplane_kernel::domain::*;
+use biplane_kernel::ledger::{Command, Envelope, FORMAT, Ledger, RULESET, RequestKey, TokenChange};
+
 use super::fixture::*;
-use crate::edge::api::{Limits, ROUTES, roles_page};
-use crate::kernel::controller::*;
-use crate::kernel::domain::*;
-use crate::kernel::ledger::{Command, Envelope, FORMAT, Ledger, RULESET, RequestKey, TokenChange};
+use crate::api::{Limits, ROUTES, roles_page};
 
 fn with_token(token: &str) -> String {
     format!("authorization: Bearer {token}")
@@ -104,7 +106,7 @@ fn view_with_tokens() -> Arc<View> {
     let name = |name: &str| PrincipalName::new(name).unwrap();
     let create = |hash: &str, expires| TokenChange::Create {
         role: AccessRole::Operator,
-        groups: SortedSet::new(),
+        groups: BTreeSet::new(),
         hash: hash.to_owned(),
         expires,
     };

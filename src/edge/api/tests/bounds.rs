@@ -10,8 +10,8 @@ use tokio_util::sync::CancellationToken;
 use tower::ServiceExt as _;
 
 use super::fixture::*;
-use crate::edge::api::limits::{HEADER_BYTES, HEADER_COUNT};
-use crate::edge::api::{ApiState, Backend, Limits, router};
+use crate::api::limits::{HEADER_BYTES, HEADER_COUNT};
+use crate::api::{ApiState, Backend, Limits, router};
 
 const FRONT: &str = "GET /healthz HTTP/1.1\r\nhost: x\r\nconnection: close\r\n";
 

@@ -5,14 +5,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use biplane_kernel::controller::*;
 use rustls::pki_types::PrivateKeyDer;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 
 use super::fixture::*;
-use crate::edge::api::client::{ANY, Answer, ApiClient, ApiError, ClientTimes, Watch, WatchEvent};
-use crate::edge::api::{AcceptedBody, Limits, SwitchBody};
-use crate::kernel::controller::*;
+use crate::api::client::{ANY, Answer, ApiClient, ApiError, ClientTimes, Watch, WatchEvent};
+use crate::api::{AcceptedBody, Limits, SwitchBody};
 
 const SWITCH: &str = "/v1/groups/shop/switch";
 

@@ -1,13 +1,15 @@
 //! Commands over real sockets.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_kernel::controller::*;
+use biplane_kernel::domain::*;
+
 use super::fixture::*;
-use crate::edge::api::Limits;
-use crate::edge::api::limits::SPAN_MAX_MS;
-use crate::kernel::controller::*;
-use crate::kernel::domain::*;
+use crate::api::Limits;
+use crate::api::limits::SPAN_MAX_MS;
 
 const SWITCH: &str = "/v1/groups/shop/switch";
 
@@ -303,7 +305,7 @@ async fn gateways_report_for_themselves() {
         groups: [(shop(), Epoch { generation: 1, counter: 7 })].into(),
         connections_failed: 2,
         lost: [(shop(), 2)].into(),
-        traffic: SortedMap::new(),
+        traffic: BTreeMap::new(),
     };
     assert_eq!(*node.reports.lock().unwrap(), [expected]);
     put("/v1/gateways/other", report).await.problem(422);

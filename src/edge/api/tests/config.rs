@@ -1,10 +1,11 @@
 //! `/v1/config` over real sockets.
 
+use biplane_kernel::controller::*;
+use biplane_kernel::ledger::Change;
+
 use super::fixture::*;
-use crate::edge::api::Limits;
-use crate::edge::api::limits::CONFIG_BYTES;
-use crate::kernel::controller::*;
-use crate::kernel::ledger::Change;
+use crate::api::Limits;
+use crate::api::limits::CONFIG_BYTES;
 
 const PATH: &str = "/v1/config";
 const JSON: &str = "content-type: application/json";

@@ -6,7 +6,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
 use super::fixture::*;
-use crate::edge::api::Limits;
+use crate::api::Limits;
 
 const JSON: &str = "content-type: application/json";
 const BROWSER: &str = "sec-fetch-site: same-origin";

@@ -3,13 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_kernel::controller::*;
+use biplane_kernel::domain::*;
+use biplane_kernel::ledger::limits::EVENTS_KEPT;
+use biplane_kernel::ledger::{Command, Envelope, FORMAT, Ledger, RULESET, RequestKey, TokenChange};
+
 use super::fixture::*;
-use crate::edge::api::client::{ApiClient, ClientTimes, EventNews};
-use crate::edge::api::{EventsBody, Limits};
-use crate::kernel::controller::*;
-use crate::kernel::domain::*;
-use crate::kernel::ledger::limits::EVENTS_KEPT;
-use crate::kernel::ledger::{Command, Envelope, FORMAT, Ledger, RULESET, RequestKey, TokenChange};
+use crate::api::client::{ApiClient, ClientTimes, EventNews};
+use crate::api::{EventsBody, Limits};
 
 /// A ledger in which so many names were revoked, one an entry, from entry 2 on.
 fn ledger(events: u64) -> Ledger {
@@ -109,7 +110,7 @@ fn client(controllers: Vec<std::net::SocketAddr>) -> Arc<ApiClient> {
     Arc::new(ApiClient::new(controllers, None, TOKEN.to_owned()).with_times(times))
 }
 
-async fn heard(watch: &mut crate::edge::api::client::EventWatch, count: usize) -> Vec<EventId> {
+async fn heard(watch: &mut crate::api::client::EventWatch, count: usize) -> Vec<EventId> {
     let mut ids = Vec::new();
     while ids.len() < count {
         let news = tokio::time::timeout(DEADLINE, watch.next()).await.expect("in time");

@@ -12,13 +12,15 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 pub(super) use super::wire::*;
-use crate::edge::api::server::serve_on;
-use crate::edge::api::{ApiSettings, ApiState, Backend, Limits, Records, Shows};
-use crate::edge::identity::{ApiTls, Current, Trust};
-use crate::kernel::controller::*;
-use crate::kernel::domain::*;
-use crate::kernel::domain::{SortedMap, SortedSet};
-use crate::kernel::ledger::{AuditPage, Cluster, Mode, OnSwitch, Plane, Timing};
+use std::collections::{BTreeMap, BTreeSet};
+
+use biplane_kernel::controller::*;
+use biplane_kernel::domain::*;
+use biplane_kernel::ledger::{AuditPage, Cluster, Mode, OnSwitch, Plane, Timing};
+
+use crate::api::server::serve_on;
+use crate::api::{ApiSettings, ApiState, Backend, Limits, Records, Shows};
+use crate::identity::{ApiTls, Current, Trust};
 
 pub(super) const TOKEN: &str = "let-me-in";
 /// No test waits longer than this for anything.
@@ -28,7 +30,7 @@ pub(super) const DEADLINE: Duration = Duration::from_secs(20);
 pub(in super::super) struct Node {
     published: watch::Sender<Option<Arc<View>>>,
     /// By revision: a view's `applied` says which one it shows.
-    tables: Mutex<SortedMap<u64, RouteTable>>,
+    tables: Mutex<BTreeMap<u64, RouteTable>>,
     /// What a linearizable read sees; the published view when absent.
     pub(super) confirmed: Mutex<Option<Arc<View>>>,
     /// The answers to come, last first; the last one stays. Nothing: never answered.
@@ -214,14 +216,14 @@ impl Shows for Shown {
                 lag: None,
                 certificate_days: Some(90),
             }],
-            alarms: SortedMap::new(),
+            alarms: BTreeMap::new(),
             open_questions: 0,
             groups: (0..self.groups).map(group_status).collect(),
             round_trips: Vec::new(),
             gateways: vec![GatewayStatus {
                 name: GatewayName::new("gw").unwrap(),
                 silent_ms: 12,
-                groups: SortedMap::new(),
+                groups: BTreeMap::new(),
             }],
         }
     }
@@ -235,9 +237,9 @@ impl Shows for Shown {
             would_switch_if: vec!["the sky falls".to_owned()],
             last: None,
             question: None,
-            sums: SortedMap::new(),
-            observers: SortedMap::new(),
-            probes: SortedMap::new(),
+            sums: BTreeMap::new(),
+            observers: BTreeMap::new(),
+            probes: BTreeMap::new(),
         })
     }
 
@@ -285,7 +287,7 @@ fn group_status(number: usize) -> GroupStatus {
         services: vec![ServiceStatus {
             name: ServiceName::new("web").unwrap(),
             critical: true,
-            planes: SortedMap::new(),
+            planes: BTreeMap::new(),
         }],
         readiness: None,
     }
@@ -311,7 +313,7 @@ fn record(id: &str) -> SwitchoverRecord {
         epoch: Some(Epoch { generation: 1, counter: 7 }),
         by: "ann".to_owned(),
         cause: "a drill".to_owned(),
-        ballots: SortedMap::new(),
+        ballots: BTreeMap::new(),
         fencing: Vec::new(),
         passed_over: Vec::new(),
         skipped: Vec::new(),
@@ -357,19 +359,19 @@ pub(super) fn view(applied: u64, in_quorum: bool) -> Arc<View> {
     let cluster = Cluster {
         name: MemberName::new("test").unwrap(),
         planes: ["east", "west"].map(|name| Plane { name: plane(name), site: site() }),
-        members: SortedMap::new(),
+        members: BTreeMap::new(),
         observers: [].into(),
-        services: SortedMap::new(),
-        groups: SortedMap::new(),
-        zones: SortedMap::new(),
-        routes: SortedMap::new(),
-        references: SortedMap::new(),
-        notify: SortedMap::new(),
-        devices: SortedMap::new(),
-        freezes: SortedMap::new(),
-        goals: crate::kernel::ledger::Goals::default(),
+        services: BTreeMap::new(),
+        groups: BTreeMap::new(),
+        zones: BTreeMap::new(),
+        routes: BTreeMap::new(),
+        references: BTreeMap::new(),
+        notify: BTreeMap::new(),
+        devices: BTreeMap::new(),
+        freezes: BTreeMap::new(),
+        goals: biplane_kernel::ledger::Goals::default(),
         comparison: Default::default(),
-        rules: SortedMap::new(),
+        rules: BTreeMap::new(),
         timing: Timing {
             tick: unit,
             heartbeat: unit,
@@ -394,7 +396,7 @@ pub(super) fn view(applied: u64, in_quorum: bool) -> Arc<View> {
         leader: None,
         in_quorum,
         cut_off_since: Moment::ZERO,
-        heard: SortedMap::new(),
+        heard: BTreeMap::new(),
         started: Moment::ZERO,
         wall: WallTime(0),
         cards: Arc::default(),
@@ -405,9 +407,9 @@ pub(super) fn view(applied: u64, in_quorum: bool) -> Arc<View> {
         gateways: Arc::default(),
         holders: Arc::default(),
         details: None,
-        apart: SortedSet::new(),
-        seen: SortedMap::new(),
-        applied_by: SortedMap::new(),
+        apart: BTreeSet::new(),
+        seen: BTreeMap::new(),
+        applied_by: BTreeMap::new(),
         warnings: Vec::new(),
         paths: Arc::default(),
         wiring: Arc::default(),

@@ -7,7 +7,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpSocket, TcpStream};
 
 use super::fixture::*;
-use crate::edge::api::Limits;
+use crate::api::Limits;
 
 const SHORT: Duration = Duration::from_millis(300);
 

@@ -1,23 +1,24 @@
 //! The largest answers: what a server accepts, a client can show, export and verify; and many of them at once.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_kernel::consensus::limits::PROPOSAL_BYTES;
+use biplane_kernel::controller::limits::COMMAND_BYTES;
+use biplane_kernel::controller::*;
+use biplane_kernel::domain::*;
+use biplane_kernel::ledger::{
+    AuditLine, AuditPage, AuditRecord, Command, ConfigCommand, Envelope, FORMAT, GatewayRoute,
+    Ledger, RULESET, RequestKey,
+};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpSocket, TcpStream};
 
 use super::fixture::*;
-use crate::edge::api::client::{ApiClient, ApiError, ClientTimes};
-use crate::edge::api::limits::ANSWER_BYTES;
-use crate::edge::api::{ConfigBody, Limits};
-use crate::kernel::consensus::limits::PROPOSAL_BYTES;
-use crate::kernel::controller::limits::COMMAND_BYTES;
-use crate::kernel::controller::*;
-use crate::kernel::domain::*;
-use crate::kernel::ledger::{
-    AuditLine, AuditPage, AuditRecord, Command, ConfigCommand, Envelope, FORMAT, GatewayRoute,
-    Ledger, RULESET, RequestKey,
-};
+use crate::api::client::{ApiClient, ApiError, ClientTimes};
+use crate::api::limits::ANSWER_BYTES;
+use crate::api::{ConfigBody, Limits};
 
 /// The longest name.
 fn longest_name() -> String {
@@ -67,7 +68,7 @@ fn view_of(ledger: Ledger) -> Arc<View> {
 fn audited(data: Vec<u8>) -> AuditLine {
     let before = "0".repeat(64).into();
     let record = AuditRecord { index: 3, term: 1, before, head: "".into(), data: data.into() };
-    let mut audit = crate::kernel::ledger::Audit::default();
+    let mut audit = biplane_kernel::ledger::Audit::default();
     audit.chain(3, 1, &record.data);
     AuditRecord { head: audit.head, ..record }.line()
 }
@@ -127,7 +128,7 @@ fn the_route_table_is_smaller_than_two_and_a_half_times_the_settings() {
     for (one, two, name) in [("e", "w", "a"), (long.as_str(), "w", long.as_str())] {
         let planes = [one, two].map(plane);
         let endpoint = Endpoint { host: "h".to_owned(), port: 1 };
-        let upstream: SortedMap<_, _> =
+        let upstream: BTreeMap<_, _> =
             planes.iter().map(|plane| (plane.clone(), endpoint.clone())).collect();
         let name = ServiceName::new(name).unwrap();
         let group = GroupName::new("g").unwrap();
@@ -142,7 +143,7 @@ fn the_route_table_is_smaller_than_two_and_a_half_times_the_settings() {
             group,
             plane: planes[0].clone(),
             epoch: Epoch { generation: u32::MAX, counter: u64::MAX },
-            on_switch: crate::kernel::ledger::OnSwitch::Drain,
+            on_switch: biplane_kernel::ledger::OnSwitch::Drain,
             upstream,
             exclusive: false,
             share: 0,

@@ -1,8 +1,9 @@
 //! Reads over real sockets.
 
+use biplane_kernel::controller::{Action, Refusal, RefusalKind, Response};
+
 use super::fixture::*;
-use crate::edge::api::Limits;
-use crate::kernel::controller::{Action, Refusal, RefusalKind, Response};
+use crate::api::Limits;
 
 #[tokio::test]
 async fn every_read_gives_its_part_of_the_state() {

@@ -6,8 +6,8 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
 use super::fixture::*;
-use crate::edge::api::Limits;
-use crate::edge::api::limits::ROUTE_EVENTS;
+use crate::api::Limits;
+use crate::api::limits::ROUTE_EVENTS;
 
 /// A watch read by hand.
 struct Raw {

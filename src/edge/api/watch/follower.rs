@@ -1,19 +1,18 @@
 //! Follows the published views and renders each change of the route table once.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use biplane_wire::{Encode, json};
+use biplane_kernel::controller::{NameTable, RouteTable, View};
 use bytes::Bytes;
+use serde::Serialize;
 use tokio::sync::{broadcast, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::super::backend::Backend;
 use super::super::limits::{Limits, ROUTE_EVENTS};
 use super::{Current, Frame, NAMES, ROUTE, RouteChange, TABLE};
-use crate::edge::task;
-use crate::kernel::controller::{NameTable, RouteTable, View};
-use crate::kernel::domain::SortedMap;
 
 /// After a rendering the hub rests this many times as long: a table of 10,000 routes that changes all
 /// the time costs a quarter of a core at most. Tables that render in no time are told at once.
@@ -85,7 +84,7 @@ impl Follower {
             return;
         }
         let last = self.last.take();
-        let rendered = task::spawn_blocking(move || {
+        let rendered = tokio::task::spawn_blocking(move || {
             let (table, names) = (shows.route_table(), shows.names());
             let news = last.as_ref().is_none_or(|(last, _)| *last != table).then(|| {
                 let whole = event(TABLE, table.revision, &table);
@@ -135,7 +134,7 @@ async fn until(moment: Option<Instant>) {
 
 /// One event for each changed route; nothing when the whole table says it better.
 fn changes(old: &RouteTable, new: &RouteTable) -> Option<Bytes> {
-    let gone = |routes: &SortedMap<_, _>| old.routes.keys().any(|name| !routes.contains_key(name));
+    let gone = |routes: &BTreeMap<_, _>| old.routes.keys().any(|name| !routes.contains_key(name));
     let changed: Vec<_> =
         new.routes.iter().filter(|(name, entry)| old.routes.get(*name) != Some(*entry)).collect();
     if old.leases != new.leases
@@ -162,8 +161,8 @@ fn with_names(routes: Bytes, names: &NameTable) -> Bytes {
     [routes, event(NAMES, names.revision, names)].concat().into()
 }
 
-fn event<T: Encode>(name: &str, id: u64, data: &T) -> Bytes {
+fn event<T: Serialize>(name: &str, id: u64, data: &T) -> Bytes {
     // JSON by serde_json holds no line break: one data line is enough.
-    let data = json::to_string(data).expect("maps with text keys always render as JSON");
+    let data = serde_json::to_string(data).expect("maps with text keys always render as JSON");
     Bytes::from(format!("event: {name}\nid: {id}\ndata: {data}\n\n"))
 }

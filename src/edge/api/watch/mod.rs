@@ -14,9 +14,12 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::http::{HeaderValue, header};
 use axum::response::{IntoResponse as _, Response};
-use biplane_wire::{Decode, Encode};
+use biplane_kernel::controller::RouteEntry;
+use biplane_kernel::domain::ServiceName;
 use bytes::Bytes;
+use follower::Follower;
 use futures_util::stream::{self, BoxStream, StreamExt as _};
+use serde::{Deserialize, Serialize};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, broadcast, watch};
 use tokio::time::{Interval, MissedTickBehavior};
 use tokio_util::sync::CancellationToken;
@@ -25,10 +28,6 @@ use super::ApiState;
 use super::backend::Backend;
 use super::limits::Limits;
 use super::problem::{Problem, ProblemKind};
-use crate::edge::task;
-use crate::kernel::controller::RouteEntry;
-use crate::kernel::domain::ServiceName;
-use follower::Follower;
 
 /// Of a watch's answer.
 pub(super) const MEDIA_TYPE: &str = "text/event-stream";
@@ -37,7 +36,7 @@ pub(super) const TABLE: &str = "table";
 /// Name of the event that carries a [`RouteChange`].
 pub(super) const ROUTE: &str = "route";
 
-/// Name of the event that carries a [`crate::kernel::controller::NameTable`], after each of the others.
+/// Name of the event that carries a [`biplane_kernel::controller::NameTable`], after each of the others.
 pub(super) const NAMES: &str = "names";
 
 /// How long a watcher waits for the first table after the start.
@@ -46,7 +45,7 @@ const FIRST_TABLE: Duration = Duration::from_secs(1);
 pub(super) const KEEP_ALIVE: Bytes = Bytes::from_static(b": alive\n\n");
 
 /// One changed route, as an event carries it.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RouteChange {
     /// The route's name.
     pub name: ServiceName,
@@ -89,7 +88,7 @@ impl Hub {
         let (serving_tx, serving) = watch::channel(true);
         let (frames, _) = broadcast::channel(limits.watch_backlog.max(1));
         let follower = Follower::new(backend, limits, current_tx, serving_tx, frames.clone());
-        task::spawn(follower.run(shutdown.clone()));
+        tokio::spawn(follower.run(shutdown.clone()));
         let watchers = Arc::new(Semaphore::new(limits.watchers));
         Self { current, serving, frames, watchers, shutdown }
     }

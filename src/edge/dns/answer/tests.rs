@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use biplane_kernel::domain::Route;
+use biplane_kernel::zone::{CutOff, render};
 use domain::base::iana::Class;
 use domain::base::{Message, ParsedName, Ttl};
 use domain::rdata::{AllRecordData, Soa};
@@ -11,8 +13,6 @@ use super::super::sample::{
     question, route, settings, wire,
 };
 use super::*;
-use crate::kernel::domain::Route;
-use crate::kernel::zone::{CutOff, render};
 
 mod beside;
 mod hostile;

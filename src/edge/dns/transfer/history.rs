@@ -1,13 +1,13 @@
 //! The last changes of a zone, for IXFR.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
+
+use biplane_kernel::zone::{Zone, is_newer};
 
 use super::super::limits::{HISTORY_BYTES, HISTORY_CHANGES};
 use super::super::records::Unwritten;
 use super::listing::{Record, at, soa};
-use crate::kernel::domain::SortedSet;
-use crate::kernel::zone::{Zone, is_newer};
 
 /// The difference between two versions of a zone.
 #[derive(Debug)]
@@ -28,8 +28,8 @@ impl Change {
             if same_ttls && before == after {
                 continue;
             }
-            let before = before.map_or_else(|| Ok(SortedSet::new()), |set| at(old, name, set))?;
-            let after = after.map_or_else(|| Ok(SortedSet::new()), |set| at(new, name, set))?;
+            let before = before.map_or_else(|| Ok(BTreeSet::new()), |set| at(old, name, set))?;
+            let after = after.map_or_else(|| Ok(BTreeSet::new()), |set| at(new, name, set))?;
             deleted.extend(before.difference(&after).cloned());
             added.extend(after.difference(&before).cloned());
         }

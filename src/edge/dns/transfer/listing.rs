@@ -1,5 +1,8 @@
 //! A zone as a list of records. They come from the code that answers queries, so a secondary answers as the controllers do.
 
+use std::collections::BTreeSet;
+
+use biplane_kernel::zone::{RecordSet, Zone};
 use domain::base::Rtype;
 use domain::base::message_builder::PushError;
 use domain::base::record::ComposeRecord;
@@ -7,8 +10,6 @@ use domain::base::wire::Composer;
 
 use super::super::find::{Records, alias, records};
 use super::super::records::{Section, Unwritten, push_records, wire};
-use crate::kernel::domain::SortedSet;
-use crate::kernel::zone::{RecordSet, Zone};
 
 /// One record in wire format, without compression.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -20,7 +21,7 @@ impl ComposeRecord for Record {
     }
 }
 
-impl Section for SortedSet<Record> {
+impl Section for BTreeSet<Record> {
     fn push(&mut self, record: impl ComposeRecord) -> Result<(), PushError> {
         let mut octets = Vec::new();
         let Ok(()) = record.compose_record(&mut octets);
@@ -35,14 +36,14 @@ const TYPES: [Rtype; 7] =
 
 /// The SOA record.
 pub(super) fn soa(zone: &Zone) -> Result<Record, Unwritten> {
-    let mut one = SortedSet::new();
+    let mut one = BTreeSet::new();
     push_records(&wire(&zone.origin)?, zone, &Records::Soa, zone.fixed_ttl, &mut one)?;
     one.pop_first().ok_or(Unwritten::BadName)
 }
 
 /// The records of one name, except SOA. During a shift they are those of the active plane: a zone has no weights.
-pub(super) fn at(zone: &Zone, name: &str, set: &RecordSet) -> Result<SortedSet<Record>, Unwritten> {
-    let (owner, mut all) = (wire(name)?, SortedSet::new());
+pub(super) fn at(zone: &Zone, name: &str, set: &RecordSet) -> Result<BTreeSet<Record>, Unwritten> {
+    let (owner, mut all) = (wire(name)?, BTreeSet::new());
     if let Some((target, ttl)) = alias(zone, set) {
         push_records(&owner, zone, &Records::Cname(target), ttl, &mut all)?;
         return Ok(all);

@@ -20,19 +20,21 @@ use std::time::Instant;
 use arc_swap::ArcSwap;
 use tokio::sync::{Notify, Semaphore};
 
-pub use crate::edge::identity::TsigKey;
+pub use crate::identity::TsigKey;
 pub(super) use notify::announce;
 pub(super) use request::is_for_secondaries;
 pub(super) use send::{answer_tcp, answer_udp};
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use biplane_kernel::zone::{Zone, is_newer};
+use history::History;
+
 use super::Published;
 use super::limits::MAX_TRANSFERS;
 use super::tally::Count;
-use crate::kernel::domain::{SortedMap, SortedSet};
-use crate::kernel::zone::{Zone, is_newer};
-use history::History;
 
-type Zones = Arc<SortedMap<String, Arc<Zone>>>;
+type Zones = Arc<BTreeMap<String, Arc<Zone>>>;
 
 /// Servers that may transfer zones. They must pass both `allows` and `key`.
 pub struct Secondary {
@@ -45,7 +47,7 @@ pub struct Secondary {
     /// The key that must sign requests, and that signs answers and NOTIFY messages.
     pub key: Option<TsigKey>,
     /// The origins of its zones; all zones if it is empty.
-    pub zones: SortedSet<String>,
+    pub zones: BTreeSet<String>,
 }
 
 impl Secondary {
@@ -67,7 +69,7 @@ pub struct SecondaryAddress {
     pub name: String,
     /// Where it is notified. None for a secondary that only asks by itself.
     pub address: Option<SocketAddr>,
-    zones: SortedSet<String>,
+    zones: BTreeSet<String>,
 }
 
 impl SecondaryAddress {
@@ -82,15 +84,15 @@ impl SecondaryAddress {
 pub struct Transfers {
     secondaries: Vec<Secondary>,
     /// The zones of the controller's own ledger.
-    committed: ArcSwap<SortedMap<String, Arc<Zone>>>,
+    committed: ArcSwap<BTreeMap<String, Arc<Zone>>>,
     /// Wakes the task that sends NOTIFY messages.
     changed: Notify,
     /// By origin. Comparing two zones takes time: only threads that may block take this lock.
-    histories: Mutex<SortedMap<String, History>>,
+    histories: Mutex<BTreeMap<String, History>>,
     running: Semaphore,
     rejected: Count,
     /// Why the last NOTIFY to a secondary's address failed.
-    notify_faults: Mutex<SortedMap<(String, SocketAddr), String>>,
+    notify_faults: Mutex<BTreeMap<(String, SocketAddr), String>>,
 }
 
 impl Transfers {
@@ -99,7 +101,7 @@ impl Transfers {
     /// # Errors
     /// Two keys have the same name and differ. The message names their secondaries.
     pub fn new(secondaries: Vec<Secondary>) -> Result<Self, String> {
-        let mut keys = SortedMap::new();
+        let mut keys = BTreeMap::new();
         for secondary in &secondaries {
             let Some(key) = &secondary.key else { continue };
             let (first, known) = *keys.entry(key.name()).or_insert((&secondary.name, key));
@@ -142,7 +144,7 @@ impl Transfers {
         self.notify_faults().get(&(secondary.name.clone(), secondary.address?)).cloned()
     }
 
-    fn notify_faults(&self) -> MutexGuard<'_, SortedMap<(String, SocketAddr), String>> {
+    fn notify_faults(&self) -> MutexGuard<'_, BTreeMap<(String, SocketAddr), String>> {
         self.notify_faults.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -166,7 +168,7 @@ impl Transfers {
         Some(if is_newer(served.serial, own.serial) { Arc::clone(served) } else { own })
     }
 
-    fn histories(&self) -> MutexGuard<'_, SortedMap<String, History>> {
+    fn histories(&self) -> MutexGuard<'_, BTreeMap<String, History>> {
         self.histories.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -1,11 +1,13 @@
 //! NOTIFY: tells each secondary about each new serial, until it confirms.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Instant;
 
 use arc_swap::ArcSwap;
+use biplane_kernel::zone::Zone;
 use domain::base::iana::{Opcode, Rcode};
 use domain::base::{Message, MessageBuilder, Rtype};
 use domain::rdata::tsig::Time48;
@@ -25,13 +27,10 @@ use super::super::records::wire;
 use super::history::History;
 use super::listing::soa;
 use super::{Secondary, Transfers, Zones};
-use crate::edge::task;
-use crate::kernel::domain::SortedMap;
-use crate::kernel::zone::Zone;
 
 /// Follows the zones until it is dropped: notifies secondaries, and keeps the history. Messages leave from `source`, the
 /// address of the server, because secondaries accept them only from their primaries.
-pub(in crate::edge::dns) async fn announce(
+pub(in crate::dns) async fn announce(
     transfers: Arc<Transfers>,
     published: Arc<ArcSwap<Published>>,
     source: IpAddr,
@@ -41,11 +40,11 @@ pub(in crate::edge::dns) async fn announce(
     for (index, secondary) in transfers.secondaries.iter().enumerate() {
         for &to in &secondary.notify {
             let (transfers, versions) = (Arc::clone(&transfers), versions.subscribe());
-            tasks.spawn(task::boxed(async move {
+            tasks.spawn(async move {
                 Target { secondary: &transfers.secondaries[index], source, to }
                     .follow(&transfers, versions)
                     .await;
-            }));
+            });
         }
     }
     loop {
@@ -57,7 +56,8 @@ pub(in crate::edge::dns) async fn announce(
             versions.send_replace(Arc::clone(&zones));
             let transfers = Arc::clone(&transfers);
             // After a panic, secondaries get whole zones.
-            let _ = task::spawn_blocking(move || remember(&transfers, &served, &zones)).await;
+            let _ =
+                tokio::task::spawn_blocking(move || remember(&transfers, &served, &zones)).await;
         }
         // Routes from other controllers, and the end of withholding, come without a signal.
         let _ = timeout(TICK, transfers.changed.notified()).await;
@@ -86,7 +86,7 @@ struct Target<'a> {
 
 impl Target<'_> {
     async fn follow(self, transfers: &Transfers, mut versions: watch::Receiver<Zones>) {
-        let mut confirmed = SortedMap::new();
+        let mut confirmed = BTreeMap::new();
         let (mut pause, mut failing) = (NOTIFY_PAUSE, false);
         loop {
             let zones = Arc::clone(&versions.borrow_and_update());
@@ -128,7 +128,7 @@ impl Target<'_> {
     async fn round(
         self,
         zones: &Zones,
-        confirmed: &mut SortedMap<String, u32>,
+        confirmed: &mut BTreeMap<String, u32>,
     ) -> Result<(), String> {
         let mut due = Vec::new();
         for zone in zones.values() {

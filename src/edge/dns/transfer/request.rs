@@ -4,6 +4,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Instant;
 
+use biplane_kernel::zone::Zone;
 use domain::base::iana::{Class, Rcode, TsigRcode};
 use domain::base::{Message, MessageBuilder, ParsedName, Rtype, ToName};
 use domain::rdata::Soa;
@@ -14,10 +15,9 @@ use super::super::Published;
 use super::super::query::{HEADER_LEN, NameText, Query};
 use super::reply::Reply;
 use super::{Secondary, Transfers};
-use crate::kernel::zone::Zone;
 
 /// Whether a message asks for SOA, AXFR or IXFR. It is all that an ordinary query pays for zone transfers.
-pub(in crate::edge::dns) fn is_for_secondaries(query: &[u8]) -> bool {
+pub(in crate::dns) fn is_for_secondaries(query: &[u8]) -> bool {
     let mut at = HEADER_LEN;
     while let Some(len @ 1..) = query.get(at) {
         at += 1 + usize::from(*len);

@@ -4,6 +4,7 @@ use std::mem;
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use biplane_kernel::zone::{Zone, is_newer};
 use domain::base::iana::Rcode;
 use domain::base::message_builder::AnswerBuilder;
 use tokio::io::{AsyncWrite, AsyncWriteExt as _};
@@ -17,12 +18,10 @@ use super::history::{Change, History};
 use super::listing::{Record, at, soa};
 use super::reply::Reply;
 use super::request::{Decision, Granted, Wanted, count};
-use crate::edge::task;
-use crate::kernel::zone::{Zone, is_newer};
 
 /// The answer to a message by UDP; none if it is an ordinary query. IXFR gets only the SOA record, which tells the secondary
 /// to use TCP if it is behind (RFC 1995, section 2).
-pub(in crate::edge::dns) fn answer_udp(
+pub(in crate::dns) fn answer_udp(
     transfers: &Transfers,
     published: &Published,
     query: &[u8],
@@ -46,7 +45,7 @@ pub(in crate::edge::dns) fn answer_udp(
 }
 
 /// Answers a message by TCP. Returns none if it is an ordinary query, and else whether the connection can go on.
-pub(in crate::edge::dns) async fn answer_tcp(
+pub(in crate::dns) async fn answer_tcp(
     transfers: &Arc<Transfers>,
     published: &Published,
     query: &[u8],
@@ -132,7 +131,7 @@ async fn changes_since(
         history.advance(&zone);
         history.between(serial, zone.serial)
     };
-    task::spawn_blocking(look_up).await.ok().flatten()
+    tokio::task::spawn_blocking(look_up).await.ok().flatten()
 }
 
 /// Packs records into messages. Only one message is in memory at a time.

@@ -4,6 +4,8 @@ use std::io::{Read as _, Write as _};
 use std::net::{Ipv4Addr, TcpStream, UdpSocket};
 use std::time::Duration;
 
+use biplane_kernel::domain::Route;
+use biplane_kernel::zone::{CutOff, render};
 use domain::base::iana::{Opcode, Rcode, TsigRcode};
 use domain::base::{Message, MessageBuilder, ParsedName, Rtype};
 use domain::rdata::AllRecordData;
@@ -15,8 +17,6 @@ use super::super::records::wire;
 use super::super::sample::{addresses, follows, published, route, settings};
 use super::super::{DnsServer, Identity, Withheld};
 use super::*;
-use crate::kernel::domain::Route;
-use crate::kernel::zone::{CutOff, render};
 
 const PATIENCE: Duration = Duration::from_secs(20);
 
@@ -26,7 +26,7 @@ fn key(name: &str, secret: char) -> TsigKey {
 
 fn secondary(key: Option<TsigKey>) -> Secondary {
     let allows = Box::new(|_| true);
-    Secondary { name: "one".to_owned(), notify: Vec::new(), allows, key, zones: SortedSet::new() }
+    Secondary { name: "one".to_owned(), notify: Vec::new(), allows, key, zones: BTreeSet::new() }
 }
 
 /// `shop.test` with one name of `count` addresses, on east at odd serials and on west at even ones.

@@ -69,7 +69,7 @@ async fn who_asks_together_asks_once() {
     server.reply(|_, _| is("192.0.2.1"));
     let etc = Etc::new("", &nameservers(1));
     let names = etc.names(port);
-    let askers: SortedMap<usize, _> = (0..20)
+    let askers: BTreeMap<usize, _> = (0..20)
         .map(|number| {
             let names = names.clone();
             (number, tokio::spawn(async move { found(&names, "long.test").await }))

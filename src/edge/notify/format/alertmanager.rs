@@ -4,11 +4,11 @@
 
 use std::time::Duration;
 
+use biplane_kernel::domain::{WallTime, whole_ms};
+use biplane_kernel::ledger::{AlarmKind, Phase};
 use serde_json::{Map, Value, json};
 
 use super::message::{Alive, Bundle, Message};
-use crate::kernel::domain::{WallTime, whole_ms};
-use crate::kernel::ledger::{AlarmKind, Phase};
 
 /// An alert that is not said again ends after so many rounds: one that is lost, or a new leader, ends none.
 const ROUNDS: u32 = 5;

@@ -1,12 +1,11 @@
 //! What the kernel says of alarms, read back, and in one line for people.
 
-use biplane_wire::{Decode, json};
-
-use crate::kernel::domain::WallTime;
-use crate::kernel::ledger::{AlarmKind, Done, Phase};
+use biplane_kernel::domain::WallTime;
+use biplane_kernel::ledger::{AlarmKind, Done, Phase};
+use serde::Deserialize;
 
 /// What happened to an alarm, or that it is still open.
-#[derive(Clone, Debug, Decode)]
+#[derive(Clone, Debug, Deserialize)]
 pub(super) struct Message {
     /// None where an open alarm is said again.
     #[serde(default)]
@@ -31,7 +30,7 @@ pub(super) struct Message {
 }
 
 /// That the cluster has a leader.
-#[derive(Clone, Debug, Decode)]
+#[derive(Clone, Debug, Deserialize)]
 pub(super) struct Alive {
     pub(super) cluster: String,
     pub(super) at: WallTime,
@@ -40,7 +39,7 @@ pub(super) struct Alive {
 }
 
 /// What is told at once.
-#[derive(Clone, Debug, Decode)]
+#[derive(Clone, Debug, Deserialize)]
 pub(super) struct Bundle {
     pub(super) messages: Vec<Message>,
     #[serde(default)]
@@ -49,7 +48,7 @@ pub(super) struct Bundle {
 
 impl Bundle {
     pub(super) fn read(body: &str) -> Result<Self, String> {
-        json::from_str(body).map_err(|error| format!("cannot be formatted: {error}"))
+        serde_json::from_str(body).map_err(|error| format!("cannot be formatted: {error}"))
     }
 }
 
@@ -82,9 +81,9 @@ impl Alive {
 
 /// A message or a heartbeat in Biplane's own JSON, as a bundle of one.
 pub(super) fn single(body: &str) -> Result<Bundle, String> {
-    let message = json::from_str(body).map(|it| Bundle { messages: vec![it], alive: None });
+    let message = serde_json::from_str(body).map(|it| Bundle { messages: vec![it], alive: None });
     let alive = |it| Bundle { messages: Vec::new(), alive: Some(it) };
     message
-        .or_else(|error| json::from_str(body).map(alive).or(Err(error)))
+        .or_else(|error| serde_json::from_str(body).map(alive).or(Err(error)))
         .map_err(|error| format!("cannot be formatted as text: {error}"))
 }

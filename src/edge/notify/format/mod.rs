@@ -13,12 +13,12 @@ pub use template::{TemplateError, check as check_template};
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use biplane_kernel::domain::{WallTime, whole_ms};
+use biplane_kernel::ledger::{Format, Wording};
+use message::Bundle;
 use serde_json::Value;
 
 use super::{Local, Told, sign};
-use crate::kernel::domain::{WallTime, whole_ms};
-use crate::kernel::ledger::{Format, Wording};
-use message::Bundle;
 
 /// What is posted.
 #[derive(Clone, Debug, PartialEq, Eq)]

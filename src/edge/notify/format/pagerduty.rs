@@ -1,10 +1,10 @@
 //! PagerDuty's Events API v2: one event a message. What is cleared resolves the incident that it triggered.
 
+use biplane_kernel::ledger::Phase;
 use serde_json::{Value, json};
 
 use super::super::limits;
 use super::message::{Bundle, Message};
-use crate::kernel::ledger::Phase;
 
 pub(super) fn event(bundle: &Bundle, routing_key: &str) -> Result<Value, String> {
     let message = bundle.messages.first().ok_or("there is nothing to send")?;

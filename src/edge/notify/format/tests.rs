@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
+use biplane_kernel::domain::NotifyName;
+use biplane_kernel::ledger::{Notify, NotifyKind, Phase};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::edge::notify::limits;
-use crate::kernel::domain::NotifyName;
-use crate::kernel::ledger::{Notify, NotifyKind, Phase};
+use crate::notify::limits;
 
 const EVERY: Duration = Duration::from_secs(60);
 

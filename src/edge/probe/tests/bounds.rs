@@ -1,5 +1,6 @@
 //! How much one node probes, and how much of an answer it takes: each bound at its last value and one beyond.
 
+use biplane_kernel::domain::DnsType;
 use domain::base::iana::Rcode;
 use domain::base::{MessageBuilder, Rtype, Ttl};
 use domain::rdata::{A, Txt};
@@ -8,8 +9,7 @@ use super::super::limits;
 use super::dns::{Query, ask_for, name, udp_server};
 use super::grpc::{about, head, saying, trailers, treating};
 use super::*;
-use crate::edge::names;
-use crate::kernel::domain::DnsType;
+use crate::names;
 
 impl Probing {
     /// Asks with time enough on a busy machine.

@@ -1,7 +1,8 @@
 //! Checks of kind `tls`.
 
+use biplane_kernel::domain::TlsProbe;
+
 use super::*;
-use crate::kernel::domain::TlsProbe;
 
 fn days(days: u32) -> TlsProbe {
     TlsProbe { host: "shop.test".to_owned(), tls_verify: true, days, ..TlsProbe::default() }

@@ -1,12 +1,12 @@
 //! Checks of kind `dns`.
 
+use biplane_kernel::domain::{DnsProbe, DnsType};
 use domain::base::iana::{Class, Rcode};
 use domain::base::message::Message;
 use domain::base::{MessageBuilder, Name, Rtype, Ttl};
 use domain::rdata::{A, Cname, Mx, Txt};
 
 use super::*;
-use crate::kernel::domain::{DnsProbe, DnsType};
 
 pub(super) type Query = Message<Vec<u8>>;
 

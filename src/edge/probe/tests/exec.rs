@@ -3,11 +3,11 @@
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
+use biplane_kernel::domain::ExecProbe;
 use tempfile::TempDir;
 
 use super::super::limits;
 use super::*;
-use crate::kernel::domain::ExecProbe;
 
 /// The shell's own directory, so that a test may write what it wants as an argument.
 fn shells() -> PathBuf {

@@ -1,5 +1,6 @@
 //! Checks of kind `grpc`: against the health server of tonic, and against servers that break the protocol.
 
+use biplane_kernel::domain::GrpcProbe;
 use bytes::Bytes;
 use h2::server::SendResponse;
 use hyper::{HeaderMap, Request, Response};
@@ -7,7 +8,6 @@ use tonic_health::ServingStatus;
 use tonic_health::server::{HealthReporter, health_reporter};
 
 use super::*;
-use crate::kernel::domain::GrpcProbe;
 
 pub(super) fn about(service: &str) -> GrpcProbe {
     GrpcProbe { service: service.to_owned(), ..GrpcProbe::default() }

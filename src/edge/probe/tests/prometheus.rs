@@ -1,7 +1,8 @@
 //! Checks of kind `prometheus`, against answers of every shape. The real one is asked by whole nodes.
 
+use biplane_kernel::domain::{Decimal, PrometheusProbe};
+
 use super::*;
-use crate::kernel::domain::{Decimal, PrometheusProbe};
 
 fn decimal(text: &str) -> Option<Decimal> {
     Decimal::try_from(text.to_owned()).ok()

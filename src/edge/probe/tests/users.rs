@@ -1,10 +1,10 @@
 //! What `curl` takes, a check takes: servers of many makes, other versions of HTTP, authorities of one's own, secrets.
 
+use biplane_kernel::domain::{BasicAuth, FieldValue, GrpcProbe, RequestFields, TlsProbe};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 
 use super::grpc::treating;
 use super::*;
-use crate::kernel::domain::{BasicAuth, FieldValue, GrpcProbe, RequestFields, TlsProbe};
 
 /// The longest that a busy machine needs, where the time is not what is tested.
 const AMPLE: Duration = Duration::from_secs(8);

@@ -2,16 +2,16 @@
 
 use std::path::Path;
 
+use biplane_kernel::consensus::Recovered;
+use biplane_kernel::domain::Lineage;
 use redb::ReadableDatabase as _;
 
 use super::{
     FORMAT, IDENTITY, INCARNATION, Identity, META, RedbStore, builder, failed, get, guarded, must,
     opened, put, writing,
 };
-use crate::edge::storage::restored::lineage_of;
-use crate::edge::storage::{STORE_FILE, StoreError, limits};
-use crate::kernel::consensus::Recovered;
-use crate::kernel::domain::Lineage;
+use crate::storage::restored::lineage_of;
+use crate::storage::{STORE_FILE, StoreError, limits};
 
 /// The record of a store that must never start again: the lineage that replaced it.
 pub(super) const SEALED: &str = "sealed";

@@ -3,10 +3,11 @@
 use std::fs;
 use std::path::Path;
 
+use biplane_kernel::domain::MemberId;
+
 use super::super::birth::TOKEN_BYTES;
 use super::super::*;
 use super::workload::{Draws, after, identity, members, next_batch, same};
-use crate::kernel::domain::MemberId;
 
 fn token(random: &str) -> String {
     format!("{random} members=1,2,3\n")

@@ -3,12 +3,12 @@
 use std::fs;
 use std::path::Path;
 
+use biplane_kernel::consensus::{HardState, LogEntry, Membership, SnapshotRecord};
 use bytes::Bytes;
 use lz4_flex::frame::{FrameDecoder, FrameEncoder};
 
 use super::super::*;
 use super::workload::identity;
-use crate::kernel::consensus::{HardState, LogEntry, Membership, SnapshotRecord};
 
 const FILE: &str =
     concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/data/golden/store/biplane.redb.lz4");

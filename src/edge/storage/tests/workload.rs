@@ -1,10 +1,10 @@
 //! Seeded batches such as consensus orders, and what a store must hold after them.
 
+use biplane_kernel::consensus::{HardState, LogEntry, Membership, SnapshotRecord};
+use biplane_kernel::domain::MemberId;
 use bytes::Bytes;
 
 use super::super::*;
-use crate::kernel::consensus::{HardState, LogEntry, Membership, SnapshotRecord};
-use crate::kernel::domain::MemberId;
 
 pub(super) fn identity() -> Identity {
     Identity { cluster: "test".to_owned(), member: MemberId(1), members: members([1, 2, 3]) }

@@ -1,7 +1,7 @@
 //! Members that come and go while the transport runs.
 
 use super::*;
-use crate::edge::identity::member_server_name;
+use crate::identity::member_server_name;
 
 fn peer(name: &str, address: SocketAddr) -> Peer {
     Peer { address: address.into(), server_name: member_server_name(name, "demo") }
@@ -11,7 +11,7 @@ fn peer(name: &str, address: SocketAddr) -> Peer {
 async fn start(ca: &Ca, (id, name): (u64, &str), others: &[(u64, &Peer)]) -> (Node, Peer) {
     let (listener, address) = listen().await;
     let own = peer(name, address);
-    let mut settings = settings(ca, id, &own.server_name, &SortedMap::new());
+    let mut settings = settings(ca, id, &own.server_name, &BTreeMap::new());
     let all = others.iter().copied().chain([(id, &own)]);
     settings.peers = all.map(|(id, peer)| (MemberId(id), peer.clone())).collect();
     (Node::start(listener, settings), own)
@@ -19,8 +19,8 @@ async fn start(ca: &Ca, (id, name): (u64, &str), others: &[(u64, &Peer)]) -> (No
 
 fn without(own: &Peer, id: u64, name: &str, released: bool) -> Roster {
     Roster {
-        peers: SortedMap::from([(MemberId(1), own.clone())]),
-        gone: SortedMap::from([(
+        peers: BTreeMap::from([(MemberId(1), own.clone())]),
+        gone: BTreeMap::from([(
             MemberId(id),
             Gone { server_name: member_server_name(name, "demo"), released },
         )]),
@@ -63,7 +63,7 @@ async fn only_a_higher_id_under_the_certificate_of_a_name_in_use_is_taken_for_a_
         let refused = dial::connect(&link, Lane::Normal, &other.transport.shared).await;
         assert!(matches!(refused, Err(dial::DialError::Refused(_))), "{name}");
     }
-    assert_eq!(node.transport.peers(), SortedMap::new());
+    assert_eq!(node.transport.peers(), BTreeMap::new());
 }
 
 #[tokio::test]
@@ -71,7 +71,7 @@ async fn the_link_to_an_old_id_does_not_disturb_its_successor_at_the_same_addres
     let ca = Ca::new();
     let (new, address) = start(&ca, (4, "c"), &[]).await;
     let (node, own) = start(&ca, (1, "a"), &[(3, &address), (4, &address)]).await;
-    let peers = SortedMap::from([(MemberId(1), own), (MemberId(4), address)]);
+    let peers = BTreeMap::from([(MemberId(1), own), (MemberId(4), address)]);
     new.transport.rosters().set(Roster::of(peers));
     node.connected(4).await;
     let link = node.transport.shared.links.get(MemberId(3)).expect("a link");

@@ -1,7 +1,8 @@
 //! The connections of an `http` listener: reuse, switchovers, leases, limits, and their end.
 
+use biplane_kernel::ledger::ProxyProtocol;
+
 use super::*;
-use crate::kernel::ledger::ProxyProtocol;
 
 #[tokio::test]
 async fn clients_share_a_connection_to_the_plane_and_follow_a_switchover_on_their_own() {

@@ -1,7 +1,8 @@
 //! NTLM and Negotiate: a connection that carries a login belongs to its client.
 
+use biplane_kernel::ledger::ProxyProtocol;
+
 use super::*;
-use crate::kernel::ledger::ProxyProtocol;
 
 /// The first and the last message of a login at the test server.
 const LOGIN: [&str; 2] = ["NTLM hello", "NTLM alice"];

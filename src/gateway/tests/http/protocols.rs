@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use biplane_edge::identity::{CompanyFiles, api_client_tls, sites_tls};
 use hyper::server::conn::http2;
 use hyper_util::rt::TokioExecutor;
 use hyper_util::service::TowerToHyperService;
@@ -13,7 +14,6 @@ use tonic_health::ServingStatus;
 use super::super::super::UpstreamTls;
 use super::super::super::limits::REPLAY_BYTES;
 use super::*;
-use crate::edge::identity::{CompanyFiles, api_client_tls, sites_tls};
 
 pub(super) async fn http2_client(
     stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,

@@ -4,14 +4,14 @@
 //! then says who the members are: [`Consensus::changed`]. So the state machine can refuse a change, and no member parses the protobuf
 //! that raft wants in such an entry. Raft learns that the entry is applied only then: it must not campaign with the old members.
 //!
-//! [`LogEntry::CHANGE`]: crate::kernel::consensus::LogEntry::CHANGE
+//! [`LogEntry::CHANGE`]: crate::consensus::LogEntry::CHANGE
 
 use raft::eraftpb as pb;
 
 use super::Consensus;
-use crate::kernel::consensus::log::from_conf_state;
-use crate::kernel::consensus::{Membership, NotProposed};
-use crate::kernel::mutants::{self, Mutant};
+use crate::consensus::log::from_conf_state;
+use crate::consensus::{Membership, NotProposed};
+use crate::mutants::{self, Mutant};
 
 impl Consensus {
     /// The members that raft counts at this moment. Empty at a new member until its first snapshot.

@@ -15,22 +15,23 @@
 //! | `records`, `max_number` | empty when quiet; numbers only tell the readies of one process apart |
 //! | what is in flight to a follower | the numbers that `free_to` lets go of one after the other |
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
-use biplane_wire::{Data, Decode, Decoded, Encode, Sink, Source};
 use raft::eraftpb as pb;
 use raft::{Inflights, Progress, ProgressState, Raft, RawNode, StateRole};
+use serde::de::Error as _;
+use serde::ser::Error as _;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::Consensus;
-use crate::kernel::consensus::ConsensusSettings;
-use crate::kernel::consensus::limits::INFLIGHT_MESSAGES;
-use crate::kernel::consensus::log::{MemoryLog, SavedLog, from_entry, to_entry};
-use crate::kernel::consensus::record::LogEntry;
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::{Incarnation, SortedMap, packed};
+use crate::consensus::ConsensusSettings;
+use crate::consensus::limits::INFLIGHT_MESSAGES;
+use crate::consensus::log::{MemoryLog, SavedLog, from_entry, to_entry};
+use crate::consensus::record::LogEntry;
+use crate::domain::{Incarnation, packed};
 
 /// All of it.
-#[derive(Encode, Decode)]
+#[derive(Serialize, Deserialize)]
 struct Saved {
     settings: ConsensusSettings,
     incarnation: Incarnation,
@@ -39,7 +40,7 @@ struct Saved {
     applied: u64,
     role: (u64, u64, bool),
     ticks: u64,
-    heard: SortedMap<u64, u64>,
+    heard: BTreeMap<u64, u64>,
     #[serde(default)]
     leader_known_at: u64,
     log: SavedLog,
@@ -47,7 +48,7 @@ struct Saved {
 }
 
 /// What raft holds beside its log.
-#[derive(Encode, Decode)]
+#[derive(Serialize, Deserialize)]
 struct SavedRaft {
     term: u64,
     vote: u64,
@@ -63,12 +64,12 @@ struct SavedRaft {
     pending_request_snapshot: u64,
     election_elapsed: usize,
     heartbeat_elapsed: usize,
-    votes: SortedMap<u64, bool>,
-    progress: SortedMap<u64, SavedProgress>,
+    votes: BTreeMap<u64, bool>,
+    progress: BTreeMap<u64, SavedProgress>,
     reads: Vec<SavedRead>,
 }
 
-#[derive(Encode, Decode)]
+#[derive(Serialize, Deserialize)]
 struct SavedProgress {
     matched: u64,
     next: u64,
@@ -83,7 +84,7 @@ struct SavedProgress {
 }
 
 /// A read round that waits for a quorum.
-#[derive(Encode, Decode)]
+#[derive(Serialize, Deserialize)]
 struct SavedRead {
     from: u64,
     entries: Vec<LogEntry>,
@@ -188,7 +189,7 @@ impl Consensus {
 impl Consensus {
     /// Messages in flight, uncommitted bytes, reads, votes, and ticks since a leader's heartbeat; nothing while it is
     /// not quiet.
-    pub(in crate::kernel::consensus) fn under_way(&self) -> Option<[usize; 5]> {
+    pub(in crate::consensus) fn under_way(&self) -> Option<[usize; 5]> {
         let SavedRaft { progress, uncommitted, reads, votes, heartbeat_elapsed, .. } =
             self.save()?.raft;
         let in_flight = progress.values().map(|each| each.in_flight.len()).sum();
@@ -199,7 +200,7 @@ impl Consensus {
 fn save_raft(raw: &RawNode<MemoryLog>) -> Option<SavedRaft> {
     let raft = &raw.raft;
     let log = &raft.raft_log;
-    let mut progress = SortedMap::new();
+    let mut progress = BTreeMap::new();
     for (id, each) in raft.prs().iter() {
         progress.insert(*id, save_progress(each)?);
     }
@@ -229,7 +230,7 @@ fn save_reads(raw: &RawNode<MemoryLog>) -> Vec<SavedRead> {
     let waiting = reads.read_index_queue.iter().filter_map(|key| reads.pending_read_index.get(key));
     let save = waiting.map(|read| {
         let mut acks: Vec<u64> = read.acks.iter().copied().collect();
-        acks.order();
+        acks.sort();
         let entries = read.req.entries.iter().map(from_entry).collect();
         SavedRead { from: read.req.from, entries, index: read.index, acks }
     });
@@ -366,18 +367,16 @@ impl Clone for Consensus {
     }
 }
 
-impl Encode for Consensus {
-    fn encode(&self, to: Sink<'_>) {
-        match self.save() {
-            Some(saved) => packed::encode(&saved, to),
-            None => to(Data::Error("something of raft's is under way")),
-        }
+impl Serialize for Consensus {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let saved =
+            self.save().ok_or_else(|| S::Error::custom("something of raft's is under way"))?;
+        packed::serialize(&saved, serializer)
     }
 }
 
-impl Decode for Consensus {
-    fn decode(from: &mut dyn Source) -> Decoded<Self> {
-        let saved = packed::decode(from)?;
-        from.checked(Self::resume(saved))
+impl<'de> Deserialize<'de> for Consensus {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        Self::resume(packed::deserialize(deserializer)?).map_err(D::Error::custom)
     }
 }

@@ -3,7 +3,7 @@
 use raft::StateRole;
 
 use super::Consensus;
-use crate::kernel::domain::MemberId;
+use crate::domain::MemberId;
 
 impl Consensus {
     /// Whether this member leads.

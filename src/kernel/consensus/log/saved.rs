@@ -1,13 +1,13 @@
 //! The log in memory as plain data, and back.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::{MemoryLog, from_entry, to_entry};
-use crate::kernel::consensus::record::{HardState, LogEntry, Membership, SnapshotRecord};
+use crate::consensus::record::{HardState, LogEntry, Membership, SnapshotRecord};
 
 /// Everything that a [`MemoryLog`] holds.
-#[derive(Encode, Decode)]
-pub(in crate::kernel::consensus) struct SavedLog {
+#[derive(Serialize, Deserialize)]
+pub(in crate::consensus) struct SavedLog {
     hard_state: HardState,
     membership: Membership,
     snapshot: Option<SnapshotRecord>,
@@ -16,7 +16,7 @@ pub(in crate::kernel::consensus) struct SavedLog {
 }
 
 impl MemoryLog {
-    pub(in crate::kernel::consensus) fn save(&self) -> SavedLog {
+    pub(in crate::consensus) fn save(&self) -> SavedLog {
         let Self { hard_state, membership, snapshot, before, entries, bytes: _ } = self;
         SavedLog {
             hard_state: *hard_state,
@@ -27,7 +27,7 @@ impl MemoryLog {
         }
     }
 
-    pub(in crate::kernel::consensus) fn resume(saved: SavedLog) -> Result<Self, String> {
+    pub(in crate::consensus) fn resume(saved: SavedLog) -> Result<Self, String> {
         let SavedLog { hard_state, membership, snapshot, before, entries } = saved;
         let mut log = Self {
             hard_state,

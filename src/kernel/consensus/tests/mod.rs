@@ -12,14 +12,14 @@ mod ties;
 mod wild;
 mod wire;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
 use raft::eraftpb::MessageType;
 
 use super::codec::decode;
 use super::*;
-use crate::kernel::domain::{Incarnation, MemberId, SortedMap, SortedSet};
+use crate::domain::{Incarnation, MemberId};
 
 /// One member and its disk.
 struct Node {
@@ -55,18 +55,18 @@ impl Node {
 type UnderWay = (u64, u64, Bytes, bool);
 
 struct Trio {
-    nodes: SortedMap<u64, Node>,
+    nodes: BTreeMap<u64, Node>,
     net: VecDeque<UnderWay>,
     /// Members that nobody reaches and that reach nobody.
-    cut: SortedSet<u64>,
+    cut: BTreeSet<u64>,
     seed: u64,
     /// Every message of common size that left a member, in order.
     trace: Vec<(u64, u64, Bytes)>,
     reads: u64,
     /// What was applied anywhere, by index: nobody may ever apply something else there.
-    chain: SortedMap<u64, LogEntry>,
+    chain: BTreeMap<u64, LogEntry>,
     /// Who led each term.
-    leaders: SortedMap<u64, u64>,
+    leaders: BTreeMap<u64, u64>,
     /// Snapshots of leaders that were taken over.
     restores: usize,
 }
@@ -74,14 +74,14 @@ struct Trio {
 impl Trio {
     fn new(seed: u64) -> Self {
         let mut trio = Self {
-            nodes: SortedMap::new(),
+            nodes: BTreeMap::new(),
             net: VecDeque::new(),
-            cut: SortedSet::new(),
+            cut: BTreeSet::new(),
             seed,
             trace: Vec::new(),
             reads: 0,
-            chain: SortedMap::new(),
-            leaders: SortedMap::new(),
+            chain: BTreeMap::new(),
+            leaders: BTreeMap::new(),
             restores: 0,
         };
         for id in 1..=3 {
@@ -251,7 +251,7 @@ impl Trio {
 
     /// The leader whom all members that are not cut off follow.
     fn leader(&self) -> Option<u64> {
-        let mut leaders: SortedSet<Option<MemberId>> = SortedSet::new();
+        let mut leaders: BTreeSet<Option<MemberId>> = BTreeSet::new();
         for (_, node) in self.nodes.iter().filter(|(id, _)| !self.cut.contains(id)) {
             leaders.insert(node.consensus.leader());
         }

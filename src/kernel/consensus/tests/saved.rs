@@ -1,16 +1,14 @@
 //! Consensus in the middle of things, written down and read back.
 
-use biplane_wire::json;
-
 use super::*;
 
 /// What it was in the middle of.
 fn comes_back(consensus: &Consensus) -> Option<[usize; 5]> {
     let parts = consensus.under_way()?;
-    let written = json::to_string(consensus).expect("it is quiet");
-    let read: Consensus = json::from_str(&written).expect("it was just written");
+    let written = serde_json::to_string(consensus).expect("it is quiet");
+    let read: Consensus = serde_json::from_str(&written).expect("it was just written");
     assert_eq!(read.under_way(), Some(parts));
-    assert_eq!(written, json::to_string(&read).expect("what is read back is quiet"));
+    assert_eq!(written, serde_json::to_string(&read).expect("what is read back is quiet"));
     Some(parts)
 }
 

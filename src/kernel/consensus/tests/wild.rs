@@ -28,7 +28,7 @@ struct Met {
 struct Run {
     trio: Trio,
     /// The disks of members that do not run.
-    down: SortedMap<u64, Recovered>,
+    down: BTreeMap<u64, Recovered>,
     draws: Draws,
     crashes: usize,
 }
@@ -121,7 +121,7 @@ impl Run {
 
 fn run(seed: u64) -> (Met, Vec<(u64, u64, Bytes)>) {
     let mut run =
-        Run { trio: Trio::new(seed), down: SortedMap::new(), draws: Draws(seed), crashes: 0 };
+        Run { trio: Trio::new(seed), down: BTreeMap::new(), draws: Draws(seed), crashes: 0 };
     for number in 0..6_000 {
         run.turn(number);
     }

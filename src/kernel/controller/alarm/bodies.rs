@@ -2,17 +2,15 @@
 
 use std::sync::Arc;
 
-use biplane_wire::{Encode, json};
+use serde::Serialize;
 
 use super::link::link;
-use crate::kernel::controller::Context;
-use crate::kernel::domain::{
-    AlarmId, EventId, GroupName, MemberName, PlaneName, Reasons, WallTime,
-};
-use crate::kernel::ledger::{Alarm, AlarmKind, Cluster, Done, Notice, Notify, Phase};
+use crate::controller::Context;
+use crate::domain::{AlarmId, EventId, GroupName, MemberName, PlaneName, Reasons, WallTime};
+use crate::ledger::{Alarm, AlarmKind, Cluster, Done, Notice, Notify, Phase};
 
 /// What is sent of a notice.
-#[derive(Encode)]
+#[derive(Serialize)]
 struct Message<'a> {
     /// Who receives it twice knows it by this; an alarm that is said to stand still has none.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -75,7 +73,7 @@ impl<'a> Message<'a> {
 }
 
 /// The sign that the cluster has a leader.
-#[derive(Encode)]
+#[derive(Serialize)]
 struct Alive<'a> {
     cluster: &'a MemberName,
     phase: &'static str,
@@ -85,15 +83,15 @@ struct Alive<'a> {
 }
 
 /// What becomes another format than Biplane's own.
-#[derive(Encode)]
+#[derive(Serialize)]
 struct Bundle<'a> {
     messages: Vec<Message<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     alive: Option<Alive<'a>>,
 }
 
-fn json(value: &impl Encode) -> String {
-    json::to_string(value).expect("names, numbers and text are all JSON")
+fn json(value: &impl Serialize) -> String {
+    serde_json::to_string(value).expect("names, numbers and text are all JSON")
 }
 
 /// A notice by itself.

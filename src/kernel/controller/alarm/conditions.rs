@@ -1,14 +1,16 @@
 //! The conditions that one look of the leader finds.
 
-use crate::kernel::domain::{GroupName, Reason, SortedMap};
-use crate::kernel::ledger::{AlarmKind, Condition};
+use std::collections::BTreeMap;
+
+use crate::domain::{GroupName, Reason};
+use crate::ledger::{AlarmKind, Condition};
 
 /// What an alarm is about: its kind and its subject.
 pub(crate) type About = (AlarmKind, String);
 
 /// Conditions by what they are about.
 #[derive(Default)]
-pub(crate) struct Conditions(pub(crate) SortedMap<About, Condition>);
+pub(crate) struct Conditions(pub(crate) BTreeMap<About, Condition>);
 
 impl Conditions {
     pub(crate) fn add(&mut self, kind: AlarmKind, subject: &str, text: Reason) -> &mut Condition {

@@ -1,8 +1,8 @@
 //! The link from a message to its page in the console.
 
-use crate::kernel::controller::Context;
-use crate::kernel::domain::SwitchoverId;
-use crate::kernel::ledger::{
+use crate::controller::Context;
+use crate::domain::SwitchoverId;
+use crate::ledger::{
     Alarm, AlarmKind, Condition, Ledger, Member, Notify, Phase, find_outage, newest_outage_of,
     site_behind,
 };

@@ -2,22 +2,22 @@
 //!
 //! Each kind of alarm has its own quota, so that none crowds out another. One alarm of the kind `more` counts what exceeds it.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::conditions::{About, Conditions};
-use crate::kernel::controller::{Context, limits};
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::{AlarmId, MemberId, Moment, SortedMap, SortedSet, pairs, reasons};
-use crate::kernel::ledger::{Alarm, AlarmKind, Condition, Ledger, limits as ledger_limits};
+use crate::controller::{Context, limits};
+use crate::domain::{AlarmId, MemberId, Moment, pairs, reasons};
+use crate::ledger::{Alarm, AlarmKind, Condition, Ledger, limits as ledger_limits};
 
 /// How many of each kind stand and find no place.
-type LeftOut = SortedMap<AlarmKind, usize>;
+type LeftOut = BTreeMap<AlarmKind, usize>;
 
 /// Since when the leader has seen what.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Alarming {
     /// When to look again.
     due: Moment,
@@ -25,13 +25,13 @@ pub(crate) struct Alarming {
     reword_at: Moment,
     /// Conditions that are not alarms yet.
     #[serde(with = "pairs")]
-    seen: SortedMap<About, Moment>,
+    seen: BTreeMap<About, Moment>,
     /// Alarms whose condition is not seen any more.
-    gone: SortedMap<AlarmId, Moment>,
+    gone: BTreeMap<AlarmId, Moment>,
     /// How many more of a kind than are kept this leader said that there are.
-    more: SortedMap<AlarmKind, usize>,
+    more: BTreeMap<AlarmKind, usize>,
     /// When a member last said that it turned logins away.
-    logins: SortedMap<MemberId, Moment>,
+    logins: BTreeMap<MemberId, Moment>,
 }
 
 impl Alarming {
@@ -70,7 +70,7 @@ impl Alarming {
     ) -> (Vec<Condition>, LeftOut) {
         let ripe = self.ripe(cx, conditions);
         let kept = cx.ledger.alarms_kept();
-        let mut rooms: SortedMap<AlarmKind, usize> = SortedMap::new();
+        let mut rooms: BTreeMap<AlarmKind, usize> = BTreeMap::new();
         let (mut raised, mut left_out) = (Vec::new(), LeftOut::new());
         for (_, condition) in ripe {
             let kind = condition.kind;
@@ -112,7 +112,7 @@ impl Alarming {
         conditions: &'a Conditions,
     ) -> Vec<(Moment, &'a Condition)> {
         let open = Arc::clone(cx.ledger.alarms_kept());
-        let open: SortedSet<(AlarmKind, &str)> = open
+        let open: BTreeSet<(AlarmKind, &str)> = open
             .open
             .values()
             .map(|alarm| (alarm.condition.kind, alarm.condition.subject.as_str()))
@@ -132,7 +132,7 @@ impl Alarming {
                 ripe.push((since, condition));
             }
         }
-        ripe.order_by_key(|(since, _)| *since);
+        ripe.sort_by_key(|(since, _)| *since);
         ripe
     }
 
@@ -165,7 +165,7 @@ impl Alarming {
         left_out: &LeftOut,
     ) -> Vec<AlarmId> {
         let kept = Arc::clone(cx.ledger.alarms_kept());
-        let more: SortedSet<&str> = left_out.keys().map(|kind| kind.as_str()).collect();
+        let more: BTreeSet<&str> = left_out.keys().map(|kind| kind.as_str()).collect();
         let stands = |alarm: &Alarm| {
             let condition = &alarm.condition;
             let about = (condition.kind, condition.subject.clone());
@@ -218,8 +218,8 @@ const fn patience(kind: AlarmKind) -> Duration {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::tests::fixture::*;
-    use crate::kernel::ledger::Command;
+    use crate::controller::tests::fixture::*;
+    use crate::ledger::Command;
 
     fn held() -> Conditions {
         let mut all = Conditions::default();

@@ -1,18 +1,19 @@
 //! How it goes with one of those who are told of alarms: what is on its way, what failed, and when to try again.
 
+use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::bodies::{Sender, alive, bundle, message, still_open};
-use crate::kernel::controller::retry::backoff;
-use crate::kernel::controller::{Context, Sink, limits};
-use crate::kernel::controller::{Effect, EffectId, Level, Receipt, ReceiptOutcome};
-use crate::kernel::domain::{AlarmId, EventId, Moment, NotifyName, Reason, SortedMap, reasons};
-use crate::kernel::ledger::{Alarm, AlarmKind, Cluster, Command, Format, Ledger, Notice, Notify};
-use crate::kernel::mutants::{self, Mutant};
+use crate::controller::retry::backoff;
+use crate::controller::{Context, Sink, limits};
+use crate::controller::{Effect, EffectId, Level, Receipt, ReceiptOutcome};
+use crate::domain::{AlarmId, EventId, Moment, NotifyName, Reason, reasons};
+use crate::ledger::{Alarm, AlarmKind, Cluster, Command, Format, Ledger, Notice, Notify};
+use crate::mutants::{self, Mutant};
 
 /// What is worth a line in the log, after the receiver's name.
 type News = Option<(Level, String)>;
@@ -21,7 +22,7 @@ type News = Option<(Level, String)>;
 type Letter = (Option<EventId>, String, bool);
 
 /// A message that a receiver will never take.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 struct PassedOver {
     at: Moment,
     /// What it was about, and the receiver's words.
@@ -31,7 +32,7 @@ struct PassedOver {
 }
 
 /// The state of delivery to one receiver.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Receiver {
     /// What is on its way: a notice, or a sign of life.
     under_way: Option<(EffectId, Option<EventId>, Moment)>,
@@ -267,7 +268,7 @@ impl Receiver {
     }
 
     /// The open alarms that are said again this time: after those of the last time, and from the first one on when all were.
-    fn repeats(&mut self, open: &SortedMap<AlarmId, Arc<Alarm>>) -> Vec<Arc<Alarm>> {
+    fn repeats(&mut self, open: &BTreeMap<AlarmId, Arc<Alarm>>) -> Vec<Arc<Alarm>> {
         let after = self.repeated.map_or(Bound::Unbounded, Bound::Excluded);
         let rest = open.range((after, Bound::Unbounded)).map(|(_, alarm)| Arc::clone(alarm));
         let alarms: Vec<Arc<Alarm>> = rest.take(limits::REPEATED).collect();
@@ -372,8 +373,8 @@ fn notice_in_words(ledger: &Ledger, name: &NotifyName, id: EventId) -> Option<Re
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::domain::WallTime;
-    use crate::kernel::ledger::{AlarmKind, Condition};
+    use crate::domain::WallTime;
+    use crate::ledger::{AlarmKind, Condition};
 
     #[test]
     fn so_many_open_alarms_are_repeated_at_a_time_and_the_others_the_next() {
@@ -386,7 +387,7 @@ mod tests {
             (id, Arc::new(Alarm { id, condition, at: WallTime(0), acknowledged: None }))
         };
         let count = u32::try_from(limits::REPEATED).expect("not that many") + 1;
-        let open: SortedMap<AlarmId, Arc<Alarm>> = (0..count).map(alarm).collect();
+        let open: BTreeMap<AlarmId, Arc<Alarm>> = (0..count).map(alarm).collect();
         let mut receiver = Receiver::default();
         let sizes = [(); 3].map(|()| receiver.repeats(&open).len());
         assert_eq!(sizes, [limits::REPEATED, 1, limits::REPEATED]);

@@ -2,16 +2,18 @@
 //! receipt, and logs that. A new leader goes on where the log stands, so a notice may come twice; its id says so. What a
 //! receiver refuses for good is passed over, so that it keeps nobody from hearing the next.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
 
 use super::receiver::Receiver;
-use crate::kernel::controller::{Context, Receipt, Sink};
-use crate::kernel::domain::{Moment, NotifyName, Reason, SortedMap};
+use crate::controller::{Context, Receipt, Sink};
+use crate::domain::{Moment, NotifyName, Reason};
 
 /// Delivers notices to every configured receiver.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Notifying {
-    by_name: SortedMap<NotifyName, Receiver>,
+    by_name: BTreeMap<NotifyName, Receiver>,
     /// The entry with which all of them were looked at last.
     looked_at: u64,
 }
@@ -72,9 +74,9 @@ impl Notifying {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::tests::fixture::*;
-    use crate::kernel::controller::{ReceiptOutcome, limits};
-    use crate::kernel::ledger::{AlarmKind, Command, Condition, Notify, NotifyKind};
+    use crate::controller::tests::fixture::*;
+    use crate::controller::{ReceiptOutcome, limits};
+    use crate::ledger::{AlarmKind, Command, Condition, Notify, NotifyKind};
 
     fn with_notice() -> (Fixture, Notifying) {
         let mut cluster = shared();

@@ -3,32 +3,32 @@
 //! The signs of a lost site appear seconds apart. So the alarms that it would cause wait, for a bounded time, until the leader knows
 //! whether the site is lost and what has become of its groups.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::conditions::Conditions;
-use crate::kernel::controller::soft_state::SoftState;
-use crate::kernel::controller::{Context, limits};
-use crate::kernel::domain::{
-    AlarmId, Field, GroupName, MemberId, Moment, Reason, ServiceName, SiteName, SortedMap,
-    SortedSet, reasons,
+use crate::controller::soft_state::SoftState;
+use crate::controller::{Context, limits};
+use crate::domain::{
+    AlarmId, Field, GroupName, MemberId, Moment, Reason, ServiceName, SiteName, reasons,
 };
-use crate::kernel::health::Verdict;
-use crate::kernel::ledger::{
+use crate::health::Verdict;
+use crate::ledger::{
     self, AlarmKind, Cluster, Condition, EVIDENCE_SINCE, Evidence, Ledger, limits as ledger_limits,
     site_behind,
 };
 
 /// The sites that may be lost.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Sites {
     /// Since when most services of each have been failing.
-    failing: SortedMap<SiteName, Moment>,
+    failing: BTreeMap<SiteName, Moment>,
     /// Since when its observers have been silent as well.
-    suspected: SortedMap<SiteName, Moment>,
+    suspected: BTreeMap<SiteName, Moment>,
     /// Those whose alarms wait in this look.
-    undecided: SortedSet<SiteName>,
+    undecided: BTreeSet<SiteName>,
 }
 
 impl Sites {
@@ -99,7 +99,7 @@ pub(crate) fn clear_sites_last(ledger: &Ledger, all: &Conditions, cleared: &mut 
     let ending = kept.covered.iter().filter(|(id, _)| {
         !cleared.contains(id) && kept.open.get(*id).is_some_and(|alarm| !stands(&alarm.condition))
     });
-    let waiting: SortedSet<AlarmId> = ending.map(|(_, site)| *site).collect();
+    let waiting: BTreeSet<AlarmId> = ending.map(|(_, site)| *site).collect();
     cleared.retain(|id| !waiting.contains(id));
 }
 

@@ -1,37 +1,37 @@
 //! The conditions of alarms. The leader collects them once a second.
 
+use std::collections::BTreeSet;
+
 use super::conditions::Conditions;
 use super::raise::Alarming;
 use super::send::Notifying;
 use super::site::with_site;
-use crate::kernel::controller::compare::advice;
-use crate::kernel::controller::drill::report::{left_away, overdue_drills};
-use crate::kernel::controller::gateway::newer::conditions_of_newer;
-use crate::kernel::controller::gateway::silent::conditions_of_silent;
-use crate::kernel::controller::lease::devices::Devices;
-use crate::kernel::controller::lease::fence::Fencing;
-use crate::kernel::controller::lease::lags::Lags;
-use crate::kernel::controller::member::health::card_warnings;
-use crate::kernel::controller::member::reach::Reach;
-use crate::kernel::controller::member::replacing::Heard;
-use crate::kernel::controller::paths::alarms::PathAlarms;
-use crate::kernel::controller::question::ask::Questions;
-use crate::kernel::controller::question::standby::{Standby, standby_in_words};
-use crate::kernel::controller::request::logins::conditions_of_tokens;
-use crate::kernel::controller::shift::report::waiting_shifts;
-use crate::kernel::controller::soft_state::SoftState;
-use crate::kernel::controller::switchover::decide::{Decisions, Held};
-use crate::kernel::controller::switchover::dns_behind::DnsBehind;
-use crate::kernel::controller::switchover::followers::behind_in_words;
-use crate::kernel::controller::switchover::hooks::RunningHooks;
-use crate::kernel::controller::view::show::denied;
-use crate::kernel::controller::{Context, limits};
-use crate::kernel::domain::{Field as _, GroupName, PlaneName, Reason, SortedSet, reasons};
-use crate::kernel::ledger::{
-    self, AlarmKind, AskState, DRILLS_SINCE, Evidence, KINDS_SINCE, Ledger,
-};
-use crate::kernel::policy::{Decision, Hold};
-use crate::kernel::switchover::State;
+use crate::controller::compare::advice;
+use crate::controller::drill::report::{left_away, overdue_drills};
+use crate::controller::gateway::newer::conditions_of_newer;
+use crate::controller::gateway::silent::conditions_of_silent;
+use crate::controller::lease::devices::Devices;
+use crate::controller::lease::fence::Fencing;
+use crate::controller::lease::lags::Lags;
+use crate::controller::member::health::card_warnings;
+use crate::controller::member::reach::Reach;
+use crate::controller::member::replacing::Heard;
+use crate::controller::paths::alarms::PathAlarms;
+use crate::controller::question::ask::Questions;
+use crate::controller::question::standby::{Standby, standby_in_words};
+use crate::controller::request::logins::conditions_of_tokens;
+use crate::controller::shift::report::waiting_shifts;
+use crate::controller::soft_state::SoftState;
+use crate::controller::switchover::decide::{Decisions, Held};
+use crate::controller::switchover::dns_behind::DnsBehind;
+use crate::controller::switchover::followers::behind_in_words;
+use crate::controller::switchover::hooks::RunningHooks;
+use crate::controller::view::show::denied;
+use crate::controller::{Context, limits};
+use crate::domain::{Field as _, GroupName, PlaneName, Reason, reasons};
+use crate::ledger::{self, AlarmKind, AskState, DRILLS_SINCE, Evidence, KINDS_SINCE, Ledger};
+use crate::policy::{Decision, Hold};
+use crate::switchover::State;
 
 /// Read access to every part that can be in trouble.
 pub(crate) struct Survey<'a> {
@@ -320,7 +320,7 @@ pub(crate) fn held_groups<'a>(
     ledger: &'a Ledger,
     questions: &'a Questions,
     decisions: &'a Decisions,
-) -> SortedSet<&'a GroupName> {
+) -> BTreeSet<&'a GroupName> {
     let (held, backoff) = (decisions.held(), questions.paused());
     let open = ledger.alarms_kept().open.values();
     let open = open.filter_map(|alarm| {

@@ -3,11 +3,11 @@
 use super::group::{Compared, Found, Gap, Measured, compared_services};
 use super::learned::Learned;
 use super::shown::{Advice, MeasuredBy};
-use crate::kernel::controller::alarm::conditions::Conditions;
-use crate::kernel::domain::{GroupName, PlaneName, Reason, Reasons, ServiceName, reasons};
-use crate::kernel::insight::{Finding, Signal};
-use crate::kernel::ledger::{AlarmKind, ApprovalRequest, Cluster, Evidence, INSIGHT_SINCE, Ledger};
-use crate::kernel::switchover::Switchover;
+use crate::controller::alarm::conditions::Conditions;
+use crate::domain::{GroupName, PlaneName, Reason, Reasons, ServiceName, reasons};
+use crate::insight::{Finding, Signal};
+use crate::ledger::{AlarmKind, ApprovalRequest, Cluster, Evidence, INSIGHT_SINCE, Ledger};
+use crate::switchover::Switchover;
 
 /// Whether switching helps, if that is known, and the same in words.
 pub(crate) struct Advised(Option<bool>, Reason);

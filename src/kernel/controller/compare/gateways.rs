@@ -1,17 +1,18 @@
 //! Turns the running counts that gateways report into the traffic of each window.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::group::Traffic;
-use crate::kernel::controller::{Context, limits};
-use crate::kernel::domain::{Epoch, GatewayName, GroupName, Moment, SortedMap};
-use crate::kernel::insight::Reading;
-use crate::kernel::shift::{self, Tally};
+use crate::controller::{Context, limits};
+use crate::domain::{Epoch, GatewayName, GroupName, Moment};
+use crate::insight::Reading;
+use crate::shift::{self, Tally};
 
 /// What one gateway had counted of a group at one moment, by plane.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 struct Counts {
     at: Moment,
     epoch: Epoch,
@@ -27,22 +28,22 @@ impl Counts {
 }
 
 /// One gateway's counts at the start of the window, and its latest.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 struct Feed {
     first: Counts,
     last: Counts,
 }
 
 /// The feeds of all groups.
-#[derive(Clone, Debug, Default, Encode, Decode)]
-pub(super) struct GatewayFeeds(SortedMap<GroupName, SortedMap<GatewayName, Feed>>);
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(super) struct GatewayFeeds(BTreeMap<GroupName, BTreeMap<GatewayName, Feed>>);
 
 impl GatewayFeeds {
     pub(super) fn on_traffic(
         &mut self,
         cx: &Context,
         gateway: &GatewayName,
-        traffic: &SortedMap<GroupName, shift::Traffic>,
+        traffic: &BTreeMap<GroupName, shift::Traffic>,
     ) {
         let Some(config) = cx.ledger.config() else { return };
         for (group, traffic) in
@@ -65,8 +66,8 @@ impl GatewayFeeds {
     }
 
     /// Ends the window, and forgets gateways that have fallen silent.
-    pub(super) fn close(&mut self, now: Moment, window: Duration) -> SortedMap<GroupName, Traffic> {
-        let mut all = SortedMap::new();
+    pub(super) fn close(&mut self, now: Moment, window: Duration) -> BTreeMap<GroupName, Traffic> {
+        let mut all = BTreeMap::new();
         self.0.retain(|group, feeds| {
             feeds.retain(|_, feed| now.since(feed.last.at) <= limits::GATEWAY_LOST);
             all.extend(sum(feeds, window).map(|traffic| (group.clone(), traffic)));
@@ -77,7 +78,7 @@ impl GatewayFeeds {
 }
 
 /// Each gateway's rate is taken between its own reports, so that it does not depend on how many fall into the window.
-fn sum(feeds: &mut SortedMap<GatewayName, Feed>, window: Duration) -> Option<Traffic> {
+fn sum(feeds: &mut BTreeMap<GatewayName, Feed>, window: Duration) -> Option<Traffic> {
     let mut sum: Option<([Tally; 2], [u64; 2])> = None;
     for feed in feeds.values_mut() {
         let span = feed.last.at.since(feed.first.at);
@@ -105,7 +106,7 @@ fn sum(feeds: &mut SortedMap<GatewayName, Feed>, window: Duration) -> Option<Tra
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::tests::fixture::*;
+    use crate::controller::tests::fixture::*;
 
     fn report(feeds: &mut GatewayFeeds, f: &Fixture, gateway: &str, answered: u64) {
         let planes = [(plane("west"), Tally { answered, ..Tally::default() })].into();

@@ -2,13 +2,13 @@
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::load::{Carried, Load, Unit};
 use super::shown::{MeasuredBy, Measurement};
-use crate::kernel::domain::{GroupName, ServiceName, WallTime, whole_ms};
-use crate::kernel::insight::{Assessment, Calls, Comparison, Finding, Range, Reading, Unusual};
-use crate::kernel::ledger::{Cluster, Group};
+use crate::domain::{GroupName, ServiceName, WallTime, whole_ms};
+use crate::insight::{Assessment, Calls, Comparison, Finding, Range, Reading, Unusual};
+use crate::ledger::{Cluster, Group};
 
 /// A plane serves a load well if at most one request in so many fails.
 const FAILS_ONE_IN: u64 = 100;
@@ -21,7 +21,7 @@ pub(super) fn compared_services(group: &Group) -> impl Iterator<Item = &ServiceN
 }
 
 /// What users sent to both planes in one window.
-#[derive(Clone, Copy, Debug, Default, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Traffic {
     /// Thousandths a second.
     pub(super) rates: [u64; 2],
@@ -46,7 +46,7 @@ pub(super) struct Observed {
 }
 
 /// A reading in twelve bytes: microseconds or zero, requests, failures.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Last([u32; 3]);
 
 impl Last {
@@ -66,7 +66,7 @@ impl Last {
 }
 
 /// The comparison by one source, and its last readings.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 struct Source {
     by: MeasuredBy,
     comparison: Comparison,
@@ -130,7 +130,7 @@ pub(super) struct Found<'a> {
 }
 
 /// One group.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Compared {
     pub(super) name: GroupName,
     /// A hash of the settings that the measurements depend on.

@@ -3,19 +3,19 @@
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode, json};
+use serde::{Deserialize, Serialize};
 
 use super::group::Compared;
-use crate::kernel::domain::PlaneName;
-use crate::kernel::domain::{GroupName, Reason, WallTime, read_json, reasons};
-use crate::kernel::insight::Capacity;
-use crate::kernel::ledger::{Cluster, Ledger};
+use crate::domain::PlaneName;
+use crate::domain::{GroupName, Reason, WallTime, read_json, reasons};
+use crate::insight::Capacity;
+use crate::ledger::{Cluster, Ledger};
 
 /// Loads below one a second, in thousandths, are not worth a warning.
 const LEAST_LOAD: u64 = 1_000;
 
 /// The usual differences between the planes, the ranges of 28 days, and the loads that each plane has served.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Learned {
     /// In the order of their names.
     pub(super) groups: Vec<Arc<Compared>>,
@@ -36,7 +36,7 @@ impl Learned {
 
     /// For a file.
     pub fn to_json(&self) -> Vec<u8> {
-        json::to_vec(self).expect("names, numbers and lists are all JSON")
+        serde_json::to_vec(self).expect("names, numbers and lists are all JSON")
     }
 
     /// Reads what [`Self::to_json`] wrote. Its findings do not count until the next window confirms them.

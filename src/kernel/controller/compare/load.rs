@@ -2,15 +2,15 @@
 
 use std::collections::VecDeque;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::insight::{Capacity, Range, Room, Unusual};
+use crate::insight::{Capacity, Range, Room, Unusual};
 
 /// Windows whose median counts as the load. A finding takes two, so a load that causes one never counts as served well.
 const STEADY_WINDOWS: usize = 5;
 
 /// What a load counts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Unit {
     /// Requests, from a query.
     Requests,
@@ -28,7 +28,7 @@ impl Unit {
 }
 
 /// One window, by plane.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Carried {
     /// Thousandths a second.
     pub(super) rates: [u64; 2],
@@ -43,7 +43,7 @@ impl Carried {
 }
 
 /// Rates are in thousandths a second.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Load {
     unit: Unit,
     recent: VecDeque<Carried>,

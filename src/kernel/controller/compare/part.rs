@@ -1,35 +1,36 @@
 //! Collects the measurements of a window, and hands them to the groups when it ends.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::gateways::GatewayFeeds;
 use super::group::{Observed, Traffic, compared_services};
 use super::learned::Learned;
 use super::load::Unit;
 use super::queries::{Queries, Results};
-use crate::kernel::controller::{Context, Receipt, Sink, limits};
-use crate::kernel::domain::{
-    GatewayName, GroupName, HealthState, Moment, ProbeFault, ProbeResult, ServiceName, SortedMap,
+use crate::controller::{Context, Receipt, Sink, limits};
+use crate::domain::{
+    GatewayName, GroupName, HealthState, Moment, ProbeFault, ProbeResult, ServiceName,
 };
-use crate::kernel::health::{Prober, Verdict};
-use crate::kernel::insight::{Calls, Reading, Window};
-use crate::kernel::ledger::{self, Cluster, Group};
-use crate::kernel::shift;
+use crate::health::{Prober, Verdict};
+use crate::insight::{Calls, Reading, Window};
+use crate::ledger::{self, Cluster, Group};
+use crate::shift;
 
 /// A window that has ended, and whose groups are judged a few at a time.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 struct Closed {
-    checks: SortedMap<ServiceName, [Reading; 2]>,
+    checks: BTreeMap<ServiceName, [Reading; 2]>,
     queries: Results,
-    gateways: SortedMap<GroupName, Traffic>,
+    gateways: BTreeMap<GroupName, Traffic>,
     /// The place of the next group.
     next: usize,
 }
 
 /// This controller's comparison of the planes.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Comparing {
     learned: Arc<Learned>,
     /// What an earlier process has learned. It is kept until the first window ends: a start applies old configurations again.
@@ -82,7 +83,7 @@ impl Comparing {
         &mut self,
         cx: &Context,
         gateway: &GatewayName,
-        traffic: &SortedMap<GroupName, shift::Traffic>,
+        traffic: &BTreeMap<GroupName, shift::Traffic>,
     ) {
         self.gateways.on_traffic(cx, gateway, traffic);
     }
@@ -181,7 +182,7 @@ impl Closed {
 
 /// Who calls whom within a group, by the configuration and by the query.
 fn calls(config: &Cluster, group: &Group, queries: &Queries) -> Calls {
-    let places: SortedMap<&ServiceName, usize> = compared_services(group).zip(0..).collect();
+    let places: BTreeMap<&ServiceName, usize> = compared_services(group).zip(0..).collect();
     let mut calls = Calls::default();
     for (name, caller) in &places {
         let configured = config.services.get(*name).into_iter().flat_map(|it| &it.calls);

@@ -1,18 +1,18 @@
 //! Runs the queries of `[comparison.prometheus]` once in each window, and sorts their samples by service and plane.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::group::Traffic;
-use crate::kernel::controller::{Effect, EffectId, Receipt, ReceiptOutcome, Sink};
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::{MetricSample, ServiceName, SortedMap, SortedSet};
-use crate::kernel::insight::Reading;
-use crate::kernel::ledger::{Cluster, Metric, MetricSource};
+use crate::controller::{Effect, EffectId, Receipt, ReceiptOutcome, Sink};
+use crate::domain::{MetricSample, ServiceName};
+use crate::insight::Reading;
+use crate::ledger::{Cluster, Metric, MetricSource};
 
 /// A query that is under way.
-#[derive(Clone, Copy, Debug, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 struct Asked {
     effect: EffectId,
     metric: Metric,
@@ -21,7 +21,7 @@ struct Asked {
 }
 
 /// One service on one plane, in millionths: of a second, and of requests a second.
-#[derive(Clone, Copy, Debug, Default, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 struct Values {
     latency: Option<u64>,
     requests: Option<u64>,
@@ -29,9 +29,9 @@ struct Values {
 }
 
 /// The results of one window.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Results {
-    values: SortedMap<ServiceName, [Values; 2]>,
+    values: BTreeMap<ServiceName, [Values; 2]>,
     /// By plane: whether the query for failures was answered. A service without a sample then has none.
     failures_known: [bool; 2],
     /// For people.
@@ -68,13 +68,13 @@ impl Results {
 }
 
 /// The queries of the open window.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Queries {
     /// None until they are ordered.
     asked: Option<Vec<Asked>>,
     results: Results,
     /// Caller and callees, as the server of each plane said last. They outlast a query that fails.
-    calls: [SortedMap<ServiceName, SortedSet<ServiceName>>; 2],
+    calls: [BTreeMap<ServiceName, BTreeSet<ServiceName>>; 2],
 }
 
 impl Queries {
@@ -192,7 +192,7 @@ impl Queries {
             self.note(config, late, "was not answered within half a window");
         }
         let mut results = std::mem::take(&mut self.results);
-        results.problems.order();
+        results.problems.sort();
         results
     }
 }
@@ -212,9 +212,9 @@ fn unknown(source: &MetricSource, asked: Asked, sample: &MetricSample) -> String
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::tests::fixture::*;
-    use crate::kernel::domain::{Endpoint, PrometheusProbe};
-    use crate::kernel::ledger::MetricLabels;
+    use crate::controller::tests::fixture::*;
+    use crate::domain::{Endpoint, PrometheusProbe};
+    use crate::ledger::MetricLabels;
 
     /// A server for each plane, and queries for latency, requests and failures.
     fn config() -> Cluster {

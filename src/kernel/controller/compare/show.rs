@@ -6,10 +6,10 @@ use super::shown::{
     Advice, Capacity, ComparisonResult, ComparisonSummary, GroupComparison, MeasuredBy,
     ServiceMeasured,
 };
-use crate::kernel::controller::View;
-use crate::kernel::domain::{GroupName, PlaneName, Reasons, ServiceName, reasons, whole_ms};
-use crate::kernel::insight::{self, Side, Unusual};
-use crate::kernel::ledger::Cluster;
+use crate::controller::View;
+use crate::domain::{GroupName, PlaneName, Reasons, ServiceName, reasons, whole_ms};
+use crate::insight::{self, Side, Unusual};
+use crate::ledger::Cluster;
 
 impl View {
     /// `GET /v1/comparison`: every group that is compared, in the order of their names.

@@ -1,14 +1,14 @@
 //! The comparison of the planes as the API serves it.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::BTreeMap;
 
-use crate::kernel::domain::{
-    GroupName, PlaneName, Reasons, ServiceName, SortedMap, WallTime, named,
-};
-use crate::kernel::schema::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::domain::{GroupName, PlaneName, Reasons, ServiceName, WallTime, named};
 
 /// What the comparison says about a group.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum ComparisonResult {
     /// The usual difference between the planes is not known yet.
@@ -31,7 +31,8 @@ impl ComparisonResult {
 }
 
 /// Whether a switchover would help the users.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Advice {
     /// Absent if that is not known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -44,7 +45,8 @@ pub struct Advice {
 }
 
 /// The result for one group. It has more than `result` if that is unusual, or if many requests of users fail.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct ComparisonSummary {
     /// What the controller that answered has found.
     pub result: ComparisonResult,
@@ -88,9 +90,8 @@ impl ComparisonSummary {
 
 named! {
     /// Where measurements come from.
-    #[derive(
-        Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, JsonSchema,
-    )]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
     pub enum MeasuredBy {
         /// The health checks of the controller.
         Checks = "checks",
@@ -102,7 +103,8 @@ named! {
 }
 
 /// One service on one plane in the last window.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Measurement {
     /// The median response time in microseconds; absent without a successful response.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -114,25 +116,27 @@ pub struct Measurement {
 }
 
 /// One service on both planes.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct ServiceMeasured {
     /// The service. Gateways measure a group as a whole, under the name of its first service.
     pub service: ServiceName,
     /// Who measured.
     pub source: MeasuredBy,
     /// Planes without a measurement are left out.
-    pub planes: SortedMap<PlaneName, Measurement>,
+    pub planes: BTreeMap<PlaneName, Measurement>,
 }
 
 /// Whether the standby plane can carry a group for the next hour.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Capacity {
     /// `requests` with a query for them, else `connections` at gateways. The figures count thousandths of these a second.
     pub unit: String,
     /// The load that the next hour is unlikely to exceed.
     pub expected_milli: u64,
     /// The highest load that each plane has served well. A plane that has served none is left out.
-    pub proven_milli: SortedMap<PlaneName, u64>,
+    pub proven_milli: BTreeMap<PlaneName, u64>,
     /// Whether the standby plane has served the expected load well before.
     pub enough: bool,
     /// The same in words.
@@ -140,7 +144,8 @@ pub struct Capacity {
 }
 
 /// Everything that the comparison knows about one group: `GET /v1/comparison/{name}`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct GroupComparison {
     /// The group.
     pub group: GroupName,

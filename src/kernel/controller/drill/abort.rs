@@ -1,19 +1,19 @@
 //! The leader watches the groups that drills have moved, and ends a drill whose conditions say so: the log holds that, and why.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::controller::retry::Retry;
-use crate::kernel::controller::shift::compare::Shifting;
-use crate::kernel::controller::switchover::losses::Losses;
-use crate::kernel::controller::{Context, Effect, Receipt, Sink, limits};
-use crate::kernel::domain::{DrillId, GroupName, Moment, Reason, SortedMap, reasons};
-use crate::kernel::drill::{AbortRule, State};
-use crate::kernel::ledger::Command;
+use crate::controller::retry::Retry;
+use crate::controller::shift::compare::Shifting;
+use crate::controller::switchover::losses::Losses;
+use crate::controller::{Context, Effect, Receipt, Sink, limits};
+use crate::domain::{DrillId, GroupName, Moment, Reason, reasons};
+use crate::drill::{AbortRule, State};
+use crate::ledger::Command;
 
 /// What a leader remembers of one drill that is away.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 struct Watched {
     /// What gateways had lost of its group when it was first seen there.
     lost: u64,
@@ -45,8 +45,8 @@ impl Watched {
 }
 
 /// The drills that are away and have abort conditions.
-#[derive(Clone, Debug, Default, Encode, Decode)]
-pub(crate) struct Watching(SortedMap<DrillId, Watched>);
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Watching(BTreeMap<DrillId, Watched>);
 
 impl Watching {
     /// How many drills are watched.
@@ -69,7 +69,7 @@ impl Watching {
         let live = drills.running();
         let away = live.filter(|drill| drill.state == State::Away);
         let away = away.filter(|drill| abort_rule(cx, &drill.group).is_some());
-        let away: SortedMap<_, _> = away.map(|drill| (drill.id, &drill.group)).collect();
+        let away: BTreeMap<_, _> = away.map(|drill| (drill.id, &drill.group)).collect();
         self.0.retain(|id, _| away.contains_key(id));
         for (id, group) in away {
             self.watch_drill(cx, out, losses, shifting, id, group);
@@ -145,7 +145,7 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::kernel::controller::tests::fixture::*;
+    use crate::controller::tests::fixture::*;
     #[test]
     fn what_failed_before_a_leader_looked_or_long_ago_does_not_count() {
         let at = |seconds| Moment::ZERO + Duration::from_secs(100 + seconds);

@@ -1,17 +1,17 @@
 //! When a schedule is next due.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{FreezeName, GroupName, WallTime};
-use crate::kernel::ledger::Ledger;
-use crate::kernel::schedule::{Schedule, Written};
-use crate::kernel::schema::JsonSchema;
+use crate::domain::{FreezeName, GroupName, WallTime};
+use crate::ledger::Ledger;
+use crate::schedule::{Schedule, Written};
 
 /// Times that the calendar bars one after the other, until nobody looks on for the next that it does not.
 pub(crate) const BARRED_LOOKED_AT: usize = 1_000;
 
 /// When the next drill of a group is due by its schedule.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct NextDrill {
     /// When.
     pub at: WallTime,

@@ -1,21 +1,21 @@
 //! Drills, as people see them: what one would do, what came of it. The ledger carries them on by itself.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::controller::{Context, SwitchoverRecord, View};
-use crate::kernel::domain::{
-    DrillId, GroupName, PlaneName, Reason, RuleName, SortedMap, SortedSet, SwitchoverId, Verdict,
-    reasons,
+use crate::controller::{Context, SwitchoverRecord, View};
+use crate::domain::{
+    DrillId, GroupName, PlaneName, Reason, RuleName, SwitchoverId, Verdict, reasons,
 };
-use crate::kernel::drill::{Drill, DrillKind, State};
-use crate::kernel::ledger::{self, Group, Ledger, Mode};
-use crate::kernel::schema::JsonSchema;
-use crate::kernel::switchover::Switchover;
+use crate::drill::{Drill, DrillKind, State};
+use crate::ledger::{self, Group, Ledger, Mode};
+use crate::switchover::Switchover;
 
 /// What a drill would do now.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct DrillPlan {
     /// The group.
     pub group: GroupName,
@@ -35,7 +35,8 @@ pub struct DrillPlan {
 }
 
 /// A drill with the records of its switchovers: `GET /v1/drills/{id}`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct DrillReport {
     /// The drill.
     #[serde(flatten)]
@@ -88,8 +89,8 @@ pub(crate) fn overdue_drills(cx: &Context) -> Vec<(GroupName, Reason)> {
 }
 
 /// The last drill by the calendar of each group, where it did not succeed and none has since.
-fn failed_by_schedule(ledger: &Ledger) -> SortedMap<&GroupName, &Arc<Drill>> {
-    let mut last = SortedMap::new();
+fn failed_by_schedule(ledger: &Ledger) -> BTreeMap<&GroupName, &Arc<Drill>> {
+    let mut last = BTreeMap::new();
     for drill in ledger.drills().kept.values() {
         match drill.verdict {
             Some(Verdict::Failed | Verdict::Refused) if drill.scheduled.is_some() => {
@@ -106,7 +107,7 @@ fn failed_by_schedule(ledger: &Ledger) -> SortedMap<&GroupName, &Arc<Drill>> {
 
 /// Groups that a drill took away and did not bring home, in words, until they are moved again.
 pub(crate) fn left_away(ledger: &Ledger) -> Vec<(GroupName, Reason)> {
-    let mut newest = SortedMap::new();
+    let mut newest = BTreeMap::new();
     for drill in ledger.drills().kept.values().filter(|drill| drill.away.is_some()) {
         newest.insert(&drill.group, drill);
     }
@@ -135,7 +136,7 @@ impl View {
         &self,
         group: &GroupName,
         kind: DrillKind,
-        overrides: &SortedSet<RuleName>,
+        overrides: &BTreeSet<RuleName>,
         stay_ms: u64,
     ) -> Option<DrillPlan> {
         let home = self.ledger.routes().get(group)?.plane.clone();

@@ -1,23 +1,22 @@
 //! Drills that begin by themselves: the leader says when it is time, and the log holds what was begun, so that no other leader
 //! begins it again.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::controller::member::health::Cards;
-use crate::kernel::controller::{Context, Sink, limits};
-use crate::kernel::domain::{
-    FreezeName, GroupName, MemberId, Moment, SortedMap, WallTime, reasons, whole_ms,
-};
-use crate::kernel::drill::RegularDrill;
-use crate::kernel::ledger::{self, Cluster, Command, DRILLS_SINCE, FreezeWindow, KINDS_SINCE};
-use crate::kernel::schedule::Schedule;
+use crate::controller::member::health::Cards;
+use crate::controller::{Context, Sink, limits};
+use crate::domain::{FreezeName, GroupName, MemberId, Moment, WallTime, reasons, whole_ms};
+use crate::drill::RegularDrill;
+use crate::ledger::{self, Cluster, Command, DRILLS_SINCE, FreezeWindow, KINDS_SINCE};
+use crate::schedule::Schedule;
 
 /// What was proposed and has not come into the log by then is proposed again.
 const AGAIN: Duration = Duration::from_secs(5);
 
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 struct Due {
     /// Of this configuration, after this time.
     of: (u64, WallTime),
@@ -28,10 +27,10 @@ struct Due {
 }
 
 /// What a leader remembers of schedules: to read a calendar every second would cost more than it tells.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Schedules {
-    groups: SortedMap<GroupName, Due>,
-    freezes: SortedMap<FreezeName, Due>,
+    groups: BTreeMap<GroupName, Due>,
+    freezes: BTreeMap<FreezeName, Due>,
 }
 
 impl Schedules {
@@ -165,7 +164,7 @@ fn is_reached(cx: &Context, cards: &Cards, at: WallTime, config: &Cluster) -> bo
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::tests::fixture::*;
+    use crate::controller::tests::fixture::*;
 
     fn proposed(after: Duration, other_clock_ms: u64) -> Vec<Command> {
         let mut f = Fixture::new(regular("15 22 * * *", Vec::new()));

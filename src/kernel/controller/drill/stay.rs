@@ -1,21 +1,22 @@
 //! Ends a drill whose users do not reach the other plane, or fall back to the plane that it has left.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::controller::switchover::witnesses::Witnesses;
-use crate::kernel::controller::{Context, Sink, limits};
-use crate::kernel::domain::{DrillId, LedgerTime, Moment, SortedMap};
-use crate::kernel::drill::State;
-use crate::kernel::ledger::{Command, seen_within_ms};
+use crate::controller::switchover::witnesses::Witnesses;
+use crate::controller::{Context, Sink, limits};
+use crate::domain::{DrillId, LedgerTime, Moment};
+use crate::drill::State;
+use crate::ledger::{Command, seen_within_ms};
 
 /// The leader's watch over the drills that keep a group on the other plane.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Stays {
     next_look: Moment,
     /// Since when something has spoken against each drill.
-    doubted: SortedMap<DrillId, Moment>,
+    doubted: BTreeMap<DrillId, Moment>,
 }
 
 impl Stays {

@@ -1,11 +1,13 @@
 //! Gateways that follow a newer route than the cluster's own: data directories were put back from copies, and the log has forgotten what
 //! was told. A gateway refuses what is older, so its users go elsewhere than everybody else's.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use super::registry::{Gateways, Newer};
-use crate::kernel::controller::alarm::conditions::Conditions;
-use crate::kernel::controller::{Sink, limits};
-use crate::kernel::domain::{Epoch, GatewayName, GroupName, SortedMap, SortedSet, reasons};
-use crate::kernel::ledger::{self, AlarmKind, Command, Ledger, WATCHED_SINCE};
+use crate::controller::alarm::conditions::Conditions;
+use crate::controller::{Sink, limits};
+use crate::domain::{Epoch, GatewayName, GroupName, reasons};
+use crate::ledger::{self, AlarmKind, Command, Ledger, WATCHED_SINCE};
 
 /// Gateways that are ahead still, by name.
 fn all_newer<'a>(
@@ -37,7 +39,7 @@ pub(crate) fn outrank_newer(
     ledger: &Ledger,
     out: &mut Sink,
     gateways: &Gateways,
-    raised: &SortedSet<String>,
+    raised: &BTreeSet<String>,
 ) {
     if ledger.ruleset() < WATCHED_SINCE {
         return;
@@ -48,7 +50,7 @@ pub(crate) fn outrank_newer(
     };
     let told = gateways.heard().iter().filter(|(name, heard)| heard.newer.is_some() && told(name));
     let routes = ledger.routes();
-    let mut highest = SortedMap::<&GroupName, Epoch>::new();
+    let mut highest = BTreeMap::<&GroupName, Epoch>::new();
     for (group, follows) in told.flat_map(|(_, heard)| &heard.report.groups) {
         if routes.get(group).is_some_and(|route| *follows > route.epoch) {
             let known = highest.entry(group).or_insert(*follows);

@@ -1,16 +1,17 @@
 //! The last report of each gateway.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::shown::GatewaysShown;
-use crate::kernel::controller::{Context, GatewayReport, Level, Sink, limits};
-use crate::kernel::domain::{Epoch, GatewayName, GroupName, Moment, SortedMap, SortedSet};
-use crate::kernel::ledger::{AlarmKind, Ledger};
+use crate::controller::{Context, GatewayReport, Level, Sink, limits};
+use crate::domain::{Epoch, GatewayName, GroupName, Moment};
+use crate::ledger::{AlarmKind, Ledger};
 
 /// That a gateway follows older routes than those in force.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Behind {
     /// Of how many groups.
     pub(crate) groups: usize,
@@ -21,7 +22,7 @@ pub(crate) struct Behind {
 }
 
 /// A gateway's last word, and when it was heard.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct GatewayHeard {
     pub(crate) report: GatewayReport,
     pub(crate) at: Moment,
@@ -34,7 +35,7 @@ pub(crate) struct GatewayHeard {
 }
 
 /// That a gateway follows a newer epoch than the route has.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Newer {
     /// Of how many groups.
     pub(crate) groups: usize,
@@ -44,18 +45,18 @@ pub(crate) struct Newer {
 }
 
 /// The gateways that this member has heard, directly or through another member.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Gateways {
-    heard: SortedMap<GatewayName, GatewayHeard>,
+    heard: BTreeMap<GatewayName, GatewayHeard>,
     /// Gateways that an alarm names, and that have signed off since.
-    farewells: SortedSet<GatewayName>,
+    farewells: BTreeSet<GatewayName>,
     /// What views show, cached until a gateway reports.
     #[serde(skip)]
     shown: Option<Arc<GatewaysShown>>,
 }
 
 impl Gateways {
-    pub(crate) const fn heard(&self) -> &SortedMap<GatewayName, GatewayHeard> {
+    pub(crate) const fn heard(&self) -> &BTreeMap<GatewayName, GatewayHeard> {
         &self.heard
     }
 

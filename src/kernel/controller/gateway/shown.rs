@@ -1,6 +1,8 @@
 //! What views show of the gateways.
 
-use crate::kernel::domain::{Epoch, GatewayName, GroupName, Moment, SortedMap};
+use std::collections::BTreeMap;
+
+use crate::domain::{Epoch, GatewayName, GroupName, Moment};
 
 /// Gateways: which epoch of each group each follows, and when it said so.
-pub type GatewaysShown = SortedMap<GatewayName, (SortedMap<GroupName, Epoch>, Moment)>;
+pub type GatewaysShown = BTreeMap<GatewayName, (BTreeMap<GroupName, Epoch>, Moment)>;

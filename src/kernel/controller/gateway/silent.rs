@@ -2,11 +2,11 @@
 //! through it wants to know, however long it takes.
 
 use super::registry::Gateways;
-use crate::kernel::controller::alarm::conditions::Conditions;
-use crate::kernel::controller::paths::received::PathReports;
-use crate::kernel::controller::{Action, Context, Refusal, RefusalKind, limits};
-use crate::kernel::domain::reasons;
-use crate::kernel::ledger::AlarmKind;
+use crate::controller::alarm::conditions::Conditions;
+use crate::controller::paths::received::PathReports;
+use crate::controller::{Action, Context, Refusal, RefusalKind, limits};
+use crate::domain::reasons;
+use crate::ledger::AlarmKind;
 
 pub(crate) fn conditions_of_silent(cx: &Context, gateways: &Gateways, all: &mut Conditions) {
     let silent = gateways.heard().iter().filter(|(_, heard)| {

@@ -1,13 +1,13 @@
 //! The first configuration of a new cluster: the leader logs its own cluster file, and then the file's text.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::controller::member::cluster_file::ClusterFile;
-use crate::kernel::controller::{Context, Level, Sink, limits};
-use crate::kernel::domain::Moment;
-use crate::kernel::ledger::{Command, RECONFIGURE_SINCE};
+use crate::controller::member::cluster_file::ClusterFile;
+use crate::controller::{Context, Level, Sink, limits};
+use crate::domain::Moment;
+use crate::ledger::{Command, RECONFIGURE_SINCE};
 
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Bootstrap {
     /// Whether the wait for the other members was logged.
     waits_for_all: bool,
@@ -60,8 +60,8 @@ impl Bootstrap {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::tests::fixture::*;
-    use crate::kernel::ledger::RULESET;
+    use crate::controller::tests::fixture::*;
+    use crate::ledger::RULESET;
 
     #[test]
     fn the_first_configuration_waits_for_its_ruleset_and_is_proposed_once() {

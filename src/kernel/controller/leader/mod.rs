@@ -6,7 +6,9 @@ mod on_applied;
 
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use bootstrap::Bootstrap;
+use office::Office;
+use serde::{Deserialize, Serialize};
 
 use super::alarm::raise::Alarming;
 use super::alarm::send::Notifying;
@@ -36,20 +38,17 @@ use super::switchover::steps::Steps;
 use super::switchover::verify::Verifying;
 use super::switchover::witnesses::Witnesses;
 use super::{Context, Level, Receipt, Sink, limits};
-use crate::kernel::consensus::Consensus;
-use crate::kernel::domain::{GroupName, MemberId, Moment, Reason, ServiceName, Timer};
-use crate::kernel::ledger::{
+use crate::consensus::Consensus;
+use crate::domain::{GroupName, MemberId, Moment, Reason, ServiceName, Timer};
+use crate::ledger::{
     self, ALARMS_SINCE, AlarmKind, Command, EVIDENCE_SINCE, Ledger, MemberCommand,
     limits as ledger_limits,
 };
-use crate::kernel::mutants::{self, Mutant};
-use crate::kernel::switchover::Switchover;
-
-use bootstrap::Bootstrap;
-use office::Office;
+use crate::mutants::{self, Mutant};
+use crate::switchover::Switchover;
 
 /// Passes time, receipts and applied entries to the parts that only a leader runs.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Leader {
     office: Office,
     liveness: Liveness,

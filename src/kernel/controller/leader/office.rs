@@ -1,15 +1,15 @@
 //! The leader's hold on the log: it stamps entries with ledger time, and keeps that time moving while something waits for it.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::consensus::{Consensus, Membership, NotProposed};
-use crate::kernel::controller::lease::waits::LeaseWaits;
-use crate::kernel::controller::member::proposals::Proposals;
-use crate::kernel::controller::{Context, Level, Measure, Output, Sink, limits};
-use crate::kernel::domain::{LedgerTime, Moment};
-use crate::kernel::ledger::{self, Command, Envelope, FORMAT, Ledger};
+use crate::consensus::{Consensus, Membership, NotProposed};
+use crate::controller::lease::waits::LeaseWaits;
+use crate::controller::member::proposals::Proposals;
+use crate::controller::{Context, Level, Measure, Output, Sink, limits};
+use crate::domain::{LedgerTime, Moment};
+use crate::ledger::{self, Command, Envelope, FORMAT, Ledger};
 
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Office {
     /// When this leader took office, and the ledger's time then. `None` while it does not lead.
     base: Option<(Moment, LedgerTime)>,
@@ -163,7 +163,7 @@ impl Office {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::tests::fixture::*;
+    use crate::controller::tests::fixture::*;
 
     #[test]
     fn ledger_time_runs_on_within_a_term_and_restarts_from_the_log_in_the_next() {

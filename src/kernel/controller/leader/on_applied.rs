@@ -1,13 +1,13 @@
 //! Which of the leader's parts learn of each change of the ledger.
 
 use super::Leader;
-use crate::kernel::controller::switchover::hooks::wants_after;
-use crate::kernel::controller::switchover::precheck::Prechecks;
-use crate::kernel::controller::switchover::verify::Verifying;
-use crate::kernel::controller::{Context, Level, Measure, Output, Sink};
-use crate::kernel::domain::{AskId, GroupName, QuestionId, SwitchoverId, reasons};
-use crate::kernel::ledger::{self, Applied, AskState, Ledger, RefusalReason, Refused};
-use crate::kernel::switchover::{State, Switchover};
+use crate::controller::switchover::hooks::wants_after;
+use crate::controller::switchover::precheck::Prechecks;
+use crate::controller::switchover::verify::Verifying;
+use crate::controller::{Context, Level, Measure, Output, Sink};
+use crate::domain::{AskId, GroupName, QuestionId, SwitchoverId, reasons};
+use crate::ledger::{self, Applied, AskState, Ledger, RefusalReason, Refused};
+use crate::switchover::{State, Switchover};
 
 impl Leader {
     /// An entry that this leader proposed was applied.

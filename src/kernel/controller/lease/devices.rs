@@ -1,31 +1,30 @@
 //! Fencing devices: the leader asks them to cut off the hosts of holders that have not returned. A request stands in the log
 //! before it is made, and its answer after it; what comes late, or is about an earlier request, counts for nothing.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::waits::LeaseWaits;
-use crate::kernel::controller::question::standby::is_up_by_reports;
-use crate::kernel::controller::retry::backoff;
-use crate::kernel::controller::{Context, Sink, limits};
-use crate::kernel::controller::{Effect, EffectId, FenceOrder, Receipt, ReceiptOutcome};
-use crate::kernel::domain::{
-    DeviceName, GroupName, HostName, Moment, PlaneName, Reason, SortedMap, pairs, reasons,
-};
-use crate::kernel::lease::{GroupLease, RegistrationState};
-use crate::kernel::ledger::{Command, Device, Ledger};
-use crate::kernel::mutants::{self, Mutant};
-use crate::kernel::switchover::{Kind, State, Switchover};
+use crate::controller::question::standby::is_up_by_reports;
+use crate::controller::retry::backoff;
+use crate::controller::{Context, Sink, limits};
+use crate::controller::{Effect, EffectId, FenceOrder, Receipt, ReceiptOutcome};
+use crate::domain::{DeviceName, GroupName, HostName, Moment, PlaneName, Reason, pairs, reasons};
+use crate::lease::{GroupLease, RegistrationState};
+use crate::ledger::{Command, Device, Ledger};
+use crate::mutants::{self, Mutant};
+use crate::switchover::{Kind, State, Switchover};
 
 /// The entries that fenced, by group.
-type Fences = SortedMap<GroupName, u64>;
+type Fences = BTreeMap<GroupName, u64>;
 
 /// Which device is to cut off which host.
 type Key = (DeviceName, HostName);
 
 /// How far a request is.
-#[derive(Clone, Copy, Debug, Default, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 enum Stage {
     /// Nothing is under way.
     #[default]
@@ -43,7 +42,7 @@ enum Stage {
 }
 
 /// One host that a device is to cut off.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 struct Request {
     fences: Fences,
     stage: Stage,
@@ -53,17 +52,17 @@ struct Request {
 }
 
 /// The leader's requests to fencing devices.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Devices {
     #[serde(with = "pairs")]
-    by_host: SortedMap<Key, Request>,
+    by_host: BTreeMap<Key, Request>,
     /// When the leader looks again.
     due: Moment,
 }
 
 impl Default for Devices {
     fn default() -> Self {
-        Self { by_host: SortedMap::new(), due: Moment::NEVER }
+        Self { by_host: BTreeMap::new(), due: Moment::NEVER }
     }
 }
 
@@ -250,8 +249,8 @@ impl Devices {
 }
 
 /// Whom to ask now, for which fences, and when the next of those comes that are not due yet.
-fn devices_wanted(cx: &Context, waits: &LeaseWaits) -> (SortedMap<Key, Fences>, Moment) {
-    let (mut wanted, mut due) = (SortedMap::<Key, Fences>::new(), Moment::NEVER);
+fn devices_wanted(cx: &Context, waits: &LeaseWaits) -> (BTreeMap<Key, Fences>, Moment) {
+    let (mut wanted, mut due) = (BTreeMap::<Key, Fences>::new(), Moment::NEVER);
     let Some(config) = cx.ledger.config().filter(|config| !config.devices.is_empty()) else {
         return (wanted, due);
     };
@@ -316,7 +315,7 @@ fn device_due(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::tests::fixture::*;
+    use crate::controller::tests::fixture::*;
 
     fn host() -> HostName {
         HostName::new("host-1").unwrap()

@@ -1,28 +1,29 @@
 //! The leader's timers for exclusive groups: switchovers that wait for holders, and seats that wait to be freed.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
 
 use super::waits::LeaseWaits;
-use crate::kernel::controller::switchover::steps::Steps;
-use crate::kernel::controller::{Context, Sink, limits};
-use crate::kernel::domain::{GroupName, Moment, Reason, SortedMap, SortedSet, SwitchoverId};
-use crate::kernel::lease::RegisteredHolder;
-use crate::kernel::ledger::Command;
-use crate::kernel::mutants::{self, Mutant};
-
-use crate::kernel::switchover::State;
+use crate::controller::switchover::steps::Steps;
+use crate::controller::{Context, Sink, limits};
+use crate::domain::{GroupName, Moment, Reason, SwitchoverId};
+use crate::lease::RegisteredHolder;
+use crate::ledger::Command;
+use crate::mutants::{self, Mutant};
+use crate::switchover::State;
 
 /// What each switchover of an exclusive group waits for.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Fencing {
     /// Switchovers of this leader that wait for a time to come, and which.
-    waiting: SortedMap<SwitchoverId, Moment>,
+    waiting: BTreeMap<SwitchoverId, Moment>,
     /// Since when a plane that this leader opened has been waited for.
-    opened: SortedMap<SwitchoverId, Moment>,
+    opened: BTreeMap<SwitchoverId, Moment>,
     /// Switchovers whose target this leader asked about since it is sure that nobody acts on the source.
-    asked: SortedSet<SwitchoverId>,
+    asked: BTreeSet<SwitchoverId>,
     /// Since when nobody acts though the source is waited for no more, and why.
-    nobody: SortedMap<SwitchoverId, (Moment, Reason)>,
+    nobody: BTreeMap<SwitchoverId, (Moment, Reason)>,
 }
 
 impl Fencing {
@@ -87,17 +88,17 @@ impl Fencing {
 }
 
 /// Frees the seats of removed holders, and the names of removed groups.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct SeatRelease {
     look_at: Moment,
     /// Groups with a command that was proposed and is not applied.
-    proposed: SortedSet<GroupName>,
+    proposed: BTreeSet<GroupName>,
 }
 
 impl SeatRelease {
     /// Forgets the proposals of a leader that steps down.
     pub(crate) fn vacated(self) -> Self {
-        Self { proposed: SortedSet::new(), ..self }
+        Self { proposed: BTreeSet::new(), ..self }
     }
 
     /// A command about this group's lease was applied or refused.
@@ -141,8 +142,8 @@ impl SeatRelease {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::tests::fixture::*;
-    use crate::kernel::domain::HolderName;
+    use crate::controller::tests::fixture::*;
+    use crate::domain::HolderName;
 
     #[test]
     fn time_without_an_active_plane_counts_from_the_first_reason_until_fencing_ends() {

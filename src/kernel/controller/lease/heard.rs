@@ -1,17 +1,18 @@
 //! When agents were last heard, and whether that makes one silent. Published views carry this.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::controller::limits;
-use crate::kernel::domain::{Moment, SortedMap, pairs};
-use crate::kernel::lease::limits::STANDS_BY;
-use crate::kernel::lease::{GroupLease, Holder, RegisteredHolder};
+use crate::controller::limits;
+use crate::domain::{Moment, pairs};
+use crate::lease::limits::STANDS_BY;
+use crate::lease::{GroupLease, Holder, RegisteredHolder};
 
 /// When holders were heard last: what this process heard, and what others told it.
-#[derive(Clone, Debug, Default, Encode, Decode)]
-pub struct HoldersHeard(#[serde(with = "pairs")] pub(crate) SortedMap<Holder, Moment>);
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct HoldersHeard(#[serde(with = "pairs")] pub(crate) BTreeMap<Holder, Moment>);
 
 /// Who judges by that whether an agent is silent, and when.
 #[derive(Clone, Copy, Debug)]

@@ -1,28 +1,29 @@
 //! When agents were heard last, by any member: for people, and so that nobody takes a name that lives.
 //! Also the answers to their requests.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::heard::Listener;
-use crate::kernel::controller::member::peers::Peers;
-use crate::kernel::controller::peer::PeerMessage;
-use crate::kernel::controller::{Action, HoldersHeard, Refusal, RefusalKind};
-use crate::kernel::controller::{Context, Sink, limits};
-use crate::kernel::domain::{GroupName, Moment, SortedSet};
-use crate::kernel::lease::limits::{GROUPS_TOGETHER, RUNS_TOGETHER};
-use crate::kernel::lease::{
+use crate::controller::member::peers::Peers;
+use crate::controller::peer::PeerMessage;
+use crate::controller::{Action, HoldersHeard, Refusal, RefusalKind};
+use crate::controller::{Context, Sink, limits};
+use crate::domain::{GroupName, Moment};
+use crate::lease::limits::{GROUPS_TOGETHER, RUNS_TOGETHER};
+use crate::lease::{
     Answer, GroupLease, Holder, RegisteredHolder, Registration, RegistrationState, Renewal, Run,
     answer,
 };
-use crate::kernel::ledger::{DRILLS_SINCE, Ledger};
+use crate::ledger::{DRILLS_SINCE, Ledger};
 
 /// The holders that were heard, and those of them that the other members have yet to learn of.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Holders {
     heard: Arc<HoldersHeard>,
-    untold: SortedSet<Holder>,
+    untold: BTreeSet<Holder>,
 }
 
 impl Holders {
@@ -62,7 +63,7 @@ impl Holders {
             return;
         }
         let seats = cx.ledger.tenures().values().flat_map(|tenure| tenure.seats().keys());
-        let seated: SortedSet<&Holder> = seats.map(|seat| &seat.holder).collect();
+        let seated: BTreeSet<&Holder> = seats.map(|seat| &seat.holder).collect();
         if self.heard.0.keys().any(|holder| !seated.contains(holder)) {
             let heard = Arc::make_mut(&mut self.heard);
             heard.0.retain(|holder, _| seated.contains(holder));
@@ -121,7 +122,7 @@ impl Holders {
         seat: &RegisteredHolder,
         known: &Registration,
         holder: &Holder,
-        after: &SortedSet<Run>,
+        after: &BTreeSet<Run>,
     ) -> bool {
         let acts = tenure.active().filter(|(plane, _)| **plane == seat.plane);
         // Who stands by loses nothing, and the seat of one that is gone has to be taken before its plane is opened.

@@ -1,17 +1,19 @@
 //! How far the other plane of an exclusive group is behind, asked while no switchover is under way: when the source has died
 //! nobody may be able to say it any more, and what was said last is all that a person has to go by.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::{BTreeMap, BTreeSet};
 
-use crate::kernel::controller::retry::Retry;
-use crate::kernel::controller::switchover::hooks::receipt_of;
-use crate::kernel::controller::{Context, Effect, HookOrder, Receipt, Sink, limits};
-use crate::kernel::domain::{GroupName, Moment, PlaneName, Reason, SortedMap, SortedSet, reasons};
-use crate::kernel::ledger::{self, Command, Ledger};
-use crate::kernel::switchover::{Hook, Replication};
+use serde::{Deserialize, Serialize};
+
+use crate::controller::retry::Retry;
+use crate::controller::switchover::hooks::receipt_of;
+use crate::controller::{Context, Effect, HookOrder, Receipt, Sink, limits};
+use crate::domain::{GroupName, Moment, PlaneName, Reason, reasons};
+use crate::ledger::{self, Command, Ledger};
+use crate::switchover::{Hook, Replication};
 
 /// What a leader remembers of one group.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 struct Asked {
     retry: Retry,
     /// The plane that the current run asks about.
@@ -21,9 +23,9 @@ struct Asked {
 }
 
 /// Polls the replication lag of each group that has a program for it.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Lags {
-    by_group: SortedMap<GroupName, Asked>,
+    by_group: BTreeMap<GroupName, Asked>,
     look_at: Moment,
 }
 
@@ -49,7 +51,7 @@ impl Lags {
             return;
         }
         let groups = groups_with_replication(&cx.ledger);
-        let asked: SortedSet<&GroupName> = groups.iter().map(|(name, ..)| name).collect();
+        let asked: BTreeSet<&GroupName> = groups.iter().map(|(name, ..)| name).collect();
         self.by_group.retain(|group, _| asked.contains(group));
         self.look_at = cx.now + limits::LAG_LOOK;
         let mut room = limits::LAGS_AT_ONCE.saturating_sub(self.under_way());
@@ -163,8 +165,8 @@ fn replication<'a>(ledger: &'a Ledger, group: &GroupName) -> Option<&'a Replicat
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::ReceiptOutcome;
-    use crate::kernel::controller::tests::fixture::*;
+    use crate::controller::ReceiptOutcome;
+    use crate::controller::tests::fixture::*;
 
     fn poll(f: &mut Fixture, lags: &mut Lags, text: &str) {
         f.pass(MS * 2_000);

@@ -1,18 +1,19 @@
 //! When this process applied each fence. Leases are waited out from then, on its own clock.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::controller::{Context, limits};
-use crate::kernel::domain::{GroupName, Moment, Reason, SortedSet, reasons};
-use crate::kernel::lease::FenceTimes;
-use crate::kernel::ledger::{Command, FenceProof, Ledger};
-use crate::kernel::mutants::{self, Mutant};
-use crate::kernel::switchover::Event;
+use crate::controller::{Context, limits};
+use crate::domain::{GroupName, Moment, Reason, reasons};
+use crate::lease::FenceTimes;
+use crate::ledger::{Command, FenceProof, Ledger};
+use crate::mutants::{self, Mutant};
+use crate::switchover::Event;
 
 /// Every member keeps these times, so that a new leader need not wait from the start.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct LeaseWaits(FenceTimes);
 
 impl LeaseWaits {
@@ -43,7 +44,7 @@ impl LeaseWaits {
             let buried = tenure.buried().map(|(_, since)| since);
             buried.chain(fence).map(|index| (group.clone(), index)).collect::<Vec<_>>()
         });
-        let waits: SortedSet<(GroupName, u64)> = waits.collect();
+        let waits: BTreeSet<(GroupName, u64)> = waits.collect();
         self.0.keep_only(|group, index| waits.contains(&(group.clone(), index)));
         for (group, index) in waits {
             if mutants::active(Mutant::M61SnapshotCountsAsWaited) {

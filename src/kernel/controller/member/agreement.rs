@@ -4,19 +4,21 @@
 //! digest of it now and then; one that stands alone against a majority has a fault (of memory, of disk, of its build) and
 //! leaves consensus before it can lead. A log that this version cannot apply as others do makes it leave too.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
 
 use super::peers::Peers;
-use crate::kernel::controller::peer::PeerMessage;
-use crate::kernel::controller::{Context, Level, Sink, limits};
-use crate::kernel::domain::{MemberId, Moment, SortedMap};
-use crate::kernel::ledger::{Command, Envelope, FORMAT, Ledger};
+use crate::controller::peer::PeerMessage;
+use crate::controller::{Context, Level, Sink, limits};
+use crate::domain::{MemberId, Moment};
+use crate::ledger::{Command, Envelope, FORMAT, Ledger};
 
 /// Compares digests and rulesets. An error from any method says why this member must leave consensus.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Agreement {
     /// By log index and member: hex of the state's digest there.
-    digests: SortedMap<u64, SortedMap<MemberId, String>>,
+    digests: BTreeMap<u64, BTreeMap<MemberId, String>>,
     /// The newest ruleset that this version knows. A constant, but for tests.
     ruleset: u32,
     /// When the leader may ask for a newer ruleset again.
@@ -27,7 +29,7 @@ pub(crate) struct Agreement {
 
 impl Agreement {
     pub(crate) const fn knowing(ruleset: u32) -> Self {
-        Self { digests: SortedMap::new(), ruleset, raise_at: Moment::ZERO, halted: false }
+        Self { digests: BTreeMap::new(), ruleset, raise_at: Moment::ZERO, halted: false }
     }
 
     pub(crate) const fn ruleset(&self) -> u32 {
@@ -124,7 +126,7 @@ impl Agreement {
         let Some(told) = self.digests.get(&index) else { return Ok(()) };
         let Some(own) = told.get(&cx.me) else { return Ok(()) };
         let majority = cx.roster().config().voting().majority();
-        let mut counts: SortedMap<&String, usize> = SortedMap::new();
+        let mut counts: BTreeMap<&String, usize> = BTreeMap::new();
         for digest in told.values() {
             *counts.entry(digest).or_default() += 1;
         }
@@ -174,7 +176,7 @@ fn digest_every(ledger: &Ledger) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::tests::fixture::*;
+    use crate::controller::tests::fixture::*;
 
     #[test]
     fn digests_of_so_many_indices_are_kept_and_none_of_a_far_future() {

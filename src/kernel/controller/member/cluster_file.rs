@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::controller::{Context, Level, Sink};
-use crate::kernel::ledger::{Cluster, with_addresses_of};
+use crate::controller::{Context, Level, Sink};
+use crate::ledger::{Cluster, with_addresses_of};
 
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct ClusterFile {
     text: Arc<str>,
     /// The file as it is now, if it was changed since this process started.

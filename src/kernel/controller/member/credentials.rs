@@ -1,26 +1,28 @@
 //! Alarms about the certificates and tokens that controllers see. Only the leader raises alarms, and a client may use any
 //! controller, so each controller sends what it sees to the others.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
 
 use super::peers::Peers;
-use crate::kernel::controller::alarm::conditions::Conditions;
-use crate::kernel::controller::credential_report::{CredentialReport, Login};
-use crate::kernel::controller::peer::PeerMessage;
-use crate::kernel::controller::{Context, Sink, limits};
-use crate::kernel::domain::{MemberId, Moment, SortedMap, reasons};
-use crate::kernel::ledger::AlarmKind;
+use crate::controller::alarm::conditions::Conditions;
+use crate::controller::credential_report::{CredentialReport, Login};
+use crate::controller::peer::PeerMessage;
+use crate::controller::{Context, Sink, limits};
+use crate::domain::{MemberId, Moment, reasons};
+use crate::ledger::AlarmKind;
 
 /// The ruleset from which on members understand [`CredentialReport`].
 const REPORTS_SINCE: u32 = 9;
 const DAY_MS: u64 = 86_400_000;
 
 /// The reports of all controllers.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Credentials {
     own: CredentialReport,
     /// The report of each other controller, and when it arrived.
-    others: SortedMap<MemberId, (Moment, CredentialReport)>,
+    others: BTreeMap<MemberId, (Moment, CredentialReport)>,
 }
 
 impl Credentials {
@@ -61,7 +63,7 @@ impl Credentials {
         let reports = others.map(|(id, (_, report))| (*id, report)).chain([(cx.me, &self.own)]);
         // After a renewal, some controllers still remember the old login. The one that lasts longest counts.
         let end = |login: &Login| login.expiry.map_or(u64::MAX, |(_, until)| until.0);
-        let mut newest: SortedMap<&str, &Login> = SortedMap::new();
+        let mut newest: BTreeMap<&str, &Login> = BTreeMap::new();
         for (id, report) in reports {
             if let (Some(why), Some(name)) = (&report.fault, cx.roster().config().name_of(id)) {
                 let text = reasons::certificate_files_rejected(&name, why);

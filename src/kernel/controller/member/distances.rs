@@ -1,19 +1,20 @@
 //! Round trips between controllers, and from controllers to standalone observers.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::controller::RoundTrips;
-use crate::kernel::domain::{MemberId, Moment, RoundTrip, SortedMap, whole_ms};
+use crate::controller::RoundTrips;
+use crate::domain::{MemberId, Moment, RoundTrip, whole_ms};
 
 /// Set in the number of a request that only measures the round trip.
 pub(super) const ECHO: u64 = 1 << 63;
 
 /// This controller's measurements, and those that the others have shared.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Distances {
-    pub(super) own: SortedMap<MemberId, RoundTrip>,
+    pub(super) own: BTreeMap<MemberId, RoundTrip>,
     /// Settled estimates in whole milliseconds, this controller's included.
     table: RoundTrips,
     pub(super) due: Moment,
@@ -71,7 +72,7 @@ impl Distances {
     }
 
     /// Another controller has shared its estimates. Returns whether the table has changed.
-    pub(crate) fn on_shared(&mut self, from: MemberId, row: SortedMap<MemberId, u64>) -> bool {
+    pub(crate) fn on_shared(&mut self, from: MemberId, row: BTreeMap<MemberId, u64>) -> bool {
         let changed = self.table.get(&from) != Some(&row);
         self.table.insert(from, row);
         changed

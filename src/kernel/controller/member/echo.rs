@@ -5,10 +5,10 @@
 
 use super::distances::ECHO;
 use super::peers::Peers;
-use crate::kernel::controller::peer::PeerMessage;
-use crate::kernel::controller::{Context, Sink, limits};
-use crate::kernel::domain::{GroupName, RoundTrip};
-use crate::kernel::ledger::EVIDENCE_SINCE;
+use crate::controller::peer::PeerMessage;
+use crate::controller::{Context, Sink, limits};
+use crate::domain::{GroupName, RoundTrip};
+use crate::ledger::EVIDENCE_SINCE;
 
 /// The group that a measurement names. If a group has this name, the answer is only larger.
 const ECHO_GROUP: &str = "round-trip";
@@ -40,9 +40,9 @@ fn share(cx: &Context, out: &mut Sink, peers: &Peers) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::member::health::Cards;
-    use crate::kernel::controller::tests::fixture::*;
-    use crate::kernel::domain::MemberId;
+    use crate::controller::member::health::Cards;
+    use crate::controller::tests::fixture::*;
+    use crate::domain::MemberId;
 
     #[test]
     fn a_clock_difference_is_shown_without_the_travel_time() {

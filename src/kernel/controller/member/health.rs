@@ -1,24 +1,22 @@
 //! What members tell each other of themselves now and then, for people: their clocks and their certificates. Nothing is
 //! decided by it.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::peers::Peers;
-use crate::kernel::controller::peer::PeerMessage;
-use crate::kernel::controller::{Context, MemberHealth, Sink, limits};
-use crate::kernel::domain::{
-    MemberId, MemberName, Moment, Reason, SortedMap, WallTime, reasons, whole_ms,
-};
+use crate::controller::peer::PeerMessage;
+use crate::controller::{Context, MemberHealth, Sink, limits};
+use crate::domain::{MemberId, MemberName, Moment, Reason, WallTime, reasons, whole_ms};
 
 /// The ruleset from which on members understand cards.
 const CARDS_SINCE: u32 = 2;
 
 /// What one member told of itself.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 struct Told {
     /// The smallest difference of clocks in each of the last spans of time, and when the span began.
     clocks: VecDeque<(Moment, i64)>,
@@ -55,15 +53,15 @@ impl Told {
 }
 
 /// What was told, and when to tell next.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Cards {
     /// When this member's own certificate expires.
     certificate_until: Option<WallTime>,
     due: Moment,
-    told: SortedMap<MemberId, Told>,
+    told: BTreeMap<MemberId, Told>,
     /// As they are shown, until one changes.
     #[serde(skip)]
-    shown: Option<Arc<SortedMap<MemberId, MemberHealth>>>,
+    shown: Option<Arc<BTreeMap<MemberId, MemberHealth>>>,
 }
 
 impl Cards {
@@ -135,7 +133,7 @@ impl Cards {
     }
 
     /// Those of all members that were heard of, and this one's own.
-    pub(crate) fn shown(&self, cx: &Context) -> Arc<SortedMap<MemberId, MemberHealth>> {
+    pub(crate) fn shown(&self, cx: &Context) -> Arc<BTreeMap<MemberId, MemberHealth>> {
         if let Some(shown) = &self.shown {
             return Arc::clone(shown);
         }

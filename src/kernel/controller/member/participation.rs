@@ -10,10 +10,10 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::controller::{Context, Level, Sink};
-use crate::kernel::domain::Moment;
+use crate::controller::{Context, Level, Sink};
+use crate::domain::Moment;
 
 /// A write that takes this many times `election_max` makes its node stop serving consensus.
 const STUCK_ELECTIONS: u32 = 10;
@@ -27,13 +27,13 @@ pub(crate) const BEHIND: &str =
     "this node receives messages, but no log entries: it shows what it last knew";
 
 /// How far another member was when it was ahead of this node.
-#[derive(Clone, Copy, Debug, Default, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 struct FurthestMember {
     index: u64,
     since: Moment,
 }
 
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Participation {
     /// Writes under way: their numbers, and when they were ordered.
     persists: VecDeque<(u64, Moment)>,

@@ -1,32 +1,34 @@
 //! What the other members and observers last said of themselves.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::{BTreeMap, BTreeSet};
+
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::controller::{Context, Level, Sink};
-use crate::kernel::domain::{MemberId, Moment, SortedMap, SortedSet};
+use crate::controller::{Context, Level, Sink};
+use crate::domain::{MemberId, Moment};
 
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Peers {
-    heard: SortedMap<MemberId, Moment>,
-    apart: SortedSet<MemberId>,
-    applied: SortedMap<MemberId, u64>,
-    rulesets: SortedMap<MemberId, u32>,
+    heard: BTreeMap<MemberId, Moment>,
+    apart: BTreeSet<MemberId>,
+    applied: BTreeMap<MemberId, u64>,
+    rulesets: BTreeMap<MemberId, u32>,
 }
 
 impl Peers {
     /// When this process last heard each of them.
-    pub(crate) const fn heard(&self) -> &SortedMap<MemberId, Moment> {
+    pub(crate) const fn heard(&self) -> &BTreeMap<MemberId, Moment> {
         &self.heard
     }
 
     /// The members that take no part in consensus.
-    pub(crate) const fn apart(&self) -> &SortedSet<MemberId> {
+    pub(crate) const fn apart(&self) -> &BTreeSet<MemberId> {
         &self.apart
     }
 
     /// The log index that each member has applied.
-    pub(crate) const fn applied(&self) -> &SortedMap<MemberId, u64> {
+    pub(crate) const fn applied(&self) -> &BTreeMap<MemberId, u64> {
         &self.applied
     }
 

@@ -3,13 +3,13 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::controller::limits;
-use crate::kernel::domain::Moment;
+use crate::controller::limits;
+use crate::domain::Moment;
 
 /// What a leader proposed in its term and has not applied. Entries are applied in the order of their proposals.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Proposals {
     made: u64,
     applied: u64,
@@ -45,7 +45,7 @@ impl Proposals {
 }
 
 /// What a node knows to be committed and has not applied.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Committed {
     known: u64,
     /// Up to which index since when: not of all, where too many are under way.

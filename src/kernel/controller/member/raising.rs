@@ -3,23 +3,23 @@
 //! The wait is not in the log, whose bytes older members must understand. Each member counts for itself, and a restart counts
 //! from the beginning. So the wait can only be longer than it was set.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::peers::Peers;
-use crate::kernel::controller::alarm::conditions::Conditions;
-use crate::kernel::controller::versions::{Raise, UpgradeShown};
-use crate::kernel::controller::{Action, Context, Refusal, RefusalKind, Sink, limits};
-use crate::kernel::domain::{MemberId, MemberName, Moment, reasons};
-use crate::kernel::ledger::{AlarmKind, RESTORE_SINCE, RULESET};
-use crate::kernel::mutants::{self, Mutant};
+use crate::controller::alarm::conditions::Conditions;
+use crate::controller::versions::{Raise, UpgradeShown};
+use crate::controller::{Action, Context, Refusal, RefusalKind, Sink, limits};
+use crate::domain::{MemberId, MemberName, Moment, reasons};
+use crate::ledger::{AlarmKind, RESTORE_SINCE, RULESET};
+use crate::mutants::{self, Mutant};
 
-/// The default of [`crate::kernel::controller::Boot::ruleset`].
+/// The default of [`crate::controller::Boot::ruleset`].
 pub(crate) const fn newest_ruleset() -> u32 {
     RULESET
 }
 
 /// This member's setting, and what it has seen of the versions of all.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Raising {
     raise: Raise,
     /// A ruleset above the one in force that every member knows, and since when.

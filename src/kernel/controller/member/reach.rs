@@ -1,14 +1,16 @@
 //! Members that are heard and take no part in consensus: nothing that the leader sends gets to them, or they stay behind the log.
 //! They look alive, and the loss of one more member may end the quorum.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
 
 use super::peers::Peers;
-use crate::kernel::controller::{Context, limits};
-use crate::kernel::domain::{MemberId, Moment, Reason, SortedMap, reasons};
+use crate::controller::{Context, limits};
+use crate::domain::{MemberId, Moment, Reason, reasons};
 
 /// What the leader remembers of a member that it hears.
-#[derive(Clone, Copy, Debug, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 struct Reached {
     /// When it last answered a message of consensus.
     answered: Moment,
@@ -17,8 +19,8 @@ struct Reached {
 }
 
 /// The progress of each member that the leader hears.
-#[derive(Clone, Debug, Default, Encode, Decode)]
-pub(crate) struct Reach(SortedMap<MemberId, Reached>);
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Reach(BTreeMap<MemberId, Reached>);
 
 impl Reach {
     /// A member answered this leader.
@@ -73,7 +75,7 @@ impl Reach {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::tests::fixture::*;
+    use crate::controller::tests::fixture::*;
 
     #[test]
     fn a_member_that_is_heard_must_also_answer_and_catch_up() {

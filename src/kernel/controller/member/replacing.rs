@@ -1,33 +1,35 @@
 //! The leader takes a replacement from step to step. Everything that matters is in the ledger, so any leader can go on.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
 
 use super::health::card_warnings;
 use super::peers::Peers;
-use crate::kernel::consensus::Membership;
-use crate::kernel::controller::{Context, MemberHealth, Sink, limits};
-use crate::kernel::domain::{MemberId, Moment, Reason, SortedMap, SortedSet, WallTime, reasons};
-use crate::kernel::ledger::{
+use crate::consensus::Membership;
+use crate::controller::{Context, MemberHealth, Sink, limits};
+use crate::domain::{MemberId, Moment, Reason, WallTime, reasons};
+use crate::ledger::{
     Cluster, Command, Ledger, MemberCommand, Replacement, ReplacementStep as Step, Transition,
 };
-use crate::kernel::mutants::{self, Mutant};
+use crate::mutants::{self, Mutant};
 
 /// What one controller knows of the others beside the ledger. All send heartbeats to all, so each can say what a replacement waits for.
 pub(crate) struct Heard<'a> {
     pub(crate) me: MemberId,
     pub(crate) now: Moment,
     pub(crate) wall: WallTime,
-    pub(crate) at: &'a SortedMap<MemberId, Moment>,
-    pub(crate) apart: &'a SortedSet<MemberId>,
-    pub(crate) applied: &'a SortedMap<MemberId, u64>,
-    pub(crate) cards: &'a SortedMap<MemberId, MemberHealth>,
+    pub(crate) at: &'a BTreeMap<MemberId, Moment>,
+    pub(crate) apart: &'a BTreeSet<MemberId>,
+    pub(crate) applied: &'a BTreeMap<MemberId, u64>,
+    pub(crate) cards: &'a BTreeMap<MemberId, MemberHealth>,
 }
 
 impl<'a> Heard<'a> {
     pub(crate) fn by(
         cx: &Context,
         peers: &'a Peers,
-        cards: &'a SortedMap<MemberId, MemberHealth>,
+        cards: &'a BTreeMap<MemberId, MemberHealth>,
     ) -> Self {
         let (at, apart, applied) = (peers.heard(), peers.apart(), peers.applied());
         Self { me: cx.me, now: cx.now, wall: cx.wall_now(), at, apart, applied, cards }
@@ -98,7 +100,7 @@ pub(crate) enum Due {
 }
 
 /// How the learner keeps up, as this leader sees it.
-#[derive(Clone, Copy, Debug, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 struct Steady {
     plan: u64,
     since: Moment,
@@ -106,7 +108,7 @@ struct Steady {
     mark: (u64, Moment),
 }
 
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Replacing {
     steady: Option<Steady>,
     /// Since when this leader has tried to hand over.
@@ -186,8 +188,8 @@ impl Replacing {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::tests::fixture::*;
-    use crate::kernel::ledger::{MemberWish, NewFile};
+    use crate::controller::tests::fixture::*;
+    use crate::ledger::{MemberWish, NewFile};
 
     /// Member 4 is to replace this one.
     fn planned(old: u64) -> Fixture {
@@ -214,7 +216,7 @@ mod tests {
 
     /// Logs the step that is due, and names it.
     fn turn(part: &mut Replacing, f: &mut Fixture, running: &[u64]) -> String {
-        match part.due(&f.cx, &Heard::by(&f.cx, &peers(f, running), &SortedMap::new())) {
+        match part.due(&f.cx, &Heard::by(&f.cx, &peers(f, running), &BTreeMap::new())) {
             Some(Due::Step(plan, step, _)) => {
                 f.log(Command::Members(MemberCommand::Step { plan, step }));
                 format!("{step:?}")

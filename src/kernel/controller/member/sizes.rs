@@ -1,9 +1,10 @@
 //! How much a controller keeps, beside its limits: for who watches that nothing grows.
 
-use crate::kernel::consensus::limits as consensus;
-use crate::kernel::controller::{Controller, limits};
-use crate::kernel::domain::SortedMap;
-use crate::kernel::ledger::{AlarmKind, limits as ledger};
+use std::collections::BTreeMap;
+
+use crate::consensus::limits as consensus;
+use crate::controller::{Controller, limits};
+use crate::ledger::{AlarmKind, limits as ledger};
 
 /// How many of one thing are kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,7 +73,7 @@ impl Controller {
         let members = self.cx.everybody().max(self.cx.file.observing().configured());
         let switchovers = 2 * ledger::SWITCHOVERS_KEPT + groups;
         let alarms = state.alarms_kept();
-        let unreturned = state.unreturned().values().map(SortedMap::len).sum();
+        let unreturned = state.unreturned().values().map(BTreeMap::len).sum();
         let ballots = state.questions().values().map(|question| question.ballots.len()).max();
         [
             size("shifts that go on", state.shifts().live.len(), ledger::SHIFTS_AT_ONCE),

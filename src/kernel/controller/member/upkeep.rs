@@ -1,21 +1,23 @@
 //! Alarms about backups and restores. Only the leader raises alarms, so each controller sends its report to the others.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
 
 use super::peers::Peers;
-use crate::kernel::controller::alarm::conditions::Conditions;
-use crate::kernel::controller::peer::PeerMessage;
-use crate::kernel::controller::upkeep_report::{BackupTrouble, UpkeepReport};
-use crate::kernel::controller::{Context, Sink, limits};
-use crate::kernel::domain::{MemberId, Moment, Reason, SortedMap, reasons};
-use crate::kernel::ledger::{AlarmKind, RESTORE_SINCE, TOKENS_RESTORED};
+use crate::controller::alarm::conditions::Conditions;
+use crate::controller::peer::PeerMessage;
+use crate::controller::upkeep_report::{BackupTrouble, UpkeepReport};
+use crate::controller::{Context, Sink, limits};
+use crate::domain::{MemberId, Moment, Reason, reasons};
+use crate::ledger::{AlarmKind, RESTORE_SINCE, TOKENS_RESTORED};
 
 /// The reports of all controllers.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Upkeep {
     own: UpkeepReport,
     /// The report of each other controller, and when it arrived.
-    others: SortedMap<MemberId, (Moment, UpkeepReport)>,
+    others: BTreeMap<MemberId, (Moment, UpkeepReport)>,
 }
 
 impl Upkeep {
@@ -105,7 +107,7 @@ impl Upkeep {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::tests::fixture::*;
+    use crate::controller::tests::fixture::*;
 
     #[test]
     fn the_report_of_another_controller_makes_alarms_until_it_lapses() {

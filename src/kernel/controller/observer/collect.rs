@@ -1,33 +1,34 @@
 //! Explaining a group: what every observer has seen of its services. The others are asked; who does not answer in time is
 //! left out.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode, json};
+use serde::{Deserialize, Serialize};
 
 use super::turn::LocalObserver;
-use crate::kernel::controller::member::peers::Peers;
-use crate::kernel::controller::peer::PeerMessage;
-use crate::kernel::controller::{Context, RequestId, Sink, limits};
-use crate::kernel::domain::{GroupName, MemberId, Moment, SortedMap, SortedSet};
-use crate::kernel::health::Seen;
-use crate::kernel::ledger::{ALARMS_SINCE, votes_on_health};
+use crate::controller::member::peers::Peers;
+use crate::controller::peer::PeerMessage;
+use crate::controller::{Context, RequestId, Sink, limits};
+use crate::domain::{GroupName, MemberId, Moment};
+use crate::health::Seen;
+use crate::ledger::{ALARMS_SINCE, votes_on_health};
 
 /// One group that is being explained.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 struct Wanted {
     request: RequestId,
-    waiting: SortedSet<MemberId>,
-    #[serde(with = "crate::kernel::domain::as_text")]
-    seen: SortedMap<MemberId, Arc<Seen>>,
+    waiting: BTreeSet<MemberId>,
+    #[serde(with = "crate::domain::as_text")]
+    seen: BTreeMap<MemberId, Arc<Seen>>,
     until: Moment,
 }
 
 /// Requests for an explanation that wait for other observers.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Explaining {
     counter: u64,
-    wanted: SortedMap<u64, Wanted>,
+    wanted: BTreeMap<u64, Wanted>,
 }
 
 impl Explaining {
@@ -45,7 +46,7 @@ impl Explaining {
         request: RequestId,
         group: &GroupName,
     ) {
-        let mut seen = SortedMap::new();
+        let mut seen = BTreeMap::new();
         seen.insert(cx.me, Arc::new(local.seen(cx, group)));
         self.counter += 1;
         let ask = self.counter;
@@ -53,7 +54,7 @@ impl Explaining {
             peers.known_by(*member) >= ALARMS_SINCE && votes_on_health(&cx.ledger, *member)
         });
         let observers = cx.ledger.config().map(|config| config.observers.keys().copied());
-        let waiting: SortedSet<MemberId> = members
+        let waiting: BTreeSet<MemberId> = members
             .chain(observers.into_iter().flatten())
             .filter(|observer| !peers.is_silent(cx, *observer))
             .collect();
@@ -72,7 +73,7 @@ impl Explaining {
             return;
         }
         // A newer version may tell more than this one reads; what it cannot read at all is left out.
-        if let Ok(seen) = json::from_str::<Seen>(seen) {
+        if let Ok(seen) = serde_json::from_str::<Seen>(seen) {
             wanted.seen.insert(from, Arc::new(seen));
         }
     }
@@ -81,7 +82,7 @@ impl Explaining {
     pub(crate) fn take_ready(
         &mut self,
         now: Moment,
-    ) -> Option<(RequestId, SortedMap<MemberId, Arc<Seen>>)> {
+    ) -> Option<(RequestId, BTreeMap<MemberId, Arc<Seen>>)> {
         let (&ask, _) =
             self.wanted.iter().find(|(_, it)| it.waiting.is_empty() || it.until <= now)?;
         self.wanted.remove(&ask).map(|wanted| (wanted.request, wanted.seen))

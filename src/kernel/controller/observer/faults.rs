@@ -1,10 +1,10 @@
 //! What an observer's failed checks saw, sent with the reports and ballots that rest on them.
 
-use crate::kernel::domain::{
-    CheckName, HealthState, MemberId, Moment, ServiceName, SortedMap, SortedSet,
-};
-use crate::kernel::health::{CheckSeen, Prober};
-use crate::kernel::ledger::{Command, Fault, SharedFault, limits};
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::domain::{CheckName, HealthState, MemberId, Moment, ServiceName};
+use crate::health::{CheckSeen, Prober};
+use crate::ledger::{Command, Fault, SharedFault, limits};
 
 /// The command that explains every unhealthy state in `commands`, if there is one.
 pub(super) fn explain(
@@ -13,7 +13,7 @@ pub(super) fn explain(
     now: Moment,
     commands: &[Command],
 ) -> Option<Command> {
-    let mut unhealthy: SortedSet<(&ServiceName, usize)> = SortedSet::new();
+    let mut unhealthy: BTreeSet<(&ServiceName, usize)> = BTreeSet::new();
     for command in commands {
         let (Command::Report { states, .. } | Command::Ballot { states, .. }) = command else {
             continue;
@@ -32,7 +32,7 @@ pub(super) fn explain(
 }
 
 /// The newest error of the first check that is down, or else the limit of the first that is slow.
-fn worst(checks: &SortedMap<CheckName, CheckSeen>) -> Option<Fault> {
+fn worst(checks: &BTreeMap<CheckName, CheckSeen>) -> Option<Fault> {
     let in_state = |state| checks.iter().filter(move |(_, seen)| seen.state == state);
     let failed = in_state("down").find_map(|(name, seen)| {
         let mut errors = seen.samples.iter().filter_map(|sample| sample.error.as_deref());
@@ -49,7 +49,7 @@ fn worst(checks: &SortedMap<CheckName, CheckSeen>) -> Option<Fault> {
 /// Lists each fault once. Beyond [`limits::FAULTS_IN_FULL`], only the class before the colon remains: thousands of services
 /// that each quote their own address must not fill the log.
 fn share<'a>(all: impl Iterator<Item = (&'a ServiceName, usize, Fault)>) -> Vec<SharedFault> {
-    let mut shared: SortedMap<(usize, Fault), Vec<ServiceName>> = SortedMap::new();
+    let mut shared: BTreeMap<(usize, Fault), Vec<ServiceName>> = BTreeMap::new();
     for (service, plane, fault) in all {
         let mut key = (plane, fault);
         if shared.len() >= limits::FAULTS_IN_FULL && !shared.contains_key(&key) {
@@ -64,8 +64,8 @@ fn share<'a>(all: impl Iterator<Item = (&'a ServiceName, usize, Fault)>) -> Vec<
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::domain::ProbeFault;
-    use crate::kernel::health::SampleSeen;
+    use crate::domain::ProbeFault;
+    use crate::health::SampleSeen;
 
     fn check(state: &str, newest_first: &[Option<ProbeFault>]) -> CheckSeen {
         let sample = |fault: &Option<ProbeFault>| SampleSeen {
@@ -73,7 +73,7 @@ mod tests {
             took_us: 0,
             error: fault.as_ref().map(ToString::to_string),
         };
-        let mut seen: CheckSeen = biplane_wire::json::from_str(
+        let mut seen: CheckSeen = serde_json::from_str(
             r#"{"state":"","streak":1,"fall":1,"rise":2,"interval_ms":1,"timeout_ms":1,"slow_ms":200,"samples":[]}"#,
         )
         .unwrap();
@@ -87,7 +87,7 @@ mod tests {
         let down =
             check("down", &[unmade, None, Some(ProbeFault::TimedOut), Some(ProbeFault::Refused)]);
         let name = |name| CheckName::new(name).unwrap();
-        let mut checks = SortedMap::from([(name("a"), check("slow", &[None])), (name("b"), down)]);
+        let mut checks = BTreeMap::from([(name("a"), check("slow", &[None])), (name("b"), down)]);
         assert_eq!(worst(&checks), Some(Fault::new(Some(name("b")), "timed out")));
         checks.remove(&name("b"));
         assert_eq!(worst(&checks), Some(Fault::new(Some(name("a")), "slow: over 200 ms")));
@@ -103,8 +103,8 @@ mod tests {
         }));
         assert_eq!(faults.iter().map(|it| it.services.len()).sum::<usize>(), services.len());
         assert_eq!(faults[0].fault, Fault::new(None, "wrong answer"));
-        let bytes = biplane_wire::json::to_vec(&faults).unwrap().len();
-        let names = biplane_wire::json::to_vec(&services).unwrap().len();
+        let bytes = serde_json::to_vec(&faults).unwrap().len();
+        let names = serde_json::to_vec(&services).unwrap().len();
         assert!(bytes < names + 5_000, "{bytes} bytes, {names} of them names");
     }
 }

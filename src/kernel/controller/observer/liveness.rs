@@ -1,14 +1,16 @@
 //! The leader takes the votes from observers that fall silent.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::BTreeMap;
 
-use crate::kernel::controller::{Context, Sink};
-use crate::kernel::domain::{MemberId, Moment, SortedMap};
-use crate::kernel::ledger::Command;
+use serde::{Deserialize, Serialize};
 
-#[derive(Clone, Debug, Default, Encode, Decode)]
+use crate::controller::{Context, Sink};
+use crate::domain::{MemberId, Moment};
+use crate::ledger::Command;
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Liveness {
-    heard: SortedMap<MemberId, Moment>,
+    heard: BTreeMap<MemberId, Moment>,
     /// At this log index, no observer can fall silent before this time.
     none_silent: (u64, Moment),
 }
@@ -65,7 +67,7 @@ impl Liveness {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::tests::fixture::*;
+    use crate::controller::tests::fixture::*;
 
     #[test]
     fn only_the_silent_observer_loses_its_votes() {

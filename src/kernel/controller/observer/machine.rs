@@ -4,7 +4,7 @@
 //! Grammar: as the controller's. `handle(now, input)`, then `poll()` until it returns `None`; the last output is
 //! [`ObserverOutput::WaitUntil`].
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -13,14 +13,14 @@ use super::own_reports::{ObserverView, OwnReports};
 use super::seen::{seen_frame, seen_of};
 use super::turn::{landmarks_of, references_of};
 use super::unmade::Telling;
-use crate::kernel::controller::peer::{Brief, PeerMessage, Present};
-use crate::kernel::controller::{Event, Level, limits};
-use crate::kernel::domain::{
-    Incarnation, MemberId, Moment, ProbeOrder, ProbeResult, QuestionId, ServiceName, SortedMap,
-    SortedSet, WallTime, read_json, whole_ms,
+use crate::controller::peer::{Brief, PeerMessage, Present};
+use crate::controller::{Event, Level, limits};
+use crate::domain::{
+    Incarnation, MemberId, Moment, ProbeOrder, ProbeResult, QuestionId, ServiceName, WallTime,
+    read_json, whole_ms,
 };
-use crate::kernel::health::{Changes, Prober};
-use crate::kernel::ledger::{Ballot, Cluster, Member, ObserverState};
+use crate::health::{Changes, Prober};
+use crate::ledger::{Ballot, Cluster, Member, ObserverState};
 
 /// What an observer is started with.
 #[derive(Clone, Debug)]
@@ -82,7 +82,7 @@ pub enum ObserverOutput {
 /// An open question, as it was told.
 #[derive(Clone, Debug)]
 struct Open {
-    services: SortedSet<ServiceName>,
+    services: BTreeSet<ServiceName>,
     ballot: Option<Ballot>,
 }
 
@@ -91,7 +91,7 @@ struct Open {
 pub struct Observer {
     me: MemberId,
     /// The controllers, at the addresses where it reaches them.
-    members: SortedMap<MemberId, Member>,
+    members: BTreeMap<MemberId, Member>,
     incarnation: Incarnation,
     certificate_until: u64,
     now: Moment,
@@ -103,7 +103,7 @@ pub struct Observer {
     /// It knows what briefs up to this log index said.
     taken: u64,
     held: Option<ObserverState>,
-    questions: SortedMap<QuestionId, Open>,
+    questions: BTreeMap<QuestionId, Open>,
     present_due: Moment,
     telling: Telling,
     left: bool,
@@ -126,7 +126,7 @@ impl Observer {
             config: None,
             taken: 0,
             held: None,
-            questions: SortedMap::new(),
+            questions: BTreeMap::new(),
             present_due: now,
             telling: Telling::default(),
             left: false,
@@ -318,7 +318,7 @@ impl Observer {
             let stays = was.is_none_or(|was| was.member_address == logged.member_address);
             (*id, self.members.get(id).filter(|_| stays).unwrap_or(logged).clone())
         };
-        let members: SortedMap<MemberId, Member> = cluster.members.iter().map(reached).collect();
+        let members: BTreeMap<MemberId, Member> = cluster.members.iter().map(reached).collect();
         if members != self.members {
             self.outputs.push_back(ObserverOutput::Members(members.values().cloned().collect()));
             self.members = members;
@@ -343,7 +343,7 @@ impl Observer {
     fn take_questions(&mut self, told: Vec<(QuestionId, Vec<ServiceName>, Option<Ballot>)>) {
         let was = std::mem::take(&mut self.questions);
         for (id, services, ballot) in told {
-            let services: SortedSet<ServiceName> = services.into_iter().collect();
+            let services: BTreeSet<ServiceName> = services.into_iter().collect();
             let open = Open { services, ballot };
             match was.get(&id) {
                 None => {
@@ -366,21 +366,21 @@ impl Observer {
 
 /// The services of which the ledger holds something else now.
 fn changed(was: Option<&ObserverState>, is: Option<&ObserverState>) -> Vec<ServiceName> {
-    let empty = SortedMap::new();
+    let empty = BTreeMap::new();
     let [was, is] = [was, is].map(|state| state.map_or(&empty, |state| &*state.states));
     differing(was, is)
 }
 
 fn voted(was: Option<&Ballot>, is: Option<&Ballot>) -> Vec<ServiceName> {
-    let empty = SortedMap::new();
+    let empty = BTreeMap::new();
     let [was, is] = [was, is].map(|ballot| ballot.map_or(&empty, |ballot| &ballot.states));
     differing(was, is)
 }
 
 fn differing<T: PartialEq>(
-    was: &SortedMap<ServiceName, T>,
-    is: &SortedMap<ServiceName, T>,
+    was: &BTreeMap<ServiceName, T>,
+    is: &BTreeMap<ServiceName, T>,
 ) -> Vec<ServiceName> {
-    let names: SortedSet<&ServiceName> = was.keys().chain(is.keys()).collect();
+    let names: BTreeSet<&ServiceName> = was.keys().chain(is.keys()).collect();
     names.into_iter().filter(|name| was.get(*name) != is.get(*name)).cloned().collect()
 }

@@ -1,15 +1,15 @@
 //! What one observer has to say, and what of it the ledger lacks. The same for a controller, which compares with its own
 //! ledger, and for an observer beside the members, which compares with what they tell it.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
 
 use super::retransmit::Outgoing;
-use crate::kernel::domain::{
-    Incarnation, MemberId, Moment, QuestionId, ServiceName, SortedMap, StatePair,
-};
-use crate::kernel::health::{Changes, Prober};
-use crate::kernel::ledger::{Ballot, Command, ObserverState};
-use crate::kernel::mutants::{self, Mutant};
+use crate::domain::{Incarnation, MemberId, Moment, QuestionId, ServiceName, StatePair};
+use crate::health::{Changes, Prober};
+use crate::ledger::{Ballot, Command, ObserverState};
+use crate::mutants::{self, Mutant};
 
 /// Who looks, when, and what it sees.
 #[derive(Clone, Copy, Debug)]
@@ -38,7 +38,7 @@ impl ObserverView<'_> {
 }
 
 /// One open question at this observer.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 struct Asked {
     /// When this process learned of it: probes begun later answer it.
     seen: Moment,
@@ -47,10 +47,10 @@ struct Asked {
 }
 
 /// What an observer remembers.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct OwnReports {
     seq: u64,
-    asked: SortedMap<QuestionId, Asked>,
+    asked: BTreeMap<QuestionId, Asked>,
     /// Its reports, as far as the ledger lacks them.
     reports: Outgoing,
     /// Whether the ledger must hear of this process even if nothing differs.

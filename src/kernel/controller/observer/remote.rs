@@ -4,18 +4,20 @@
 //! the ledger holds of the observer's reports, which may be large and is left out while the observer knows it. Briefs
 //! that were lost are sent again: an observer says in every sign of life what it has taken.
 
-use biplane_wire::{Decode, Encode, json};
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use super::turn::services_of;
-use crate::kernel::controller::member::peers::Peers;
-use crate::kernel::controller::peer::{Brief, PeerMessage, Present};
-use crate::kernel::controller::{Context, Level, Sink, limits};
-use crate::kernel::domain::{MemberId, Moment, SortedMap, read_json};
-use crate::kernel::ledger::{Command, Ledger};
+use crate::controller::member::peers::Peers;
+use crate::controller::peer::{Brief, PeerMessage, Present};
+use crate::controller::{Context, Level, Sink, limits};
+use crate::domain::{MemberId, Moment, read_json};
+use crate::ledger::{Command, Ledger};
 
 /// One standalone observer.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 struct RemoteObserver {
     /// What it last said of itself.
     present: Option<Present>,
@@ -42,9 +44,9 @@ impl RemoteObserver {
 }
 
 /// Keeps the configured standalone observers up to date.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Briefs {
-    visitors: SortedMap<MemberId, RemoteObserver>,
+    visitors: BTreeMap<MemberId, RemoteObserver>,
 }
 
 impl Briefs {
@@ -156,7 +158,7 @@ impl Briefs {
         let settings = (present.config != config && !on_its_way).then(|| {
             visitor.settings_sent = Some((config, now));
             let settings = cx.ledger.config().map(AsRef::as_ref);
-            json::to_vec(&settings).expect("settings hold only text keys: all JSON").into()
+            serde_json::to_vec(&settings).expect("settings hold only text keys: all JSON").into()
         });
         let news = visitor.reported > present.taken || present.taken == 0;
         let held = news.then(|| cx.ledger.observers().get(&id).cloned());

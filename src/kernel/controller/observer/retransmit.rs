@@ -1,24 +1,25 @@
 //! What an observer has yet to make the ledger hold: sent once, and again only when it may have been lost. What
 //! is on its way is not sent a second time, or a slow leader would be buried under repetitions.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::controller::limits;
-use crate::kernel::domain::{Moment, ServiceName, SortedMap, SortedSet, StatePair};
+use crate::controller::limits;
+use crate::domain::{Moment, ServiceName, StatePair};
 
 /// States on their way to the ledger.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Outgoing {
     /// Services that may differ from what the ledger holds.
-    pub(crate) pending: SortedSet<ServiceName>,
+    pub(crate) pending: BTreeSet<ServiceName>,
     /// Of them, those that were added since the last message.
-    added: SortedSet<ServiceName>,
+    added: BTreeSet<ServiceName>,
     /// Whether anything new came since the last message.
     pub(crate) fresh: bool,
     /// What was said last of a service that the ledger does not hold yet, and when.
-    sent: SortedMap<ServiceName, (StatePair, Moment)>,
+    sent: BTreeMap<ServiceName, (StatePair, Moment)>,
     last: Option<Moment>,
     /// When everything that is pending was last looked at.
     searched: Option<Moment>,
@@ -71,7 +72,7 @@ impl Outgoing {
         &mut self,
         now: Moment,
         differs: impl Fn(&ServiceName) -> Option<StatePair>,
-    ) -> SortedMap<ServiceName, StatePair> {
+    ) -> BTreeMap<ServiceName, StatePair> {
         let patience = self.patience();
         let added = std::mem::take(&mut self.added);
         // What was not added since is as it was, unless it may be lost by now.
@@ -79,7 +80,7 @@ impl Outgoing {
         let services = if all { self.pending.clone() } else { added };
         self.searched = if all { Some(now) } else { self.searched };
         self.fresh = false;
-        let mut states = SortedMap::new();
+        let mut states = BTreeMap::new();
         let mut repeated = false;
         for service in services {
             let Some(pair) = differs(&service) else {
@@ -111,7 +112,7 @@ impl Outgoing {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::domain::HealthState;
+    use crate::domain::HealthState;
 
     fn service(name: &str) -> ServiceName {
         ServiceName::new(name).expect("a good name")

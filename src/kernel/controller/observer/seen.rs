@@ -1,13 +1,12 @@
 //! What an observer has seen of services, to be told to others.
 
-use biplane_wire::json;
 use bytes::Bytes;
 
-use crate::kernel::controller::limits;
-use crate::kernel::controller::peer::PeerMessage;
-use crate::kernel::domain::{GroupName, HealthState, Moment, ServiceName};
-use crate::kernel::health::{CheckSeen, Prober, Seen};
-use crate::kernel::ledger::Cluster;
+use crate::controller::limits;
+use crate::controller::peer::PeerMessage;
+use crate::domain::{GroupName, HealthState, Moment, ServiceName};
+use crate::health::{CheckSeen, Prober, Seen};
+use crate::ledger::Cluster;
 
 /// The checks that an observer cannot make, as many as it tells.
 pub(crate) fn unmade_of(prober: &Prober, config: &Cluster, now: Moment) -> Seen {
@@ -42,6 +41,6 @@ pub(crate) fn seen_of(prober: &Prober, config: &Cluster, group: &GroupName, now:
 
 /// The answer to a member that wants to know.
 pub(crate) fn seen_frame(ask: u64, seen: &Seen) -> Bytes {
-    let seen = json::to_string(seen).expect("names, numbers and words are all JSON");
+    let seen = serde_json::to_string(seen).expect("names, numbers and words are all JSON");
     PeerMessage::Seen { ask, seen }.encode()
 }

@@ -1,23 +1,24 @@
 //! Observing: probes, reports and ballots. What the ledger holds of this observer is compared with what it
 //! sees; the difference is sent, and sent again until the ledger holds it.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::own_reports::{ObserverView, OwnReports};
 use super::seen::seen_of;
-use crate::kernel::controller::{Context, Output, Sink};
-use crate::kernel::domain::{
+use crate::controller::{Context, Output, Sink};
+use crate::domain::{
     Endpoint, GroupName, MemberId, Moment, PlaneName, ProbeResult, QuestionId, ServiceName,
-    SiteName, SortedSet, Timer,
+    SiteName, Timer,
 };
-use crate::kernel::health::{Changes, Prober, Seen};
-use crate::kernel::ledger::{Cluster, Command, Ledger, Member};
-use crate::kernel::mutants::{self, Mutant};
+use crate::health::{Changes, Prober, Seen};
+use crate::ledger::{Cluster, Command, Ledger, Member};
+use crate::mutants::{self, Mutant};
 
 /// This member as an observer: its health checks, and what the ledger lacks of their results.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct LocalObserver {
     prober: Prober,
     reports: OwnReports,
@@ -41,7 +42,7 @@ impl LocalObserver {
         (self.prober.next_due(), Timer::Probe).min((self.reports.next_due(), Timer::Heartbeat))
     }
 
-    pub(crate) fn hasten(&mut self, now: Moment, services: &SortedSet<ServiceName>) {
+    pub(crate) fn hasten(&mut self, now: Moment, services: &BTreeSet<ServiceName>) {
         self.prober.hasten(now, services);
     }
 
@@ -195,11 +196,8 @@ pub(crate) fn references_of(
 }
 
 /// The services of these groups.
-pub(crate) fn services_of(
-    ledger: &Ledger,
-    groups: &SortedSet<GroupName>,
-) -> SortedSet<ServiceName> {
-    let Some(config) = ledger.config() else { return SortedSet::new() };
+pub(crate) fn services_of(ledger: &Ledger, groups: &BTreeSet<GroupName>) -> BTreeSet<ServiceName> {
+    let Some(config) = ledger.config() else { return BTreeSet::new() };
     let settings = groups.iter().filter_map(|group| config.groups.get(group));
     settings.flat_map(|group| group.services.iter().cloned()).collect()
 }

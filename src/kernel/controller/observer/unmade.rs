@@ -1,28 +1,28 @@
 //! Checks that cannot be made. Each observer tells the members which of its own they are, and why: the ledger holds only that it says
 //! nothing of a service. Nothing is decided by it.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode, json};
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use super::seen::{seen_frame, unmade_of};
 use super::turn::LocalObserver;
-use crate::kernel::controller::alarm::conditions::Conditions;
-use crate::kernel::controller::member::peers::Peers;
-use crate::kernel::controller::{Context, Sink, limits};
-use crate::kernel::domain::{
-    CheckName, MemberId, MemberName, Moment, PlaneName, Reason, ServiceName, SortedMap, SortedSet,
-    reasons,
+use crate::controller::alarm::conditions::Conditions;
+use crate::controller::member::peers::Peers;
+use crate::controller::{Context, Sink, limits};
+use crate::domain::{
+    CheckName, MemberId, MemberName, Moment, PlaneName, Reason, ServiceName, reasons,
 };
-use crate::kernel::health::{CheckSeen, Prober, Seen};
-use crate::kernel::ledger::{ALARMS_SINCE, AlarmKind, Cluster, Ledger};
+use crate::health::{CheckSeen, Prober, Seen};
+use crate::ledger::{ALARMS_SINCE, AlarmKind, Cluster, Ledger};
 
 /// The number of an answer that nobody has asked for. Questions count from 1, so versions that do not know this one pass over it.
 pub(crate) const UNASKED: u64 = 0;
 
 /// When an observer tells it.
-#[derive(Clone, Copy, Debug, Default, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Telling {
     due: Moment,
     /// Whether something could not be made when it was told last.
@@ -54,16 +54,16 @@ type Which = (ServiceName, PlaneName, CheckName);
 #[derive(Default)]
 struct Gathered {
     /// By check: who, and why, as the first of them says.
-    checks: SortedMap<Which, (Vec<MemberName>, Reason)>,
+    checks: BTreeMap<Which, (Vec<MemberName>, Reason)>,
     /// Observers that can make hardly any, and why not the first.
     blind: Vec<(MemberName, Reason)>,
 }
 
 /// What the observers told.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Unmade {
-    #[serde(with = "crate::kernel::domain::as_text")]
-    told: SortedMap<MemberId, (Moment, Arc<Seen>)>,
+    #[serde(with = "crate::domain::as_text")]
+    told: BTreeMap<MemberId, (Moment, Arc<Seen>)>,
     telling: Telling,
 }
 
@@ -90,7 +90,7 @@ impl Unmade {
         seen: &str,
     ) {
         // What a newer version tells and this one cannot read is left out.
-        let Ok(seen) = json::from_str::<Seen>(seen) else { return };
+        let Ok(seen) = serde_json::from_str::<Seen>(seen) else { return };
         out.view_changed();
         if seen.is_empty() {
             self.told.remove(&from);
@@ -104,7 +104,7 @@ impl Unmade {
         let Some(config) = cx.ledger.config() else { return all };
         let fresh = |at: Moment| cx.now.since(at) <= limits::CARD * limits::UNMADE_CARDS;
         let told = self.told.iter().filter(|(_, (at, _))| fresh(*at));
-        let mut told: SortedMap<MemberId, Arc<Seen>> =
+        let mut told: BTreeMap<MemberId, Arc<Seen>> =
             told.map(|(id, (_, seen))| (*id, Arc::clone(seen))).collect();
         told.insert(cx.me, Arc::new(unmade_of(local.prober(), config, cx.now)));
         for (id, name, _) in config.all_observers() {
@@ -173,7 +173,7 @@ impl Unmade {
 fn unmade_in_words(ledger: &Ledger, which: &Which, who: &[MemberName], why: &Reason) -> Reason {
     let (service, plane, check) = which;
     let config = ledger.config();
-    let observers: SortedSet<&MemberName> =
+    let observers: BTreeSet<&MemberName> =
         config.iter().flat_map(|config| config.all_observers()).map(|(_, name, _)| name).collect();
     let names = who;
     if who.len() == observers.len() {

@@ -1,23 +1,25 @@
 //! The alarms `not-ready` and `path-broken`.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
 
 use super::readiness::Inspector;
 use super::survey::texts;
-use crate::kernel::controller::alarm::conditions::Conditions;
-use crate::kernel::controller::limits;
-use crate::kernel::domain::{GroupName, Reason, SortedMap, SortedSet, reasons};
-use crate::kernel::ledger::AlarmKind;
+use crate::controller::alarm::conditions::Conditions;
+use crate::controller::limits;
+use crate::domain::{GroupName, Reason, reasons};
+use crate::ledger::AlarmKind;
 
 const KINDS: [AlarmKind; 2] = [AlarmKind::NotReady, AlarmKind::PathBroken];
 
 /// The leader's findings. It inspects a few groups in each look, so that ten thousand delay no decision.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct PathAlarms {
     /// The last group that was inspected in turn.
     cursor: Option<GroupName>,
-    not_ready: SortedMap<GroupName, Reason>,
-    broken: SortedMap<GroupName, Reason>,
+    not_ready: BTreeMap<GroupName, Reason>,
+    broken: BTreeMap<GroupName, Reason>,
 }
 
 impl PathAlarms {
@@ -29,7 +31,7 @@ impl PathAlarms {
         self.broken.retain(|group, _| groups.contains_key(group));
         let next =
             groups.keys().skip_while(|it| self.cursor.as_ref().is_some_and(|last| *it <= last));
-        let mut due: SortedSet<&GroupName> = next.take(limits::GROUPS_INSPECTED).collect();
+        let mut due: BTreeSet<&GroupName> = next.take(limits::GROUPS_INSPECTED).collect();
         self.cursor =
             due.last().filter(|_| due.len() == limits::GROUPS_INSPECTED).map(|it| (*it).clone());
         let open = KINDS.into_iter().flat_map(|kind| ledger.alarms_kept().of_kind(kind));

@@ -4,11 +4,11 @@ use super::finding::{Finding, ReadinessTopic};
 use super::location::Location;
 use super::report::{CarrierKind, CarrierReport, PathResult, PlaneChecked, RoutePaths};
 use super::survey::{Survey, Target};
-use crate::kernel::controller::limits;
-use crate::kernel::domain::{Endpoint, Epoch, GatewayName, Reason, ServiceName, reasons};
-use crate::kernel::lease::Enforcement;
-use crate::kernel::ledger::GatewayRoute;
-use crate::kernel::mutants::{self, Mutant};
+use crate::controller::limits;
+use crate::domain::{Endpoint, Epoch, GatewayName, Reason, ServiceName, reasons};
+use crate::lease::Enforcement;
+use crate::ledger::GatewayRoute;
+use crate::mutants::{self, Mutant};
 
 pub(super) const NAME_THE_PLANE: &str = "use the address of a health check, or add an HTTP check whose answer names the plane: \
                                          body_contains = \"${plane}\"";

@@ -1,13 +1,15 @@
 //! Judges the paths through DNS: the addresses in answers, the name servers, and the secondaries.
 
+use std::collections::BTreeMap;
+
 use super::carriers::NAME_THE_PLANE;
 use super::finding::Finding;
 use super::finding::ReadinessTopic::{Address, Dns, Secondary};
 use super::location::Location;
 use super::report::{AddressChecked, CarrierKind, PathResult, SecondaryChecked};
 use super::survey::{Survey, Target};
-use crate::kernel::domain::{MemberId, SortedMap, reasons};
-use crate::kernel::zone::is_newer;
+use crate::domain::{MemberId, reasons};
+use crate::zone::is_newer;
 
 const CORRECT_ADDRESS: &str = "correct the plane's address for this name in the cluster file";
 const OPEN_THE_ADDRESS: &str =
@@ -123,7 +125,7 @@ impl Survey<'_> {
 
     /// Whether the name servers answer other hosts than their own.
     pub(super) fn name_servers(&self) -> Vec<Finding> {
-        let mut faults: SortedMap<&String, Option<&String>> = SortedMap::new();
+        let mut faults: BTreeMap<&String, Option<&String>> = BTreeMap::new();
         for (id, report) in &self.controllers {
             for (server, fault) in &report.name_servers {
                 let is_own = self.dns_member(server) == Some(*id);
@@ -172,8 +174,8 @@ impl Survey<'_> {
     fn secondaries<'s>(
         &'s self,
         target: Target<'s>,
-    ) -> SortedMap<(&'s str, &'s str), Vec<(MemberId, &'s SecondaryChecked)>> {
-        let mut all: SortedMap<_, Vec<_>> = SortedMap::new();
+    ) -> BTreeMap<(&'s str, &'s str), Vec<(MemberId, &'s SecondaryChecked)>> {
+        let mut all: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (id, report) in &self.controllers {
             for checked in
                 report.secondaries.iter().filter(|it| target.wiring.zones.contains(&it.zone))
@@ -214,7 +216,7 @@ impl Survey<'_> {
     pub(super) fn secondaries_following(
         &self,
         target: Target<'_>,
-        serials: &SortedMap<String, u32>,
+        serials: &BTreeMap<String, u32>,
         overdue: bool,
     ) -> Vec<Finding> {
         let judge = |((name, zone), checks): ((&str, &str), Vec<(MemberId, &SecondaryChecked)>)| {

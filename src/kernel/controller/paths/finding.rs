@@ -1,13 +1,13 @@
 //! One statement about one path, or about another precondition of a failover.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{Reason, named};
-use crate::kernel::schema::JsonSchema;
+use crate::domain::{Reason, named};
 
 named! {
     /// What a readiness check is about.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
     pub enum ReadinessTopic {
         /// The health of the standby plane.
         Standby = "standby",
@@ -40,7 +40,8 @@ named! {
 
 named! {
     /// The result of a readiness check, from the worst to the best.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, JsonSchema)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
     pub enum ReadinessResult {
         /// It would prevent or spoil a failover.
         No = "no",

@@ -1,10 +1,11 @@
 //! Tells which plane an address belongs to, by comparing it with the endpoints of the group's health checks.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use crate::kernel::domain::{Endpoint, GroupName, PlaneName, ProbeKind, SortedMap};
-use crate::kernel::health::Check;
-use crate::kernel::ledger::Cluster;
+use crate::domain::{Endpoint, GroupName, PlaneName, ProbeKind};
+use crate::health::Check;
+use crate::ledger::Cluster;
 
 /// Where an address that is meant for one plane leads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,7 +19,7 @@ pub(super) enum Location {
 }
 
 /// The addresses of host names, as one controller has resolved them.
-pub(super) type Resolved = SortedMap<String, Vec<IpAddr>>;
+pub(super) type Resolved = BTreeMap<String, Vec<IpAddr>>;
 
 pub(super) struct Locator<'a> {
     pub(super) config: &'a Cluster,

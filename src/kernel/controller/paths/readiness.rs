@@ -1,6 +1,6 @@
 //! Whether a group could fail over right now. It moves nobody, and no decision about a failover reads it.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::carriers::Carrier;
 use super::finding::ReadinessTopic::{
@@ -10,20 +10,20 @@ use super::finding::{Finding, ReadinessResult, ReadinessTopic};
 use super::location::checks_of;
 use super::survey::{Survey, Target, texts};
 use super::wiring::names_plane;
-use crate::kernel::controller::lease::heard::Listener;
-use crate::kernel::controller::limits;
-use crate::kernel::domain::{
-    Field, GroupName, HealthState, MemberId, MemberName, Order, PlaneName, ProbeKind, Reason,
-    Reasons, ServiceName, SiteName, WallTime, reasons, whole_ms,
+use crate::controller::lease::heard::Listener;
+use crate::controller::limits;
+use crate::domain::{
+    Field, GroupName, HealthState, MemberId, MemberName, PlaneName, ProbeKind, Reason, Reasons,
+    ServiceName, SiteName, WallTime, reasons, whole_ms,
 };
-use crate::kernel::lease::RegistrationState;
-use crate::kernel::ledger::{self, AlarmKind, Evidence, Group, Mode};
-use crate::kernel::policy::{Hold, holds_in_outage};
-use crate::kernel::schema::JsonSchema;
-use crate::kernel::switchover::FailedCheck;
+use crate::lease::RegistrationState;
+use crate::ledger::{self, AlarmKind, Evidence, Group, Mode};
+use crate::policy::{Hold, holds_in_outage};
+use crate::switchover::FailedCheck;
 
 /// Whether a group could fail over now: `GET /v1/readiness/{name}`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Readiness {
     /// The group.
     pub group: GroupName,
@@ -41,7 +41,8 @@ pub struct Readiness {
 }
 
 /// One precondition of a failover.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct ReadinessCheck {
     /// What it is about.
     pub topic: ReadinessTopic,
@@ -58,7 +59,8 @@ pub struct ReadinessCheck {
 }
 
 /// The readiness of a group in `status` and the console.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct ReadinessSummary {
     /// Whether no check has the result `no`.
     pub ready: bool,
@@ -121,7 +123,7 @@ impl<'a> Inspector<'a> {
         findings.extend(
             on_active.into_iter().map(|it| Finding { result: ReadinessResult::Note, ..it }),
         );
-        findings.order_by_key(|finding| finding.result);
+        findings.sort_by_key(|finding| finding.result);
         findings.dedup_by(|one, other| one.text == other.text);
         let check = |Finding { topic, result, text, advice, .. }| ReadinessCheck {
             topic,
@@ -215,7 +217,7 @@ impl<'a> Inspector<'a> {
         }
         let same_on_both = |service: &ServiceName| {
             let checks = &config.services.get(service).filter(|it| it.critical)?.checks;
-            let same = |check: &crate::kernel::health::Check| {
+            let same = |check: &crate::health::Check| {
                 let [one, other] = [group.active, standby].map(|plane| check.targets.get(plane));
                 // A program is told which plane it checks only by the endpoint, so that counts too.
                 one.filter(|it| one == other && !matches!(it.kind, ProbeKind::Prometheus(_)))

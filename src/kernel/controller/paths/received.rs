@@ -1,30 +1,29 @@
 //! The path reports that a controller has received, as views show them.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::report::{CarrierKind, CarrierReport, ControllerReport};
-use crate::kernel::controller::gateway::shown::GatewaysShown;
-use crate::kernel::controller::limits;
-use crate::kernel::domain::{
-    GatewayName, GroupName, MemberId, Moment, PlaneName, SortedMap, WallTime,
-};
+use crate::controller::gateway::shown::GatewaysShown;
+use crate::controller::limits;
+use crate::domain::{GatewayName, GroupName, MemberId, Moment, PlaneName, WallTime};
 
 /// A report, and when it arrived.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Received<T> {
     pub(crate) report: Arc<T>,
     pub(crate) at: Moment,
 }
 
 /// The reports that a controller has received.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct PathReports {
-    pub(super) carriers: SortedMap<GatewayName, Received<CarrierReport>>,
-    pub(super) controllers: SortedMap<MemberId, Received<ControllerReport>>,
+    pub(super) carriers: BTreeMap<GatewayName, Received<CarrierReport>>,
+    pub(super) controllers: BTreeMap<MemberId, Received<ControllerReport>>,
     /// When gateways last counted users that a plane answered, as far as this process has seen.
-    pub(super) served: SortedMap<GroupName, SortedMap<PlaneName, WallTime>>,
+    pub(super) served: BTreeMap<GroupName, BTreeMap<PlaneName, WallTime>>,
 }
 
 impl PathReports {

@@ -2,19 +2,19 @@
 
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode, json};
+use serde::{Deserialize, Serialize};
 
 use super::received::{PathReports, Received};
 use super::report::{CarrierReport, ControllerReport, PathResult};
 use super::wiring::Wiring;
-use crate::kernel::controller::member::peers::Peers;
-use crate::kernel::controller::peer::PeerMessage;
-use crate::kernel::controller::{Context, Sink, limits};
-use crate::kernel::domain::{GatewayName, GroupName, MemberId, Moment, PlaneName};
-use crate::kernel::ledger::{Cluster, EVIDENCE_SINCE, Ledger};
+use crate::controller::member::peers::Peers;
+use crate::controller::peer::PeerMessage;
+use crate::controller::{Context, Sink, limits};
+use crate::domain::{GatewayName, GroupName, MemberId, Moment, PlaneName};
+use crate::ledger::{Cluster, EVIDENCE_SINCE, Ledger};
 
 /// Receives path reports, and passes them on to the other controllers.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Paths {
     reports: Arc<PathReports>,
     #[serde(skip)]
@@ -116,10 +116,10 @@ pub(in super::super) fn pass_on(
     cx: &Context,
     out: &mut Sink,
     peers: &Peers,
-    report: &impl Encode,
+    report: &impl Serialize,
     message: fn(Vec<u8>) -> PeerMessage,
 ) {
-    let bytes = json::to_vec(report).expect("reports hold only text keys: all JSON");
+    let bytes = serde_json::to_vec(report).expect("reports hold only text keys: all JSON");
     peers.broadcast_since(cx, out, EVIDENCE_SINCE, &message(bytes).encode());
 }
 

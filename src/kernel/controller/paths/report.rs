@@ -1,18 +1,19 @@
 //! What gateways, drivers and controllers report about the paths to the planes, and which checks they run for it.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::IpAddr;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{
+use crate::domain::{
     Endpoint, Epoch, GatewayName, GroupName, Incarnation, MemberId, MemberName, NotifyName,
-    PlaneName, ServiceName, SortedMap, SortedSet,
+    PlaneName, ServiceName,
 };
-use crate::kernel::schema::JsonSchema;
 
 /// An HTTP health check as it is run along a path. It has no secrets and does not judge certificates.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct HttpCheck {
     /// Path and query.
     pub path: String,
@@ -31,7 +32,8 @@ pub struct HttpCheck {
 }
 
 /// How one plane is checked along a path.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct PathCheck {
     /// The request. Without one, a connection is enough.
     pub http: Option<HttpCheck>,
@@ -40,7 +42,8 @@ pub struct PathCheck {
 }
 
 /// The result of one check along a path.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum PathResult {
     /// The check passed, and its answer named the plane.
@@ -78,7 +81,8 @@ impl fmt::Display for PathResult {
 }
 
 /// The last check of one plane by a gateway or a driver.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct PlaneChecked {
     /// The epoch that the sender followed when the check began.
     pub epoch: Epoch,
@@ -91,7 +95,8 @@ pub struct PlaneChecked {
 }
 
 /// Users' requests or connections at one plane.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct UserCounts {
     /// The plane answered them.
     pub answered: u64,
@@ -100,28 +105,31 @@ pub struct UserCounts {
 }
 
 /// The users of one group at one gateway.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct GroupUsers {
     /// The counts begin with this epoch, and again when the path to its plane has been repaired.
     pub epoch: Epoch,
     /// Whether there were users shortly before that epoch, so that more are to be expected.
     pub busy: bool,
     /// The counts, by plane.
-    pub planes: SortedMap<PlaneName, UserCounts>,
+    pub planes: BTreeMap<PlaneName, UserCounts>,
 }
 
 /// One route at one gateway or driver.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct RoutePaths {
     /// The last check of each plane. A plane is absent until its first check has ended.
-    pub planes: SortedMap<PlaneName, PlaneChecked>,
+    pub planes: BTreeMap<PlaneName, PlaneChecked>,
     /// Whether the check has ever passed here, on either plane. If not, its failure may only mean that the sender is not allowed
     /// to run it.
     pub has_passed: bool,
 }
 
 /// What sends a [`CarrierReport`].
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum CarrierKind {
     /// A gateway: users' connections pass through it.
@@ -134,7 +142,8 @@ pub enum CarrierKind {
 }
 
 /// What a gateway or a driver's target knows about its paths: the body of `PUT /v1/gateways/{name}/paths`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct CarrierReport {
     /// The sender's name.
     pub gateway: GatewayName,
@@ -145,10 +154,10 @@ pub struct CarrierReport {
     /// What the sender is.
     pub kind: CarrierKind,
     /// The routes that it is set up for, also those that the configuration lacks.
-    pub routes: SortedMap<ServiceName, RoutePaths>,
+    pub routes: BTreeMap<ServiceName, RoutePaths>,
     /// What users got, by group.
     #[serde(default)]
-    pub users: SortedMap<GroupName, GroupUsers>,
+    pub users: BTreeMap<GroupName, GroupUsers>,
     /// The addresses at which a gateway accepts users.
     #[serde(default)]
     pub listeners: Vec<Endpoint>,
@@ -157,7 +166,7 @@ pub struct CarrierReport {
     pub addresses: Vec<IpAddr>,
     /// The controllers that accepted its last report.
     #[serde(default)]
-    pub controllers: SortedSet<MemberName>,
+    pub controllers: BTreeSet<MemberName>,
     /// Why a driver cannot write to its target.
     #[serde(default)]
     pub fault: Option<String>,
@@ -171,25 +180,26 @@ impl CarrierReport {
             incarnation,
             sequence: 0,
             kind,
-            routes: SortedMap::new(),
-            users: SortedMap::new(),
+            routes: BTreeMap::new(),
+            users: BTreeMap::new(),
             listeners: Vec::new(),
             addresses: Vec::new(),
-            controllers: SortedSet::new(),
+            controllers: BTreeSet::new(),
             fault: None,
         }
     }
 }
 
 /// The answer to a [`CarrierReport`].
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct CarrierChecks {
     /// The controller that answers.
     pub controller: MemberName,
     /// The number of the configuration from which the checks come.
     pub config: u64,
     /// The checks to run, by route and plane.
-    pub routes: SortedMap<ServiceName, SortedMap<PlaneName, PathCheck>>,
+    pub routes: BTreeMap<ServiceName, BTreeMap<PlaneName, PathCheck>>,
 }
 
 /// An address in a DNS answer that controllers check, because no health check does.
@@ -208,7 +218,7 @@ pub struct AddressCheck {
 }
 
 /// A controller's last check of one [`AddressCheck`].
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AddressChecked {
     /// The plane for which the address is published.
     pub plane: PlaneName,
@@ -223,7 +233,7 @@ pub struct AddressChecked {
 }
 
 /// One zone at one address of a secondary.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SecondaryChecked {
     /// The secondary's name and address.
     pub name: String,
@@ -240,25 +250,25 @@ pub struct SecondaryChecked {
 }
 
 /// What one controller has checked beside the planes' health.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ControllerReport {
     /// The addresses in DNS answers, by group.
-    pub addresses: SortedMap<GroupName, Vec<AddressChecked>>,
+    pub addresses: BTreeMap<GroupName, Vec<AddressChecked>>,
     /// The addresses of the host names in endpoints, upstreams and CNAMEs.
-    pub resolved: SortedMap<String, Vec<IpAddr>>,
+    pub resolved: BTreeMap<String, Vec<IpAddr>>,
     /// The public endpoint of each route: why it fails, if it does.
-    pub public_endpoints: SortedMap<ServiceName, Option<String>>,
+    pub public_endpoints: BTreeMap<ServiceName, Option<String>>,
     /// Each name server, by its address: why it does not answer, if it does not.
-    pub name_servers: SortedMap<String, Option<String>>,
+    pub name_servers: BTreeMap<String, Option<String>>,
     /// The secondaries in its `node.toml`.
     pub secondaries: Vec<SecondaryChecked>,
     /// Each receiver of alarms: why this controller could not deliver to it, if it could not.
-    pub receivers: SortedMap<NotifyName, Option<String>>,
+    pub receivers: BTreeMap<NotifyName, Option<String>>,
     /// Each other controller: why this one cannot connect to its member address, if it cannot.
-    pub controllers: SortedMap<MemberId, Option<String>>,
+    pub controllers: BTreeMap<MemberId, Option<String>>,
     /// The gateways that have signed off, and whose address accepts connections again.
-    pub unreported: SortedMap<GatewayName, Endpoint>,
+    pub unreported: BTreeMap<GatewayName, Endpoint>,
     /// Whether it serves pull interfaces, whose clients Biplane does not know.
     pub serves_pull: bool,
 }

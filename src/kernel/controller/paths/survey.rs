@@ -7,10 +7,10 @@ use super::location::{Locator, Resolved};
 use super::received::PathReports;
 use super::report::ControllerReport;
 use super::wiring::{GroupWiring, Wiring};
-use crate::kernel::controller::gateway::shown::GatewaysShown;
-use crate::kernel::controller::{Context, limits};
-use crate::kernel::domain::{Epoch, GroupName, MemberId, Moment, PlaneName, Reason, reasons};
-use crate::kernel::ledger::{Cluster, EVIDENCE_SINCE, Evidence, Ledger};
+use crate::controller::gateway::shown::GatewaysShown;
+use crate::controller::{Context, limits};
+use crate::domain::{Epoch, GroupName, MemberId, Moment, PlaneName, Reason, reasons};
+use crate::ledger::{Cluster, EVIDENCE_SINCE, Evidence, Ledger};
 
 /// The reports, with the state by which they are judged.
 pub(crate) struct Survey<'a> {

@@ -1,5 +1,6 @@
 //! Verification and readiness, from reports as gateways and controllers send them.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,13 +9,13 @@ use super::readiness::{Inspector, Readiness};
 use super::report::*;
 use super::survey::Survey;
 use super::verdict::{Judged, NewRoute};
-use crate::kernel::controller::lease::heard::{HoldersHeard, Listener};
-use crate::kernel::controller::tests::fixture::*;
-use crate::kernel::controller::{GatewayReport, limits};
-use crate::kernel::domain::VerificationResult::{Broken, Unverified, Verified};
-use crate::kernel::domain::{Endpoint, Epoch, GatewayName, Incarnation, MemberId, SortedMap};
-use crate::kernel::ledger::{Cluster, GatewayRoute};
-use crate::kernel::switchover::{Kind, State};
+use crate::controller::lease::heard::{HoldersHeard, Listener};
+use crate::controller::tests::fixture::*;
+use crate::controller::{GatewayReport, limits};
+use crate::domain::VerificationResult::{Broken, Unverified, Verified};
+use crate::domain::{Endpoint, Epoch, GatewayName, Incarnation, MemberId};
+use crate::ledger::{Cluster, GatewayRoute};
+use crate::switchover::{Kind, State};
 
 /// The endpoints of the health checks.
 const EAST: &str = "10.0.0.1:80";
@@ -29,7 +30,7 @@ fn endpoint(text: &str) -> Endpoint {
 fn routed(west: &str) -> Cluster {
     let route = GatewayRoute {
         group: shop(),
-        upstream: SortedMap::from([
+        upstream: BTreeMap::from([
             (plane("east"), endpoint(EAST)),
             (plane("west"), endpoint(west)),
         ]),
@@ -37,7 +38,7 @@ fn routed(west: &str) -> Cluster {
         proxy_protocol: None,
         door_check: None,
     };
-    Cluster { routes: SortedMap::from([(web(), route)]), zones: SortedMap::new(), ..shared() }
+    Cluster { routes: BTreeMap::from([(web(), route)]), zones: BTreeMap::new(), ..shared() }
 }
 
 /// A cluster without a route, whose DNS name has this address for west.
@@ -59,10 +60,10 @@ fn gateway_reports(f: &mut Fixture, west: PathResult, users: &[(&str, UserCounts
     let follows = GatewayReport {
         gateway: name.clone(),
         incarnation: Incarnation(1),
-        groups: SortedMap::from([(shop(), epoch)]),
+        groups: BTreeMap::from([(shop(), epoch)]),
         connections_failed: 0,
-        lost: SortedMap::new(),
-        traffic: SortedMap::new(),
+        lost: BTreeMap::new(),
+        traffic: BTreeMap::new(),
     };
     f.soft.gateways.on_report(&f.cx, &mut f.out, follows);
     let upstreams = &f.cx.file.routes[&web()].upstream;
@@ -77,8 +78,8 @@ fn gateway_reports(f: &mut Fixture, west: PathResult, users: &[(&str, UserCounts
     f.pass(MS);
     let report = CarrierReport {
         sequence: f.cx.now.as_micros(),
-        routes: SortedMap::from([(web(), RoutePaths { planes, has_passed: true })]),
-        users: SortedMap::from([(shop(), GroupUsers { epoch, busy: false, planes: users })]),
+        routes: BTreeMap::from([(web(), RoutePaths { planes, has_passed: true })]),
+        users: BTreeMap::from([(shop(), GroupUsers { epoch, busy: false, planes: users })]),
         controllers: f.cx.file.members.values().map(|it| it.name.clone()).collect(),
         ..CarrierReport::new(name, Incarnation(1), CarrierKind::Gateway)
     };
@@ -94,7 +95,7 @@ fn controller_reports(f: &mut Fixture, host: &str, result: PathResult) {
         result,
     };
     let report = ControllerReport {
-        addresses: SortedMap::from([(shop(), vec![checked])]),
+        addresses: BTreeMap::from([(shop(), vec![checked])]),
         ..ControllerReport::default()
     };
     f.soft.paths.on_controller(&f.cx, &mut f.out, MemberId(1), Arc::new(report));
@@ -115,7 +116,7 @@ fn judged(f: &Fixture, drill: bool) -> Judged {
         group: &shop(),
         plane: &plane("west"),
         epoch: epoch(f),
-        serials: &SortedMap::new(),
+        serials: &BTreeMap::new(),
         late_dns_servers: Vec::new(),
         age: Duration::from_secs(1),
         drill,
@@ -215,7 +216,7 @@ fn a_route_to_a_plane_whose_health_checks_fail_is_not_verified() {
 
 #[test]
 fn a_group_that_nothing_carries_is_neither_verified_nor_ready() {
-    for cluster in [Cluster { zones: SortedMap::new(), ..shared() }, routed(WEST)] {
+    for cluster in [Cluster { zones: BTreeMap::new(), ..shared() }, routed(WEST)] {
         assert!(!readiness(&Fixture::new(cluster.clone())).ready);
         let verification = judged(&on_west(cluster), true).verification;
         assert_eq!(verification.result, Unverified);
@@ -287,7 +288,7 @@ fn a_report_loses_control_characters_and_is_cut_to_its_limit() {
 fn a_cut_link_between_the_two_controllers_that_would_remain_is_a_no() {
     for (to, ready) in [(1, true), (3, false)] {
         let mut f = Fixture::new(shared());
-        let controllers = SortedMap::from([(MemberId(to), Some("timed out".to_owned()))]);
+        let controllers = BTreeMap::from([(MemberId(to), Some("timed out".to_owned()))]);
         let report = ControllerReport { controllers, ..ControllerReport::default() };
         f.soft.paths.on_controller(&f.cx, &mut f.out, MemberId(2), Arc::new(report));
         let found = readiness(&f);

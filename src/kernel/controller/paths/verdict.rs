@@ -1,5 +1,6 @@
 //! Sums up the findings about a new route: verified, not verified, or broken.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::carriers::{Carrier, NAME_THE_PLANE};
@@ -7,13 +8,13 @@ use super::finding::{Finding, ReadinessResult, ReadinessTopic};
 use super::registry::own_requests;
 use super::report::{GroupUsers, UserCounts};
 use super::survey::{Survey, Target, texts};
-use crate::kernel::controller::limits;
-use crate::kernel::domain::{
-    Epoch, GroupName, MemberName, PlaneName, Reason, ServiceName, SortedMap, Verification,
-    VerificationResult, reasons,
+use crate::controller::limits;
+use crate::domain::{
+    Epoch, GroupName, MemberName, PlaneName, Reason, ServiceName, Verification, VerificationResult,
+    reasons,
 };
-use crate::kernel::ledger::{Evidence, GatewayRoute};
-use crate::kernel::mutants::{self, Mutant};
+use crate::ledger::{Evidence, GatewayRoute};
+use crate::mutants::{self, Mutant};
 
 /// A route whose paths are to be judged.
 pub(crate) struct NewRoute<'a> {
@@ -21,7 +22,7 @@ pub(crate) struct NewRoute<'a> {
     pub(crate) plane: &'a PlaneName,
     pub(crate) epoch: Epoch,
     /// The serials of the zones that hold the route.
-    pub(crate) serials: &'a SortedMap<String, u32>,
+    pub(crate) serials: &'a BTreeMap<String, u32>,
     /// The controllers whose DNS servers may still answer with the old route.
     pub(crate) late_dns_servers: Vec<&'a MemberName>,
     /// For how long evidence has been awaited.

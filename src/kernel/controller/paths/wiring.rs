@@ -1,23 +1,24 @@
 //! The routes and addresses of each group, and how they are checked. All of it follows from the configuration.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use super::location::{Location, Locator, checks_of};
 use super::report::{AddressCheck, HttpCheck, PathCheck};
-use crate::kernel::controller::limits;
-use crate::kernel::domain::{
-    Endpoint, GroupName, HttpProbe, PlaneName, ProbeKind, ProbeTarget, ServiceName, SortedMap,
-    SortedSet,
+use crate::controller::limits;
+use crate::domain::{
+    Endpoint, GroupName, HttpProbe, PlaneName, ProbeKind, ProbeTarget, ServiceName,
 };
-use crate::kernel::health::Check;
-use crate::kernel::ledger::{Cluster, GatewayRoute};
+use crate::health::Check;
+use crate::ledger::{Cluster, GatewayRoute};
 
 /// How users reach one group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct GroupWiring {
     pub(crate) routes: Vec<ServiceName>,
     /// The origins of the zones that have a name for it.
-    pub(crate) zones: SortedSet<String>,
+    pub(crate) zones: BTreeSet<String>,
     /// The addresses and CNAME targets of those names, by plane.
-    pub(crate) addresses: SortedMap<PlaneName, SortedSet<String>>,
+    pub(crate) addresses: BTreeMap<PlaneName, BTreeSet<String>>,
     /// Whether controllers check those of its addresses that no health check covers. Beyond a limit they do not.
     pub(crate) addresses_checked: bool,
 }
@@ -27,9 +28,9 @@ pub(crate) struct GroupWiring {
 pub struct Wiring {
     /// The number of that configuration.
     pub(crate) version: u64,
-    groups: SortedMap<GroupName, GroupWiring>,
+    groups: BTreeMap<GroupName, GroupWiring>,
     address_checks: Vec<AddressCheck>,
-    host_names: SortedSet<String>,
+    host_names: BTreeSet<String>,
 }
 
 impl Wiring {
@@ -74,7 +75,7 @@ impl Wiring {
     }
 
     /// The host names that controllers resolve, to tell which plane an address belongs to.
-    pub const fn host_names(&self) -> &SortedSet<String> {
+    pub const fn host_names(&self) -> &BTreeSet<String> {
         &self.host_names
     }
 }
@@ -138,7 +139,7 @@ fn path_check(check: Option<&Check>, plane: &PlaneName) -> PathCheck {
 pub(crate) fn route_checks(
     config: &Cluster,
     route: &GatewayRoute,
-) -> SortedMap<PlaneName, PathCheck> {
+) -> BTreeMap<PlaneName, PathCheck> {
     let at_upstream = |check: &Check| {
         let mut targets = check.targets.iter();
         targets.any(|(plane, target)| route.upstream.get(plane) == Some(&target.endpoint))
@@ -180,8 +181,8 @@ fn user_ports(
     let routed = routes.flat_map(|route| route.front_door.iter().chain(route.upstream.get(plane)));
     let checked = checks_of(config, name).filter_map(|check| check.targets.get(plane));
     let known = routed.chain(checked.map(|target| &target.endpoint));
-    let ports: SortedSet<u16> = known.map(|endpoint: &Endpoint| endpoint.port).collect();
-    let ports: SortedSet<u16> =
+    let ports: BTreeSet<u16> = known.map(|endpoint: &Endpoint| endpoint.port).collect();
+    let ports: BTreeSet<u16> =
         ports.into_iter().take(limits::PORTS_CHECKED).chain([80, 443]).collect();
     ports.into_iter().collect()
 }

@@ -1,18 +1,17 @@
 //! When the leader asks: while anything speaks against a route and no question is open for its group.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::times::AskTimes;
-use crate::kernel::controller::{Context, Sink, limits};
-use crate::kernel::domain::{
-    GroupName, HealthState, MemberId, Moment, Reason, ServiceName, SortedMap, SortedSet, reasons,
-};
-use crate::kernel::ledger::{self, Command, Evidence, Ledger};
+use crate::controller::{Context, Sink, limits};
+use crate::domain::{GroupName, HealthState, MemberId, Moment, Reason, ServiceName, reasons};
+use crate::ledger::{self, Command, Evidence, Ledger};
 
 /// Pauses between questions about one group.
-#[derive(Clone, Copy, Debug, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct Backoff {
     /// When the last question closed.
     closed: Moment,
@@ -21,14 +20,14 @@ pub(crate) struct Backoff {
 }
 
 /// Which groups the leader asks the observers about, and when.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Questions {
     ask_at: AskTimes,
-    backoff: SortedMap<GroupName, Backoff>,
+    backoff: BTreeMap<GroupName, Backoff>,
     /// The last failed probe or hint against each group's route. The ledger holds neither.
-    suspected: SortedMap<GroupName, (Moment, Reason)>,
+    suspected: BTreeMap<GroupName, (Moment, Reason)>,
     /// Groups in a question that was proposed and is not applied.
-    asking: SortedSet<GroupName>,
+    asking: BTreeSet<GroupName>,
 }
 
 impl Questions {
@@ -50,7 +49,7 @@ impl Questions {
     }
 
     /// Groups whose last question ended without a move.
-    pub(crate) const fn paused(&self) -> &SortedMap<GroupName, Backoff> {
+    pub(crate) const fn paused(&self) -> &BTreeMap<GroupName, Backoff> {
         &self.backoff
     }
 
@@ -76,8 +75,8 @@ impl Questions {
         cx: &Context,
         observer: MemberId,
         services: &[ServiceName],
-    ) -> SortedSet<GroupName> {
-        let mut seen = SortedSet::new();
+    ) -> BTreeSet<GroupName> {
+        let mut seen = BTreeSet::new();
         for service in services {
             let Some(group) = cx.ledger.group_of(service).cloned() else { continue };
             let says = |plane| cx.ledger.voice(observer, service, plane, Evidence::Reports);
@@ -124,7 +123,7 @@ impl Questions {
     /// Asks about every group that is due, in as few questions as the batch allows.
     pub(crate) fn propose_due_questions(&mut self, cx: &Context, out: &mut Sink) {
         // The key orders the questions, so it is the legacy sentence and not the wording.
-        let mut by_reason: SortedMap<String, (Reason, SortedSet<GroupName>)> = SortedMap::new();
+        let mut by_reason: BTreeMap<String, (Reason, BTreeSet<GroupName>)> = BTreeMap::new();
         while let Some(group) = self.ask_at.take_due(cx.now) {
             let open = cx.ledger.groups().get(&group).is_none_or(|g| g.question.is_some());
             if open || self.asking.contains(&group) || cx.ledger.in_flight(&group) {
@@ -134,7 +133,7 @@ impl Questions {
                 Some(why) => {
                     by_reason
                         .entry(why.legacy())
-                        .or_insert_with(|| (why, SortedSet::new()))
+                        .or_insert_with(|| (why, BTreeSet::new()))
                         .1
                         .insert(group);
                 }
@@ -153,13 +152,13 @@ impl Questions {
         &mut self,
         ledger: &Ledger,
         out: &mut Sink,
-        groups: SortedSet<GroupName>,
+        groups: BTreeSet<GroupName>,
         why: &Reason,
     ) {
         let config = ledger.config_version();
         let groups: Vec<GroupName> = groups.into_iter().collect();
         for chunk in groups.chunks(limits::ENTRY_WEIGHT) {
-            let groups: SortedSet<GroupName> = chunk.iter().cloned().collect();
+            let groups: BTreeSet<GroupName> = chunk.iter().cloned().collect();
             self.asking.extend(groups.iter().cloned());
             out.propose(Command::Question { groups, config, why: why.clone() });
         }
@@ -248,7 +247,7 @@ fn is_reported(ledger: &Ledger, group: &GroupName) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::tests::fixture::*;
+    use crate::controller::tests::fixture::*;
 
     #[test]
     fn only_a_suspicion_of_the_active_plane_is_asked_about_and_only_once() {

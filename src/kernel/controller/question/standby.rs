@@ -1,16 +1,18 @@
 //! Groups that could not fail over now, because their other plane is down.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::BTreeSet;
 
-use crate::kernel::domain::{GroupName, PlaneName, Reason, SortedSet, reasons};
-use crate::kernel::ledger::{Evidence, Ledger, failed_checks};
-use crate::kernel::switchover::FailedCheck;
+use serde::{Deserialize, Serialize};
 
-#[derive(Clone, Debug, Default, Encode, Decode)]
-pub(crate) struct Standby(SortedSet<GroupName>);
+use crate::domain::{GroupName, PlaneName, Reason, reasons};
+use crate::ledger::{Evidence, Ledger, failed_checks};
+use crate::switchover::FailedCheck;
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Standby(BTreeSet<GroupName>);
 
 impl Standby {
-    pub(crate) const fn missing(&self) -> &SortedSet<GroupName> {
+    pub(crate) const fn missing(&self) -> &BTreeSet<GroupName> {
         &self.0
     }
 
@@ -51,7 +53,7 @@ pub(crate) fn is_up_by_reports(ledger: &Ledger, group: &GroupName, plane: &Plane
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::tests::fixture::*;
+    use crate::controller::tests::fixture::*;
 
     #[test]
     fn a_standby_is_missed_only_while_the_active_plane_is_up() {

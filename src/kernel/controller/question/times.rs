@@ -1,15 +1,17 @@
 //! Groups to be asked about, and when: looked up by name, and taken in the order of time. A leader looks for what is due in
 //! every turn, and ten thousand groups may wait.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::{BTreeMap, BTreeSet};
 
-use crate::kernel::domain::{GroupName, Moment, SortedMap, SortedSet};
+use serde::{Deserialize, Serialize};
+
+use crate::domain::{GroupName, Moment};
 
 /// Each group stands in both, with the same time.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct AskTimes {
-    of: SortedMap<GroupName, Moment>,
-    order: SortedSet<(Moment, GroupName)>,
+    of: BTreeMap<GroupName, Moment>,
+    order: BTreeSet<(Moment, GroupName)>,
 }
 
 impl AskTimes {

@@ -1,7 +1,7 @@
 //! Of each request: what every member has to know for it, and where to see what became of it.
 
-use crate::kernel::controller::{Action, DrillRequest, ShiftRequest, SwitchRequest};
-use crate::kernel::ledger::{
+use crate::controller::{Action, DrillRequest, ShiftRequest, SwitchRequest};
+use crate::ledger::{
     ALARMS_SINCE, DRILLS_SINCE, DrillCommand, KINDS_SINCE, LEASES_SINCE, MEMBERS_SINCE,
     MONTHS_SINCE, PROPOSER_SINCE, RequestKey, ShiftCommand, TOKENS_SINCE, WATCHED_SINCE,
 };

@@ -1,31 +1,32 @@
 //! Clients' requests: read, or become a command that is sent to the leader until it is settled. A request whose
 //! command may have been logged is never answered "failed": it is *unknown*, with the URL that settles it.
 
+use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
-use biplane_wire::{Decode, Encode, json};
+use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
 use super::configure::{configure_command, resend_after};
 use super::reads::Reads;
 use super::refusals::refusal;
-use crate::kernel::controller::output::{Output, Refusal, RefusalKind, Response};
-use crate::kernel::controller::sink::LeaderAt;
-use crate::kernel::controller::soft_state::SoftState;
-use crate::kernel::controller::switchover::plan::plan;
-use crate::kernel::controller::{Action, ClientRequest, ConfigRequest, SwitchKind, SwitchRequest};
-use crate::kernel::controller::{Context, RequestId, Sink};
-use crate::kernel::domain::bits::hex;
-use crate::kernel::domain::{Moment, SortedMap, pairs};
-use crate::kernel::ledger::{
+use crate::controller::output::{Output, Refusal, RefusalKind, Response};
+use crate::controller::sink::LeaderAt;
+use crate::controller::soft_state::SoftState;
+use crate::controller::switchover::plan::plan;
+use crate::controller::{Action, ClientRequest, ConfigRequest, SwitchKind, SwitchRequest};
+use crate::controller::{Context, RequestId, Sink};
+use crate::domain::bits::hex;
+use crate::domain::{Moment, pairs};
+use crate::ledger::{
     AbortEvacuationCommand, By, ClientKey, Command, EvacuateCommand, InterveneCommand, KEYS_SINCE,
     Ledger, MemberCommand, Move, Outcome, RefusalReason, RequestKey, SteerCommand, SwitchCommand,
     UpgradeCommand, foregone_proposal, outcome_of_key,
 };
-use crate::kernel::switchover::Kind;
+use crate::switchover::Kind;
 
 /// One request under way.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 struct Pending {
     principal: String,
     action: Action,
@@ -39,12 +40,12 @@ struct Pending {
 }
 
 /// The requests that wait for their answer.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Requests {
     counter: u64,
-    pending: SortedMap<RequestId, Pending>,
+    pending: BTreeMap<RequestId, Pending>,
     #[serde(with = "pairs")]
-    by_key: SortedMap<RequestKey, RequestId>,
+    by_key: BTreeMap<RequestKey, RequestId>,
 }
 
 impl Requests {
@@ -294,8 +295,8 @@ fn client_key(ledger: &Ledger, request: &ClientRequest) -> Option<ClientKey> {
         }
         Action::Configure(wish) if wish.dry_run => return None,
         // As for a switch, what a request is based on is not what it asks for.
-        Action::Configure(wish) => json::to_vec(&(&wish.text, &wish.reason)),
-        action => json::to_vec(action),
+        Action::Configure(wish) => serde_json::to_vec(&(&wish.text, &wish.reason)),
+        action => serde_json::to_vec(action),
     };
     Some(ClientKey::new(&request.principal, key, &body.expect("names and words are all JSON")))
 }
@@ -388,9 +389,9 @@ fn body_hash(switch: &SwitchRequest) -> String {
     let SwitchRequest { group, to, kind, reason, accept_loss, overrides, .. } = switch;
     let overrides = overrides.as_ref();
     let body = match (accept_loss, overrides.is_empty()) {
-        (None, true) => json::to_vec(&(group, to, kind, reason)),
-        (Some(loss), true) => json::to_vec(&(group, to, kind, reason, loss)),
-        (loss, false) => json::to_vec(&(group, to, kind, reason, loss, overrides)),
+        (None, true) => serde_json::to_vec(&(group, to, kind, reason)),
+        (Some(loss), true) => serde_json::to_vec(&(group, to, kind, reason, loss)),
+        (loss, false) => serde_json::to_vec(&(group, to, kind, reason, loss, overrides)),
     };
     let body = body.expect("names and words are all JSON");
     hex(&Sha256::digest(body))

@@ -2,12 +2,10 @@
 
 use std::ops::ControlFlow;
 
-use biplane_wire::json;
-
 use super::refusals::{all_know, refusal};
-use crate::kernel::controller::output::{ConfigPlan, Refusal, RefusalKind, Response};
-use crate::kernel::controller::{ConfigRequest, limits};
-use crate::kernel::ledger::{
+use crate::controller::output::{ConfigPlan, Refusal, RefusalKind, Response};
+use crate::controller::{ConfigRequest, limits};
+use crate::ledger::{
     self, Cluster, Command, ConfigCommand, Ledger, RECONFIGURE_SINCE, RequestKey, changes,
 };
 
@@ -70,7 +68,7 @@ fn against_config(ledger: &Ledger, base: u64, new: &Cluster, command: &Command) 
         }
         judged => judged.err(),
     };
-    let bytes = json::to_vec(command).expect("commands hold only text keys: all JSON");
+    let bytes = serde_json::to_vec(command).expect("commands hold only text keys: all JSON");
     if bytes.len() > limits::COMMAND_BYTES {
         let why = format!(
             "the configuration and its text take {} bytes of the log, more than {}",

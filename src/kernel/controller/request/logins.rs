@@ -1,18 +1,18 @@
 //! Failed logins: each node tells the leader how many its API turned away, now and then, so that they stand in the audit
 //! chain and wake somebody.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::controller::alarm::conditions::Conditions;
-use crate::kernel::controller::sink::LeaderAt;
-use crate::kernel::controller::{Context, Sink, limits};
-use crate::kernel::domain::{MemberId, Moment, reasons};
-use crate::kernel::ledger::{self, ALARMS_SINCE, AlarmKind, Command};
+use crate::controller::alarm::conditions::Conditions;
+use crate::controller::sink::LeaderAt;
+use crate::controller::{Context, Sink, limits};
+use crate::domain::{MemberId, Moment, reasons};
+use crate::ledger::{self, ALARMS_SINCE, AlarmKind, Command};
 
 const DAY_MS: u64 = 86_400_000;
 
 /// What is not in the log yet.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Logins {
     count: u64,
     from: String,

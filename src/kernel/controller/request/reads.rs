@@ -5,19 +5,19 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::consensus::ReadContext;
-use crate::kernel::controller::{Context, RequestId, limits};
-use crate::kernel::domain::{Incarnation, Moment};
-use crate::kernel::mutants::{self, Mutant};
+use crate::consensus::ReadContext;
+use crate::controller::{Context, RequestId, limits};
+use crate::domain::{Incarnation, Moment};
+use crate::mutants::{self, Mutant};
 
 /// If a round of reads has no answer after this time, another one begins beside it, under a new context.
 const ROUND_EVERY: Duration = Duration::from_millis(100);
 /// Most rounds of reads whose answers are awaited. The requests of an older one pass to the round after it.
 const ROUNDS_MAX: usize = 32;
 
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 struct Round {
     context: ReadContext,
     began: Moment,
@@ -25,7 +25,7 @@ struct Round {
 }
 
 /// Rounds of reads.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Reads {
     counter: u64,
     /// For the next round.
@@ -144,7 +144,7 @@ impl Reads {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::tests::fixture::*;
+    use crate::controller::tests::fixture::*;
 
     #[test]
     fn a_late_answer_confirms_only_the_requests_that_came_before_its_round() {

@@ -1,9 +1,9 @@
 //! What the ledger refuses, in words for people: what to do next.
 
-use crate::kernel::controller::{Refusal, RefusalKind};
-use crate::kernel::domain::{Field, GroupName, RuleName, nearest};
-use crate::kernel::ledger::{Ledger, RefusalReason};
-use crate::kernel::policy::Hold;
+use crate::controller::{Refusal, RefusalKind};
+use crate::domain::{Field, GroupName, RuleName, nearest};
+use crate::ledger::{Ledger, RefusalReason};
+use crate::policy::Hold;
 
 /// A refusal of the ledger, with the name that was probably meant.
 pub(crate) fn refusal(ledger: &Ledger, reason: &RefusalReason) -> Refusal {

@@ -6,13 +6,13 @@ use std::time::Duration;
 use super::action::needs;
 use super::clients::repeated;
 use super::refusals::all_know;
-use crate::kernel::controller::gateway::silent::gateway_lives;
-use crate::kernel::controller::lease::holders::{answer_renewals, too_many_groups};
-use crate::kernel::controller::member::raising::against_finish;
-use crate::kernel::controller::{
+use crate::controller::gateway::silent::gateway_lives;
+use crate::controller::lease::holders::{answer_renewals, too_many_groups};
+use crate::controller::member::raising::against_finish;
+use crate::controller::{
     Action, ClientRequest, Controller, Refusal, RefusalKind, RequestId, Response, View, limits,
 };
-use crate::kernel::drill::DrillKind;
+use crate::drill::DrillKind;
 
 impl Controller {
     pub(crate) fn on_request(&mut self, request: ClientRequest) {

@@ -3,26 +3,27 @@
 //! Gateways count anew for each epoch of a route, and say all that they counted: so every member knows as much, and a new leader goes on
 //! where the old one was.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::BTreeMap;
 
-use crate::kernel::controller::peer::PeerMessage;
-use crate::kernel::controller::{Context, GatewayReport, Sink, SoFar, limits};
-use crate::kernel::domain::{
-    Epoch, GatewayName, GroupName, LedgerTime, Moment, Reason, Reasons, Route, ShiftId, SortedMap,
-    reasons,
+use serde::{Deserialize, Serialize};
+
+use crate::controller::peer::PeerMessage;
+use crate::controller::{Context, GatewayReport, Sink, SoFar, limits};
+use crate::domain::{
+    Epoch, GatewayName, GroupName, LedgerTime, Moment, Reason, Reasons, Route, ShiftId, reasons,
 };
-use crate::kernel::ledger::{Command, DRILLS_SINCE, Ledger};
-use crate::kernel::mutants::{self, Mutant};
-use crate::kernel::shift::{
+use crate::ledger::{Command, DRILLS_SINCE, Ledger};
+use crate::mutants::{self, Mutant};
+use crate::shift::{
     Compared, Found, Look, Seen, Shift, State, Tally, Traffic, Windows, limits as of_shifts,
     needed, worse,
 };
 
 /// What each gateway said last of the groups that are shifted.
-type Heard = SortedMap<GatewayName, SortedMap<GroupName, Traffic>>;
+type Heard = BTreeMap<GatewayName, BTreeMap<GroupName, Traffic>>;
 
 /// The windows of one step.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 struct Sampled {
     epoch: Epoch,
     /// When the last window ended.
@@ -53,13 +54,13 @@ impl Sampled {
 }
 
 /// What is known of the traffic of shifted groups.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Shifting {
     heard: Heard,
     /// Of which step this leader has said how the planes compare, and when.
-    told: SortedMap<ShiftId, (Epoch, Moment)>,
+    told: BTreeMap<ShiftId, (Epoch, Moment)>,
     /// What was counted of each step, window by window.
-    sampled: SortedMap<ShiftId, Sampled>,
+    sampled: BTreeMap<ShiftId, Sampled>,
 }
 
 impl Shifting {
@@ -110,7 +111,7 @@ impl Shifting {
         &mut self,
         cx: &Context,
         gateway: GatewayName,
-        mut traffic: SortedMap<GroupName, Traffic>,
+        mut traffic: BTreeMap<GroupName, Traffic>,
     ) {
         let (shifts, drills) = (&cx.ledger.shifts().live, &cx.ledger.drills().live);
         traffic.retain(|group, _| shifts.contains_key(group) || drills.contains_key(group));
@@ -170,7 +171,7 @@ impl Shifting {
     }
 
     /// What was counted since each shift's last step.
-    pub(crate) fn counted_so_far(&self, ledger: &Ledger) -> SortedMap<ShiftId, SoFar> {
+    pub(crate) fn counted_so_far(&self, ledger: &Ledger) -> BTreeMap<ShiftId, SoFar> {
         let shifts = ledger.shifts();
         let live = shifts.running();
         let so_far = live.filter_map(|shift| {
@@ -253,8 +254,8 @@ fn too_few_samples(shift: &Shift, wanted: u64, home: &Tally, to: &Tally) -> Reas
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::ShiftRequest;
-    use crate::kernel::controller::tests::fixture::*;
+    use crate::controller::ShiftRequest;
+    use crate::controller::tests::fixture::*;
 
     #[test]
     fn a_step_is_judged_once_by_what_gateways_counted() {

@@ -1,10 +1,10 @@
 //! Shifts, as people see them: what one would do, and how it goes.
 
-use crate::kernel::controller::{ShiftPlan, ShiftReport, View};
-use crate::kernel::domain::{GroupName, Reason, ShiftId, reasons};
-use crate::kernel::ledger::{self, Evidence, Ledger};
-use crate::kernel::mutants::{self, Mutant};
-use crate::kernel::shift::{Shift, State};
+use crate::controller::{ShiftPlan, ShiftReport, View};
+use crate::domain::{GroupName, Reason, ShiftId, reasons};
+use crate::ledger::{self, Evidence, Ledger};
+use crate::mutants::{self, Mutant};
+use crate::shift::{Shift, State};
 
 impl View {
     /// What a shift of this group would do now; nothing for an unknown group.

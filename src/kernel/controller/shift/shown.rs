@@ -1,13 +1,13 @@
 //! Shifts, as people see them.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{GroupName, PlaneName};
-use crate::kernel::schema::JsonSchema;
-use crate::kernel::shift::{Seen, Shift};
+use crate::domain::{GroupName, PlaneName};
+use crate::shift::{Seen, Shift};
 
 /// What a shift would do now.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct ShiftPlan {
     /// The group.
     pub group: GroupName,
@@ -25,7 +25,8 @@ pub struct ShiftPlan {
 }
 
 /// What gateways have counted of both planes since the step of a shift began.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct SoFar {
     /// Of the plane that the users come from.
     pub home: Seen,
@@ -36,7 +37,8 @@ pub struct SoFar {
 }
 
 /// A shift, and how it goes now: `GET /v1/shifts/{id}`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct ShiftReport {
     /// The shift.
     #[serde(flatten)]

@@ -3,14 +3,14 @@
 use std::ops::Bound;
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::controller::question::ask::Questions;
-use crate::kernel::controller::{Context, Sink, limits};
-use crate::kernel::domain::{AskId, Reason, reasons};
-use crate::kernel::ledger::{ApprovalRequest, AskState, Command, Evidence, Ledger};
+use crate::controller::question::ask::Questions;
+use crate::controller::{Context, Sink, limits};
+use crate::domain::{AskId, Reason, reasons};
+use crate::ledger::{ApprovalRequest, AskState, Command, Evidence, Ledger};
 
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Approvals {
     /// The next look continues after this request.
     looked_at: Option<AskId>,
@@ -76,9 +76,9 @@ fn why_over(ledger: &Ledger, ask: &ApprovalRequest) -> Option<Reason> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::tests::fixture::*;
-    use crate::kernel::ledger::Move;
-    use crate::kernel::policy::Mode;
+    use crate::controller::tests::fixture::*;
+    use crate::ledger::Move;
+    use crate::policy::Mode;
 
     #[test]
     fn a_request_ends_when_the_active_plane_recovers() {

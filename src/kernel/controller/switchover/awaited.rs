@@ -1,19 +1,20 @@
 //! Whom each verification still waits for. Only the leader knows; it tells the others, so that every controller can show it.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::controller::peer::PeerMessage;
-use crate::kernel::controller::{Context, Sink, limits};
-use crate::kernel::domain::{Moment, SortedMap, SwitchoverId};
-use crate::kernel::ledger::HEALTH_SINCE;
+use crate::controller::peer::PeerMessage;
+use crate::controller::{Context, Sink, limits};
+use crate::domain::{Moment, SwitchoverId};
+use crate::ledger::HEALTH_SINCE;
 
 /// By switchover: the DNS servers, gateways and public endpoints that do not show its route yet, in words.
-pub(crate) type AwaitedShown = SortedMap<SwitchoverId, Vec<String>>;
+pub(crate) type AwaitedShown = BTreeMap<SwitchoverId, Vec<String>>;
 
 /// What the leader said last.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Awaited {
     shown: Arc<AwaitedShown>,
     next_look: Moment,

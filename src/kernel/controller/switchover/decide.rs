@@ -1,17 +1,17 @@
 //! When the leader decides: ballots changed, or time passed for a decision that is held.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
 
 use super::steps::Steps;
-use crate::kernel::controller::{Context, Level, Sink, limits};
-use crate::kernel::domain::{
-    GroupName, LedgerTime, QuestionId, ServiceName, SortedMap, SortedSet, reasons,
-};
-use crate::kernel::ledger::{self, ALARMS_SINCE, Command, Evidence, Ledger, Move};
-use crate::kernel::policy::{Decision, Hold};
+use crate::controller::{Context, Level, Sink, limits};
+use crate::domain::{GroupName, LedgerTime, QuestionId, ServiceName, reasons};
+use crate::ledger::{self, ALARMS_SINCE, Command, Evidence, Ledger, Move};
+use crate::policy::{Decision, Hold};
 
 /// A decision that is held.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Held {
     /// Ballots are on their way: only they, or the end of the time for them, change anything.
     Voting(LedgerTime),
@@ -20,24 +20,24 @@ pub(crate) enum Held {
 }
 
 /// Turns ballots into moves, approval requests or holds.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Decisions {
     /// Groups whose ballots changed.
-    dirty: SortedSet<GroupName>,
+    dirty: BTreeSet<GroupName>,
     /// Groups with an open question whose decision is held.
-    held: SortedMap<GroupName, Held>,
+    held: BTreeMap<GroupName, Held>,
     /// When they were last checked because the ledger's time moved.
     held_looked_at: LedgerTime,
     /// Groups in an approval request that was proposed and is not applied.
-    asking_people: SortedSet<GroupName>,
+    asking_people: BTreeSet<GroupName>,
     /// Moves that need an approval request in this turn.
-    to_ask: SortedMap<QuestionId, Vec<Move>>,
+    to_ask: BTreeMap<QuestionId, Vec<Move>>,
     /// Groups in a decision that was proposed and is not applied.
-    deciding: SortedSet<GroupName>,
+    deciding: BTreeSet<GroupName>,
 }
 
 impl Decisions {
-    pub(crate) const fn held(&self) -> &SortedMap<GroupName, Held> {
+    pub(crate) const fn held(&self) -> &BTreeMap<GroupName, Held> {
         &self.held
     }
 
@@ -95,7 +95,7 @@ impl Decisions {
 
     pub(crate) fn decide(&mut self, cx: &Context, out: &mut Sink, steps: &mut Steps) {
         let dirty = std::mem::take(&mut self.dirty);
-        let mut moves: SortedMap<QuestionId, Vec<Move>> = SortedMap::new();
+        let mut moves: BTreeMap<QuestionId, Vec<Move>> = BTreeMap::new();
         for group in dirty {
             if let Some((question, moved)) = self.decide_group(cx, out, steps, &group) {
                 self.deciding.insert(group);
@@ -255,9 +255,9 @@ fn voting_until(cx: &Context, question: QuestionId, decision: &Decision) -> Opti
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::alarm::watch::held_groups;
-    use crate::kernel::controller::question::ask::Questions;
-    use crate::kernel::controller::tests::fixture::*;
+    use crate::controller::alarm::watch::held_groups;
+    use crate::controller::question::ask::Questions;
+    use crate::controller::tests::fixture::*;
 
     fn decide(f: &mut Fixture, decisions: &mut Decisions) {
         decisions.on_asked(&shop());
@@ -313,7 +313,7 @@ mod tests {
     fn so_many_groups_that_may_be_held_are_judged_in_one_look() {
         let judged = limits::HELD_LOOKED_AT;
         for groups in [judged, judged + 1] {
-            let f = Fixture::new(many(groups, crate::kernel::policy::Mode::Auto));
+            let f = Fixture::new(many(groups, crate::policy::Mode::Auto));
             let (decisions, mut questions) = (holding(groups), Questions::default());
             assert_eq!(held_groups(&f.cx.ledger, &questions, &decisions).len(), judged);
             for (name, group) in &f.cx.file.groups {

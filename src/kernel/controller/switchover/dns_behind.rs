@@ -1,17 +1,17 @@
 //! DNS servers that had not followed a switch when it was done. The leader asks each of them until it shows the route, and
 //! people are told of it meanwhile. The record of the switchover names them, so the next leader goes on.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::BTreeMap;
 
-use crate::kernel::controller::retry::Retry;
-use crate::kernel::controller::{Context, Effect, Receipt, ReceiptOutcome, Sink, limits};
-use crate::kernel::domain::{
-    Epoch, GroupName, MemberId, Moment, PlaneName, Reason, SortedMap, SwitchoverId, reasons,
-};
-use crate::kernel::ledger::{Ledger, WATCHED_SINCE};
+use serde::{Deserialize, Serialize};
+
+use crate::controller::retry::Retry;
+use crate::controller::{Context, Effect, Receipt, ReceiptOutcome, Sink, limits};
+use crate::domain::{Epoch, GroupName, MemberId, Moment, PlaneName, Reason, SwitchoverId, reasons};
+use crate::ledger::{Ledger, WATCHED_SINCE};
 
 /// What a server said last.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum DnsAnswer {
     /// It was not asked yet.
     Nothing,
@@ -24,7 +24,7 @@ enum DnsAnswer {
 }
 
 /// One server.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 struct Late {
     /// Of the newest of the switchovers that it had not followed.
     switchover: SwitchoverId,
@@ -34,9 +34,9 @@ struct Late {
 }
 
 /// The DNS servers that the leader keeps asking.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct DnsBehind {
-    late: SortedMap<MemberId, Late>,
+    late: BTreeMap<MemberId, Late>,
     /// Whether this leader has looked at the switchovers of those before it.
     taken_over: bool,
 }
@@ -142,8 +142,8 @@ impl DnsBehind {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::tests::fixture::*;
-    use crate::kernel::switchover::{Kind, State};
+    use crate::controller::tests::fixture::*;
+    use crate::switchover::{Kind, State};
 
     #[test]
     fn a_new_leader_asks_a_late_server_until_it_shows_the_route() {

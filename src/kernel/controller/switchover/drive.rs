@@ -8,16 +8,16 @@ use super::precheck::{Precheck, Prechecks};
 use super::steps::Steps;
 use super::verify::Verifying;
 use super::witnesses::Witnesses;
-use crate::kernel::controller::lease::fence::Fencing;
-use crate::kernel::controller::lease::waits::LeaseWaits;
-use crate::kernel::controller::question::ask::Questions;
-use crate::kernel::controller::question::standby::is_up_by_reports;
-use crate::kernel::controller::{Context, Sink, limits};
-use crate::kernel::domain::{Moment, QuestionId, Reason, reasons};
-use crate::kernel::health::Verdict;
-use crate::kernel::ledger::{self, Evidence};
-use crate::kernel::mutants::{self, Mutant};
-use crate::kernel::switchover::{Event, Hook, Kind, State, Switchover};
+use crate::controller::lease::fence::Fencing;
+use crate::controller::lease::waits::LeaseWaits;
+use crate::controller::question::ask::Questions;
+use crate::controller::question::standby::is_up_by_reports;
+use crate::controller::{Context, Sink, limits};
+use crate::domain::{Moment, QuestionId, Reason, reasons};
+use crate::health::Verdict;
+use crate::ledger::{self, Evidence};
+use crate::mutants::{self, Mutant};
+use crate::switchover::{Event, Hook, Kind, State, Switchover};
 
 /// What the ballots say of the target of a switchover that fences.
 enum Target {
@@ -268,7 +268,7 @@ impl Driver<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::tests::fixture::*;
+    use crate::controller::tests::fixture::*;
 
     #[test]
     fn ballots_on_the_target_decide_a_planned_switchover() {

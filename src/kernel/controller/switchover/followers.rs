@@ -5,9 +5,9 @@
 
 use std::time::Duration;
 
-use crate::kernel::controller::gateway::registry::{Behind, GatewayHeard, Gateways};
-use crate::kernel::controller::{Context, limits};
-use crate::kernel::domain::{Epoch, GatewayName, GroupName, Reason, reasons};
+use crate::controller::gateway::registry::{Behind, GatewayHeard, Gateways};
+use crate::controller::{Context, limits};
+use crate::domain::{Epoch, GatewayName, GroupName, Reason, reasons};
 
 /// How gateways follow the route of one switchover.
 #[derive(Default)]

@@ -1,21 +1,22 @@
 //! Programs of switchovers: the leader has them run on its own host, and logs what came of them. A new leader runs what has no
 //! receipt again, so a program may be run twice for one switchover; its id says so.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::steps::Steps;
-use crate::kernel::controller::lease::waits::LeaseWaits;
-use crate::kernel::controller::retry::Retry;
-use crate::kernel::controller::{Context, Sink, limits};
-use crate::kernel::controller::{Effect, HookOrder, Level, Receipt, ReceiptOutcome};
-use crate::kernel::domain::{Field, Moment, Reason, SortedMap, SwitchoverId, reasons};
-use crate::kernel::ledger::{self, Command, HookReceipt, Ledger};
-use crate::kernel::switchover::{Hook, Replication, State, Switchover, parse_lag};
+use crate::controller::lease::waits::LeaseWaits;
+use crate::controller::retry::Retry;
+use crate::controller::{Context, Sink, limits};
+use crate::controller::{Effect, HookOrder, Level, Receipt, ReceiptOutcome};
+use crate::domain::{Field, Moment, Reason, SwitchoverId, reasons};
+use crate::ledger::{self, Command, HookReceipt, Ledger};
+use crate::switchover::{Hook, Replication, State, Switchover, parse_lag};
 
 /// One that runs, or was tried.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 struct Running {
     hook: Hook,
     /// Of `replication`: the entry that fenced.
@@ -40,9 +41,9 @@ pub(crate) enum CatchUp {
 }
 
 /// The current hook of each switchover.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct RunningHooks {
-    by_switchover: SortedMap<SwitchoverId, Running>,
+    by_switchover: BTreeMap<SwitchoverId, Running>,
 }
 
 impl RunningHooks {
@@ -253,8 +254,8 @@ pub(crate) fn receipt_of(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::tests::fixture::*;
-    use crate::kernel::switchover::Kind;
+    use crate::controller::tests::fixture::*;
+    use crate::switchover::Kind;
 
     #[test]
     fn a_hook_whose_receipt_is_lost_runs_again_and_only_the_new_receipt_counts() {

@@ -3,21 +3,21 @@
 //! A gateway's word is an outsider's: it stands in the record, and decides nothing. Every member hears every gateway, so whoever leads
 //! when a switchover has ended can say it.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::controller::gateway::registry::Gateways;
-use crate::kernel::controller::peer::PeerMessage;
-use crate::kernel::controller::{Context, GatewayReport, Sink, limits};
-use crate::kernel::domain::{GatewayName, GroupName, Incarnation, Moment, SortedMap, SwitchoverId};
-use crate::kernel::ledger::{Command, DRILLS_SINCE, Ledger};
+use crate::controller::gateway::registry::Gateways;
+use crate::controller::peer::PeerMessage;
+use crate::controller::{Context, GatewayReport, Sink, limits};
+use crate::domain::{GatewayName, GroupName, Incarnation, Moment, SwitchoverId};
+use crate::ledger::{Command, DRILLS_SINCE, Ledger};
 
 /// Of one group: how many connections were lost until when, since this process began. The oldest is from before all that is asked about.
 type Counts = VecDeque<(Moment, u64)>;
 
 /// A switchover whose losses are not in the ledger yet.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 struct Open {
     group: GroupName,
     /// What was lost before it.
@@ -29,18 +29,18 @@ struct Open {
 }
 
 /// What a gateway said last.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 struct Said {
     incarnation: Incarnation,
-    lost: SortedMap<GroupName, u64>,
+    lost: BTreeMap<GroupName, u64>,
 }
 
 /// What gateways lost, and for whom it is counted.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Losses {
-    said: SortedMap<GatewayName, Said>,
-    counts: SortedMap<GroupName, Counts>,
-    open: SortedMap<SwitchoverId, Open>,
+    said: BTreeMap<GatewayName, Said>,
+    counts: BTreeMap<GroupName, Counts>,
+    open: BTreeMap<SwitchoverId, Open>,
     /// When it is looked at next whom to forget.
     look_at: Moment,
 }
@@ -133,7 +133,7 @@ impl Losses {
         cx: &Context,
         gateway: GatewayName,
         incarnation: Incarnation,
-        mut lost: SortedMap<GroupName, u64>,
+        mut lost: BTreeMap<GroupName, u64>,
     ) {
         lost.retain(|group, _| cx.ledger.routes().contains_key(group));
         self.heard(cx.now, gateway, Said { incarnation, lost });

@@ -1,14 +1,14 @@
 //! The dry run of a switch: what would happen, what is in the way, and what a person should know before.
 
-use crate::kernel::controller::compare::advice;
-use crate::kernel::controller::compare::shown::Advice;
-use crate::kernel::controller::lease::holders::Holders;
-use crate::kernel::controller::request::refusals::refusal;
-use crate::kernel::controller::soft_state::SoftState;
-use crate::kernel::controller::{Context, Plan, Response};
-use crate::kernel::ledger::{self, By, Evidence, Move, RefusalReason, SwitchCommand};
-use crate::kernel::policy::{Facts, WhenBothDown};
-use crate::kernel::switchover::{
+use crate::controller::compare::advice;
+use crate::controller::compare::shown::Advice;
+use crate::controller::lease::holders::Holders;
+use crate::controller::request::refusals::refusal;
+use crate::controller::soft_state::SoftState;
+use crate::controller::{Context, Plan, Response};
+use crate::ledger::{self, By, Evidence, Move, RefusalReason, SwitchCommand};
+use crate::policy::{Facts, WhenBothDown};
+use crate::switchover::{
     FORCED_STEPS, FORCED_STEPS_EXCLUSIVE, Kind, PLANNED_STEPS, PLANNED_STEPS_EXCLUSIVE,
 };
 

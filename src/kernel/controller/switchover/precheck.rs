@@ -1,15 +1,15 @@
 //! Prechecks: fresh ballots must confirm the target before a switchover moves users.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::{BTreeMap, BTreeSet};
 
-use crate::kernel::controller::question::ask::Questions;
-use crate::kernel::controller::{Context, Sink, limits};
-use crate::kernel::domain::{
-    GroupName, Moment, QuestionId, Reason, SortedMap, SortedSet, SwitchoverId, reasons,
-};
-use crate::kernel::health::Verdict;
-use crate::kernel::ledger::{Evidence, Ledger};
-use crate::kernel::switchover::{Kind, Switchover};
+use serde::{Deserialize, Serialize};
+
+use crate::controller::question::ask::Questions;
+use crate::controller::{Context, Sink, limits};
+use crate::domain::{GroupName, Moment, QuestionId, Reason, SwitchoverId, reasons};
+use crate::health::Verdict;
+use crate::ledger::{Evidence, Ledger};
+use crate::switchover::{Kind, Switchover};
 
 /// What the ballots say of a switchover that is being prechecked.
 pub(crate) enum Precheck {
@@ -18,15 +18,15 @@ pub(crate) enum Precheck {
     Failed(Reason),
 }
 
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Prechecks {
     /// Switchovers for which this leader has asked.
-    asked: SortedSet<SwitchoverId>,
+    asked: BTreeSet<SwitchoverId>,
     /// Groups to ask about in this turn.
-    to_ask: SortedSet<GroupName>,
+    to_ask: BTreeSet<GroupName>,
     /// When a path to the target of a switchover was first seen to be broken.
     #[serde(default)]
-    unreachable: SortedMap<SwitchoverId, Moment>,
+    unreachable: BTreeMap<SwitchoverId, Moment>,
 }
 
 impl Prechecks {
@@ -105,9 +105,9 @@ impl Prechecks {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::tests::fixture::*;
-    use crate::kernel::ledger::Command;
-    use crate::kernel::switchover::State;
+    use crate::controller::tests::fixture::*;
+    use crate::ledger::Command;
+    use crate::switchover::State;
 
     #[test]
     fn a_precheck_asks_once_and_fails_if_the_question_closes_unanswered() {

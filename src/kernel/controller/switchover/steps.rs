@@ -1,16 +1,14 @@
 //! The work queue of switchovers. Each step is proposed once, until it is applied or refused.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::controller::Sink;
-use crate::kernel::domain::{
-    GroupName, QuestionId, Reason, SortedMap, SortedSet, SwitchoverId, Verification,
-};
-use crate::kernel::ledger::{Command, FenceProof, Ledger};
-
-use crate::kernel::switchover::Event;
+use crate::controller::Sink;
+use crate::domain::{GroupName, QuestionId, Reason, SwitchoverId, Verification};
+use crate::ledger::{Command, FenceProof, Ledger};
+use crate::switchover::Event;
 
 /// How a verification ends.
 #[derive(Debug)]
@@ -22,11 +20,11 @@ pub(crate) struct Conclusion {
     pub(crate) verification: Option<Verification>,
 }
 
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Steps {
     /// Switchovers to drive in the next turn.
-    due: SortedSet<SwitchoverId>,
-    proposed: SortedMap<SwitchoverId, SortedSet<Event>>,
+    due: BTreeSet<SwitchoverId>,
+    proposed: BTreeMap<SwitchoverId, BTreeSet<Event>>,
 }
 
 impl Steps {
@@ -43,7 +41,7 @@ impl Steps {
         self.due.extend(ledger.groups().get(group).and_then(|state| state.switchover));
     }
 
-    pub(crate) fn take_due(&mut self) -> SortedSet<SwitchoverId> {
+    pub(crate) fn take_due(&mut self) -> BTreeSet<SwitchoverId> {
         std::mem::take(&mut self.due)
     }
 
@@ -109,7 +107,7 @@ impl Steps {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::tests::fixture::*;
+    use crate::controller::tests::fixture::*;
 
     #[test]
     fn a_step_is_proposed_once_and_a_refusal_queues_it_again() {

@@ -7,38 +7,39 @@
 //!
 //! Then the paths of users are judged by `paths::verdict`. The switchover is verified only if each has shown that the new plane serves.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::awaited::AwaitedShown;
 use super::followers::{Followers, followers};
 use super::steps::{Conclusion, Steps};
 use super::witnesses::Witnesses;
-use crate::kernel::controller::member::peers::Peers;
-use crate::kernel::controller::paths::survey::Survey;
-use crate::kernel::controller::paths::verdict::{Judged, NewRoute};
-use crate::kernel::controller::question::standby::is_up_by_reports;
-use crate::kernel::controller::{Context, Effect, EffectId, Receipt, ReceiptOutcome, Sink, limits};
-use crate::kernel::domain::{
-    Endpoint, GroupName, MemberId, MemberName, Moment, ProbeTarget, Quorum, Reason, SortedMap,
-    SortedSet, SwitchoverId, Verification, VerificationResult, pairs, reasons,
+use crate::controller::member::peers::Peers;
+use crate::controller::paths::survey::Survey;
+use crate::controller::paths::verdict::{Judged, NewRoute};
+use crate::controller::question::standby::is_up_by_reports;
+use crate::controller::{Context, Effect, EffectId, Receipt, ReceiptOutcome, Sink, limits};
+use crate::domain::{
+    Endpoint, GroupName, MemberId, MemberName, Moment, ProbeTarget, Quorum, Reason, SwitchoverId,
+    Verification, VerificationResult, pairs, reasons,
 };
-use crate::kernel::health::limits::TRAVEL;
-use crate::kernel::ledger::{Cluster, Ledger};
-use crate::kernel::mutants::{self, Mutant};
-use crate::kernel::switchover::{Event, Kind, Switchover};
+use crate::health::limits::TRAVEL;
+use crate::ledger::{Cluster, Ledger};
+use crate::mutants::{self, Mutant};
+use crate::switchover::{Event, Kind, Switchover};
 
 /// One thing to be asked.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 enum Vantage {
     Dns(MemberId, String),
     FrontDoor(Endpoint),
 }
 
 /// One switchover that is being verified.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 struct Running {
     /// The leader had applied so much when it began: with that the route, whatever was decided before.
     since: u64,
@@ -47,36 +48,36 @@ struct Running {
     /// Everybody who is asked.
     vantages: Arc<[Vantage]>,
     /// Answered as hoped.
-    good: SortedSet<Vantage>,
+    good: BTreeSet<Vantage>,
     /// The serials of the group's zones, which secondaries must reach.
     #[serde(default)]
-    serials: SortedMap<String, u32>,
+    serials: BTreeMap<String, u32>,
     /// The members at whose DNS address nothing listens. They send no user anywhere.
     #[serde(default)]
-    absent: SortedSet<MemberId>,
+    absent: BTreeSet<MemberId>,
     /// Why a front door was not open when it was asked last.
-    shut: SortedMap<String, String>,
+    shut: BTreeMap<String, String>,
     /// Being asked, or not to be asked again before.
     #[serde(with = "pairs")]
-    not_before: SortedMap<Vantage, Moment>,
+    not_before: BTreeMap<Vantage, Moment>,
     /// The effect by which each was asked last.
     #[serde(with = "pairs")]
-    asked_by: SortedMap<Vantage, EffectId>,
+    asked_by: BTreeMap<Vantage, EffectId>,
 }
 
 /// The switchovers that are being verified.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Verifying {
-    running: SortedMap<SwitchoverId, Running>,
+    running: BTreeMap<SwitchoverId, Running>,
     /// Of them, those that something came for.
-    touched: SortedSet<SwitchoverId>,
+    touched: BTreeSet<SwitchoverId>,
     /// Of them, those that wait for a place among the effects.
-    starved: SortedSet<SwitchoverId>,
+    starved: BTreeSet<SwitchoverId>,
     /// When all of them are looked at.
     round: Option<Moment>,
     /// By group, of this configuration.
-    vantages: (u64, SortedMap<GroupName, Arc<[Vantage]>>),
-    effects: SortedMap<EffectId, (SwitchoverId, Vantage)>,
+    vantages: (u64, BTreeMap<GroupName, Arc<[Vantage]>>),
+    effects: BTreeMap<EffectId, (SwitchoverId, Vantage)>,
 }
 
 /// How far a verification has come.
@@ -140,14 +141,14 @@ impl Verifying {
         let serial = |zone: &String| Some((zone.clone(), *cx.ledger.serials().get(zone)?));
         let running = Running {
             serials: zones.filter_map(serial).collect(),
-            absent: SortedSet::new(),
+            absent: BTreeSet::new(),
             since: cx.ledger.index(),
             started: vantages.is_empty().then_some(cx.now),
             vantages,
-            good: SortedSet::new(),
-            shut: SortedMap::new(),
-            not_before: SortedMap::new(),
-            asked_by: SortedMap::new(),
+            good: BTreeSet::new(),
+            shut: BTreeMap::new(),
+            not_before: BTreeMap::new(),
+            asked_by: BTreeMap::new(),
         };
         self.running.insert(id, running);
         self.touch(id);
@@ -479,15 +480,15 @@ fn enough(serving: usize) -> usize {
 }
 
 /// Everybody who is asked about each group: each member that serves DNS for its names, and the front doors of its routes.
-fn all_vantages(config: &Cluster) -> SortedMap<GroupName, Arc<[Vantage]>> {
-    let mut names: SortedMap<&GroupName, Vec<&String>> = SortedMap::new();
+fn all_vantages(config: &Cluster) -> BTreeMap<GroupName, Arc<[Vantage]>> {
+    let mut names: BTreeMap<&GroupName, Vec<&String>> = BTreeMap::new();
     for name in config.zones.values().flat_map(|zone| &zone.names) {
         let names = names.entry(&name.group).or_default();
         if names.len() < limits::VERIFY_NAMES {
             names.push(&name.name);
         }
     }
-    let mut vantages: SortedMap<GroupName, Vec<Vantage>> = SortedMap::new();
+    let mut vantages: BTreeMap<GroupName, Vec<Vantage>> = BTreeMap::new();
     for (group, names) in names {
         let of = |name: &String| {
             config.serving().map(|member| Vantage::Dns(member.id, name.clone())).collect()
@@ -505,9 +506,9 @@ fn all_vantages(config: &Cluster) -> SortedMap<GroupName, Arc<[Vantage]>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::tests::fixture::*;
-    use crate::kernel::ledger::Command;
-    use crate::kernel::switchover::State;
+    use crate::controller::tests::fixture::*;
+    use crate::ledger::Command;
+    use crate::switchover::State;
 
     fn begun(cluster: Cluster) -> (Fixture, Verifying) {
         let (mut f, mut verifying) = (Fixture::new(cluster), Verifying::default());
@@ -538,7 +539,7 @@ mod tests {
 
     #[test]
     fn who_has_applied_the_decision_and_not_the_route_does_not_show_it() {
-        let (mut f, mut verifying) = begun(Cluster { zones: SortedMap::new(), ..shared() });
+        let (mut f, mut verifying) = begun(Cluster { zones: BTreeMap::new(), ..shared() });
         let (id, mut peers) = (f.switchover().id, Peers::default());
         for (applied, step) in [(id.index + 1, None), (f.cx.ledger.index(), Some(Event::Verified))]
         {

@@ -1,12 +1,12 @@
 //! The parts of a controller that know whether users follow a route.
 
-use crate::kernel::controller::Context;
-use crate::kernel::controller::gateway::registry::Gateways;
-use crate::kernel::controller::member::peers::Peers;
-use crate::kernel::controller::paths::registry::Paths;
-use crate::kernel::controller::paths::survey::Survey;
-use crate::kernel::controller::soft_state::SoftState;
-use crate::kernel::ledger::EVIDENCE_SINCE;
+use crate::controller::Context;
+use crate::controller::gateway::registry::Gateways;
+use crate::controller::member::peers::Peers;
+use crate::controller::paths::registry::Paths;
+use crate::controller::paths::survey::Survey;
+use crate::controller::soft_state::SoftState;
+use crate::ledger::EVIDENCE_SINCE;
 
 #[derive(Clone, Copy)]
 pub(crate) struct Witnesses<'a> {

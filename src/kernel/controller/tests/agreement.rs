@@ -1,8 +1,8 @@
 //! States that differ, formats and rules that are not known.
 
 use super::*;
-use crate::kernel::controller::member::agreement::Agreement;
-use crate::kernel::ledger::{Command, Envelope, FORMAT, Ledger, RULESET};
+use crate::controller::member::agreement::Agreement;
+use crate::ledger::{Command, Envelope, FORMAT, Ledger, RULESET};
 
 /// Freezes and thaws: entries, and nothing else.
 fn entries(trio: &mut Trio, count: u64) {

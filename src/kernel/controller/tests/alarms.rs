@@ -1,8 +1,8 @@
 //! People are asked, alarms stand, and others are told: with three controllers, across leaders.
 
 use super::*;
-use crate::kernel::domain::{AlarmId, AskId, NotifyName};
-use crate::kernel::ledger::{AlarmKind, Notify, NotifyKind, limits as ledger_limits};
+use crate::domain::{AlarmId, AskId, NotifyName};
+use crate::ledger::{AlarmKind, Notify, NotifyKind, limits as ledger_limits};
 
 /// A cluster that tells `pager` of alarms, and that it lives.
 pub(super) fn telling(mode: Mode) -> Trio {
@@ -32,7 +32,7 @@ pub(super) fn alarm_of(trio: &Trio, kind: AlarmKind) -> Option<AlarmId> {
 
 /// Phases of one kind of alarm, as they were told, each id once.
 pub(super) fn told(trio: &Trio, kind: &str) -> Vec<String> {
-    let mut seen = SortedSet::new();
+    let mut seen = BTreeSet::new();
     let messages = trio.pager.told.borrow();
     let read = |body: &String| -> Option<String> {
         let message: serde_json::Value = serde_json::from_str(body).expect("JSON");

@@ -1,8 +1,8 @@
 //! Each bound, and one beyond it.
 
 use super::*;
-use crate::kernel::domain::{ServiceName, StatePair};
-use crate::kernel::ledger::{Command, Envelope};
+use crate::domain::{ServiceName, StatePair};
+use crate::ledger::{Command, Envelope};
 
 /// A cluster in which that many groups with a service each live on east, with a name of the zone each.
 pub(crate) fn many(groups: usize, mode: Mode) -> Cluster {

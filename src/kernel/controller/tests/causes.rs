@@ -2,8 +2,8 @@
 
 use super::alarms::{alarm_of, telling};
 use super::*;
-use crate::kernel::ledger::{AlarmKind, Outage, OutageResult, outages};
-use crate::kernel::switchover::Delay;
+use crate::ledger::{AlarmKind, Outage, OutageResult, outages};
+use crate::switchover::Delay;
 
 const REFUSED: &str = "check tcp: connection refused";
 
@@ -78,7 +78,7 @@ fn an_outage_without_a_switchover_has_a_record_with_its_cause_and_what_held_the_
             (outage.switchover, outage.end.unwrap().result),
             (None, OutageResult::Recovered)
         );
-        let planes: SortedSet<&str> =
+        let planes: BTreeSet<&str> =
             outage.failed_checks.iter().map(|it| it.plane.as_str()).collect();
         assert_eq!(planes.len(), if west_up { 1 } else { 2 }, "{outage:#?}");
         let reason = |it: &Delay| it.why.to_string().contains(held) && it.ms >= 5_000;

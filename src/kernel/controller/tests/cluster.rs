@@ -1,19 +1,18 @@
 //! Three controllers, their disks, a network and two planes, on one virtual clock.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use super::super::peer::PeerMessage;
 use super::super::*;
 use super::visitors::Visitors;
 use super::written::write;
-use crate::kernel::domain::{
+use crate::domain::{
     Endpoint, GroupName, HostName, PlaneName, ProbeFault, ProbeOrder, ProbeResult, ProbeTimings,
-    SortedMap, SortedSet,
 };
-use crate::kernel::policy::Mode;
-use crate::kernel::switchover::Hook;
-use crate::kernel::zone::EpochRecord;
+use crate::policy::Mode;
+use crate::switchover::Hook;
+use crate::zone::EpochRecord;
 
 pub(crate) fn group(name: &str) -> GroupName {
     GroupName::new(name).expect("a good name")
@@ -44,7 +43,7 @@ pub(super) struct Network {
     pub(super) muffled: Option<MemberId>,
     muffled_frames: Vec<(MemberId, Input)>,
     /// Members whose commands for the leader are lost.
-    pub(super) mute: SortedSet<MemberId>,
+    pub(super) mute: BTreeSet<MemberId>,
     /// The path to this member loses whatever of consensus has more than a few bytes.
     pub(super) narrow: Option<MemberId>,
 }
@@ -61,15 +60,15 @@ pub(super) struct Pager {
 
 pub(super) struct Trio {
     pub(super) now: Moment,
-    pub(super) nodes: SortedMap<MemberId, Node>,
-    pub(super) disks: SortedMap<MemberId, Recovered>,
+    pub(super) nodes: BTreeMap<MemberId, Node>,
+    pub(super) disks: BTreeMap<MemberId, Recovered>,
     pub(super) cluster: Arc<Cluster>,
     pub(super) inputs: VecDeque<(MemberId, Input)>,
-    up: SortedMap<String, bool>,
+    up: BTreeMap<String, bool>,
     /// Observers that cannot see plane east.
-    pub(super) blind: SortedSet<MemberId>,
+    pub(super) blind: BTreeSet<MemberId>,
     /// Observers that cannot make a probe of plane east.
-    pub(super) unable: SortedSet<MemberId>,
+    pub(super) unable: BTreeSet<MemberId>,
     /// This member's disk gives no receipts; they wait here.
     pub(super) stalled: Option<MemberId>,
     stalled_receipts: Vec<(MemberId, Input)>,
@@ -83,7 +82,7 @@ pub(super) struct Trio {
     pub(super) ran: std::cell::RefCell<Vec<Hook>>,
     /// Groups whose lag was asked, in order.
     pub(super) lags_asked: Vec<String>,
-    pub(super) says: SortedMap<Hook, Result<String, String>>,
+    pub(super) says: BTreeMap<Hook, Result<String, String>>,
     /// What comes of the check of a group's table `abort`.
     pub(super) checked: Result<(), String>,
     /// Requests to fencing devices that are not answered: whose, for which fences, and which host.
@@ -91,7 +90,7 @@ pub(super) struct Trio {
     pub(super) network: Network,
     pub(super) pager: Pager,
     pub(super) visitors: Visitors,
-    pub(super) replies: SortedMap<u64, Response>,
+    pub(super) replies: BTreeMap<u64, Response>,
     next_request: u64,
     pub(super) turns: usize,
     pub(super) trace: Vec<String>,
@@ -105,13 +104,13 @@ impl Trio {
     pub(super) fn of(cluster: Cluster) -> Self {
         let mut trio = Self {
             now: Moment::from_micros(1_000_000),
-            nodes: SortedMap::new(),
-            disks: SortedMap::new(),
+            nodes: BTreeMap::new(),
+            disks: BTreeMap::new(),
             cluster: Arc::new(cluster),
             inputs: VecDeque::new(),
-            up: SortedMap::from([("10.0.0.1".to_owned(), true), ("10.0.0.2".to_owned(), true)]),
-            blind: SortedSet::new(),
-            unable: SortedSet::new(),
+            up: BTreeMap::from([("10.0.0.1".to_owned(), true), ("10.0.0.2".to_owned(), true)]),
+            blind: BTreeSet::new(),
+            unable: BTreeSet::new(),
             stalled: None,
             stalled_receipts: Vec::new(),
             lost_receipts: 0,
@@ -119,7 +118,7 @@ impl Trio {
             takes: |_| Duration::ZERO,
             ran: std::cell::RefCell::default(),
             lags_asked: Vec::new(),
-            says: SortedMap::new(),
+            says: BTreeMap::new(),
             checked: Ok(()),
             devices_asked: Vec::new(),
             network: Network::default(),
@@ -129,7 +128,7 @@ impl Trio {
                 told: std::cell::RefCell::default(),
             },
             visitors: Visitors::default(),
-            replies: SortedMap::new(),
+            replies: BTreeMap::new(),
             next_request: 0,
             turns: 0,
             trace: Vec::new(),
@@ -153,7 +152,7 @@ impl Trio {
             t.configured()
                 && [0, 1].into_iter().all(|at| {
                     let ledger = t.nodes.values().next().expect("a node").controller.ledger();
-                    let evidence = crate::kernel::ledger::Evidence::Reports;
+                    let evidence = crate::ledger::Evidence::Reports;
                     ledger.sum(&group("shop"), at, evidence).good()
                 })
         });
@@ -176,7 +175,7 @@ impl Trio {
             recovered: disk.clone(),
             seed: 7,
             log_entries: limits::LOG_ENTRIES,
-            ruleset: crate::kernel::ledger::RULESET,
+            ruleset: crate::ledger::RULESET,
             raise: Raise::AtOnce,
             learned: Arc::new(learned),
         };

@@ -1,9 +1,9 @@
 //! The comparison of the planes in a running cluster: from probes and gateways to status, alarm, advice and record.
 
 use super::*;
-use crate::kernel::domain::{Endpoint, ProbeTarget, ServiceName, WallTime};
-use crate::kernel::ledger::AlarmKind;
-use crate::kernel::shift::{self, Tally};
+use crate::domain::{Endpoint, ProbeTarget, ServiceName, WallTime};
+use crate::ledger::AlarmKind;
+use crate::shift::{self, Tally};
 
 const SECOND: Duration = Duration::from_secs(1);
 const EAST: &str = "10.0.0.1";
@@ -156,7 +156,7 @@ fn carry(trio: &mut Trio, good: u64, bad: u64) {
             incarnation: Incarnation(1),
             groups: [(group("shop"), epoch)].into(),
             connections_failed: 0,
-            lost: SortedMap::new(),
+            lost: BTreeMap::new(),
             traffic: [(group("shop"), shift::Traffic { epoch, planes: planes.into() })].into(),
         };
         trio.feed(MemberId(1), Input::Gateway(report));
@@ -173,9 +173,9 @@ fn dry_runs_drills_and_approval_requests_warn_of_a_load_that_the_target_has_neve
     assert_eq!(capacity.proven_milli, [(plane("east"), 200_000)].into());
     let warning = "west may not carry shop: no load has been measured there, and the next hour may need 300 connections a second";
     assert_eq!(dry_run(&mut trio).warnings, [warning]);
-    let drill = |kind| trio.view(1).drill_plan(&group("shop"), kind, &SortedSet::new(), 0).unwrap();
-    assert_eq!(drill(crate::kernel::drill::DrillKind::Switch).warnings, [warning]);
-    assert_eq!(drill(crate::kernel::drill::DrillKind::Controllers).warnings, [""; 0]);
+    let drill = |kind| trio.view(1).drill_plan(&group("shop"), kind, &BTreeSet::new(), 0).unwrap();
+    assert_eq!(drill(crate::drill::DrillKind::Switch).warnings, [warning]);
+    assert_eq!(drill(crate::drill::DrillKind::Controllers).warnings, [""; 0]);
 
     trio.set_plane("east", false);
     trio.run_until("a request", |trio| !alarms(trio, AlarmKind::Ask).is_empty());

@@ -1,8 +1,8 @@
 //! What the cluster sees of its own faults: checks that cannot run, and members that nothing gets to.
 
 use super::*;
-use crate::kernel::domain::CheckName;
-use crate::kernel::ledger::AlarmKind;
+use crate::domain::CheckName;
+use crate::ledger::AlarmKind;
 
 const ALL: [MemberId; 3] = [MemberId(1), MemberId(2), MemberId(3)];
 

@@ -1,9 +1,9 @@
 //! Explanations: what every observer has seen, and one test for each reason to hold.
 
 use super::*;
-use crate::kernel::domain::{Endpoint, ServiceName};
-use crate::kernel::ledger::{Cluster, RULESET};
-use crate::kernel::policy::{Budget, FlapLimit, OutWhen};
+use crate::domain::{Endpoint, ServiceName};
+use crate::ledger::{Cluster, RULESET};
+use crate::policy::{Budget, FlapLimit, OutWhen};
 
 fn explain(trio: &mut Trio, at: u64) -> Explanation {
     let reply = trio.ask_action(at, Action::Explain(group("shop")));
@@ -32,7 +32,7 @@ fn of(change: impl FnOnce(&mut Cluster)) -> Trio {
     trio
 }
 
-fn policy(cluster: &mut Cluster) -> &mut crate::kernel::policy::Policy {
+fn policy(cluster: &mut Cluster) -> &mut crate::policy::Policy {
     &mut cluster.groups.get_mut(&group("shop")).expect("it is there").policy
 }
 
@@ -58,7 +58,7 @@ fn every_observer_tells_its_samples_thresholds_and_ballot() {
         let checks = &observer.checks.as_ref().expect("it answered")[&web][&plane("east")];
         let seen = checks.values().next().expect("one check");
         assert_eq!((seen.state.as_str(), seen.fall, seen.rise), ("down", 2, 2), "{name}");
-        assert_eq!(seen.samples.len(), crate::kernel::health::limits::SAMPLES, "{name}");
+        assert_eq!(seen.samples.len(), crate::health::limits::SAMPLES, "{name}");
         let error = seen.samples[0].error.as_deref();
         assert_eq!(error, Some("connection refused"), "{name}");
         assert!(seen.samples.windows(2).all(|pair| pair[0].ago_ms <= pair[1].ago_ms), "{name}");
@@ -301,9 +301,9 @@ fn hold_one_site_voted() {
         let third = cluster.members[&MemberId(3)].site.clone();
         for (id, site) in [(4, east.clone()), (5, third)] {
             let member = cluster.members[&MemberId(3)].clone();
-            let name = crate::kernel::domain::MemberName::new(&format!("m{id}"));
+            let name = crate::domain::MemberName::new(&format!("m{id}"));
             let name = name.expect("a good name");
-            let member = crate::kernel::ledger::Member { id: MemberId(id), name, site, ..member };
+            let member = crate::ledger::Member { id: MemberId(id), name, site, ..member };
             cluster.members.insert(MemberId(id), member);
         }
         for id in 1..=3 {

@@ -5,26 +5,22 @@ pub(crate) use super::cluster::{group, plane};
 pub(crate) use super::hooks::hooked;
 pub(crate) use super::scheduling::regular;
 use super::*;
-use crate::kernel::controller::lease::fence::Fencing;
-use crate::kernel::controller::lease::waits::LeaseWaits;
-use crate::kernel::controller::question::ask::Questions;
-use crate::kernel::controller::soft_state::SoftState;
-use crate::kernel::controller::switchover::drive::Driver;
-use crate::kernel::controller::switchover::hooks::RunningHooks;
-use crate::kernel::controller::switchover::precheck::Prechecks;
-use crate::kernel::controller::switchover::steps::{Conclusion, Steps};
-use crate::kernel::controller::switchover::verify::Verifying;
-use crate::kernel::controller::switchover::witnesses::Witnesses;
-pub(crate) use crate::kernel::domain::HealthState::{Down, Up};
-use crate::kernel::domain::{
-    GroupName, HolderName, HostName, LedgerTime, Reason, ServiceName, StatePair,
-};
-use crate::kernel::lease::{Holder, Run};
-use crate::kernel::ledger::{
-    Applied, Command, Envelope, FORMAT, Move, RULESET, RequestKey, SwitchCommand,
-};
-use crate::kernel::switchover::{self, Kind, State, Switchover};
-use crate::kernel::zone::EpochRecord;
+use crate::controller::lease::fence::Fencing;
+use crate::controller::lease::waits::LeaseWaits;
+use crate::controller::question::ask::Questions;
+use crate::controller::soft_state::SoftState;
+use crate::controller::switchover::drive::Driver;
+use crate::controller::switchover::hooks::RunningHooks;
+use crate::controller::switchover::precheck::Prechecks;
+use crate::controller::switchover::steps::{Conclusion, Steps};
+use crate::controller::switchover::verify::Verifying;
+use crate::controller::switchover::witnesses::Witnesses;
+pub(crate) use crate::domain::HealthState::{Down, Up};
+use crate::domain::{GroupName, HolderName, HostName, LedgerTime, Reason, ServiceName, StatePair};
+use crate::lease::{Holder, Run};
+use crate::ledger::{Applied, Command, Envelope, FORMAT, Move, RULESET, RequestKey, SwitchCommand};
+use crate::switchover::{self, Kind, State, Switchover};
+use crate::zone::EpochRecord;
 
 pub(crate) const MS: Duration = Duration::from_millis(1);
 
@@ -121,7 +117,7 @@ impl Fixture {
     pub(crate) fn report(&mut self, planes: [HealthState; 2]) {
         for observer in [1, 2, 3].map(MemberId) {
             let (incarnation, seq, isolated) = (Incarnation(1), self.cx.ledger.index(), false);
-            let states = SortedMap::from([(web(), StatePair(planes))]);
+            let states = BTreeMap::from([(web(), StatePair(planes))]);
             self.log(Command::Report {
                 observer,
                 incarnation,
@@ -157,7 +153,7 @@ impl Fixture {
             host: HostName::new("host-1").expect("a name"),
             planes: [plane("east")].into(),
             groups: [shop()].into(),
-            after: SortedSet::new(),
+            after: BTreeSet::new(),
             gateway: false,
         });
     }
@@ -177,7 +173,7 @@ impl Fixture {
             reason: "test".to_owned(),
             idempotency: None,
             accept_loss: None,
-            overrides: SortedSet::new(),
+            overrides: BTreeSet::new(),
             proposer: false,
         }));
         self.drive_to(state)

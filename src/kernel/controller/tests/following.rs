@@ -1,8 +1,8 @@
 //! What DNS answers while a node may be behind, and who is told that a server has not followed.
 
 use super::*;
-use crate::kernel::ledger::{AlarmKind, WATCHED_SINCE};
-use crate::kernel::zone::{Zone, ZoneSettings};
+use crate::ledger::{AlarmKind, WATCHED_SINCE};
+use crate::zone::{Zone, ZoneSettings};
 
 /// A trio that knows the newest rules; its leader, and another member.
 fn trio() -> (Trio, MemberId, MemberId) {
@@ -77,7 +77,7 @@ fn a_restored_server_follows_no_controller_and_no_gateway_from_before_the_restor
     let (mut restored, old) = (trio.view(other.0), trio.view(leader.0).names());
     let mut ledger: serde_json::Value =
         serde_json::from_slice(&restored.ledger.to_bytes()).unwrap();
-    ledger["ledger"]["revision"] = crate::kernel::domain::first_index_of(2).into();
+    ledger["ledger"]["revision"] = crate::domain::first_index_of(2).into();
     restored.ledger = Arc::new(Ledger::from_bytes(ledger.to_string().as_bytes()).unwrap());
     following.shown(trio.now, &restored);
     following.told(leader, &old);
@@ -116,7 +116,7 @@ fn after_a_change_of_the_settings_another_server_goes_first_and_without_one_the_
     following.answered(trio.now, trio.now, []);
     let served = following.served();
     assert!(served.withheld.is_empty());
-    let names = |zones: &SortedMap<String, Arc<Zone>>| {
+    let names = |zones: &BTreeMap<String, Arc<Zone>>| {
         zones.values().map(|zone| zone.names.clone()).collect::<Vec<_>>()
     };
     assert_eq!(names(&served.zones), names(&new.zones));

@@ -1,34 +1,34 @@
 //! What gateways say to a trio.
 
 use super::*;
-use crate::kernel::domain::{Epoch, GroupName};
+use crate::domain::{Epoch, GroupName};
 
 impl Trio {
     /// A gateway's word, heard by everybody.
     pub(super) fn gateway_says(&mut self, process: u64, epoch: Epoch) {
-        self.gateway_reports("edge-1", process, SortedMap::from([(group("shop"), epoch)]), 0);
+        self.gateway_reports("edge-1", process, BTreeMap::from([(group("shop"), epoch)]), 0);
     }
 
     /// The same, and how many connections it has lost so far.
     pub(super) fn gateway_lost(&mut self, epoch: Epoch, lost: u64) {
-        self.gateway_reports("edge-1", 1, SortedMap::from([(group("shop"), epoch)]), lost);
+        self.gateway_reports("edge-1", 1, BTreeMap::from([(group("shop"), epoch)]), lost);
     }
 
     /// Another gateway says it.
     pub(super) fn other_gateway_says(&mut self, name: &str, epoch: Epoch) {
-        self.gateway_reports(name, 1, SortedMap::from([(group("shop"), epoch)]), 0);
+        self.gateway_reports(name, 1, BTreeMap::from([(group("shop"), epoch)]), 0);
     }
 
     /// Its last word: it carries nothing any more.
     pub(super) fn gateway_leaves(&mut self, process: u64) {
-        self.gateway_reports("edge-1", process, SortedMap::new(), 0);
+        self.gateway_reports("edge-1", process, BTreeMap::new(), 0);
     }
 
     fn gateway_reports(
         &mut self,
         name: &str,
         process: u64,
-        groups: SortedMap<GroupName, Epoch>,
+        groups: BTreeMap<GroupName, Epoch>,
         lost: u64,
     ) {
         let report = GatewayReport {
@@ -37,7 +37,7 @@ impl Trio {
             groups,
             connections_failed: lost,
             lost: [(group("shop"), lost)].into(),
-            traffic: SortedMap::new(),
+            traffic: BTreeMap::new(),
         };
         self.all_hear(&report);
     }

@@ -1,13 +1,11 @@
 //! Programs that switchovers run, and what operators do to a switchover.
 
-use super::leases::{go, intervene, ms, secs, terms, took, until, with_agents, with_agents_of};
-use crate::kernel::ledger;
+use std::collections::BTreeSet;
 
+use super::leases::{go, intervene, ms, secs, terms, took, until, with_agents, with_agents_of};
 use super::*;
-use crate::kernel::domain::SortedSet;
-use crate::kernel::switchover::{
-    AcceptedLoss, Hook, HookProgram, Hooks, Intervention, Replication, State,
-};
+use crate::ledger;
+use crate::switchover::{AcceptedLoss, Hook, HookProgram, Hooks, Intervention, Replication, State};
 
 fn program() -> HookProgram {
     HookProgram { program: vec!["/usr/lib/biplane/hook".to_owned()], timeout: secs(1) }
@@ -359,7 +357,7 @@ fn so_many_groups_are_asked_at_once_for_their_lag_and_one_more_waits() {
     assert_eq!((trio.lags_asked.len(), trio.lost_receipts), (limits::LAGS_AT_ONCE, 0));
     // Nobody answered: when they count as lost there is room for the last one.
     trio.run(secs(4));
-    let asked: SortedSet<String> = trio.lags_asked.iter().cloned().collect();
+    let asked: BTreeSet<String> = trio.lags_asked.iter().cloned().collect();
     assert_eq!((asked.len(), trio.lags_asked.len()), (groups, groups));
 }
 

@@ -6,11 +6,11 @@ mod troubles;
 mod waits;
 
 use super::*;
-use crate::kernel::domain::{HolderName, HostName, PlaneName};
-use crate::kernel::lease::{
+use crate::domain::{HolderName, HostName, PlaneName};
+use crate::lease::{
     Answer, Enforcement, Exclusive, HeldLease, Holder, Order, Phase, Renewal, Run, Terms,
 };
-use crate::kernel::switchover::{AcceptedLoss, Intervention};
+use crate::switchover::{AcceptedLoss, Intervention};
 
 pub(super) const fn secs(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
@@ -81,7 +81,7 @@ impl Agent {
                 host,
                 planes: [self.plane.clone()].into(),
                 groups: [group("shop")].into(),
-                after: SortedSet::new(),
+                after: BTreeSet::new(),
                 gateway: false,
             },
         );
@@ -113,15 +113,15 @@ impl Agent {
                     self.hold.started();
                     let acts = [(group("shop"), (self.plane.clone(), epoch))].into();
                     let holder = self.holder.clone();
-                    let unwell = SortedMap::new();
+                    let unwell = BTreeMap::new();
                     trio.ask_action(member, Action::Started { holder, acts, unwell });
                 }
                 Order::Start { .. } => break,
                 Order::Stop { .. } => self.hold.stopped(),
                 Order::Return { fence } => {
                     let fences = [(group("shop"), fence)].into();
-                    let (holder, after) = (self.holder.clone(), SortedSet::new());
-                    let resigns = SortedSet::new();
+                    let (holder, after) = (self.holder.clone(), BTreeSet::new());
+                    let resigns = BTreeSet::new();
                     trio.ask_action(member, Action::Return { holder, fences, after, resigns });
                     self.hold.told(fence);
                 }
@@ -137,7 +137,7 @@ impl Agent {
         let tenure = view.ledger.tenure(&group("shop")).expect("it is exclusive");
         let (_, epoch) = tenure.active().expect("its plane may act");
         let acts = [(group("shop"), (self.plane.clone(), epoch))].into();
-        let (holder, unwell) = (self.holder.clone(), SortedMap::new());
+        let (holder, unwell) = (self.holder.clone(), BTreeMap::new());
         trio.ask_action(2, Action::Started { holder, acts, unwell });
     }
 
@@ -393,25 +393,25 @@ fn whoever_was_removed_is_waited_for_and_then_forgotten() {
 #[test]
 fn a_holder_speaks_of_so_many_groups_at_once_and_of_no_more() {
     let (mut trio, east, _west) = with_agents(Mode::Ask, terms());
-    let most = crate::kernel::lease::limits::GROUPS_TOGETHER;
+    let most = crate::lease::limits::GROUPS_TOGETHER;
     for (count, taken) in [(most, true), (most + 1, false)] {
         let fences = (0..count).map(|n| (group(&format!("g{n}")), 1)).collect();
         let holder = east.holder.clone();
-        let (after, resigns) = (SortedSet::new(), SortedSet::new());
+        let (after, resigns) = (BTreeSet::new(), BTreeSet::new());
         let reply = trio.ask_action(2, Action::Return { holder, fences, after, resigns });
         assert_eq!(matches!(reply, Response::Leases { .. }), taken, "{count}");
         // Those that it resigns from count with the others.
         let (holder, fences) = (east.holder.clone(), [(group("shop"), 1)].into());
         let (after, resigns) =
-            (SortedSet::new(), (1..count).map(|n| group(&format!("g{n}"))).collect());
+            (BTreeSet::new(), (1..count).map(|n| group(&format!("g{n}"))).collect());
         let reply = trio.ask_action(2, Action::Return { holder, fences, after, resigns });
         assert_eq!(matches!(reply, Response::Leases { .. }), taken, "{count}");
     }
-    let most = crate::kernel::lease::limits::RUNS_TOGETHER;
+    let most = crate::lease::limits::RUNS_TOGETHER;
     for (count, taken) in [(most, true), (most + 1, false)] {
         let after = (0..count as u128).map(Run).collect();
-        let (holder, fences) = (east.holder.clone(), SortedMap::new());
-        let resigns = SortedSet::new();
+        let (holder, fences) = (east.holder.clone(), BTreeMap::new());
+        let resigns = BTreeSet::new();
         let reply = trio.ask_action(2, Action::Return { holder, fences, after, resigns });
         assert_eq!(matches!(reply, Response::Leases { .. }), taken, "{count}");
     }

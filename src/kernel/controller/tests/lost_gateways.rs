@@ -2,7 +2,7 @@
 
 use super::alarms::{alarm_of, telling, told};
 use super::*;
-use crate::kernel::ledger::AlarmKind;
+use crate::ledger::AlarmKind;
 
 fn remove_gateway(trio: &mut Trio, name: &str) -> Response {
     let name = GatewayName::new(name).expect("a good name");
@@ -76,7 +76,7 @@ fn a_person_removes_a_gateway_that_is_gone_and_not_one_that_lives() {
 fn a_gateway_that_follows_a_newer_route_than_the_log_holds_is_told_and_outranked() {
     let mut trio = telling(Mode::Auto);
     let own = trio.view(1).routes[&group("shop")].epoch;
-    let newer = crate::kernel::domain::Epoch { counter: own.counter + 3, ..own };
+    let newer = crate::domain::Epoch { counter: own.counter + 3, ..own };
     let now = |t: &Trio| t.view(1).routes[&group("shop")].epoch;
     for _ in 0..limits::GATEWAY_BEHIND.as_secs() - 1 {
         trio.gateway_says(1, newer);

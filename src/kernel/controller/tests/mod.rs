@@ -32,13 +32,14 @@ mod visitors;
 mod watching;
 mod written;
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cluster::{Trio, group, plane};
 
 use super::*;
-use crate::kernel::domain::{GatewayName, HealthState, Incarnation, SortedMap, SortedSet};
-use crate::kernel::policy::Mode;
+use crate::domain::{GatewayName, HealthState, Incarnation};
+use crate::policy::Mode;
 
 #[test]
 fn a_leader_is_elected_and_logs_the_configuration() {

@@ -1,8 +1,8 @@
 //! What the console shows and sends: the overview, whom a verification waits for, and requests with idempotency keys.
 
 use super::*;
-use crate::kernel::domain::ServiceName;
-use crate::kernel::drill::DrillKind;
+use crate::domain::ServiceName;
+use crate::drill::DrillKind;
 
 pub(super) fn overview(trio: &Trio, at: u64, page: &GroupPage) -> Overview {
     trio.view(at).overview(trio.now, page)
@@ -56,7 +56,7 @@ fn groups_come_in_pages_with_the_troubled_ones_first() {
         let service = ServiceName::new(&format!("s{number}")).expect("a good name");
         cluster.services.insert(service.clone(), web.clone());
         let services = vec![service];
-        let like_shop = crate::kernel::ledger::Group { services, ..shop.clone() };
+        let like_shop = crate::ledger::Group { services, ..shop.clone() };
         settings::add_group(&mut cluster, &format!("g{number}"), like_shop);
     }
     let mut trio = Trio::steady_of(cluster);
@@ -103,7 +103,7 @@ fn a_drill_that_is_sent_again_with_its_key_starts_once() {
             kind: DrillKind::DryRun,
             goal_ms: None,
             stay_ms,
-            overrides: SortedSet::new(),
+            overrides: BTreeSet::new(),
             reason: String::new(),
         })
     };

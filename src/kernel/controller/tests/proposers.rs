@@ -1,8 +1,8 @@
 //! Requests of proposers, through a follower and the leader.
 
 use super::*;
-use crate::kernel::domain::{AccessRole, PrincipalName};
-use crate::kernel::ledger::{PROPOSER_SINCE, TokenChange};
+use crate::domain::{AccessRole, PrincipalName};
+use crate::ledger::{PROPOSER_SINCE, TokenChange};
 
 fn proposal(to: &str) -> Action {
     let planned = switch("shop", Some(to), SwitchKind::Planned);

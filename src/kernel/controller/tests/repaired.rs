@@ -1,12 +1,12 @@
 //! What is lost, late or out of order is made good.
 
 use super::*;
-use crate::kernel::consensus::SnapshotRecord;
-use crate::kernel::domain::{
+use crate::consensus::SnapshotRecord;
+use crate::domain::{
     Epoch, LedgerTime, ProbeFault, ProbeOrder, ProbeResult, ProbeTimings, QuestionId, ServiceName,
     StatePair,
 };
-use crate::kernel::ledger::{Command, Envelope, Evidence, FORMAT};
+use crate::ledger::{Command, Envelope, Evidence, FORMAT};
 
 fn web() -> ServiceName {
     ServiceName::new("web").expect("a good name")
@@ -36,7 +36,7 @@ impl Alone {
             recovered,
             seed: 7,
             log_entries: limits::LOG_ENTRIES,
-            ruleset: crate::kernel::ledger::RULESET,
+            ruleset: crate::ledger::RULESET,
             raise: Raise::AtOnce,
             learned: Default::default(),
         };
@@ -290,8 +290,8 @@ fn so_many_gateways_are_remembered_and_one_more_is_not() {
                 .map(|name| (group(name), Epoch { generation: 1, counter: 1 }))
                 .into(),
             connections_failed: 0,
-            lost: SortedMap::new(),
-            traffic: SortedMap::new(),
+            lost: BTreeMap::new(),
+            traffic: BTreeMap::new(),
         };
         controller.handle(now, Input::Gateway(report));
     }

@@ -2,11 +2,11 @@
 
 use super::alarms::shift;
 use super::*;
-use crate::kernel::domain::{GroupName, RuleName, ServiceName, Verdict};
-use crate::kernel::drill::{DrillKind, RegularDrill};
-use crate::kernel::ledger::{self, AlarmKind, Group};
-use crate::kernel::policy::{Demand, Rule};
-use crate::kernel::schedule::{Window, Written};
+use crate::domain::{GroupName, RuleName, ServiceName, Verdict};
+use crate::drill::{DrillKind, RegularDrill};
+use crate::ledger::{self, AlarmKind, Group};
+use crate::policy::{Demand, Rule};
+use crate::schedule::{Window, Written};
 
 const fn secs(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
@@ -17,7 +17,7 @@ pub(crate) fn regular(at: &str, except: Vec<Window>) -> Cluster {
     let mut cluster = settings::cluster(Mode::Ask);
     let when = Written { at: at.to_owned(), zone: "UTC".to_owned(), only: Vec::new(), except };
     let (kind, stay, late) = (DrillKind::Switch, secs(1), secs(60));
-    let drill = RegularDrill { when, kind, stay, goal: None, late, overrides: SortedSet::new() };
+    let drill = RegularDrill { when, kind, stay, goal: None, late, overrides: BTreeSet::new() };
     cluster.groups.get_mut(&group("shop")).expect("it is there").drill = Some(drill);
     cluster
 }
@@ -217,7 +217,7 @@ fn a_group_that_nobody_practises_with_is_told() {
     };
     trio.run_until("people are told", told);
     assert!(trio.view(1).status(trio.now).groups[0].drill_overdue);
-    let (kind, overrides) = (DrillKind::Switch, SortedSet::new());
+    let (kind, overrides) = (DrillKind::Switch, BTreeSet::new());
     let (goal_ms, stay_ms, reason) = (None, 1_000, String::new());
     let drill = DrillRequest { group: group("shop"), kind, goal_ms, stay_ms, overrides, reason };
     trio.ask_action(1, Action::Drill(drill));

@@ -1,15 +1,16 @@
 //! The cluster file of these tests.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::*;
-use crate::kernel::domain::{
-    CheckName, Endpoint, MemberName, ProbeKind, ProbeTarget, ServiceName, SiteName, SortedMap,
+use crate::domain::{
+    CheckName, Endpoint, MemberName, ProbeKind, ProbeTarget, ServiceName, SiteName,
 };
-use crate::kernel::health::{Check, Require, Service};
-use crate::kernel::ledger::{Group, Member, OnSwitch, Plane, Role, Timing};
-use crate::kernel::policy::{ASK_EXPIRES, OutWhen, Policy, WhenBothDown};
-use crate::kernel::zone::{CutOff, Fixed, Soa, ZoneName, ZoneSettings};
+use crate::health::{Check, Require, Service};
+use crate::ledger::{Group, Member, OnSwitch, Plane, Role, Timing};
+use crate::policy::{ASK_EXPIRES, OutWhen, Policy, WhenBothDown};
+use crate::zone::{CutOff, Fixed, Soa, ZoneName, ZoneSettings};
 
 fn ms(millis: u64) -> Duration {
     Duration::from_millis(millis)
@@ -38,7 +39,7 @@ pub(super) fn cluster(mode: Mode) -> Cluster {
         })
     };
     let check = Check {
-        targets: SortedMap::from([
+        targets: BTreeMap::from([
             (plane("east"), target("10.0.0.1")),
             (plane("west"), target("10.0.0.2")),
         ]),
@@ -51,7 +52,7 @@ pub(super) fn cluster(mode: Mode) -> Cluster {
     let service = Service {
         calls: Vec::new(),
         critical: true,
-        checks: SortedMap::from([(CheckName::new("tcp").expect("a good name"), check)]),
+        checks: BTreeMap::from([(CheckName::new("tcp").expect("a good name"), check)]),
         require: Require::All,
     };
     let web = ServiceName::new("web").expect("a good name");
@@ -62,18 +63,18 @@ pub(super) fn cluster(mode: Mode) -> Cluster {
             Plane { name: plane("west"), site: site("west") },
         ],
         members: members.into_iter().map(|m| (m.id, m)).collect(),
-        observers: SortedMap::new(),
-        services: SortedMap::from([(web.clone(), service)]),
-        groups: SortedMap::from([(group("shop"), shop(mode, web))]),
-        zones: SortedMap::from([("shop.test".to_owned(), zone())]),
-        routes: SortedMap::new(),
-        references: SortedMap::new(),
-        notify: SortedMap::new(),
-        devices: SortedMap::new(),
-        freezes: SortedMap::new(),
-        goals: crate::kernel::ledger::Goals::default(),
+        observers: BTreeMap::new(),
+        services: BTreeMap::from([(web.clone(), service)]),
+        groups: BTreeMap::from([(group("shop"), shop(mode, web))]),
+        zones: BTreeMap::from([("shop.test".to_owned(), zone())]),
+        routes: BTreeMap::new(),
+        references: BTreeMap::new(),
+        notify: BTreeMap::new(),
+        devices: BTreeMap::new(),
+        freezes: BTreeMap::new(),
+        goals: crate::ledger::Goals::default(),
         comparison: Default::default(),
-        rules: SortedMap::new(),
+        rules: BTreeMap::new(),
         timing: Timing {
             tick: ms(50),
             heartbeat: ms(100),
@@ -119,7 +120,7 @@ fn shop(mode: Mode, web: ServiceName) -> Group {
         },
         on_switch: OnSwitch::Drain,
         exclusive: None,
-        hooks: crate::kernel::switchover::Hooks::default(),
+        hooks: crate::switchover::Hooks::default(),
         drill: None,
         abort: None,
         two_persons: false,
@@ -144,11 +145,11 @@ fn zone() -> ZoneSettings {
         names: vec![ZoneName {
             name: "www.shop.test".to_owned(),
             group: group("shop"),
-            addresses: SortedMap::from([
+            addresses: BTreeMap::from([
                 (plane("east"), address("10.0.0.1")),
                 (plane("west"), address("10.0.0.2")),
             ]),
-            aliases: SortedMap::new(),
+            aliases: BTreeMap::new(),
         }],
         fixed: Fixed::default(),
         cut_off: CutOff::ServeStale,

@@ -1,8 +1,8 @@
 //! The leader compares the planes of a shift by what gateways counted.
 
 use super::*;
-use crate::kernel::domain::{Epoch, Verdict};
-use crate::kernel::shift::{Shift, State, Tally, Traffic, Waits, limits as of_shifts};
+use crate::domain::{Epoch, Verdict};
+use crate::shift::{Shift, State, Tally, Traffic, Waits, limits as of_shifts};
 
 const BAKE: Duration = Duration::from_secs(10);
 
@@ -66,7 +66,7 @@ impl Trio {
             incarnation: Incarnation(1),
             groups: [(group("shop"), epoch)].into(),
             connections_failed: 0,
-            lost: SortedMap::new(),
+            lost: BTreeMap::new(),
             traffic: [(group("shop"), traffic)].into(),
         });
     }

@@ -1,7 +1,7 @@
 //! What people are shown at 3 a.m.: members that are not there, what waits for a person, what is old.
 
 use super::*;
-use crate::kernel::domain::Epoch;
+use crate::domain::Epoch;
 
 fn status(trio: &Trio, id: u64) -> Status {
     trio.view(id).status(trio.now)

@@ -4,8 +4,8 @@ use serde_json::Value;
 
 use super::alarms::alarm_of;
 use super::*;
-use crate::kernel::domain::{NotifyName, ServiceName};
-use crate::kernel::ledger::{AlarmKind, Notify, NotifyKind};
+use crate::domain::{NotifyName, ServiceName};
+use crate::ledger::{AlarmKind, Notify, NotifyKind};
 
 const AT_EAST: MemberId = MemberId(1);
 const SETTLED: Duration = Duration::from_secs(20);

@@ -1,8 +1,8 @@
 //! Those who are told of alarms, and what they answer.
 
 use super::*;
-use crate::kernel::domain::NotifyName;
-use crate::kernel::ledger::{AlarmKind, Format, Notify, NotifyKind};
+use crate::domain::NotifyName;
+use crate::ledger::{AlarmKind, Format, Notify, NotifyKind};
 
 type Answer = Result<ReceiptOutcome, String>;
 

@@ -1,8 +1,8 @@
 //! A ruleset is raised late: after a time, or by a person.
 
 use super::*;
-use crate::kernel::domain::MemberName;
-use crate::kernel::ledger::{AlarmKind, RULESET};
+use crate::domain::MemberName;
+use crate::ledger::{AlarmKind, RULESET};
 
 const NEXT: u32 = RULESET + 1;
 const WAIT: Duration = Duration::from_secs(20);
@@ -80,8 +80,8 @@ fn a_person_finishes_an_upgrade_when_every_member_knows_the_ruleset_or_is_lost()
 #[test]
 fn a_new_cluster_does_not_wait_and_a_week_of_mixed_versions_is_an_alarm() {
     use super::fixture::{Fixture, shared};
-    use crate::kernel::controller::alarm::conditions::Conditions;
-    use crate::kernel::controller::member::peers::Peers;
+    use crate::controller::alarm::conditions::Conditions;
+    use crate::controller::member::peers::Peers;
 
     let (mut raising, mut peers) = (Raising::new(Raise::ByHand), Peers::default());
     assert!(raising.is_due(&Fixture::unconfigured(shared()).cx, &peers));

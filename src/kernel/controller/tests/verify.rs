@@ -1,8 +1,8 @@
 //! Verification and prechecks when those who are asked are silent, old, or against it.
 
 use super::*;
-use crate::kernel::domain::{Epoch, GatewayName};
-use crate::kernel::ledger::AlarmKind;
+use crate::domain::{Epoch, GatewayName};
+use crate::ledger::AlarmKind;
 
 /// A trio in which a verification may take long.
 fn patient(mode: Mode) -> Trio {

@@ -1,6 +1,6 @@
 //! Observers beside the members: three controllers and two of them, n = 5, m = 3.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -9,14 +9,10 @@ use super::super::peer::PeerMessage;
 use super::super::*;
 use super::cluster::{Trio, group, plane};
 use super::settings::cluster;
-use crate::kernel::domain::{
-    HealthState, Incarnation, MemberName, ServiceName, SiteName, SortedMap, SortedSet,
-};
-use crate::kernel::ledger::{
-    Command, Evidence, Move, Observer as Configured, RequestKey, SwitchCommand,
-};
-use crate::kernel::policy::Mode;
-use crate::kernel::switchover::Kind;
+use crate::domain::{HealthState, Incarnation, MemberName, ServiceName, SiteName};
+use crate::ledger::{Command, Evidence, Move, Observer as Configured, RequestKey, SwitchCommand};
+use crate::policy::Mode;
+use crate::switchover::Kind;
 
 pub(super) const ONE: MemberId = MemberId(101);
 const TWO: MemberId = MemberId(102);
@@ -24,10 +20,10 @@ const TWO: MemberId = MemberId(102);
 /// The machines, and what is on its way to them.
 #[derive(Default)]
 pub(super) struct Visitors {
-    machines: SortedMap<MemberId, (Observer, Moment)>,
+    machines: BTreeMap<MemberId, (Observer, Moment)>,
     told: VecDeque<(MemberId, ObserverInput)>,
     /// They do nothing, and nothing reaches them.
-    asleep: SortedSet<MemberId>,
+    asleep: BTreeSet<MemberId>,
     /// Where set, frames to and from them are lost, doubled and overtaken by each other.
     chaos: Option<u64>,
     left: Vec<String>,
@@ -254,7 +250,7 @@ fn an_observer_that_speaks_as_a_member_or_for_another_is_turned_away() {
         kind: Kind::Forced,
         idempotency: None,
         accept_loss: None,
-        overrides: SortedSet::new(),
+        overrides: BTreeSet::new(),
         proposer: false,
         reason: String::new(),
     });
@@ -263,7 +259,7 @@ fn an_observer_that_speaks_as_a_member_or_for_another_is_turned_away() {
         incarnation: Incarnation(9),
         seq: 1,
         isolated: true,
-        states: SortedMap::new(),
+        states: BTreeMap::new(),
     };
     let raft = PeerMessage::Raft(vec![1, 2, 3]);
     let ahead = PeerMessage::Ahead { committed: 9_999, last: 1 };

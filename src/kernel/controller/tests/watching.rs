@@ -1,8 +1,8 @@
 //! Drills that end early because the group's table `abort` says so.
 
 use super::*;
-use crate::kernel::domain::{Endpoint, ProbeKind, ProbeTarget, Verdict};
-use crate::kernel::drill::{AbortRule, Drill, DrillKind, State};
+use crate::domain::{Endpoint, ProbeKind, ProbeTarget, Verdict};
+use crate::drill::{AbortRule, Drill, DrillKind, State};
 
 const fn secs(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
@@ -18,7 +18,7 @@ fn away(rule: AbortRule) -> Trio {
         kind: DrillKind::Switch,
         goal_ms: None,
         stay_ms: 600_000,
-        overrides: SortedSet::new(),
+        overrides: BTreeSet::new(),
         reason: String::new(),
     };
     let reply = trio.ask_action(1, Action::Drill(drill));

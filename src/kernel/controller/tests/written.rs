@@ -1,6 +1,6 @@
 //! What a disk holds after a batch.
 
-use crate::kernel::consensus::{PersistBatch, Recovered};
+use crate::consensus::{PersistBatch, Recovered};
 
 /// What a disk does with a batch, in order.
 pub(super) fn write(disk: &mut Recovered, batch: PersistBatch) {

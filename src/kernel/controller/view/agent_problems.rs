@@ -1,11 +1,13 @@
 //! What is the matter with agents of exclusive groups, for people: whose check fails, who is silent, and who never said that it had
 //! stopped.
 
+use std::collections::BTreeMap;
+
 use super::leases::{LeaseStatus, Trouble, UnreturnedStatus};
-use crate::kernel::controller::lease::heard::Listener;
-use crate::kernel::domain::{GroupName, PlaneName, Reason, SortedMap, reasons};
-use crate::kernel::lease::{GroupLease, RegisteredHolder, Registration, RegistrationState};
-use crate::kernel::ledger::{Cluster, Ledger};
+use crate::controller::lease::heard::Listener;
+use crate::domain::{GroupName, PlaneName, Reason, reasons};
+use crate::lease::{GroupLease, RegisteredHolder, Registration, RegistrationState};
+use crate::ledger::{Cluster, Ledger};
 
 impl Listener<'_> {
     /// What is the matter with a live agent. Who has given up asks for nothing, and is silent for that.
@@ -94,8 +96,8 @@ impl Listener<'_> {
     pub(crate) fn agents_in_trouble(
         &self,
         ledger: &Ledger,
-    ) -> SortedMap<String, (GroupName, Reason)> {
-        let mut all = SortedMap::new();
+    ) -> BTreeMap<String, (GroupName, Reason)> {
+        let mut all = BTreeMap::new();
         for (group, tenure) in ledger.tenures() {
             for (seat, known) in tenure.seats() {
                 let Some(trouble) = self.trouble(tenure, seat, known) else { continue };

@@ -1,24 +1,25 @@
 //! Round trips between sites, and warnings about timers that are too short for them.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::controller::limits;
-use crate::kernel::domain::{MemberId, RoundTrip, SiteName, SortedMap, span_words, whole_ms};
-use crate::kernel::health::Check;
-use crate::kernel::ledger::{Cluster, Plane};
-use crate::kernel::schema::JsonSchema;
+use crate::controller::limits;
+use crate::domain::{MemberId, RoundTrip, SiteName, span_words, whole_ms};
+use crate::health::Check;
+use crate::ledger::{Cluster, Plane};
 
 /// Round trips between controllers that a lease must outlast when the leader is lost: the last renewal before, the election, the
 /// new leader's first entry, and the first renewal after.
 const LEASE_ROUND_TRIPS: u32 = 7;
 
 /// By the controller that measured it, the round trip to each other controller and standalone observer, in milliseconds.
-pub type RoundTrips = SortedMap<MemberId, SortedMap<MemberId, u64>>;
+pub type RoundTrips = BTreeMap<MemberId, BTreeMap<MemberId, u64>>;
 
 /// The round trip between two sites.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct SiteRoundTrip {
     /// One site.
     pub from: SiteName,
@@ -31,7 +32,7 @@ pub struct SiteRoundTrip {
 /// Each pair of sites that was measured, in alphabetical order.
 pub(crate) fn between_sites(config: &Cluster, table: &RoundTrips) -> Vec<SiteRoundTrip> {
     let site_of = |id: &MemberId| config.all_observers().find(|it| it.0 == *id).map(|it| it.2);
-    let mut pairs: SortedMap<[&SiteName; 2], u64> = SortedMap::new();
+    let mut pairs: BTreeMap<[&SiteName; 2], u64> = BTreeMap::new();
     for (from, row) in table {
         for (to, ms) in row {
             let (Some(from), Some(to)) = (site_of(from), site_of(to)) else { continue };

@@ -1,22 +1,24 @@
 //! The view as an explanation: why a group is where it is, and what would have to be true for another answer.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use super::guards::guard_words;
 use super::published::View;
-use crate::kernel::controller::drill::next::next_freeze;
-use crate::kernel::controller::{Explanation, GuardStatus, ObserverExplained, QuestionStatus};
-use crate::kernel::domain::{
+use crate::controller::drill::next::next_freeze;
+use crate::controller::{Explanation, GuardStatus, ObserverExplained, QuestionStatus};
+use crate::domain::{
     CheckName, GroupName, HealthState, MemberId, MemberName, Moment, PlaneName, Reasons, RuleName,
-    ServiceName, SiteName, SortedMap, SortedSet, StatePair,
+    ServiceName, SiteName, StatePair,
 };
-use crate::kernel::ledger::{self, Cluster};
-use crate::kernel::policy::{Facts, Hold, holds};
-use crate::kernel::shift::Tried;
-use crate::kernel::switchover::{Guards, State};
+use crate::ledger::{self, Cluster};
+use crate::policy::{Facts, Hold, holds};
+use crate::shift::Tried;
+use crate::switchover::{Guards, State};
 
 /// By service, plane and check, in words.
-type ProbeWords = SortedMap<ServiceName, SortedMap<PlaneName, SortedMap<CheckName, String>>>;
+type ProbeWords = BTreeMap<ServiceName, BTreeMap<PlaneName, BTreeMap<CheckName, String>>>;
 /// By service and plane.
-type States = SortedMap<ServiceName, SortedMap<PlaneName, HealthState>>;
+type States = BTreeMap<ServiceName, BTreeMap<PlaneName, HealthState>>;
 
 impl View {
     /// `GET /v1/explain/{group}`; nothing for an unknown group.
@@ -85,9 +87,9 @@ impl View {
 
     fn probe_words(&self, config: &Cluster, group: &GroupName) -> ProbeWords {
         let (Some(details), Some(settings)) = (&self.details, config.groups.get(group)) else {
-            return SortedMap::new();
+            return BTreeMap::new();
         };
-        let mut words = SortedMap::new();
+        let mut words = BTreeMap::new();
         for service in &settings.services {
             let Some([first, second]) = details.prober.describe(service) else { continue };
             let [one, two] = &config.planes;
@@ -109,7 +111,7 @@ impl View {
         })
     }
 
-    fn sums(&self, config: &Cluster, group: &GroupName) -> SortedMap<PlaneName, String> {
+    fn sums(&self, config: &Cluster, group: &GroupName) -> BTreeMap<PlaneName, String> {
         let evidence = self.evidence(group);
         let sum = |at: usize| self.ledger.sum(group, at, evidence).words();
         let planes = config.planes.iter().enumerate();
@@ -121,7 +123,7 @@ impl View {
         config: &Cluster,
         group: &GroupName,
         now: Moment,
-    ) -> SortedMap<MemberName, ObserverExplained> {
+    ) -> BTreeMap<MemberName, ObserverExplained> {
         let one = |id: MemberId, name: &MemberName, site: &SiteName| {
             (name.clone(), self.observer_explained(config, group, now, (id, site)))
         };
@@ -144,11 +146,11 @@ impl View {
             Some(_) => None,
         };
         let services = config.groups.get(group).map_or(&[][..], |group| &group.services);
-        let by_plane = |pair: StatePair| -> SortedMap<PlaneName, HealthState> {
+        let by_plane = |pair: StatePair| -> BTreeMap<PlaneName, HealthState> {
             let planes = config.planes.each_ref().map(|plane| plane.name.clone());
             planes.into_iter().zip(pair.0).collect()
         };
-        let of = |states: &SortedMap<ServiceName, StatePair>| -> States {
+        let of = |states: &BTreeMap<ServiceName, StatePair>| -> States {
             let state = |service| states.get(service).copied().unwrap_or_default();
             services.iter().map(|service| (service.clone(), by_plane(state(service)))).collect()
         };
@@ -159,7 +161,7 @@ impl View {
             site: site.clone(),
             counts: why.is_none(),
             why: why.map(str::to_owned),
-            reports: of(state.map_or(&SortedMap::new(), |state| &state.states)),
+            reports: of(state.map_or(&BTreeMap::new(), |state| &state.states)),
             ballot: ballot.map(|ballot| of(&ballot.states)),
             checks: self.seen.get(&id).map(|seen| seen.as_ref().clone()),
         }
@@ -168,7 +170,7 @@ impl View {
 
 /// What would have to be true for a switch, as sentences; empty when nothing is missing. `barring`: rules that keep the group where it is
 /// though that is out.
-fn would_switch_if(facts: &Facts<'_>, barring: &SortedSet<&RuleName>) -> Vec<String> {
+fn would_switch_if(facts: &Facts<'_>, barring: &BTreeSet<&RuleName>) -> Vec<String> {
     let mut remedies: Vec<String> = Vec::new();
     if facts.source.good() {
         remedies.push("a critical service is down on the active plane".to_owned());

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use crate::kernel::controller::GuardStatus;
-use crate::kernel::domain::{Field, Reasons, reasons, span_words};
-use crate::kernel::policy::Hold;
-use crate::kernel::switchover::Guards;
+use crate::controller::GuardStatus;
+use crate::domain::{Field, Reasons, reasons, span_words};
+use crate::policy::Hold;
+use crate::switchover::Guards;
 
 /// Each guard with its value, in the order of their importance.
 pub(crate) fn guard_words(guards: &Guards) -> Vec<GuardStatus> {

@@ -2,18 +2,17 @@
 
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{
+use crate::domain::{
     DeviceName, Epoch, GroupName, HolderName, HostName, PlaneName, Reason, Reasons, WallTime,
     reasons, whole_ms,
 };
-use crate::kernel::lease::{
+use crate::lease::{
     Exclusive, FencedBy, GroupLease, RegisteredHolder, Registration, RegistrationState,
 };
-use crate::kernel::ledger::Cluster;
-use crate::kernel::schema::JsonSchema;
-use crate::kernel::switchover::Fencing;
+use crate::ledger::Cluster;
+use crate::switchover::Fencing;
 
 /// What a person has to know of an agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -56,7 +55,8 @@ impl Trouble {
 }
 
 /// The lease of an exclusive group: in `GET /v1/groups/{name}`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct LeaseStatus {
     /// What keeps a plane from acting after its lease: `cooperative`, `bounded`, `strong`.
     pub enforcement: String,
@@ -78,7 +78,8 @@ pub struct LeaseStatus {
 }
 
 /// An agent that never said that it had stopped.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct UnreturnedStatus {
     /// What it is called.
     pub name: HolderName,
@@ -89,7 +90,8 @@ pub struct UnreturnedStatus {
 }
 
 /// A fence that stands.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct FenceStatus {
     /// The plane that may act no more.
     pub plane: PlaneName,
@@ -103,7 +105,8 @@ pub struct FenceStatus {
 }
 
 /// A process with a seat.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct HolderStatus {
     /// What it is called.
     pub name: HolderName,
@@ -131,7 +134,8 @@ pub struct HolderStatus {
 }
 
 /// One attempt to make sure that nobody acts any more on a host of the plane that was fenced: in a switchover's record.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct FencingRecord {
     /// Which host.
     pub host: HostName,

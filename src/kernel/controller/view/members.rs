@@ -1,34 +1,35 @@
 //! The replacement of a controller, for people.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
 
 use super::published::View;
-use crate::kernel::controller::member::replacing::Heard;
-use crate::kernel::domain::{
-    Address, Lineage, MemberId, MemberName, Moment, SiteName, SortedMap, WallTime,
-};
-use crate::kernel::ledger::{ReplacementStep, Retired};
-use crate::kernel::schema::JsonSchema;
+use crate::controller::member::replacing::Heard;
+use crate::domain::{Address, Lineage, MemberId, MemberName, Moment, SiteName, WallTime};
+use crate::ledger::{ReplacementStep, Retired};
 
 /// `GET /v1/members/changes`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct MemberChanges {
     /// The id that the next new controller needs.
     pub next_id: MemberId,
     /// The lineage that its birth token needs: 32 hexadecimal digits, all 0 in a cluster that was never restored.
-    #[schemars(with = "String")]
+    #[cfg_attr(feature = "schemas", schemars(with = "String"))]
     pub lineage: Lineage,
     /// The addresses of the controllers in the log, by id.
-    pub addresses: SortedMap<MemberId, Address>,
+    pub addresses: BTreeMap<MemberId, Address>,
     /// The replacement under way.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replacement: Option<ReplacementStatus>,
     /// The last controllers that left, by id.
-    pub retired: SortedMap<MemberId, Retired>,
+    pub retired: BTreeMap<MemberId, Retired>,
 }
 
 /// A replacement under way.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct ReplacementStatus {
     /// The id of the controller that leaves.
     pub replaces: MemberId,

@@ -1,22 +1,24 @@
 //! What the names of all zones follow, as one controller tells another: enough to answer DNS as the teller does.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
 
 use super::published::View;
-use crate::kernel::domain::{GroupName, Route, SortedMap, SortedSet};
-use crate::kernel::schema::JsonSchema;
+use crate::domain::{GroupName, Route};
 
 /// The routes of all groups that have names, and the serials of the zones. The event `names` of `GET /v1/watch`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct NameTable {
     /// The log index of the last change of a route or the settings. The same number means the same table on every node.
     pub revision: u64,
     /// The number of the configuration in force: what the zones hold beside the routes.
     pub config: u64,
     /// The serial of each zone, by its origin.
-    pub serials: SortedMap<String, u32>,
+    pub serials: BTreeMap<String, u32>,
     /// Routes by group.
-    pub groups: SortedMap<GroupName, Route>,
+    pub groups: BTreeMap<GroupName, Route>,
     /// Whether this is a change: groups that are not listed are as they were.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub change: bool,
@@ -64,7 +66,7 @@ impl View {
     /// What the names of all zones follow.
     pub fn names(&self) -> NameTable {
         let zones = self.cluster.iter().flat_map(|cluster| cluster.zones.values());
-        let named: SortedSet<&GroupName> =
+        let named: BTreeSet<&GroupName> =
             zones.flat_map(|zone| &zone.names).map(|name| &name.group).collect();
         let routed = |group: &GroupName| Some((group.clone(), self.routes.get(group)?.clone()));
         NameTable {

@@ -2,22 +2,23 @@
 //!
 //! Nothing in it counts time, so two overviews are equal unless something has happened.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
 
 use super::status::{MemberStatus, PlaneStatus, SwitchoverRecord};
 use super::waiting::{AlarmStatus, AskStatus};
-use crate::kernel::controller::compare::shown::ComparisonSummary;
-use crate::kernel::controller::drill::next::NextDrill;
-use crate::kernel::controller::paths::readiness::ReadinessSummary;
-use crate::kernel::domain::{
-    DrillId, Epoch, GatewayName, GroupName, MemberName, PlaneName, ServiceName, ShiftId, SortedMap,
-    WallTime,
+use crate::controller::compare::shown::ComparisonSummary;
+use crate::controller::drill::next::NextDrill;
+use crate::controller::paths::readiness::ReadinessSummary;
+use crate::domain::{
+    DrillId, Epoch, GatewayName, GroupName, MemberName, PlaneName, ServiceName, ShiftId, WallTime,
 };
-use crate::kernel::ledger::{LoggedEvent, Mode, RestrictionAuthor};
-use crate::kernel::schema::JsonSchema;
+use crate::ledger::{LoggedEvent, Mode, RestrictionAuthor};
 
 /// The state of the cluster on one screen.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Overview {
     /// The cluster's name.
     pub cluster: String,
@@ -52,7 +53,8 @@ pub struct Overview {
 }
 
 /// The `[goals]` of the configuration, in milliseconds from the start of a failure.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct GoalsShown {
     /// Until the failure is detected.
     pub detect_ms: u64,
@@ -63,7 +65,8 @@ pub struct GoalsShown {
 }
 
 /// Totals of the whole cluster.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Counts {
     /// Groups.
     pub groups: usize,
@@ -92,7 +95,8 @@ pub struct Counts {
 }
 
 /// An approval request that waits for an answer.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct OpenAsk {
     /// The request, without `left_ms`.
     pub ask: AskStatus,
@@ -103,7 +107,8 @@ pub struct OpenAsk {
 }
 
 /// How a gateway follows the routes.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct GatewayRow {
     /// Its name.
     pub name: GatewayName,
@@ -114,7 +119,8 @@ pub struct GatewayRow {
 }
 
 /// A group in one line. Fields that `GET /v1/groups/{name}` has too mean the same.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct GroupRow {
     /// Its name.
     pub name: GroupName,
@@ -154,14 +160,15 @@ pub struct GroupRow {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub readiness: Option<ReadinessSummary>,
     /// Its health on each plane.
-    pub health: SortedMap<PlaneName, PlaneHealth>,
+    pub health: BTreeMap<PlaneName, PlaneHealth>,
     /// How its planes compare, if that is unusual.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub comparison: Option<ComparisonSummary>,
 }
 
 /// The critical services of a group on one plane.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct PlaneHealth {
     /// The worst of their verdicts: `down`, `degraded`, `partial`, `no-data` or `up`.
     pub verdict: String,
@@ -178,7 +185,7 @@ pub struct PlaneHealth {
 }
 
 /// Which groups an overview lists.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct GroupPage {
     /// Only those whose name contains this text, in any case. A group with exactly this name comes first.
@@ -190,7 +197,7 @@ pub struct GroupPage {
 }
 
 /// An order of groups. Equal ones are sorted by name.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Decode)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum GroupOrder {
     /// First those that wait for a person, then unhealthy ones, moving ones, those without a standby, and frozen ones.

@@ -1,26 +1,26 @@
 //! What a controller shows of itself: cheap to clone, never changed after it was published.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::distance::SiteRoundTrip;
-use crate::kernel::controller::compare::learned::Learned;
-use crate::kernel::controller::gateway::shown::GatewaysShown;
-use crate::kernel::controller::lease::heard::HoldersHeard;
-use crate::kernel::controller::paths::received::PathReports;
-use crate::kernel::controller::paths::wiring::Wiring;
-use crate::kernel::controller::shift::shown::SoFar;
-use crate::kernel::controller::versions::UpgradeShown;
-use crate::kernel::domain::{
+use crate::controller::compare::learned::Learned;
+use crate::controller::gateway::shown::GatewaysShown;
+use crate::controller::lease::heard::HoldersHeard;
+use crate::controller::paths::received::PathReports;
+use crate::controller::paths::wiring::Wiring;
+use crate::controller::shift::shown::SoFar;
+use crate::controller::versions::UpgradeShown;
+use crate::domain::{
     Endpoint, Epoch, GroupName, MemberId, Moment, PlaneName, Route, ServiceName, ShiftId,
-    SortedMap, SortedSet, SwitchoverId, WallTime,
+    SwitchoverId, WallTime,
 };
-use crate::kernel::health::{Prober, Seen};
-use crate::kernel::lease::LeaseEntry;
-use crate::kernel::ledger::{Cluster, Ledger, OnSwitch, ProxyProtocol};
-use crate::kernel::schema::JsonSchema;
-use crate::kernel::zone::Zone;
+use crate::health::{Prober, Seen};
+use crate::lease::LeaseEntry;
+use crate::ledger::{Cluster, Ledger, OnSwitch, ProxyProtocol};
+use crate::zone::Zone;
 
 /// The published state of one node.
 #[derive(Clone, Debug)]
@@ -34,12 +34,12 @@ pub struct View {
     /// The leader, if one is known.
     pub leader: Option<MemberId>,
     /// Whether this node was in touch with a quorum when it published, and its disk with it: for
-    /// [`crate::kernel::zone::CutOff`], and for those who follow it.
+    /// [`crate::zone::CutOff`], and for those who follow it.
     pub in_quorum: bool,
     /// Since when it was not, if it was not.
     pub cut_off_since: Moment,
     /// When each other member was last heard by this process.
-    pub heard: SortedMap<MemberId, Moment>,
+    pub heard: BTreeMap<MemberId, Moment>,
     /// When this process started.
     pub started: Moment,
     /// When the view was made.
@@ -47,15 +47,15 @@ pub struct View {
     /// This node's wall clock when the view was made.
     pub wall: WallTime,
     /// What the members told of themselves.
-    pub cards: Arc<SortedMap<MemberId, MemberHealth>>,
+    pub cards: Arc<BTreeMap<MemberId, MemberHealth>>,
     /// The round trips between sites.
     pub round_trips: Vec<SiteRoundTrip>,
     /// The settings in force; absent until the first leader has logged them.
     pub cluster: Option<Arc<Cluster>>,
     /// Routes by group.
-    pub routes: Arc<SortedMap<GroupName, Route>>,
+    pub routes: Arc<BTreeMap<GroupName, Route>>,
     /// Zones by origin, ready to be served.
-    pub zones: Arc<SortedMap<String, Arc<Zone>>>,
+    pub zones: Arc<BTreeMap<String, Arc<Zone>>>,
     /// What the cluster has agreed.
     pub ledger: Arc<Ledger>,
     /// The gateways heard of: which epoch of each group they follow, and when they said so.
@@ -69,32 +69,32 @@ pub struct View {
     /// Only in the answer to a read.
     pub details: Option<Arc<ReadDetails>>,
     /// What each observer has seen of a group's services; only in the answer to who wants it explained.
-    pub seen: SortedMap<MemberId, Arc<Seen>>,
+    pub seen: BTreeMap<MemberId, Arc<Seen>>,
     /// The members that take no part in consensus though they run, as far as this node knows; itself, too.
-    pub apart: SortedSet<MemberId>,
+    pub apart: BTreeSet<MemberId>,
     /// The last entry that each other member said it had applied.
-    pub applied_by: SortedMap<MemberId, u64>,
+    pub applied_by: BTreeMap<MemberId, u64>,
     /// What people should know of this node.
     pub warnings: Vec<String>,
     /// What it knows about the versions of the members.
     pub upgrade: UpgradeShown,
     /// Whom verifications wait for, as the leader said last.
-    pub awaited: Arc<SortedMap<SwitchoverId, Vec<String>>>,
+    pub awaited: Arc<BTreeMap<SwitchoverId, Vec<String>>>,
     /// What this node has learned by comparing the planes.
     pub learned: Arc<Learned>,
 }
 
 /// What changes too often to be published.
-#[derive(Clone, Debug, Encode)]
+#[derive(Clone, Debug, Serialize)]
 pub struct ReadDetails {
     /// This node's probes.
     pub prober: Prober,
     /// What gateways have counted of each shift's last step.
-    pub so_far: SortedMap<ShiftId, SoFar>,
+    pub so_far: BTreeMap<ShiftId, SoFar>,
 }
 
 /// What a member told of itself.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberHealth {
     /// By how much its wall clock is ahead of that of the node that shows it, as it seemed last; its message may have been
     /// late.
@@ -108,19 +108,21 @@ pub struct MemberHealth {
 }
 
 /// What gateways follow: `GET /v1/routes`, and each event of `GET /v1/watch`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct RouteTable {
     /// Grows whenever the table changes; the same number means the same table on every node.
     pub revision: u64,
     /// By the route's name.
-    pub routes: SortedMap<ServiceName, RouteEntry>,
+    pub routes: BTreeMap<ServiceName, RouteEntry>,
     /// What holders of exclusive groups follow, by group.
-    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
-    pub leases: SortedMap<GroupName, LeaseEntry>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub leases: BTreeMap<GroupName, LeaseEntry>,
 }
 
 /// One route that gateways carry.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct RouteEntry {
     /// The group it follows.
     pub group: GroupName,
@@ -132,7 +134,7 @@ pub struct RouteEntry {
     /// automatic switchover always says `cut`.
     pub on_switch: OnSwitch,
     /// Upstream by plane.
-    pub upstream: SortedMap<PlaneName, Endpoint>,
+    pub upstream: BTreeMap<PlaneName, Endpoint>,
     /// While the group is shifted: of a hundred users so many go to the other plane.
     #[serde(default, skip_serializing_if = "is_none")]
     pub share: u8,

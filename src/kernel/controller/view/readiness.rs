@@ -1,13 +1,13 @@
 //! Readiness and path checks, as the API shows them.
 
 use super::published::View;
-use crate::kernel::controller::lease::heard::Listener;
-use crate::kernel::controller::limits;
-use crate::kernel::controller::paths::readiness::{Inspector, Readiness};
-use crate::kernel::controller::paths::report::{CarrierChecks, CarrierReport};
-use crate::kernel::controller::paths::survey::Survey;
-use crate::kernel::controller::paths::wiring::route_checks;
-use crate::kernel::domain::{Endpoint, GatewayName, GroupName, Moment, PlaneName};
+use crate::controller::lease::heard::Listener;
+use crate::controller::limits;
+use crate::controller::paths::readiness::{Inspector, Readiness};
+use crate::controller::paths::report::{CarrierChecks, CarrierReport};
+use crate::controller::paths::survey::Survey;
+use crate::controller::paths::wiring::route_checks;
+use crate::domain::{Endpoint, GatewayName, GroupName, Moment, PlaneName};
 
 impl View {
     fn survey(&self, now: Moment) -> Option<Survey<'_>> {

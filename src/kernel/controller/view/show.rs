@@ -3,6 +3,8 @@
 mod overview;
 mod records;
 
+use std::collections::BTreeMap;
+
 use super::distance::short_group_timers;
 use super::leases::who_is_missing;
 use super::published::{RouteEntry, RouteTable, View};
@@ -10,22 +12,22 @@ use super::status::{
     GatewayStatus, GroupStatus, LagStatus, MemberStatus, PlaneStatus, ServiceOnPlane,
     ServiceStatus, Status,
 };
-use crate::kernel::controller::drill::next::next_drill;
-use crate::kernel::controller::lease::heard::Listener;
-use crate::kernel::controller::member::health::{CardWarnings, card_warnings, days_left};
-use crate::kernel::controller::member::participation::{BEHIND, SLOW_DISK};
-use crate::kernel::controller::paths::readiness::Inspector;
-use crate::kernel::domain::{
+use crate::controller::drill::next::next_drill;
+use crate::controller::lease::heard::Listener;
+use crate::controller::member::health::{CardWarnings, card_warnings, days_left};
+use crate::controller::member::participation::{BEHIND, SLOW_DISK};
+use crate::controller::paths::readiness::Inspector;
+use crate::domain::{
     GroupName, HealthState, MemberId, MemberName, Moment, PlaneName, QuestionId, Reason, Reasons,
-    ServiceName, SortedMap, reasons, whole_ms,
+    ServiceName, reasons, whole_ms,
 };
-use crate::kernel::lease::GroupLease;
-use crate::kernel::ledger::{
+use crate::lease::GroupLease;
+use crate::ledger::{
     self, AlarmKind, ApprovalRequest, Cluster, Done, Evidence, GoesHome, GroupState, OnSwitch,
     RestrictionAuthor,
 };
-use crate::kernel::policy::Decision;
-use crate::kernel::switchover::{State, Switchover};
+use crate::policy::Decision;
+use crate::switchover::{State, Switchover};
 
 /// The kind and the role of an observer beside the members.
 const OBSERVER: &str = "observer";
@@ -377,7 +379,7 @@ impl View {
     pub fn route_table(&self) -> RouteTable {
         let leases = ledger::lease_entries(&self.ledger);
         let revision = self.ledger.revision();
-        let mut table = RouteTable { revision, routes: SortedMap::new(), leases };
+        let mut table = RouteTable { revision, routes: BTreeMap::new(), leases };
         let Some(config) = &self.cluster else { return table };
         for (name, settings) in &config.routes {
             let (Some(route), Some(group), Some(state)) = (

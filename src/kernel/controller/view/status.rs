@@ -1,25 +1,27 @@
 //! `status` and `explain` as data: the API serves these as they are, the command line prints them.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
 
 use super::distance::SiteRoundTrip;
 use super::leases::{FencingRecord, LeaseStatus};
-use crate::kernel::controller::compare::shown::{Advice, ComparisonSummary, GroupComparison};
-use crate::kernel::controller::drill::next::NextDrill;
-use crate::kernel::controller::paths::readiness::ReadinessSummary;
-use crate::kernel::domain::{
+use crate::controller::compare::shown::{Advice, ComparisonSummary, GroupComparison};
+use crate::controller::drill::next::NextDrill;
+use crate::controller::paths::readiness::ReadinessSummary;
+use crate::domain::{
     AskId, CheckName, DrillId, Epoch, EvacuationId, GatewayName, GroupName, HealthState,
     LedgerTime, MemberId, MemberName, PlaneName, Reasons, ServiceName, ShiftId, SiteName,
-    SortedMap, Verification, WallTime,
+    Verification, WallTime,
 };
-use crate::kernel::health::Seen;
-use crate::kernel::ledger::{GoesHome, Mode, RestrictionAuthor};
-use crate::kernel::schema::JsonSchema;
-use crate::kernel::shift::Tried;
-use crate::kernel::switchover::{Delay, Hook, KnownLag};
+use crate::health::Seen;
+use crate::ledger::{GoesHome, Mode, RestrictionAuthor};
+use crate::shift::Tried;
+use crate::switchover::{Delay, Hook, KnownLag};
 
 /// `GET /v1/status`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Status {
     /// The cluster's name.
     pub cluster: String,
@@ -54,8 +56,8 @@ pub struct Status {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub round_trips: Vec<SiteRoundTrip>,
     /// Open alarms by kind.
-    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
-    pub alarms: SortedMap<String, usize>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub alarms: BTreeMap<String, usize>,
     /// Questions to the observers that are open.
     #[serde(default)]
     pub open_questions: usize,
@@ -66,7 +68,8 @@ pub struct Status {
 }
 
 /// One plane.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct PlaneStatus {
     /// Its name.
     pub name: PlaneName,
@@ -83,7 +86,8 @@ pub struct PlaneStatus {
 }
 
 /// One member, or one observer beside the members.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct MemberStatus {
     /// Raft id.
     pub id: MemberId,
@@ -118,7 +122,8 @@ pub struct MemberStatus {
 }
 
 /// One group.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct GroupStatus {
     /// Its name.
     pub name: GroupName,
@@ -180,7 +185,8 @@ pub struct GroupStatus {
 }
 
 /// How far a plane's data is behind that of the plane that acts.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct LagStatus {
     /// The plane that is behind.
     pub plane: PlaneName,
@@ -200,18 +206,20 @@ impl From<&KnownLag> for LagStatus {
 }
 
 /// One service.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct ServiceStatus {
     /// Its name.
     pub name: ServiceName,
     /// Whether its outage takes the group out.
     pub critical: bool,
     /// By plane.
-    pub planes: SortedMap<PlaneName, ServiceOnPlane>,
+    pub planes: BTreeMap<PlaneName, ServiceOnPlane>,
 }
 
 /// One service on one plane.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct ServiceOnPlane {
     /// What the quorum says: `up`, `degraded`, `down`, `partial`, `no-data`.
     pub verdict: String,
@@ -219,22 +227,24 @@ pub struct ServiceOnPlane {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub since: Option<WallTime>,
     /// What each observer says.
-    pub reports: SortedMap<MemberName, HealthState>,
+    pub reports: BTreeMap<MemberName, HealthState>,
 }
 
 /// One gateway.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct GatewayStatus {
     /// Its name.
     pub name: GatewayName,
     /// Milliseconds since it was last heard.
     pub silent_ms: u64,
     /// Which epoch of each group it follows.
-    pub groups: SortedMap<GroupName, Epoch>,
+    pub groups: BTreeMap<GroupName, Epoch>,
 }
 
 /// One switchover, whole: `GET /v1/switchovers/{id}`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct SwitchoverRecord {
     /// Its id.
     pub id: String,
@@ -258,7 +268,7 @@ pub struct SwitchoverRecord {
     /// Why, in words.
     pub cause: String,
     /// The ballots that decided it: observer → service → plane → state.
-    pub ballots: SortedMap<MemberName, SortedMap<ServiceName, SortedMap<PlaneName, HealthState>>>,
+    pub ballots: BTreeMap<MemberName, BTreeMap<ServiceName, BTreeMap<PlaneName, HealthState>>>,
     /// The rules and conditions under which a switchover was decided.
     #[serde(flatten)]
     pub decided: DecisionRecord,
@@ -300,7 +310,8 @@ pub struct SwitchoverRecord {
 }
 
 /// The rules and conditions under which a switchover was decided.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct DecisionRecord {
     /// The rules by which it was decided; absent in records of rulesets below 3, like the two that follow.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -314,7 +325,8 @@ pub struct DecisionRecord {
 }
 
 /// How a switchover hands the service over: enforcement, hooks and replication lag.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct HandoverRecord {
     /// `cooperative`, `bounded` or `strong`: what keeps a plane of an exclusive group from acting after its lease, as the settings
     /// said when it was decided; absent for a shared group.
@@ -335,7 +347,8 @@ pub struct HandoverRecord {
 }
 
 /// What a switchover cost its users.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct ImpactRecord {
     /// Connections that gateways lost for it, from 10 s before it began until 3 s after it ended; absent until then, and where no
     /// gateway carries the group.
@@ -352,14 +365,15 @@ pub struct ImpactRecord {
     pub advice: Option<Advice>,
     /// What the checks saw on the plane that failed; absent in records of rulesets below 12.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub failed_checks: Vec<crate::kernel::switchover::FailedCheck>,
+    pub failed_checks: Vec<crate::switchover::FailedCheck>,
     /// Whether users reached the new plane; absent until that is judged, and in records of rulesets below 12.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verification: Option<Verification>,
 }
 
 /// What came of a program of a switchover.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct HookRecord {
     /// `before`, `replication` or `after`.
     pub hook: Hook,
@@ -383,7 +397,8 @@ pub struct HookRecord {
 }
 
 /// One step of a switchover.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct StepRecord {
     /// `detected`, `decided`, `routed`, … A switchover that is done ends with `verified`, `unverified`, `broken` or `accepted`.
     pub step: String,
@@ -394,7 +409,8 @@ pub struct StepRecord {
 }
 
 /// `GET /v1/explain/{group}`: why the group is where it is, and what would have to be true for another answer.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Explanation {
     /// The group, as in `status`.
     pub group: GroupStatus,
@@ -409,19 +425,20 @@ pub struct Explanation {
     pub question: Option<QuestionStatus>,
     /// The critical services of the group on each plane, summed up from verdicts.
     #[serde(default)]
-    pub sums: SortedMap<PlaneName, String>,
+    pub sums: BTreeMap<PlaneName, String>,
     /// What each observer says and has seen.
     #[serde(default)]
-    pub observers: SortedMap<MemberName, ObserverExplained>,
+    pub observers: BTreeMap<MemberName, ObserverExplained>,
     /// This node's own last probes: service → plane → check → in words.
-    pub probes: SortedMap<ServiceName, SortedMap<PlaneName, SortedMap<CheckName, String>>>,
+    pub probes: BTreeMap<ServiceName, BTreeMap<PlaneName, BTreeMap<CheckName, String>>>,
     /// How its planes compare, with the measurements.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub comparison: Option<GroupComparison>,
 }
 
 /// One guard.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct GuardStatus {
     /// `source`, `target`, `drain`, `flap`, `freeze`, `dwell`, `budget`, `in-flight`, `sites`, `mode`, `rules`, `trial`.
     pub guard: String,
@@ -435,7 +452,8 @@ pub struct GuardStatus {
 }
 
 /// A question to the observers.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct QuestionStatus {
     /// Its id.
     pub id: String,
@@ -449,7 +467,8 @@ pub struct QuestionStatus {
 }
 
 /// One observer, in an explanation.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct ObserverExplained {
     /// Where it stands.
     pub site: SiteName,
@@ -459,10 +478,10 @@ pub struct ObserverExplained {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
     /// What it reports: service → plane.
-    pub reports: SortedMap<ServiceName, SortedMap<PlaneName, HealthState>>,
+    pub reports: BTreeMap<ServiceName, BTreeMap<PlaneName, HealthState>>,
     /// Its ballot for the open question: service → plane; absent while it has not voted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub ballot: Option<SortedMap<ServiceName, SortedMap<PlaneName, HealthState>>>,
+    pub ballot: Option<BTreeMap<ServiceName, BTreeMap<PlaneName, HealthState>>>,
     /// Its checks with their thresholds and last samples: service → plane → check, of fifty of the group's services, first those that are not well;
     /// absent when it did not answer in time, or was not asked: a stale read asks nobody.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -1,21 +1,22 @@
 //! Where an upgrade stands.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::published::View;
-use crate::kernel::controller::versions::{Raise, UpgradeShown};
-use crate::kernel::domain::{MemberName, Moment, SortedMap, spoken_span, whole_ms};
-use crate::kernel::schema::JsonSchema;
+use crate::controller::versions::{Raise, UpgradeShown};
+use crate::domain::{MemberName, Moment, spoken_span, whole_ms};
 
 /// `GET /v1/upgrade`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct UpgradeStatus {
     /// The ruleset in force.
     pub ruleset: u32,
     /// The newest ruleset of each controller; null if the node that answered has not heard it.
-    pub known: SortedMap<MemberName, Option<u32>>,
+    pub known: BTreeMap<MemberName, Option<u32>>,
     /// A newer ruleset that every controller knows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ready: Option<u32>,

@@ -1,21 +1,20 @@
 //! The view as lists of what waits for a person.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
 
 use super::published::View;
-use crate::kernel::controller::compare::advice;
-use crate::kernel::controller::compare::shown::Advice;
-use crate::kernel::domain::{
-    AlarmId, AskId, Epoch, GroupName, LedgerTime, PlaneName, Reasons, SortedMap, SwitchoverId,
-    WallTime,
+use crate::controller::compare::advice;
+use crate::controller::compare::shown::Advice;
+use crate::domain::{
+    AlarmId, AskId, Epoch, GroupName, LedgerTime, PlaneName, Reasons, SwitchoverId, WallTime,
 };
-use crate::kernel::ledger::{
-    Alarm, AlarmKind, ApprovalRequest, AskState, Certifies, Done, Proposal,
-};
-use crate::kernel::schema::JsonSchema;
+use crate::ledger::{Alarm, AlarmKind, ApprovalRequest, AskState, Certifies, Done, Proposal};
 
 /// One ask: `GET /v1/asks`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct AskStatus {
     /// Its id.
     pub id: AskId,
@@ -64,7 +63,8 @@ pub struct AskStatus {
 }
 
 /// The options of a proposed switch, as in the body of `POST /v1/groups/{name}/propose`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct ProposalStatus {
     /// `planned` or `forced`.
     pub kind: String,
@@ -77,7 +77,8 @@ pub struct ProposalStatus {
 }
 
 /// That nobody acts any more on any host of a plane that is fenced.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct CertifiesStatus {
     /// Who says so.
     pub by: String,
@@ -88,7 +89,8 @@ pub struct CertifiesStatus {
 }
 
 /// One open alarm: `GET /v1/alarms`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct AlarmStatus {
     /// Its id.
     pub id: AlarmId,
@@ -141,8 +143,8 @@ impl View {
     }
 
     /// How many alarms of each kind are open.
-    pub fn alarms_by_kind(&self) -> SortedMap<String, usize> {
-        let mut counts = SortedMap::new();
+    pub fn alarms_by_kind(&self) -> BTreeMap<String, usize> {
+        let mut counts = BTreeMap::new();
         for alarm in self.ledger.alarms_kept().open.values() {
             *counts.entry(alarm.condition.kind.as_str().to_owned()).or_default() += 1;
         }

@@ -1,10 +1,10 @@
 //! The types that a field of a reason can hold.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::value::{Reason, Value};
-use crate::kernel::domain::sorted::SortedSet;
-use crate::kernel::domain::{
+use crate::domain::{
     AccessRole, Address, AlarmId, AskId, CheckName, DeviceName, DrillId, Endpoint, Epoch,
     EvacuationId, FreezeName, GatewayName, GroupName, HolderName, HostName, MemberId, MemberName,
     NotifyName, PlaneName, PrincipalName, QuestionId, RuleName, ServiceName, ShiftId, SiteName,
@@ -20,8 +20,8 @@ pub trait Field {
 /// Implements [`Field`] for types whose `Display` is a stable identifier, not wording.
 macro_rules! text_fields {
     ($($type:ty),*) => {$(
-        impl $crate::kernel::domain::Field for $type {
-            fn reason(&self) -> $crate::kernel::domain::Reason {
+        impl $crate::domain::Field for $type {
+            fn reason(&self) -> $crate::domain::Reason {
                 self.to_string().into()
             }
         }
@@ -88,7 +88,7 @@ impl<T: Field> Field for Vec<T> {
     }
 }
 
-impl<T: Field> Field for SortedSet<T> {
+impl<T: Field> Field for BTreeSet<T> {
     fn reason(&self) -> Reason {
         Reason(Value::List(self.iter().map(T::reason).collect()))
     }

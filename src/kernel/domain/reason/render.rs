@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use super::catalogue::{self, Entry};
 use super::value::{DETAIL, Reason, Value};
-use crate::kernel::domain::{WallTime, lag_in_words, span_words, spoken_span};
+use crate::domain::{WallTime, lag_in_words, span_words, spoken_span};
 
 /// Chooses one of an entry's two templates.
 type Template = fn(&Entry) -> &'static str;

@@ -1,15 +1,16 @@
 //! Reasons in the API: each text field is a string, and `reasons` beside it holds the structured form.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
 
 use super::field::Field;
 use super::value::Reason;
-use crate::kernel::domain::sorted::SortedMap;
 
 /// The structured form of an object's text fields, by field name. It is always empty in the replicated state.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
-pub struct Reasons(SortedMap<String, Reason>);
+pub struct Reasons(BTreeMap<String, Reason>);
 
 impl Reasons {
     /// The structured form of an object's only text field.

@@ -1,21 +1,22 @@
 //! The catalogue, rendering, comparisons and the serde form.
 
+use std::collections::BTreeSet;
+
 use super::catalogue::{self as reasons, Entry, FILES, find};
 use super::render::styled;
 use super::{Form, Reason, Reasons};
-use crate::kernel::domain::read_json;
-use crate::kernel::domain::sorted::SortedSet;
+use crate::domain::read_json;
 
 fn entries() -> impl Iterator<Item = &'static Entry> {
     FILES.iter().copied().flatten()
 }
 
 /// The fields that a template names. Panics if it is malformed.
-fn placeholders(template: &str) -> SortedSet<&str> {
+fn placeholders(template: &str) -> BTreeSet<&str> {
     let signs: String = template.chars().filter(|c| "{}[]".contains(*c)).collect();
     assert!(!signs.contains("[]"), "brackets without a field: {template}");
     assert_eq!(signs.replace("{}", "").replace("[]", ""), "", "{template}");
-    let mut names = SortedSet::new();
+    let mut names = BTreeSet::new();
     for piece in template.split(['{', '}']).skip(1).step_by(2) {
         let (name, style) = piece.split_once(':').unwrap_or((piece, ""));
         assert!(matches!(style, "" | "clauses") || styled(1, style).is_some(), "{template}");
@@ -27,7 +28,7 @@ fn placeholders(template: &str) -> SortedSet<&str> {
 #[test]
 fn the_placeholders_of_every_template_match_its_fields() {
     for entry in entries() {
-        let fields: SortedSet<&str> = entry.fields.iter().copied().collect();
+        let fields: BTreeSet<&str> = entry.fields.iter().copied().collect();
         assert!(!fields.contains("kind"), "{}: say what it is the kind of", entry.kind);
         assert_eq!(placeholders(entry.legacy), fields, "{}", entry.kind);
         assert!(placeholders(entry.wording).is_subset(&fields), "{}", entry.kind);
@@ -36,7 +37,7 @@ fn the_placeholders_of_every_template_match_its_fields() {
 
 #[test]
 fn every_kind_is_unique_and_in_its_sorted_place() {
-    let mut seen = SortedSet::new();
+    let mut seen = BTreeSet::new();
     for Entry { kind, .. } in entries() {
         assert!(seen.insert(kind), "{kind} is declared twice");
         assert_eq!(find(kind).map(|it| it.kind), Some(*kind), "sort the file by kind");
@@ -46,9 +47,9 @@ fn every_kind_is_unique_and_in_its_sorted_place() {
 #[test]
 fn no_kind_changes_its_name_its_fields_or_its_legacy_sentence() {
     let line = |it: &Entry| format!("{}({}) {}", it.kind, it.fields.join(", "), it.legacy);
-    let now: SortedSet<String> = entries().map(line).collect();
+    let now: BTreeSet<String> = entries().map(line).collect();
     let frozen = include_str!("../../../../tests/data/golden/ledger/reasons.txt");
-    let frozen: SortedSet<String> = frozen.lines().map(str::to_owned).collect();
+    let frozen: BTreeSet<String> = frozen.lines().map(str::to_owned).collect();
     let differ: Vec<_> = now.difference(&frozen).chain(frozen.difference(&now)).collect();
     assert!(differ.is_empty(), "reword with `=>`; add a new kind to reasons.txt: {differ:#?}");
 }

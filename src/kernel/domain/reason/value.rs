@@ -4,8 +4,6 @@ use std::sync::Arc;
 
 use smol_str::SmolStr;
 
-use crate::kernel::domain::sorted::Order as _;
-
 /// The optional field that every kind can have. No entry of the catalogue may declare it.
 pub(super) const DETAIL: &str = "detail";
 
@@ -51,7 +49,7 @@ impl From<String> for Reason {
 impl Reason {
     pub(super) fn of_kind(kind: SmolStr, mut fields: Vec<(SmolStr, Self)>) -> Self {
         fields.retain(|(_, value)| !value.is_empty());
-        fields.order_by(|one, other| one.0.cmp(&other.0));
+        fields.sort_by(|one, other| one.0.cmp(&other.0));
         Self(Value::Kind(Arc::new(Node { kind, fields: fields.into() })))
     }
 

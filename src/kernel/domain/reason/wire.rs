@@ -3,68 +3,82 @@
 //! Plain text is written exactly as a `String` is. Reading needs a self-describing format: commands, snapshots and checkpoints are
 //! JSON, also inside postcard frames.
 
-use biplane_wire::decode::{Found, Want};
-use biplane_wire::encode::Items;
-use biplane_wire::shape::{Names, Presence, Record};
-use biplane_wire::{Data, Decode, Decoded, Encode, Sink, Source, impl_serde};
+use std::collections::BTreeMap;
+use std::fmt;
+
+use serde::de::{Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
+use serde::ser::SerializeStruct;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use smol_str::SmolStr;
 
 use super::value::{Node, Reason, Value};
-use crate::kernel::domain::sorted::SortedMap;
 
-const KIND: Record = Record {
-    expected: "text or a structured reason",
-    names: &["kind", "fields"],
-    presence: &[Presence::Required, Presence::Defaulted],
-    closed: false,
-};
-
-impl Encode for Reason {
-    fn encode(&self, to: Sink<'_>) {
+impl Serialize for Reason {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
         match &self.0 {
-            Value::Text(text) => to(Data::Text(text)),
-            Value::Number(number) => number.encode(to),
-            Value::List(items) => items.encode(to),
-            Value::Kind(node) => to(Data::Struct(
-                &Names { name: "Reason", parts: KIND.names },
-                &[Some(&node.kind.as_str()), Some(&FieldsOf(node))],
-            )),
+            Value::Text(text) => to.serialize_str(text),
+            Value::Number(number) => to.serialize_u64(*number),
+            Value::List(items) => to.collect_seq(items.iter()),
+            Value::Kind(node) => {
+                let mut to = to.serialize_struct("Reason", 2)?;
+                to.serialize_field("kind", node.kind.as_str())?;
+                to.serialize_field("fields", &FieldsOf(node))?;
+                to.end()
+            }
         }
     }
 }
-
-impl Decode for Reason {
-    fn decode(from: &mut dyn Source) -> Decoded<Self> {
-        let (mut found, mut items) = (Found::List, Vec::new());
-        let (mut kind, mut fields) = (None::<String>, Some(SortedMap::<String, Self>::new()));
-        from.read(Want::Any(&mut found, &mut items, &KIND, &mut [&mut kind, &mut fields]))?;
-        Some(match found {
-            Found::Text(text) => text.as_str().into(),
-            Found::Number(number) => Self(Value::Number(number)),
-            Found::List => Self(Value::List(items.into())),
-            Found::Struct => {
-                let fields = fields?.into_iter().map(|(name, value)| (SmolStr::new(name), value));
-                Self::of_kind(kind?.into(), fields.collect())
-            }
-        })
-    }
-}
-
-impl_serde!(Reason);
 
 struct FieldsOf<'a>(&'a Node);
 
-impl Encode for FieldsOf<'_> {
-    fn encode(&self, to: Sink<'_>) {
-        to(Data::Map(self.0.fields.len(), self));
+impl Serialize for FieldsOf<'_> {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        to.collect_map(self.0.fields.iter().map(|(name, value)| (name.as_str(), value)))
     }
 }
 
-impl Items for FieldsOf<'_> {
-    fn each(&self, visit: &mut dyn FnMut(&dyn Encode)) {
-        for (name, value) in &self.0.fields {
-            visit(&name.as_str());
-            visit(value);
+impl<'de> Deserialize<'de> for Reason {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        from.deserialize_any(Reader)
+    }
+}
+
+struct Reader;
+
+impl<'de> Visitor<'de> for Reader {
+    type Value = Reason;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("text or a structured reason")
+    }
+
+    fn visit_str<E: Error>(self, text: &str) -> Result<Reason, E> {
+        Ok(text.into())
+    }
+
+    fn visit_u64<E: Error>(self, number: u64) -> Result<Reason, E> {
+        Ok(Reason(Value::Number(number)))
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut seq: A) -> Result<Reason, A::Error> {
+        let mut items = Vec::new();
+        while let Some(item) = seq.next_element()? {
+            items.push(item);
         }
+        Ok(Reason(Value::List(items.into())))
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Reason, A::Error> {
+        let (mut kind, mut fields) = (None, BTreeMap::<String, Reason>::new());
+        while let Some(key) = map.next_key::<String>()? {
+            match key.as_str() {
+                "kind" => kind = Some(map.next_value::<String>()?),
+                "fields" => fields = map.next_value()?,
+                _ => _ = map.next_value::<IgnoredAny>()?,
+            }
+        }
+        let kind = kind.ok_or_else(|| Error::missing_field("kind"))?;
+        let fields = fields.into_iter().map(|(name, value)| (SmolStr::new(name), value));
+        Ok(Reason::of_kind(kind.into(), fields.collect()))
     }
 }

@@ -11,7 +11,7 @@ use proptest::prelude::*;
 
 use super::super::{Check, Require, limits};
 use super::*;
-use crate::kernel::domain::{ProbeKind, ProbeTarget, ProbeTimings};
+use crate::domain::{ProbeKind, ProbeTarget, ProbeTimings};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -63,7 +63,7 @@ struct World {
     prober: Prober,
     now: Moment,
     /// Hosts that fail, and how.
-    failing: SortedMap<String, ProbeFault>,
+    failing: BTreeMap<String, ProbeFault>,
     took: Duration,
     changes: Changes,
     /// (when, host) of each probe.
@@ -75,7 +75,7 @@ impl World {
         let mut world = Self {
             prober: Prober::new(1),
             now: Moment::ZERO,
-            failing: SortedMap::new(),
+            failing: BTreeMap::new(),
             took: Duration::from_millis(3),
             changes: Changes::default(),
             log: Vec::new(),
@@ -401,7 +401,7 @@ fn ten_thousand_targets_are_each_probed_soon_and_spread() {
         services.iter().map(|(text, s)| (text.as_str(), s.clone())).collect();
     let mut world = World::new(&services);
     world.run(ms(1000));
-    let firsts: SortedMap<&str, Moment> =
+    let firsts: BTreeMap<&str, Moment> =
         world.log.iter().rev().map(|(at, host)| (host.as_str(), *at)).collect();
     assert_eq!(firsts.len(), 10_000);
     let mut by_tenth = [0_usize; 10];

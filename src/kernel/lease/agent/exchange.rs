@@ -1,20 +1,21 @@
 //! What can happen to an agent, and what it wants done.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::super::entry::LeaseEntry;
 use super::super::renewal::{Answer, Renewal};
-use crate::kernel::domain::{Epoch, GroupName, Moment, PlaneName, SortedMap, SortedSet, named};
-use crate::kernel::lease::renewal::Unwell;
+use crate::domain::{Epoch, GroupName, Moment, PlaneName, named};
+use crate::lease::renewal::Unwell;
 
 /// Until what was asked of the controllers, and not answered, is asked again; and until a hook that failed is tried again.
 pub(super) const AGAIN: Duration = Duration::from_millis(500);
 
 named! {
     /// What a hook is run for.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
     pub enum HookKind {
         /// Act from now on.
         Activate = "activate",
@@ -28,7 +29,7 @@ named! {
 }
 
 /// When what acts is looked at.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CheckRule {
     /// Between the starts of two checks; one that takes longer is killed, and has failed.
     pub every: Duration,
@@ -37,39 +38,39 @@ pub struct CheckRule {
 }
 
 /// What can happen to an agent.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AgentInput {
     /// Time passed.
     TimePassed,
     /// What the controllers say of all exclusive groups.
-    Followed(SortedMap<GroupName, LeaseEntry>),
+    Followed(BTreeMap<GroupName, LeaseEntry>),
     /// A registration was answered.
     Registered {
         /// For these groups it was asked.
-        asked: SortedSet<GroupName>,
+        asked: BTreeSet<GroupName>,
         /// For these of them it was not taken.
-        refused: SortedSet<GroupName>,
+        refused: BTreeSet<GroupName>,
     },
     /// Renewals were answered.
     Renewed(Vec<Answer>),
     /// What it said of groups that it acts for was answered.
     StartedTold {
         /// At which epochs it had said so: it was taken, or is not true any more.
-        told: SortedMap<GroupName, Epoch>,
+        told: BTreeMap<GroupName, Epoch>,
         /// But for these of them, in which it has no seat.
-        unseated: SortedSet<GroupName>,
+        unseated: BTreeSet<GroupName>,
     },
     /// What it said of services that are not well was answered: it was taken, or is not true any more.
     UnwellTold {
         /// What it had said.
-        told: SortedMap<GroupName, Unwell>,
+        told: BTreeMap<GroupName, Unwell>,
         /// In these of them it has no seat.
-        unseated: SortedSet<GroupName>,
+        unseated: BTreeSet<GroupName>,
     },
     /// What it said of groups that it leaves for good was taken, or nobody knows it there.
-    Resigned(SortedSet<GroupName>),
+    Resigned(BTreeSet<GroupName>),
     /// What it said of groups that it has stopped for was taken, or nobody waits for it.
-    Returned(SortedMap<GroupName, u64>),
+    Returned(BTreeMap<GroupName, u64>),
     /// A hook has ended, and whether well.
     HookEnded {
         /// Whose.
@@ -94,17 +95,17 @@ pub enum AgentInput {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AgentOutput {
     /// Ask for seats of these groups.
-    Register(SortedSet<GroupName>),
+    Register(BTreeSet<GroupName>),
     /// Ask to go on.
     Renew(Vec<Renewal>),
     /// Say that it acts.
-    Started(SortedMap<GroupName, (PlaneName, Epoch)>),
+    Started(BTreeMap<GroupName, (PlaneName, Epoch)>),
     /// Say that what it started is not well.
-    Unwell(SortedMap<GroupName, Unwell>),
+    Unwell(BTreeMap<GroupName, Unwell>),
     /// Say that it has stopped for these fences.
-    Return(SortedMap<GroupName, u64>),
+    Return(BTreeMap<GroupName, u64>),
     /// Say that it has stopped for good, whatever fence comes: the process ends.
-    Resign(SortedSet<GroupName>),
+    Resign(BTreeSet<GroupName>),
     /// Run a hook. At the deadline it is killed by a `Kill`.
     Run {
         /// Whose.

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::super::entry::LeaseEntry;
 use super::super::hold::{HeldLease, Order, Phase};
@@ -12,11 +12,11 @@ use super::super::renewal::{Holder, Renewal};
 use super::super::terms::Terms;
 use super::exchange::{AGAIN, AgentOutput, CheckRule, HookKind};
 use super::watch::Watch;
-use crate::kernel::domain::{Epoch, GroupName, Moment, PlaneName};
-use crate::kernel::lease::renewal::Unwell;
+use crate::domain::{Epoch, GroupName, Moment, PlaneName};
+use crate::lease::renewal::Unwell;
 
 /// One group.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Held {
     pub(super) hold: HeldLease,
     pub(super) entry: Option<LeaseEntry>,

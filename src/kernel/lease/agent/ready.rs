@@ -9,7 +9,7 @@ use super::super::hold::Phase;
 use super::super::limits::STANDS_BY;
 use super::Agent;
 use super::held::Held;
-use crate::kernel::domain::{GroupName, Moment, PlaneName};
+use crate::domain::{GroupName, Moment, PlaneName};
 
 impl Agent {
     /// Whether the service of a group acts here and is well, or would be started here; else why not. Nothing of a group that it does

@@ -2,8 +2,8 @@
 
 use super::super::{GroupLease, LeaseEntry, Proof, RegisteredHolder, Run, answer};
 use super::*;
-use crate::kernel::domain::{HolderName, HostName};
-use crate::kernel::lease::{Asked, Terms};
+use crate::domain::{HolderName, HostName};
+use crate::lease::{Asked, Terms};
 
 mod anew;
 mod looked_at;
@@ -181,8 +181,8 @@ impl Bench {
                 self.index += 1;
                 let host = HostName::new("east-1").expect("a name");
                 let taken =
-                    self.tenure.register(seat(), (host, &SortedSet::new()), self.index).is_ok();
-                let refused = if taken { SortedSet::new() } else { asked.clone() };
+                    self.tenure.register(seat(), (host, &BTreeSet::new()), self.index).is_ok();
+                let refused = if taken { BTreeSet::new() } else { asked.clone() };
                 self.put(AgentInput::Registered { asked, refused });
             }
             AgentOutput::Renew(renewals) => {
@@ -190,7 +190,7 @@ impl Bench {
                 self.put(AgentInput::Renewed(answers));
             }
             AgentOutput::Started(acts) => {
-                let mut unseated = SortedSet::new();
+                let mut unseated = BTreeSet::new();
                 for (group, (_, epoch)) in &acts {
                     match self.tenure.started(&seat(), *epoch) {
                         Ok(()) => {}
@@ -207,12 +207,12 @@ impl Bench {
                 for unwell in said.values() {
                     assert_eq!(self.tenure.unwell(&seat(), unwell), Ok(()));
                 }
-                self.put(AgentInput::UnwellTold { told: said, unseated: SortedSet::new() });
+                self.put(AgentInput::UnwellTold { told: said, unseated: BTreeSet::new() });
             }
             AgentOutput::Return(fences) => {
                 assert!(self.kept.is_some(), "its disk does not have it");
                 for fence in fences.values() {
-                    assert_eq!(self.tenure.returned(&holder(), &SortedSet::new(), *fence), Ok(()));
+                    assert_eq!(self.tenure.returned(&holder(), &BTreeSet::new(), *fence), Ok(()));
                 }
                 self.put(AgentInput::Returned(fences));
             }
@@ -340,7 +340,7 @@ fn another_process_of_its_name_takes_its_seat_and_it_stops() {
     let other = Holder { run: Run(8), ..holder() };
     let taken = RegisteredHolder { plane: plane("east"), holder: other };
     let host = HostName::new("east-2").expect("a name");
-    assert_eq!(bench.tenure.register(taken, (host, &SortedSet::new()), 99), Ok(()));
+    assert_eq!(bench.tenure.register(taken, (host, &BTreeSet::new()), 99), Ok(()));
     bench.pass(4_900);
     assert!(!bench.acts());
     assert!(matches!(bench.running, Some((HookKind::Fence, ..))));

@@ -6,15 +6,15 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::super::entry::LeaseEntry;
 use super::super::hold::{HeldLease, Phase};
 use super::exchange::AgentOutput;
-use crate::kernel::domain::Moment;
+use crate::domain::Moment;
 
 /// The device, as the machine knows it.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Watch {
     timeout: Duration,
     /// Whether it counts.

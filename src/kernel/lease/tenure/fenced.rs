@@ -1,16 +1,18 @@
 //! Hosts that are cut off: by a device that was asked after the fence, or as two people say. Whoever ran there acts no more.
 
+use std::collections::BTreeSet;
+
 use super::GroupLease;
-use crate::kernel::domain::{HostName, PlaneName, SortedSet};
-use crate::kernel::lease::fenced_by::Asked;
-use crate::kernel::lease::tenure_error::{Outcome, TenureError};
-use crate::kernel::mutants::{self, Mutant};
+use crate::domain::{HostName, PlaneName};
+use crate::lease::fenced_by::Asked;
+use crate::lease::tenure_error::{Outcome, TenureError};
+use crate::mutants::{self, Mutant};
 
 impl GroupLease {
     /// The hosts on which somebody is waited for, while a fence is under way.
-    pub fn hosts_waited_for(&self) -> SortedSet<&HostName> {
+    pub fn hosts_waited_for(&self) -> BTreeSet<&HostName> {
         let Some(fence) = self.fence.as_ref().filter(|fence| fence.done.is_none()) else {
-            return SortedSet::new();
+            return BTreeSet::new();
         };
         let waited_for = self.seats.iter().filter(|(seat, _)| seat.plane == fence.plane);
         waited_for.map(|(_, known)| &known.host).collect()
@@ -59,7 +61,7 @@ impl GroupLease {
         &mut self,
         plane: &PlaneName,
         fence: u64,
-    ) -> Result<SortedSet<HostName>, TenureError> {
+    ) -> Result<BTreeSet<HostName>, TenureError> {
         let hosts = self.may_be_certified(plane, Some(fence))?.1;
         self.seats.retain(|seat, _| seat.plane != *plane);
         self.asked.clear();
@@ -74,11 +76,11 @@ impl GroupLease {
         &self,
         plane: &PlaneName,
         named: Option<u64>,
-    ) -> Result<(u64, SortedSet<HostName>), TenureError> {
+    ) -> Result<(u64, BTreeSet<HostName>), TenureError> {
         let stands = self.fence.as_ref().filter(|fence| fence.plane == *plane);
         let index = stands.ok_or(TenureError::NotFenced {})?.index;
         self.under_way(named.unwrap_or(index))?;
-        let hosts: SortedSet<HostName> = self.hosts_waited_for().into_iter().cloned().collect();
+        let hosts: BTreeSet<HostName> = self.hosts_waited_for().into_iter().cloned().collect();
         let nobody = hosts.is_empty() && !self.awaits_certificate();
         if nobody { Err(TenureError::NobodyWaitedFor {}) } else { Ok((index, hosts)) }
     }

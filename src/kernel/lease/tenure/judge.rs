@@ -1,8 +1,8 @@
 //! What a renewal is answered, by what the log says.
 
 use super::{GroupLease, RegisteredHolder, Registration, RegistrationState};
-use crate::kernel::lease::renewal::{Refusal, Renewal};
-use crate::kernel::lease::terms::Terms;
+use crate::lease::renewal::{Refusal, Renewal};
+use crate::lease::terms::Terms;
 
 /// Seats that are looked through one after the other.
 const FEW: usize = 16;

@@ -1,14 +1,14 @@
 //! A lease after a restore. The log has lost its end, so anybody may hold a lease, on either plane, and the old controllers
 //! may still renew it. Only people can know that they do not.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::{Fence, GroupLease};
-use crate::kernel::domain::{Epoch, PlaneName};
-use crate::kernel::mutants::{self, Mutant};
+use crate::domain::{Epoch, PlaneName};
+use crate::mutants::{self, Mutant};
 
 /// What the fence of a restore waits for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum RestoredFence {
     /// Two people, who certify that the old controllers are off. No time ends this wait.

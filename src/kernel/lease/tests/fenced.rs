@@ -35,7 +35,7 @@ fn one_returns_and_the_hosts_of_the_others_are_cut_off_and_all_are_accounted_for
     let at = plane("east");
     let east_1 = tenure.wait_set(&at).find(|holder| holder.name.as_str() == "agent-e");
     let east_1 = east_1.expect("it was registered").clone();
-    assert_eq!(tenure.returned(&east_1, &SortedSet::new(), 6), Ok(()));
+    assert_eq!(tenure.returned(&east_1, &BTreeSet::new(), 6), Ok(()));
     assert_eq!(tenure.hosts_waited_for(), [&host("east-2")].into());
     let asked = Asked { index: 8, term: 1 };
     assert_eq!(tenure.ask_device(&host("east-2"), 6, asked), Ok(()));

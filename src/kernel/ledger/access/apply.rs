@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use super::token::{TokenChange, TokenState};
-use crate::kernel::domain::{AccessRole, Incarnation, MemberId, PrincipalName, reasons, whole_ms};
-use crate::kernel::ledger::author::Done;
-use crate::kernel::ledger::since::EXPIRED_GO_SINCE;
-use crate::kernel::ledger::state::{Entry, Ledger};
-use crate::kernel::ledger::{Applied, EventKind, Outcome, RefusalReason, limits};
+use crate::domain::{AccessRole, Incarnation, MemberId, PrincipalName, reasons, whole_ms};
+use crate::ledger::author::Done;
+use crate::ledger::since::EXPIRED_GO_SINCE;
+use crate::ledger::state::{Entry, Ledger};
+use crate::ledger::{Applied, EventKind, Outcome, RefusalReason, limits};
 
 pub(crate) fn change_token(
     ledger: &mut Ledger,

@@ -3,8 +3,8 @@
 //! The API checks roles first. Every member checks this role again when it applies a command. The log knows a proposer by its
 //! token, or, for certificates and token files, by [`SwitchCommand::proposer`].
 
-use crate::kernel::domain::{AccessRole, PrincipalName, reasons};
-use crate::kernel::ledger::{
+use crate::domain::{AccessRole, PrincipalName, reasons};
+use crate::ledger::{
     Command, Ledger, MemberCommand, PROPOSER_SINCE, RefusalReason, RequestKey, SwitchCommand,
 };
 

@@ -1,23 +1,22 @@
 //! Tokens, as the log holds them.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{
-    AccessRole, GroupName, Incarnation, MemberId, PrincipalName, SortedMap, SortedSet, WallTime,
-};
-use crate::kernel::ledger::store::store;
-use crate::kernel::ledger::{Done, RefusalReason, limits};
+use crate::domain::{AccessRole, GroupName, Incarnation, MemberId, PrincipalName, WallTime};
+use crate::ledger::store::store;
+use crate::ledger::{Done, RefusalReason, limits};
 
 /// A token, without the token.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TokenState {
     /// What it may do.
     pub role: AccessRole,
     /// The groups that it may act on; all when empty.
-    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-    pub groups: SortedSet<GroupName>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub groups: BTreeSet<GroupName>,
     /// Hex of SHA-256 of the token; empty where only the name was revoked.
     pub hash: String,
     /// It is good until then.
@@ -31,7 +30,7 @@ pub struct TokenState {
 }
 
 /// What happens to a token.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum TokenChange {
     /// It is made. The token itself stays with who made it.
@@ -39,8 +38,8 @@ pub enum TokenChange {
         /// What it may do.
         role: AccessRole,
         /// The groups that it may act on; all when empty.
-        #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-        groups: SortedSet<GroupName>,
+        #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+        groups: BTreeSet<GroupName>,
         /// Hex of SHA-256 of the token.
         hash: String,
         /// It is good until then.
@@ -61,9 +60,9 @@ impl TokenChange {
 store! {
     /// Tokens and failed logins.
     AccessStore {
-        pub(super) tokens: Arc<SortedMap<PrincipalName, Arc<TokenState>>>,
+        pub(super) tokens: Arc<BTreeMap<PrincipalName, Arc<TokenState>>>,
         /// The last report of failed logins from each member.
-        pub(super) logins: SortedMap<MemberId, (Incarnation, u64)>,
+        pub(super) logins: BTreeMap<MemberId, (Incarnation, u64)>,
     }
 }
 
@@ -90,7 +89,7 @@ impl AccessStore {
         let token = tokens.entry(name).or_insert_with(|| {
             Arc::new(TokenState {
                 role: AccessRole::Viewer,
-                groups: SortedSet::new(),
+                groups: BTreeSet::new(),
                 hash: String::new(),
                 expires: None,
                 made: done.clone(),

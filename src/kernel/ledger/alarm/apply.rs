@@ -6,12 +6,12 @@ use std::sync::Arc;
 use super::kind::AlarmKind;
 use super::site::covering;
 use super::state::{Alarm, Condition, Notice, Phase};
-use crate::kernel::domain::{AlarmId, EventId, NotifyName, reasons};
-use crate::kernel::ledger::author::{Done, shortened};
-use crate::kernel::ledger::question::reports::forget_flaps;
-use crate::kernel::ledger::state::{Entry, Ledger};
-use crate::kernel::ledger::switchover::budget::reset_budget;
-use crate::kernel::ledger::{Applied, EventKind, Outcome, RefusalReason, limits};
+use crate::domain::{AlarmId, EventId, NotifyName, reasons};
+use crate::ledger::author::{Done, shortened};
+use crate::ledger::question::reports::forget_flaps;
+use crate::ledger::state::{Entry, Ledger};
+use crate::ledger::switchover::budget::reset_budget;
+use crate::ledger::{Applied, EventKind, Outcome, RefusalReason, limits};
 
 /// The leader raises and clears. What stands already, or does not stand, is passed over; how many more there are
 /// may be told anew.
@@ -26,7 +26,7 @@ pub(crate) fn update_alarms(
     }
     uncover_alarms(ledger, entry);
     #[cfg(any(feature = "mutants", debug_assertions))]
-    let raised = crate::kernel::ledger::planted_faults::in_own_order(ledger, raised);
+    let raised = crate::ledger::planted_faults::in_own_order(ledger, raised);
     for condition in raised {
         let kind = condition.kind;
         match ledger.alarms_kept().about(kind, &condition.subject).map(|known| known.id) {

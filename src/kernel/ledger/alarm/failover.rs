@@ -2,19 +2,20 @@
 //! come from the switchover's record, so none is too short for them. Of many at once one alarm tells: a plane that dies takes
 //! hundreds of groups with it, and people need to hear of it once.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::apply::{clear_alarm, raise_alarm};
 use super::kind::AlarmKind;
 use super::state::{Alarm, Condition};
-use crate::kernel::domain::{
-    Field, GroupName, HealthState, PlaneName, Reason, ServiceName, SortedMap, SortedSet,
-    SwitchoverId, VerificationResult, reasons,
+use crate::domain::{
+    Field, GroupName, HealthState, PlaneName, Reason, ServiceName, SwitchoverId,
+    VerificationResult, reasons,
 };
-use crate::kernel::ledger::outage::times::seen_within_ms;
-use crate::kernel::ledger::state::{Entry, Ledger};
-use crate::kernel::ledger::{Applied, FAILBACK, WATCHED_SINCE, limits};
-use crate::kernel::switchover::{FailedCheck, Kind, State, Switchover};
+use crate::ledger::outage::times::seen_within_ms;
+use crate::ledger::state::{Entry, Ledger};
+use crate::ledger::{Applied, FAILBACK, WATCHED_SINCE, limits};
+use crate::switchover::{FailedCheck, Kind, State, Switchover};
 
 /// Whether nobody asked for it.
 fn unasked(switchover: &Switchover) -> bool {
@@ -51,7 +52,7 @@ pub(crate) fn tell_failovers(ledger: &mut Ledger, entry: &mut Entry) {
     }
     end_failovers(ledger, entry);
     let first = SwitchoverId { index: entry.index, nth: 0 };
-    let mut begun: SortedMap<Way, Vec<Arc<Switchover>>> = SortedMap::new();
+    let mut begun: BTreeMap<Way, Vec<Arc<Switchover>>> = BTreeMap::new();
     for (_, switchover) in ledger.switchovers().range(first..) {
         if unasked(switchover) && !switchover.state.ended() {
             begun.entry(way(switchover)).or_default().push(Arc::clone(switchover));
@@ -109,7 +110,7 @@ fn begins(ledger: &Ledger, switchover: &Switchover) -> Reason {
 fn seen_down(ledger: &Ledger, switchover: &Switchover) -> Option<Reason> {
     let config = ledger.config()?;
     let plane = config.plane_index(&switchover.from)?;
-    let mut down: SortedMap<&ServiceName, usize> = SortedMap::new();
+    let mut down: BTreeMap<&ServiceName, usize> = BTreeMap::new();
     for services in switchover.ballots.values() {
         for (service, states) in services {
             if matches!(states.0[plane], HealthState::Down | HealthState::Degraded) {
@@ -196,7 +197,7 @@ fn all_ended(ledger: &Ledger, alarm: &Alarm) -> Option<Reason> {
     {
         return None;
     }
-    let (mut moved, mut stuck, mut others) = (SortedSet::new(), Vec::new(), Vec::new());
+    let (mut moved, mut stuck, mut others) = (BTreeSet::new(), Vec::new(), Vec::new());
     let (mut longest, mut unverified, mut broken) = (None, Vec::new(), Vec::new());
     for switchover in switchovers_since(ledger, alarm).filter(own) {
         let group = &switchover.group;

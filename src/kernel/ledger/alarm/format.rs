@@ -1,9 +1,9 @@
 //! What the body of a message looks like.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 /// What the body of a webhook looks like.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Format {
     /// Biplane's own JSON, signed.

@@ -1,14 +1,14 @@
 //! What an alarm can be about, and for which it wakes somebody.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::named;
-use crate::kernel::ledger::{EVIDENCE_SINCE, INSIGHT_SINCE, RESTORE_SINCE, WATCHED_SINCE};
-use crate::kernel::schema::JsonSchema;
+use crate::domain::named;
+use crate::ledger::{EVIDENCE_SINCE, INSIGHT_SINCE, RESTORE_SINCE, WATCHED_SINCE};
 
 named! {
     /// What an alarm is about.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, JsonSchema)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
     pub enum AlarmKind {
         /// A person is asked whether a group may be moved.
         Ask = "ask",
@@ -139,7 +139,7 @@ impl AlarmKind {
             | Self::Drill
             | Self::Agent
             | Self::Standby
-            | Self::More => crate::kernel::ledger::since::ALARMS_SINCE,
+            | Self::More => crate::ledger::since::ALARMS_SINCE,
         }
     }
 }

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use super::format::Format;
-use crate::kernel::domain::NotifyName;
-use crate::kernel::ledger::settings::cluster::{Member, Notify, NotifyKind};
+use crate::domain::NotifyName;
+use crate::ledger::settings::cluster::{Member, Notify, NotifyKind};
 
 /// A receiver that forgets what it does not hear again hears of open alarms so often, if its table says nothing else.
 const REPEATED: Duration = Duration::from_secs(60);

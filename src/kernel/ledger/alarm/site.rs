@@ -2,8 +2,8 @@
 
 use super::kind::AlarmKind;
 use super::state::{Alarm, Condition};
-use crate::kernel::domain::{AlarmId, SiteName};
-use crate::kernel::ledger::Ledger;
+use crate::domain::{AlarmId, SiteName};
+use crate::ledger::Ledger;
 
 /// The site whose loss would cause this condition.
 pub fn site_behind<'a>(ledger: &'a Ledger, condition: &Condition) -> Option<&'a SiteName> {

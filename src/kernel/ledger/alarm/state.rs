@@ -1,22 +1,19 @@
 //! Alarms that stand, and the notices that somebody still lacks.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::kind::AlarmKind;
-use crate::kernel::domain::{
-    AlarmId, EventId, GroupName, NotifyName, PlaneName, Reason, SortedMap, WallTime, named,
-};
-use crate::kernel::ledger::author::{Done, shortened};
-use crate::kernel::ledger::store::store;
-use crate::kernel::ledger::{Cluster, limits};
-use crate::kernel::schema::JsonSchema;
-use crate::kernel::switchover::WorsePlane;
+use crate::domain::{AlarmId, EventId, GroupName, NotifyName, PlaneName, Reason, WallTime, named};
+use crate::ledger::author::{Done, shortened};
+use crate::ledger::store::store;
+use crate::ledger::{Cluster, limits};
+use crate::switchover::WorsePlane;
 
 /// What an alarm is raised for.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Condition {
     /// What kind of thing.
     pub kind: AlarmKind,
@@ -33,7 +30,7 @@ pub struct Condition {
 }
 
 /// An open alarm.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Alarm {
     /// Its id.
     pub id: AlarmId,
@@ -49,7 +46,8 @@ pub struct Alarm {
 
 named! {
     /// What happened to an alarm.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
     pub enum Phase {
         /// It was raised.
         Raised = "raised",
@@ -61,7 +59,7 @@ named! {
 }
 
 /// What somebody is told.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Notice {
     /// The id of the event that says the same. Who is told twice knows it by this.
     pub id: EventId,
@@ -74,17 +72,17 @@ pub struct Notice {
 }
 
 /// Open alarms, and what others are still to be told.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Alarms {
     /// By id.
-    pub open: SortedMap<AlarmId, Arc<Alarm>>,
+    pub open: BTreeMap<AlarmId, Arc<Alarm>>,
     /// Oldest first; those that everybody has are gone.
     pub notices: VecDeque<Arc<Notice>>,
     /// The last notice that each has.
-    pub told: SortedMap<NotifyName, EventId>,
+    pub told: BTreeMap<NotifyName, EventId>,
     /// Open alarms that receivers are not sent, each with the alarm `site-lost` that speaks for it. Since ruleset 12.
-    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
-    pub covered: SortedMap<AlarmId, AlarmId>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub covered: BTreeMap<AlarmId, AlarmId>,
 }
 
 impl Alarms {
@@ -131,7 +129,7 @@ impl Alarms {
 
     /// One notice too many: the oldest of the kind that has the most goes, so that no kind pushes out another.
     pub(super) fn forget_a_notice(&mut self) {
-        let mut counts: SortedMap<AlarmKind, usize> = SortedMap::new();
+        let mut counts: BTreeMap<AlarmKind, usize> = BTreeMap::new();
         for notice in &self.notices {
             *counts.entry(notice.alarm.condition.kind).or_default() += 1;
         }

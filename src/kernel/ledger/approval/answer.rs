@@ -4,15 +4,15 @@ use std::sync::Arc;
 
 use super::apply::end_ask;
 use super::ask::AskState;
-use crate::kernel::domain::{AskId, Field, reasons};
-use crate::kernel::ledger::author::{Done, shortened};
-use crate::kernel::ledger::lease::device::approve_certificate;
-use crate::kernel::ledger::question::apply::close_questions;
-use crate::kernel::ledger::state::{Entry, Ledger};
-use crate::kernel::ledger::switchover::admit::{By, admit_switch};
-use crate::kernel::ledger::switchover::apply::begin_switchover;
-use crate::kernel::ledger::{Applied, EventKind, Outcome, Proposal, RefusalReason};
-use crate::kernel::mutants::{self, Mutant};
+use crate::domain::{AskId, Field, reasons};
+use crate::ledger::author::{Done, shortened};
+use crate::ledger::lease::device::approve_certificate;
+use crate::ledger::question::apply::close_questions;
+use crate::ledger::state::{Entry, Ledger};
+use crate::ledger::switchover::admit::{By, admit_switch};
+use crate::ledger::switchover::apply::begin_switchover;
+use crate::ledger::{Applied, EventKind, Outcome, Proposal, RefusalReason};
+use crate::mutants::{self, Mutant};
 
 pub(crate) fn answer(
     ledger: &mut Ledger,

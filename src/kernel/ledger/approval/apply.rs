@@ -4,14 +4,14 @@
 use std::sync::Arc;
 
 use super::ask::{ApprovalKey, ApprovalRequest, AskState};
-use crate::kernel::domain::{AskId, GroupName, QuestionId, Reason, SwitchoverId, reasons};
-use crate::kernel::ledger::author::Done;
-use crate::kernel::ledger::since::DENIALS_SINCE;
-use crate::kernel::ledger::state::{Entry, Ledger};
-use crate::kernel::ledger::switchover::checks::{check_base, check_question};
-use crate::kernel::ledger::{Applied, EventKind, Evidence, KINDS_SINCE, Move, failed_checks};
-use crate::kernel::policy::Decision;
-use crate::kernel::switchover::FailedCheck;
+use crate::domain::{AskId, GroupName, QuestionId, Reason, SwitchoverId, reasons};
+use crate::ledger::author::Done;
+use crate::ledger::since::DENIALS_SINCE;
+use crate::ledger::state::{Entry, Ledger};
+use crate::ledger::switchover::checks::{check_base, check_question};
+use crate::ledger::{Applied, EventKind, Evidence, KINDS_SINCE, Move, failed_checks};
+use crate::policy::Decision;
+use crate::switchover::FailedCheck;
 
 /// What a person said no to, of a group that nobody is asked about for that.
 pub fn denied_ask<'a>(
@@ -131,7 +131,7 @@ pub(crate) fn ask_is_moot(
     let approved = ledger
         .switchovers()
         .get(&by)
-        .is_some_and(|switchover| switchover.kind == crate::kernel::switchover::Kind::Approved);
+        .is_some_and(|switchover| switchover.kind == crate::switchover::Kind::Approved);
     let live = ledger.asks().get(&id).is_some_and(|ask| ask.state.live());
     if approved {
         end_ask(ledger, entry, id, AskState::Switched { switchover: by });

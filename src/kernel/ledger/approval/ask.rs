@@ -1,18 +1,18 @@
 //! What people are asked, and what came of it.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{
-    AskId, Epoch, GroupName, LedgerTime, PlaneName, Reason, SortedMap, SwitchoverId, WallTime,
-    reasons,
+use crate::domain::{
+    AskId, Epoch, GroupName, LedgerTime, PlaneName, Reason, SwitchoverId, WallTime, reasons,
 };
-use crate::kernel::ledger::store::store;
-use crate::kernel::ledger::{Done, Proposal, SwitchCommand, limits};
+use crate::ledger::store::store;
+use crate::ledger::{Done, Proposal, SwitchCommand, limits};
 
 /// Where an ask stands.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum AskState {
     /// Nobody answered yet.
@@ -67,7 +67,7 @@ impl AskState {
 
 /// What a person certifies: that nobody acts any more on any host of a plane that is fenced. It counts when another one
 /// approves of it, while that fence stands.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Certifies {
     /// Who.
     pub by: String,
@@ -78,7 +78,7 @@ pub struct Certifies {
 }
 
 /// A question to a person.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApprovalRequest {
     /// Its id.
     pub id: AskId,
@@ -126,7 +126,7 @@ impl ApprovalRequest {
 store! {
     /// Live requests for approval, and the newest closed ones.
     ApprovalStore {
-        pub(super) asks: Arc<SortedMap<AskId, Arc<ApprovalRequest>>>,
+        pub(super) asks: Arc<BTreeMap<AskId, Arc<ApprovalRequest>>>,
     }
 }
 

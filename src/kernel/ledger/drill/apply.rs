@@ -8,22 +8,22 @@ use super::next::{Next, next_of_drill};
 use super::obstacles::{against_drill, drill_obstacles};
 use super::state::DrillKey;
 use super::status::rehearses;
-use crate::kernel::domain::{DrillId, Field, LedgerTime, Reason, Reasons, Verdict, reasons};
-use crate::kernel::drill::{self, Drill, DrillKind, Event, State};
-use crate::kernel::ledger::approval::apply::{end_ask, let_go_of_ask};
-use crate::kernel::ledger::author::shortened;
-use crate::kernel::ledger::facts::unstable;
-use crate::kernel::ledger::guard::rules::known_rules;
-use crate::kernel::ledger::state::{Entry, Ledger};
-use crate::kernel::ledger::switchover::admit::{admit_home, keep_rules};
-use crate::kernel::ledger::switchover::apply::{advance_switchover, begin_switchover};
-use crate::kernel::ledger::switchover::step::{Step, aborted};
-use crate::kernel::ledger::{
+use crate::domain::{DrillId, Field, LedgerTime, Reason, Reasons, Verdict, reasons};
+use crate::drill::{self, Drill, DrillKind, Event, State};
+use crate::ledger::approval::apply::{end_ask, let_go_of_ask};
+use crate::ledger::author::shortened;
+use crate::ledger::facts::unstable;
+use crate::ledger::guard::rules::known_rules;
+use crate::ledger::state::{Entry, Ledger};
+use crate::ledger::switchover::admit::{admit_home, keep_rules};
+use crate::ledger::switchover::apply::{advance_switchover, begin_switchover};
+use crate::ledger::switchover::step::{Step, aborted};
+use crate::ledger::{
     Applied, AskState, DRILLS_SINCE, EventKind, MONTHS_SINCE, Move, Outcome, RefusalReason,
 };
-use crate::kernel::mutants::{self, Mutant};
-use crate::kernel::policy::Hold;
-use crate::kernel::switchover::{Kind, Switchover};
+use crate::mutants::{self, Mutant};
+use crate::policy::Hold;
+use crate::switchover::{Kind, Switchover};
 
 pub(crate) fn start_drill(
     ledger: &mut Ledger,

@@ -1,10 +1,12 @@
 //! Commands that begin drills.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::BTreeSet;
 
-use crate::kernel::domain::{GroupName, RuleName, SortedSet, WallTime};
-use crate::kernel::drill::DrillKind;
-use crate::kernel::ledger::RequestKey;
+use serde::{Deserialize, Serialize};
+
+use crate::domain::{GroupName, RuleName, WallTime};
+use crate::drill::DrillKind;
+use crate::ledger::RequestKey;
 
 /// What is wanted of a drill, whoever wants it.
 #[derive(Clone, Debug)]
@@ -14,13 +16,13 @@ pub(crate) struct Wanted {
     pub(crate) group: GroupName,
     pub(crate) goal_ms: Option<u64>,
     pub(crate) stay_ms: u64,
-    pub(crate) overrides: SortedSet<RuleName>,
+    pub(crate) overrides: BTreeSet<RuleName>,
     pub(crate) reason: String,
     pub(crate) scheduled: Option<WallTime>,
 }
 
 /// A drill that somebody wants.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DrillCommand {
     /// Which request.
     pub request: RequestKey,
@@ -36,8 +38,8 @@ pub struct DrillCommand {
     /// For so many milliseconds the group stays there.
     pub stay_ms: u64,
     /// Safety rules that are not to stand in its way. Since ruleset 7.
-    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-    pub overrides: SortedSet<RuleName>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub overrides: BTreeSet<RuleName>,
     /// Why.
     #[serde(default)]
     pub reason: String,

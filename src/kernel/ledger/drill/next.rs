@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use crate::kernel::domain::{LedgerTime, PlaneName, Reason, Verdict, reasons};
-use crate::kernel::drill::{Drill, DrillKind, State};
-use crate::kernel::ledger::approval::apply::denied_ask;
-use crate::kernel::ledger::{Evidence, GroupState, Ledger};
-use crate::kernel::mutants::{self, Mutant};
-use crate::kernel::policy::{Decision, PlaneSum};
-use crate::kernel::switchover::{self, Switchover};
+use crate::domain::{LedgerTime, PlaneName, Reason, Verdict, reasons};
+use crate::drill::{Drill, DrillKind, State};
+use crate::ledger::approval::apply::denied_ask;
+use crate::ledger::{Evidence, GroupState, Ledger};
+use crate::mutants::{self, Mutant};
+use crate::policy::{Decision, PlaneSum};
+use crate::switchover::{self, Switchover};
 
 /// What comes next.
 #[derive(Debug)]

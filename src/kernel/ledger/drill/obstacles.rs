@@ -1,21 +1,22 @@
 //! Whether a drill may begin. Read-only.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::kernel::domain::{Field, GroupName, Reason, RuleName, SortedSet, reasons};
-use crate::kernel::drill::DrillKind;
-use crate::kernel::ledger::guard::rules::{depend, known_rules};
-use crate::kernel::ledger::switchover::admit::takes_two;
-use crate::kernel::ledger::switchover::hooks::known_lag;
-use crate::kernel::ledger::{Evidence, Ledger, RefusalReason, limits};
-use crate::kernel::policy::Hold;
-use crate::kernel::switchover::{self, Switchover};
+use crate::domain::{Field, GroupName, Reason, RuleName, reasons};
+use crate::drill::DrillKind;
+use crate::ledger::guard::rules::{depend, known_rules};
+use crate::ledger::switchover::admit::takes_two;
+use crate::ledger::switchover::hooks::known_lag;
+use crate::ledger::{Evidence, Ledger, RefusalReason, limits};
+use crate::policy::Hold;
+use crate::switchover::{self, Switchover};
 
 /// What keeps a drill that a person wants from beginning now, in words. `stay_ms`: for how long the group is to be away.
 pub fn against_drill(
     ledger: &Ledger,
     (group, kind): (&GroupName, DrillKind),
-    overrides: &SortedSet<RuleName>,
+    overrides: &BTreeSet<RuleName>,
     stay_ms: u64,
 ) -> Vec<Reason> {
     if let Err(unknown) = known_rules(ledger, overrides) {
@@ -43,7 +44,7 @@ pub fn drill_obstacles(
     ledger: &Ledger,
     group: &GroupName,
     kind: DrillKind,
-    overrides: &SortedSet<RuleName>,
+    overrides: &BTreeSet<RuleName>,
 ) -> Vec<Reason> {
     let Some(facts) = ledger.facts(group, Evidence::Reports) else {
         return vec![RefusalReason::NoSuchGroup(group.clone()).reason()];
@@ -72,12 +73,12 @@ pub fn drill_obstacles(
     obstacles
         .extend(last.filter(open).map(|last| reasons::switchover_in_state(&last.id, &last.state)));
     if kind == DrillKind::Controllers {
-        let holds = crate::kernel::policy::still_holds(&facts);
+        let holds = crate::policy::still_holds(&facts);
         obstacles.extend(holds.iter().map(Field::reason));
         return obstacles;
     }
     obstacles.extend(too_far_behind(ledger, group));
-    let holds = crate::kernel::policy::drill_holds(&facts, kind == DrillKind::Outage);
+    let holds = crate::policy::drill_holds(&facts, kind == DrillKind::Outage);
     let named = |hold: &&Hold| {
         let rule = if let Hold::Rule(rule, _) = hold { Some(rule) } else { None };
         kind != DrillKind::Outage && rule.is_some_and(|rule| overrides.contains(rule))

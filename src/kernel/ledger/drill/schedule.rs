@@ -3,11 +3,11 @@
 use super::apply::begin_drill;
 use super::command::Wanted;
 use super::state::DrillKey;
-use crate::kernel::domain::{GroupName, Reason, WallTime, reasons, whole_ms};
-use crate::kernel::drill::RegularDrill;
-use crate::kernel::ledger::state::{Entry, Ledger};
-use crate::kernel::ledger::{Cluster, DRILLS_SINCE, EventKind, RefusalReason, Refused};
-use crate::kernel::mutants::{self, Mutant};
+use crate::domain::{GroupName, Reason, WallTime, reasons, whole_ms};
+use crate::drill::RegularDrill;
+use crate::ledger::state::{Entry, Ledger};
+use crate::ledger::{Cluster, DRILLS_SINCE, EventKind, RefusalReason, Refused};
+use crate::mutants::{self, Mutant};
 
 /// Who wants such a drill, as its record says.
 pub const SCHEDULE: &str = "schedule";

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use crate::kernel::domain::{DrillId, LedgerTime, SwitchoverId};
-use crate::kernel::drill::{self, Drill, Event, State};
-use crate::kernel::ledger::kept::Kept;
-use crate::kernel::ledger::limits;
-use crate::kernel::ledger::store::store;
+use crate::domain::{DrillId, LedgerTime, SwitchoverId};
+use crate::drill::{self, Drill, Event, State};
+use crate::ledger::kept::Kept;
+use crate::ledger::limits;
+use crate::ledger::store::store;
 
 /// The drills that the ledger knows.
 pub type Drills = Kept<DrillId, Drill>;

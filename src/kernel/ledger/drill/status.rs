@@ -1,10 +1,10 @@
 //! What drills mean for other capabilities: rehearsed outages and licences. Read-only.
 
-use crate::kernel::domain::{DrillId, GroupName, WallTime};
-use crate::kernel::drill::{Drill, DrillKind, State};
-use crate::kernel::ledger::{Evidence, Ledger, MONTHS_SINCE, limits};
-use crate::kernel::mutants::{self, Mutant};
-use crate::kernel::switchover::Switchover;
+use crate::domain::{DrillId, GroupName, WallTime};
+use crate::drill::{Drill, DrillKind, State};
+use crate::ledger::{Evidence, Ledger, MONTHS_SINCE, limits};
+use crate::mutants::{self, Mutant};
+use crate::switchover::Switchover;
 
 /// Whether a drill moves its group by the quorum's decision.
 pub(crate) const fn rehearses(drill: &Drill) -> bool {

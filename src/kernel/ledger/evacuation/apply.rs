@@ -1,23 +1,21 @@
 //! A plane is left by all of its groups, at apply: so many at a time, each by a planned switchover of its own, whoever leads.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::command::{AbortEvacuationCommand, EvacuateCommand, Evacuation};
 use super::leaving::{Moved, against_evacuation, groups_of, has_guests, keeps_guests, leaves};
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::{
-    EvacuationId, Form, GroupName, Reasons, SortedMap, SortedSet, SwitchoverId, reasons,
-};
-use crate::kernel::ledger::author::{OperatorChange, shortened};
-use crate::kernel::ledger::facts::is_out;
-use crate::kernel::ledger::freeze::drain::place_drain;
-use crate::kernel::ledger::guard::rules::{gives_way, goes_before};
-use crate::kernel::ledger::state::{Entry, Ledger};
-use crate::kernel::ledger::switchover::admit::unless;
-use crate::kernel::ledger::switchover::apply::begin_switchover;
-use crate::kernel::ledger::{Applied, EventKind, Outcome, RefusalReason, limits};
-use crate::kernel::mutants::{self, Mutant};
-use crate::kernel::switchover::{State, Switchover};
+use crate::domain::{EvacuationId, Form, GroupName, Reasons, SwitchoverId, reasons};
+use crate::ledger::author::{OperatorChange, shortened};
+use crate::ledger::facts::is_out;
+use crate::ledger::freeze::drain::place_drain;
+use crate::ledger::guard::rules::{gives_way, goes_before};
+use crate::ledger::state::{Entry, Ledger};
+use crate::ledger::switchover::admit::unless;
+use crate::ledger::switchover::apply::begin_switchover;
+use crate::ledger::{Applied, EventKind, Outcome, RefusalReason, limits};
+use crate::mutants::{self, Mutant};
+use crate::switchover::{State, Switchover};
 
 pub(crate) fn begin_evacuation(
     ledger: &mut Ledger,
@@ -46,9 +44,9 @@ pub(crate) fn begin_evacuation(
         ended: None,
         aborted: None,
         waiting: groups_of(ledger, &plane),
-        moving: SortedMap::new(),
-        moved: SortedSet::new(),
-        left: SortedMap::new(),
+        moving: BTreeMap::new(),
+        moved: BTreeSet::new(),
+        left: BTreeMap::new(),
         reasons: Reasons::default(),
     };
     let kept = Arc::make_mut(&mut ledger.evacuations.evacuations);
@@ -134,7 +132,7 @@ fn next_to_leave(ledger: &Ledger, evacuation: &Evacuation, free: usize) -> Vec<G
     };
     let mut next: Vec<&GroupName> = waiting.iter().filter(next).collect();
     // Those that give way take no place that another one needs.
-    next.order_by_key(|group| to.is_some_and(|to| gives_way(ledger, group, to)));
+    next.sort_by_key(|group| to.is_some_and(|to| gives_way(ledger, group, to)));
     next.into_iter().take(free).cloned().collect()
 }
 

@@ -1,18 +1,16 @@
 //! What is said in the log of a plane that is left by all, and what is kept of it.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{
-    EvacuationId, GroupName, PlaneName, Reason, Reasons, SortedMap, SortedSet, Stamp, SwitchoverId,
-};
-use crate::kernel::ledger::RequestKey;
-use crate::kernel::ledger::store::store;
-use crate::kernel::schema::JsonSchema;
+use crate::domain::{EvacuationId, GroupName, PlaneName, Reason, Reasons, Stamp, SwitchoverId};
+use crate::ledger::RequestKey;
+use crate::ledger::store::store;
 
 /// Somebody wants a plane to be left by all groups.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EvacuateCommand {
     /// Which request.
     pub request: RequestKey,
@@ -28,7 +26,7 @@ pub struct EvacuateCommand {
 }
 
 /// No further group is to leave the plane that is being left.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AbortEvacuationCommand {
     /// Which request.
     pub request: RequestKey,
@@ -40,7 +38,8 @@ pub struct AbortEvacuationCommand {
 }
 
 /// A plane that is left by all groups: `GET /v1/evacuations/{id}`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Evacuation {
     /// Its id.
     pub id: EvacuationId,
@@ -62,17 +61,17 @@ pub struct Evacuation {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub aborted: Option<Reason>,
     /// Groups whose turn has not come.
-    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-    pub waiting: SortedSet<GroupName>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub waiting: BTreeSet<GroupName>,
     /// Groups that move now, each with its switchover.
-    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
-    pub moving: SortedMap<GroupName, SwitchoverId>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub moving: BTreeMap<GroupName, SwitchoverId>,
     /// Groups that are served by the other plane.
-    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-    pub moved: SortedSet<GroupName>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub moved: BTreeSet<GroupName>,
     /// Groups that did not move, each with the reason.
-    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
-    pub left: SortedMap<GroupName, Reason>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub left: BTreeMap<GroupName, Reason>,
     /// The structured form of the text fields.
     #[serde(default, skip_serializing_if = "Reasons::is_empty")]
     pub reasons: Reasons,
@@ -93,7 +92,7 @@ impl Evacuation {
 }
 
 /// Those that are kept, the newest last; only that one may go on.
-pub type Evacuations = SortedMap<EvacuationId, Arc<Evacuation>>;
+pub type Evacuations = BTreeMap<EvacuationId, Arc<Evacuation>>;
 
 store! {
     /// The running evacuation and recent ones.

@@ -1,16 +1,15 @@
 //! Who leaves a plane, and who stays: judged alike for an evacuation and for its dry run. Read-only, the same on every node.
 
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::{
-    Field, GroupName, PlaneName, Reason, SortedMap, SortedSet, SwitchoverId, reasons,
-};
-use crate::kernel::ledger::facts::is_out;
-use crate::kernel::ledger::guard::rules::{gives_way, goes_before};
-use crate::kernel::ledger::switchover::admit::{admit, takes_two};
-use crate::kernel::ledger::{DRILLS_SINCE, Evidence, Ledger, MONTHS_SINCE, Move, RefusalReason};
-use crate::kernel::policy::Hold;
-use crate::kernel::shift;
-use crate::kernel::switchover::{Kind, Switchover};
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::domain::{Field, GroupName, PlaneName, Reason, SwitchoverId, reasons};
+use crate::ledger::facts::is_out;
+use crate::ledger::guard::rules::{gives_way, goes_before};
+use crate::ledger::switchover::admit::{admit, takes_two};
+use crate::ledger::{DRILLS_SINCE, Evidence, Ledger, MONTHS_SINCE, Move, RefusalReason};
+use crate::policy::Hold;
+use crate::shift;
+use crate::switchover::{Kind, Switchover};
 
 /// How far a group is.
 #[derive(Clone, Debug)]
@@ -44,7 +43,7 @@ pub fn against_evacuation(ledger: &Ledger, plane: &PlaneName) -> Vec<RefusalReas
 }
 
 /// The groups that are on a plane, or may arrive there, or have some users there.
-pub(super) fn groups_of(ledger: &Ledger, plane: &PlaneName) -> SortedSet<GroupName> {
+pub(super) fn groups_of(ledger: &Ledger, plane: &PlaneName) -> BTreeSet<GroupName> {
     let there = ledger.routes().iter().filter(|(group, route)| {
         route.plane == *plane
             || arriving(ledger, group, plane).is_some()
@@ -84,13 +83,13 @@ pub(super) fn leaves(
 }
 
 /// Who would leave a plane as things are now, one after the other, and why each other group of it would stay.
-pub fn evacuation_plan(ledger: &Ledger, plane: &PlaneName) -> SortedMap<GroupName, Option<String>> {
+pub fn evacuation_plan(ledger: &Ledger, plane: &PlaneName) -> BTreeMap<GroupName, Option<String>> {
     let to = ledger.settings.other_plane(plane).cloned();
-    let Some(to) = to else { return SortedMap::new() };
+    let Some(to) = to else { return BTreeMap::new() };
     let mut then = ledger.clone();
     let mut there: Vec<GroupName> = groups_of(ledger, plane).into_iter().collect();
-    there.order_by_key(|group| gives_way(ledger, group, &to));
-    let mut plan = SortedMap::new();
+    there.sort_by_key(|group| gives_way(ledger, group, &to));
+    let mut plan = BTreeMap::new();
     while !there.is_empty() {
         let goes = there.clone();
         let waits = |group: &GroupName| {

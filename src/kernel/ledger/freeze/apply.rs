@@ -1,22 +1,23 @@
 //! Freezes by operators and by the calendar: no automatic switchover moves a frozen group.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::placed::{CALENDAR, FreezeKey, Restriction};
-use crate::kernel::domain::{
-    FreezeName, GroupName, LedgerTime, Reason, SortedSet, SwitchoverId, WallTime, reasons, whole_ms,
+use crate::domain::{
+    FreezeName, GroupName, LedgerTime, Reason, SwitchoverId, WallTime, reasons, whole_ms,
 };
-use crate::kernel::ledger::author::OperatorChange;
-use crate::kernel::ledger::question::apply::close_questions;
-use crate::kernel::ledger::state::{Entry, Ledger};
-use crate::kernel::ledger::switchover::apply::advance_switchover;
-use crate::kernel::ledger::switchover::step::Step;
-use crate::kernel::ledger::{
+use crate::ledger::author::OperatorChange;
+use crate::ledger::question::apply::close_questions;
+use crate::ledger::state::{Entry, Ledger};
+use crate::ledger::switchover::apply::advance_switchover;
+use crate::ledger::switchover::step::Step;
+use crate::ledger::{
     ALARMS_SINCE, Applied, Cluster, EventKind, FreezeWindow, GroupState, KINDS_SINCE, MONTHS_SINCE,
     Outcome, RefusalReason, Refused,
 };
-use crate::kernel::mutants::{self, Mutant};
-use crate::kernel::switchover::{Event, Switchover};
+use crate::mutants::{self, Mutant};
+use crate::switchover::{Event, Switchover};
 
 /// A window has begun at this time, and lasts for so many milliseconds more. Each time is done with once, so that what a person thaws
 /// in the middle of it stays so.
@@ -39,7 +40,7 @@ pub(crate) fn freeze_window(
     }
     let placed = placed_now(ledger, CALENDAR, Some(left));
     let all = window.groups.is_empty();
-    let touched: SortedSet<GroupName> = ledger
+    let touched: BTreeSet<GroupName> = ledger
         .groups()
         .iter()
         .filter(|(group, state)| {
@@ -50,7 +51,7 @@ pub(crate) fn freeze_window(
         .collect();
     let reason = frozen_for(name);
     let named =
-        if touched.len() == ledger.groups().len() { SortedSet::new() } else { touched.clone() };
+        if touched.len() == ledger.groups().len() { BTreeSet::new() } else { touched.clone() };
     if touched.is_empty() {
         return;
     }
@@ -119,7 +120,7 @@ pub(crate) fn freeze(
     ledger: &mut Ledger,
     entry: &mut Entry,
     by: String,
-    named: SortedSet<GroupName>,
+    named: BTreeSet<GroupName>,
     wish: OperatorChange,
     abort: bool,
 ) -> Outcome {
@@ -134,7 +135,7 @@ pub(crate) fn freeze(
     tell_frozen(ledger, entry, &named, on, &by, &reason);
     let known = ledger.ruleset() >= ALARMS_SINCE;
     let placed = (on && known).then(|| placed_now(ledger, &by, for_ms));
-    let touched: SortedSet<GroupName> =
+    let touched: BTreeSet<GroupName> =
         if named.is_empty() { ledger.groups().keys().cloned().collect() } else { named };
     let reason = on.then_some(reason);
     // Of two freezes the longer one stands; who wants it to end thaws.
@@ -161,7 +162,7 @@ pub(crate) fn freeze(
 fn turn_back(
     ledger: &mut Ledger,
     entry: &mut Entry,
-    groups: &SortedSet<GroupName>,
+    groups: &BTreeSet<GroupName>,
     by: &str,
     all: bool,
 ) {
@@ -190,7 +191,7 @@ fn turn_back(
 fn tell_frozen(
     ledger: &mut Ledger,
     entry: &mut Entry,
-    named: &SortedSet<GroupName>,
+    named: &BTreeSet<GroupName>,
     on: bool,
     by: &str,
     reason: &Reason,
@@ -234,11 +235,11 @@ pub(crate) fn thaw_the_expired(ledger: &mut Ledger, entry: &mut Entry) {
 }
 
 /// Nothing acts on ballots that were given while a group was frozen: it is asked about anew.
-fn forget_ballots_about(ledger: &mut Ledger, entry: &mut Entry, thawed: &SortedSet<GroupName>) {
+fn forget_ballots_about(ledger: &mut Ledger, entry: &mut Entry, thawed: &BTreeSet<GroupName>) {
     if ledger.ruleset() < ALARMS_SINCE {
         return;
     }
-    let asked: SortedSet<_> = thawed
+    let asked: BTreeSet<_> = thawed
         .iter()
         .filter_map(|group| ledger.groups().get(group).and_then(|state| state.question))
         .collect();

@@ -2,10 +2,10 @@
 
 use super::apply::placed_now;
 use super::placed::Restriction;
-use crate::kernel::domain::{PlaneName, reasons};
-use crate::kernel::ledger::author::OperatorChange;
-use crate::kernel::ledger::state::{Entry, Ledger};
-use crate::kernel::ledger::{ALARMS_SINCE, Applied, EventKind, Outcome, RefusalReason};
+use crate::domain::{PlaneName, reasons};
+use crate::ledger::author::OperatorChange;
+use crate::ledger::state::{Entry, Ledger};
+use crate::ledger::{ALARMS_SINCE, Applied, EventKind, Outcome, RefusalReason};
 
 pub(crate) fn drain(
     ledger: &mut Ledger,

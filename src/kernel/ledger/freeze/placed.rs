@@ -1,16 +1,17 @@
 //! A freeze or a drain that somebody placed.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::BTreeMap;
 
-use crate::kernel::domain::{FreezeName, LedgerTime, PlaneName, Reason, SortedMap, WallTime};
-use crate::kernel::ledger::store::store;
-use crate::kernel::schema::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::domain::{FreezeName, LedgerTime, PlaneName, Reason, WallTime};
+use crate::ledger::store::store;
 
 /// Who freezes then, as `status` says.
 pub const CALENDAR: &str = "calendar";
 
 /// Who put a freeze or a drain in place, and until when.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Restriction {
     /// Who.
     pub by: String,
@@ -25,8 +26,9 @@ pub struct Restriction {
 }
 
 /// The same, for those who read `status`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
-#[schemars(rename = "PlacedBy")]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", schemars(rename = "PlacedBy"))]
 pub struct RestrictionAuthor {
     /// Who.
     pub by: String,
@@ -47,11 +49,11 @@ store! {
     /// Freeze windows and drains. The freeze of a group is part of its `GroupState`.
     FreezeStore {
         /// The last start of each window that was handled.
-        pub(super) freeze_windows: SortedMap<FreezeName, WallTime>,
+        pub(super) freeze_windows: BTreeMap<FreezeName, WallTime>,
         /// Who drained each plane, and until when.
-        pub(super) drains: SortedMap<PlaneName, Restriction>,
+        pub(super) drains: BTreeMap<PlaneName, Restriction>,
         /// Why each plane is drained.
-        pub(super) drained: SortedMap<PlaneName, Reason>,
+        pub(super) drained: BTreeMap<PlaneName, Reason>,
     }
 }
 

@@ -1,16 +1,15 @@
 //! Safety rules over groups, as the ledger knows where each group is: read-only, the same on every node.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::kernel::domain::{
-    GroupName, PlaneName, Reason, RuleName, ServiceName, SortedMap, SortedSet,
-};
-use crate::kernel::health::Verdict;
-use crate::kernel::ledger::question::verdicts::verdicts;
-use crate::kernel::ledger::{Ledger, RefusalReason};
-use crate::kernel::mutants::{self, Mutant};
-use crate::kernel::policy::{Going, Presence};
-use crate::kernel::switchover::{State, Switchover};
+use crate::domain::{GroupName, PlaneName, Reason, RuleName, ServiceName};
+use crate::health::Verdict;
+use crate::ledger::question::verdicts::verdicts;
+use crate::ledger::{Ledger, RefusalReason};
+use crate::mutants::{self, Mutant};
+use crate::policy::{Going, Presence};
+use crate::switchover::{State, Switchover};
 
 /// The rules that a move of the group would break now, each with how. `out`: the group is out where it is.
 pub fn rules_against<'a>(
@@ -40,7 +39,7 @@ pub fn rules_against<'a>(
 /// Whoever names a rule means one that there is, and a record names no more than that.
 pub(crate) fn known_rules(
     ledger: &Ledger,
-    named: &SortedSet<RuleName>,
+    named: &BTreeSet<RuleName>,
 ) -> Result<(), RefusalReason> {
     let rules = ledger.config().map(|config| &config.rules);
     let known = |rule: &&RuleName| rules.is_some_and(|rules| rules.contains_key(*rule));
@@ -49,8 +48,8 @@ pub(crate) fn known_rules(
 }
 
 /// What both planes use and is down, each with the groups that do not move for it.
-pub fn shared_down(ledger: &Ledger) -> SortedMap<&ServiceName, SortedSet<&GroupName>> {
-    let mut down: SortedMap<_, SortedSet<_>> = SortedMap::new();
+pub fn shared_down(ledger: &Ledger) -> BTreeMap<&ServiceName, BTreeSet<&GroupName>> {
+    let mut down: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
     for (group, settings) in ledger.settings.config().iter().flat_map(|config| &config.groups) {
         for service in &settings.shared {
             let known = down.contains_key(service);
@@ -77,7 +76,7 @@ pub(crate) fn goes_before<'a>(
     ledger: &'a Ledger,
     group: &GroupName,
     to: &PlaneName,
-) -> SortedSet<&'a GroupName> {
+) -> BTreeSet<&'a GroupName> {
     let rules = ledger.settings.config().iter().flat_map(|config| config.rules.values());
     rules.filter_map(|rule| rule.before(group, to)).flatten().collect()
 }
@@ -91,9 +90,9 @@ pub(crate) fn gives_way(ledger: &Ledger, group: &GroupName, to: &PlaneName) -> b
 /// Whether one of two groups goes after the other, or both are tied to a third so: one tree of what depends on what.
 pub fn depend(ledger: &Ledger, one: &GroupName, other: &GroupName) -> bool {
     let rules = ledger.settings.config().iter().flat_map(|config| config.rules.values());
-    let mut ties: Vec<SortedSet<&GroupName>> =
+    let mut ties: Vec<BTreeSet<&GroupName>> =
         rules.filter_map(|rule| Some(rule.of.iter().chain(rule.first()?).collect())).collect();
-    let mut tree = SortedSet::from([one]);
+    let mut tree = BTreeSet::from([one]);
     while let Some(tied) = ties.iter().position(|tie| !tie.is_disjoint(&tree)) {
         tree.extend(ties.swap_remove(tied));
     }

@@ -1,8 +1,8 @@
 //! What each guard says of a group now, as values.
 
-use crate::kernel::domain::{GroupName, whole_ms};
-use crate::kernel::ledger::{Evidence, Ledger};
-use crate::kernel::switchover::Guards;
+use crate::domain::{GroupName, whole_ms};
+use crate::ledger::{Evidence, Ledger};
+use crate::switchover::Guards;
 
 /// The guards of a group, from replicated state alone; nothing for an unknown group.
 pub fn guards_of(ledger: &Ledger, group: &GroupName, evidence: Evidence) -> Option<Guards> {

@@ -1,22 +1,22 @@
 //! Hosts that are cut off, at apply: by fencing devices, whose requests stand in the log before they are made, and as two
 //! people certify.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use super::fence::change_lease;
-use crate::kernel::domain::{
-    AskId, DeviceName, Field, GroupName, HostName, PlaneName, Reason, SortedMap, SortedSet, reasons,
-};
-use crate::kernel::lease::{Asked, FencedBy, GroupLease};
-use crate::kernel::ledger::approval::apply::{end_ask, forget_old_asks, insert_ask};
-use crate::kernel::ledger::author::{Done, shortened};
-use crate::kernel::ledger::state::{Entry, Ledger};
-use crate::kernel::ledger::{
+use crate::domain::{AskId, DeviceName, Field, GroupName, HostName, PlaneName, Reason, reasons};
+use crate::lease::{Asked, FencedBy, GroupLease};
+use crate::ledger::approval::apply::{end_ask, forget_old_asks, insert_ask};
+use crate::ledger::author::{Done, shortened};
+use crate::ledger::state::{Entry, Ledger};
+use crate::ledger::{
     Applied, ApprovalRequest, AskState, Certifies, EventKind, Outcome, RefusalReason, Refused,
 };
-use crate::kernel::policy::ASK_EXPIRES;
-use crate::kernel::switchover::Fencing;
+use crate::policy::ASK_EXPIRES;
+use crate::switchover::Fencing;
 
 /// The entries that fenced, by group.
-pub(crate) type Fences = SortedMap<GroupName, u64>;
+pub(crate) type Fences = BTreeMap<GroupName, u64>;
 
 /// What a device answered, or why it did not.
 #[derive(Debug)]
@@ -159,7 +159,7 @@ pub(crate) fn approve_certificate(
     if *by == done.by {
         return Outcome::Refused(RefusalReason::SamePerson(ask.id));
     }
-    let mut hosts = SortedSet::new();
+    let mut hosts = BTreeSet::new();
     let index = entry.index;
     let restored = ledger.last_tenure(&ask.group).is_some_and(GroupLease::awaits_certificate);
     let certified = |tenure: &mut GroupLease| {

@@ -2,11 +2,11 @@
 //! that was shared nobody knows who acts, so the other plane is waited for before the one that has the users is opened by a lease.
 
 use super::fence::fence_group;
-use crate::kernel::domain::{GroupName, Reason, reasons};
-use crate::kernel::ledger::state::{Entry, Ledger};
-use crate::kernel::ledger::switchover::apply::{begin_switchover, new_switchover};
-use crate::kernel::ledger::{Cluster, KINDS_SINCE, Move, RefusalReason};
-use crate::kernel::switchover::{AcceptedLoss, Kind, State, forced_skips};
+use crate::domain::{GroupName, Reason, reasons};
+use crate::ledger::state::{Entry, Ledger};
+use crate::ledger::switchover::apply::{begin_switchover, new_switchover};
+use crate::ledger::{Cluster, KINDS_SINCE, Move, RefusalReason};
+use crate::switchover::{AcceptedLoss, Kind, State, forced_skips};
 
 /// Why a configuration cannot be put in force for the sake of those who act now.
 pub(crate) fn leases_bar(ledger: &Ledger, old: &Cluster, new: &Cluster) -> Option<RefusalReason> {

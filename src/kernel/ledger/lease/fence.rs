@@ -1,37 +1,36 @@
 //! Leases of exclusive groups, at apply: who may act, who is waited for, and the steps of a switchover that fence one plane
 //! and open the other.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::proof::FenceProof;
 use super::unreturned::{note_replaced, note_silent, silent};
-use crate::kernel::domain::{
-    Epoch, GroupName, HolderName, HostName, PlaneName, SortedMap, SortedSet, reasons,
-};
-use crate::kernel::lease::{
+use crate::domain::{Epoch, GroupName, HolderName, HostName, PlaneName, reasons};
+use crate::lease::{
     GroupLease, Holder, LeaseEntry, Proof, RegisteredHolder, Run, TenureError, Unwell,
 };
-use crate::kernel::ledger::approval::apply::void_certificates;
-use crate::kernel::ledger::author::shortened;
-use crate::kernel::ledger::state::{Entry, Ledger};
-use crate::kernel::ledger::{
+use crate::ledger::approval::apply::void_certificates;
+use crate::ledger::author::shortened;
+use crate::ledger::state::{Entry, Ledger};
+use crate::ledger::{
     Applied, Cluster, DRILLS_SINCE, EventKind, KINDS_SINCE, Outcome, RefusalReason, Refused,
 };
-use crate::kernel::mutants::{self, Mutant};
-use crate::kernel::switchover::Switchover;
+use crate::mutants::{self, Mutant};
+use crate::switchover::Switchover;
 
-type Refusals = SortedMap<GroupName, RefusalReason>;
+type Refusals = BTreeMap<GroupName, RefusalReason>;
 
 /// The process that registers: see the same fields of `Command::Register`.
 pub(crate) struct Process {
     pub(crate) host: HostName,
-    pub(crate) after: SortedSet<Run>,
+    pub(crate) after: BTreeSet<Run>,
     pub(crate) gateway: bool,
 }
 
 /// What the holders of exclusive groups follow.
-pub fn lease_entries(ledger: &Ledger) -> SortedMap<GroupName, LeaseEntry> {
+pub fn lease_entries(ledger: &Ledger) -> BTreeMap<GroupName, LeaseEntry> {
     let entry = |(group, tenure): (&GroupName, &Arc<GroupLease>)| {
         let exclusive = ledger.config().and_then(|config| config.groups.get(group)?.exclusive);
         let timeout = exclusive.map_or(Duration::ZERO, |exclusive| exclusive.timeout);
@@ -62,8 +61,8 @@ pub(crate) fn register(
     entry: &mut Entry,
     holder: &Holder,
     Process { ref host, ref after, gateway }: Process,
-    planes: &SortedSet<PlaneName>,
-    groups: SortedSet<GroupName>,
+    planes: &BTreeSet<PlaneName>,
+    groups: BTreeSet<GroupName>,
 ) -> Outcome {
     let unknown = |plane: &&PlaneName| {
         ledger.config().is_none_or(|config| config.plane_index(plane).is_none())
@@ -111,8 +110,8 @@ pub(crate) fn started(
     ledger: &mut Ledger,
     entry: &mut Entry,
     holder: &Holder,
-    acts: SortedMap<GroupName, (PlaneName, Epoch)>,
-    unwell: SortedMap<GroupName, Unwell>,
+    acts: BTreeMap<GroupName, (PlaneName, Epoch)>,
+    unwell: BTreeMap<GroupName, Unwell>,
 ) -> Outcome {
     let mut refused = Refusals::new();
     for (group, (plane, epoch)) in acts {
@@ -151,9 +150,9 @@ pub(crate) fn returned(
     ledger: &mut Ledger,
     entry: &mut Entry,
     holder: &Holder,
-    after: &SortedSet<Run>,
-    resigns: &SortedSet<GroupName>,
-    fences: SortedMap<GroupName, u64>,
+    after: &BTreeSet<Run>,
+    resigns: &BTreeSet<GroupName>,
+    fences: BTreeMap<GroupName, u64>,
 ) -> Outcome {
     let mut refused = Refusals::new();
     for (group, fence) in fences {

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use crate::kernel::domain::{Epoch, GroupName, reasons};
-use crate::kernel::lease::RestoredFence;
-use crate::kernel::ledger::state::{Entry, Ledger};
-use crate::kernel::ledger::switchover::apply::{begin_switchover, new_switchover};
-use crate::kernel::ledger::{Move, RESTORE_SINCE};
-use crate::kernel::switchover::{AcceptedLoss, Kind, forced_skips};
+use crate::domain::{Epoch, GroupName, reasons};
+use crate::lease::RestoredFence;
+use crate::ledger::state::{Entry, Ledger};
+use crate::ledger::switchover::apply::{begin_switchover, new_switchover};
+use crate::ledger::{Move, RESTORE_SINCE};
+use crate::switchover::{AcceptedLoss, Kind, forced_skips};
 
 /// An older ruleset cannot wait for two people. There no switchover begins: the group stays fenced until a person starts one.
 pub(crate) fn close_leases(ledger: &mut Ledger, entry: &mut Entry, by: &str) {

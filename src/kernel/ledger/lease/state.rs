@@ -1,17 +1,18 @@
 //! The leases that the ledger keeps.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::proof::AllUnreturned;
-use crate::kernel::domain::{GroupName, HolderName, HostName, SortedMap};
-use crate::kernel::lease::GroupLease;
-use crate::kernel::ledger::store::store;
+use crate::domain::{GroupName, HolderName, HostName};
+use crate::lease::GroupLease;
+use crate::ledger::store::store;
 
 store! {
     /// Who may act for exclusive groups.
     LeaseStore {
         /// Includes removed groups for which a holder may still act.
-        pub(super) tenures: Arc<SortedMap<GroupName, Arc<GroupLease>>>,
+        pub(super) tenures: Arc<BTreeMap<GroupName, Arc<GroupLease>>>,
         /// Agents that never reported that they had stopped.
         pub(super) unreturned: Arc<AllUnreturned>,
     }

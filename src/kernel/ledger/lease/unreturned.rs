@@ -1,16 +1,13 @@
 //! Agents that never said that they had stopped: the end of their leases was waited for, and another plane may act. Where the agent
 //! lived it has stopped its service by then. Where it was killed, or stood still, nothing has.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::proof::{FenceProof, Unreturned};
-use crate::kernel::domain::{
-    Epoch, GroupName, HolderName, HostName, PlaneName, Reason, SortedMap, SortedSet, reasons,
-};
-use crate::kernel::lease::{
-    GroupLease, Holder, Proof, RegisteredHolder, Registration, RegistrationState,
-};
-use crate::kernel::ledger::{DRILLS_SINCE, Ledger, limits};
+use crate::domain::{Epoch, GroupName, HolderName, HostName, PlaneName, Reason, reasons};
+use crate::lease::{GroupLease, Holder, Proof, RegisteredHolder, Registration, RegistrationState};
+use crate::ledger::{DRILLS_SINCE, Ledger, limits};
 
 /// Who is waited for by time alone, and may have something that runs on.
 pub(crate) fn silent(tenure: &GroupLease, proof: Proof) -> Vec<(HolderName, HostName)> {
@@ -77,12 +74,12 @@ pub(crate) fn note_silent(
     }
     let all = Arc::make_mut(&mut ledger.leases.unreturned);
     for (name, host) in who {
-        let full = all.values().map(SortedMap::len).sum::<usize>() >= limits::UNRETURNED_KEPT;
+        let full = all.values().map(BTreeMap::len).sum::<usize>() >= limits::UNRETURNED_KEPT;
         let known = all.get(&host).is_some_and(|here| here.contains_key(&name));
         if full && !known {
             continue;
         }
-        let new = || Unreturned { plane: plane.clone(), groups: SortedSet::new() };
+        let new = || Unreturned { plane: plane.clone(), groups: BTreeSet::new() };
         let left = all.entry(host).or_default().entry(name).or_insert_with(new);
         left.plane = plane.clone();
         left.groups.insert(group.clone());

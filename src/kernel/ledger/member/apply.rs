@@ -11,11 +11,11 @@ use std::sync::Arc;
 use super::command::{MemberWish, NewFile, Transition};
 use super::plan;
 use super::state::{Members, Replacement, ReplacementStep as Step, Retired};
-use crate::kernel::domain::{MemberId, Reason, reasons};
-use crate::kernel::ledger::author::shortened;
-use crate::kernel::ledger::settings::apply::take_config;
-use crate::kernel::ledger::state::{Entry, Ledger};
-use crate::kernel::ledger::{Applied, EventKind, RefusalReason, Refused};
+use crate::domain::{MemberId, Reason, reasons};
+use crate::ledger::author::shortened;
+use crate::ledger::settings::apply::take_config;
+use crate::ledger::state::{Entry, Ledger};
+use crate::ledger::{Applied, EventKind, RefusalReason, Refused};
 
 pub(crate) fn advance_replacement(
     ledger: &mut Ledger,

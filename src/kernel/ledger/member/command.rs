@@ -1,13 +1,13 @@
 //! Commands that change who the controllers are, or where.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::MemberId;
-use crate::kernel::ledger::RequestKey;
-use crate::kernel::ledger::settings::cluster::Cluster;
+use crate::domain::MemberId;
+use crate::ledger::RequestKey;
+use crate::ledger::settings::cluster::Cluster;
 
 /// A command about controllers. Since ruleset 9.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MemberCommand {
     /// A person's request.
@@ -36,7 +36,7 @@ pub enum MemberCommand {
 }
 
 /// What a person wants of the controllers.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MemberWish {
     /// Replace the controller that the file lacks by the one that it adds.
@@ -64,7 +64,7 @@ pub enum MemberWish {
 }
 
 /// A cluster file that differs from the active one in one controller.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewFile {
     /// The number of the configuration that its author saw.
     pub base: u64,
@@ -75,7 +75,7 @@ pub struct NewFile {
 }
 
 /// A step of a replacement that changes Raft's membership.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Transition {
     /// The new controller becomes a learner.

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use super::command::NewFile;
-use crate::kernel::domain::{MemberId, Reason, reasons};
-use crate::kernel::ledger::settings::apply::with_addresses_of;
-use crate::kernel::ledger::settings::cluster::{Cluster, Member};
-use crate::kernel::ledger::{Ledger, RefusalReason};
+use crate::domain::{MemberId, Reason, reasons};
+use crate::ledger::settings::apply::with_addresses_of;
+use crate::ledger::settings::cluster::{Cluster, Member};
+use crate::ledger::{Ledger, RefusalReason};
 
 fn refuse<T>(why: Reason) -> Result<T, RefusalReason> {
     Err(RefusalReason::Members(why))

@@ -1,8 +1,8 @@
 //! Which controllers a process talks to, and where it finds them.
 
-use crate::kernel::domain::MemberId;
-use crate::kernel::ledger::Ledger;
-use crate::kernel::ledger::settings::cluster::{Cluster, Member};
+use crate::domain::MemberId;
+use crate::ledger::Ledger;
+use crate::ledger::settings::cluster::{Cluster, Member};
 
 /// The controllers as one process knows them. The log says who they are. The process's own cluster file says where, unless the
 /// controller is not in it or was moved. Before the log has a configuration, the file says both.

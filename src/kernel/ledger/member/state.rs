@@ -1,21 +1,20 @@
 //! The replacement of a controller that is under way, and the controllers that are gone.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::consensus::Membership;
-use crate::kernel::domain::{
-    MemberId, MemberName, Reason, SortedMap, SortedSet, WallTime, named, reasons,
-};
-use crate::kernel::ledger::limits;
-use crate::kernel::ledger::settings::cluster::{Cluster, Member};
-use crate::kernel::ledger::store::store;
-use crate::kernel::schema::JsonSchema;
+use crate::consensus::Membership;
+use crate::domain::{MemberId, MemberName, Reason, WallTime, named, reasons};
+use crate::ledger::limits;
+use crate::ledger::settings::cluster::{Cluster, Member};
+use crate::ledger::store::store;
 
 named! {
     /// How far a replacement has come.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
     pub enum ReplacementStep {
         /// The new controller may connect. It counts for nothing.
         Planned = "planned",
@@ -29,7 +28,7 @@ named! {
 }
 
 /// One controller takes the place of another.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Replacement {
     /// The log index of the request.
     pub plan: u64,
@@ -56,7 +55,8 @@ pub struct Replacement {
 }
 
 /// A controller that was replaced, or whose admission was cancelled. Its id never returns.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Retired {
     /// Its name.
     pub name: MemberName,
@@ -67,7 +67,7 @@ pub struct Retired {
 }
 
 /// What the ledger holds about the controllers, beside the configuration.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Members {
     /// The highest id that a replacement has used; 0 before the first.
     pub(super) highest_id: u64,
@@ -75,9 +75,9 @@ pub struct Members {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub change: Option<Replacement>,
     /// The last [`limits::RETIRED_KEPT`] controllers that left.
-    pub retired: SortedMap<MemberId, Retired>,
+    pub retired: BTreeMap<MemberId, Retired>,
     /// Controllers that were moved. The log says where they are, whatever a cluster file says.
-    pub moved: SortedSet<MemberId>,
+    pub moved: BTreeSet<MemberId>,
 }
 
 impl Members {

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use super::month::{Downtime, FailedPlane, Month, Months, OutageKey};
 use super::times::{after_fault, month_of};
-use crate::kernel::domain::{GroupName, LedgerTime, Stamp, WallTime};
-use crate::kernel::ledger::{Evidence, INSIGHT_SINCE, Ledger};
+use crate::domain::{GroupName, LedgerTime, Stamp, WallTime};
+use crate::ledger::{Evidence, INSIGHT_SINCE, Ledger};
 
 /// The outages of each month. Outages that are not over count up to `now`.
 pub fn months_until(ledger: &Ledger, now: WallTime) -> Months {

@@ -1,16 +1,15 @@
 //! What failed checks see, by observer. Records, events and alarms copy their cause from here. No decision reads it.
 
 use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::state::{Fault, SharedFault};
-use crate::kernel::domain::{
-    GroupName, HealthState, MemberId, Order as _, ServiceName, SortedMap, SortedSet,
-};
-use crate::kernel::health::Verdict;
-use crate::kernel::ledger::state::{Entry, Ledger};
-use crate::kernel::ledger::{Applied, Command, EVIDENCE_SINCE, Evidence, limits};
-use crate::kernel::switchover::FailedCheck;
+use crate::domain::{GroupName, HealthState, MemberId, ServiceName};
+use crate::health::Verdict;
+use crate::ledger::state::{Entry, Ledger};
+use crate::ledger::{Applied, Command, EVIDENCE_SINCE, Evidence, limits};
+use crate::switchover::FailedCheck;
 
 fn fault_of<'a>(
     ledger: &'a Ledger,
@@ -42,11 +41,11 @@ pub(super) fn store_faults(
     ledger: &mut Ledger,
     observer: MemberId,
     faults: Vec<SharedFault>,
-) -> SortedSet<GroupName> {
+) -> BTreeSet<GroupName> {
     let Some(config) = ledger.config().filter(|it| it.is_observer(observer)).cloned() else {
-        return SortedSet::new();
+        return BTreeSet::new();
     };
-    let mut groups: SortedSet<GroupName> = SortedSet::new();
+    let mut groups: BTreeSet<GroupName> = BTreeSet::new();
     for SharedFault { plane, fault, services } in faults.into_iter().filter(|it| it.plane < 2) {
         let fault = Arc::new(Fault::new(fault.check, &fault.saw));
         for service in services.into_iter().filter(|it| config.services.contains_key(it)) {
@@ -109,7 +108,7 @@ pub fn failed_checks_of(
     evidence: Evidence,
 ) -> Vec<FailedCheck> {
     let Some(config) = ledger.config() else { return Vec::new() };
-    let mut seen: SortedMap<&Fault, SortedSet<_>> = SortedMap::new();
+    let mut seen: BTreeMap<&Fault, BTreeSet<_>> = BTreeMap::new();
     for (id, name, _) in config.all_observers() {
         if let Some(fault) = fault_of(ledger, id, service, plane)
             && is_unhealthy(ledger.voice(id, service, plane, evidence))
@@ -125,7 +124,7 @@ pub fn failed_checks_of(
         observers,
     };
     let mut all: Vec<FailedCheck> = seen.into_iter().map(failed).collect();
-    all.order_by_key(|it| Reverse(it.observers.len()));
+    all.sort_by_key(|it| Reverse(it.observers.len()));
     all.truncate(limits::FAILED_CHECKS_KEPT);
     all
 }

@@ -1,16 +1,17 @@
 //! Outages of one month.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::state::{Faults, Outages};
-use crate::kernel::domain::{PlaneName, SortedMap, Stamp};
-use crate::kernel::ledger::store::store;
-use crate::kernel::schema::JsonSchema;
+use crate::domain::{PlaneName, Stamp};
+use crate::ledger::store::store;
 
 /// The outages of a month: `GET /v1/months`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Month {
     /// How often the plane of a group was out, whether the group was moved or not.
     pub outages: u64,
@@ -33,7 +34,7 @@ pub struct Month {
 }
 
 /// The outage times of a group that are still running. Since ruleset 11.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Downtime {
     /// When the outage was detected that its users are in.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -56,7 +57,7 @@ impl Downtime {
 }
 
 /// A plane that failed for a group and is not healthy yet.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct FailedPlane {
     pub(super) plane: PlaneName,
     pub(super) detected: Stamp,
@@ -65,7 +66,7 @@ pub(super) struct FailedPlane {
 }
 
 /// By month, as `2026-12`.
-pub type Months = SortedMap<String, Month>;
+pub type Months = BTreeMap<String, Month>;
 
 store! {
     /// Outages by month and one by one, and what failed checks see now.

@@ -8,9 +8,9 @@ use super::downtime::{begin_downtime, end_downtime};
 use super::month::OutageKey;
 use super::records::{close_record, open_record};
 use super::times::{after_fault, month_of, seen_within_ms};
-use crate::kernel::domain::{GroupName, Stamp};
-use crate::kernel::ledger::{Ledger, MONTHS_SINCE, limits};
-use crate::kernel::switchover::Switchover;
+use crate::domain::{GroupName, Stamp};
+use crate::ledger::{Ledger, MONTHS_SINCE, limits};
+use crate::switchover::Switchover;
 
 /// A group has to leave its plane, whether it can or not. Whatever is tried for it, it is one outage until its users are served.
 pub(crate) fn begin_outage(

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use super::faults::{failed_checks, store_faults};
 use super::state::{Outage, OutageEnd, OutageResult, Outages, SharedFault};
 use super::times::seen_within_ms;
-use crate::kernel::domain::{GroupName, MemberId, Order as _, OutageId, Reasons, Stamp};
-use crate::kernel::ledger::{EVIDENCE_SINCE, Evidence, Ledger, limits};
-use crate::kernel::switchover::{Delay, FailedCheck, Switchover};
+use crate::domain::{GroupName, MemberId, OutageId, Reasons, Stamp};
+use crate::ledger::{EVIDENCE_SINCE, Evidence, Ledger, limits};
+use crate::switchover::{Delay, FailedCheck, Switchover};
 
 impl Outage {
     /// Adds results up to the limit of each plane, and new observers to the results that it has.
@@ -42,7 +42,7 @@ impl Outage {
                 None => self.held.push(total),
             }
         }
-        self.held.order_by_key(|it| Reverse(it.ms));
+        self.held.sort_by_key(|it| Reverse(it.ms));
         self.held.truncate(limits::DELAYS_KEPT);
     }
 

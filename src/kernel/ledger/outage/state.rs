@@ -1,19 +1,19 @@
 //! Faults and outages, as the ledger stores them.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{
-    CheckName, GroupName, MemberId, OutageId, PlaneName, ServiceName, SortedMap, Stamp,
-    SwitchoverId, legible, named,
+use crate::domain::{
+    CheckName, GroupName, MemberId, OutageId, PlaneName, ServiceName, Stamp, SwitchoverId, legible,
+    named,
 };
-use crate::kernel::ledger::limits;
-use crate::kernel::schema::JsonSchema;
-use crate::kernel::switchover::{Delay, FailedCheck};
+use crate::ledger::limits;
+use crate::switchover::{Delay, FailedCheck};
 
 /// The result of a failed or slow check.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Fault {
     /// Which check; absent beyond [`limits::FAULTS_IN_FULL`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -30,7 +30,7 @@ impl Fault {
 }
 
 /// A fault that some services have on one plane. When a whole plane fails, the log holds its text once.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SharedFault {
     /// The index of the plane.
     pub plane: usize,
@@ -41,11 +41,12 @@ pub struct SharedFault {
 }
 
 /// By observer, plane and service. An entry lasts until its observer reports the service as healthy or unknown.
-pub(crate) type Faults = SortedMap<MemberId, [Arc<SortedMap<ServiceName, Arc<Fault>>>; 2]>;
+pub(crate) type Faults = BTreeMap<MemberId, [Arc<BTreeMap<ServiceName, Arc<Fault>>>; 2]>;
 
 named! {
     /// How an outage ended.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
     pub enum OutageResult {
         /// The plane that had failed passed its checks again.
         Recovered = "recovered",
@@ -57,7 +58,8 @@ named! {
 }
 
 /// The end of an outage.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct OutageEnd {
     /// When.
     pub when: Stamp,
@@ -66,7 +68,8 @@ pub struct OutageEnd {
 }
 
 /// The time for which the active plane of a group counted as failed: `GET /v1/outages`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Outage {
     /// Its id.
     pub id: OutageId,
@@ -95,10 +98,10 @@ pub struct Outage {
 }
 
 /// Open and recent outages.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Outages {
-    pub(super) kept: SortedMap<OutageId, Arc<Outage>>,
-    pub(super) open: SortedMap<GroupName, OutageId>,
+    pub(super) kept: BTreeMap<OutageId, Arc<Outage>>,
+    pub(super) open: BTreeMap<GroupName, OutageId>,
 }
 
 impl Outages {

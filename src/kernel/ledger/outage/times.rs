@@ -1,8 +1,8 @@
 //! When a fault began, and in which month it counts.
 
-use crate::kernel::domain::{GroupName, Stamp, WallTime};
-use crate::kernel::health::Check;
-use crate::kernel::ledger::Ledger;
+use crate::domain::{GroupName, Stamp, WallTime};
+use crate::health::Check;
+use crate::ledger::Ledger;
 
 pub(super) fn month_of(at: WallTime) -> String {
     at.to_string().chars().take(7).collect()

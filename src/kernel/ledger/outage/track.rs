@@ -1,22 +1,24 @@
 //! What each change of what is known means for a group, at apply: since when its plane is out, and whether its home is well.
 
+use std::collections::BTreeSet;
+
 use super::downtime::look_at_failed_plane;
 use super::month::OutageKey;
 use super::months::{begin_outage, end_outage, first_seen};
 use super::records::{add_failed_checks, close_removed};
-use crate::kernel::domain::{GroupName, HealthState, ServiceName, SortedSet, Stamp};
-use crate::kernel::ledger::state::{Entry, Ledger};
-use crate::kernel::ledger::switchover::delay::begin_delays;
-use crate::kernel::ledger::switchover::failback::look_home;
-use crate::kernel::ledger::{Applied, Evidence, INSIGHT_SINCE, KINDS_SINCE, MONTHS_SINCE};
-use crate::kernel::switchover::State;
+use crate::domain::{GroupName, HealthState, ServiceName, Stamp};
+use crate::ledger::state::{Entry, Ledger};
+use crate::ledger::switchover::delay::begin_delays;
+use crate::ledger::switchover::failback::look_home;
+use crate::ledger::{Applied, Evidence, INSIGHT_SINCE, KINDS_SINCE, MONTHS_SINCE};
+use crate::switchover::State;
 
 /// Something was said of services, or a group moved.
 pub(crate) fn look_at_planes(ledger: &mut Ledger, entry: &Entry) {
     if ledger.ruleset() < KINDS_SINCE {
         return;
     }
-    let (mut groups, mut all) = (SortedSet::new(), false);
+    let (mut groups, mut all) = (BTreeSet::new(), false);
     for applied in &entry.applied {
         match applied {
             Applied::Reported(_, services) => {

@@ -1,19 +1,19 @@
 //! Questions and ballots, at apply.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::reports::tell_observer;
 use super::state::{Question, QuestionKey};
 use super::verdicts::votes_on_health;
-use crate::kernel::domain::{
-    GroupName, Incarnation, MemberId, QuestionId, Reason, ServiceName, SortedMap, SortedSet,
-    StatePair, reasons,
+use crate::domain::{
+    GroupName, Incarnation, MemberId, QuestionId, Reason, ServiceName, StatePair, reasons,
 };
-use crate::kernel::ledger::since::TIME_FOR_MANY_SINCE;
-use crate::kernel::ledger::state::{Entry, Ledger};
-use crate::kernel::ledger::switchover::delay::look_at_delays;
-use crate::kernel::ledger::{Applied, RefusalReason, Refused, limits};
+use crate::ledger::since::TIME_FOR_MANY_SINCE;
+use crate::ledger::state::{Entry, Ledger};
+use crate::ledger::switchover::delay::look_at_delays;
+use crate::ledger::{Applied, RefusalReason, Refused, limits};
 
 /// How much longer than the window questions stay open now.
 pub fn time_for_many(ledger: &Ledger) -> Duration {
@@ -28,7 +28,7 @@ pub fn time_for_many(ledger: &Ledger) -> Duration {
 pub(crate) fn open_question(
     ledger: &mut Ledger,
     entry: &mut Entry,
-    groups: SortedSet<GroupName>,
+    groups: BTreeSet<GroupName>,
     config: u64,
     why: Reason,
 ) {
@@ -37,7 +37,7 @@ pub(crate) fn open_question(
         let reason = RefusalReason::OtherConfiguration(config);
         return entry.refuse(Refused::Question, reason);
     }
-    let groups: SortedSet<GroupName> = groups
+    let groups: BTreeSet<GroupName> = groups
         .into_iter()
         .filter(|group| ledger.groups().get(group).is_some_and(|state| state.question.is_none()))
         .collect();
@@ -58,7 +58,7 @@ pub(crate) fn open_question(
             until,
             why: ledger.form().of(why),
             open: true,
-            ballots: SortedMap::new(),
+            ballots: BTreeMap::new(),
         };
         Arc::make_mut(&mut ledger.votes.questions).insert(id, Arc::new(question));
         ledger.votes.open.push(id);
@@ -78,7 +78,7 @@ pub(crate) fn vote(
     observer: MemberId,
     word: (Incarnation, u64),
     isolated: bool,
-    states: SortedMap<ServiceName, StatePair>,
+    states: BTreeMap<ServiceName, StatePair>,
 ) {
     if !votes_on_health(ledger, observer) || !ledger.votes.is_news(observer, word) {
         let reason = RefusalReason::OldNews(observer);
@@ -88,7 +88,7 @@ pub(crate) fn vote(
     let new_process = state.incarnation < word.0;
     if new_process {
         // What an earlier process reported is not this one's word.
-        state.states = Arc::new(SortedMap::new());
+        state.states = Arc::new(BTreeMap::new());
     }
     state.incarnation = word.0;
     state.seq = word.1;
@@ -109,8 +109,8 @@ pub(crate) fn vote(
     let asked = |service: &ServiceName| {
         group_of.get(service).is_some_and(|group| question.groups.contains(group))
     };
-    let states: SortedMap<_, _> = states.into_iter().filter(|(s, _)| asked(s)).collect();
-    let mut services: SortedSet<ServiceName> = states.keys().cloned().collect();
+    let states: BTreeMap<_, _> = states.into_iter().filter(|(s, _)| asked(s)).collect();
+    let mut services: BTreeSet<ServiceName> = states.keys().cloned().collect();
     if ballot.isolated != isolated {
         // All that it said counts from now on, or no longer does.
         services.extend(ballot.states.keys().cloned());

@@ -1,16 +1,15 @@
 //! Since when each verdict stands, and the events that tell of its changes.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::state::Standing;
 use super::verdicts::verdicts;
-use crate::kernel::domain::{
-    PlaneName, ServiceName, SortedMap, SortedSet, WallTime, reasons, whole_ms,
-};
-use crate::kernel::health::Verdict;
-use crate::kernel::ledger::state::{Entry, Ledger};
-use crate::kernel::ledger::{Applied, EventKind, Evidence, HEALTH_SINCE, failed_checks_of, limits};
-use crate::kernel::switchover::FailedCheck;
+use crate::domain::{PlaneName, ServiceName, WallTime, reasons, whole_ms};
+use crate::health::Verdict;
+use crate::ledger::state::{Entry, Ledger};
+use crate::ledger::{Applied, EventKind, Evidence, HEALTH_SINCE, failed_checks_of, limits};
+use crate::switchover::FailedCheck;
 
 /// Of a service without a record.
 const UNSEEN: Standing = Standing { is: Verdict::NoData, since: None, changes: 0 };
@@ -36,7 +35,7 @@ pub(crate) fn note_verdicts(ledger: &mut Ledger, entry: &mut Entry, ruleset: u32
     let raised = ruleset < HEALTH_SINCE;
     let affects_all =
         |it| matches!(it, &(Applied::Lost(_) | Applied::Configured | Applied::Members));
-    let services: SortedSet<&ServiceName> = if raised || entry.applied.iter().any(affects_all) {
+    let services: BTreeSet<&ServiceName> = if raised || entry.applied.iter().any(affects_all) {
         if ledger.votes.standing.keys().any(|name| !config.services.contains_key(name)) {
             let standing = Arc::make_mut(&mut ledger.votes.standing);
             standing.retain(|name, _| config.services.contains_key(name));
@@ -103,7 +102,7 @@ fn tell_one(ledger: &mut Ledger, entry: &mut Entry, planes: [&PlaneName; 2], cha
 
 /// One event for each plane and verdict: a plane that fails must not push all other events out.
 fn tell_many(ledger: &mut Ledger, entry: &mut Entry, planes: [&PlaneName; 2], changes: &[Change]) {
-    let mut alike: SortedMap<(usize, Verdict), Vec<&Change>> = SortedMap::new();
+    let mut alike: BTreeMap<(usize, Verdict), Vec<&Change>> = BTreeMap::new();
     for change in changes {
         alike.entry((change.plane, change.now.is)).or_default().push(change);
     }

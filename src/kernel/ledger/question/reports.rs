@@ -1,15 +1,15 @@
 //! Reports and the loss of observers, at apply.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::verdicts::verdicts;
-use crate::kernel::domain::{
-    Field, GroupName, Incarnation, MemberId, PlaneName, Reason, ServiceName, SortedMap, SortedSet,
-    StatePair, reasons,
+use crate::domain::{
+    Field, GroupName, Incarnation, MemberId, PlaneName, Reason, ServiceName, StatePair, reasons,
 };
-use crate::kernel::health::Verdict;
-use crate::kernel::ledger::state::{Entry, Ledger};
-use crate::kernel::ledger::{Applied, EventKind, RefusalReason, Refused};
+use crate::health::Verdict;
+use crate::ledger::state::{Entry, Ledger};
+use crate::ledger::{Applied, EventKind, RefusalReason, Refused};
 
 /// Verdicts of some services on both planes.
 type Verdicts = Vec<(ServiceName, [Verdict; 2])>;
@@ -20,7 +20,7 @@ pub(crate) fn report(
     observer: MemberId,
     word: (Incarnation, u64),
     isolated: bool,
-    states: SortedMap<ServiceName, StatePair>,
+    states: BTreeMap<ServiceName, StatePair>,
 ) {
     let Some(config) = ledger.config().cloned() else {
         return entry.refuse(Refused::Report, RefusalReason::NotConfigured);
@@ -31,7 +31,7 @@ pub(crate) fn report(
     let known = |service: &ServiceName| config.services.contains_key(service);
     let new_process =
         ledger.observers().get(&observer).is_none_or(|state| state.incarnation < word.0);
-    let mut touched: SortedSet<ServiceName> = states.keys().filter(|s| known(s)).cloned().collect();
+    let mut touched: BTreeSet<ServiceName> = states.keys().filter(|s| known(s)).cloned().collect();
     let was = ledger.observers().get(&observer);
     let was_lost = was.is_some_and(|was| was.lost);
     // All that it reported is forgotten, counts again, or no longer does.

@@ -1,20 +1,21 @@
 //! Reports, questions and ballots, as the ledger keeps them.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{
-    GroupName, Incarnation, LedgerTime, MemberId, QuestionId, Reason, ServiceName, SortedMap,
-    SortedSet, StatePair, WallTime,
+use crate::domain::{
+    GroupName, Incarnation, LedgerTime, MemberId, QuestionId, Reason, ServiceName, StatePair,
+    WallTime,
 };
-use crate::kernel::health::{Service, Verdict};
-use crate::kernel::ledger::store::store;
-use crate::kernel::ledger::{Cluster, limits};
-use crate::kernel::mutants::{self, Mutant};
+use crate::health::{Service, Verdict};
+use crate::ledger::store::store;
+use crate::ledger::{Cluster, limits};
+use crate::mutants::{self, Mutant};
 
 /// What the cluster has heard of one observer.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ObserverState {
     /// Its process.
     pub incarnation: Incarnation,
@@ -25,11 +26,11 @@ pub struct ObserverState {
     /// Whether it cannot reach other sites.
     pub isolated: bool,
     /// Its reports.
-    pub states: Arc<SortedMap<ServiceName, StatePair>>,
+    pub states: Arc<BTreeMap<ServiceName, StatePair>>,
 }
 
 /// One observer's answer to one question.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ballot {
     /// Its process.
     pub incarnation: Incarnation,
@@ -38,14 +39,14 @@ pub struct Ballot {
     /// Whether it cannot reach other sites.
     pub isolated: bool,
     /// Its states.
-    pub states: SortedMap<ServiceName, StatePair>,
+    pub states: BTreeMap<ServiceName, StatePair>,
 }
 
 /// A question and its ballots.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Question {
     /// About which groups.
-    pub groups: Arc<SortedSet<GroupName>>,
+    pub groups: Arc<BTreeSet<GroupName>>,
     /// Of which configuration.
     pub config: u64,
     /// When it was asked.
@@ -60,11 +61,11 @@ pub struct Question {
     /// Whether ballots still count.
     pub open: bool,
     /// By observer.
-    pub ballots: SortedMap<MemberId, Arc<Ballot>>,
+    pub ballots: BTreeMap<MemberId, Arc<Ballot>>,
 }
 
 /// The verdict on one service on one plane, as the last entry left it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Standing {
     pub(super) is: Verdict,
     /// Absent if it is older than the ruleset that records it.
@@ -77,12 +78,12 @@ pub(crate) struct Standing {
 store! {
     /// What observers have reported and voted.
     VoteStore {
-        pub(super) observers: SortedMap<MemberId, ObserverState>,
+        pub(super) observers: BTreeMap<MemberId, ObserverState>,
         /// When each service went down, for each plane.
-        pub(super) flaps: Arc<SortedMap<ServiceName, [Vec<LedgerTime>; 2]>>,
+        pub(super) flaps: Arc<BTreeMap<ServiceName, [Vec<LedgerTime>; 2]>>,
         /// The verdicts of each service that has had one, for each plane. Since ruleset 10.
-        pub(super) standing: Arc<SortedMap<ServiceName, [Standing; 2]>>,
-        pub(super) questions: Arc<SortedMap<QuestionId, Arc<Question>>>,
+        pub(super) standing: Arc<BTreeMap<ServiceName, [Standing; 2]>>,
+        pub(super) questions: Arc<BTreeMap<QuestionId, Arc<Question>>>,
         /// The open questions, oldest first. Derived from `questions`.
         pub(super) open: Vec<QuestionId>,
     }
@@ -146,7 +147,7 @@ impl VoteStore {
             let both = old.services.get(name).zip(new.services.get(name));
             both.is_some_and(|(old, new)| seen(old) == seen(new))
         };
-        let others: SortedSet<ServiceName> =
+        let others: BTreeSet<ServiceName> =
             old.services.keys().filter(|name| !same(name)).cloned().collect();
         if others.is_empty() {
             return;

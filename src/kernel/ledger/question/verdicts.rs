@@ -1,12 +1,12 @@
 //! Counts reports or ballots into verdicts. Read-only.
 
-use crate::kernel::domain::{
-    GroupName, HealthState, MemberId, QuestionId, ServiceName, SortedMap, StatePair,
-};
-use crate::kernel::health::{Verdict, verdict};
-use crate::kernel::ledger::Ledger;
-use crate::kernel::mutants::{self, Mutant};
-use crate::kernel::policy::PlaneSum;
+use std::collections::BTreeMap;
+
+use crate::domain::{GroupName, HealthState, MemberId, QuestionId, ServiceName, StatePair};
+use crate::health::{Verdict, verdict};
+use crate::ledger::Ledger;
+use crate::mutants::{self, Mutant};
+use crate::policy::PlaneSum;
 
 /// What is counted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,7 +36,7 @@ impl Ledger {
         let votes = voters.map(|id| self.voice(id, service, plane, evidence));
         if mutants::active(Mutant::M26OneBallotSwitches) {
             let known = votes.into_iter().find(|state| *state != HealthState::Unknown);
-            return verdict(crate::kernel::domain::Quorum::of(1), known);
+            return verdict(crate::domain::Quorum::of(1), known);
         }
         if let (true, Evidence::Ballots(_)) = (mutants::active(Mutant::M28CountedTwice), evidence) {
             let voted = |id| self.voice(id, service, plane, evidence) != HealthState::Unknown;
@@ -101,10 +101,10 @@ pub(crate) fn ballots_about(
     ledger: &Ledger,
     question: QuestionId,
     group: &GroupName,
-) -> SortedMap<MemberId, SortedMap<ServiceName, StatePair>> {
+) -> BTreeMap<MemberId, BTreeMap<ServiceName, StatePair>> {
     let services = ledger.settings.group(group).map_or(&[][..], |group| &group.services);
-    let Some(question) = ledger.questions().get(&question) else { return SortedMap::new() };
-    let about = |states: &SortedMap<ServiceName, StatePair>| {
+    let Some(question) = ledger.questions().get(&question) else { return BTreeMap::new() };
+    let about = |states: &BTreeMap<ServiceName, StatePair>| {
         let pair = |service: &ServiceName| states.get(service).map(|p| (service.clone(), *p));
         services.iter().filter_map(pair).collect()
     };

@@ -1,32 +1,33 @@
 //! The restore itself: the state of a backup becomes the first state of a new cluster.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::record::{Restored, TOKENS_RESTORED};
-use crate::kernel::domain::{
+use crate::domain::{
     Epoch, GroupName, Incarnation, Lineage, MemberId, MemberName, PlaneName, RESTORE_GAP, Route,
-    SortedMap, SortedSet, Verdict, WallTime, reasons,
+    Verdict, WallTime, reasons,
 };
-use crate::kernel::ledger::access::token::AccessStore;
-use crate::kernel::ledger::alarm::apply::update_alarms;
-use crate::kernel::ledger::approval::apply::{end_ask, let_go_of_ask};
-use crate::kernel::ledger::author::{OperatorChange, shortened};
-use crate::kernel::ledger::drill::apply::end_drill;
-use crate::kernel::ledger::evacuation::apply::{abort_evacuation, follow_evacuation};
-use crate::kernel::ledger::freeze::apply::freeze;
-use crate::kernel::ledger::lease::restore::close_leases;
-use crate::kernel::ledger::member::state::MemberStore;
-use crate::kernel::ledger::outage::faults;
-use crate::kernel::ledger::question::apply::close_questions;
-use crate::kernel::ledger::question::state::VoteStore;
-use crate::kernel::ledger::shift::apply::end_shift;
-use crate::kernel::ledger::state::{Entry, Ledger};
-use crate::kernel::ledger::switchover::restore::end_switchovers;
-use crate::kernel::ledger::{
+use crate::ledger::access::token::AccessStore;
+use crate::ledger::alarm::apply::update_alarms;
+use crate::ledger::approval::apply::{end_ask, let_go_of_ask};
+use crate::ledger::author::{OperatorChange, shortened};
+use crate::ledger::drill::apply::end_drill;
+use crate::ledger::evacuation::apply::{abort_evacuation, follow_evacuation};
+use crate::ledger::freeze::apply::freeze;
+use crate::ledger::lease::restore::close_leases;
+use crate::ledger::member::state::MemberStore;
+use crate::ledger::outage::faults;
+use crate::ledger::question::apply::close_questions;
+use crate::ledger::question::state::VoteStore;
+use crate::ledger::shift::apply::end_shift;
+use crate::ledger::state::{Entry, Ledger};
+use crate::ledger::switchover::restore::end_switchovers;
+use crate::ledger::{
     AbortEvacuationCommand, AlarmKind, AskState, AuditRecord, Cluster, Condition, EventKind,
     GroupState, KeptConfig, Member, RESTORE_SINCE, RULESET, RequestKey, limits,
 };
-use crate::kernel::mutants::{self, Mutant};
+use crate::mutants::{self, Mutant};
 
 /// A restore advances DNS serials by this number for each generation.
 const SERIAL_GAP: u32 = 1 << 20;
@@ -43,11 +44,11 @@ pub struct Restore {
     /// The cluster's name. Only a rehearsal changes it.
     pub name: MemberName,
     /// The new members, with ids from [`first_member_id`] on.
-    pub members: SortedMap<MemberId, Member>,
+    pub members: BTreeMap<MemberId, Member>,
     /// The text of the cluster file with this name and these members.
     pub text: String,
     /// Where the users of these groups are. Other groups keep the plane of the backup.
-    pub routes: SortedMap<GroupName, PlaneName>,
+    pub routes: BTreeMap<GroupName, PlaneName>,
     /// Whether the backup's ruleset stays, even if it is one that cannot record a restore: for a downgrade.
     pub keep_ruleset: bool,
     /// The wall clock.
@@ -224,7 +225,7 @@ fn forget_members(ledger: &mut Ledger, entry: &mut Entry) {
     ledger.votes = VoteStore::default();
     faults::forget_removed(ledger);
     ledger.members = MemberStore::default();
-    ledger.access = AccessStore::restore(Arc::clone(ledger.tokens()), SortedMap::new());
+    ledger.access = AccessStore::restore(Arc::clone(ledger.tokens()), BTreeMap::new());
     if !mutants::active(Mutant::M96RestoreKeepsIds) {
         Arc::make_mut(&mut ledger.settled).forget_requests();
     }
@@ -242,7 +243,7 @@ fn freeze_all(ledger: &mut Ledger, entry: &mut Entry) {
         return;
     }
     // No name stands for all groups, and makes one event.
-    let named = if groups.len() == ledger.groups().len() { SortedSet::new() } else { groups };
+    let named = if groups.len() == ledger.groups().len() { BTreeSet::new() } else { groups };
     let wish = OperatorChange { on: true, reason: reasons::frozen_by_restore(), for_ms: None };
     freeze(ledger, entry, RESTORE.to_owned(), named, wish, false);
 }

@@ -1,13 +1,13 @@
 //! A restore in the audit log.
 
-use biplane_wire::{Decode, Encode, json};
+use serde::{Deserialize, Serialize};
 
 use super::record::Restored;
-use crate::kernel::domain::{LedgerTime, MemberId, WallTime, read_json};
-use crate::kernel::ledger::FORMAT;
+use crate::domain::{LedgerTime, MemberId, WallTime, read_json};
+use crate::ledger::FORMAT;
 
 /// A line of the audit log, in the shape of an entry with one command. No member proposes or applies it.
-#[derive(Encode, Decode)]
+#[derive(Serialize, Deserialize)]
 struct AuditEntry {
     format: u32,
     at: LedgerTime,
@@ -16,7 +16,7 @@ struct AuditEntry {
     commands: [Line; 1],
 }
 
-#[derive(Encode, Decode)]
+#[derive(Serialize, Deserialize)]
 struct Line {
     restored: Restored,
 }
@@ -26,7 +26,7 @@ impl Restored {
     pub(super) fn audit_entry(&self, at: LedgerTime) -> Vec<u8> {
         let commands = [Line { restored: self.clone() }];
         let entry = AuditEntry { format: FORMAT, at, wall: self.at, by: MemberId(0), commands };
-        json::to_vec(&entry).expect("the record has only text and number keys: all JSON")
+        serde_json::to_vec(&entry).expect("the record has only text and number keys: all JSON")
     }
 
     /// The restore that an entry of the audit log records, if it does.

@@ -1,10 +1,10 @@
 //! The backup file: one line of JSON, the packed state, and the SHA-256 of both.
 
-use biplane_wire::{Decode, Encode, json};
+use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use crate::kernel::domain::{Lineage, MemberName, WallTime, read_json};
-use crate::kernel::ledger::{Ledger, RULESET};
+use crate::domain::{Lineage, MemberName, WallTime, read_json};
+use crate::ledger::{Ledger, RULESET};
 
 /// The format that this version writes, and the newest that it reads.
 const FORMAT: u32 = 1;
@@ -12,7 +12,7 @@ const FORMAT: u32 = 1;
 const MAGIC: &[u8] = b"{\"biplane_backup\":";
 
 /// The first line of a backup. People can read it with `head -1`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BackupHeader {
     /// The format of the file.
     pub biplane_backup: u32,
@@ -36,7 +36,7 @@ pub struct BackupHeader {
     pub version: String,
 }
 
-#[derive(Decode)]
+#[derive(Deserialize)]
 struct Versions {
     biplane_backup: u32,
     #[serde(default)]
@@ -91,7 +91,7 @@ impl Backup {
 
     /// The bytes of the file.
     pub fn to_bytes(&self) -> Vec<u8> {
-        let mut bytes = json::to_vec(&self.header).expect("text and numbers: all JSON");
+        let mut bytes = serde_json::to_vec(&self.header).expect("text and numbers: all JSON");
         bytes.push(b'\n');
         bytes.extend(self.ledger.pack());
         bytes.extend(Sha256::digest(&bytes));

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use super::record::Restored;
-use crate::kernel::domain::Lineage;
-use crate::kernel::ledger::Ledger;
+use crate::domain::Lineage;
+use crate::ledger::Ledger;
 
 impl Ledger {
     /// The first half of every new epoch. Each restore raises it; 0 before the first configuration.

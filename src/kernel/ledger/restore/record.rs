@@ -1,16 +1,16 @@
 //! What the state records of a restore.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::BTreeMap;
 
-use crate::kernel::domain::{
-    GroupName, Lineage, MemberId, MemberName, PlaneName, SortedMap, WallTime,
-};
+use serde::{Deserialize, Serialize};
+
+use crate::domain::{GroupName, Lineage, MemberId, MemberName, PlaneName, WallTime};
 
 /// The subject of the alarm that asks a person to check the tokens after a restore.
 pub const TOKENS_RESTORED: &str = "tokens";
 
 /// One restore.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Restored {
     /// The lineage that it began.
     pub lineage: Lineage,
@@ -27,7 +27,7 @@ pub struct Restored {
     /// Why.
     pub reason: String,
     /// The groups that were given another plane than they had in the backup.
-    pub routes: SortedMap<GroupName, PlaneName>,
+    pub routes: BTreeMap<GroupName, PlaneName>,
     /// The members of the backup. Older records name them by these ids.
-    pub members: SortedMap<MemberId, MemberName>,
+    pub members: BTreeMap<MemberId, MemberName>,
 }

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use crate::kernel::consensus::Recovered;
-use crate::kernel::ledger::{AuditRecord, Envelope, FORMAT, Ledger, RULESET};
+use crate::consensus::Recovered;
+use crate::ledger::{AuditRecord, Envelope, FORMAT, Ledger, RULESET};
 
 /// Applies the whole log to the snapshot, also its uncommitted end: a majority may have acknowledged that. Returns the state,
 /// and the audit records of the entries.

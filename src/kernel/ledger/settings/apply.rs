@@ -1,25 +1,26 @@
 //! A configuration in force is replaced as a whole, at apply. No route moves by it: a group that stays keeps its plane,
 //! its epoch, its guards and its history.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::cluster::Cluster;
 use super::kept::KeptConfig;
-use crate::kernel::domain::{GroupName, Reason, SortedMap, reasons};
-use crate::kernel::ledger::approval::apply::{drop_asks_of_gone_groups, void_proposals};
-use crate::kernel::ledger::author::shortened;
-use crate::kernel::ledger::drill::schedule::configure_schedules;
-use crate::kernel::ledger::freeze::apply::configure_freezes;
-use crate::kernel::ledger::lease::exclusivity::{leases_bar, open_anew};
-use crate::kernel::ledger::lease::fence::configure_leases;
-use crate::kernel::ledger::question::apply::close_questions;
-use crate::kernel::ledger::state::{Entry, Ledger};
-use crate::kernel::ledger::{
+use crate::domain::{GroupName, Reason, reasons};
+use crate::ledger::approval::apply::{drop_asks_of_gone_groups, void_proposals};
+use crate::ledger::author::shortened;
+use crate::ledger::drill::schedule::configure_schedules;
+use crate::ledger::freeze::apply::configure_freezes;
+use crate::ledger::lease::exclusivity::{leases_bar, open_anew};
+use crate::ledger::lease::fence::configure_leases;
+use crate::ledger::question::apply::close_questions;
+use crate::ledger::state::{Entry, Ledger};
+use crate::ledger::{
     ALARMS_SINCE, Applied, ConfigCommand, EventKind, Outcome, RECONFIGURE_SINCE, RefusalReason,
     Refused,
 };
-use crate::kernel::mutants::{self, Mutant};
-use crate::kernel::zone::{DomainName, ZoneName};
+use crate::mutants::{self, Mutant};
+use crate::zone::{DomainName, ZoneName};
 
 pub(crate) fn reconfigure(
     ledger: &mut Ledger,
@@ -182,8 +183,8 @@ pub(crate) fn configure(ledger: &mut Ledger, entry: &mut Entry, cluster: Cluster
 }
 
 /// Every name, with the zone that answers for it, the most specific one, and the group that it follows there.
-fn names(cluster: &Cluster) -> SortedMap<&DomainName, (&String, &GroupName)> {
-    let mut names = SortedMap::new();
+fn names(cluster: &Cluster) -> BTreeMap<&DomainName, (&String, &GroupName)> {
+    let mut names = BTreeMap::new();
     for (origin, zone) in &cluster.zones {
         for ZoneName { name, group, .. } in &zone.names {
             let known = names.entry(name).or_insert((origin, group));

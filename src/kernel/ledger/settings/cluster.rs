@@ -1,31 +1,30 @@
 //! The cluster file, checked: the settings that all members share and that the log carries.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::comparison::ComparisonSettings;
-use crate::kernel::domain::{
+use crate::domain::{
     Address, DeviceName, Endpoint, FreezeName, GroupName, HostName, MemberId, MemberName,
-    NotifyName, PlaneName, ProbeKind, Quorum, RuleName, ServiceName, SiteName, SortedMap,
-    SortedSet, named,
+    NotifyName, PlaneName, ProbeKind, Quorum, RuleName, ServiceName, SiteName, named,
 };
-use crate::kernel::drill::{AbortRule, RegularDrill};
-use crate::kernel::health::Service;
-use crate::kernel::lease::Exclusive;
-use crate::kernel::ledger::alarm::format::Format;
-use crate::kernel::ledger::since::{
+use crate::drill::{AbortRule, RegularDrill};
+use crate::health::Service;
+use crate::lease::Exclusive;
+use crate::ledger::alarm::format::Format;
+use crate::ledger::since::{
     ALARMS_SINCE, DRILLS_SINCE, EVIDENCE_SINCE, INSIGHT_SINCE, KINDS_SINCE, LEASES_SINCE,
     MONTHS_SINCE, WATCHED_SINCE, WITNESS_SINCE,
 };
-use crate::kernel::policy::{ASK_EXPIRES, OutWhen, Policy, Rule};
-use crate::kernel::schedule::Written;
-use crate::kernel::schema::JsonSchema;
-use crate::kernel::switchover::Hooks;
-use crate::kernel::zone::ZoneSettings;
+use crate::policy::{ASK_EXPIRES, OutWhen, Policy, Rule};
+use crate::schedule::Written;
+use crate::switchover::Hooks;
+use crate::zone::ZoneSettings;
 
 /// The check that a route names for its front door.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DoorCheck {
     /// What is asked there, and what is demanded.
     pub kind: ProbeKind,
@@ -34,7 +33,7 @@ pub struct DoorCheck {
 }
 
 /// One of the two planes.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Plane {
     /// Its name.
     pub name: PlaneName,
@@ -44,7 +43,7 @@ pub struct Plane {
 
 named! {
     /// What a member does.
-    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
     pub enum Role {
         /// Votes, probes, serves DNS and the API.
         #[default]
@@ -55,7 +54,7 @@ named! {
 }
 
 /// A member of the control cluster.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {
     /// Raft id.
     pub id: MemberId,
@@ -77,7 +76,7 @@ pub struct Member {
 }
 
 /// A process that probes, reports and answers questions, beside the members. It has no vote in consensus.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Observer {
     /// Its number, from the same numbers as the members'.
     pub id: MemberId,
@@ -88,7 +87,8 @@ pub struct Observer {
 }
 
 /// What a gateway does with connections to the old plane.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum OnSwitch {
     /// They go on until they end (planned), or are cut (forced: the plane is out).
@@ -99,7 +99,7 @@ pub enum OnSwitch {
 }
 
 /// A group of services that move together.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Group {
     /// Its services; never empty, and a service belongs to one group.
     pub services: Vec<ServiceName>,
@@ -132,7 +132,8 @@ pub struct Group {
 }
 
 /// A version of the PROXY protocol: a header before the first byte of a connection that tells whose it is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum ProxyProtocol {
     /// A line of text.
@@ -142,12 +143,12 @@ pub enum ProxyProtocol {
 }
 
 /// Traffic that gateways carry: a name, the group it follows, and where each plane takes it.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GatewayRoute {
     /// The group.
     pub group: GroupName,
     /// Upstream by plane; both planes are there.
-    pub upstream: SortedMap<PlaneName, Endpoint>,
+    pub upstream: BTreeMap<PlaneName, Endpoint>,
     /// Where verification asks from outside, if anywhere: a gateway's listening address.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub front_door: Option<Endpoint>,
@@ -160,7 +161,7 @@ pub struct GatewayRoute {
 }
 
 /// How somebody is told of alarms.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum NotifyKind {
     /// A signed POST to this address. The secret that signs it is each member's own.
@@ -173,7 +174,7 @@ pub enum NotifyKind {
 }
 
 /// Somebody who is told of alarms.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Notify {
     /// How.
     pub kind: NotifyKind,
@@ -191,13 +192,13 @@ pub struct Notify {
 }
 
 /// A fencing device: it cuts off hosts, so that whoever ran there acts no more. Its program is each member's own.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Device {
     /// Which hosts, as their holders call them.
-    pub hosts: SortedSet<HostName>,
+    pub hosts: BTreeSet<HostName>,
     /// For which exclusive groups; for all when empty.
-    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-    pub groups: SortedSet<GroupName>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub groups: BTreeSet<GroupName>,
     /// One request must be answered within this; later its program is killed.
     pub timeout: Duration,
     /// How long, after the time that holders need to stop, their word is waited for until the device is asked.
@@ -212,19 +213,19 @@ impl Device {
 }
 
 /// Times at which nothing moves groups by itself.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FreezeWindow {
     /// When each begins.
     pub when: Written,
     /// How long each lasts.
     pub lasts: Duration,
     /// Which groups; all when empty.
-    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-    pub groups: SortedSet<GroupName>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub groups: BTreeSet<GroupName>,
 }
 
 /// Times of the cluster.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Timing {
     /// Consensus counts time in this unit.
     pub tick: Duration,
@@ -247,7 +248,7 @@ pub struct Timing {
 }
 
 /// How soon an outage is to be detected, located, and over for its users. Reports judge by it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Goals {
     /// From the fault on.
     pub detect: Duration,
@@ -275,39 +276,39 @@ impl Goals {
 }
 
 /// The whole cluster file, checked.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cluster {
     /// The cluster's name; members of another cluster are refused.
     pub name: MemberName,
     /// The two planes, in the order of the file.
     pub planes: [Plane; 2],
     /// The members, by id.
-    pub members: SortedMap<MemberId, Member>,
+    pub members: BTreeMap<MemberId, Member>,
     /// Observers beside the members, by id.
-    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
-    pub observers: SortedMap<MemberId, Observer>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub observers: BTreeMap<MemberId, Observer>,
     /// The services, by name.
-    pub services: SortedMap<ServiceName, Service>,
+    pub services: BTreeMap<ServiceName, Service>,
     /// The groups, by name.
-    pub groups: SortedMap<GroupName, Group>,
+    pub groups: BTreeMap<GroupName, Group>,
     /// The zones, by origin.
-    pub zones: SortedMap<String, ZoneSettings>,
+    pub zones: BTreeMap<String, ZoneSettings>,
     /// What gateways carry, by name.
-    pub routes: SortedMap<ServiceName, GatewayRoute>,
+    pub routes: BTreeMap<ServiceName, GatewayRoute>,
     /// Addresses at other sites that an observer probes, beside the members, to know whether it is isolated.
-    pub references: SortedMap<SiteName, Vec<Endpoint>>,
+    pub references: BTreeMap<SiteName, Vec<Endpoint>>,
     /// Who is told of alarms.
-    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
-    pub notify: SortedMap<NotifyName, Notify>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub notify: BTreeMap<NotifyName, Notify>,
     /// What cuts off hosts.
-    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
-    pub devices: SortedMap<DeviceName, Device>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub devices: BTreeMap<DeviceName, Device>,
     /// When nothing moves by itself.
-    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
-    pub freezes: SortedMap<FreezeName, FreezeWindow>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub freezes: BTreeMap<FreezeName, FreezeWindow>,
     /// Safety rules over groups.
-    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
-    pub rules: SortedMap<RuleName, Rule>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub rules: BTreeMap<RuleName, Rule>,
     /// How soon outages are to be over.
     #[serde(default, skip_serializing_if = "Goals::are_usual")]
     pub goals: Goals,
@@ -419,8 +420,8 @@ impl Cluster {
     }
 
     /// How many members, and how many observers (members among them), stand at each site where anybody probes.
-    pub fn sites(&self) -> SortedMap<&SiteName, (usize, usize)> {
-        let mut sites: SortedMap<&SiteName, (usize, usize)> = SortedMap::new();
+    pub fn sites(&self) -> BTreeMap<&SiteName, (usize, usize)> {
+        let mut sites: BTreeMap<&SiteName, (usize, usize)> = BTreeMap::new();
         for (id, _, site) in self.all_observers() {
             let (members, observers) = sites.entry(site).or_default();
             *members += usize::from(self.members.contains_key(&id));

@@ -1,24 +1,23 @@
 //! The `[comparison]` table of the cluster file. Comparing the planes needs none of it.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{
-    Endpoint, GroupName, PlaneName, ProbeKind, ProbeTarget, PrometheusProbe, SortedMap, SortedSet,
-};
-use crate::kernel::insight::{LEARNING_WINDOWS, WINDOW_SECONDS};
+use crate::domain::{Endpoint, GroupName, PlaneName, ProbeKind, ProbeTarget, PrometheusProbe};
+use crate::insight::{LEARNING_WINDOWS, WINDOW_SECONDS};
 
 /// How the planes are compared.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ComparisonSettings {
     /// The shortest time over which responses are summed up.
     pub window: Duration,
     /// How many windows are observed before the first result.
     pub learn: u32,
     /// Groups that are not compared.
-    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-    pub exclude: SortedSet<GroupName>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub exclude: BTreeSet<GroupName>,
     /// Queries for what users experience.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub prometheus: Option<Box<MetricSource>>,
@@ -40,14 +39,14 @@ impl Default for ComparisonSettings {
         Self {
             window: Self::WINDOW,
             learn: Self::LEARN,
-            exclude: SortedSet::new(),
+            exclude: BTreeSet::new(),
             prometheus: None,
         }
     }
 }
 
 /// What a query measures.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Metric {
     /// The median response time in seconds, by service and plane.
@@ -76,7 +75,7 @@ impl Metric {
 }
 
 /// The labels of query results that name services and planes.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MetricLabels {
     /// The service that was measured.
     pub service: String,
@@ -89,14 +88,14 @@ pub struct MetricLabels {
 }
 
 /// Servers with the query API of Prometheus, and what to ask them.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MetricSource {
     /// The server for each plane. One server may know both.
-    pub endpoints: SortedMap<PlaneName, Endpoint>,
+    pub endpoints: BTreeMap<PlaneName, Endpoint>,
     /// Path, TLS and headers of each request. It has no query and no bounds.
     pub request: PrometheusProbe,
     /// The queries, in PromQL.
-    pub queries: SortedMap<Metric, String>,
+    pub queries: BTreeMap<Metric, String>,
     /// How to read their results.
     pub labels: MetricLabels,
 }

@@ -1,22 +1,22 @@
 //! What differs between two configurations, in the words of the cluster file: keys, each with what was and what is.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::apply::with_addresses_of;
 use super::cluster::Cluster;
 use super::words::{as_written, key_as_written};
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::SortedSet;
-use crate::kernel::ledger::limits::CHANGES_SHOWN;
-use crate::kernel::schema::JsonSchema;
+use crate::ledger::limits::CHANGES_SHOWN;
 
 /// A list whose order is its meaning: it changes as a whole.
 const IN_ORDER: &str = "args";
 
 /// One difference. Values are JSON of what the cluster file says: times are texts like `5s`, endpoints `HOST:PORT`,
 /// tables are objects. With neither `was` nor `is` only the order changes in which things stand there.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Change {
     /// The key as the cluster file writes it: for example `services.web.checks.page.fall`, or
     /// `zones."shop.example".ttl`.
@@ -42,7 +42,7 @@ pub fn changes(old: &Cluster, new: &Cluster) -> (Vec<Change>, usize) {
     let mut found = Vec::new();
     tables("", &as_written(old), &as_written(&new), &mut found);
     found.extend(in_another_order(old, &new, &found));
-    found.order_by(|one, other| one.path.cmp(&other.path));
+    found.sort_by(|one, other| one.path.cmp(&other.path));
     let all = found.len();
     found.truncate(CHANGES_SHOWN);
     (found, all)
@@ -65,7 +65,7 @@ fn in_another_order(old: &Cluster, new: &Cluster, found: &[Change]) -> Vec<Chang
 }
 
 fn tables(path: &str, was: &Map<String, Value>, is: &Map<String, Value>, found: &mut Vec<Change>) {
-    let keys: SortedSet<&String> = was.keys().chain(is.keys()).collect();
+    let keys: BTreeSet<&String> = was.keys().chain(is.keys()).collect();
     for key in keys {
         let written = key_as_written(key);
         let path = if path.is_empty() { written } else { format!("{path}.{written}") };
@@ -101,9 +101,9 @@ fn change(path: String, key: &str, was: Option<&Value>, is: Option<&Value>) -> C
 fn elements(was: &[Value], is: &[Value]) -> (Vec<Value>, Vec<Value>) {
     // Lists of the file hold texts.
     let texts =
-        |list: &[Value]| -> SortedSet<String> { list.iter().map(Value::to_string).collect() };
+        |list: &[Value]| -> BTreeSet<String> { list.iter().map(Value::to_string).collect() };
     let (before, after) = (texts(was), texts(is));
-    let beside = |list: &[Value], other: &SortedSet<String>, inside: bool| -> Vec<Value> {
+    let beside = |list: &[Value], other: &BTreeSet<String>, inside: bool| -> Vec<Value> {
         list.iter().filter(|one| other.contains(&one.to_string()) == inside).cloned().collect()
     };
     let repeated = before.len() < was.len() || after.len() < is.len();

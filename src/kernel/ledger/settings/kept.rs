@@ -1,16 +1,17 @@
 //! Configurations that were in force, to be shown and put back.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::cluster::{Cluster, Goals, Group};
-use crate::kernel::domain::{GroupName, PlaneName, Reason, ServiceName, SortedMap, WallTime};
-use crate::kernel::ledger::limits;
-use crate::kernel::ledger::store::store;
+use crate::domain::{GroupName, PlaneName, Reason, ServiceName, WallTime};
+use crate::ledger::limits;
+use crate::ledger::store::store;
 
 /// The text of a configuration, as a person wrote it, and who put it in force.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeptConfig {
     /// The cluster file.
     pub text: String,
@@ -27,9 +28,9 @@ store! {
     SettingsStore {
         pub(super) config: Option<Arc<Cluster>>,
         pub(super) config_version: u64,
-        pub(super) configs: Arc<SortedMap<u64, Arc<KeptConfig>>>,
+        pub(super) configs: Arc<BTreeMap<u64, Arc<KeptConfig>>>,
         /// The group of each service. Derived from `config`.
-        pub(super) group_of: Arc<SortedMap<ServiceName, GroupName>>,
+        pub(super) group_of: Arc<BTreeMap<ServiceName, GroupName>>,
         /// Whether any group has a failback. Derived from `config`.
         pub(super) sends_home: bool,
     }
@@ -63,7 +64,7 @@ impl SettingsStore {
 
     /// Rebuilds what follows from the configuration.
     pub(crate) fn index_services(&mut self) {
-        let mut group_of = SortedMap::new();
+        let mut group_of = BTreeMap::new();
         self.sends_home = false;
         if let Some(config) = &self.config {
             for (name, group) in &config.groups {
@@ -79,7 +80,7 @@ impl SettingsStore {
     pub(super) fn keep(&mut self, kept: KeptConfig) {
         let configs = Arc::make_mut(&mut self.configs);
         configs.insert(self.config_version, Arc::new(kept));
-        let bytes = |configs: &SortedMap<u64, Arc<KeptConfig>>| {
+        let bytes = |configs: &BTreeMap<u64, Arc<KeptConfig>>| {
             configs.values().map(|kept| kept.text.len()).sum::<usize>()
         };
         // The one in force stays, however large it is.

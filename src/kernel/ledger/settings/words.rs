@@ -4,8 +4,9 @@
 mod values;
 mod zones;
 
-use serde_json::{Map, Value, json};
+use std::collections::BTreeMap;
 
+use serde_json::{Map, Value, json};
 use values::{filled, named, put, span, table};
 
 use super::cluster::{
@@ -13,16 +14,16 @@ use super::cluster::{
     NotifyKind, OnSwitch, Timing,
 };
 use super::comparison::{ComparisonSettings, MetricSource};
-use crate::kernel::domain::{
-    BasicAuth, Decimal, Endpoint, PlaneName, ProbeKind, ProbeTarget, RequestFields, SortedMap,
+use crate::domain::{
+    BasicAuth, Decimal, Endpoint, PlaneName, ProbeKind, ProbeTarget, RequestFields,
 };
-use crate::kernel::drill::{AbortRule, RegularDrill};
-use crate::kernel::health::{Check, Require, Service};
-use crate::kernel::lease::{Exclusive, Terms};
-use crate::kernel::ledger::alarm::format::Format;
-use crate::kernel::policy::{Demand, OutWhen, Policy, Rule, WhenBothDown};
-use crate::kernel::schedule::{Window, Written};
-use crate::kernel::switchover::{HookProgram, Hooks, Replication};
+use crate::drill::{AbortRule, RegularDrill};
+use crate::health::{Check, Require, Service};
+use crate::lease::{Exclusive, Terms};
+use crate::ledger::alarm::format::Format;
+use crate::policy::{Demand, OutWhen, Policy, Rule, WhenBothDown};
+use crate::schedule::{Window, Written};
+use crate::switchover::{HookProgram, Hooks, Replication};
 
 /// The cluster file's top table, as JSON: times are texts like `5s`, endpoints `HOST:PORT`, and what has a name stands
 /// under it.
@@ -77,7 +78,7 @@ fn member(member: &Member) -> Value {
 }
 
 /// By plane.
-type Endpoints<'a> = SortedMap<&'a PlaneName, &'a Endpoint>;
+type Endpoints<'a> = BTreeMap<&'a PlaneName, &'a Endpoint>;
 
 fn endpoints(check: &Check) -> Endpoints<'_> {
     check.targets.iter().map(|(plane, target)| (plane, &target.endpoint)).collect()
@@ -136,7 +137,7 @@ fn rule(rule: &Rule) -> Value {
 /// A service's own endpoints are those of most of its checks: the others write theirs.
 fn service(service: &Service) -> Value {
     let Service { critical, checks, require, calls } = service;
-    let mut shared: SortedMap<Endpoints<'_>, usize> = SortedMap::new();
+    let mut shared: BTreeMap<Endpoints<'_>, usize> = BTreeMap::new();
     for check in checks.values() {
         *shared.entry(endpoints(check)).or_default() += 1;
     }

@@ -1,27 +1,27 @@
 //! Shifts, at apply: the leader says how the planes compare, and every step follows from that, on every node alike.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::command::{ShiftCommand, ShiftControl, SteerCommand};
 use super::next::{Next, next_of_shift};
 use super::state::ShiftKey;
-use crate::kernel::domain::{
-    Epoch, Field, GroupName, LedgerTime, Reason, Reasons, ShiftId, SortedSet, Verdict, reasons,
-    whole_ms,
+use crate::domain::{
+    Epoch, Field, GroupName, LedgerTime, Reason, Reasons, ShiftId, Verdict, reasons, whole_ms,
 };
-use crate::kernel::drill::DrillKind;
-use crate::kernel::ledger::author::shortened;
-use crate::kernel::ledger::drill::obstacles::drill_obstacles;
-use crate::kernel::ledger::state::{Entry, Ledger};
-use crate::kernel::ledger::switchover::admit::{admit, takes_two};
-use crate::kernel::ledger::switchover::apply::{advance_switchover, begin_switchover};
-use crate::kernel::ledger::switchover::step::{Step, aborted};
-use crate::kernel::ledger::{
+use crate::drill::DrillKind;
+use crate::ledger::author::shortened;
+use crate::ledger::drill::obstacles::drill_obstacles;
+use crate::ledger::state::{Entry, Ledger};
+use crate::ledger::switchover::admit::{admit, takes_two};
+use crate::ledger::switchover::apply::{advance_switchover, begin_switchover};
+use crate::ledger::switchover::step::{Step, aborted};
+use crate::ledger::{
     Applied, DRILLS_SINCE, EventKind, Evidence, MONTHS_SINCE, Move, Outcome, RefusalReason, limits,
 };
-use crate::kernel::policy::Hold;
-use crate::kernel::shift::{self, Compared, Event, Found, Rung, Shift, State, Tried};
-use crate::kernel::switchover::{Kind, Switchover};
+use crate::policy::Hold;
+use crate::shift::{self, Compared, Event, Found, Rung, Shift, State, Tried};
+use crate::switchover::{Kind, Switchover};
 
 pub(crate) fn begin_shift(
     ledger: &mut Ledger,
@@ -110,7 +110,7 @@ pub fn against_shift(ledger: &Ledger, group: &GroupName, steps: &[u8]) -> Vec<Re
         obstacles.push(reasons::too_many_shifts(&limits::SHIFTS_AT_ONCE));
     }
     // It wants all that a planned switchover wants, for it ends with one.
-    obstacles.extend(drill_obstacles(ledger, group, DrillKind::Switch, &SortedSet::new()));
+    obstacles.extend(drill_obstacles(ledger, group, DrillKind::Switch, &BTreeSet::new()));
     obstacles.extend(not_a_ladder(steps));
     obstacles
 }

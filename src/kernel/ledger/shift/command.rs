@@ -1,13 +1,12 @@
 //! Commands that begin and steer shifts.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{GroupName, ShiftId, named};
-use crate::kernel::ledger::RequestKey;
-use crate::kernel::schema::JsonSchema;
+use crate::domain::{GroupName, ShiftId, named};
+use crate::ledger::RequestKey;
 
 /// A shift that somebody wants.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ShiftCommand {
     /// Which request.
     pub request: RequestKey,
@@ -33,7 +32,7 @@ pub struct ShiftCommand {
 }
 
 /// A person pauses a shift, lets it go on, or ends it early.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SteerCommand {
     /// Which request.
     pub request: RequestKey,
@@ -50,7 +49,8 @@ pub struct SteerCommand {
 
 named! {
     /// What a person does to a shift.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
     pub enum ShiftControl {
         /// It stays where it is.
         Pause = "pause",

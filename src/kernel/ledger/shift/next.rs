@@ -1,10 +1,10 @@
 //! What comes next of a shift, from what the ledger knows: read-only, the same on every node.
 
-use crate::kernel::domain::{Reason, Verdict, VerificationResult, reasons};
-use crate::kernel::ledger::facts::is_out;
-use crate::kernel::ledger::{Evidence, Ledger, MONTHS_SINCE};
-use crate::kernel::shift::{Shift, State};
-use crate::kernel::switchover::{self, Switchover};
+use crate::domain::{Reason, Verdict, VerificationResult, reasons};
+use crate::ledger::facts::is_out;
+use crate::ledger::{Evidence, Ledger, MONTHS_SINCE};
+use crate::shift::{Shift, State};
+use crate::switchover::{self, Switchover};
 
 /// What comes next.
 #[derive(Debug)]

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use crate::kernel::domain::{LedgerTime, ShiftId};
-use crate::kernel::ledger::kept::Kept;
-use crate::kernel::ledger::limits;
-use crate::kernel::ledger::store::store;
-use crate::kernel::shift::{Event, Shift, State};
+use crate::domain::{LedgerTime, ShiftId};
+use crate::ledger::kept::Kept;
+use crate::ledger::limits;
+use crate::ledger::store::store;
+use crate::shift::{Event, Shift, State};
 
 /// The shifts that the ledger knows.
 pub type Shifts = Kept<ShiftId, Shift>;

@@ -1,17 +1,19 @@
 //! Whether a move that a person wants may begin now. The command and its dry run are judged here, by the same functions: the command is
 //! refused with the first reason, the dry run shows all of them.
 
+use std::collections::BTreeSet;
+
 use super::apply::new_switchover;
 use super::checks::check_base;
 use super::command::{Move, SwitchCommand};
-use crate::kernel::domain::{GroupName, PlaneName, Reason, RuleName, SortedSet, reasons};
-use crate::kernel::ledger::author::shortened;
-use crate::kernel::ledger::facts::rules_against_a_wish;
-use crate::kernel::ledger::guard::rules::known_rules;
-use crate::kernel::ledger::{Evidence, KINDS_SINCE, Ledger, RefusalReason};
-use crate::kernel::mutants::{self, Mutant};
-use crate::kernel::policy::{Hold, WhenBothDown};
-use crate::kernel::switchover::{Kind, State, Switchover, forced_skips};
+use crate::domain::{GroupName, PlaneName, Reason, RuleName, reasons};
+use crate::ledger::author::shortened;
+use crate::ledger::facts::rules_against_a_wish;
+use crate::ledger::guard::rules::known_rules;
+use crate::ledger::{Evidence, KINDS_SINCE, Ledger, RefusalReason};
+use crate::mutants::{self, Mutant};
+use crate::policy::{Hold, WhenBothDown};
+use crate::switchover::{Kind, State, Switchover, forced_skips};
 
 /// Who wants a switch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -80,7 +82,7 @@ pub(crate) fn admit_switch(
 fn against_rules(
     ledger: &Ledger,
     moved: &Move,
-    overrides: &SortedSet<RuleName>,
+    overrides: &BTreeSet<RuleName>,
 ) -> Vec<RefusalReason> {
     let mut against = Vec::from_iter(known_rules(ledger, overrides).err());
     let rules = rules_against_a_wish(ledger, &moved.group, &moved.to).into_iter();
@@ -93,7 +95,7 @@ fn against_rules(
 }
 
 /// The safety rules that are broken because somebody named them.
-fn rules_broken(ledger: &Ledger, moved: &Move, overrides: &SortedSet<RuleName>) -> Vec<Reason> {
+fn rules_broken(ledger: &Ledger, moved: &Move, overrides: &BTreeSet<RuleName>) -> Vec<Reason> {
     let rules = rules_against_a_wish(ledger, &moved.group, &moved.to).into_iter();
     let named = rules.filter(|(rule, _)| overrides.contains(*rule));
     named.map(|(rule, _)| reasons::skipped_rule(&rule)).collect()
@@ -103,7 +105,7 @@ fn rules_broken(ledger: &Ledger, moved: &Move, overrides: &SortedSet<RuleName>) 
 pub(crate) fn keep_rules(
     ledger: &Ledger,
     moved: &Move,
-    overrides: &SortedSet<RuleName>,
+    overrides: &BTreeSet<RuleName>,
 ) -> Result<Vec<Reason>, RefusalReason> {
     unless(against_rules(ledger, moved, overrides))?;
     Ok(rules_broken(ledger, moved, overrides))
@@ -118,7 +120,7 @@ pub(crate) fn admit(
     cause: Reason,
 ) -> Result<Switchover, RefusalReason> {
     let switchover = admit_home(ledger, moved, kind, by, cause)?;
-    unless(against_rules(ledger, moved, &SortedSet::new()))?;
+    unless(against_rules(ledger, moved, &BTreeSet::new()))?;
     Ok(switchover)
 }
 

@@ -1,5 +1,6 @@
 //! The steps of switchovers, at apply: how one begins, what each step changes, and where the route leads then.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::budget::dwells_from;
@@ -10,25 +11,24 @@ use super::hooks::{caught_up, hooks_of, known_lag};
 use super::kept::SwitchoverKey;
 use super::passed_over::passed_over_by;
 use super::step::Step;
-use crate::kernel::domain::{
-    Epoch, GroupName, PlaneName, QuestionId, Reason, Route, SortedMap, SwitchoverId, Verification,
-    reasons,
+use crate::domain::{
+    Epoch, GroupName, PlaneName, QuestionId, Reason, Route, SwitchoverId, Verification, reasons,
 };
-use crate::kernel::ledger::approval::apply::{ask_is_moot, end_proposals};
-use crate::kernel::ledger::drill::status::{drill_leaves_healthy, of_drill};
-use crate::kernel::ledger::guard::snapshot::guards_of;
-use crate::kernel::ledger::lease::fence::{fence_group, open_plane, opened_epoch};
-use crate::kernel::ledger::lease::unreturned::missing_stop_reports;
-use crate::kernel::ledger::outage::faults::failed_checks;
-use crate::kernel::ledger::outage::months::{begin_outage, detection_times, end_outage};
-use crate::kernel::ledger::outage::records::note_switchover;
-use crate::kernel::ledger::question::verdicts::{Evidence, ballots_about};
-use crate::kernel::ledger::state::{Entry, Ledger};
-use crate::kernel::ledger::{
+use crate::ledger::approval::apply::{ask_is_moot, end_proposals};
+use crate::ledger::drill::status::{drill_leaves_healthy, of_drill};
+use crate::ledger::guard::snapshot::guards_of;
+use crate::ledger::lease::fence::{fence_group, open_plane, opened_epoch};
+use crate::ledger::lease::unreturned::missing_stop_reports;
+use crate::ledger::outage::faults::failed_checks;
+use crate::ledger::outage::months::{begin_outage, detection_times, end_outage};
+use crate::ledger::outage::records::note_switchover;
+use crate::ledger::question::verdicts::{Evidence, ballots_about};
+use crate::ledger::state::{Entry, Ledger};
+use crate::ledger::{
     Applied, EVIDENCE_SINCE, EventKind, GUARDS_SINCE, LEASES_SINCE, RefusalReason, Refused,
 };
-use crate::kernel::mutants::{self, Mutant};
-use crate::kernel::switchover::{Event, FailedCheck, Handover, Impact, Kind, State, Switchover};
+use crate::mutants::{self, Mutant};
+use crate::switchover::{Event, FailedCheck, Handover, Impact, Kind, State, Switchover};
 
 /// A switchover with nothing done yet.
 pub(crate) fn new_switchover(
@@ -51,7 +51,7 @@ pub(crate) fn new_switchover(
         by: by.into(),
         cause,
         question: None,
-        ballots: SortedMap::new(),
+        ballots: BTreeMap::new(),
         guards: None,
         handover: Handover::default(),
         impact: Impact::default(),

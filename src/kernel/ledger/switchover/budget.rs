@@ -1,10 +1,10 @@
 //! What counts against a group's budget and begins its dwell, at apply: what Biplane did by itself, and nothing that a person wanted.
 
 use super::kept::{FAILBACK, SwitchoverKey};
-use crate::kernel::domain::{GroupName, LedgerTime};
-use crate::kernel::ledger::since::{ALL_TIMES_SINCE, OWN_DWELL_SINCE};
-use crate::kernel::ledger::{Ledger, limits};
-use crate::kernel::switchover::Kind;
+use crate::domain::{GroupName, LedgerTime};
+use crate::ledger::since::{ALL_TIMES_SINCE, OWN_DWELL_SINCE};
+use crate::ledger::{Ledger, limits};
+use crate::switchover::Kind;
 
 /// From when the dwell of a group counts whose route changes now: an automatic switchover begins one, and a person's ends it. `practised`:
 /// it is a drill's, and the plane that it leaves is well. `before`: from when it counted until now.

@@ -2,11 +2,11 @@
 
 use super::command::Move;
 use super::hooks::prepared;
-use crate::kernel::domain::{GroupName, QuestionId};
-use crate::kernel::ledger::{Evidence, Ledger, RefusalReason};
-use crate::kernel::mutants::{self, Mutant};
-use crate::kernel::policy::{Facts, Hold};
-use crate::kernel::switchover::{Kind, Switchover};
+use crate::domain::{GroupName, QuestionId};
+use crate::ledger::{Evidence, Ledger, RefusalReason};
+use crate::mutants::{self, Mutant};
+use crate::policy::{Facts, Hold};
+use crate::switchover::{Kind, Switchover};
 
 /// What a switchover moves.
 pub(super) fn moved(switchover: &Switchover) -> Move {

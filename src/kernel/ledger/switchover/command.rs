@@ -1,15 +1,15 @@
 //! What is said of switches in the log.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::BTreeSet;
 
-use crate::kernel::domain::{
-    Epoch, GroupName, PlaneName, Reason, RuleName, SortedSet, SwitchoverId,
-};
-use crate::kernel::ledger::author::RequestKey;
-use crate::kernel::switchover::{AcceptedLoss, Hook, Intervention, Kind};
+use serde::{Deserialize, Serialize};
+
+use crate::domain::{Epoch, GroupName, PlaneName, Reason, RuleName, SwitchoverId};
+use crate::ledger::author::RequestKey;
+use crate::switchover::{AcceptedLoss, Hook, Intervention, Kind};
 
 /// What a person wants, and what it rests on.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Proposal {
     /// The switch.
     pub switch: SwitchCommand,
@@ -18,7 +18,7 @@ pub struct Proposal {
 }
 
 /// What a leader says of a program that it ran.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HookReceipt {
     /// Which.
     pub hook: Hook,
@@ -35,7 +35,7 @@ pub struct HookReceipt {
 }
 
 /// What an operator does to a switchover.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InterveneCommand {
     /// Which request.
     pub request: RequestKey,
@@ -54,7 +54,7 @@ pub struct InterveneCommand {
 }
 
 /// One group to move.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Move {
     /// The group.
     pub group: GroupName,
@@ -65,7 +65,7 @@ pub struct Move {
 }
 
 /// An operator's switch.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SwitchCommand {
     /// Which request.
     pub request: RequestKey,
@@ -86,8 +86,8 @@ pub struct SwitchCommand {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub accept_loss: Option<AcceptedLoss>,
     /// Safety rules that are not to stand in the way. Since ruleset 6.
-    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-    pub overrides: SortedSet<RuleName>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub overrides: BTreeSet<RuleName>,
     /// Whether `by` has the role `proposer`. Since ruleset 11.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub proposer: bool,

@@ -2,12 +2,12 @@
 //! at when the plane goes out and whenever a question ends without a move, so a crowd that moves at once costs one look each.
 
 use super::kept::{KeptBack, SwitchoverKey};
-use crate::kernel::domain::{Field, GroupName, Reason, Reasons, reasons};
-use crate::kernel::ledger::drill::status::rehearsed;
-use crate::kernel::ledger::outage::records::keep_delays;
-use crate::kernel::ledger::{Evidence, Ledger, WATCHED_SINCE, limits};
-use crate::kernel::policy::{Decision, Hold};
-use crate::kernel::switchover::{Delay, Switchover};
+use crate::domain::{Field, GroupName, Reason, Reasons, reasons};
+use crate::ledger::drill::status::rehearsed;
+use crate::ledger::outage::records::keep_delays;
+use crate::ledger::{Evidence, Ledger, WATCHED_SINCE, limits};
+use crate::policy::{Decision, Hold};
+use crate::switchover::{Delay, Switchover};
 
 /// The plane of a group has gone out, or is not out any more: what was noted is of another outage.
 pub(crate) fn begin_delays(ledger: &mut Ledger, group: &GroupName) {

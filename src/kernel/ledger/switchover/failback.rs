@@ -5,12 +5,12 @@ use super::admit::admit;
 use super::apply::begin_switchover;
 use super::command::Move;
 use super::kept::{FAILBACK, GoesHome, HomeWell, SwitchoverKey};
-use crate::kernel::domain::{GroupName, PlaneName, SwitchoverId, WallTime, reasons};
-use crate::kernel::ledger::guard::rules::goes_before;
-use crate::kernel::ledger::state::{Entry, Ledger};
-use crate::kernel::ledger::{Evidence, limits};
-use crate::kernel::policy::Mode;
-use crate::kernel::switchover::{Kind, State, Switchover};
+use crate::domain::{GroupName, PlaneName, SwitchoverId, WallTime, reasons};
+use crate::ledger::guard::rules::goes_before;
+use crate::ledger::state::{Entry, Ledger};
+use crate::ledger::{Evidence, limits};
+use crate::policy::Mode;
+use crate::switchover::{Kind, State, Switchover};
 
 /// Whether a group that an outage moved is about to go home by itself.
 pub fn goes_home(ledger: &Ledger, group: &GroupName) -> Option<GoesHome> {

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use crate::kernel::domain::{Endpoint, PlaneName, ProbeKind, ProbeTarget};
-use crate::kernel::health::{Require, Service};
-use crate::kernel::ledger::settings::cluster::{Cluster, DoorCheck, GatewayRoute};
+use crate::domain::{Endpoint, PlaneName, ProbeKind, ProbeTarget};
+use crate::health::{Require, Service};
+use crate::ledger::settings::cluster::{Cluster, DoorCheck, GatewayRoute};
 
 /// The least time for a service's own check at the front door: the way from outside is longer.
 const PATIENCE: Duration = Duration::from_secs(1);

@@ -2,10 +2,10 @@
 
 use super::command::HookReceipt;
 use super::kept::SwitchoverKey;
-use crate::kernel::domain::{GroupName, PlaneName, Reason, SwitchoverId, reasons};
-use crate::kernel::ledger::state::{Entry, Ledger};
-use crate::kernel::ledger::{Applied, EventKind, LEASES_SINCE, RefusalReason, Refused};
-use crate::kernel::switchover::{Hook, HookNote, Hooks, Kind, KnownLag, State, Switchover};
+use crate::domain::{GroupName, PlaneName, Reason, SwitchoverId, reasons};
+use crate::ledger::state::{Entry, Ledger};
+use crate::ledger::{Applied, EventKind, LEASES_SINCE, RefusalReason, Refused};
+use crate::switchover::{Hook, HookNote, Hooks, Kind, KnownLag, State, Switchover};
 
 /// The programs of a switchover's group.
 pub fn hooks_of<'a>(ledger: &'a Ledger, switchover: &Switchover) -> Option<&'a Hooks> {

@@ -1,15 +1,14 @@
 //! What a group remembers between its switchovers.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{LedgerTime, PlaneName, Reason, Stamp, WallTime};
-use crate::kernel::schema::JsonSchema;
+use crate::domain::{LedgerTime, PlaneName, Reason, Stamp, WallTime};
 
 /// Who sends groups home, as the record says.
 pub const FAILBACK: &str = "failback";
 
 /// The home of a group is well, and the group is away.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HomeWell {
     /// Since when, without a break.
     pub since: Stamp,
@@ -18,7 +17,8 @@ pub struct HomeWell {
 }
 
 /// A group that goes home by itself, if nothing comes in between.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct GoesHome {
     /// To this plane.
     pub plane: PlaneName,
@@ -29,7 +29,7 @@ pub struct GoesHome {
 }
 
 /// One reason for which a group is not moved.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeptBack {
     /// In words, as they were at first.
     pub why: Reason,

@@ -7,15 +7,13 @@ use super::apply::{begin_switchover, take_step};
 use super::command::{InterveneCommand, SwitchCommand};
 use super::hooks::hooks_of;
 use super::step::{Step, aborted};
-use crate::kernel::domain::{Reason, Verdict, reasons};
-use crate::kernel::ledger::author::shortened;
-use crate::kernel::ledger::drill::apply::end_drill;
-use crate::kernel::ledger::state::{Entry, Ledger};
-use crate::kernel::ledger::{Applied, EventKind, LEASES_SINCE, Outcome, RefusalReason};
-use crate::kernel::mutants::{self, Mutant};
-use crate::kernel::switchover::{
-    AcceptedLoss, Event, Hook, HookNote, Intervention, State, Switchover,
-};
+use crate::domain::{Reason, Verdict, reasons};
+use crate::ledger::author::shortened;
+use crate::ledger::drill::apply::end_drill;
+use crate::ledger::state::{Entry, Ledger};
+use crate::ledger::{Applied, EventKind, LEASES_SINCE, Outcome, RefusalReason};
+use crate::mutants::{self, Mutant};
+use crate::switchover::{AcceptedLoss, Event, Hook, HookNote, Intervention, State, Switchover};
 
 pub(crate) fn switch(ledger: &mut Ledger, entry: &mut Entry, command: SwitchCommand) -> Outcome {
     // A proposer's switch gets here only under an older ruleset, which ignores the mark.

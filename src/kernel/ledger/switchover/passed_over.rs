@@ -1,8 +1,8 @@
 //! What colleagues have put in place or begun, and a person's switch passes over or ends: told before it begins, and kept in its record.
 
-use crate::kernel::domain::{GroupName, PlaneName, Reason, reasons};
-use crate::kernel::ledger::{AskState, Evidence, Ledger};
-use crate::kernel::switchover::{Event, Kind, Switchover};
+use crate::domain::{GroupName, PlaneName, Reason, reasons};
+use crate::ledger::{AskState, Evidence, Ledger};
+use crate::switchover::{Event, Kind, Switchover};
 
 /// The ruleset from which on the record of a switchover keeps it.
 const PASSED_OVER_SINCE: u32 = 8;

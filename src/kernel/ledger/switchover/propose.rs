@@ -4,15 +4,13 @@ use std::sync::Arc;
 
 use super::admit::{By, admit_switch, against_switch, unless};
 use super::command::{Move, Proposal, SwitchCommand};
-use crate::kernel::domain::{AskId, reasons};
-use crate::kernel::ledger::access::proposer::is_from_proposer;
-use crate::kernel::ledger::approval::apply::{end_ask, forget_old_asks, insert_ask};
-use crate::kernel::ledger::author::shortened;
-use crate::kernel::ledger::state::{Entry, Ledger};
-use crate::kernel::ledger::{
-    ApprovalRequest, AskState, KINDS_SINCE, Outcome, RefusalReason, limits,
-};
-use crate::kernel::policy::ASK_EXPIRES;
+use crate::domain::{AskId, reasons};
+use crate::ledger::access::proposer::is_from_proposer;
+use crate::ledger::approval::apply::{end_ask, forget_old_asks, insert_ask};
+use crate::ledger::author::shortened;
+use crate::ledger::state::{Entry, Ledger};
+use crate::ledger::{ApprovalRequest, AskState, KINDS_SINCE, Outcome, RefusalReason, limits};
+use crate::policy::ASK_EXPIRES;
 
 pub(crate) fn propose(
     ledger: &mut Ledger,

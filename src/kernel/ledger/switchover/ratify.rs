@@ -4,14 +4,14 @@ use super::apply::{begin_switchover, new_switchover};
 use super::budget::note_automatic;
 use super::checks::{check_base, check_question};
 use super::command::Move;
-use crate::kernel::domain::{GroupName, QuestionId, reasons};
-use crate::kernel::ledger::drill::status::{licensed, rehearsed};
-use crate::kernel::ledger::question::verdicts::{Evidence, ballots_about};
-use crate::kernel::ledger::state::{Entry, Ledger};
-use crate::kernel::ledger::{AskState, RefusalReason, Refused};
-use crate::kernel::mutants::{self, Mutant};
-use crate::kernel::policy::{Hold, Mode, holds};
-use crate::kernel::switchover::{Kind, Switchover};
+use crate::domain::{GroupName, QuestionId, reasons};
+use crate::ledger::drill::status::{licensed, rehearsed};
+use crate::ledger::question::verdicts::{Evidence, ballots_about};
+use crate::ledger::state::{Entry, Ledger};
+use crate::ledger::{AskState, RefusalReason, Refused};
+use crate::mutants::{self, Mutant};
+use crate::policy::{Hold, Mode, holds};
+use crate::switchover::{Kind, Switchover};
 
 pub(crate) fn decide(
     ledger: &mut Ledger,
@@ -20,7 +20,7 @@ pub(crate) fn decide(
     moves: Vec<Move>,
 ) {
     #[cfg(any(feature = "mutants", debug_assertions))]
-    let moves = crate::kernel::ledger::planted_faults::in_own_order(ledger, moves);
+    let moves = crate::ledger::planted_faults::in_own_order(ledger, moves);
     for moved in moves {
         let group = moved.group.clone();
         match ratify(ledger, question, &moved) {

@@ -1,9 +1,9 @@
 //! Switchovers in a restore. Nobody knows what became of them after the backup, so none goes on.
 
 use super::kept::SwitchoverKey;
-use crate::kernel::domain::{GroupName, SwitchoverId, reasons};
-use crate::kernel::ledger::Ledger;
-use crate::kernel::switchover::{State, Switchover};
+use crate::domain::{GroupName, SwitchoverId, reasons};
+use crate::ledger::Ledger;
+use crate::switchover::{State, Switchover};
 
 /// Ends those under way and those that are stuck, drops `after` hooks that are still owed, and starts every dwell.
 pub(crate) fn end_switchovers(ledger: &mut Ledger) {

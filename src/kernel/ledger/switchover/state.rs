@@ -1,16 +1,17 @@
 //! The records of switchovers that the ledger keeps.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::kernel::domain::{GroupName, LedgerTime, SortedMap, SortedSet, SwitchoverId, WallTime};
-use crate::kernel::ledger::store::store;
-use crate::kernel::ledger::{GroupState, limits};
-use crate::kernel::switchover::{Fencing, Switchover};
+use crate::domain::{GroupName, LedgerTime, SwitchoverId, WallTime};
+use crate::ledger::store::store;
+use crate::ledger::{GroupState, limits};
+use crate::switchover::{Fencing, Switchover};
 
 store! {
     /// Running and recent switchovers.
     SwitchoverStore {
-        pub(super) switchovers: Arc<SortedMap<SwitchoverId, Arc<Switchover>>>,
+        pub(super) switchovers: Arc<BTreeMap<SwitchoverId, Arc<Switchover>>>,
     }
 }
 
@@ -32,7 +33,7 @@ impl SwitchoverStore {
         }
     }
 
-    pub(crate) fn forget_old(&mut self, groups: &SortedMap<GroupName, GroupState>) {
+    pub(crate) fn forget_old(&mut self, groups: &BTreeMap<GroupName, GroupState>) {
         // The last of each group stays in any case. Room for as many again as are kept, so that not every entry of a
         // move of thousands looks through all of them.
         let kept = limits::SWITCHOVERS_KEPT + groups.len();
@@ -40,7 +41,7 @@ impl SwitchoverStore {
             return;
         }
         let excess = self.switchovers.len() - kept;
-        let last: SortedSet<SwitchoverId> =
+        let last: BTreeSet<SwitchoverId> =
             groups.values().filter_map(|group| group.switchover).collect();
         let old: Vec<SwitchoverId> = self
             .switchovers

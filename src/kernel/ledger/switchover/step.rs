@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use crate::kernel::domain::{QuestionId, Verification};
-use crate::kernel::ledger::{FenceProof, RefusalReason};
-use crate::kernel::switchover::{Event, State, Switchover};
+use crate::domain::{QuestionId, Verification};
+use crate::ledger::{FenceProof, RefusalReason};
+use crate::switchover::{Event, State, Switchover};
 
 /// A step of a switchover, and what it rests on.
 #[derive(Clone, Debug)]

@@ -39,7 +39,7 @@ fn a_token_is_made_once_and_revoked_for_ever() {
     assert!(known.revoked.is_none());
     let other = TokenChange::Create {
         role: AccessRole::Admin,
-        groups: SortedSet::new(),
+        groups: BTreeSet::new(),
         hash: "11".repeat(32),
         expires: None,
     };

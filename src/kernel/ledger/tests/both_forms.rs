@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::*;
-use crate::kernel::domain::{Form, Reason, read_json};
+use crate::domain::{Form, Reason, read_json};
 
 /// The same log, applied with sentences and with structured reasons.
 #[derive(Clone, Debug, Default)]
@@ -11,7 +11,7 @@ pub(super) struct BothForms {
     pub(super) legacy: Ledger,
     pub(super) structured: Ledger,
     /// Every string of the commands so far.
-    given: SortedSet<String>,
+    given: BTreeSet<String>,
     stopped: bool,
 }
 

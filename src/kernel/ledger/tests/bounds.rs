@@ -1,7 +1,7 @@
 //! Nothing in the state grows without bound: each limit at the limit, and one beyond.
 
 use super::*;
-use crate::kernel::policy::Hold;
+use crate::policy::Hold;
 
 #[test]
 fn ended_switchovers_are_kept_to_their_limit_and_the_last_of_a_group_for_ever() {

@@ -2,9 +2,9 @@
 
 use super::golden::golden;
 use super::*;
-use crate::kernel::domain::FreezeName;
-use crate::kernel::ledger::{CALENDAR, FreezeWindow, KINDS_SINCE, MONTHS_SINCE};
-use crate::kernel::schedule::Written;
+use crate::domain::FreezeName;
+use crate::ledger::{CALENDAR, FreezeWindow, KINDS_SINCE, MONTHS_SINCE};
+use crate::schedule::Written;
 
 fn release() -> FreezeName {
     FreezeName::new("release").unwrap()
@@ -184,7 +184,7 @@ fn a_group_that_is_added_while_a_window_goes_on_is_frozen_with_the_others() {
         let mut cluster = cluster();
         let when =
             Written { at: "0 18 * * *".to_owned(), zone: "UTC".to_owned(), ..Written::default() };
-        let groups = if all { SortedSet::new() } else { [group("shop")].into() };
+        let groups = if all { BTreeSet::new() } else { [group("shop")].into() };
         cluster.freezes.insert(release(), FreezeWindow { when, lasts: secs(3_600), groups });
         let mail = cluster.groups.remove(&group("mail")).expect("it is there");
         let mut book = Book::with(cluster.clone());

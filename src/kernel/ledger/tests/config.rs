@@ -1,9 +1,9 @@
 //! A configuration in the place of another: what moves, what stays, what is refused.
 
 use super::*;
-use crate::kernel::domain::{CheckName, Endpoint, ProbeKind, ProbeTarget, TlsProbe};
-use crate::kernel::health::Check;
-use crate::kernel::zone::NameServer;
+use crate::domain::{CheckName, Endpoint, ProbeKind, ProbeTarget, TlsProbe};
+use crate::health::Check;
+use crate::zone::NameServer;
 
 /// A book whose ruleset knows how.
 fn book() -> Book {
@@ -28,7 +28,7 @@ fn check(port: u16) -> Check {
         })
     };
     Check {
-        targets: SortedMap::from([
+        targets: BTreeMap::from([
             (plane("east"), target("10.0.0.1")),
             (plane("west"), target("10.0.0.2")),
         ]),

@@ -1,8 +1,8 @@
 //! Drills in which the leader of the controllers hands over, and nobody is moved.
 
 use super::*;
-use crate::kernel::domain::Verdict;
-use crate::kernel::drill::{self, DrillKind, State};
+use crate::domain::Verdict;
+use crate::drill::{self, DrillKind, State};
 
 #[test]
 fn another_leader_decides_and_the_group_is_watched_for_the_stay() {

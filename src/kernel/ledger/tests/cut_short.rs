@@ -1,9 +1,9 @@
 //! Drills that take too long, or that something speaks against.
 
 use super::*;
-use crate::kernel::domain::Verdict;
-use crate::kernel::drill::{AbortRule, DrillKind, State};
-use crate::kernel::switchover;
+use crate::domain::Verdict;
+use crate::drill::{AbortRule, DrillKind, State};
+use crate::switchover;
 
 #[test]
 fn a_drill_that_is_not_there_in_time_turns_back_and_has_failed() {

@@ -2,8 +2,8 @@
 
 use super::leases::{exclusive, holder};
 use super::*;
-use crate::kernel::domain::{DeviceName, HostName};
-use crate::kernel::lease::{FencedBy, Proof, TenureError};
+use crate::domain::{DeviceName, HostName};
+use crate::lease::{FencedBy, Proof, TenureError};
 
 fn host(name: &str) -> HostName {
     HostName::new(name).expect("a good name")
@@ -13,7 +13,7 @@ fn rack() -> DeviceName {
     DeviceName::new("rack").expect("a good name")
 }
 
-fn fences(fence: u64) -> SortedMap<GroupName, u64> {
+fn fences(fence: u64) -> BTreeMap<GroupName, u64> {
     [(group("shop"), fence)].into()
 }
 
@@ -42,7 +42,7 @@ impl Book {
     pub(super) fn with_device() -> Self {
         let mut cluster = exclusive();
         let hosts = [host("east-1"), host("east-2")].into();
-        let (groups, timeout, after) = (SortedSet::new(), secs(5), secs(1));
+        let (groups, timeout, after) = (BTreeSet::new(), secs(5), secs(1));
         cluster.devices.insert(rack(), Device { hosts, groups, timeout, after });
         let mut book = Self::empty();
         book.log(vec![Command::Raise { ruleset: LEASES_SINCE }]);
@@ -98,7 +98,7 @@ fn approve_by(book: &mut Book, by: &str, ask: AskId) -> Outcome {
     book.settle(Command::Answer { request, by, ask, approve: true, reason })
 }
 
-fn newest(book: &Book) -> &crate::kernel::switchover::Switchover {
+fn newest(book: &Book) -> &crate::switchover::Switchover {
     book.ledger.switchovers().values().next_back().expect("there is one")
 }
 
@@ -192,7 +192,7 @@ fn a_certificate_that_nobody_answers_expires_and_one_that_is_denied_counts_for_n
     let fence = book.fenced();
     let command = book.certify_command("ann", Some(fence));
     let Outcome::Asked(ask) = book.settle(command) else { panic!("asked") };
-    book.pass(crate::kernel::policy::ASK_EXPIRES);
+    book.pass(crate::policy::ASK_EXPIRES);
     let over = book.ledger.asks()[&ask].state.clone();
     assert_eq!(over, AskState::Over { why: "nobody answered in time".into() });
     assert!(matches!(approve_by(&mut book, "bob", ask), Outcome::Refused(_)));

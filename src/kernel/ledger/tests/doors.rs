@@ -1,11 +1,9 @@
 //! How front doors are checked: as the route says, or as the service behind it is.
 
 use super::*;
-use crate::kernel::domain::{
-    CheckName, Endpoint, ExecProbe, HttpProbe, ProbeKind, ProbeTarget, TlsProbe,
-};
-use crate::kernel::health::Check;
-use crate::kernel::ledger::{DoorCheck, GatewayRoute};
+use crate::domain::{CheckName, Endpoint, ExecProbe, HttpProbe, ProbeKind, ProbeTarget, TlsProbe};
+use crate::health::Check;
+use crate::ledger::{DoorCheck, GatewayRoute};
 
 fn at(host: &str, port: u16) -> Endpoint {
     Endpoint { host: host.to_owned(), port }

@@ -3,9 +3,9 @@
 use super::golden::golden;
 use super::schedules::regular;
 use super::*;
-use crate::kernel::domain::{DrillId, Verdict};
-use crate::kernel::drill::{self, Drill, DrillKind};
-use crate::kernel::switchover::Intervention;
+use crate::domain::{DrillId, Verdict};
+use crate::drill::{self, Drill, DrillKind};
+use crate::switchover::Intervention;
 
 impl Book {
     /// Drills are known, and both planes are well.
@@ -25,7 +25,7 @@ impl Book {
             group: group(name),
             goal_ms: Some(3_000),
             stay_ms: 60_000,
-            overrides: SortedSet::new(),
+            overrides: BTreeSet::new(),
             reason: "weekly".to_owned(),
         }
     }

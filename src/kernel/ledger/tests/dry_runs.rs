@@ -1,10 +1,10 @@
 //! A dry run says what the command would say: both are tried in many drawn situations. And what a switch passes over is told.
 
 use super::*;
-use crate::kernel::domain::bits::next_splitmix;
-use crate::kernel::domain::{RuleName, Verdict};
-use crate::kernel::drill::DrillKind;
-use crate::kernel::policy::{Demand, Hold, Rule};
+use crate::domain::bits::next_splitmix;
+use crate::domain::{RuleName, Verdict};
+use crate::drill::DrillKind;
+use crate::policy::{Demand, Hold, Rule};
 
 /// Numbers that look like chance, and are the same each time (`SplitMix64`).
 struct Dice(u64);
@@ -39,7 +39,7 @@ fn drawn(dice: &mut Dice, round: usize) -> Book {
         }
     }
     if dice.chance(40) {
-        let of: SortedSet<GroupName> = [group("shop"), group("mail")].into();
+        let of: BTreeSet<GroupName> = [group("shop"), group("mail")].into();
         let demand = match dice.next() % 3 {
             0 => Demand::AtLeast { count: 1 },
             1 => Demand::AtMost { count: 1, yields: [group("mail")].into() },
@@ -106,12 +106,12 @@ fn refusal(outcome: Outcome) -> Option<RefusalReason> {
     if let Outcome::Refused(reason) = outcome { Some(reason) } else { None }
 }
 
-fn names(dice: &mut Dice) -> SortedSet<RuleName> {
+fn names(dice: &mut Dice) -> BTreeSet<RuleName> {
     let unknown = || RuleName::new("no-such-rule").expect("a good name");
     match dice.next() % 4 {
         0 => [both()].into(),
         1 => [unknown()].into(),
-        _ => SortedSet::new(),
+        _ => BTreeSet::new(),
     }
 }
 

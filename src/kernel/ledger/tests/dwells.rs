@@ -1,7 +1,7 @@
 //! What makes an automatic switchover wait: another one, and no move that a person wanted.
 
 use super::*;
-use crate::kernel::policy::Hold;
+use crate::policy::Hold;
 
 const NOW: u32 = RULESET;
 

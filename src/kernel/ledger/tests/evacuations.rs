@@ -2,9 +2,9 @@
 
 use super::golden::golden;
 use super::*;
-use crate::kernel::domain::EvacuationId;
-use crate::kernel::ledger::MONTHS_SINCE;
-use crate::kernel::shift::Found;
+use crate::domain::EvacuationId;
+use crate::ledger::MONTHS_SINCE;
+use crate::shift::Found;
 
 fn evacuate_command(book: &mut Book, at_once: u32) -> EvacuateCommand {
     book.counter += 1;

@@ -1,7 +1,7 @@
 //! Groups that an outage moved go home by themselves.
 
 use super::*;
-use crate::kernel::ledger::{FAILBACK, KINDS_SINCE};
+use crate::ledger::{FAILBACK, KINDS_SINCE};
 
 /// `shop` and `mail` go home after a minute.
 fn homing() -> Cluster {

@@ -1,7 +1,7 @@
 //! Notices of failovers, and what delayed one.
 
 use super::*;
-use crate::kernel::ledger::{FAILBACK, MONTHS_SINCE, WATCHED_SINCE};
+use crate::ledger::{FAILBACK, MONTHS_SINCE, WATCHED_SINCE};
 
 /// `shop`, `mail` and so many more groups that move by themselves, with somebody who is told.
 fn crowd(ruleset: u32, more: usize) -> Book {
@@ -9,7 +9,7 @@ fn crowd(ruleset: u32, more: usize) -> Book {
     for name in (0..more).map(|number| format!("g{number}")) {
         let served = Service {
             critical: true,
-            checks: SortedMap::new(),
+            checks: BTreeMap::new(),
             require: Require::All,
             calls: Vec::new(),
         };

@@ -2,7 +2,7 @@
 
 use super::golden::golden;
 use super::*;
-use crate::kernel::domain::CheckName;
+use crate::domain::CheckName;
 
 fn with_ruleset(ruleset: u32) -> Book {
     let mut book = Book::new();

@@ -2,8 +2,8 @@
 
 use super::golden::golden;
 use super::*;
-use crate::kernel::domain::GatewayName;
-use crate::kernel::ledger::WATCHED_SINCE;
+use crate::domain::GatewayName;
+use crate::ledger::WATCHED_SINCE;
 
 fn edge() -> GatewayName {
     GatewayName::new("edge-1").expect("a good name")

@@ -10,9 +10,9 @@ use super::months::story_of_months;
 use super::shifts::story_of_shifts;
 use super::*;
 use super::{evacuations::story_of_evacuations, gateways::story_of_gateways};
-use crate::kernel::lease::{Proof, RegisteredHolder};
-use crate::kernel::ledger::HookReceipt;
-use crate::kernel::switchover::{Hook, Intervention};
+use crate::lease::{Proof, RegisteredHolder};
+use crate::ledger::HookReceipt;
+use crate::switchover::{Hook, Intervention};
 
 /// The committed file; written anew when the environment says REWRITE.
 pub(super) fn golden(name: &str, now: &[u8]) -> Vec<u8> {
@@ -335,7 +335,7 @@ fn there_is_a_golden_file_for_each_command() {
     story_3(&mut each);
     story_4(&mut each);
     later_stories(&mut each);
-    let told: SortedSet<&str> = all.iter().map(|(_, command)| name(command)).collect();
+    let told: BTreeSet<&str> = all.iter().map(|(_, command)| name(command)).collect();
     assert_eq!(told.len(), 52);
     for (file, command) in all {
         assert!(file.starts_with(name(&command)), "{file}");
@@ -376,7 +376,7 @@ fn a_snapshot_of_ruleset_2_reads_and_goes_on() {
 #[test]
 fn a_snapshot_of_ruleset_3_reads_and_goes_on() {
     let book = story_3(|_, _| {});
-    let kinds: SortedSet<&str> =
+    let kinds: BTreeSet<&str> =
         book.ledger.events().kept.iter().map(|event| event.kind.as_str()).collect();
     for kind in ["ask", "alarm", "login", "freeze", "drain"] {
         assert!(kinds.contains(kind), "{kind}: {kinds:?}");

@@ -2,8 +2,8 @@
 
 use super::leases::{exclusive, holder};
 use super::*;
-use crate::kernel::lease::Proof;
-use crate::kernel::ledger::{FenceProof, KINDS_SINCE};
+use crate::lease::Proof;
+use crate::ledger::{FenceProof, KINDS_SINCE};
 
 fn acts(book: &Book, name: &str) -> Option<(String, u64)> {
     let tenure = book.ledger.tenure(&group(name))?;
@@ -35,7 +35,7 @@ fn a_shared_group_that_becomes_exclusive_is_opened_where_its_users_are_when_the_
     assert_eq!(record.cause, "configuration 2 made it exclusive");
     assert_eq!((acts(&book, "shop"), book.on("shop").as_str()), (None, "east"));
     // Who runs where its users are has a seat at once, and is granted nothing yet.
-    let taken = Outcome::Leases { refused: SortedMap::new() };
+    let taken = Outcome::Leases { refused: BTreeMap::new() };
     assert_eq!(book.register(&holder("agent-e", 1), "east", "shop"), taken);
     let tenure = book.ledger.tenure(&group("shop")).expect("it is exclusive");
     let standing = tenure.fence_standing().expect("it stands");

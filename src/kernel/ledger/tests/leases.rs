@@ -1,13 +1,13 @@
 //! Exclusive groups: who may act, as the log tells it.
 
 use super::*;
-use crate::kernel::domain::{HolderName, HostName};
-use crate::kernel::lease::{
+use crate::domain::{HolderName, HostName};
+use crate::lease::{
     Enforcement, Exclusive, Holder, Proof, Refusal, RegisteredHolder, Renewal, Run, TenureError,
     Terms,
 };
-use crate::kernel::ledger::InterveneCommand;
-use crate::kernel::switchover::Intervention;
+use crate::ledger::InterveneCommand;
+use crate::switchover::Intervention;
 
 /// [`cluster`] with `shop` exclusive.
 pub(super) fn exclusive() -> Cluster {
@@ -37,7 +37,7 @@ impl Book {
         for (name, run, at) in [("agent-e", 1, "east"), ("agent-w", 2, "west")] {
             assert_eq!(
                 book.register(&holder(name, run), at, "shop"),
-                Outcome::Leases { refused: SortedMap::new() }
+                Outcome::Leases { refused: BTreeMap::new() }
             );
         }
         book
@@ -52,7 +52,7 @@ impl Book {
         let request = self.next_key();
         let host = HostName::new(&format!("{at}-1")).expect("a good name");
         let (planes, groups) = ([plane(at)].into(), [group("shop")].into());
-        let after = SortedSet::new();
+        let after = BTreeSet::new();
         let (holder, gateway) = (holder.clone(), false);
         Command::Register { request, holder, host, planes, groups, after, gateway }
     }
@@ -68,20 +68,20 @@ impl Book {
     pub(super) fn return_command(&mut self, holder: &Holder, fence: u64) -> Command {
         let request = self.next_key();
         let fences = [(group("shop"), fence)].into();
-        let (after, resigns) = (SortedSet::new(), SortedSet::new());
+        let (after, resigns) = (BTreeSet::new(), BTreeSet::new());
         Command::Return { request, holder: holder.clone(), fences, after, resigns }
     }
 
     pub(super) fn resign_command(&mut self, holder: &Holder) -> Command {
         let request = self.next_key();
-        let (fences, after, resigns) = (SortedMap::new(), SortedSet::new(), [group("shop")].into());
+        let (fences, after, resigns) = (BTreeMap::new(), BTreeSet::new(), [group("shop")].into());
         Command::Return { request, holder: holder.clone(), fences, after, resigns }
     }
 
     pub(super) fn started_command(&mut self, holder: &Holder, at: &str, counter: u64) -> Command {
         let request = self.next_key();
         let acts = [(group("shop"), (plane(at), Epoch { generation: 1, counter }))].into();
-        Command::Started { request, holder: holder.clone(), acts, unwell: SortedMap::new() }
+        Command::Started { request, holder: holder.clone(), acts, unwell: BTreeMap::new() }
     }
 
     fn started(&mut self, holder: &Holder, at: &str, counter: u64) -> Outcome {
@@ -171,7 +171,7 @@ fn one_plane_is_fenced_before_the_other_may_act_and_the_route_follows_who_may() 
         assert!(matches!(refused(&step)[..], [RefusalReason::NoProof | RefusalReason::Lease(_)]));
     }
     assert!(matches!(refused(&book.step(id, Event::Route, None))[..], [RefusalReason::NotNow(_)]));
-    assert_eq!(give_back(&mut book, &east, fence), Outcome::Leases { refused: SortedMap::new() });
+    assert_eq!(give_back(&mut book, &east, fence), Outcome::Leases { refused: BTreeMap::new() });
     // A proof names its fence.
     let other = FenceProof { fence: fence - 1, ..proof };
     let step = book.step(id, Event::Activate, Some(other));
@@ -180,7 +180,7 @@ fn one_plane_is_fenced_before_the_other_may_act_and_the_route_follows_who_may() 
     assert_eq!((book.state(id), book.on("shop").as_str()), (State::Activating, "east"));
     assert_eq!(book.judge(&west, "west", 2), Ok(()));
     assert_eq!(book.judge(&east, "east", 1), Err(Refusal::NotRegistered {}));
-    assert_eq!(book.started(&west, "west", 2), Outcome::Leases { refused: SortedMap::new() });
+    assert_eq!(book.started(&west, "west", 2), Outcome::Leases { refused: BTreeMap::new() });
     assert!(refused(&book.step(id, Event::Route, None)).is_empty());
     assert_eq!((book.on("shop").as_str(), book.epoch("shop").counter), ("west", 2));
     let record = &book.ledger.switchovers()[&id];
@@ -319,9 +319,9 @@ fn holders_are_answered_group_by_group_once_and_only_since_ruleset_4() {
     let other = holder("agent-x", 9);
     let request = book.next_key();
     let host = HostName::new("east-2").expect("a good name");
-    let planes: SortedSet<_> = [plane("east")].into();
-    let groups: SortedSet<_> = ["shop", "mail", "none"].map(group).into();
-    let after = SortedSet::new();
+    let planes: BTreeSet<_> = [plane("east")].into();
+    let groups: BTreeSet<_> = ["shop", "mail", "none"].map(group).into();
+    let after = BTreeSet::new();
     let (holder, gateway) = (other.clone(), false);
     let register = Command::Register { request, holder, host, planes, groups, after, gateway };
     let Outcome::Leases { refused } = book.settle(register.clone()) else { panic!("answered") };
@@ -462,7 +462,7 @@ fn a_plane_whose_holder_has_resigned_is_fenced_without_a_wait() {
     assert!(unknown.is_unseated());
     assert_eq!(lease_refused(&book.settle(other)), Some(&unknown), "another process of its name");
     let resign = book.resign_command(&east);
-    assert_eq!(book.settle(resign), Outcome::Leases { refused: SortedMap::new() });
+    assert_eq!(book.settle(resign), Outcome::Leases { refused: BTreeMap::new() });
     assert_eq!(book.judge(&east, "east", 1), Err(Refusal::NotRegistered {}));
     let Outcome::Switchover(id, _) = book.switch(Kind::Forced, "shop", "west") else {
         panic!("accepted")

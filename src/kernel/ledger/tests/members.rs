@@ -1,7 +1,7 @@
 //! Replacements and moves of controllers.
 
 use super::*;
-use crate::kernel::domain::{Address, SiteName};
+use crate::domain::{Address, SiteName};
 
 const OLD: MemberId = MemberId(3);
 
@@ -182,7 +182,7 @@ pub(super) fn story_of_members(mut each: impl FnMut(&str, Vec<u8>)) {
     let mut book = MemberBook::without_three();
     let plan = book.ledger.index() + 1;
     let step = |step| Command::Members(MemberCommand::Step { plan, step });
-    let (request, by, lost) = (key(2, 1), "ann".to_owned(), SortedSet::new());
+    let (request, by, lost) = (key(2, 1), "ann".to_owned(), BTreeSet::new());
     let upgrade = UpgradeCommand { request, by, ruleset: MEMBERS_SINCE, lost };
     let story = [
         ("members-replace", book.replace(|new, _| new.id = MemberId(4))),

@@ -41,21 +41,22 @@ mod settings;
 mod shifts;
 mod switchovers;
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use both_forms::BothForms;
 use settings::{settings, zone};
 
 use super::*;
-use crate::kernel::domain::{
+use crate::domain::{
     AccessRole, AlarmId, AskId, Epoch, EventId, GroupName, Incarnation, LedgerTime, MemberId,
-    MemberName, NotifyName, PlaneName, PrincipalName, QuestionId, ServiceName, SiteName, SortedMap,
-    SortedSet, StatePair, SwitchoverId, WallTime,
+    MemberName, NotifyName, PlaneName, PrincipalName, QuestionId, ServiceName, SiteName, StatePair,
+    SwitchoverId, WallTime,
 };
-use crate::kernel::domain::{Reason, Reasons};
-use crate::kernel::health::{Require, Service};
-use crate::kernel::switchover::{Event, Kind, State};
-use crate::kernel::zone::{CutOff, Fixed, Soa, ZoneName, ZoneSettings};
-use both_forms::BothForms;
+use crate::domain::{Reason, Reasons};
+use crate::health::{Require, Service};
+use crate::switchover::{Event, Kind, State};
+use crate::zone::{CutOff, Fixed, Soa, ZoneName, ZoneSettings};
 
 fn group(name: &str) -> GroupName {
     GroupName::new(name).expect("a good name")
@@ -74,7 +75,7 @@ fn secs(seconds: u64) -> Duration {
 }
 
 /// `"web=du imap=uu"` as states.
-fn states(text: &str) -> SortedMap<ServiceName, StatePair> {
+fn states(text: &str) -> BTreeMap<ServiceName, StatePair> {
     let pair = |word: &str| {
         let (name, letters) = word.split_once('=').expect("name=letters");
         (service(name), StatePair::from(letters))
@@ -214,7 +215,7 @@ impl Book {
             reason: "test".to_owned(),
             idempotency: None,
             accept_loss: None,
-            overrides: SortedSet::new(),
+            overrides: BTreeSet::new(),
             proposer: false,
         }
     }
@@ -233,7 +234,7 @@ impl Book {
         Command::Freeze {
             request: key(1, self.counter),
             by: "operator".to_owned(),
-            groups: SortedSet::new(),
+            groups: BTreeSet::new(),
             on,
             reason: "release".to_owned(),
             for_ms: None,
@@ -415,7 +416,7 @@ fn cluster() -> Cluster {
     };
     let served = |critical| Service {
         critical,
-        checks: SortedMap::new(),
+        checks: BTreeMap::new(),
         require: Require::All,
         calls: Vec::new(),
     };
@@ -423,23 +424,23 @@ fn cluster() -> Cluster {
         name: MemberName::new("test").expect("a good name"),
         planes: ["east", "west"].map(|name| Plane { name: plane(name), site: site(name) }),
         members: [(1, "east"), (2, "west"), (3, "third")].map(member).into(),
-        observers: SortedMap::new(),
+        observers: BTreeMap::new(),
         services: [("web", true), ("stats", false), ("imap", true)]
             .map(|(name, critical)| (service(name), served(critical)))
             .into(),
-        groups: SortedMap::from([
+        groups: BTreeMap::from([
             (group("shop"), settings(&["web", "stats"])),
             (group("mail"), settings(&["imap"])),
         ]),
         zones: ["shop", "mail"].map(zone).into(),
-        routes: SortedMap::new(),
-        references: SortedMap::new(),
-        notify: SortedMap::new(),
-        devices: SortedMap::new(),
-        freezes: SortedMap::new(),
+        routes: BTreeMap::new(),
+        references: BTreeMap::new(),
+        notify: BTreeMap::new(),
+        devices: BTreeMap::new(),
+        freezes: BTreeMap::new(),
         goals: Goals::default(),
         comparison: Default::default(),
-        rules: SortedMap::new(),
+        rules: BTreeMap::new(),
         timing: Timing {
             tick: Duration::from_millis(50),
             heartbeat: Duration::from_millis(100),

@@ -2,10 +2,10 @@
 
 use super::golden::golden;
 use super::*;
-use crate::kernel::domain::RuleName;
-use crate::kernel::drill::DrillKind;
-use crate::kernel::ledger::MONTHS_SINCE;
-use crate::kernel::policy::{Demand, Rule};
+use crate::domain::RuleName;
+use crate::drill::DrillKind;
+use crate::ledger::MONTHS_SINCE;
+use crate::policy::{Demand, Rule};
 
 /// `shop` moves by itself, and this often in an hour.
 fn counting() -> Book {

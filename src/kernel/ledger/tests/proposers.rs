@@ -1,7 +1,7 @@
 //! The role `proposer`: its requests move nothing by themselves, block nobody, and are limited.
 
 use super::*;
-use crate::kernel::switchover::AcceptedLoss;
+use crate::switchover::AcceptedLoss;
 
 fn raised(cluster: Cluster, ruleset: u32) -> Book {
     let mut book = Book::with(cluster);
@@ -16,7 +16,7 @@ fn book() -> Book {
 }
 
 fn proposer_token() -> TokenChange {
-    let (role, groups, hash) = (AccessRole::Proposer, SortedSet::new(), "ab".repeat(32));
+    let (role, groups, hash) = (AccessRole::Proposer, BTreeSet::new(), "ab".repeat(32));
     TokenChange::Create { role, groups, hash, expires: None }
 }
 

@@ -1,8 +1,8 @@
 //! Questions and ballots: what counts, what replaces what, and when a question closes.
 
 use super::*;
-use crate::kernel::domain::HealthState;
-use crate::kernel::health::Verdict;
+use crate::domain::HealthState;
+use crate::health::Verdict;
 
 fn voice(book: &Book, question: QuestionId, observer: u64) -> HealthState {
     book.ledger.voice(MemberId(observer), &service("web"), 0, Evidence::Ballots(question))

@@ -3,8 +3,8 @@
 use proptest::prelude::*;
 
 use super::*;
-use crate::kernel::domain::DrillId;
-use crate::kernel::drill::DrillKind;
+use crate::domain::DrillId;
+use crate::drill::DrillKind;
 
 /// What random commands are made of; names and numbers that exist, and a few that do not.
 fn command() -> impl Strategy<Value = Command> {
@@ -58,7 +58,7 @@ fn command() -> impl Strategy<Value = Command> {
         1 => (0..9u64, any::<bool>()).prop_map(|(counter, on)| Command::Freeze {
             request: key(1, counter),
             by: "ann".to_owned(),
-            groups: SortedSet::new(),
+            groups: BTreeSet::new(),
             on,
             reason: String::new(),
             for_ms: Some(counter * 700),
@@ -88,7 +88,7 @@ fn drill() -> impl Strategy<Value = Command> {
                 group: group(name),
                 goal_ms: None,
                 stay_ms: counter * 20,
-                overrides: SortedSet::new(),
+                overrides: BTreeSet::new(),
                 reason: String::new(),
             })
         ),
@@ -124,7 +124,7 @@ fn switch() -> impl Strategy<Value = Command> {
             moved,
             reason: String::new(),
             accept_loss: None,
-            overrides: SortedSet::new(),
+            overrides: BTreeSet::new(),
             proposer: false,
             idempotency: k.map(|k| (k.to_string(), (counter % 2).to_string())),
         })

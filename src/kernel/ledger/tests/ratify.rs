@@ -1,7 +1,7 @@
 //! The hard guards: each alone keeps a move from being ratified.
 
 use super::*;
-use crate::kernel::policy::Hold;
+use crate::policy::Hold;
 
 /// The one reason why the decision was refused.
 fn only_hold(applied: &[Applied]) -> Hold {
@@ -74,7 +74,7 @@ fn a_question_about_another_group_or_that_was_never_asked_is_refused() {
 #[test]
 fn a_question_of_another_configuration_is_not_asked() {
     let mut book = Book::new();
-    let groups = SortedSet::from([group("shop")]);
+    let groups = BTreeSet::from([group("shop")]);
     let applied = book.log(vec![Command::Question { groups, config: 2, why: "test".into() }]);
     assert_eq!(refused(&applied), [&RefusalReason::OtherConfiguration(2)]);
     assert!(book.ledger.questions().is_empty());

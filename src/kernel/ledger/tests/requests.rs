@@ -1,7 +1,7 @@
 //! Operators' requests: done once, however often they arrive.
 
 use super::*;
-use crate::kernel::policy::{Hold, WhenBothDown};
+use crate::policy::{Hold, WhenBothDown};
 
 fn keyed(book: &mut Book, by: &str, body: &str) -> Command {
     let command = book.switch_command(Kind::Forced, "shop", "west");
@@ -88,7 +88,7 @@ fn a_freeze_of_an_unknown_group_freezes_none() {
     let Command::Freeze { request, by, on, reason, .. } = book.freeze(true) else {
         panic!("a freeze")
     };
-    let groups = SortedSet::from([group("shop"), group("nothing")]);
+    let groups = BTreeSet::from([group("shop"), group("nothing")]);
     let outcome = book.settle(Command::Freeze {
         request,
         by,
@@ -120,7 +120,7 @@ fn nothing_is_frozen_or_drained_before_there_is_a_configuration() {
         reason,
         idempotency: None,
         accept_loss: None,
-        overrides: SortedSet::new(),
+        overrides: BTreeSet::new(),
         proposer: false,
     };
     let outcome = book.settle(Command::Switch(command));

@@ -5,10 +5,10 @@ use sha2::{Digest as _, Sha256};
 
 use super::leases::holder;
 use super::*;
-use crate::kernel::consensus::{HardState, LogEntry, Recovered};
-use crate::kernel::domain::{Lineage, is_before_restore, reasons};
-use crate::kernel::lease::{Proof, TenureError};
-use crate::kernel::zone::is_newer;
+use crate::consensus::{HardState, LogEntry, Recovered};
+use crate::domain::{Lineage, is_before_restore, reasons};
+use crate::lease::{Proof, TenureError};
+use crate::zone::is_newer;
 
 fn restore_of(backup: &Ledger, generation: u32) -> Restore {
     let config = backup.config().expect("configured");
@@ -20,7 +20,7 @@ fn restore_of(backup: &Ledger, generation: u32) -> Restore {
         name: config.name.clone(),
         members: members.collect(),
         text: "text".to_owned(),
-        routes: SortedMap::new(),
+        routes: BTreeMap::new(),
         keep_ruleset: false,
         at: WallTime(1_800_000_000_000),
         by: "ann".to_owned(),
@@ -104,7 +104,7 @@ fn a_restore_keeps_what_people_decided_and_ends_what_was_under_way() {
 #[test]
 fn no_drill_shift_evacuation_or_approval_request_goes_on_after_a_restore() {
     let mut arranged = Book::practising();
-    arranged.start(crate::kernel::drill::DrillKind::Switch, "mail");
+    arranged.start(crate::drill::DrillKind::Switch, "mail");
     let shift = arranged.shift_command("shop");
     arranged.settle(Command::Shift(shift));
     assert_eq!((arranged.ledger.drills().live.len(), arranged.ledger.shifts().live.len()), (1, 1));

@@ -1,10 +1,10 @@
 //! Safety rules bind whoever moves a group that is well, and say so; a record names those that a person broke.
 
 use super::*;
-use crate::kernel::domain::{RuleName, Verdict};
-use crate::kernel::drill::DrillKind;
-use crate::kernel::ledger::KINDS_SINCE;
-use crate::kernel::policy::{Demand, Hold, Rule};
+use crate::domain::{RuleName, Verdict};
+use crate::drill::DrillKind;
+use crate::ledger::KINDS_SINCE;
+use crate::policy::{Demand, Hold, Rule};
 
 /// `shop` and `mail` are on east, and keep to this rule.
 fn ruled(demand: Demand, of: &[&str]) -> Book {
@@ -90,7 +90,7 @@ fn of_groups_that_depend_on_each_other_one_is_drilled_at_a_time() {
     let mut book = ruled(Demand::Gate { groups: [group("mail")].into() }, &["shop"]);
     book.start(DrillKind::Outage, "mail");
     let obstacles =
-        drill_obstacles(&book.ledger, &group("shop"), DrillKind::Controllers, &SortedSet::new());
+        drill_obstacles(&book.ledger, &group("shop"), DrillKind::Controllers, &BTreeSet::new());
     assert!(obstacles[0].legacy().contains("shop and mail depend on each other"), "{obstacles:?}");
 }
 

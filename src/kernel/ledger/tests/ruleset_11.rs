@@ -2,7 +2,7 @@
 
 use super::golden::golden;
 use super::*;
-use crate::kernel::domain::reasons;
+use crate::domain::reasons;
 
 fn comparing() -> Cluster {
     let mut cluster = cluster();

@@ -2,7 +2,7 @@
 
 use super::golden::golden;
 use super::*;
-use crate::kernel::domain::{Verification, VerificationResult, reasons};
+use crate::domain::{Verification, VerificationResult, reasons};
 
 /// A forced switchover that ends with a broken path, and an alarm about it. Returns the book and its log.
 fn broken_switchover(ruleset: u32) -> (Book, Vec<u8>) {

@@ -2,7 +2,7 @@
 
 use super::golden::golden;
 use super::*;
-use crate::kernel::domain::reasons;
+use crate::domain::reasons;
 
 fn story() -> Vec<u8> {
     let (mut book, mut log) = (Book::empty(), Vec::new());

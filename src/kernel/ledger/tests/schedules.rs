@@ -2,18 +2,18 @@
 
 use super::leases::holder;
 use super::*;
-use crate::kernel::domain::{HolderName, HostName};
-use crate::kernel::drill::{DrillKind, RegularDrill};
-use crate::kernel::lease::Proof;
-use crate::kernel::ledger::SCHEDULE;
-use crate::kernel::ledger::lease::unreturned::{missing_stop_reports, note_silent};
-use crate::kernel::schedule::Written;
+use crate::domain::{HolderName, HostName};
+use crate::drill::{DrillKind, RegularDrill};
+use crate::lease::Proof;
+use crate::ledger::SCHEDULE;
+use crate::ledger::lease::unreturned::{missing_stop_reports, note_silent};
+use crate::schedule::Written;
 
 pub(super) fn regular() -> RegularDrill {
     let (at, zone) = ("0 3 * * tue".to_owned(), "Europe/Berlin".to_owned());
     let when = Written { at, zone, ..Written::default() };
     let (kind, stay, late) = (DrillKind::DryRun, Duration::ZERO, Duration::from_secs(60));
-    RegularDrill { when, kind, stay, goal: None, late, overrides: SortedSet::new() }
+    RegularDrill { when, kind, stay, goal: None, late, overrides: BTreeSet::new() }
 }
 
 #[test]
@@ -60,7 +60,7 @@ fn so_many_agents_that_never_said_that_they_had_stopped_are_remembered_and_fewer
         let agent = holder(&format!("more-{n}"), 100 + n as u128);
         assert_eq!(
             book.register(&agent, "east", "shop"),
-            Outcome::Leases { refused: SortedMap::new() }
+            Outcome::Leases { refused: BTreeMap::new() }
         );
     }
     let Outcome::Switchover(id, _) = book.switch(Kind::Forced, "shop", "west") else {

@@ -2,10 +2,10 @@
 
 use super::golden::golden;
 use super::*;
-use crate::kernel::domain::{ShiftId, Verdict};
-use crate::kernel::drill::DrillKind;
-use crate::kernel::policy::Hold;
-use crate::kernel::shift::{self, Compared, Found, Seen, Shift};
+use crate::domain::{ShiftId, Verdict};
+use crate::drill::DrillKind;
+use crate::policy::Hold;
+use crate::shift::{self, Compared, Found, Seen, Shift};
 
 impl Book {
     pub(super) fn shift_command(&mut self, name: &str) -> ShiftCommand {

@@ -1,9 +1,9 @@
 //! The end of an upgrade, at apply: an event that says who wanted it.
 
 use super::command::UpgradeCommand;
-use crate::kernel::domain::reasons;
-use crate::kernel::ledger::state::{Entry, Ledger};
-use crate::kernel::ledger::{EventKind, Outcome, RefusalReason};
+use crate::domain::reasons;
+use crate::ledger::state::{Entry, Ledger};
+use crate::ledger::{EventKind, Outcome, RefusalReason};
 
 pub(crate) fn finish_upgrade(
     ledger: &mut Ledger,

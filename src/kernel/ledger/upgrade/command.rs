@@ -1,12 +1,14 @@
 //! What is logged when a person finishes an upgrade.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::BTreeSet;
 
-use crate::kernel::domain::{MemberName, SortedSet};
-use crate::kernel::ledger::RequestKey;
+use serde::{Deserialize, Serialize};
+
+use crate::domain::MemberName;
+use crate::ledger::RequestKey;
 
 /// A person wants a ruleset in force now. The leader logs `Raise` first, which every version understands.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpgradeCommand {
     /// Which request.
     pub request: RequestKey,
@@ -15,6 +17,6 @@ pub struct UpgradeCommand {
     /// The ruleset.
     pub ruleset: u32,
     /// The members that were not asked, because they are lost.
-    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-    pub lost: SortedSet<MemberName>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub lost: BTreeSet<MemberName>,
 }

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use super::*;
-use crate::kernel::domain::reasons;
-use crate::kernel::domain::{LedgerTime, PlaneName, RuleName, ServiceName};
-use crate::kernel::health::Verdict;
-use crate::kernel::policy::{ASK_EXPIRES, Budget, OutWhen, PlaneSum, Policy, WhenBothDown};
+use crate::domain::reasons;
+use crate::domain::{LedgerTime, PlaneName, RuleName, ServiceName};
+use crate::health::Verdict;
+use crate::policy::{ASK_EXPIRES, Budget, OutWhen, PlaneSum, Policy, WhenBothDown};
 
 fn sum(verdict: Verdict) -> PlaneSum {
     let mut sum = PlaneSum::default();

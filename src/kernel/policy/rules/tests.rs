@@ -10,7 +10,7 @@ fn group(name: &str) -> GroupName {
     GroupName::new(name).unwrap()
 }
 
-fn groups(names: &[&str]) -> SortedSet<GroupName> {
+fn groups(names: &[&str]) -> BTreeSet<GroupName> {
     names.iter().map(|name| group(name)).collect()
 }
 
@@ -115,7 +115,7 @@ fn a_rule_binds_on_its_own_plane_only_and_says_how_it_is_broken() {
     );
 }
 
-fn named(rules: Vec<Rule>) -> SortedMap<RuleName, Rule> {
+fn named(rules: Vec<Rule>) -> BTreeMap<RuleName, Rule> {
     let name = |n: usize| RuleName::new(&format!("r{n}")).unwrap();
     rules.into_iter().enumerate().map(|(n, rule)| (name(n), rule)).collect()
 }
@@ -141,7 +141,7 @@ fn a_trap_is_told_with_its_example() {
 
 /// Tries out every order in which groups leave the first plane. Whether some group cannot, in some order, of those that do not give way.
 fn somebody_is_trapped(
-    rules: &SortedMap<RuleName, Rule>,
+    rules: &BTreeMap<RuleName, Rule>,
     out: bool,
     (from, on_west): (usize, u32),
 ) -> bool {
@@ -149,7 +149,7 @@ fn somebody_is_trapped(
     let start: Vec<usize> =
         (0..GROUPS.len()).map(|n| usize::from(on_west & (1 << n) != 0)).collect();
     let mut todo = vec![start];
-    let mut seen = SortedSet::new();
+    let mut seen = BTreeSet::new();
     while let Some(at) = todo.pop() {
         if !seen.insert(at.clone()) {
             continue;
@@ -180,7 +180,7 @@ fn somebody_is_trapped(
     false
 }
 
-fn some_groups() -> impl Strategy<Value = SortedSet<GroupName>> {
+fn some_groups() -> impl Strategy<Value = BTreeSet<GroupName>> {
     (1_u32..32).prop_map(|bits| {
         let there = GROUPS.iter().enumerate().filter(|(n, _)| bits & (1 << n) != 0);
         there.map(|(_, name)| group(name)).collect()
@@ -202,7 +202,7 @@ fn order_rule() -> impl Strategy<Value = Rule> {
     (some_groups(), some_groups(), a_plane()).prop_filter_map(
         "nobody waits for himself",
         |(of, groups, on)| {
-            let groups: SortedSet<GroupName> = groups.difference(&of).cloned().collect();
+            let groups: BTreeSet<GroupName> = groups.difference(&of).cloned().collect();
             (!groups.is_empty()).then_some(Rule { demand: Demand::Gate { groups }, of, on })
         },
     )

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::*;
-use crate::kernel::domain::bits::next_splitmix;
+use crate::domain::bits::next_splitmix;
 
 /// Numbers that look like chance, and are the same each time (Steele and Vigna's `SplitMix64`).
 struct Dice(u64);
@@ -159,7 +159,7 @@ fn of_a_thousand_shifts_to_a_plane_that_answers_thirty_percent_later_nearly_all_
 #[test]
 fn a_plane_that_is_a_little_later_or_fails_a_little_more_is_not_worse_however_many_it_answered() {
     let plane = |failed: u64, bucket: u8| {
-        let mut waits = crate::kernel::shift::Waits::default();
+        let mut waits = crate::shift::Waits::default();
         (0..10).for_each(|further| waits.put(bucket + further, 1_000_000));
         Tally { answered: 10_000_000, failed, waits }
     };

@@ -22,7 +22,7 @@ fn route(to: &str, counter: u64) -> Route {
 fn follows(name: &str, of: &str, east: &[&str], west: &[&str]) -> ZoneName {
     let parse = |all: &[&str]| all.iter().map(|text| text.parse().unwrap()).collect();
     let addresses = [(plane("east"), parse(east)), (plane("west"), parse(west))].into();
-    ZoneName { name: name.into(), group: group(of), addresses, aliases: SortedMap::new() }
+    ZoneName { name: name.into(), group: group(of), addresses, aliases: BTreeMap::new() }
 }
 
 fn settings(names: Vec<ZoneName>) -> ZoneSettings {
@@ -54,7 +54,7 @@ fn shown(zone: &Zone, name: &str) -> RecordSet {
     zone.names.get(name).unwrap_or_else(|| panic!("{name} is missing")).as_ref().clone()
 }
 
-type Routes = SortedMap<GroupName, Route>;
+type Routes = BTreeMap<GroupName, Route>;
 
 #[test]
 fn a_name_shows_the_addresses_of_its_groups_plane_and_its_epoch() {
@@ -212,7 +212,7 @@ proptest! {
         all in some_settings(), before in some_routes(), after in some_routes(),
     ) {
         let changed = LABELS.iter().map(|l| group(l)).filter(|g| before.get(g) != after.get(g));
-        let changed: SortedSet<GroupName> = changed.collect();
+        let changed: BTreeSet<GroupName> = changed.collect();
         let old = render(&all, 1, |g| before.get(g));
         let new = render_changed(&old, &all, 2, &changed, |g| after.get(g));
         prop_assert_eq!(&new, &render(&all, 2, |g| after.get(g)));

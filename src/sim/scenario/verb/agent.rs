@@ -1,10 +1,10 @@
 //! `agent`: what befalls the agents of an exclusive group and their hosts.
 
 use super::Verb;
-use crate::sim::action::{Action, AgentTrouble};
-use crate::sim::gateway;
-use crate::sim::holders::gateway_of;
-use crate::sim::scenario::words::{agent, both, micros, number, time};
+use crate::action::{Action, AgentTrouble};
+use crate::gateway;
+use crate::holders::gateway_of;
+use crate::scenario::words::{agent, both, micros, number, time};
 
 pub(super) const VERB: Verb = Verb {
     usage: "agent 1|2|3 crashes|host-dies|host-is-new|stands-still|hooks-hang|hooks-last|is-cut-off|hears-late|is-echoed|\

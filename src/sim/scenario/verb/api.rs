@@ -1,10 +1,8 @@
 //! `shut`, `open`, `roughen`, `smooth`: the way between a node and those outside: its API, its DNS server, the front door.
 
 use super::Verb;
-use crate::sim::action::{Action, Outsider, Rough};
-use crate::sim::scenario::words::{
-    both, for_word, micros, node, thousandths, time, until, who_word,
-};
+use crate::action::{Action, Outsider, Rough};
+use crate::scenario::words::{both, for_word, micros, node, thousandths, time, until, who_word};
 
 pub(super) const VERB: Verb = Verb {
     usage: "shut WHO to OUTSIDER [for TIME] · open WHO to OUTSIDER · \

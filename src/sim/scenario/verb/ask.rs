@@ -1,13 +1,14 @@
 //! `ask`: an operator asks a node; without `ask WHO` it is a follower.
 
+use biplane_kernel::drill::DrillKind;
+use biplane_kernel::ledger::ShiftControl;
+use biplane_kernel::switchover::{AcceptedLoss, Intervention};
+
 use super::Verb;
-use crate::kernel::drill::DrillKind;
-use crate::kernel::ledger::ShiftControl;
-use crate::kernel::switchover::{AcceptedLoss, Intervention};
-use crate::sim::action::{Action, Who};
-use crate::sim::client::Wish;
-use crate::sim::queue::{MS, Micros, SECOND};
-use crate::sim::scenario::words::{
+use crate::action::{Action, Who};
+use crate::client::Wish;
+use crate::queue::{MS, Micros, SECOND};
+use crate::scenario::words::{
     agent, both, group, micros, node, number, plane_name, time, who_word,
 };
 

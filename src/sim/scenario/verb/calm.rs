@@ -1,7 +1,7 @@
 //! `calm`: the weather is fair again, disks are honest, nobody is doomed.
 
 use super::Verb;
-use crate::sim::action::Action;
+use crate::action::Action;
 
 pub(super) const VERB: Verb = Verb { usage: "calm", read, write };
 

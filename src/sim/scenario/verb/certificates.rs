@@ -1,9 +1,9 @@
 //! `rotate-ca`, `renew certificates` and `copy`.
 
 use super::Verb;
-use crate::sim::action::Action;
-use crate::sim::certificates::{CertificateAction, Hosts};
-use crate::sim::scenario::words::{for_word, place, place_word, until};
+use crate::action::Action;
+use crate::certificates::{CertificateAction, Hosts};
+use crate::scenario::words::{for_word, place, place_word, until};
 
 pub(super) const VERB: Verb = Verb {
     usage: "rotate-ca · renew certificates [for TIME] · copy ca to MEMBER|gateways|agents|all · copy certificate to MEMBER|all",

@@ -1,8 +1,8 @@
 //! `clock`, `wall clock`: a monotonic clock runs wrong, a wall clock jumps.
 
 use super::Verb;
-use crate::sim::action::Action;
-use crate::sim::scenario::words::{both, number, who, who_word};
+use crate::action::Action;
+use crate::scenario::words::{both, number, who, who_word};
 
 pub(super) const VERB: Verb =
     Verb { usage: "clock of WHO runs PPM · wall clock of WHO steps MILLISECONDS", read, write };

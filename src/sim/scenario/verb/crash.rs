@@ -1,8 +1,8 @@
 //! `crash`, `retire`, `start`: a process dies, is asked to stop, begins.
 
 use super::Verb;
-use crate::sim::action::Action;
-use crate::sim::scenario::words::{both, micros, node, time, who, who_word};
+use crate::action::Action;
+use crate::scenario::words::{both, micros, node, time, who, who_word};
 
 pub(super) const VERB: Verb =
     Verb { usage: "crash WHO [for TIME] · retire WHO for TIME · start WHO", read, write };

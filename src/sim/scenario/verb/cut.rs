@@ -1,8 +1,8 @@
 //! `cut`, `heal`: links between members.
 
 use super::Verb;
-use crate::sim::action::{Action, Ways};
-use crate::sim::scenario::words::{both, for_word, place, place_word, until, who, who_word};
+use crate::action::{Action, Ways};
+use crate::scenario::words::{both, for_word, place, place_word, until, who, who_word};
 
 pub(super) const VERB: Verb = Verb {
     usage: "cut off WHO [in|out] [for TIME] · cut MEMBER from MEMBER [for TIME] · cut MEMBER to MEMBER [for TIME] · heal",

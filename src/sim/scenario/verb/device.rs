@@ -1,8 +1,8 @@
 //! `device`: what is wrong with the fencing device of the hosts with agents.
 
 use super::Verb;
-use crate::sim::action::{Action, DeviceTrouble};
-use crate::sim::scenario::words::{agent, both, micros, time};
+use crate::action::{Action, DeviceTrouble};
+use crate::scenario::words::{agent, both, micros, time};
 
 pub(super) const VERB: Verb = Verb {
     usage: "device of agent 1|2|3 fails|hangs|stops-halfway|is-late|lies for TIME",

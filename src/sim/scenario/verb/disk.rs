@@ -1,8 +1,8 @@
 //! `disk`: it fails, stands still, or lies about a sync.
 
 use super::Verb;
-use crate::sim::action::Action;
-use crate::sim::scenario::words::{both, micros, node, number, time, who_word};
+use crate::action::Action;
+use crate::scenario::words::{both, micros, node, number, time, who_word};
 
 pub(super) const VERB: Verb = Verb {
     usage: "disk of WHO fails for TIME · disk of WHO is full for TIME · disk of WHO stalls for TIME · \

@@ -1,8 +1,8 @@
 //! `doom`: a process dies at a moment, not at a time.
 
 use super::Verb;
-use crate::sim::action::{Action, Doom};
-use crate::sim::scenario::words::{both, micros, node, number, time, who_word};
+use crate::action::{Action, Doom};
+use crate::scenario::words::{both, micros, node, number, time, who_word};
 
 pub(super) const VERB: Verb = Verb {
     usage: "doom WHO after vote for TIME · doom WHO in write for TIME · doom WHO after N outputs for TIME",

@@ -1,9 +1,9 @@
 //! `hold`, `lose`, `double`: frames of one kind, or all, travel slowly, do not arrive, or come twice.
 
 use super::Verb;
-use crate::sim::action::{Action, Frames};
-use crate::sim::frame::Kind;
-use crate::sim::scenario::words::{both, micros, place, place_word, thousandths, time};
+use crate::action::{Action, Frames};
+use crate::frame::Kind;
+use crate::scenario::words::{both, micros, place, place_word, thousandths, time};
 
 pub(super) const VERB: Verb = Verb {
     usage: "hold KIND TIME [from MEMBER] [to MEMBER] · lose KIND N [from MEMBER] [to MEMBER] · \

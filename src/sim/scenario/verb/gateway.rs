@@ -1,10 +1,10 @@
 //! `gateway`: its process, and what befalls it where it holds leases.
 
 use super::Verb;
-use crate::sim::action::{Action, AgentTrouble};
-use crate::sim::gateway::NAMES;
-use crate::sim::holders::gateway_at;
-use crate::sim::scenario::words::{both, micros, number};
+use crate::action::{Action, AgentTrouble};
+use crate::gateway::NAMES;
+use crate::holders::gateway_at;
+use crate::scenario::words::{both, micros, number};
 
 pub(super) const VERB: Verb = Verb {
     usage: "gateway down|up · gateway front|back down|up · gateway front|back TROUBLE for TIME · gateway front|back dies after N \

@@ -1,9 +1,9 @@
 //! `back up`, `restore`, `upgrade` and their kin.
 
 use super::Verb;
-use crate::sim::action::Action;
-use crate::sim::lifecycle::{LifecycleAction, Return};
-use crate::sim::scenario::words::{micros, node, time, who_word};
+use crate::action::Action;
+use crate::lifecycle::{LifecycleAction, Return};
+use crate::scenario::words::{micros, node, time, who_word};
 
 pub(super) const VERB: Verb = Verb {
     usage: "back up · restore · old controllers return [apart|from copies] for TIME · certify restore · \

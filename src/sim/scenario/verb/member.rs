@@ -1,8 +1,8 @@
 //! `lose disk`, `replace` and their kin: controllers come and go.
 
 use super::Verb;
-use crate::sim::action::{Action, MemberAction, Who};
-use crate::sim::scenario::words::{node, who_word};
+use crate::action::{Action, MemberAction, Who};
+use crate::scenario::words::{node, who_word};
 
 pub(super) const VERB: Verb = Verb {
     usage: "lose disk of WHO · old disk returns · replace WHO [and hold] · promote · cancel replacement · mend members",

@@ -23,7 +23,7 @@ mod program;
 mod room;
 mod sight;
 
-use crate::sim::action::Action;
+use crate::action::Action;
 
 /// One verb.
 pub(super) struct Verb {

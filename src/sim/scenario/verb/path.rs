@@ -2,11 +2,11 @@
 
 use super::Verb;
 use super::gateway::gateway;
-use crate::sim::action::Action;
-use crate::sim::cluster::PLANES;
-use crate::sim::gateway::NAMES;
-use crate::sim::paths::{PathState, Via};
-use crate::sim::scenario::words::{both, plane};
+use crate::action::Action;
+use crate::cluster::PLANES;
+use crate::gateway::NAMES;
+use crate::paths::{PathState, Via};
+use crate::scenario::words::{both, plane};
 
 pub(super) const VERB: Verb =
     Verb { usage: "path from front|back|dns to P open|blocked|crossed|saturated", read, write };

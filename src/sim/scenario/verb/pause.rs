@@ -1,8 +1,8 @@
 //! `pause`, `stop`, `suspend`: a process stands still, after it read its clock, between two turns, or with its machine's clock.
 
 use super::Verb;
-use crate::sim::action::Action;
-use crate::sim::scenario::words::{both, micros, node, time, who_word};
+use crate::action::Action;
+use crate::scenario::words::{both, micros, node, time, who_word};
 
 pub(super) const VERB: Verb =
     Verb { usage: "pause WHO for TIME · stop WHO for TIME · suspend WHO for TIME", read, write };

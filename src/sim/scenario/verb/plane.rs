@@ -1,10 +1,10 @@
 //! `plane`, `service`: how a plane, or one service on it, answers.
 
 use super::Verb;
-use crate::sim::action::Action;
-use crate::sim::cluster::PLANES;
-use crate::sim::plane::ServiceState;
-use crate::sim::scenario::words::{both, micros, plane, service_at, service_word, time};
+use crate::action::Action;
+use crate::cluster::PLANES;
+use crate::plane::ServiceState;
+use crate::scenario::words::{both, micros, plane, service_at, service_word, time};
 
 pub(super) const VERB: Verb = Verb {
     usage: "plane P up|dead|hang|error|lies|slow TIME · service S on P up|dead|hang|error|lies|slow TIME",

@@ -1,9 +1,10 @@
 //! `program`: what comes of the programs that switchovers run.
 
+use biplane_kernel::switchover::{Hook, lag_in_words, parse_lag};
+
 use super::Verb;
-use crate::kernel::switchover::{Hook, lag_in_words, parse_lag};
-use crate::sim::action::Action;
-use crate::sim::programs::Does;
+use crate::action::Action;
+use crate::programs::Does;
 
 pub(super) const VERB: Verb = Verb {
     usage: "program before|replication|after passes|fails|hangs · program replication lags TIME",

@@ -1,9 +1,9 @@
 //! `room`: how much traffic a plane can carry.
 
 use super::Verb;
-use crate::sim::action::Action;
-use crate::sim::cluster::PLANES;
-use crate::sim::scenario::words::{both, number, plane};
+use crate::action::Action;
+use crate::cluster::PLANES;
+use crate::scenario::words::{both, number, plane};
 
 pub(super) const VERB: Verb =
     Verb { usage: "room on P for N groups · room on P for all", read, write };

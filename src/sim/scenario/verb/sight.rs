@@ -1,9 +1,9 @@
 //! `blind`, `see`, and `roughen` and `smooth` where they name a plane: an observer's way to it.
 
 use super::Verb;
-use crate::sim::action::Action;
-use crate::sim::cluster::PLANES;
-use crate::sim::scenario::words::{
+use crate::action::Action;
+use crate::cluster::PLANES;
+use crate::scenario::words::{
     both, for_word, micros, plane, thousandths, time, until, who, who_word,
 };
 

@@ -3,16 +3,16 @@
 use std::time::Duration;
 
 use super::{Script, Theme};
-use crate::sim::action::{Action, AgentTrouble, Frames, Who};
-use crate::sim::client::Wish;
-use crate::sim::cluster::{PLANES, group};
-use crate::sim::frame::Kind;
-use crate::sim::holders::AGENTS;
-use crate::sim::plane::ServiceState;
-use crate::sim::queue::{MS, Micros, SECOND};
-use crate::sim::rng::Rng;
-use crate::sim::swarm::{AT_BOUND, HEALED_AT};
-use crate::sim::world::Params;
+use crate::action::{Action, AgentTrouble, Frames, Who};
+use crate::client::Wish;
+use crate::cluster::{PLANES, group};
+use crate::frame::Kind;
+use crate::holders::AGENTS;
+use crate::plane::ServiceState;
+use crate::queue::{MS, Micros, SECOND};
+use crate::rng::Rng;
+use crate::swarm::{AT_BOUND, HEALED_AT};
+use crate::world::Params;
 
 /// After so long without a word of one that acts another one may take its name.
 const SILENT: Micros = 16 * SECOND;

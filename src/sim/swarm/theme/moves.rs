@@ -2,19 +2,20 @@
 
 use std::time::Duration;
 
+use biplane_kernel::policy::{Demand, Rule};
+use biplane_kernel::switchover::Hook;
+
 use super::{Script, Theme};
-use crate::kernel::policy::{Demand, Rule};
-use crate::kernel::switchover::Hook;
-use crate::sim::action::{Action, Frames, Outsider, Who};
-use crate::sim::client::Wish;
-use crate::sim::cluster::group;
-use crate::sim::disk::Pace;
-use crate::sim::frame::Kind;
-use crate::sim::plane::ServiceState;
-use crate::sim::programs::Does;
-use crate::sim::queue::{MS, Micros, SECOND};
-use crate::sim::rng::Rng;
-use crate::sim::world::Params;
+use crate::action::{Action, Frames, Outsider, Who};
+use crate::client::Wish;
+use crate::cluster::group;
+use crate::disk::Pace;
+use crate::frame::Kind;
+use crate::plane::ServiceState;
+use crate::programs::Does;
+use crate::queue::{MS, Micros, SECOND};
+use crate::rng::Rng;
+use crate::world::Params;
 
 /// Places of services: what both planes use, one of the first group, and that of the second.
 const LOG: usize = 0;

@@ -2,18 +2,19 @@
 
 use std::time::Duration;
 
+use biplane_kernel::drill::DrillKind;
+use biplane_kernel::ledger::ShiftControl;
+use biplane_kernel::switchover::{Hook, Intervention};
+
 use super::{Script, Theme};
-use crate::kernel::drill::DrillKind;
-use crate::kernel::ledger::ShiftControl;
-use crate::kernel::switchover::{Hook, Intervention};
-use crate::sim::action::{Action, Outsider, Who};
-use crate::sim::client::Wish;
-use crate::sim::cluster::group;
-use crate::sim::plane::ServiceState;
-use crate::sim::programs::Does;
-use crate::sim::queue::{MS, Micros, SECOND};
-use crate::sim::rng::Rng;
-use crate::sim::world::Params;
+use crate::action::{Action, Outsider, Who};
+use crate::client::Wish;
+use crate::cluster::group;
+use crate::plane::ServiceState;
+use crate::programs::Does;
+use crate::queue::{MS, Micros, SECOND};
+use crate::rng::Rng;
+use crate::world::Params;
 
 /// So long after the usual beginning of a run a minute begins.
 const MINUTE_AT: Micros = 40 * SECOND;

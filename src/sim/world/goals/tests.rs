@@ -2,18 +2,18 @@
 
 use std::sync::Arc;
 
+use biplane_kernel::consensus::LogEntry;
+use biplane_kernel::controller::Level;
+use biplane_kernel::domain::{LedgerTime, MemberId, WallTime};
+use biplane_kernel::ledger::FORMAT;
 use bytes::Bytes;
 
 use super::*;
-use crate::kernel::consensus::LogEntry;
-use crate::kernel::controller::Level;
-use crate::kernel::domain::{LedgerTime, MemberId, WallTime};
-use crate::kernel::ledger::FORMAT;
-use crate::sim::action::{Action, Ways, Who};
-use crate::sim::cluster::{group, plane};
-use crate::sim::plane::ServiceState;
-use crate::sim::queue::SECOND;
-use crate::sim::world::{Params, World};
+use crate::action::{Action, Ways, Who};
+use crate::cluster::{group, plane};
+use crate::plane::ServiceState;
+use crate::queue::SECOND;
+use crate::world::{Params, World};
 
 fn switch() -> Wish {
     Wish::Switch { group: group("shop"), to: Some(plane("west")), forced: true, loss: None }
@@ -151,8 +151,8 @@ fn a_snapshot_is_seen_in_mid_switch_while_one_is_under_way() {
     let taken = |world: &mut World| {
         let (kind, text) = ("snapshot", "took over the state".to_owned());
         let event =
-            crate::kernel::controller::Event { level: Level::Info, kind, group: None, text };
-        world.carry_out(1, crate::kernel::controller::Output::Event(event));
+            biplane_kernel::controller::Event { level: Level::Info, kind, group: None, text };
+        world.carry_out(1, biplane_kernel::controller::Output::Event(event));
         seen(world, Class::SnapshotInMidSwitch)
     };
     world.run_until(5 * SECOND, |_| {});

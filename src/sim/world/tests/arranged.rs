@@ -1,13 +1,14 @@
 //! What people arrange, and what is told and shown of it.
 
+use biplane_kernel::controller::{Effect, HookOrder};
+use biplane_kernel::domain::EventId;
+use biplane_kernel::drill::DrillKind;
+use biplane_kernel::switchover::{Hook, Intervention};
+
 use super::*;
-use crate::kernel::controller::{Effect, HookOrder};
-use crate::kernel::domain::EventId;
-use crate::kernel::drill::DrillKind;
-use crate::kernel::switchover::{Hook, Intervention};
-use crate::sim::action::Outsider;
-use crate::sim::cluster::Arranged;
-use crate::sim::programs::Does;
+use crate::action::Outsider;
+use crate::cluster::Arranged;
+use crate::programs::Does;
 
 /// The same, as the ledger would be if this had been written in it.
 fn changed(view: &View, how: impl FnOnce(&mut serde_json::Value)) -> View {
@@ -196,7 +197,7 @@ fn users_whom_dns_sends_elsewhere_than_their_route_are_found() {
     let view = view_of(&world, 0);
     assert_eq!(view.routes[&group("shop")].share, 10);
     assert_eq!(plain("weights").published(&world.env.book, 0, 0, &view), Ok(()));
-    let with = |how: fn(&mut crate::kernel::domain::Route)| {
+    let with = |how: fn(&mut biplane_kernel::domain::Route)| {
         let mut view = view.clone();
         how(Arc::make_mut(&mut view.routes).get_mut(&group("shop")).expect("it is there"));
         plain("weights").published(&world.env.book, 0, 0, &view)

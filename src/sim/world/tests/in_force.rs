@@ -1,11 +1,12 @@
 //! What is judged by the configuration in force, by the votes of members, and by what the outside was shown.
 
+use biplane_kernel::controller::Effect;
+use biplane_kernel::domain::{EventId, MemberId, PlaneName, Route, SwitchoverId};
+use biplane_kernel::ledger::Mode;
+use biplane_kernel::switchover::Switchover;
+
 use super::*;
-use crate::kernel::controller::Effect;
-use crate::kernel::domain::{EventId, MemberId, PlaneName, Route, SwitchoverId};
-use crate::kernel::ledger::Mode;
-use crate::kernel::switchover::Switchover;
-use crate::sim::oracle::Settings;
+use crate::oracle::Settings;
 
 /// As if another configuration had been in force from the beginning.
 pub(super) fn under(world: &mut World, cluster: Cluster) {
@@ -128,7 +129,7 @@ fn a_decision_whose_record_does_not_explain_it_is_found() {
         let mut view = view.clone();
         let mut ledger = serde_json::to_value(view.ledger.as_ref()).expect("it is written");
         let written = ledger["switchovers"].clone();
-        let mut switchovers: SortedMap<SwitchoverId, Switchover> =
+        let mut switchovers: BTreeMap<SwitchoverId, Switchover> =
             serde_json::from_value(written).expect("as it was written");
         switchovers.values_mut().for_each(change);
         ledger["switchovers"] = serde_json::to_value(switchovers).expect("it is written");

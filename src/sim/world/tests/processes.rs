@@ -34,11 +34,11 @@ fn other_outputs_of_the_same_inputs_are_found() {
         cluster: Arc::new(cluster(&Shape::default())),
         text: Arc::from(""),
         certificate_until: None,
-        recovered: crate::kernel::consensus::Recovered::default(),
+        recovered: biplane_kernel::consensus::Recovered::default(),
         seed: 1,
         log_entries: 100,
-        ruleset: crate::kernel::ledger::RULESET,
-        raise: crate::kernel::controller::Raise::AtOnce,
+        ruleset: biplane_kernel::ledger::RULESET,
+        raise: biplane_kernel::controller::Raise::AtOnce,
         learned: Default::default(),
     };
     let mut controller = Controller::start(Moment::ZERO, boot.clone()).expect("an empty disk");

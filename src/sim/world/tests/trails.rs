@@ -1,7 +1,8 @@
 //! What is told of a run as a whole: the audit trail, what is kept, and what clients heard.
 
+use biplane_kernel::controller::Size;
+
 use super::*;
-use crate::kernel::controller::Size;
 
 /// A calm world, and its links.
 fn trail() -> (World, Vec<AuditRecord>) {
@@ -50,10 +51,10 @@ fn a_process_goes_on_with_its_trail_where_its_snapshot_ends() {
     let (_, links) = trail();
     let (mut oracle, _) = told(&links);
     let mut book = Book::new(NODES);
-    let snapshot = crate::kernel::consensus::SnapshotRecord {
+    let snapshot = biplane_kernel::consensus::SnapshotRecord {
         index: links[3].index,
         term: 1,
-        membership: crate::kernel::consensus::Membership::default(),
+        membership: biplane_kernel::consensus::Membership::default(),
         data: Bytes::new(),
     };
     let taken = PersistBatch { snapshot: Some(snapshot.clone()), ..PersistBatch::default() };
@@ -64,9 +65,9 @@ fn a_process_goes_on_with_its_trail_where_its_snapshot_ends() {
     let next = PersistBatch { snapshot: Some(next), ..PersistBatch::default() };
     assert_eq!(oracle.ordered(&book, 1, &next), Ok(()));
     assert_eq!(oracle.audited(1, &links[4]), Ok(()));
-    let recovered = crate::kernel::consensus::Recovered {
+    let recovered = biplane_kernel::consensus::Recovered {
         snapshot: Some(snapshot),
-        ..crate::kernel::consensus::Recovered::default()
+        ..biplane_kernel::consensus::Recovered::default()
     };
     book.started(1, MemberId(2), &recovered);
     assert_eq!(oracle.started(&book, 1), Ok(()));

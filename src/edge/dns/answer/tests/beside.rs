@@ -1,7 +1,8 @@
 //! Records that follow no group, wildcards, aliases and delegations.
 
+use biplane_kernel::zone::CNAMES;
+
 use super::*;
-use crate::kernel::zone::CNAMES;
 
 const CNAME: u16 = 5;
 const MX: u16 = 15;
@@ -114,7 +115,7 @@ fn below_a_delegation_others_are_pointed_to_with_their_addresses() {
 #[test]
 fn a_plane_with_a_name_is_answered_as_a_cname_and_a_share_of_those_who_ask_too() {
     let mut www = follows("www.biplane.test", addresses(1, 1), vec![]);
-    www.aliases = [(crate::edge::dns::sample::plane("west"), "lb.cloud.test".to_owned())].into();
+    www.aliases = [(crate::dns::sample::plane("west"), "lb.cloud.test".to_owned())].into();
     let settings = settings("biplane.test", vec![www], CutOff::ServeStale);
     let shown = |route: &Route, from: u8| {
         let zone = Arc::new(render(&settings, 1, |_| Some(route)));

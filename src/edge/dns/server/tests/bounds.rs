@@ -1,9 +1,10 @@
 //! Bounds of the server, each at its last value and one beyond.
 
+use biplane_kernel::zone::{CutOff, ZoneName, render};
+
 use super::super::super::limits::{TCP_PAYLOAD, UDP_CLASSIC, UDP_PAYLOAD};
 use super::super::super::sample::{addresses, follows, query_edns, route, settings};
 use super::*;
-use crate::kernel::zone::{CutOff, ZoneName, render};
 
 /// A name whose answer has so many octets: a header, the question, 16 for each address, and an OPT.
 fn named(octets: usize, opt: bool) -> ZoneName {

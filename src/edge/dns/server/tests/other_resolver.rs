@@ -1,7 +1,9 @@
 //! The server asked by a resolver of another make.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 
+use biplane_kernel::zone::EpochRecord;
 use hickory_resolver::Resolver;
 use hickory_resolver::config::{
     ConnectionConfig, NameServerConfig, ResolveHosts, ResolverConfig, ResolverOpts,
@@ -10,8 +12,6 @@ use hickory_resolver::net::runtime::TokioRuntimeProvider;
 use hickory_resolver::proto::rr::RecordType;
 
 use super::*;
-use crate::kernel::domain::SortedSet;
-use crate::kernel::zone::EpochRecord;
 
 #[tokio::test]
 async fn a_resolver_of_another_make_understands_the_answers() {
@@ -38,7 +38,7 @@ async fn a_resolver_of_another_make_understands_the_answers() {
     .unwrap();
 
     let shop = resolver.lookup_ip("shop.biplane.test.").await.unwrap();
-    let shop: SortedSet<IpAddr> = shop.iter().collect();
+    let shop: BTreeSet<IpAddr> = shop.iter().collect();
     assert_eq!(shop, [[10, 1, 0, 1].into(), "2001:db8::1".parse().unwrap()].into());
     let epoch = resolver.lookup("_biplane.shop.biplane.test.", RecordType::TXT).await.unwrap();
     assert!(epoch.message().metadata.authoritative);

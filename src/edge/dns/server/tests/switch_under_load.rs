@@ -1,14 +1,15 @@
 //! The route changes while questions pour in.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicU64;
 
+use biplane_kernel::domain::{GroupName, Route};
+use biplane_kernel::zone::{CutOff, next_serial, render, render_changed};
 use domain::base::{Message, ParsedName};
 use domain::rdata::{A as ARecord, Soa};
 
 use super::super::super::sample::{A, SOA, addresses, follows, query, query_edns, route, settings};
 use super::*;
-use crate::kernel::domain::{GroupName, Route, SortedMap, SortedSet};
-use crate::kernel::zone::{CutOff, next_serial, render, render_changed};
 
 /// Serial of an SOA answer, first address of an A answer.
 fn read(answer: &[u8]) -> (Option<u32>, Option<Ipv4Addr>) {
@@ -29,12 +30,12 @@ fn a_thousand_names_switch_under_load_without_a_gap() {
         name
     };
     let all = settings("load.test", (0..NAMES).map(name).collect(), CutOff::ServeStale);
-    let mut routes: SortedMap<GroupName, Route> =
+    let mut routes: BTreeMap<GroupName, Route> =
         (0..NAMES).map(|i| (group(i), route("east", 1))).collect();
     let mut serial = 1;
     let mut zone = Arc::new(render(&all, serial, |g| routes.get(g)));
     let publish = |zone: &Arc<_>| {
-        let zones = SortedMap::from([("load.test".to_owned(), Arc::clone(zone))]);
+        let zones = BTreeMap::from([("load.test".to_owned(), Arc::clone(zone))]);
         Published { zones: Arc::new(zones), ..Published::default() }
     };
     let state = Arc::new(ArcSwap::from_pointee(publish(&zone)));
@@ -64,7 +65,7 @@ fn a_thousand_names_switch_under_load_without_a_gap() {
             });
         }
         for round in 0..200 {
-            let changed: SortedSet<GroupName> =
+            let changed: BTreeSet<GroupName> =
                 (0..5).map(|i| group((round * 5 + i) % NAMES)).collect();
             let to = if round % 2 == 0 { "west" } else { "east" };
             for group in &changed {

@@ -1,8 +1,8 @@
 //! Fencing devices on three controllers: when they are asked, and which of their answers count.
 
 use super::*;
-use crate::kernel::domain::{AskId, DeviceName};
-use crate::kernel::ledger::{AlarmKind, Device};
+use crate::domain::{AskId, DeviceName};
+use crate::ledger::{AlarmKind, Device};
 
 const TIMEOUT: Duration = secs(4);
 
@@ -21,7 +21,7 @@ fn with_device(mode: Mode, keep: bool) -> (Trio, Agent, Agent) {
     let terms = Terms { keep, ..terms() };
     let mut cluster = exclusive(mode, terms);
     let hosts = [HostName::new("host-1").expect("a good name")].into();
-    let device = Device { hosts, groups: SortedSet::new(), timeout: TIMEOUT, after: ms(500) };
+    let device = Device { hosts, groups: BTreeSet::new(), timeout: TIMEOUT, after: ms(500) };
     cluster.devices.insert(rack(), device);
     agents_of(Trio::of(cluster), terms)
 }
@@ -167,7 +167,7 @@ fn so_many_hosts_are_cut_off_at_once_and_one_more_waits() {
     let host = |n: usize| HostName::new(&format!("host-{n}")).expect("a good name");
     let mut cluster = exclusive(Mode::Ask, Terms { keep: true, ..terms() });
     let hosts = (0..=limits::DEVICES_AT_ONCE).map(host).collect();
-    let device = Device { hosts, groups: SortedSet::new(), timeout: TIMEOUT, after: ms(500) };
+    let device = Device { hosts, groups: BTreeSet::new(), timeout: TIMEOUT, after: ms(500) };
     cluster.devices.insert(rack(), device);
     let mut trio = Trio::of(cluster);
     trio.run_until("the configuration", Trio::configured);

@@ -1,8 +1,8 @@
 //! What people are told of agents that are not well, are silent, or never said that they had stopped.
 
 use super::*;
-use crate::kernel::lease::Unwell;
-use crate::kernel::ledger::AlarmKind;
+use crate::lease::Unwell;
+use crate::ledger::AlarmKind;
 
 /// What the alarms of agents that stand say.
 fn alarms(trio: &Trio) -> Vec<String> {
@@ -33,7 +33,7 @@ fn stands_by(trio: &mut Trio, agent: &Agent) {
         seq: 1,
         group: group("shop"),
         plane: agent.plane.clone(),
-        epoch: crate::kernel::domain::Epoch { generation: 1, counter: 1 },
+        epoch: crate::domain::Epoch { generation: 1, counter: 1 },
         lease: terms().lease,
         keep: false,
     };
@@ -45,7 +45,7 @@ fn says(trio: &mut Trio, agent: &Agent, stopped: bool) {
     let epoch = trio.view(1).routes[&group("shop")].epoch;
     let unwell = Unwell { plane: agent.plane.clone(), epoch, stopped };
     let (holder, unwell) = (agent.holder.clone(), [(group("shop"), unwell)].into());
-    let reply = trio.ask_action(2, Action::Started { holder, acts: SortedMap::new(), unwell });
+    let reply = trio.ask_action(2, Action::Started { holder, acts: BTreeMap::new(), unwell });
     assert!(matches!(&reply, Response::Leases { refused } if refused.is_empty()), "{reply:?}");
     trio.run(ms(100));
 }
@@ -171,7 +171,7 @@ fn nobody_takes_the_name_of_an_agent_that_lives_elsewhere() {
         assert!(matches!(reply, Response::Done), "{reply:?}");
         let view = trio.view(3);
         let tenure = view.ledger.tenure(&group("shop")).expect("it is exclusive");
-        let live = |standing| standing == crate::kernel::lease::RegistrationState::Live {};
+        let live = |standing| standing == crate::lease::RegistrationState::Live {};
         let of = tenure
             .seats()
             .iter()

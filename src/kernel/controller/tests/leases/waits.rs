@@ -1,7 +1,7 @@
 //! How long nobody acts: until the end of a lease, and hardly longer.
 
 use super::*;
-use crate::kernel::switchover::State;
+use crate::switchover::State;
 
 /// The shortest times that a cluster file may have.
 fn fast(terms: Terms) -> Cluster {

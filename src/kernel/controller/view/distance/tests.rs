@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::*;
-use crate::kernel::controller::tests::fixture::*;
+use crate::controller::tests::fixture::*;
 
 /// The controllers are 1 at east, 2 at west and 3 at third. Only east is far.
 fn east_at(config: &Cluster, ms: u64) -> Vec<SiteRoundTrip> {

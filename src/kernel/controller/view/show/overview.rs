@@ -2,19 +2,17 @@
 
 use std::cmp::Reverse;
 
-use crate::kernel::controller::drill::next::next_drill;
-use crate::kernel::controller::lease::heard::Listener;
-use crate::kernel::controller::paths::readiness::Inspector;
-use crate::kernel::controller::view::overview::{
+use crate::controller::drill::next::next_drill;
+use crate::controller::lease::heard::Listener;
+use crate::controller::paths::readiness::Inspector;
+use crate::controller::view::overview::{
     Counts, GatewayRow, GoalsShown, GroupOrder, GroupPage, GroupRow, OpenAsk, Overview, PlaneHealth,
 };
-use crate::kernel::controller::{AlarmStatus, MemberStatus, SwitchoverRecord, View, limits};
-use crate::kernel::domain::{GroupName, HealthState, Moment, ServiceName, WallTime, whole_ms};
-use crate::kernel::health::Verdict;
-use crate::kernel::ledger::{
-    self, AlarmKind, ApprovalRequest, AskState, Cluster, Evidence, GroupState,
-};
-use crate::kernel::switchover::{State, Switchover};
+use crate::controller::{AlarmStatus, MemberStatus, SwitchoverRecord, View, limits};
+use crate::domain::{GroupName, HealthState, Moment, ServiceName, WallTime, whole_ms};
+use crate::health::Verdict;
+use crate::ledger::{self, AlarmKind, ApprovalRequest, AskState, Cluster, Evidence, GroupState};
+use crate::switchover::{State, Switchover};
 
 /// From the worst to the best.
 const VERDICTS: [Verdict; 5] =

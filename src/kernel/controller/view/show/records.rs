@@ -1,18 +1,18 @@
 //! Records of switchovers, for people and the API.
 
-use crate::kernel::controller::compare::advice;
-use crate::kernel::controller::view::guards::guard_words;
-use crate::kernel::controller::view::published::View;
-use crate::kernel::controller::{
+use std::collections::BTreeMap;
+
+use crate::controller::compare::advice;
+use crate::controller::view::guards::guard_words;
+use crate::controller::view::published::View;
+use crate::controller::{
     DecisionRecord, FencingRecord, HandoverRecord, HookRecord, ImpactRecord, LagStatus, StepRecord,
     SwitchoverRecord,
 };
-use crate::kernel::domain::{
-    HealthState, PlaneName, Reasons, ServiceName, SortedMap, StatePair, SwitchoverId,
-};
-use crate::kernel::ledger;
-use crate::kernel::switchover::Delay;
-use crate::kernel::switchover::{Hook, HookNote, State, Switchover};
+use crate::domain::{HealthState, PlaneName, Reasons, ServiceName, StatePair, SwitchoverId};
+use crate::ledger;
+use crate::switchover::Delay;
+use crate::switchover::{Hook, HookNote, State, Switchover};
 
 impl View {
     /// The switchovers that the ledger still holds, newest first.
@@ -40,11 +40,11 @@ impl View {
 
     pub(crate) fn record(&self, s: &Switchover) -> SwitchoverRecord {
         let planes = self.cluster.as_ref().map(|config| config.planes.each_ref().map(|p| &p.name));
-        let by_plane = |pair: &StatePair| -> SortedMap<PlaneName, HealthState> {
+        let by_plane = |pair: &StatePair| -> BTreeMap<PlaneName, HealthState> {
             let names = planes.into_iter().flatten();
             names.zip(pair.0).map(|(plane, state)| (plane.clone(), state)).collect()
         };
-        let by_service = |states: &SortedMap<ServiceName, StatePair>| {
+        let by_service = |states: &BTreeMap<ServiceName, StatePair>| {
             states.iter().map(|(service, pair)| (service.clone(), by_plane(pair))).collect()
         };
         SwitchoverRecord {

@@ -2,7 +2,7 @@
 
 use smol_str::SmolStr;
 
-use crate::kernel::domain::{Field, Reason};
+use crate::domain::{Field, Reason};
 
 /// A kind of reason.
 #[derive(Debug)]
@@ -38,7 +38,7 @@ macro_rules! catalogue {
         $(
             #[doc = concat!("```text\n", catalogue!(@wording $legacy $($wording)?), "\n```")]
             #[allow(clippy::too_many_arguments, reason = "one argument for each field")]
-            pub fn $kind($($field: &dyn $crate::kernel::domain::Field),*) -> $crate::kernel::domain::Reason {
+            pub fn $kind($($field: &dyn $crate::domain::Field),*) -> $crate::domain::Reason {
                 build(stringify!($kind), &[$((stringify!($field), $field)),*])
             }
         )*

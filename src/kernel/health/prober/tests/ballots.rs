@@ -68,7 +68,7 @@ fn an_observer_is_isolated_when_no_reference_answers_since() {
     let asked = world.now + Duration::from_micros(1);
     assert_eq!(world.prober.isolated(Some(asked)), None);
     world.now = asked;
-    world.prober.question(asked, &SortedSet::new());
+    world.prober.question(asked, &BTreeSet::new());
     world.run(asked + Duration::from_millis(200));
     assert_eq!(world.prober.isolated(Some(asked)), Some(true));
     world.failing.clear();

@@ -2,10 +2,10 @@
 
 use super::super::super::{limits, probe_rate};
 use super::*;
-use crate::kernel::domain::TlsProbe;
+use crate::domain::TlsProbe;
 
 /// A few services, some of whose checks are equal but for their thresholds or their intervals.
-fn services() -> SortedMap<ServiceName, Service> {
+fn services() -> BTreeMap<ServiceName, Service> {
     let slower = Check { interval: 3 * SECOND, fast_interval: SECOND, ..check("mail") };
     let stricter = Check { fall: 1, ..check("shop") };
     let rarely =
@@ -20,13 +20,13 @@ fn services() -> SortedMap<ServiceName, Service> {
 
 #[test]
 fn equal_checks_count_once_and_other_thresholds_make_another_probe() {
-    let rate = |services: &SortedMap<ServiceName, Service>, references: &[Endpoint]| {
+    let rate = |services: &BTreeMap<ServiceName, Service>, references: &[Endpoint]| {
         probe_rate(&planes(), services, references, SECOND)
     };
     // On two planes: shop five times a second, twice for its thresholds; mail and archive once.
     assert_eq!(rate(&services(), &[]), 2 * (5 + 5 + 1 + 1));
     assert_eq!(rate(&services(), &[endpoint("far"), endpoint("far")]), 24 + 5);
-    assert_eq!(rate(&SortedMap::new(), &[]), 0);
+    assert_eq!(rate(&BTreeMap::new(), &[]), 0);
 }
 
 #[test]
@@ -40,7 +40,7 @@ fn what_a_kind_demands_makes_another_probe() {
         check
     };
     let rate = |checks: &[(&str, Check)]| {
-        let services = SortedMap::from([(name("shop"), service(checks, Require::All))]);
+        let services = BTreeMap::from([(name("shop"), service(checks, Require::All))]);
         probe_rate(&planes(), &services, &[], SECOND)
     };
     assert_eq!(rate(&[("one", tls(14)), ("two", tls(14))]), 10);
@@ -53,7 +53,7 @@ fn however_bad_it_is_no_second_has_more_probes_than_were_reckoned_with() {
     let most = probe_rate(&planes(), &services(), &references, SECOND);
     let mut prober = Prober::new(3);
     prober.configure(Moment::ZERO, &planes(), &services(), &references, SECOND);
-    let all: SortedSet<ServiceName> = services().into_keys().collect();
+    let all: BTreeSet<ServiceName> = services().into_keys().collect();
     let mut starts: Vec<Moment> = Vec::new();
     let mut now = Moment::ZERO;
     for step in 0..20_000_u64 {

@@ -25,7 +25,7 @@ fn a_check_that_cannot_be_made_is_unknown_after_a_while_and_known_again_soon() {
     assert_eq!(world.words("shop", 0), "unknown: not probed: out of sockets");
     assert_eq!(unmade(&world, 9), ["shop 0 web"]);
     let [east, west] = world.prober.seen(&name("shop"), world.now).expect("a known service");
-    let of = |seen: &SortedMap<CheckName, CheckSeen>| {
+    let of = |seen: &BTreeMap<CheckName, CheckSeen>| {
         let seen = seen.values().next().expect("one check");
         (seen.state.clone(), seen.unmade_ms.is_some())
     };

@@ -9,7 +9,7 @@ fn what_others_started_while_there_was_no_lease_is_stopped_before_a_seat_is_take
     bench.follow();
     bench.hook(HookKind::Deactivate, true);
     // The group is shared, and its services are started by somebody else.
-    bench.put(AgentInput::Followed(SortedMap::new()));
+    bench.put(AgentInput::Followed(BTreeMap::new()));
     bench.pass(2_000);
     assert_eq!(bench.running, None);
     bench.tenure =

@@ -1,7 +1,7 @@
 //! What acts is looked at, and a watchdog is set while renewals are granted.
 
 use super::*;
-use crate::kernel::lease::Renewal;
+use crate::lease::Renewal;
 
 fn checks(stops: bool) -> impl FnOnce(Agent) -> Agent {
     move |agent| agent.with_checks([(shop(), CheckRule { every: ms(1_000), stops })].into())
@@ -77,7 +77,7 @@ fn who_is_given_another_seat_says_anew_that_its_service_is_not_well() {
     bench.pass(600);
     assert_eq!(bench.unwell(), Some(true), "it was said again until it was heard");
     assert_eq!(bench.tenure.resign(&holder()), Ok(()));
-    bench.put(AgentInput::UnwellTold { told: SortedMap::new(), unseated: SortedSet::new() });
+    bench.put(AgentInput::UnwellTold { told: BTreeMap::new(), unseated: BTreeSet::new() });
     let refused = Refusal::NotRegistered {};
     let renewal = Renewal {
         holder: holder(),

@@ -1,10 +1,11 @@
 //! Builds the JSON values that stand for tables, texts and times of the cluster file.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::kernel::domain::{SortedMap, span_words};
+use crate::domain::span_words;
 
 pub(super) fn table(entries: impl Iterator<Item = (String, Value)>) -> Value {
     // `collect` would compile a sort for each caller.
@@ -13,7 +14,7 @@ pub(super) fn table(entries: impl Iterator<Item = (String, Value)>) -> Value {
     Value::Object(table)
 }
 
-pub(super) fn named<N: ToString, T>(all: &SortedMap<N, T>, words: impl Fn(&T) -> Value) -> Value {
+pub(super) fn named<N: ToString, T>(all: &BTreeMap<N, T>, words: impl Fn(&T) -> Value) -> Value {
     table(all.iter().map(|(name, one)| (name.to_string(), words(one))))
 }
 

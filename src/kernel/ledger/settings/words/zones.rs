@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::values::{named, put, span, table};
-use crate::kernel::zone::{CutOff, FixedSet, NameServer, ZoneName, ZoneSettings, absolute};
+use crate::zone::{CutOff, FixedSet, NameServer, ZoneName, ZoneSettings, absolute};
 
 pub(super) fn zone(zone: &ZoneSettings) -> Value {
     let ZoneSettings { ttl, soa, name_servers, names, fixed, cut_off, .. } = zone;

@@ -1,6 +1,0 @@
-//! JSON schemas are compiled only for the test that writes `docs/reference/openapi.json`. The API serves that file.
-
-#[cfg(not(feature = "schemas"))]
-pub(crate) use biplane_wire::NoSchema as JsonSchema;
-#[cfg(feature = "schemas")]
-pub(crate) use schemars::JsonSchema;
