@@ -1,12 +1,13 @@
 //! Interprets the columns of a table as independent signals or as services on two planes.
 
+use std::collections::BTreeMap;
+
 use super::History;
 use super::failure::Failure;
 use super::planes::{Figure, Planes};
 use super::signals::{LEARNING_SECONDS, Series, span};
 use super::table::{Column, Table};
 use super::words::quoted;
-use crate::kernel::domain::SortedMap;
 
 /// The quantity that a column holds in a table of two planes.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -35,7 +36,7 @@ fn parts(name: &str) -> Option<(&str, &str, Unit)> {
 /// Returns a note if two columns, such as `cart_east_ms` and `cart_west_ms`, seem meant for the
 /// plane comparison but use the wrong separator.
 fn misspelled(columns: &[Column]) -> Option<String> {
-    let mut planes = SortedMap::new();
+    let mut planes = BTreeMap::new();
     columns.iter().find_map(|Column { name, .. }| {
         let mut words: Vec<&str> = name.rsplitn(3, ['_', '-', ' ', '.', '/', ':']).collect();
         words.reverse();
@@ -72,7 +73,7 @@ pub(super) fn history(
         let series = |Column { name, values }| Series { name, points: points(&values) };
         return Ok(History::Signals(columns.into_iter().map(series).collect(), labels));
     }
-    let (mut figures, mut rates) = (SortedMap::new(), Vec::new());
+    let (mut figures, mut rates) = (BTreeMap::new(), Vec::new());
     // The highest failure count of any row is a lower bound for the number of requests.
     let failed =
         columns.iter().filter(|column| matches!(parts(&column.name), Some((_, _, Unit::Failed))));

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use biplane_kernel::domain::legible::{one_line, wrapped};
+use biplane_kernel::domain::{WallTime, spoken_span};
 use serde::{Serialize, Serializer};
 
 use super::scale::rounded;
-use crate::kernel::domain::legible::{one_line, wrapped};
-use crate::kernel::domain::{WallTime, spoken_span};
 
 /// Maximum number of characters of a cell or name that a backtest quotes in a message.
 const QUOTED_CHARS: usize = 40;

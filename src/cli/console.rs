@@ -1,9 +1,10 @@
 //! `biplane console`: prints a one-time login link for the web console.
 
+use biplane_edge::api::LoginLink;
+
 use super::exit::{Exit, Failure};
 use super::reach::Reach;
 use super::{Context, block_on, print, print_json, say};
-use crate::edge::api::LoginLink;
 
 /// Requests a one-time login link from any controller. Returns the URL and its lifetime in minutes.
 pub(super) async fn link(reach: &Reach) -> Result<(String, u64), Failure> {

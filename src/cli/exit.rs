@@ -3,10 +3,9 @@
 use std::fmt;
 use std::process::ExitCode;
 
+use biplane_config::Faults;
+use biplane_edge::api::client::ApiError;
 use serde::Serialize;
-
-use crate::config::Faults;
-use crate::edge::api::client::ApiError;
 
 /// The exit code of a command. A test compares it with the table in `docs/reference/exit-codes.md`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -196,8 +195,9 @@ impl From<ApiError> for Failure {
 
 #[cfg(test)]
 mod tests {
+    use biplane_edge::api::{Problem, ProblemKind};
+
     use super::*;
-    use crate::edge::api::{Problem, ProblemKind};
 
     #[test]
     fn exit_codes_are_distinct_and_stable() {

@@ -2,12 +2,12 @@
 
 use std::time::{Duration, Instant};
 
-use biplane_wire::Decode;
+use biplane_edge::api::client::{ApiClient, ApiError};
+use biplane_kernel::controller::SwitchoverRecord;
+use serde::de::DeserializeOwned;
 
 use super::exit::{Exit, Failure};
 use super::say;
-use crate::edge::api::client::{ApiClient, ApiError};
-use crate::kernel::controller::SwitchoverRecord;
 
 /// Interval at which the command line polls a running switchover. It feels immediate, and puts
 /// little load on a controller.
@@ -82,7 +82,7 @@ pub(super) struct Followed<'a> {
 
 /// Polls a record and passes every response to `rests`, until that returns true because the record
 /// has ended or waits for an operator.
-pub(super) async fn until_it_rests<T: Decode>(
+pub(super) async fn until_it_rests<T: DeserializeOwned>(
     client: &ApiClient,
     Followed { path, what, shown_by, every }: Followed<'_>,
     mut rests: impl FnMut(&T) -> bool,
@@ -117,8 +117,9 @@ pub(super) fn passes(error: &ApiError) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use biplane_edge::api::{Problem, ProblemKind};
+
     use super::*;
-    use crate::edge::api::{Problem, ProblemKind};
 
     #[test]
     fn unavailable_cluster_is_transient_but_not_found_is_not() {

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use crate::kernel::domain::legible::one_line;
-pub(super) use crate::kernel::domain::legible::wrapped;
-use crate::kernel::domain::spoken_span;
+use biplane_kernel::domain::legible::one_line;
+pub(super) use biplane_kernel::domain::legible::wrapped;
+use biplane_kernel::domain::spoken_span;
 
 /// A left-aligned table with a header row, two spaces between columns and no trailing spaces.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -1,9 +1,16 @@
 //! Parses the local files `node.toml`, `observer.toml` and `gateway.toml`. Relative paths are
 //! resolved against the file's directory.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+
+use biplane_edge::identity::CompanyFiles;
+use biplane_edge::kernel_gate::GateSettings;
+use biplane_gateway::Listen;
+use biplane_kernel::controller::Raise;
+use biplane_kernel::domain::{Address, DeviceName, GatewayName, HostName, MemberName, NotifyName};
 
 use super::console::read_console;
 use super::fault::Faults;
@@ -15,13 +22,6 @@ use super::pull::{PullSettings, read_pull};
 use super::reader::{Reader, Section};
 use super::secondaries::{SecondarySettings, read_secondaries};
 use super::taken::Taken;
-use crate::edge::identity::CompanyFiles;
-use crate::edge::kernel_gate::GateSettings;
-use crate::gateway::Listen;
-use crate::kernel::controller::Raise;
-use crate::kernel::domain::{
-    Address, DeviceName, GatewayName, HostName, MemberName, NotifyName, SortedMap,
-};
 
 /// The logging settings of a process.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -58,9 +58,9 @@ pub struct NodeSettings {
     /// The number of threads that serve DNS over UDP.
     pub dns_threads: usize,
     /// The local settings, such as secrets, of each alarm receiver.
-    pub notify: SortedMap<NotifyName, LocalNotify>,
+    pub notify: BTreeMap<NotifyName, LocalNotify>,
     /// The programs of fencing devices, each with its arguments.
-    pub devices: SortedMap<DeviceName, Vec<String>>,
+    pub devices: BTreeMap<DeviceName, Vec<String>>,
     /// The size limit of the audit log. 0 disables it.
     pub audit_mib: u64,
     /// The size limit of the replay journal. 0 disables it.
@@ -76,7 +76,7 @@ pub struct NodeSettings {
     /// The pull interfaces, which proxies poll for the active plane, if enabled.
     pub pull: Option<PullSettings>,
     /// The DNS servers that may transfer this controller's zones, by name.
-    pub secondaries: SortedMap<String, SecondarySettings>,
+    pub secondaries: BTreeMap<String, SecondarySettings>,
     /// When the controller raises the ruleset after an upgrade.
     pub raise: Raise,
     pub log: LogSettings,
@@ -248,8 +248,8 @@ pub fn parse_observer(file: &Path, text: &str) -> Result<ObserverSettings, Fault
     })
 }
 
-fn read_notify(file: &Path, top: &Section<'_>) -> SortedMap<NotifyName, LocalNotify> {
-    let mut all = SortedMap::new();
+fn read_notify(file: &Path, top: &Section<'_>) -> BTreeMap<NotifyName, LocalNotify> {
+    let mut all = BTreeMap::new();
     for (name, section) in super::cluster::named_sections(top, "notify", NotifyName::new) {
         let secret = path_or_none(file, &section, "secret");
         let token = path_or_none(file, &section, "token");
@@ -274,8 +274,8 @@ fn read_program(section: &Section<'_>, example: &str) -> Vec<String> {
     program.into_iter().map(|word| word.value).collect()
 }
 
-fn read_devices(top: &Section<'_>) -> SortedMap<DeviceName, Vec<String>> {
-    let mut all = SortedMap::new();
+fn read_devices(top: &Section<'_>) -> BTreeMap<DeviceName, Vec<String>> {
+    let mut all = BTreeMap::new();
     for (name, section) in super::cluster::named_sections(top, "devices", DeviceName::new) {
         let program = read_program(&section, "/usr/local/sbin/fence-ipmi");
         if section.is_empty("program") {
@@ -409,7 +409,7 @@ pub(super) fn read_controllers(top: &Section<'_>) -> Vec<Address> {
         top.fault(&place, "controllers", what, "write [\"HOST:PORT\", …]");
     }
     let mut controllers = Vec::new();
-    let mut lines: SortedMap<Address, usize> = SortedMap::new();
+    let mut lines: BTreeMap<Address, usize> = BTreeMap::new();
     for item in list {
         match Address::try_from(item.value) {
             Ok(address) => {

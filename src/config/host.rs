@@ -3,7 +3,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-use crate::kernel::domain::Endpoint;
+use biplane_kernel::domain::Endpoint;
 
 /// Maximum length of a DNS name, and of one label (RFC 1035, section 2.3.4).
 const NAME: usize = 253;

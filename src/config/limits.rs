@@ -5,8 +5,8 @@
 
 use std::time::Duration;
 
-pub use crate::kernel::domain::span_words as words;
-use crate::kernel::ledger::ComparisonSettings;
+pub use biplane_kernel::domain::span_words as words;
+use biplane_kernel::ledger::ComparisonSettings;
 
 /// The default and bounds of a duration setting.
 #[derive(Clone, Copy, Debug)]

@@ -3,8 +3,9 @@
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 
+use biplane_kernel::domain::Address;
+
 use super::reader::Section;
-use crate::kernel::domain::Address;
 
 /// The key that uses an address.
 struct Owner {

@@ -1,21 +1,23 @@
 //! Follows the route table without ever returning to an older epoch.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use biplane_kernel::controller::{RouteEntry, RouteTable};
+use biplane_kernel::domain::{Epoch, GroupName, PlaneName, ServiceName};
+
 use super::limits;
-use crate::kernel::controller::{RouteEntry, RouteTable};
-use crate::kernel::domain::{Epoch, GroupName, PlaneName, ServiceName, SortedMap, SortedSet};
 
 /// The gateway's view of the route table: for each of its routes, the entry with the highest epoch
 /// seen.
 #[derive(Debug, Default)]
 pub(super) struct Followed {
     /// The routes that this gateway serves.
-    mine: SortedSet<ServiceName>,
-    entries: SortedMap<ServiceName, Arc<RouteEntry>>,
-    epochs: SortedMap<GroupName, Epoch>,
+    mine: BTreeSet<ServiceName>,
+    entries: BTreeMap<ServiceName, Arc<RouteEntry>>,
+    epochs: BTreeMap<GroupName, Epoch>,
     /// The served routes that were missing from the last table.
-    lacked: SortedSet<ServiceName>,
+    lacked: BTreeSet<ServiceName>,
 }
 
 /// The changes that applying a route table caused.
@@ -35,7 +37,7 @@ pub(super) struct News {
 
 impl Followed {
     #[cfg(test)]
-    fn new(mine: SortedSet<ServiceName>) -> Self {
+    fn new(mine: BTreeSet<ServiceName>) -> Self {
         Self { mine, ..Self::default() }
     }
 
@@ -47,7 +49,7 @@ impl Followed {
     }
 
     /// Returns the highest epoch seen for each served group.
-    pub(super) fn carried(&self) -> SortedMap<GroupName, Epoch> {
+    pub(super) fn carried(&self) -> BTreeMap<GroupName, Epoch> {
         let groups = self.entries.values().map(|entry| &entry.group);
         let epoch = |group: &GroupName| Some((group.clone(), *self.epochs.get(group)?));
         groups.filter_map(epoch).collect()
@@ -76,7 +78,7 @@ impl Followed {
         }
         // Revision 0 comes from a controller that has no state yet.
         if table.revision > 0 {
-            let lacked: SortedSet<ServiceName> = self
+            let lacked: BTreeSet<ServiceName> = self
                 .mine
                 .iter()
                 .filter(|name| !table.routes.contains_key(*name))
@@ -86,7 +88,7 @@ impl Followed {
             self.lacked = lacked;
         }
         if self.epochs.len() > limits::GROUPS {
-            let named: SortedSet<&GroupName> = table
+            let named: BTreeSet<&GroupName> = table
                 .routes
                 .values()
                 .chain(self.entries.values().map(Arc::as_ref))
@@ -114,11 +116,11 @@ const fn where_to(entry: &RouteEntry) -> (&PlaneName, u8) {
 
 #[cfg(test)]
 mod tests {
+    use biplane_kernel::domain::Endpoint;
+    use biplane_kernel::ledger::OnSwitch;
     use proptest::prelude::*;
 
     use super::*;
-    use crate::kernel::domain::Endpoint;
-    use crate::kernel::ledger::OnSwitch;
 
     fn table(epoch: u64, plane: &str) -> RouteTable {
         let upstream = ["east", "west"].map(|plane| {
@@ -191,7 +193,7 @@ mod tests {
                 plane: PlaneName::new("east").expect("a good name"),
                 epoch: Epoch { generation: 1, counter: epoch },
                 on_switch: OnSwitch::Cut,
-                upstream: SortedMap::new(),
+                upstream: BTreeMap::new(),
                 exclusive: false,
                 share: 0,
                 counted: false,

@@ -2,13 +2,13 @@
 //! holds the lease. The lease's expiry is compared with a fresh clock reading before each chunk is
 //! forwarded.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use biplane_kernel::domain::{GroupName, Moment, PlaneName};
 use tokio::sync::watch;
-
-use crate::kernel::domain::{GroupName, Moment, PlaneName, SortedMap};
 
 /// Reads the clock on which leases are measured.
 pub(super) type Clock = Arc<dyn Fn() -> Moment + Send + Sync>;
@@ -127,7 +127,7 @@ impl Drop for Pass {
 
 /// All gates of a gateway, one for each group and plane.
 #[derive(Debug, Default)]
-pub(super) struct Gates(Mutex<SortedMap<(GroupName, PlaneName), Arc<Gate>>>);
+pub(super) struct Gates(Mutex<BTreeMap<(GroupName, PlaneName), Arc<Gate>>>);
 
 impl Gates {
     /// Returns the gate of a group and plane. A new gate is shut.

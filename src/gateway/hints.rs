@@ -1,13 +1,14 @@
 //! Sends hints about failing planes to the controllers, rate-limited and without blocking.
 
+use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
+use biplane_kernel::controller::DataPlaneHint;
+use biplane_kernel::domain::{GatewayName, PlaneName, ServiceName};
 use tokio::sync::mpsc;
 
 use super::limits;
-use crate::kernel::controller::DataPlaneHint;
-use crate::kernel::domain::{GatewayName, PlaneName, ServiceName, SortedMap};
 
 /// Sends at most one hint per route and plane in [`limits::HINT_EVERY`]. A hint is dropped if the
 /// queue is full.
@@ -16,7 +17,7 @@ pub(super) struct Hints {
     gateway: GatewayName,
     queue: mpsc::Sender<DataPlaneHint>,
     /// When the last hint was sent for each route and plane.
-    last: Mutex<SortedMap<(ServiceName, PlaneName), Instant>>,
+    last: Mutex<BTreeMap<(ServiceName, PlaneName), Instant>>,
 }
 
 impl Hints {

@@ -1,7 +1,57 @@
-//! Carries users' traffic. A crate of its own, so that it alone is optimised for speed.
+//! The gateway: proxies TCP connections or HTTP requests to the plane that the route table names,
+//! and reports what it observes to the controllers.
+//!
+//! It keeps the highest epoch that it has seen for each group, and never returns to an older route.
+//! Without updates it keeps the last route. If connecting fails, it tries the other plane, because
+//! both planes of a shared group may serve.
+//!
+//! For an exclusive group it connects only to the route's plane, and only while it holds the
+//! group's lease there. The runtime controls this with [`Gateway::open`] and [`Gateway::shut`]. The
+//! lease's expiry is checked before each chunk of [`limits::COPY_BYTES`] is forwarded, so these
+//! connections are never spliced.
 
-use biplane_edge::edge;
-use biplane_kernel::kernel;
+#![allow(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "like the edge, it touches the outside world: clocks and sleeps are allowed here"
+)]
 
-#[path = "mod.rs"]
-pub mod gateway;
+mod admin;
+mod client;
+mod connection;
+mod follow;
+mod gate;
+mod hints;
+mod http;
+mod lane;
+pub mod limits;
+mod link;
+mod listener;
+mod network;
+mod path_check;
+mod pipes;
+mod proxy;
+mod relay;
+mod route;
+mod running;
+mod settings;
+mod shared;
+mod sockets;
+mod stored;
+mod takeover;
+mod traffic;
+mod upstream;
+mod when_woken;
+
+pub use admin::{Page, serve_pages};
+pub use http::{HostPattern, HttpMode, PathPrefix, Rule, Tls, UpstreamSettings, UpstreamTls};
+pub use network::Network;
+pub use running::Gateway;
+pub use settings::{GatewayError, GatewaySettings, Listen};
+pub use shared::RoutesFrom;
+pub use sockets::Sockets;
+pub use stored::{StoredFault, StoredRoutes};
+pub use takeover::{Predecessor, Successor, TakeoverDesk, TakeoverFault, hand_over};
+
+#[cfg(test)]
+mod tests;

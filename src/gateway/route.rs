@@ -1,15 +1,16 @@
 //! The state of one route that this gateway serves, shared by its connections.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use biplane_kernel::controller::RouteEntry;
+use biplane_kernel::domain::{Epoch, PlaneName, ServiceName};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::client::Told;
 use super::lane::Lane;
 use super::limits;
-use crate::kernel::controller::RouteEntry;
-use crate::kernel::domain::{Epoch, PlaneName, ServiceName, SortedMap};
 
 /// A served route: its current entry and its traffic to each plane.
 #[derive(Debug)]
@@ -17,7 +18,7 @@ pub(super) struct CarriedRoute {
     pub(super) name: ServiceName,
     /// The current entry, or `None` before the first route table.
     pub(super) entry: watch::Sender<Option<Arc<RouteEntry>>>,
-    lanes: Mutex<SortedMap<PlaneName, Arc<Lane>>>,
+    lanes: Mutex<BTreeMap<PlaneName, Arc<Lane>>>,
     silent: Mutex<Option<Silent>>,
     /// Rate-limits the log of refused clients.
     pub(super) told: Told,

@@ -19,6 +19,7 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use biplane_kernel::domain::GatewayName;
 use rustix::net::{
     RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, SendAncillaryBuffer,
     SendAncillaryMessage, SendFlags, recvmsg, sendmsg,
@@ -27,7 +28,6 @@ use tokio::net::UnixListener;
 
 use super::limits::{SOCKETS, TAKEOVER_LINE, TAKEOVER_READY, TAKEOVER_WORD};
 use super::sockets::Sockets;
-use crate::kernel::domain::GatewayName;
 
 /// The socket's name in the gateway's data directory.
 const NAME: &str = "takeover.sock";

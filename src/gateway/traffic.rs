@@ -1,16 +1,17 @@
 //! Counts the outcomes of each group's connections, restarting with each epoch of its route.
 //! Controllers use the counts to compare the planes and to learn the load.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use biplane_kernel::controller::RouteEntry;
+use biplane_kernel::domain::{Epoch, GroupName, LOTS, PlaneName, lot};
+use biplane_kernel::shift::{Tally, Traffic};
 use tokio::time::Instant;
 
 use super::limits;
-use crate::kernel::controller::RouteEntry;
-use crate::kernel::domain::{Epoch, GroupName, LOTS, PlaneName, SortedMap, lot};
-use crate::kernel::shift::{Tally, Traffic};
 
 /// The counts of one group.
 #[derive(Debug)]
@@ -22,13 +23,13 @@ struct Counted {
 
 /// The counts of all groups.
 #[derive(Debug, Default)]
-pub(super) struct Counts(Mutex<SortedMap<GroupName, Counted>>);
+pub(super) struct Counts(Mutex<BTreeMap<GroupName, Counted>>);
 
 impl Counts {
     /// Starts counting for a route entry. A higher epoch resets the group's counts.
     pub(super) fn follow(&self, entry: &RouteEntry) {
         let mut groups = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let fresh = || Traffic { epoch: entry.epoch, planes: SortedMap::new() };
+        let fresh = || Traffic { epoch: entry.epoch, planes: BTreeMap::new() };
         let counted = groups.entry(entry.group.clone());
         let counted = counted.or_insert_with(|| Counted { traffic: fresh(), needed: false });
         counted.needed = entry.counts();
@@ -39,7 +40,7 @@ impl Counts {
 
     /// Returns the counts of groups in a shift or drill, and of the first
     /// [`limits::COUNTED_GROUPS`] other groups with traffic.
-    pub(super) fn all(&self) -> SortedMap<GroupName, Traffic> {
+    pub(super) fn all(&self) -> BTreeMap<GroupName, Traffic> {
         let groups = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let needed = groups.iter().filter(|(_, it)| it.needed);
         let busy = groups.iter().filter(|(_, it)| !it.needed && !it.traffic.planes.is_empty());

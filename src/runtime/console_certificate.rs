@@ -1,8 +1,9 @@
 //! The certificate that a controller presents to browsers, reloaded when its files change.
 
+use biplane_edge::identity::{CompanyFiles, CompanyTls, Current};
+
 use super::clock::Clock;
 use super::reload::{Reload, off_thread};
-use crate::edge::identity::{CompanyFiles, CompanyTls, Current};
 
 /// The console's current TLS settings. Clones share them.
 #[derive(Clone, Debug)]

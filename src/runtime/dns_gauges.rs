@@ -2,11 +2,12 @@
 
 use std::sync::Weak;
 
-use super::limits::GAUGES_EVERY;
-use crate::edge::dns::DnsServer;
-use crate::edge::telemetry::names::{
+use biplane_edge::dns::DnsServer;
+use biplane_edge::telemetry::names::{
     DNS_ANSWERS, DNS_DROPPED, DNS_LIMITED, DNS_PANICS, DNS_QUERIES,
 };
+
+use super::limits::GAUGES_EVERY;
 
 /// Copies the server's counters to the metrics periodically, until the server is dropped.
 pub(super) async fn write(server: Weak<DnsServer>) {

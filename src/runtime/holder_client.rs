@@ -1,20 +1,19 @@
 //! The API client with which a lease holder (an agent or a gateway) talks to the controllers.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use biplane_edge::api::client::{ApiClient, ApiError};
+use biplane_edge::api::{LeasesBody, RegisterBody, RenewBody, ReturnBody, StartedBody};
+use biplane_edge::kernel_gate::KernelGate;
+use biplane_kernel::domain::{Epoch, GroupName, HostName, PlaneName, RoundTrip, whole_ms};
+use biplane_kernel::lease::{AgentInput, AgentOutput, Answer, Holder, LeaseEntry, Run, Unwell};
 use tokio::time::Instant;
 
 use super::limits::AGENT_ANSWER;
-use crate::edge::api::client::{ApiClient, ApiError};
-use crate::edge::api::{LeasesBody, RegisterBody, RenewBody, ReturnBody, StartedBody};
-use crate::edge::kernel_gate::KernelGate;
-use crate::kernel::domain::{
-    Epoch, GroupName, HostName, PlaneName, RoundTrip, SortedMap, SortedSet, whole_ms,
-};
-use crate::kernel::lease::{AgentInput, AgentOutput, Answer, Holder, LeaseEntry, Run, Unwell};
 
 /// The identity and request state of one holder process.
 #[derive(Debug)]
@@ -23,7 +22,7 @@ pub(super) struct HolderClient {
     pub(super) holder: Holder,
     pub(super) host: HostName,
     /// Earlier runs of this holder on the same data directory.
-    pub(super) after: SortedSet<Run>,
+    pub(super) after: BTreeSet<Run>,
     pub(super) gateway: bool,
     /// The packet-filter fence, which must follow the leases.
     pub(super) gate: Option<KernelGate>,
@@ -70,10 +69,10 @@ pub(super) fn credential(file: &Path, toml: &str, name: &str) -> String {
 /// The error of a holder's last request to the controllers, shared with its status endpoints.
 pub(super) type Unheard = Arc<Mutex<Option<String>>>;
 
-type Acts = SortedMap<GroupName, (PlaneName, Epoch)>;
+type Acts = BTreeMap<GroupName, (PlaneName, Epoch)>;
 
 /// Returns the shortest timeout of these leases in milliseconds, or the default if none has one.
-fn patience(leases: &SortedMap<GroupName, LeaseEntry>) -> u64 {
+fn patience(leases: &BTreeMap<GroupName, LeaseEntry>) -> u64 {
     let said = leases.values().map(|entry| entry.timeout).filter(|timeout| !timeout.is_zero());
     let patience = said.min().unwrap_or(AGENT_ANSWER);
     whole_ms(patience)
@@ -82,7 +81,7 @@ fn patience(leases: &SortedMap<GroupName, LeaseEntry>) -> u64 {
 impl HolderClient {
     /// Returns the timeout to use until a route table has been received.
     pub(super) fn unhurried() -> AtomicU64 {
-        AtomicU64::new(patience(&SortedMap::new()))
+        AtomicU64::new(patience(&BTreeMap::new()))
     }
 
     fn requests(&self) -> MutexGuard<'_, Requests> {
@@ -101,7 +100,7 @@ impl HolderClient {
     }
 
     /// Adopts the request timeout of these leases.
-    pub(super) fn follow(&self, leases: &SortedMap<GroupName, LeaseEntry>) {
+    pub(super) fn follow(&self, leases: &BTreeMap<GroupName, LeaseEntry>) {
         self.patience.store(patience(leases), Ordering::Relaxed);
     }
 
@@ -172,7 +171,7 @@ impl HolderClient {
     async fn close(
         &self,
         plane: &PlaneName,
-        groups: SortedSet<GroupName>,
+        groups: BTreeSet<GroupName>,
         mut is_open: impl FnMut(&GroupName),
     ) {
         let Some(gate) = &self.gate else { return };
@@ -215,7 +214,7 @@ impl HolderClient {
             AgentOutput::Started(acts) => self.started(acts).await?,
             AgentOutput::Unwell(unwell) => self.unwell(unwell).await?,
             AgentOutput::Return(fences) => {
-                let resigns = SortedSet::new();
+                let resigns = BTreeSet::new();
                 self.give_back(fences.clone(), resigns).await?;
                 AgentInput::Returned(fences)
             }
@@ -234,14 +233,14 @@ impl HolderClient {
     }
 
     /// Reports that the holder has stopped these groups permanently, on every plane.
-    pub(super) async fn resign(&self, groups: SortedSet<GroupName>) -> Result<(), ApiError> {
-        self.give_back(SortedMap::new(), groups).await.map(|_| ())
+    pub(super) async fn resign(&self, groups: BTreeSet<GroupName>) -> Result<(), ApiError> {
+        self.give_back(BTreeMap::new(), groups).await.map(|_| ())
     }
 
     async fn register(
         &self,
         plane: &PlaneName,
-        groups: SortedSet<GroupName>,
+        groups: BTreeSet<GroupName>,
     ) -> Result<AgentInput, ApiError> {
         let asked = groups.clone();
         let body = RegisterBody {
@@ -258,27 +257,27 @@ impl HolderClient {
 
     async fn started(&self, acts: Acts) -> Result<AgentInput, ApiError> {
         let told = acts.iter().map(|(group, (_, at))| (group.clone(), *at)).collect();
-        let (holder, unwell) = (self.holder.clone(), SortedMap::new());
+        let (holder, unwell) = (self.holder.clone(), BTreeMap::new());
         let leases = self.leases("started", &StartedBody { holder, acts, unwell }).await?;
         Ok(AgentInput::StartedTold { told, unseated: leases.unseated })
     }
 
-    async fn unwell(&self, unwell: SortedMap<GroupName, Unwell>) -> Result<AgentInput, ApiError> {
-        let (holder, acts, told) = (self.holder.clone(), SortedMap::new(), unwell.clone());
+    async fn unwell(&self, unwell: BTreeMap<GroupName, Unwell>) -> Result<AgentInput, ApiError> {
+        let (holder, acts, told) = (self.holder.clone(), BTreeMap::new(), unwell.clone());
         let leases = self.leases("started", &StartedBody { holder, acts, unwell }).await?;
         Ok(AgentInput::UnwellTold { told, unseated: leases.unseated })
     }
 
     async fn give_back(
         &self,
-        fences: SortedMap<GroupName, u64>,
-        resigns: SortedSet<GroupName>,
+        fences: BTreeMap<GroupName, u64>,
+        resigns: BTreeSet<GroupName>,
     ) -> Result<LeasesBody, ApiError> {
         let (holder, after) = (self.holder.clone(), self.after.clone());
         self.leases("return", &ReturnBody { holder, fences, after, resigns }).await
     }
 
-    async fn leases<B: biplane_wire::Encode + Sync>(
+    async fn leases<B: serde::Serialize + Sync>(
         &self,
         what: &str,
         body: &B,
@@ -290,7 +289,7 @@ impl HolderClient {
         Ok(leases)
     }
 
-    async fn put<B: biplane_wire::Encode + Sync, T: biplane_wire::Decode>(
+    async fn put<B: serde::Serialize + Sync, T: serde::de::DeserializeOwned>(
         &self,
         what: &str,
         body: &B,

@@ -9,14 +9,15 @@ use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use super::journal_recorder::{Begin, JournalRecorder, Note, Shared, way, weight};
-use super::limits::{JOURNAL_BLOCK, JOURNAL_FLUSH, JOURNAL_RETRY, JOURNAL_TURNS};
-use crate::edge::journal::{
+use biplane_edge::journal::{
     Beginning, End, Gap, Header, Ring, RingError, Turn, Turns, build, write_kernel,
 };
-use crate::edge::telemetry::names::{JOURNAL_BYTES as BYTES, JOURNAL_GAPS, QUEUE_DEPTH};
-use crate::kernel::controller::Boot;
-use crate::kernel::domain::{Moment, WallTime};
+use biplane_edge::telemetry::names::{JOURNAL_BYTES as BYTES, JOURNAL_GAPS, QUEUE_DEPTH};
+use biplane_kernel::controller::Boot;
+use biplane_kernel::domain::{Moment, WallTime};
+
+use super::journal_recorder::{Begin, JournalRecorder, Note, Shared, way, weight};
+use super::limits::{JOURNAL_BLOCK, JOURNAL_FLUSH, JOURNAL_RETRY, JOURNAL_TURNS};
 
 /// The location and size limit of a replay journal.
 #[derive(Clone, Debug)]
@@ -31,7 +32,7 @@ pub struct JournalSettings {
 impl JournalSettings {
     /// Returns the settings for a journal in `data_dir`, or `None` if `mib` is zero.
     pub fn new(data_dir: &std::path::Path, mib: u64) -> Option<Self> {
-        let dir = data_dir.join(crate::edge::journal::JOURNAL_DIR);
+        let dir = data_dir.join(biplane_edge::journal::JOURNAL_DIR);
         (mib > 0).then_some(Self { dir, limit: mib << 20, retry: JOURNAL_RETRY })
     }
 }

@@ -1,10 +1,11 @@
 //! Runtime helpers for a holder's packet-filter fence (kernel gate).
 
+use biplane_edge::kernel_gate::{GateError, GateSettings, KernelGate};
+use biplane_edge::telemetry::names::{KERNEL_GATE_FAILURES, KERNEL_GATE_OPEN};
+use biplane_kernel::lease::Holder;
+
 use super::clock::Clock;
 use super::limits::GATE_TRIES;
-use crate::edge::kernel_gate::{GateError, GateSettings, KernelGate};
-use crate::edge::telemetry::names::{KERNEL_GATE_FAILURES, KERNEL_GATE_OPEN};
-use crate::kernel::lease::Holder;
 
 /// Creates and installs a closed fence, if one is configured.
 pub(super) async fn shut(

@@ -2,12 +2,12 @@
 //! tells the controllers that those runs have ended, so that fencing does not wait for them. They
 //! are forgotten once every registration has been accepted.
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use crate::edge::agent::Kept;
-use crate::edge::task;
-use crate::kernel::domain::{GroupName, PlaneName, SortedSet};
-use crate::kernel::lease::{AgentInput, Run};
+use biplane_edge::agent::Kept;
+use biplane_kernel::domain::{GroupName, PlaneName};
+use biplane_kernel::lease::{AgentInput, Run};
 
 /// A plane and group for which a holder registers.
 pub(super) type Place = (PlaneName, GroupName);
@@ -16,32 +16,27 @@ pub(super) type Place = (PlaneName, GroupName);
 #[derive(Debug)]
 pub(super) struct Earlier {
     kept: Arc<Mutex<Kept>>,
-    runs: SortedSet<Run>,
-    told: Mutex<SortedSet<Place>>,
+    runs: BTreeSet<Run>,
+    told: Mutex<BTreeSet<Place>>,
 }
 
 impl Earlier {
     /// Creates the tracker for `runs`, which have ended according to the disk and have not been
     /// reported yet.
-    pub(super) const fn new(kept: Arc<Mutex<Kept>>, runs: SortedSet<Run>) -> Self {
-        Self { kept, runs, told: Mutex::new(SortedSet::new()) }
+    pub(super) const fn new(kept: Arc<Mutex<Kept>>, runs: BTreeSet<Run>) -> Self {
+        Self { kept, runs, told: Mutex::new(BTreeSet::new()) }
     }
 
     /// Handles a response from the controllers for `plane`. `all` lists every registration that
     /// this holder currently needs.
-    pub(super) async fn heard(
-        &self,
-        plane: &PlaneName,
-        heard: &AgentInput,
-        all: &SortedSet<Place>,
-    ) {
+    pub(super) async fn heard(&self, plane: &PlaneName, heard: &AgentInput, all: &BTreeSet<Place>) {
         let AgentInput::Registered { asked, refused } = heard else { return };
         if self.runs.is_empty() || !self.is_last(plane, asked.difference(refused), all) {
             return;
         }
         let (kept, runs) = (Arc::clone(&self.kept), self.runs.clone());
         let write = move || kept.lock().unwrap_or_else(PoisonError::into_inner).answered(&runs);
-        if let Ok(Err(error)) = task::spawn_blocking(write).await {
+        if let Ok(Err(error)) = tokio::task::spawn_blocking(write).await {
             tracing::warn!(
                 "cannot record that earlier runs were reported, so the next process reports them again: {error}"
             );
@@ -53,7 +48,7 @@ impl Earlier {
         &self,
         plane: &PlaneName,
         given: impl Iterator<Item = &'a GroupName>,
-        all: &SortedSet<Place>,
+        all: &BTreeSet<Place>,
     ) -> bool {
         let mut told = self.told.lock().unwrap_or_else(PoisonError::into_inner);
         let before = all.is_subset(&told);

@@ -4,13 +4,13 @@
 
 use std::sync::Arc;
 
+use biplane_edge::api::client::{ApiClient, ApiError};
+use biplane_edge::api::{NamesBody, NamesWanted};
+use biplane_kernel::controller::NameTable;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
 use super::limits::{RELAY_AGAIN, RELAY_EVERY, RELAY_SOON};
-use crate::edge::api::client::{ApiClient, ApiError};
-use crate::edge::api::{NamesBody, NamesWanted};
-use crate::kernel::controller::NameTable;
 
 /// A receiver of the gateway's copy of the name table.
 pub(super) type Known = watch::Receiver<Option<Arc<NameTable>>>;

@@ -1,15 +1,15 @@
 //! Matches the kernel's replies to pending requests.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use biplane_kernel::controller::{RequestId, Response};
 use tokio::sync::oneshot;
 
 use super::limits::OPEN_REQUESTS;
-use crate::kernel::controller::{RequestId, Response};
-use crate::kernel::domain::SortedMap;
 
-type Open = SortedMap<RequestId, oneshot::Sender<Response>>;
+type Open = BTreeMap<RequestId, oneshot::Sender<Response>>;
 
 /// The table of pending requests. Clones share it.
 #[derive(Clone, Debug, Default)]

@@ -4,11 +4,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_edge::api::Backend as _;
+use biplane_kernel::controller::{Action, Response};
 use sd_notify::NotifyState;
 
 use super::backend::NodeBackend;
-use crate::edge::api::Backend as _;
-use crate::kernel::controller::{Action, Response};
 
 /// Sends a notification. It does nothing without a service manager, and a failure is no reason to
 /// stop.

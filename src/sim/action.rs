@@ -1,5 +1,8 @@
 //! The actions that a scenario can apply to a simulation: faults, repairs and client requests.
 
+use biplane_kernel::domain::{labelled, listed};
+use biplane_kernel::switchover::Hook;
+
 use super::certificates::CertificateAction;
 use super::client::Wish;
 use super::frame::Kind;
@@ -8,8 +11,6 @@ use super::paths::{PathState, Via};
 use super::plane::ServiceState;
 use super::programs::Does;
 use super::queue::Micros;
-use crate::kernel::domain::{labelled, listed};
-use crate::kernel::switchover::Hook;
 
 /// The process that an action applies to. Roles are resolved when the action runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

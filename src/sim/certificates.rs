@@ -1,8 +1,11 @@
 //! Models certificates without cryptography. A CA is a number, and a certificate has a signer and
 //! an expiry.
 
+use std::collections::BTreeSet;
+
+use biplane_kernel::domain::labelled;
+
 use super::queue::Micros;
-use crate::kernel::domain::{SortedSet, labelled};
 
 /// An operator's action on certificates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,7 +73,7 @@ pub struct Certificate {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Files {
     /// The CAs in `ca.crt`.
-    pub bundle: SortedSet<u32>,
+    pub bundle: BTreeSet<u32>,
     /// `None` for gateways and agents, which use a token.
     pub certificate: Option<Certificate>,
 }

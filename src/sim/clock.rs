@@ -1,8 +1,9 @@
 //! A simulated machine's clocks. The monotonic clock starts anywhere and drifts a little, and the
 //! wall clock can be stepped.
 
+use biplane_kernel::domain::{Moment, WallTime};
+
 use super::queue::Micros;
-use crate::kernel::domain::{Moment, WallTime};
 
 /// The initial wall clock time, 2023-11-14T22:13:20Z.
 const WALL_START_MS: u64 = 1_700_000_000_000;
@@ -109,7 +110,7 @@ fn parts(micros: i64, times: i64, of: i64) -> i64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::queue::SECOND;
+    use crate::queue::SECOND;
 
     #[test]
     fn stopped_clock_resumes_without_jump() {

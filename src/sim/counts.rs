@@ -1,6 +1,6 @@
 //! Coverage counters: the situations that a campaign must reach at least once to be meaningful.
 
-use crate::kernel::domain::labelled;
+use biplane_kernel::domain::labelled;
 
 labelled! {
     /// A kind of fault or outcome that a run can cover.

@@ -1,9 +1,10 @@
 //! Models the distance between sites. It delays frames and DNS queries between controllers and
 //! observers, and lengthens their health checks.
 
+use biplane_kernel::domain::SiteName;
+
 use super::queue::{MS, Micros};
 use super::rng::Rng;
-use crate::kernel::domain::SiteName;
 
 /// The round-trip time between sites. Unlike network faults, it lasts for the whole run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! Classifies a frame between members or observers by its first bytes. Like the oracle for votes,
 //! it uses its own parser.
 
-use crate::kernel::domain::labelled;
+use biplane_kernel::domain::labelled;
 
 labelled! {
     /// The kinds of frame that the network can delay or drop selectively.

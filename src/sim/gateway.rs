@@ -1,13 +1,15 @@
 //! A simulated gateway. It follows one node's route table with some lag, switches to another node
 //! when that one falls silent, rejects older epochs, and reports what it follows.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
+use biplane_kernel::controller::{GatewayReport, NameTable, View};
+use biplane_kernel::domain::{Epoch, GatewayName, GroupName, Incarnation, PlaneName};
+use biplane_kernel::mutants::{self, Mutant};
+use biplane_kernel::shift::Traffic;
+
 use super::queue::Micros;
-use crate::kernel::controller::{GatewayReport, NameTable, View};
-use crate::kernel::domain::{Epoch, GatewayName, GroupName, Incarnation, PlaneName, SortedMap};
-use crate::kernel::mutants::{self, Mutant};
-use crate::kernel::shift::Traffic;
 
 /// The gateways' names.
 pub const NAMES: [&str; 2] = ["front", "back"];
@@ -33,10 +35,10 @@ pub struct Gateway {
     /// Index of the node that the gateway follows.
     pub follows: usize,
     incarnation: Incarnation,
-    routes: SortedMap<GroupName, (Epoch, PlaneName)>,
+    routes: BTreeMap<GroupName, (Epoch, PlaneName)>,
     /// The share and the traffic counts of each group in a gradual shift.
-    traffic: SortedMap<GroupName, (u8, Traffic)>,
-    epochs: SortedMap<GroupName, Epoch>,
+    traffic: BTreeMap<GroupName, (u8, Traffic)>,
+    epochs: BTreeMap<GroupName, Epoch>,
     /// The DNS name table, as last received from a controller with a quorum.
     names: Option<NameTable>,
     /// Whether the process is running.
@@ -52,9 +54,9 @@ impl Gateway {
             name: GatewayName::new(name(place)).expect("the simulator's own names are names"),
             follows: place % nodes,
             incarnation: Incarnation(1),
-            routes: SortedMap::new(),
-            traffic: SortedMap::new(),
-            epochs: SortedMap::new(),
+            routes: BTreeMap::new(),
+            traffic: BTreeMap::new(),
+            epochs: BTreeMap::new(),
             names: None,
             up: true,
             shown: 0,
@@ -70,7 +72,7 @@ impl Gateway {
     }
 
     /// Returns the epoch that it follows for each group.
-    pub const fn epochs(&self) -> &SortedMap<GroupName, Epoch> {
+    pub const fn epochs(&self) -> &BTreeMap<GroupName, Epoch> {
         &self.epochs
     }
 
@@ -98,7 +100,7 @@ impl Gateway {
                 self.routes.insert(group.clone(), (route.epoch, route.plane.clone()));
                 self.traffic.remove(group);
                 if route.share > 0 {
-                    let traffic = Traffic { epoch: route.epoch, planes: SortedMap::new() };
+                    let traffic = Traffic { epoch: route.epoch, planes: BTreeMap::new() };
                     self.traffic.insert(group.clone(), (route.share, traffic));
                 }
                 changed = true;
@@ -141,7 +143,7 @@ impl Gateway {
             incarnation: self.incarnation,
             groups: self.epochs.clone(),
             connections_failed: 0,
-            lost: SortedMap::new(),
+            lost: BTreeMap::new(),
             traffic: self
                 .traffic
                 .iter()

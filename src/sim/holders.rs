@@ -3,9 +3,10 @@
 
 use std::ops::Range;
 
+use biplane_kernel::domain::{HolderName, HostName};
+
 use super::cluster::PLANES;
 use super::gateway;
-use crate::kernel::domain::{HolderName, HostName};
 
 /// Number of agent hosts for an exclusive group. They alternate between the planes, and the
 /// gateways' indices follow theirs.

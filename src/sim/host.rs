@@ -1,11 +1,14 @@
 //! A simulated host on a plane: an agent process with its own clock and disk, and the application
 //! that it starts and stops.
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use biplane_kernel::domain::{Epoch, GroupName};
+use biplane_kernel::lease::{Agent, AgentInput, HookKind, Run};
+
 use super::clock::Clock;
 use super::queue::{Micros, SECOND};
 use super::rng::Rng;
-use crate::kernel::domain::{Epoch, GroupName, SortedMap, SortedSet};
-use crate::kernel::lease::{Agent, AgentInput, HookKind, Run};
 
 /// Maximum extra delay of a refusal after a delay fault has ended.
 const STRAYS: Micros = 6 * SECOND;
@@ -22,17 +25,17 @@ pub struct Host {
     pub life: u32,
     pub clock: Clock,
     /// The fenced epochs stored on disk.
-    pub kept: SortedMap<GroupName, Epoch>,
+    pub kept: BTreeMap<GroupName, Epoch>,
     /// The earlier runs recorded on disk.
-    pub ran: SortedSet<Run>,
+    pub ran: BTreeSet<Run>,
     /// The running applications, each with the epoch at which it was started. They can outlive the
     /// agent.
-    pub runs: SortedMap<GroupName, Epoch>,
+    pub runs: BTreeMap<GroupName, Epoch>,
     /// The running applications that are unsupervised, because the agent died, was paused, or its
     /// hooks hung. An agent can guarantee nothing for them.
-    pub unwatched: SortedSet<GroupName>,
+    pub unwatched: BTreeSet<GroupName>,
     /// The running hooks, each with its kind, epoch and a unique number.
-    pub hooks: SortedMap<GroupName, (HookKind, Option<Epoch>, u64)>,
+    pub hooks: BTreeMap<GroupName, (HookKind, Option<Epoch>, u64)>,
     /// Hooks hang until this time.
     pub hang_until: Micros,
     /// Stop hooks use all their allowed time until this time.
@@ -77,11 +80,11 @@ impl Host {
             machine: None,
             life: 0,
             clock: Clock::new(0, rng.below(1_000 * SECOND), ppm),
-            kept: SortedMap::new(),
-            ran: SortedSet::new(),
-            runs: SortedMap::new(),
-            unwatched: SortedSet::new(),
-            hooks: SortedMap::new(),
+            kept: BTreeMap::new(),
+            ran: BTreeSet::new(),
+            runs: BTreeMap::new(),
+            unwatched: BTreeSet::new(),
+            hooks: BTreeMap::new(),
             doom: None,
             hang_until: 0,
             last_until: 0,

@@ -1,8 +1,47 @@
-//! Runs whole clusters in virtual time. A crate of its own, so that the compiler keeps the floors apart.
+//! The deterministic simulator (layer F7). It runs the real kernel from one seed, on a single
+//! thread with one event queue and virtual time. The network, disks, clocks, planes, gateways and
+//! clients are fakes, and oracles check the kernel against the ground truth.
+//!
+//! `world` runs a simulation, `swarm` generates runs from seeds, and `scenario` parses runs from
+//! text. `campaign` runs many seeds and counts coverage, and `picture` renders one run. `adopt`
+//! imports a user's own cluster, and `trial` reports what can go wrong with its timers.
 
-use biplane_config::config;
-use biplane_edge::edge;
-use biplane_kernel::kernel;
-
-#[path = "mod.rs"]
-pub mod sim;
+pub mod action;
+pub mod adopt;
+pub mod campaign;
+pub mod certificates;
+pub mod client;
+pub mod clock;
+pub mod cluster;
+pub mod comparison;
+pub mod counts;
+pub mod cuts;
+pub mod disk;
+pub mod distance;
+pub mod drivers;
+pub mod frame;
+pub mod gateway;
+mod hashed;
+pub mod holders;
+pub mod host;
+pub mod lifecycle;
+pub mod network;
+pub mod oracle;
+pub mod paths;
+pub mod picture;
+pub mod plane;
+pub mod programs;
+pub mod queue;
+pub mod rest;
+pub mod rng;
+pub mod scenario;
+pub mod shrink;
+mod states;
+pub mod store;
+pub mod swarm;
+pub mod trace;
+pub mod trial;
+pub mod users;
+pub mod ways;
+pub mod world;
+pub mod writers;

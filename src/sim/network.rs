@@ -2,12 +2,13 @@
 //! message is dropped if its link is cut when it *arrives*, so a cut also loses the messages in
 //! flight.
 
+use std::collections::BTreeMap;
+
 use super::action::Frames;
 use super::cuts::Cuts;
 use super::frame::Kind;
 use super::queue::{MS, Micros, SECOND};
 use super::rng::Rng;
-use crate::kernel::domain::SortedMap;
 
 /// The delay, loss and duplication of all links.
 #[derive(Clone, Copy, Debug)]
@@ -68,11 +69,11 @@ pub struct Network {
     /// The current conditions.
     pub weather: Weather,
     /// The maximum extra delay of matching frames.
-    held: SortedMap<Frames, Micros>,
+    held: BTreeMap<Frames, Micros>,
     /// The loss of matching frames, per thousand.
-    lost: SortedMap<Frames, u32>,
+    lost: BTreeMap<Frames, u32>,
     /// The duplication of matching frames, per thousand, and the duplicate's maximum delay.
-    doubled: SortedMap<Frames, (u32, Micros)>,
+    doubled: BTreeMap<Frames, (u32, Micros)>,
     /// The cuts, indexed by sender and then receiver.
     cut: Vec<Vec<Cuts>>,
 }
@@ -82,9 +83,9 @@ impl Network {
     pub fn new(nodes: usize, weather: Weather) -> Self {
         Self {
             weather,
-            held: SortedMap::new(),
-            lost: SortedMap::new(),
-            doubled: SortedMap::new(),
+            held: BTreeMap::new(),
+            lost: BTreeMap::new(),
+            doubled: BTreeMap::new(),
             cut: vec![vec![Cuts::default(); nodes]; nodes],
         }
     }
@@ -231,7 +232,7 @@ impl Network {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::rng::Stream;
+    use crate::rng::Stream;
 
     #[test]
     fn only_degraded_network_loses_and_duplicates_messages() {

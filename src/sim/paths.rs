@@ -1,7 +1,9 @@
 //! The true state of the paths from users to the planes: through each gateway, and to each plane's
 //! address in DNS answers.
 
-use crate::kernel::domain::{GroupName, SortedMap, labelled};
+use std::collections::BTreeMap;
+
+use biplane_kernel::domain::{GroupName, labelled};
 
 /// The way in which users reach a plane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -29,7 +31,7 @@ labelled! {
 
 /// The paths that are not open, keyed by their intended plane.
 #[derive(Clone, Debug, Default)]
-pub struct Paths(SortedMap<(Via, usize), PathState>);
+pub struct Paths(BTreeMap<(Via, usize), PathState>);
 
 impl Paths {
     /// Changes one path.

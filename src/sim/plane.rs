@@ -1,19 +1,21 @@
 //! The two simulated planes, as health checks see them. Each service on each plane is up or fails
 //! in one of several ways, and each observer's link to each plane can be cut separately.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
+
+use biplane_kernel::domain::{
+    Endpoint, GroupName, ProbeFault, ProbeKind, ProbeOrder, ProbeTarget, ServiceName,
+};
+use biplane_kernel::health::Service;
+use biplane_kernel::ledger::Cluster;
 
 use super::cuts::Cuts;
 use super::gateway::Served;
 use super::paths::Paths;
 use super::queue::{MS, Micros};
-use crate::kernel::domain::{
-    Endpoint, GroupName, ProbeFault, ProbeKind, ProbeOrder, ProbeTarget, ServiceName, SortedMap,
-};
-use crate::kernel::health::Service;
-use crate::kernel::ledger::Cluster;
 
 /// The behaviour of a service on a plane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,8 +56,8 @@ pub enum Target {
 pub struct Planes {
     /// Maps whole checks to services, because services may share an endpoint, such as one
     /// Prometheus.
-    probes: SortedMap<Arc<ProbeTarget>, Target>,
-    endpoints: SortedMap<Endpoint, Target>,
+    probes: BTreeMap<Arc<ProbeTarget>, Target>,
+    endpoints: BTreeMap<Endpoint, Target>,
     names: Vec<ServiceName>,
     groups: Vec<Option<GroupName>>,
     critical: Vec<bool>,
@@ -87,8 +89,8 @@ pub enum Met {
 impl Planes {
     /// Creates planes with all services up and all links open.
     pub fn new(cluster: &Cluster) -> Self {
-        let mut probes = SortedMap::new();
-        let mut endpoints = SortedMap::new();
+        let mut probes = BTreeMap::new();
+        let mut endpoints = BTreeMap::new();
         for (service, settings) in cluster.services.values().enumerate() {
             for check in settings.checks.values() {
                 for (name, target) in &check.targets {
@@ -371,9 +373,10 @@ pub fn timeout_of(order: &ProbeOrder) -> Micros {
 
 #[cfg(test)]
 mod tests {
+    use biplane_kernel::domain::{DnsProbe, DnsType, ExecProbe, ProbeId, TlsProbe};
+
     use super::*;
-    use crate::kernel::domain::{DnsProbe, DnsType, ExecProbe, ProbeId, TlsProbe};
-    use crate::sim::cluster::{Shape, cluster};
+    use crate::cluster::{Shape, cluster};
 
     /// Returns a cluster in which the first check of each service has its own kind, but all share
     /// one endpoint.

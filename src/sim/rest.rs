@@ -1,15 +1,16 @@
 //! The liveness check. After the faults end, a quorum (the core) is healed and the other members
 //! stay broken. The cluster must then come to rest: converge, and finish all work in progress.
 
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::{DrillId, EvacuationId, GroupName, ShiftId, SwitchoverId};
+use biplane_kernel::ledger::{self, AlarmKind, Cluster, Mode};
+use biplane_kernel::policy::{Demand, Rule};
+use biplane_kernel::shift;
+use biplane_kernel::switchover::{Hooks, State, Switchover};
+
 use super::gateway::Gateway;
 use super::queue::{Micros, SECOND};
 use super::world::World;
-use crate::kernel::controller::View;
-use crate::kernel::domain::{DrillId, EvacuationId, GroupName, ShiftId, SwitchoverId};
-use crate::kernel::ledger::{self, AlarmKind, Cluster, Mode};
-use crate::kernel::policy::{Demand, Rule};
-use crate::kernel::shift;
-use crate::kernel::switchover::{Hooks, State, Switchover};
 
 /// Maximum difference between the applied indices of members at rest.
 pub const BEHIND: u64 = 64;

@@ -2,8 +2,11 @@
 //! older epoch than the newest it has accepted. This makes fencing safe despite pauses and late
 //! messages.
 
+use std::collections::BTreeMap;
+
+use biplane_kernel::domain::{Epoch, GroupName};
+
 use super::writers::Writers;
-use crate::kernel::domain::{Epoch, GroupName, SortedMap};
 
 /// The application writes of exclusive groups in a simulation.
 #[derive(Debug, Default)]
@@ -36,7 +39,7 @@ struct Newest {
 
 /// The store of all groups.
 #[derive(Debug, Default)]
-pub struct Store(SortedMap<GroupName, Newest>);
+pub struct Store(BTreeMap<GroupName, Newest>);
 
 impl Store {
     /// Accepts or refuses a write.
@@ -60,7 +63,7 @@ impl Store {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::cluster::group;
+    use crate::cluster::group;
 
     #[test]
     fn write_with_older_epoch_is_refused_from_any_plane() {

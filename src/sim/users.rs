@@ -1,10 +1,13 @@
 //! Simulates users who follow DNS. Resolvers query the nodes' servers and cache each answer for its
 //! TTL, and users go where the cached answer points.
 
+use std::collections::BTreeMap;
+
+use biplane_kernel::controller::Served;
+use biplane_kernel::domain::{Epoch, GroupName};
+use biplane_kernel::zone::{EPOCH_LABEL, EpochRecord};
+
 use super::queue::{Micros, SECOND};
-use crate::kernel::controller::Served;
-use crate::kernel::domain::{Epoch, GroupName, SortedMap};
-use crate::kernel::zone::{EPOCH_LABEL, EpochRecord};
 
 /// Number of resolvers.
 pub const RESOLVERS: usize = 2;
@@ -22,7 +25,7 @@ struct Kept {
 pub struct Resolver {
     /// The node whose server answered last.
     pub server: usize,
-    kept: SortedMap<GroupName, Kept>,
+    kept: BTreeMap<GroupName, Kept>,
 }
 
 /// A DNS server's answer.
@@ -41,7 +44,7 @@ pub enum Answer {
 impl Resolver {
     /// Creates a resolver with an empty cache.
     pub const fn new(server: usize) -> Self {
-        Self { server, kept: SortedMap::new() }
+        Self { server, kept: BTreeMap::new() }
     }
 
     /// Returns the cached plane of a group, unless the answer has expired.

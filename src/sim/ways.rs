@@ -99,8 +99,8 @@ impl Ways {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::queue::SECOND;
-    use crate::sim::rng::Stream;
+    use crate::queue::SECOND;
+    use crate::rng::Stream;
 
     #[test]
     fn degraded_link_loses_duplicates_and_delays_only_its_own_messages() {

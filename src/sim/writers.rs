@@ -1,14 +1,17 @@
 //! Infers from the observed writes on which planes an exclusive group is active.
 
+use std::collections::BTreeMap;
+
+use biplane_kernel::domain::GroupName;
+
 use super::queue::{MS, Micros};
-use crate::kernel::domain::{GroupName, SortedMap};
 
 /// A plane counts as idle after this long without a write.
 const PAUSE: Micros = 200 * MS;
 
 /// The time of the last write for each group and active plane.
 #[derive(Debug, Default)]
-pub struct Writers(SortedMap<(GroupName, usize), Micros>);
+pub struct Writers(BTreeMap<(GroupName, usize), Micros>);
 
 impl Writers {
     /// Records a write, and returns whether the plane was idle before.
@@ -34,7 +37,7 @@ impl Writers {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::cluster::group;
+    use crate::cluster::group;
 
     #[test]
     fn plane_becomes_idle_after_pause_without_writes() {

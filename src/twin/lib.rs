@@ -1,10 +1,19 @@
-//! Replays what a node has recorded. A crate of its own, so that the compiler keeps the floors apart.
+//! Replays a controller's journal in a second kernel (its "twin"), under the recorded policy or
+//! another one. Layer F8.
 
-use biplane_edge::edge;
-use biplane_kernel::kernel;
+#![allow(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "it reads files; the kernel inside gets its time from them"
+)]
+
+mod replay;
+mod report;
+mod run;
+pub mod what_if;
+
 #[cfg(test)]
-use biplane_runtime::runtime;
-use biplane_sim::sim;
+mod tests;
 
-#[path = "mod.rs"]
-pub mod twin;
+pub use replay::replay;
+pub use report::{Difference, Outcome, Report, SegmentReport, Told};

@@ -1,6 +1,7 @@
 //! Tests the example fencing scripts in `config/` against a fake management controller, hypervisor
 //! and network switch. Each fake can obey, lie, hang or act late.
 
+use std::collections::BTreeSet;
 use std::io::{Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::os::unix::fs::PermissionsExt;
@@ -10,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use biplane::edge::device::Devices;
 use biplane::kernel::controller::FenceOrder;
-use biplane::kernel::domain::{DeviceName, Epoch, GroupName, HostName, PlaneName, SortedSet};
+use biplane::kernel::domain::{DeviceName, Epoch, GroupName, HostName, PlaneName};
 
 /// A timeout that a script that succeeds at once meets on any machine.
 const LONG: Duration = Duration::from_secs(60);
@@ -140,7 +141,7 @@ const fn patience(manner: Manner) -> Duration {
 struct Api {
     /// The time from which the host is off.
     off: Option<Instant>,
-    asked: SortedSet<String>,
+    asked: BTreeSet<String>,
 }
 
 /// Starts a fake HTTP API that powers a host off, and returns its address and state. `state`

@@ -6,8 +6,8 @@
 use std::cell::Cell;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use biplane_kernel::kernel::mutants::{Mutant, plant, uproot, watch};
-use biplane_sim::sim::campaign::{Options, run_seed, spread};
+use biplane_kernel::mutants::{Mutant, plant, uproot, watch};
+use biplane_sim::campaign::{Options, run_seed, spread};
 
 /// The number of seeds per thread in a batch. All threads share the planted fault, so it can change
 /// only between batches.

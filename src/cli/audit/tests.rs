@@ -1,12 +1,12 @@
 //! Tests that verification detects every change to an exported audit log.
 
+use biplane_kernel::domain::WallTime;
+use biplane_kernel::ledger::{Audit, AuditRecord};
 use sha2::{Digest as _, Sha256};
 
 use super::file::{Sum, digits};
 use super::judge::FAULTS;
 use super::*;
-use crate::kernel::domain::WallTime;
-use crate::kernel::ledger::{Audit, AuditRecord};
 
 /// Builds the lines of an export with `count` entries.
 fn export(count: u64) -> Vec<String> {

@@ -1,17 +1,18 @@
 //! Fetches a history from Prometheus: the options, paging, and the mapping of series to services
 //! and planes.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use crate::backtest::{
+use biplane_backtest::{
     Figure, Figures, History, Labels, Planes, Points, Series, date_time, quoted,
 };
-use crate::cli::block_on;
-use crate::cli::exit::Failure;
-use crate::edge::identity::{read_token, webhook_tls};
-use crate::edge::probe::History as Server;
-use crate::kernel::domain::SortedMap;
+use biplane_edge::identity::{read_token, webhook_tls};
+use biplane_edge::probe::History as Server;
+
+use crate::block_on;
+use crate::exit::Failure;
 
 /// Maximum number of steps in a backtest that reads from Prometheus.
 const MAX_STEPS: u64 = 1_000_000;
@@ -93,13 +94,13 @@ fn parse_time(text: &str) -> Result<Time, &'static str> {
         .ok()
         .or_else(|| date_time(text).map(|second| second as u64));
     (at.map(Time::At)
-        .or_else(|| crate::config::duration(text).map(|span| Time::Before(span.as_secs()))))
+        .or_else(|| biplane_config::duration(text).map(|span| Time::Before(span.as_secs()))))
     .ok_or("write a time such as 2026-01-31T12:00:00Z, or a span such as 28d")
 }
 
 fn parse_step(text: &str) -> Result<u64, &'static str> {
     let step =
-        crate::config::duration(text).filter(|step| !step.is_zero() && step.subsec_nanos() == 0);
+        biplane_config::duration(text).filter(|step| !step.is_zero() && step.subsec_nanos() == 0);
     step.map(|step| step.as_secs()).ok_or("write whole seconds, such as 10s or 5m")
 }
 
@@ -115,7 +116,7 @@ fn plane_and_query(text: &str) -> (Option<&str>, &str) {
     }
 }
 
-type LabelSet = SortedMap<String, String>;
+type LabelSet = BTreeMap<String, String>;
 
 /// A Prometheus server and the time range to query.
 struct Session {
@@ -132,8 +133,8 @@ impl Session {
         &self,
         query: &str,
         may_be_empty: bool,
-    ) -> Result<SortedMap<LabelSet, Points>, Failure> {
-        let mut all: SortedMap<LabelSet, Points> = SortedMap::new();
+    ) -> Result<BTreeMap<LabelSet, Points>, Failure> {
+        let mut all: BTreeMap<LabelSet, Points> = BTreeMap::new();
         let (mut start, mut steps, mut values) = (self.from, FIRST_PAGE, 0);
         while start <= self.to {
             let end = self.to.min(start + (steps - 1) * self.step);
@@ -198,7 +199,7 @@ impl Source {
                 notes.push(format!("{} has no values in that time.", quoted(query)));
             }
         }
-        let mut rates: SortedMap<u64, f64> = SortedMap::new();
+        let mut rates: BTreeMap<u64, f64> = BTreeMap::new();
         if let Some(query) = &self.rate {
             for (second, rate) in session.series(query, false)?.into_values().flatten() {
                 *rates.entry(second as u64).or_default() += rate.max(0.0);

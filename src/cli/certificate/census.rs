@@ -1,15 +1,15 @@
 //! Collects from all controllers what they know about the certificates of each party (process or
 //! client). Also implements `biplane certificate list`.
 
+use biplane_edge::api::client::{ApiError, Census};
+use biplane_edge::api::{PartiesBody, Party, PartyKind};
+use biplane_edge::identity::{Fingerprint, OwnCertificate};
 use futures_util::future::join_all;
 
-use crate::cli::exit::{Exit, Failure};
-use crate::cli::reach::Reach;
-use crate::cli::render::Table;
-use crate::cli::{Context, block_on, print, print_json, say};
-use crate::edge::api::client::{ApiError, Census};
-use crate::edge::api::{PartiesBody, Party, PartyKind};
-use crate::edge::identity::{Fingerprint, OwnCertificate};
+use crate::exit::{Exit, Failure};
+use crate::reach::Reach;
+use crate::render::Table;
+use crate::{Context, block_on, print, print_json, say};
 
 /// The merged responses of the controllers.
 #[derive(Debug, Default)]
@@ -57,7 +57,7 @@ impl Survey {
 
 /// Returns the controllers that would reject the certificate `own`, or that its owner would reject.
 /// Empty if no controller responds.
-pub(in crate::cli) async fn strangers_to(reach: &Reach, own: &OwnCertificate) -> Vec<String> {
+pub(crate) async fn strangers_to(reach: &Reach, own: &OwnCertificate) -> Vec<String> {
     let Ok(survey) = Survey::take(reach).await else { return Vec::new() };
     let (signer, trusted) = (own.signer(), own.trust().fingerprints());
     let is_stranger = |party: &&Party| {

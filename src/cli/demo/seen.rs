@@ -1,9 +1,10 @@
 //! Checks on the status that the cluster itself reports. They do not replace the checks from
 //! outside.
 
+use biplane_kernel::controller::{Explanation, GroupStatus, Status};
+
 use super::super::reach::Reach;
 use super::ports::NODES;
-use crate::kernel::controller::{Explanation, GroupStatus, Status};
 
 /// Conditions (guards) that need not be met in a healthy cluster, and so are ignored.
 const NO_HINDRANCE: [&str; 3] = ["source", "mode", "sites"];
@@ -31,7 +32,7 @@ impl Look {
 
     /// Returns the leader's name.
     pub(super) fn leader(&self) -> Option<&str> {
-        self.status.leader.as_ref().map(crate::kernel::domain::MemberName::as_str)
+        self.status.leader.as_ref().map(biplane_kernel::domain::MemberName::as_str)
     }
 
     /// Describes the cluster's current decision about the group.
@@ -140,7 +141,7 @@ mod tests {
         for seen in bad.group.group.services[0].planes.values_mut() {
             seen.reports
                 .values_mut()
-                .for_each(|s| *s = crate::kernel::domain::HealthState::Unknown);
+                .for_each(|s| *s = biplane_kernel::domain::HealthState::Unknown);
         }
         assert!(bad.all_verdicts_are_up().unwrap_err().contains("unknown"));
     }

@@ -1,8 +1,9 @@
 //! Renders the lease of an exclusive group and its fencing as tables.
 
+use biplane_kernel::controller::{FencingRecord, HolderStatus, LeaseStatus};
+
 use super::super::render::Table;
 use super::{millis, yes_no};
-use crate::kernel::controller::{FencingRecord, HolderStatus, LeaseStatus};
 
 /// Tabulates the agents and gateways that hold the lease, or might still be active, with their
 /// fencing devices.

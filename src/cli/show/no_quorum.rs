@@ -1,7 +1,8 @@
 //! Renders the lines that `status` prints first if there is no quorum.
 
-use crate::cli::render::millis;
-use crate::kernel::controller::{MemberStatus, Status};
+use biplane_kernel::controller::{MemberStatus, Status};
+
+use crate::render::millis;
 
 /// Roles of controllers that are not participating: unreachable (`lost`) or detached (`apart`).
 const MISSING: [&str; 2] = ["lost", "apart"];

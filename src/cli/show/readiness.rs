@@ -1,9 +1,10 @@
 //! Pure functions that render readiness and verification for an 80-column terminal.
 
+use biplane_kernel::controller::{GroupStatus, Readiness, ReadinessCheck, ReadinessResult};
+use biplane_kernel::domain::Verification;
+
 use super::comparison::labelled;
-use crate::cli::render::{printable, wrapped};
-use crate::kernel::controller::{GroupStatus, Readiness, ReadinessCheck, ReadinessResult};
-use crate::kernel::domain::Verification;
+use crate::render::{printable, wrapped};
 
 /// Maximum number of groups that `status` names as not ready.
 const NOT_READY_SHOWN: usize = 5;
@@ -11,13 +12,13 @@ const NOT_READY_SHOWN: usize = 5;
 const INDENT: &str = "            ";
 
 /// Renders the output of `biplane ready GROUP`.
-pub(in crate::cli) fn one(readiness: &Readiness) -> String {
+pub(crate) fn one(readiness: &Readiness) -> String {
     headline(readiness) + &readiness.checks.iter().map(check).collect::<String>()
 }
 
 /// Renders the output of `biplane ready`. Groups that are not ready come last, so that they stay
 /// visible on a terminal.
-pub(in crate::cli) fn all(groups: &[Readiness]) -> String {
+pub(crate) fn all(groups: &[Readiness]) -> String {
     if let [only] = groups {
         return one(only);
     }
@@ -72,7 +73,7 @@ pub(super) fn totals(groups: &[GroupStatus]) -> String {
 }
 
 /// Renders the paths of a switchover that verification could not prove.
-pub(in crate::cli) fn unproven(verification: &Verification) -> String {
+pub(crate) fn unproven(verification: &Verification) -> String {
     verification.unproven.iter().map(|it| labelled("unproven", &it.to_string())).collect()
 }
 

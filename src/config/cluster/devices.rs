@@ -1,15 +1,18 @@
 //! Parses `[devices]`: the fencing devices, with the hosts that each cuts off and the exclusive
 //! groups that use it.
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use biplane_kernel::domain::{DeviceName, GroupName, HostName};
+use biplane_kernel::ledger::Device;
+
 use super::super::limits;
 use super::super::reader::Section;
 use super::groups::Groups;
 use super::named_sections;
-use crate::kernel::domain::{DeviceName, GroupName, HostName, SortedMap, SortedSet};
-use crate::kernel::ledger::Device;
 
-pub(super) fn read(top: &Section<'_>, groups: &Groups) -> SortedMap<DeviceName, Device> {
-    let mut all: SortedMap<DeviceName, Device> = SortedMap::new();
+pub(super) fn read(top: &Section<'_>, groups: &Groups) -> BTreeMap<DeviceName, Device> {
+    let mut all: BTreeMap<DeviceName, Device> = BTreeMap::new();
     for (name, section) in named_sections(top, "devices", DeviceName::new) {
         let hosts = hosts(&section, &all);
         let groups = served(&section, groups);
@@ -34,7 +37,7 @@ pub(super) fn read(top: &Section<'_>, groups: &Groups) -> SortedMap<DeviceName, 
 
 /// Reads the hosts of a device. A host may belong to only one device, because two devices would
 /// have to agree on the result.
-fn hosts(section: &Section<'_>, before: &SortedMap<DeviceName, Device>) -> SortedSet<HostName> {
+fn hosts(section: &Section<'_>, before: &BTreeMap<DeviceName, Device>) -> BTreeSet<HostName> {
     let list =
         section.list("hosts", "a list of the hosts that it cuts off, for example [\"db-1\"]");
     if section.is_empty("hosts") {
@@ -43,7 +46,7 @@ fn hosts(section: &Section<'_>, before: &SortedMap<DeviceName, Device>) -> Sorte
             "write the hosts of the agents and gateways, with the names from `host` in their files";
         section.fault(&place, "hosts", "has no hosts".to_owned(), write);
     }
-    let mut hosts = SortedSet::new();
+    let mut hosts = BTreeSet::new();
     for item in list {
         let host = match HostName::new(&item.value) {
             Ok(host) => host,
@@ -69,8 +72,8 @@ fn hosts(section: &Section<'_>, before: &SortedMap<DeviceName, Device>) -> Sorte
 }
 
 /// Reads the groups that use a device. They must be exclusive.
-fn served(section: &Section<'_>, groups: &Groups) -> SortedSet<GroupName> {
-    let mut served = SortedSet::new();
+fn served(section: &Section<'_>, groups: &Groups) -> BTreeSet<GroupName> {
+    let mut served = BTreeSet::new();
     for item in section.list("groups", "a list of exclusive groups, for example [\"ledger\"]") {
         let named = GroupName::new(&item.value).ok();
         let known = named.as_ref().and_then(|name| groups.sound.get(name));

@@ -1,12 +1,15 @@
 //! Parses the scheduled drills of a group, and its rules for aborting a drill.
 
+use std::collections::BTreeSet;
+
+use biplane_kernel::domain::{ProbeTarget, RuleName};
+use biplane_kernel::drill::{AbortRule, DrillKind, RegularDrill};
+use biplane_kernel::schedule::{Schedule, Window, Written, in_full};
+
 use super::super::host::endpoint;
 use super::super::limits;
 use super::super::reader::Section;
 use super::checks;
-use crate::kernel::domain::{ProbeTarget, RuleName, SortedSet};
-use crate::kernel::drill::{AbortRule, DrillKind, RegularDrill};
-use crate::kernel::schedule::{Schedule, Window, Written, in_full};
 
 /// Reads a group's `drill` table.
 pub(super) fn read(group: &Section<'_>) -> Option<RegularDrill> {
@@ -24,8 +27,8 @@ pub(super) fn read(group: &Section<'_>) -> Option<RegularDrill> {
 
 /// Reads the names of overridden safety rules. Their existence is checked later, when the rules are
 /// read.
-fn read_overrides(section: &Section<'_>) -> SortedSet<RuleName> {
-    let mut rules = SortedSet::new();
+fn read_overrides(section: &Section<'_>) -> BTreeSet<RuleName> {
+    let mut rules = BTreeSet::new();
     for item in section.list("override", "a list of safety rules, for example [\"db-first\"]") {
         match RuleName::new(&item.value) {
             Ok(rule) => {

@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use biplane_kernel::domain::{Endpoint, ProbeKind};
+use biplane_kernel::ledger::DoorCheck;
+
 use super::super::host::endpoint;
 use super::super::limits;
 use super::super::reader::Section;
 use super::checks;
-use crate::kernel::domain::{Endpoint, ProbeKind};
-use crate::kernel::ledger::DoorCheck;
 
 /// Default timeout for the check of a public endpoint. It exceeds that of a health check, because
 /// the path from outside is longer.

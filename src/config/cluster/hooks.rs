@@ -1,9 +1,10 @@
 //! Parses the hooks that a group's switchovers run.
 
+use biplane_kernel::switchover::{HookProgram, Hooks, Replication};
+
 use super::super::limits;
 use super::super::reader::Section;
 use super::checks::absolute;
-use crate::kernel::switchover::{HookProgram, Hooks, Replication};
 
 /// Reads a group's `hooks` and `replication` tables.
 pub(super) fn read(group: &Section<'_>, exclusive: bool) -> Hooks {

@@ -1,9 +1,10 @@
 //! Parses the lease settings of exclusive groups, and checks that their timing is consistent.
 
+use biplane_kernel::lease::{Enforcement, Exclusive, Pace, Terms};
+use biplane_kernel::ledger::Timing;
+
 use super::super::limits;
 use super::super::reader::Section;
-use crate::kernel::lease::{Enforcement, Exclusive, Pace, Terms};
-use crate::kernel::ledger::Timing;
 
 /// Reads a group's `kind` and its `lease` table. Returns `None` for a shared group.
 pub(super) fn read(group: &Section<'_>, timing: Option<&Timing>) -> Option<Exclusive> {

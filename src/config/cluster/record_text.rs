@@ -1,6 +1,6 @@
 //! Pure parsers for the data of one DNS record, as typed or pasted from a provider's control panel.
 
-use crate::kernel::zone::{Caa, DomainName, Mx, Srv};
+use biplane_kernel::zone::{Caa, DomainName, Mx, Srv};
 
 /// Maximum length of a name in a DNS record, without its final dot (RFC 1035, section 2.3.4).
 const NAME_LEN: usize = 253;
@@ -141,10 +141,10 @@ fn quoted(text: &str) -> Result<(String, &str), String> {
 
 #[cfg(test)]
 mod tests {
+    use biplane_kernel::zone::FixedData;
     use proptest::prelude::*;
 
     use super::*;
-    use crate::kernel::zone::FixedData;
 
     #[test]
     fn txt_is_parsed_literally_or_in_zone_file_syntax() {

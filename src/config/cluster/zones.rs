@@ -1,6 +1,12 @@
 //! Parses `[zones]`: the DNS zones that the controllers serve.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
+
+use biplane_kernel::domain::{GroupName, PlaneName};
+use biplane_kernel::zone::{
+    CutOff, DomainName, EPOCH_LABEL, Fixed, NameServer, Soa, ZoneName, ZoneSettings, is_under,
+};
 
 use super::super::limits::{self, NumberLimit};
 use super::super::reader::{Placed, Section};
@@ -9,18 +15,14 @@ use super::groups;
 use super::record_text::{is_meant_as_name, target};
 use super::records;
 use super::zone_rules::{self, Entry, Has};
-use crate::kernel::domain::{GroupName, PlaneName, SortedMap, SortedSet};
-use crate::kernel::zone::{
-    CutOff, DomainName, EPOCH_LABEL, Fixed, NameServer, Soa, ZoneName, ZoneSettings, is_under,
-};
 
 pub(super) fn read(
     top: &Section<'_>,
     planes: Option<&[PlaneName; 2]>,
     defaults: &Defaults<'_>,
-) -> SortedMap<String, ZoneSettings> {
-    let mut zones = SortedMap::new();
-    let mut entries = SortedMap::new();
+) -> BTreeMap<String, ZoneSettings> {
+    let mut zones = BTreeMap::new();
+    let mut entries = BTreeMap::new();
     let Some(mut all) = top.section("zones") else { return zones };
     for key in all.keys() {
         let Some(section) = all.named(&key) else { continue };
@@ -43,7 +45,7 @@ pub(super) fn read(
 
 /// Parses a domain name into lower case without a trailing dot. Labels have at most 63 octets, and
 /// the name leaves room for the epoch label within the limit of 253 (RFC 1035, section 2.3.4).
-pub(in crate::config) fn domain_name(text: &str) -> Result<DomainName, String> {
+pub(crate) fn domain_name(text: &str) -> Result<DomainName, String> {
     let name = text.strip_suffix('.').unwrap_or(text).to_ascii_lowercase();
     let label = |label: &str| {
         (1..=63).contains(&label.len())
@@ -176,7 +178,7 @@ fn read_names(
     entries: &mut Vec<Entry>,
 ) -> Vec<ZoneName> {
     let mut names: Vec<ZoneName> = Vec::new();
-    let mut seen = SortedSet::new();
+    let mut seen = BTreeSet::new();
     let Some(mut all) = section.section("names") else { return names };
     for key in all.keys() {
         let Some(entry) = all.named(&key) else { continue };
@@ -207,7 +209,7 @@ fn read_names(
 
 /// Parses the full name of an entry in a zone. A leading `*.` makes it a wildcard, and `@` is the
 /// apex.
-pub(in crate::config) fn name_inside(text: &str, origin: &str) -> Result<DomainName, String> {
+pub(crate) fn name_inside(text: &str, origin: &str) -> Result<DomainName, String> {
     if text == "@" {
         return Ok(origin.to_owned());
     }
@@ -239,7 +241,7 @@ fn check_name(
     text: &str,
     origin: &str,
     servers: &[NameServer],
-    seen: &mut SortedSet<String>,
+    seen: &mut BTreeSet<String>,
 ) -> Result<DomainName, String> {
     let name = name_inside(text, origin)?;
     if servers.iter().any(|server| server.name == name) {
@@ -254,8 +256,8 @@ fn check_name(
 /// The addresses or CNAME target of a name on each plane.
 #[derive(Default)]
 struct Targets {
-    addresses: SortedMap<PlaneName, Vec<IpAddr>>,
-    aliases: SortedMap<PlaneName, DomainName>,
+    addresses: BTreeMap<PlaneName, Vec<IpAddr>>,
+    aliases: BTreeMap<PlaneName, DomainName>,
 }
 
 /// Reads the addresses or the CNAME target of a name on each plane. A plane with neither would get
@@ -299,7 +301,7 @@ fn read_targets(
 fn hosts_of(entry: &Section<'_>, endpoints: &Endpoints, origin: &str) -> Targets {
     let mut targets = Targets::default();
     let write = "write PLANE = [\"ADDRESS\"] for each plane";
-    let hosts: SortedSet<_> = endpoints.values().map(|endpoint| &endpoint.host).collect();
+    let hosts: BTreeSet<_> = endpoints.values().map(|endpoint| &endpoint.host).collect();
     if hosts.len() == 1 {
         let what = "has no addresses, and its service has the same host on both planes: a DNS answer has no port, so it would move nobody";
         entry.fault(&entry.place, "", what.to_owned(), write);

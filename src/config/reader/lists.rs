@@ -2,19 +2,15 @@
 
 use std::ops::Range;
 
+use biplane_kernel::domain::nearest;
 use toml::Spanned;
 use toml::de::DeValue;
 
 use super::{Placed, Section};
-use crate::kernel::domain::nearest;
 
 impl Section<'_> {
     /// Reads the list of strings under a name from [`Self::keys`].
-    pub(in crate::config) fn named_list(
-        &self,
-        key: &Placed<String>,
-        write: &str,
-    ) -> Vec<Placed<String>> {
+    pub(crate) fn named_list(&self, key: &Placed<String>, write: &str) -> Vec<Placed<String>> {
         match self.table.get(key.value.as_str()) {
             Some(value) => self.as_list(&key.value, value, write),
             None => Vec::new(),
@@ -22,11 +18,7 @@ impl Section<'_> {
     }
 
     /// Like `named_list`, but also accepts a single string.
-    pub(in crate::config) fn named_texts(
-        &self,
-        key: &Placed<String>,
-        write: &str,
-    ) -> Vec<Placed<String>> {
+    pub(crate) fn named_texts(&self, key: &Placed<String>, write: &str) -> Vec<Placed<String>> {
         let value = self.table.get(key.value.as_str());
         match value.and_then(|value| Some((value.get_ref().as_str()?, value.span()))) {
             Some((text, place)) => vec![Placed { value: text.to_owned(), place }],
@@ -35,18 +27,18 @@ impl Section<'_> {
     }
 
     /// Reads an optional list of strings.
-    pub(in crate::config) fn list(&self, key: &'static str, write: &str) -> Vec<Placed<String>> {
+    pub(crate) fn list(&self, key: &'static str, write: &str) -> Vec<Placed<String>> {
         self.find(key).map_or_else(Vec::new, |value| self.as_list(key, value, write))
     }
 
     /// Returns whether the table has `key`, a name that the user chose. Unlike `has`, it does not
     /// mark the key as known.
-    pub(in crate::config) fn has_name(&self, key: &str) -> bool {
+    pub(crate) fn has_name(&self, key: &str) -> bool {
         self.table.get(key).is_some()
     }
 
     /// Returns whether `key` is absent or holds an empty list.
-    pub(in crate::config) fn is_empty(&self, key: &str) -> bool {
+    pub(crate) fn is_empty(&self, key: &str) -> bool {
         let value = self.table.get(key);
         value.is_none_or(|value| value.get_ref().as_array().is_some_and(|list| list.is_empty()))
     }
@@ -67,7 +59,7 @@ impl Section<'_> {
     }
 
     /// Reads an optional list of tables.
-    pub(in crate::config) fn tables(&self, key: &'static str) -> Vec<Self> {
+    pub(crate) fn tables(&self, key: &'static str) -> Vec<Self> {
         let Some(value) = self.find(key) else { return Vec::new() };
         let Some(array) = value.get_ref().as_array() else {
             self.wrong(key, value, "a list of tables, [[…]]");
@@ -82,7 +74,7 @@ impl Section<'_> {
 
     /// Reads the list of strings under each of the user-chosen `names`, with its position. Any key
     /// that is in neither `names` nor `beside` is an error.
-    pub(in crate::config) fn lists_by_name<'n>(
+    pub(crate) fn lists_by_name<'n>(
         &self,
         names: impl Iterator<Item = &'n str> + Clone,
         beside: &[&'n str],

@@ -1,11 +1,12 @@
 //! Tests every kind of health check, with its defaults and limits. The expected errors are in
 //! `tests/data/config/cluster-checks.txt`.
 
-use super::*;
-use crate::kernel::domain::{
+use biplane_kernel::domain::{
     BasicAuth, Decimal, DnsProbe, DnsType, ExecProbe, FieldValue, GrpcProbe, HttpProbe, ProbeKind,
     PrometheusProbe, RequestFields, TlsProbe,
 };
+
+use super::*;
 
 /// Parses the example with its `port` check replaced by `lines`.
 fn read(lines: &str) -> Result<ProbeKind, String> {

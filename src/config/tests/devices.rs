@@ -1,7 +1,8 @@
 //! Tests for fencing devices, in the cluster file and in `node.toml`.
 
+use biplane_kernel::domain::{DeviceName, GroupName};
+
 use super::*;
-use crate::kernel::domain::{DeviceName, GroupName};
 
 /// Parses the example with an exclusive group and these devices.
 fn with(lease: &str, devices: &str) -> Result<Checked, String> {

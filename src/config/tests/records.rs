@@ -1,7 +1,8 @@
 //! Tests for zones: fixed records, CNAME targets, wildcards and nested zones.
 
+use biplane_kernel::zone::{FixedData, ZoneSettings};
+
 use super::*;
-use crate::kernel::zone::{FixedData, ZoneSettings};
 
 const ZONE: &str = "gslb.example.com";
 

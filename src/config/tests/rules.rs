@@ -1,9 +1,10 @@
 //! Tests for the safety rules in the cluster file: their errors, and the rejection of rule sets
 //! that would trap a group.
 
+use biplane_kernel::domain::{GroupName, RuleName};
+use biplane_kernel::policy::Demand;
+
 use super::*;
-use crate::kernel::domain::{GroupName, RuleName};
-use crate::kernel::policy::Demand;
 
 /// Parses the example with a second group and these rules.
 fn with(rules: &str) -> Result<Checked, String> {

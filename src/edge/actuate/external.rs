@@ -1,17 +1,18 @@
 //! Targets implemented by a user's program or webhook. Both receive the same JSON, and exit codes
 //! and HTTP statuses map to the same results.
 
+use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
-use biplane_wire::Decode;
+use biplane_kernel::domain::{Epoch, whole_ms};
+use serde::Deserialize;
 use serde_json::json;
 
 use super::http::{Http, host_of};
 use super::interface::{Failure, Observed, Reply, Stamp, Target, Wanted, detail};
 use super::settings::Transport;
 use super::{command, disk};
-use crate::edge::notify::signature;
-use crate::kernel::domain::{Epoch, SortedMap, whole_ms};
+use crate::notify::signature;
 
 /// Minimum length of a webhook's secret.
 const SECRET_BYTES: usize = 16;
@@ -28,13 +29,13 @@ pub(super) struct External {
 }
 
 /// The response to `observe`.
-#[derive(Debug, Decode)]
+#[derive(Debug, Deserialize)]
 struct Shown {
     epoch: Option<Epoch>,
     owner: Option<String>,
     group: Option<String>,
     plane: Option<String>,
-    routes: Option<SortedMap<String, u64>>,
+    routes: Option<BTreeMap<String, u64>>,
 }
 
 impl External {
@@ -150,7 +151,7 @@ impl Target for External {
 mod tests {
     use super::super::interface::tests::wanted;
     use super::*;
-    use crate::edge::names::Names;
+    use crate::names::Names;
 
     #[test]
     fn observe_compares_weights_if_present_or_else_plane() {

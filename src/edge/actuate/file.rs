@@ -16,7 +16,7 @@ use super::interface::{Failure, Observed, Reply, Target, Wanted};
 use super::limits;
 use super::settings::FileSettings;
 use super::template::{Scope, Template};
-use crate::edge::names::Names;
+use crate::names::Names;
 
 /// A file target. It has no write precondition of its own.
 #[derive(Debug)]

@@ -4,8 +4,11 @@
 //! fails unless its values match exactly. Each batch deletes the stamp as it was read, which serves
 //! as the write precondition.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::SystemTime;
+
+use biplane_kernel::domain::WallTime;
 
 use super::addresses::record_type;
 use super::aws::{Credentials, Unsigned};
@@ -13,7 +16,6 @@ use super::http::{Http, Response, host_of};
 use super::interface::{Failure, Observed, Reply, Stamp, Target, Wanted};
 use super::settings::Route53Settings;
 use super::{limits, xml};
-use crate::kernel::domain::{SortedSet, WallTime};
 
 /// A Route 53 target.
 #[derive(Debug)]
@@ -30,7 +32,7 @@ struct RecordSet {
     identifier: String,
     weight: String,
     ttl: String,
-    values: SortedSet<String>,
+    values: BTreeSet<String>,
 }
 
 impl RecordSet {
@@ -107,7 +109,7 @@ impl Route53 {
         self.request("POST", "", body).await
     }
 
-    fn set(&self, kind: &str, values: SortedSet<String>) -> RecordSet {
+    fn set(&self, kind: &str, values: BTreeSet<String>) -> RecordSet {
         let ttl = self.settings.records.ttl.to_string();
         RecordSet { kind: kind.to_owned(), ttl, values, ..RecordSet::default() }
     }
@@ -115,8 +117,8 @@ impl Route53 {
     /// Returns the address records for a route. They are weighted only during a shift. A plane
     /// without traffic gets none, because Route 53 answers with a set of weight 0 if it is the only
     /// one of its type.
-    fn record_sets(&self, wanted: &Wanted) -> Result<SortedSet<RecordSet>, Failure> {
-        let (weighted, mut sets) = (wanted.serving().count() > 1, SortedSet::new());
+    fn record_sets(&self, wanted: &Wanted) -> Result<BTreeSet<RecordSet>, Failure> {
+        let (weighted, mut sets) = (wanted.serving().count() > 1, BTreeSet::new());
         for (plane, weight) in wanted.serving() {
             let addresses = self.settings.records.of(wanted, plane)?;
             for kind in addresses.iter().map(record_type) {
@@ -143,7 +145,7 @@ impl Route53 {
         if sets.iter().any(|set| xml::text(set, "Type") == "CNAME") {
             return Err(Failure::of_cname(name));
         }
-        let found: SortedSet<_> = sets.iter().map(|set| RecordSet::parse(set)).collect();
+        let found: BTreeSet<_> = sets.iter().map(|set| RecordSet::parse(set)).collect();
         let version = stamps.iter().chain(&sets).map(|set| format!("<Set>{set}</Set>")).collect();
         Ok(Observed { stamp, matches: found == self.record_sets(wanted)?, version })
     }

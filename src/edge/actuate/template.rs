@@ -6,10 +6,10 @@
 
 use std::path::Path;
 
+use biplane_kernel::domain::{PlaneName, nearest};
+
 use super::interface::{Failure, Wanted};
 use super::limits;
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::{PlaneName, nearest};
 
 const VARIABLES: [&str; 12] = [
     "address",
@@ -118,7 +118,7 @@ impl<'a> Scope<'a> {
             "slots" => {
                 // The standby plane takes the lowest slots, so a growing share moves no user back.
                 let mut serving: Vec<_> = wanted.serving().collect();
-                serving.order_by_key(|(plane, _)| **plane == wanted.plane);
+                serving.sort_by_key(|(plane, _)| **plane == wanted.plane);
                 let slots = |(plane, weight): (_, u8)| std::iter::repeat_n(plane, weight.into());
                 serving.into_iter().flat_map(slots).collect()
             }

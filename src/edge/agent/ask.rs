@@ -6,7 +6,7 @@ use std::convert::Infallible;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode, json};
+use biplane_kernel::domain::{Epoch, GroupName, HolderName, PlaneName};
 use bytes::Bytes;
 use http_body_util::Full;
 use hyper::body::Incoming;
@@ -14,20 +14,19 @@ use hyper::header::CONTENT_TYPE;
 use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
+use serde::{Deserialize, Serialize};
 use tokio::net::{TcpListener, UnixListener};
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
 use super::limits::{ASK_BYTES, ASK_PATIENCE, ASKERS};
 use super::watchdog::WatchdogState;
-use crate::edge::stream::Stream;
-use crate::edge::task;
-use crate::kernel::domain::{Epoch, GroupName, HolderName, PlaneName};
+use crate::stream::Stream;
 
 const PLAIN: &str = "text/plain; charset=utf-8";
 
 /// The response to `GET /may-act/GROUP`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MayAct {
     pub group: GroupName,
     /// The plane of this agent.
@@ -46,7 +45,7 @@ pub struct MayAct {
 }
 
 /// The response to `GET /ready/GROUP`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ready {
     pub group: GroupName,
     /// The plane of this agent.
@@ -59,7 +58,7 @@ pub struct Ready {
 }
 
 /// The response to `GET /status`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct AgentStatus {
     pub name: HolderName,
     pub plane: PlaneName,
@@ -75,7 +74,7 @@ pub struct AgentStatus {
 }
 
 /// The status of a watchdog device.
-#[derive(Clone, Debug, PartialEq, Eq, Encode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct WatchdogStatus {
     pub device: PathBuf,
     /// The timeout stated in the agent's configuration file.
@@ -84,7 +83,7 @@ pub struct WatchdogStatus {
 }
 
 /// The status of one group of an agent.
-#[derive(Clone, Debug, PartialEq, Eq, Encode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct GroupStatus {
     /// The same fields as in `GET /may-act/GROUP`.
     #[serde(flatten)]
@@ -146,7 +145,7 @@ pub async fn serve_unix(asked: Arc<dyn Asked>, listener: UnixListener, stop: Can
 fn serve_one(asked: &Arc<dyn Asked>, stream: Stream, room: &Arc<Semaphore>) {
     let Ok(permit) = Arc::clone(room).try_acquire_owned() else { return };
     let asked = Arc::clone(asked);
-    task::spawn(async move {
+    tokio::spawn(async move {
         let service = service_fn(|request| {
             let answer = answer(asked.as_ref(), &request);
             async { Ok::<_, Infallible>(answer) }
@@ -192,7 +191,7 @@ fn answer(asked: &dyn Asked, request: &Request<Incoming>) -> Response<Full<Bytes
 
 /// Builds a JSON response whose status also gives the result (200 or 503), for shell scripts and
 /// health checks.
-fn answer_of<T: Encode>(known: Option<T>, yes: impl Fn(&T) -> bool) -> Response<Full<Bytes>> {
+fn answer_of<T: Serialize>(known: Option<T>, yes: impl Fn(&T) -> bool) -> Response<Full<Bytes>> {
     match known {
         Some(said) if yes(&said) => json(StatusCode::OK, &said),
         Some(said) => json(StatusCode::SERVICE_UNAVAILABLE, &said),
@@ -200,8 +199,8 @@ fn answer_of<T: Encode>(known: Option<T>, yes: impl Fn(&T) -> bool) -> Response<
     }
 }
 
-fn json<T: Encode>(status: StatusCode, value: &T) -> Response<Full<Bytes>> {
-    let body = json::to_vec(value).expect("names, numbers and words are all JSON");
+fn json<T: Serialize>(status: StatusCode, value: &T) -> Response<Full<Bytes>> {
+    let body = serde_json::to_vec(value).expect("names, numbers and words are all JSON");
     typed(status, "application/json", body.into())
 }
 

@@ -4,23 +4,24 @@
 //! the next agent process has fenced it. The next process therefore kills the recorded hooks before
 //! it does anything else.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use biplane_wire::{Decode, Encode};
+use biplane_kernel::domain::GroupName;
+use biplane_kernel::lease::HookKind;
+use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use super::cgroup;
 use super::kept::{KeptError, put, read};
 use super::limits::{LEFT_LOOK, LEFT_PATIENCE};
 use super::process;
-use crate::kernel::domain::{GroupName, SortedMap};
-use crate::kernel::lease::HookKind;
 
 /// The file name in the agent's data directory.
 const NAME: &str = "running.json";
 
 /// The identity of a running hook's process.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct HookProcess {
     pub hook: HookKind,
@@ -73,7 +74,7 @@ pub struct LeftHook {
 #[derive(Debug)]
 pub struct Begun {
     dir: PathBuf,
-    held: SortedMap<GroupName, HookProcess>,
+    held: BTreeMap<GroupName, HookProcess>,
 }
 
 impl Begun {

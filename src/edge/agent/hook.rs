@@ -7,6 +7,7 @@
 
 use std::process::Stdio;
 
+use biplane_kernel::lease::HookKind;
 use rustix::fs::{Access, access};
 use tokio::io::AsyncWriteExt as _;
 use tokio::process::{Child, ChildStdin};
@@ -16,9 +17,7 @@ use super::begun::HookProcess;
 use super::cgroup::HookCgroup;
 use super::limits::{HOOK_GRACE, HOOK_WORDS};
 use super::process;
-use crate::edge::program::{Tail, command, describe};
-use crate::edge::task;
-use crate::kernel::lease::HookKind;
+use crate::program::{Tail, command, describe};
 
 /// A shell script that waits for a line and then executes the hook. If no line arrives, the agent
 /// has exited, and the script exits too. It unsets the variables that the shell adds to the
@@ -148,7 +147,7 @@ impl WaitingHook {
             // background, so that it delays nothing, especially not a fence.
             let mut gone = Box::pin(async move { child.wait().await });
             if tokio::time::timeout(HOOK_GRACE, &mut gone).await.is_err() {
-                task::spawn(gone);
+                tokio::spawn(gone);
             }
         }
         HookEnd { said: output.text(HOOK_GRACE).await, ..end }

@@ -4,17 +4,19 @@
 //! An epoch is written before the agent reports that the service has stopped. The directory is
 //! locked, so the running process knows that its predecessors have exited.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{File, OpenOptions};
 use std::io::{Read as _, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
-use biplane_wire::{Decode, Encode, json};
+use biplane_kernel::domain::{Epoch, GroupName};
+use biplane_kernel::lease::Run;
 use rustix::fs::{FlockOperation, flock};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 
 use super::limits::{KEPT_BYTES, RUNS_KEPT};
-use crate::kernel::domain::{Epoch, GroupName, SortedMap, SortedSet};
-use crate::kernel::lease::Run;
 
 /// The file name in the agent's data directory.
 const NAME: &str = "fenced.json";
@@ -38,12 +40,12 @@ pub enum KeptError {
 }
 
 /// The content of the file.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Held {
     /// The epoch up to which each group was fenced.
     #[serde(default)]
-    fenced: SortedMap<GroupName, Epoch>,
+    fenced: BTreeMap<GroupName, Epoch>,
     /// The processes that have used this directory and whose exit no controller has acknowledged.
     /// The last one is the running process.
     #[serde(default)]
@@ -96,8 +98,8 @@ impl Kept {
     ///
     /// # Errors
     /// Fails if the file cannot be written.
-    pub fn begin(&mut self, run: Run) -> Result<SortedSet<Run>, KeptError> {
-        let before: SortedSet<Run> = self.held.runs.iter().copied().collect();
+    pub fn begin(&mut self, run: Run) -> Result<BTreeSet<Run>, KeptError> {
+        let before: BTreeSet<Run> = self.held.runs.iter().copied().collect();
         self.change(|held| {
             // At the limit, retain the oldest: one of them may have held a lease, while the later
             // ones only tried to start.
@@ -112,7 +114,7 @@ impl Kept {
     /// # Errors
     /// Fails if the file cannot be written. The next process then reports them again, which is
     /// harmless.
-    pub fn answered(&mut self, runs: &SortedSet<Run>) -> Result<(), KeptError> {
+    pub fn answered(&mut self, runs: &BTreeSet<Run>) -> Result<(), KeptError> {
         self.change(|held| held.runs.retain(|run| !runs.contains(run)))
     }
 
@@ -150,7 +152,7 @@ impl Kept {
 /// # Errors
 /// Fails if the file cannot be read or parsed. `next` is appended to a parse error, and says what
 /// is then unknown and what the operator must check.
-pub(super) fn read<T: Decode>(file: &Path, next: &str) -> Result<Option<T>, KeptError> {
+pub(super) fn read<T: DeserializeOwned>(file: &Path, next: &str) -> Result<Option<T>, KeptError> {
     let fault = |why| KeptError::File { file: file.to_owned(), why };
     match File::open(file) {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
@@ -158,7 +160,7 @@ pub(super) fn read<T: Decode>(file: &Path, next: &str) -> Result<Option<T>, Kept
         Ok(opened) => {
             let mut text = String::new();
             opened.take(KEPT_BYTES).read_to_string(&mut text).map_err(fault)?;
-            json::from_str(&text).map(Some).map_err(|why| KeptError::Unreadable {
+            serde_json::from_str(&text).map(Some).map_err(|why| KeptError::Unreadable {
                 file: file.to_owned(),
                 why: format!("{why}; {next}"),
             })
@@ -170,10 +172,10 @@ pub(super) fn read<T: Decode>(file: &Path, next: &str) -> Result<Option<T>, Kept
 ///
 /// # Errors
 /// Fails on an I/O error. The file then has either its old content or the new one.
-pub(super) fn put<T: Encode>(dir: &Path, name: &str, held: &T) -> Result<(), KeptError> {
+pub(super) fn put<T: Serialize>(dir: &Path, name: &str, held: &T) -> Result<(), KeptError> {
     let (file, new) = (dir.join(name), dir.join(format!("{name}.new")));
     let written = || {
-        let bytes = json::to_vec(held)?;
+        let bytes = serde_json::to_vec(held)?;
         let mut options = OpenOptions::new();
         let mut to = options.write(true).create(true).truncate(true).mode(0o600).open(&new)?;
         to.write_all(&bytes)?;

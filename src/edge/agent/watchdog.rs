@@ -7,8 +7,8 @@ use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use biplane_wire::Encode;
 use rustix::fs::{OFlags, major, minor};
+use serde::Serialize;
 
 /// The reason why a watchdog device cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -31,7 +31,7 @@ pub enum WatchdogError {
 }
 
 /// The state of a watchdog device.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum WatchdogState {
     /// The timer is stopped.

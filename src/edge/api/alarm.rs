@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::Response;
-use biplane_wire::{Decode, Encode};
+use biplane_kernel::controller::Action;
+use biplane_kernel::domain::{AlarmId, AskId};
+use serde::{Deserialize, Serialize};
 
 use super::ApiState;
 use super::caller::Caller;
@@ -13,13 +15,11 @@ use super::extract::{Named, Payload, reason};
 use super::limits::BODY_BYTES;
 use super::problem::Problem;
 use super::read::{Seen, no_such};
-use crate::edge::schema::JsonSchema;
-use crate::kernel::controller::Action;
-use crate::kernel::domain::{AlarmId, AskId};
 
 /// Body of a request that takes only a reason, such as approving a request or acknowledging an
 /// alarm.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ReasonBody {
     /// The reason for the action, or what is being done about an alarm.

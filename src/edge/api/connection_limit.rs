@@ -1,17 +1,16 @@
 //! Connection limits. No single address may take all connections, and consoles have a separate
 //! pool.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use crate::kernel::domain::SortedMap;
-
 /// Connection counts by address. The map is bounded by the number of connections.
 #[derive(Debug, Default)]
 struct Crowd {
-    by_address: Mutex<SortedMap<IpAddr, usize>>,
+    by_address: Mutex<BTreeMap<IpAddr, usize>>,
 }
 
 /// One connection's share of its address's count, released on drop.

@@ -1,11 +1,16 @@
 //! `/v1/evacuations`: moves all groups off a plane.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
-use biplane_wire::{Decode, Encode};
+use biplane_kernel::controller::{Action, View};
+use biplane_kernel::domain::{EvacuationId, GroupName, PlaneName};
+use biplane_kernel::ledger::{self, RefusalReason};
+use biplane_kernel::switchover::Kind;
+use serde::{Deserialize, Serialize};
 
 use super::ApiState;
 use super::alarm::ReasonBody;
@@ -15,11 +20,6 @@ use super::extract::{Named, Payload, reason, within};
 use super::limits::BODY_BYTES;
 use super::problem::Problem;
 use super::read::{LAST, Seen, confirmed, no_such, no_such_plane};
-use crate::edge::schema::JsonSchema;
-use crate::kernel::controller::{Action, View};
-use crate::kernel::domain::{EvacuationId, GroupName, PlaneName, SortedMap, SortedSet};
-use crate::kernel::ledger::{self, RefusalReason};
-use crate::kernel::switchover::Kind;
 
 /// Default number of groups that leave a plane at a time in an evacuation.
 const AT_ONCE: u32 = 10;
@@ -27,12 +27,13 @@ const AT_ONCE: u32 = 10;
 const WARNINGS: usize = 100;
 
 /// Body of `POST /v1/planes/{name}/evacuate`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct EvacuateBody {
     /// The number of groups that move at a time. Defaults to 10; at most 500.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(range(min = 1, max = 500))]
+    #[cfg_attr(test, schemars(range(min = 1, max = 500)))]
     pub at_once: Option<u32>,
     /// Report what would happen, and change nothing.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -43,14 +44,15 @@ pub struct EvacuateBody {
 }
 
 /// The result of a dry run: the effect of an evacuation in the current state.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct EvacuationPlan {
     /// The plane that would be evacuated, and excluded as a target.
     pub plane: PlaneName,
     /// Groups that would leave the plane.
-    pub leave: SortedSet<GroupName>,
+    pub leave: BTreeSet<GroupName>,
     /// Groups that would stay, each with the reason.
-    pub stay: SortedMap<GroupName, String>,
+    pub stay: BTreeMap<GroupName, String>,
     /// Reasons why the evacuation cannot begin at present. Absent if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub obstacles: Vec<String>,
@@ -61,7 +63,8 @@ pub struct EvacuationPlan {
 }
 
 /// The response to an evacuation request that was logged.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct EvacuationBegun {
     /// The id of the evacuation.
     pub evacuation: EvacuationId,
@@ -117,7 +120,7 @@ fn plan(view: &View, plane: PlaneName) -> Result<EvacuationPlan, Problem> {
         return Err(no_such_plane(plane.as_str(), view.cluster.as_deref()));
     }
     let ledger = &view.ledger;
-    let (mut leave, mut stay) = (SortedSet::new(), SortedMap::new());
+    let (mut leave, mut stay) = (BTreeSet::new(), BTreeMap::new());
     let to = view.cluster.as_ref().and_then(|config| config.other_plane(&plane));
     for (group, why) in ledger::evacuation_plan(ledger, &plane) {
         match why.or_else(|| view.unreachable(&group, to?)) {

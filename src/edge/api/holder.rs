@@ -1,10 +1,15 @@
 //! Endpoints for the lease holders of exclusive groups: agents and gateways.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::Response;
-use biplane_wire::{Decode, Encode};
+use biplane_kernel::controller::Action;
+use biplane_kernel::domain::{Epoch, GroupName, HolderName, HostName, PlaneName};
+use biplane_kernel::lease::{Holder, Renewal, Run, Unwell};
+use biplane_kernel::ledger::RefusalReason;
+use serde::{Deserialize, Serialize};
 
 use super::ApiState;
 use super::alarm::ReasonBody;
@@ -13,16 +18,10 @@ use super::command::{command, reaches};
 use super::extract::{Named, Payload, reason};
 use super::limits::{BODY_BYTES, REPORT_BYTES};
 use super::problem::{Problem, ProblemKind};
-use crate::edge::schema::JsonSchema;
-use crate::kernel::controller::Action;
-use crate::kernel::domain::{
-    Epoch, GroupName, HolderName, HostName, PlaneName, SortedMap, SortedSet,
-};
-use crate::kernel::lease::{Holder, Renewal, Run, Unwell};
-use crate::kernel::ledger::RefusalReason;
 
 /// Body of `PUT /v1/holders/{name}/register`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct RegisterBody {
     /// The holder that sends the request.
@@ -30,13 +29,13 @@ pub struct RegisterBody {
     /// The host that the holder runs on, and that a fencing device would cut off.
     pub host: HostName,
     /// The planes for which it registers.
-    pub planes: SortedSet<PlaneName>,
+    pub planes: BTreeSet<PlaneName>,
     /// The groups for which it registers.
-    pub groups: SortedSet<GroupName>,
+    pub groups: BTreeSet<GroupName>,
     /// Earlier processes with the same name and data directory that have exited. The holder has
     /// stopped whatever they left running.
-    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-    pub after: SortedSet<Run>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub after: BTreeSet<Run>,
     /// Whether the holder is a gateway. On a plane that has agents, an agent must report that the
     /// service is running.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -44,38 +43,41 @@ pub struct RegisterBody {
 }
 
 /// Body of `PUT /v1/holders/{name}/started`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct StartedBody {
     /// The holder that sends the request.
     pub holder: Holder,
     /// The groups whose service it runs, each with the plane and the epoch.
-    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
-    pub acts: SortedMap<GroupName, (PlaneName, Epoch)>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub acts: BTreeMap<GroupName, (PlaneName, Epoch)>,
     /// The groups whose service it started and that are unhealthy.
-    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
-    pub unwell: SortedMap<GroupName, Unwell>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub unwell: BTreeMap<GroupName, Unwell>,
 }
 
 /// Body of `PUT /v1/holders/{name}/return`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ReturnBody {
     /// The holder that sends the request.
     pub holder: Holder,
     /// For each group, the log index of the fence for which the holder has stopped.
-    pub fences: SortedMap<GroupName, u64>,
+    pub fences: BTreeMap<GroupName, u64>,
     /// Earlier processes with the same name and data directory that have exited.
-    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-    pub after: SortedSet<Run>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub after: BTreeSet<Run>,
     /// Groups that this process has stopped for good because it is exiting. It requests no further
     /// lease for them, regardless of the current fence.
-    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-    pub resigns: SortedSet<GroupName>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub resigns: BTreeSet<GroupName>,
 }
 
 /// Body of `PUT /v1/holders/{name}/renew`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct RenewBody {
     /// One lease renewal for each group.
@@ -83,18 +85,19 @@ pub struct RenewBody {
 }
 
 /// The response to a holder's request about several groups.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct LeasesBody {
     /// The groups for which the request was refused, each with the reason.
-    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
-    pub refused: SortedMap<GroupName, String>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub refused: BTreeMap<GroupName, String>,
     /// The refused groups for which the holder is not registered. It must register again.
-    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-    pub unseated: SortedSet<GroupName>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub unseated: BTreeSet<GroupName>,
 }
 
-impl From<SortedMap<GroupName, RefusalReason>> for LeasesBody {
-    fn from(refused: SortedMap<GroupName, RefusalReason>) -> Self {
+impl From<BTreeMap<GroupName, RefusalReason>> for LeasesBody {
+    fn from(refused: BTreeMap<GroupName, RefusalReason>) -> Self {
         let unseated = refused.iter().filter(|(_, why)| why.is_unseated());
         let unseated = unseated.map(|(group, _)| group.clone()).collect();
         let refused = refused.into_iter().map(|(group, why)| (group, why.to_string())).collect();

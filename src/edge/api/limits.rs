@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::kernel::consensus::limits::PROPOSAL_BYTES;
+use biplane_kernel::consensus::limits::PROPOSAL_BYTES;
 
 /// The limits of one API server. A node runs with [`Limits::default`]; tests use smaller values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

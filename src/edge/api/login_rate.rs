@@ -1,11 +1,11 @@
 //! Rate limiting of failed logins by address, so that guessing tokens costs this node little.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
 use super::limits::{FAILED_LOGINS_WITHIN, KNOCKERS};
-use crate::kernel::domain::SortedMap;
 
 /// How to handle a failed login.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,7 +24,7 @@ pub(super) struct Knocks {
     /// The number of failures per address and time window that get a normal response.
     limit: u32,
     /// For each address, the number of failures and the start of its window.
-    seen: Mutex<SortedMap<IpAddr, (u32, Instant)>>,
+    seen: Mutex<BTreeMap<IpAddr, (u32, Instant)>>,
 }
 
 impl Knocks {

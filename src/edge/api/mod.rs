@@ -85,8 +85,9 @@ pub use shift::{ShiftBegun, ShiftBody};
 pub use token::{NewToken, TokenShown};
 pub use watch::RouteChange;
 
-use crate::edge::identity::{ApiTls, CompanyTls, Current};
-use crate::kernel::domain::{Principal, WallTime};
+use biplane_kernel::domain::{Principal, WallTime};
+
+use crate::identity::{ApiTls, CompanyTls, Current};
 
 /// Checks a token against this node's configuration file at the given time. Returns its owner, or
 /// the reason for rejection.

@@ -9,13 +9,13 @@ use axum::body::{Body, HttpBody};
 use axum::extract::Request;
 use axum::http::{HeaderMap, header};
 use axum::response::Response;
+use biplane_kernel::domain::Principal;
 use bytes::Bytes;
 use hyper::body::Frame;
 
 use super::ApiState;
 use super::admit::{Peer, authenticate};
 use super::parties::{PartyKind, Visit};
-use crate::kernel::domain::Principal;
 
 /// The credentials with which a streaming request was authenticated.
 pub(super) struct Leave {
@@ -90,12 +90,12 @@ impl HttpBody for Watched {
 
 #[cfg(test)]
 mod tests {
+    use biplane_kernel::domain::{AccessRole, PrincipalName};
     use tokio_util::sync::CancellationToken;
 
     use super::super::Limits;
     use super::super::tests::fixture::{Node, settings};
     use super::*;
-    use crate::kernel::domain::{AccessRole, PrincipalName};
 
     #[tokio::test]
     async fn only_credential_headers_are_retained() {

@@ -5,7 +5,11 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
-use biplane_wire::{Decode, Encode};
+use biplane_kernel::controller::{Action, ShiftRequest};
+use biplane_kernel::domain::{GroupName, ShiftId, whole_ms};
+use biplane_kernel::ledger::ShiftControl;
+use biplane_kernel::shift::limits;
+use serde::{Deserialize, Serialize};
 
 use super::ApiState;
 use super::alarm::ReasonBody;
@@ -16,14 +20,10 @@ use super::limits::BODY_BYTES;
 use super::listing::{Listing, Newest};
 use super::problem::{Problem, ProblemKind};
 use super::read::{LAST, Seen, confirmed, no_such, no_such_group};
-use crate::edge::schema::JsonSchema;
-use crate::kernel::controller::{Action, ShiftRequest};
-use crate::kernel::domain::{GroupName, ShiftId, whole_ms};
-use crate::kernel::ledger::ShiftControl;
-use crate::kernel::shift::limits;
 
 /// Body of `POST /v1/shifts`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ShiftBody {
     /// The group to shift.
@@ -31,21 +31,21 @@ pub struct ShiftBody {
     /// The percentage of users on the other plane at each step, in increasing order. After the last
     /// step, all users move. Defaults to 1, 5, 25 and 50.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(min = 1, max = 20), inner(range(min = 1, max = 99)))]
+    #[cfg_attr(test, schemars(length(min = 1, max = 20), inner(range(min = 1, max = 99))))]
     pub steps: Option<Vec<u8>>,
     /// Milliseconds for which the planes are compared at each step. Defaults to five minutes; at
     /// most a week.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(range(min = 1, max = 604_800_000_u64))]
+    #[cfg_attr(test, schemars(range(min = 1, max = 604_800_000_u64)))]
     pub bake_ms: Option<u64>,
     /// The number of connections that each plane must answer before a step ends. Defaults to 1,000.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(range(min = 500, max = 1_000_000))]
+    #[cfg_attr(test, schemars(range(min = 500, max = 1_000_000)))]
     pub answers: Option<u64>,
     /// More users move to the other plane only while it answers at least this share of connections
     /// successfully, in permille.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(range(min = 1, max = 1_000))]
+    #[cfg_attr(test, schemars(range(min = 1, max = 1_000)))]
     pub admit_permille: Option<u16>,
     /// Move all users back after the last step, even if it succeeded. This proves that the other
     /// plane can serve users.
@@ -60,7 +60,8 @@ pub struct ShiftBody {
 }
 
 /// The response to a shift request that was logged.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct ShiftBegun {
     /// The id of the shift. Its record has the outcome, which may be a refusal.
     pub shift: ShiftId,

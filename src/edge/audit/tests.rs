@@ -1,7 +1,8 @@
 //! Tests of the archive on a real disk: torn lines, gaps, damage and the size limit.
 
+use biplane_kernel::ledger::Audit;
+
 use super::*;
-use crate::kernel::ledger::Audit;
 
 /// Returns a chain of `count` entries, starting at index 1.
 fn chain(count: u64, size: usize) -> Vec<AuditRecord> {

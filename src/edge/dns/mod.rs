@@ -35,14 +35,15 @@ pub use tally::DnsCounters;
 pub use transfer::{Secondary, SecondaryAddress, Transfers, TsigKey};
 pub use withheld::{Pulse, Withheld};
 
-use crate::kernel::domain::SortedMap;
-use crate::kernel::zone::{CutOff, Zone};
+use std::collections::BTreeMap;
+
+use biplane_kernel::zone::{CutOff, Zone};
 
 /// The DNS data that a node serves.
 #[derive(Clone, Debug, Default)]
 pub struct Published {
     /// Zones by origin: lower case, no trailing dot.
-    pub zones: Arc<SortedMap<String, Arc<Zone>>>,
+    pub zones: Arc<BTreeMap<String, Arc<Zone>>>,
     /// Origins of zones that this node will serve, but whose records it does not know yet.
     pub awaited: Arc<[String]>,
     /// The time since which this node has been cut off from the quorum, if it is.

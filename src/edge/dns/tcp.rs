@@ -1,6 +1,7 @@
 //! DNS over TCP (RFC 7766). One thread serves a limited number of connections, each with a short
 //! timeout.
 
+use std::collections::BTreeMap;
 use std::net::{IpAddr, TcpListener};
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,8 +18,6 @@ use super::limits::{
 };
 use super::server::Shared;
 use super::transfer::answer_tcp;
-use crate::edge::task;
-use crate::kernel::domain::SortedMap;
 
 /// A connection counter. Each connection holds one clone, and [`ConnectionSlots`] holds another.
 type Seat = Arc<()>;
@@ -26,7 +25,7 @@ type Seat = Arc<()>;
 /// The number of connections, in total and by address.
 #[derive(Default)]
 struct ConnectionSlots {
-    by_address: SortedMap<IpAddr, Seat>,
+    by_address: BTreeMap<IpAddr, Seat>,
     all: Seat,
 }
 
@@ -72,7 +71,7 @@ pub(super) async fn serve(listener: TcpListener, shared: Arc<Shared>) {
             Ok((stream, peer)) => match seats.take(peer.ip().to_canonical()) {
                 Some(taken) => {
                     shared.tally.tcp_accepted.up();
-                    connections.spawn(task::boxed(converse(stream, taken, Arc::clone(&shared))));
+                    connections.spawn(converse(stream, taken, Arc::clone(&shared)));
                 }
                 None => {
                     shared.tally.tcp_turned_away.up();

@@ -1,17 +1,19 @@
 //! Zones that this server temporarily does not answer for, so that resolvers query another server.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
+use biplane_kernel::domain::whole_ms;
+
 use super::limits::PULSE_MISSED;
-use crate::kernel::domain::{SortedSet, whole_ms};
 
 /// The zones that get SERVFAIL.
 #[derive(Clone, Debug, Default)]
 pub struct Withheld {
     /// The origins of the withheld zones.
-    pub zones: Arc<SortedSet<String>>,
+    pub zones: Arc<BTreeSet<String>>,
     /// A heartbeat from the code that keeps the published zones current. `None` if resolvers have
     /// no other server to query.
     pub pulse: Option<Arc<Pulse>>,
@@ -64,7 +66,7 @@ mod tests {
     fn zones_are_withheld_by_name_or_after_missed_pulse() {
         let now = Instant::now();
         let pulse = Arc::new(Pulse::new(now));
-        let zones = Arc::new(SortedSet::from(["a.test".to_owned()]));
+        let zones = Arc::new(BTreeSet::from(["a.test".to_owned()]));
         let withheld = Withheld { zones, pulse: Some(Arc::clone(&pulse)) };
         assert!(withheld.holds("a.test", now) && !withheld.holds("b.test", now));
         let later = now + PULSE_MISSED + Duration::from_millis(2);

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use biplane_kernel::domain::WallTime;
 use rustls::ClientConfig;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use webpki::{EndEntityCert, Error, KeyUsage};
@@ -10,7 +11,6 @@ use webpki::{EndEntityCert, Error, KeyUsage};
 use super::pem::{certificate_ends, certificates, key};
 use super::tls::{self, ApiTls, MemberTls, TlsFiles};
 use super::{Fingerprint, IdentityError, Trust};
-use crate::kernel::domain::WallTime;
 
 /// The content of the three TLS files of a controller or an observer.
 #[derive(Debug, PartialEq, Eq)]

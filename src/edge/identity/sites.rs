@@ -1,8 +1,10 @@
 //! The certificates of a gateway's `http` listener. The name that a client asks for (SNI) selects
 //! one.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use biplane_kernel::domain::WallTime;
 use rustls::ServerConfig;
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
@@ -12,12 +14,11 @@ use super::IdentityError;
 use super::company::CompanyFiles;
 use super::pem::{certificate_ends, certificates, key};
 use super::tls::provider;
-use crate::kernel::domain::{SortedMap, WallTime};
 
 #[derive(Debug, Default)]
 struct ByName {
     /// The certificates by each of their names, in lower case. A wildcard keeps its `*`.
-    named: SortedMap<String, Arc<CertifiedKey>>,
+    named: BTreeMap<String, Arc<CertifiedKey>>,
     /// The default certificate, for all other names.
     first: Option<Arc<CertifiedKey>>,
 }

@@ -1,14 +1,15 @@
 //! Clients' API tokens. A token is shown once, and stored only as a hash.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
+use biplane_kernel::domain::bits::hex;
+use biplane_kernel::domain::{
+    AccessRole, GroupName, NoSuchRole, Principal, PrincipalName, WallTime,
+};
 use sha2::{Digest, Sha256};
 
 use super::IdentityError;
-use crate::kernel::domain::bits::hex;
-use crate::kernel::domain::{
-    AccessRole, GroupName, NoSuchRole, Principal, PrincipalName, SortedSet, WallTime,
-};
 
 /// The prefix of every token, so that operators and secret scanners recognise one.
 const PREFIX: &str = "bp_";
@@ -117,7 +118,7 @@ fn read_line(line: &str) -> Result<TokenEntry, String> {
         return Err("the hash is 64 hex digits, the SHA-256 of the token".to_owned());
     }
     let mut entry = TokenEntry {
-        principal: Principal { name, role, groups: SortedSet::new() },
+        principal: Principal { name, role, groups: BTreeSet::new() },
         hash: hash.to_ascii_lowercase(),
         expires: None,
     };

@@ -1,16 +1,16 @@
 //! The records in a journal segment.
 
-use biplane_wire::{Decode, Encode};
+use biplane_kernel::controller::{Boot, Controller, Input, OutputDigest, OutputKind};
+use biplane_kernel::domain::{Incarnation, MemberId, Moment, WallTime};
+use biplane_kernel::ledger::RULESET;
+use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 use super::limits;
-use crate::kernel::controller::{Boot, Controller, Input, OutputDigest, OutputKind};
-use crate::kernel::domain::{Incarnation, MemberId, Moment, WallTime};
-use crate::kernel::ledger::RULESET;
 
 /// Identifies the process and the time of a segment's inputs. It is JSON, so that any version can
 /// report a format that it cannot read.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Header {
     /// [`limits::FORMAT`] of the writer.
     pub format: u32,
@@ -34,7 +34,7 @@ pub struct Header {
 }
 
 /// Inputs that the journal does not hold.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Gap {
     /// The number of missing inputs.
     pub inputs: u64,
@@ -52,7 +52,7 @@ pub enum Beginning {
 }
 
 /// One input, and a fingerprint of its outputs.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Turn {
     /// The input's `now`, in microseconds after the previous turn. For the first turn, after the
     /// segment's beginning.
@@ -70,7 +70,7 @@ impl Turn {
 }
 
 /// A block of turns.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Turns {
     pub turns: Vec<Turn>,
     /// The digest of every output from the segment's beginning to the last of these turns.
@@ -79,7 +79,7 @@ pub struct Turns {
 
 /// The reason why a segment ends. A segment without an end is being written, or its writer was
 /// killed.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum End {
     /// The segment was full. The next one follows without a gap.

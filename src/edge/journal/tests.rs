@@ -3,9 +3,10 @@
 use std::fs;
 use std::path::Path;
 
+use biplane_kernel::domain::{Incarnation, MemberId};
+
 use super::limits::FILES;
 use super::{Header, Ring, find};
-use crate::kernel::domain::{Incarnation, MemberId};
 
 /// Creates `count` segments of incarnation 1. They are hard links to one empty file, which is fast.
 fn segments(dir: &Path, count: usize) {

@@ -1,8 +1,11 @@
 //! Serialises the operations on the packet filter: each `nft` run ends before the next one starts.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use biplane_kernel::domain::{Epoch, Moment, labelled};
+use biplane_kernel::lease::{Holder, Renewal};
 use tokio::sync::{mpsc, oneshot};
 
 use super::limits::{EARLY, GATE_ORDERS};
@@ -10,9 +13,6 @@ use super::pass::{GateSettings, Pass, Protocol, Way};
 use super::program::Nft;
 use super::slots::Slots;
 use super::text::{self, Number};
-use crate::edge::task;
-use crate::kernel::domain::{Epoch, Moment, SortedMap, SortedSet, labelled};
-use crate::kernel::lease::{Holder, Renewal};
 
 /// Reads the clock that leases are measured by.
 type Clock = Arc<dyn Fn() -> Moment + Send + Sync>;
@@ -63,7 +63,7 @@ impl std::fmt::Debug for KernelGate {
 /// The state of all ways, and whether the last update of the packet filter failed.
 #[derive(Debug, Default)]
 struct Ways {
-    all: SortedMap<Way, Known>,
+    all: BTreeMap<Way, Known>,
     failed: bool,
     failures: u64,
 }
@@ -109,7 +109,7 @@ impl KernelGate {
             ways: Arc::clone(&ways),
             clock: Arc::clone(&clock),
         };
-        task::spawn(worker.run(queue));
+        tokio::spawn(worker.run(queue));
         Self { orders, ways, clock }
     }
 
@@ -337,7 +337,7 @@ impl Worker {
 
     fn ungated(&self, renewals: Vec<Renewal>) -> Vec<Renewal> {
         let ways = locked(&self.ways);
-        let gated: SortedSet<&Way> = ways.all.keys().collect();
+        let gated: BTreeSet<&Way> = ways.all.keys().collect();
         let free =
             |renewal: &Renewal| !gated.contains(&(renewal.group.clone(), renewal.plane.clone()));
         renewals.into_iter().filter(free).collect()

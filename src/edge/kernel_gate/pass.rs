@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::num::NonZeroU16;
 use std::path::PathBuf;
 
-use crate::kernel::domain::{GroupName, PlaneName, labelled};
+use biplane_kernel::domain::{GroupName, PlaneName, labelled};
 
 /// The subject of a lease: a group on a plane.
 pub type Way = (GroupName, PlaneName);

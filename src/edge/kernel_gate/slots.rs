@@ -1,8 +1,9 @@
 //! Tracks the renewal that each slot of a way is armed for. The packet filter's elements may expire
 //! earlier than recorded here, but never later.
 
+use biplane_kernel::domain::Moment;
+
 use super::limits::SLOTS;
-use crate::kernel::domain::Moment;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Slot {

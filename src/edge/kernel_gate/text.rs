@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use super::limits::SLOTS;
 use super::pass::{Pass, Protocol};
-use crate::kernel::domain::Order as _;
 
 /// The index of a way within its process, which is used in the names of its sets and chains.
 pub(super) type Number = usize;
@@ -41,7 +40,7 @@ pub(super) fn make(own: &str, passes: &[(Number, Pass)], left: &[&str]) -> Strin
     // Writing to a `String` cannot fail, so the results are ignored here and below.
     let mut text = format!("add table inet {own}\ndelete table inet {own}\ntable inet {own} {{\n");
     let mut ways: Vec<Number> = passes.iter().map(|(way, _)| *way).collect();
-    ways.order();
+    ways.sort();
     ways.dedup();
     for way in ways {
         for slot in 0..SLOTS {

@@ -10,7 +10,6 @@ use tokio::time::{MissedTickBehavior, interval};
 
 use super::Names;
 use super::limits;
-use crate::edge::task;
 
 /// Names with their addresses.
 pub(super) type Known = Vec<(String, Vec<IpAddr>)>;
@@ -41,7 +40,7 @@ impl Names {
                 let (file, text) = (file.clone(), written(&known));
                 // A failed write is retried at the next tick, since a full disk may have room
                 // again.
-                let done = task::spawn_blocking(move || write(&file, &text)).await;
+                let done = tokio::task::spawn_blocking(move || write(&file, &text)).await;
                 if matches!(done, Ok(Ok(()))) {
                     kept = known;
                 }

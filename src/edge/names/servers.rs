@@ -1,5 +1,6 @@
 //! Queries this host's name servers, and tracks which of them respond.
 
+use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -17,8 +18,6 @@ use tokio::time::{Instant, sleep_until, timeout};
 use super::exchange::{self, Octets, exchange};
 use super::limits;
 use super::resolv::ResolvConf;
-use crate::edge::task;
-use crate::kernel::domain::SortedMap;
 
 /// The name servers. They are queried in file order, but one that timed out comes last until it
 /// responds again.
@@ -87,7 +86,7 @@ impl Servers {
             // The task continues even if another server was faster, to learn whether this one
             // responds.
             let place = Arc::clone(place);
-            let asked = task::spawn(async move {
+            let asked = tokio::spawn(async move {
                 let said = server.ask(&query, by_tcp).await;
                 server.answered(!matches!(said, Said::Unknown { silent: true, .. }));
                 drop(place);
@@ -147,8 +146,8 @@ struct Round {
     /// Whether silent servers that rank before a negative answer are queried too. For IPv6
     /// addresses, which most names do not have, that would only cost time.
     thorough: bool,
-    asked: SortedMap<usize, Instant>,
-    said: SortedMap<usize, Said>,
+    asked: BTreeMap<usize, Instant>,
+    said: BTreeMap<usize, Said>,
 }
 
 impl Round {
@@ -157,7 +156,7 @@ impl Round {
             let away = server.away().is_some();
             (server, away)
         });
-        let (asked, said) = (SortedMap::new(), SortedMap::new());
+        let (asked, said) = (BTreeMap::new(), BTreeMap::new());
         Self { servers: servers.collect(), thorough, asked, said }
     }
 

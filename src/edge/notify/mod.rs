@@ -21,14 +21,15 @@ pub use format::{TemplateError, check_template};
 pub use sign::signature;
 pub use webhook::{Address, AddressError};
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
+use biplane_kernel::domain::{EventId, NotifyName};
+use biplane_kernel::ledger::{Format, Notify, NotifyKind};
 use rustls::ClientConfig;
 
-use crate::edge::names::Names;
-use crate::kernel::domain::{EventId, NotifyName, SortedMap};
-use crate::kernel::ledger::{Format, Notify, NotifyKind};
+use crate::names::Names;
 
 /// Limits of notifications.
 pub mod limits {
@@ -133,7 +134,7 @@ pub struct Told {
 /// Delivers notifications to webhooks and programs.
 #[derive(Clone, Debug, Default)]
 pub struct Notifier {
-    local: Arc<SortedMap<NotifyName, Local>>,
+    local: Arc<BTreeMap<NotifyName, Local>>,
     /// The defaults for receivers without local settings. Third-party formats need no secret.
     others: Arc<Local>,
     names: Names,
@@ -141,7 +142,7 @@ pub struct Notifier {
 
 impl Notifier {
     /// Creates a notifier with this node's local settings for each receiver.
-    pub fn new(local: SortedMap<NotifyName, Local>) -> Self {
+    pub fn new(local: BTreeMap<NotifyName, Local>) -> Self {
         Self { local: Arc::new(local), others: Arc::default(), names: Names::of_system() }
     }
 

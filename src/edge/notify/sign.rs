@@ -1,9 +1,8 @@
 //! The signature of a webhook's body.
 
+use biplane_kernel::domain::bits::hex;
 use hmac::{Hmac, Mac as _};
 use sha2::Sha256;
-
-use crate::kernel::domain::bits::hex;
 
 /// Returns `t=SECONDS,v1=HEX`, with HMAC-SHA-256 over `SECONDS.BODY`. Neither part can be altered,
 /// so a receiver can recognise an old message.

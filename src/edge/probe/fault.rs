@@ -2,11 +2,11 @@
 
 use std::io;
 
+use biplane_kernel::domain::ProbeFault;
 use rustix::io::Errno;
 
 use super::limits;
-use crate::edge::names::{self, NameFault};
-use crate::kernel::domain::ProbeFault;
+use crate::names::{self, NameFault};
 
 /// Truncates a text and replaces its control characters, so that a hostile target can neither flood
 /// the log nor control a terminal.

@@ -1,18 +1,18 @@
 //! A cache of the local files that checks refer to: secrets and CA certificates. A file that
 //! changes is read again.
 
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Read as _};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use biplane_kernel::domain::ProbeFault;
 use tokio::time::Instant;
 
 use super::fault::short;
 use super::limits;
-use crate::edge::task;
-use crate::kernel::domain::{ProbeFault, SortedMap};
 
 /// The purpose for which a file is read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -47,7 +47,7 @@ struct Known {
     content: Option<Result<Arc<[u8]>, String>>,
 }
 
-type Shelf = SortedMap<(Use, String), Arc<tokio::sync::Mutex<Known>>>;
+type Shelf = BTreeMap<(Use, String), Arc<tokio::sync::Mutex<Known>>>;
 
 /// The file cache.
 #[derive(Debug)]
@@ -71,7 +71,7 @@ impl Files {
         if known.looked.is_none_or(|looked| looked.elapsed() >= limits::FILE_AGE) {
             let (dirs, path, stamp) = (Arc::clone(&self.dirs), path.to_owned(), known.stamp);
             let look = move || look(kind, &dirs, Path::new(&path), stamp);
-            let found = task::spawn_blocking(look).await;
+            let found = tokio::task::spawn_blocking(look).await;
             match found.map_err(|error| ProbeFault::NotProbed(short(error)))? {
                 Ok(None) => {}
                 Ok(Some((stamp, content))) => {

@@ -4,6 +4,7 @@
 //! The request and the response have one field each, so this module encodes and decodes them
 //! itself, with size limits.
 
+use biplane_kernel::domain::{Endpoint, GrpcProbe, ProbeFault, ProbeTimings};
 use bytes::{BufMut as _, Bytes, BytesMut};
 use h2::{RecvStream, client};
 use hyper::header::{CONTENT_TYPE, HeaderMap, USER_AGENT};
@@ -14,7 +15,6 @@ use tokio::time::Instant;
 use super::fault::{self, short};
 use super::http::{AGENT, authority};
 use super::limits;
-use crate::kernel::domain::{Endpoint, GrpcProbe, ProbeFault, ProbeTimings};
 
 const METHOD: &str = "/grpc.health.v1.Health/Check";
 /// Length of the prefix of a gRPC message, in bytes: the compression flag and the message length.

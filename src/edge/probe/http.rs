@@ -1,6 +1,7 @@
 //! The HTTP probe: builds one GET request for a dedicated connection and checks the response.
 //! `http1` and `http2` implement the transport.
 
+use biplane_kernel::domain::{Endpoint, HttpProbe, ProbeFault};
 use hyper::Request;
 use hyper::header::{
     ACCEPT, ACCEPT_ENCODING, CONNECTION, HOST, HeaderMap, HeaderValue, USER_AGENT,
@@ -10,7 +11,6 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use super::fault::short;
 use super::progress::Progress;
 use super::{http1, http2};
-use crate::kernel::domain::{Endpoint, HttpProbe, ProbeFault};
 
 /// The `User-Agent` that identifies probes in the target's logs.
 pub(super) const AGENT: &str = concat!("biplane-probe/", env!("CARGO_PKG_VERSION"));

@@ -5,6 +5,7 @@
 //! This parser accepts bare line feeds, unusual `Content-Length` values and a response that ends
 //! when the connection closes.
 
+use biplane_kernel::domain::ProbeFault;
 use bytes::{Buf as _, BytesMut};
 use hyper::header::{CONTENT_LENGTH, HeaderMap, HeaderName, HeaderValue, TRANSFER_ENCODING};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
@@ -14,7 +15,6 @@ use super::fault::{self, short};
 use super::http::{Body, Head, Question};
 use super::limits;
 use super::progress::{Progress, Stage};
-use crate::kernel::domain::ProbeFault;
 
 /// The first bytes of an HTTP/1 response.
 const VERSION: &[u8] = b"HTTP/";

@@ -1,5 +1,6 @@
 //! Sends one GET request over HTTP/2 (RFC 9113).
 
+use biplane_kernel::domain::ProbeFault;
 use bytes::Bytes;
 use h2::client;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -9,7 +10,6 @@ use super::fault;
 use super::http::{Body, Head, Question};
 use super::limits;
 use super::progress::{Progress, Stage};
-use crate::kernel::domain::ProbeFault;
 
 /// Sends a request and reads the response. If `judge_head` rejects the head, the body is not read.
 /// The connection is driven by this future, not by a task, so dropping the future closes the

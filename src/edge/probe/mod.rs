@@ -1,5 +1,4 @@
-//! Health checks (probes): runs a [`crate::kernel::domain::ProbeOrder`] on real sockets and reports
-//! the result.
+//! Probing: carries out a [`biplane_kernel::domain::ProbeOrder`] on real sockets and says what came of it.
 //!
 //! A failure caused by this node (out of sockets, no name server, not scheduled in time) is
 //! `NotProbed`, so that an unhealthy observer does not report its targets as unhealthy.

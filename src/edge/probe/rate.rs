@@ -3,7 +3,7 @@
 use std::sync::Mutex;
 use std::time::Duration;
 
-use crate::kernel::domain::Moment;
+use biplane_kernel::domain::Moment;
 
 /// A rate limiter that allows a burst of one second's quota after an idle second.
 #[derive(Debug)]

@@ -1,10 +1,10 @@
 //! Builds the configured request headers of a check, and redacts their secrets from fault messages.
 
+use biplane_kernel::domain::{BasicAuth, FieldValue, ProbeFault, RequestFields, base64};
 use hyper::header::{AUTHORIZATION, HeaderMap, HeaderName, HeaderValue};
 
 use super::fault::short;
 use super::files::{Files, Use};
-use crate::kernel::domain::{BasicAuth, FieldValue, ProbeFault, RequestFields, base64};
 
 /// The configured headers of a request, and the secrets in them.
 #[derive(Debug, Default)]

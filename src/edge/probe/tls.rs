@@ -1,7 +1,9 @@
 //! TLS client configurations for probes, with or without certificate verification.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use biplane_kernel::domain::{Endpoint, ProbeFault};
 use rustls::client::danger::ServerCertVerifier;
 use rustls::crypto::ring;
 use rustls::pki_types::ServerName;
@@ -14,7 +16,6 @@ use super::fault::{self, short};
 use super::files::{Files, Use};
 use super::limits;
 use super::verify::{Anybody, Authorities};
-use crate::kernel::domain::{Endpoint, ProbeFault, SortedMap};
 
 /// The locations of the system's CA bundle on common distributions.
 const SYSTEM_ROOTS: [&str; 4] = [
@@ -63,7 +64,7 @@ struct Made {
 #[derive(Default)]
 pub(super) struct Tls {
     given: Option<Arc<RootCertStore>>,
-    made: Mutex<SortedMap<(Whose, Protocol), Made>>,
+    made: Mutex<BTreeMap<(Whose, Protocol), Made>>,
 }
 
 impl Tls {
@@ -72,8 +73,7 @@ impl Tls {
         Self { given: roots, ..Self::default() }
     }
 
-    /// Loads the authorities that a check trusts. `ca` has the same meaning as in
-    /// [`crate::kernel::domain::HttpProbe`].
+    /// Whom a check trusts: `ca` is as [`biplane_kernel::domain::HttpProbe`] has it.
     pub(super) async fn trust(
         &self,
         files: &Files,

@@ -10,11 +10,11 @@ use std::pin::pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use biplane_kernel::domain::RoundTrip;
+use biplane_kernel::health::limits::TRAVEL;
 use tokio::time::{Instant, timeout_at};
 
 use super::limits::FIRST_FLIGHT_BYTES;
-use crate::kernel::domain::RoundTrip;
-use crate::kernel::health::limits::TRAVEL;
 
 /// The travel allowance of one probe. The probe's steps extend it, and its timer reads it.
 #[derive(Clone, Debug, Default)]

@@ -5,8 +5,11 @@
 //! therefore contains the epoch of each route, and a controller with an older epoch refuses the
 //! request.
 
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
+use biplane_kernel::domain::Epoch;
+use biplane_kernel::ledger::GatewayRoute;
 use futures_util::future::try_join_all;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -15,9 +18,7 @@ use tokio::time::Instant;
 use super::http::Refusal;
 use super::limits::{MAX_RESOURCES, RESOLVE_WAIT};
 use super::table::{Placement, Table};
-use crate::edge::names::Names;
-use crate::kernel::domain::{Epoch, SortedSet};
-use crate::kernel::ledger::GatewayRoute;
+use crate::names::Names;
 
 const ASSIGNMENT: &str = "type.googleapis.com/envoy.config.endpoint.v3.ClusterLoadAssignment";
 
@@ -28,7 +29,7 @@ pub(super) struct Request {
     #[serde(default, alias = "versionInfo")]
     version_info: String,
     #[serde(default, alias = "resourceNames")]
-    resource_names: SortedSet<String>,
+    resource_names: BTreeSet<String>,
 }
 
 impl Request {

@@ -1,5 +1,6 @@
 //! The listeners of the pull interfaces, and the state from which they respond.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -19,9 +20,7 @@ use super::limits::{
 use super::standing::Standing;
 use super::table::Table;
 use super::{agent, http};
-use crate::edge::names::Names;
-use crate::edge::task;
-use crate::kernel::domain::SortedMap;
+use crate::names::Names;
 
 /// A predicate that decides whether a client address may connect.
 pub type Allows = Box<dyn Fn(IpAddr) -> bool + Send + Sync>;
@@ -100,7 +99,7 @@ impl Interfaces {
     {
         // Each connection holds a clone of its address's `Arc`, so the strong count tracks the
         // connections.
-        let mut clients: SortedMap<IpAddr, Arc<()>> = SortedMap::new();
+        let mut clients: BTreeMap<IpAddr, Arc<()>> = BTreeMap::new();
         let mut connections = JoinSet::new();
         let mut refusals = Refusals::new();
         loop {
@@ -129,11 +128,11 @@ impl Interfaces {
                 continue;
             }
             let conversation = timeout(CONNECTION_LIFE, converse(Arc::clone(&self), stream));
-            connections.spawn(task::boxed(async move {
+            connections.spawn(async move {
                 // On timeout the connection is closed.
                 let _ = conversation.await;
                 drop(open);
-            }));
+            });
         }
     }
 

@@ -1,21 +1,23 @@
 //! Traefik's HTTP provider: serves each route as a weighted HTTP service, a weighted TCP service,
 //! and a middleware that adds its epoch.
 
+use std::collections::BTreeSet;
+
+use biplane_kernel::domain::{Endpoint, ServiceName};
+use biplane_kernel::ledger::GatewayRoute;
 use serde_json::{Map, Value, json};
 
 use super::http::Refusal;
 use super::server::{Known, STALE};
 use super::table::Placement;
-use crate::kernel::domain::{Endpoint, ServiceName, SortedSet};
-use crate::kernel::ledger::GatewayRoute;
 
 /// The query parameters of the provider URL.
 #[derive(Debug, Default)]
 pub(super) struct Options {
     /// The routes to serve. Empty means all.
-    routes: SortedSet<String>,
+    routes: BTreeSet<String>,
     /// Routes whose upstreams use HTTPS on a port other than 443.
-    https: SortedSet<String>,
+    https: BTreeSet<String>,
     /// The `serversTransport` of the HTTP services.
     transport: Option<String>,
     /// Whether to serve routes that may be outdated instead of refusing.

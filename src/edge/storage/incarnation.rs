@@ -6,8 +6,9 @@ use std::io::{self, Read as _, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::Path;
 
+use biplane_kernel::domain::Incarnation;
+
 use super::error::StoreError;
-use crate::kernel::domain::Incarnation;
 
 /// The name of the file that holds the number.
 const FILE: &str = "incarnation";

@@ -3,9 +3,10 @@
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use biplane_kernel::consensus::{PersistBatch, Recovered};
+
 use super::Store;
 use super::error::StoreError;
-use crate::kernel::consensus::{PersistBatch, Recovered};
 
 /// An in-memory store. Clones share the durable state, so a clone represents the same disk after a
 /// restart.

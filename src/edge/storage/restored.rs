@@ -3,13 +3,14 @@
 
 use std::path::Path;
 
+use biplane_kernel::consensus::{HardState, Membership, PersistBatch, SnapshotRecord};
+use biplane_kernel::domain::Lineage;
+use biplane_kernel::ledger::Ledger;
+
 use super::Store as _;
 use super::birth::open_dir;
 use super::error::StoreError;
 use super::redb_store::{Identity, RedbStore};
-use crate::kernel::consensus::{HardState, Membership, PersistBatch, SnapshotRecord};
-use crate::kernel::domain::Lineage;
-use crate::kernel::ledger::Ledger;
 
 /// The prefix of the lineage field in a birth token.
 const LINEAGE: &str = "lineage=";
@@ -56,9 +57,10 @@ pub fn restore_dir(dir: &Path, identity: &Identity, ledger: &Ledger) -> Result<(
 
 #[cfg(test)]
 mod tests {
+    use biplane_kernel::domain::MemberId;
+
     use super::super::{BIRTH_TOKEN_FILE, Survivor, birth_token};
     use super::*;
-    use crate::kernel::domain::MemberId;
 
     #[test]
     fn restored_store_keeps_lineage_and_state_and_refuses_start_once_sealed() {

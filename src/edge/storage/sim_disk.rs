@@ -4,9 +4,8 @@
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use biplane_kernel::domain::bits::next_splitmix;
 use redb::StorageBackend;
-
-use crate::kernel::domain::bits::next_splitmix;
 
 /// Size of a simulated sector, in bytes. A crash tears writes only at sector boundaries.
 const SECTOR: usize = 512;

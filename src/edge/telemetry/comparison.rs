@@ -1,11 +1,12 @@
 //! Exports the plane comparison as gauges.
 
+use biplane_kernel::controller::{ComparisonResult, GroupComparison, ServiceMeasured};
+
 use super::names::{
     COMPARISON_CAPACITY, COMPARISON_CULPRIT, COMPARISON_FAILURES, COMPARISON_LATENCY,
     COMPARISON_LOAD, COMPARISON_RESULT,
 };
 use super::status::number;
-use crate::kernel::controller::{ComparisonResult, GroupComparison, ServiceMeasured};
 
 /// Maximum number of measurement rows that get their own gauges. Further rows are visible only
 /// through the API.

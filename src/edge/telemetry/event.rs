@@ -1,7 +1,8 @@
 //! Logs and counts kernel events.
 
+use biplane_kernel::controller::{Event, Level};
+
 use super::names::{EVENTS, SWITCHOVERS};
-use crate::kernel::controller::{Event, Level};
 
 /// The event kinds that end a switchover. The part after the dash is the `result` label.
 const SWITCHOVER_ENDED: [&str; 4] =

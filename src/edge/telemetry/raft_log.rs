@@ -3,9 +3,8 @@
 
 use std::fmt::{self, Write as _};
 
+use biplane_kernel::domain::MemberId;
 use slog::KV as _;
-
-use crate::kernel::domain::MemberId;
 
 /// Returns a logger for the `raft` crate that adds the member's id to each line.
 pub fn raft_logger(member: MemberId) -> slog::Logger {

@@ -1,13 +1,16 @@
 //! Exports the cluster's status as gauges.
 
+use std::collections::BTreeMap;
+
+use biplane_kernel::controller::{GroupStatus, MemberStatus, Status};
+use biplane_kernel::domain::HealthState;
+use biplane_kernel::ledger::AlarmKind;
+
 use super::names::{
     ACTIVE_PLANE, ALARMS, APPLIED_INDEX, CERTIFICATE_DAYS, CLOCK_DIFFERENCE, DRILL_COVERAGE,
     DRILL_OVERDUE, DRILLED, GROUP_READY, GROUP_UNPROVEN, LAG, LEADER, OPEN_QUESTIONS, QUORUM,
     REPLICATION_LAG, REPORT, ROUTE_EPOCH, TERM, TRIED, VERDICT,
 };
-use crate::kernel::controller::{GroupStatus, MemberStatus, Status};
-use crate::kernel::domain::{HealthState, SortedMap};
-use crate::kernel::ledger::AlarmKind;
 
 /// Maximum number of groups that get their own gauges. Further groups are visible only through the
 /// API. Each series costs a scraper resources for as long as it retains the series.
@@ -36,7 +39,7 @@ pub fn record_status(status: &Status) {
 }
 
 /// Sets the alarm gauge for every kind, so that a cleared alarm returns to zero.
-pub fn record_alarms(open: &SortedMap<String, usize>) {
+pub fn record_alarms(open: &BTreeMap<String, usize>) {
     for kind in AlarmKind::ALL {
         let count = open.get(kind.as_str()).copied().unwrap_or_default();
         metrics::gauge!(ALARMS, "kind" => kind.as_str()).set(number(count as u64));

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use biplane_kernel::domain::bits::splitmix;
+
 use super::limits::{BACKOFF_MAX, BACKOFF_MIN};
-use crate::kernel::domain::bits::splitmix;
 
 /// Exponential backoff from [`BACKOFF_MIN`] to [`BACKOFF_MAX`]. Jitter shortens each delay by up to
 /// half, so that members that disconnected together do not reconnect together.

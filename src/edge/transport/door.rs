@@ -1,16 +1,16 @@
 //! Admission control for incoming connections: limits the unauthenticated ones, and allows one per
 //! member and lane.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
+use biplane_kernel::domain::MemberId;
 use tokio_util::sync::CancellationToken;
 
 use super::hello::Lane;
 use super::limits::{CONTEST, CONTEST_SPAN, MAX_STRANGERS, MAX_STRANGERS_PER_ADDRESS};
-use crate::kernel::domain::{MemberId, SortedMap};
 
 /// The registry of a transport's incoming connections.
 #[derive(Clone, Debug, Default)]
@@ -19,13 +19,13 @@ pub(super) struct Admission(Arc<Mutex<Guests>>);
 #[derive(Debug, Default)]
 struct Guests {
     /// Unauthenticated connections by source address, oldest first.
-    strangers: SortedMap<IpAddr, VecDeque<(u64, CancellationToken)>>,
+    strangers: BTreeMap<IpAddr, VecDeque<(u64, CancellationToken)>>,
     /// The newest connection of each member and lane. Each member has at most two, so the map is
     /// bounded by the number of peers.
-    members: SortedMap<(MemberId, Lane), (u64, CancellationToken)>,
+    members: BTreeMap<(MemberId, Lane), (u64, CancellationToken)>,
     /// The recent times at which a live connection of each member was replaced; at most [`CONTEST`]
     /// each.
-    replaced: SortedMap<(MemberId, Lane), VecDeque<Instant>>,
+    replaced: BTreeMap<(MemberId, Lane), VecDeque<Instant>>,
     /// The counter that numbers the connections.
     next: u64,
 }

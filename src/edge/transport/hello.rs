@@ -4,11 +4,11 @@
 //! reader ignores, so that members of different versions can still tell each other why they
 //! disconnect.
 
+use biplane_kernel::controller::Traffic;
+use biplane_kernel::domain::MemberId;
 use serde::{Deserialize, Serialize};
 
-use crate::edge::identity::Fingerprint;
-use crate::kernel::controller::Traffic;
-use crate::kernel::domain::MemberId;
+use crate::identity::Fingerprint;
 
 /// The first four bytes of a hello and of its reply.
 const MAGIC: &[u8; 4] = b"BPLM";

@@ -4,15 +4,17 @@
 //! (its generation and restore). A message without one comes from a cluster that was never
 //! restored. A member stops when another member shows it a later generation.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
+use biplane_kernel::controller::limits::OLD_CONTROLLERS;
+use biplane_kernel::domain::{Kinship, Lineage};
+
 use super::hello::{Answer, Hello, Lane, Mismatch, Postscript, decode};
 use super::limits::OLD_CONTROLLER_HEARD;
 use super::{Shared, TransportSettings};
-use crate::kernel::controller::limits::OLD_CONTROLLERS;
-use crate::kernel::domain::{Kinship, Lineage, SortedMap};
 
 /// The lineages that a transport has encountered. Clones share the same state.
 #[derive(Clone, Debug, Default)]
@@ -23,7 +25,7 @@ struct Met {
     /// The newest lineage so far. Only an observer uses it, since it has none of its own.
     newest: Lineage,
     /// When a member of an older lineage last connected from each address.
-    old: SortedMap<IpAddr, Instant>,
+    old: BTreeMap<IpAddr, Instant>,
 }
 
 fn compare(theirs: Lineage, ours: Lineage) -> Result<(), Mismatch> {
@@ -106,9 +108,10 @@ impl Lineages {
 
 #[cfg(test)]
 mod tests {
+    use biplane_kernel::domain::MemberId;
+
     use super::super::hello::encode;
     use super::*;
-    use crate::kernel::domain::MemberId;
 
     #[test]
     fn observer_refuses_older_lineage_and_missing_lineage_is_oldest() {

@@ -45,15 +45,19 @@ pub use lineage::Lineages;
 pub use link::PeerState;
 pub use roster::{Gone, Roster, Rosters};
 
-use crate::edge::identity::{Current, MemberTls};
-use crate::edge::names::Names;
-use crate::edge::task;
-use crate::kernel::controller::Traffic;
-use crate::kernel::domain::{Address, Lineage, MemberId, SortedMap};
+use std::collections::BTreeMap;
+
+use biplane_kernel::controller::Traffic;
+use biplane_kernel::domain::{Address, Lineage, MemberId};
 use hello::Lane;
 use outlet::Outlets;
 use refusal::RefusalLog;
 use roster::Links;
+
+#[cfg(test)]
+use crate::identity::Trust;
+use crate::identity::{Current, MemberTls};
+use crate::names::Names;
 
 /// Maps a certificate chain (leaf first, already verified against the cluster's CA) to the id of
 /// its owner.
@@ -78,7 +82,7 @@ pub struct TransportSettings {
     /// The address on which to listen for members.
     pub listen: SocketAddr,
     /// The initial members, with or without this one. [`Rosters`] updates them.
-    pub peers: SortedMap<MemberId, Peer>,
+    pub peers: BTreeMap<MemberId, Peer>,
     /// This member's certificate and trusted authorities. When they change, every link reconnects.
     pub tls: Current<MemberTls>,
     /// Maps a certificate to one of the initial members. Used to name a peer that is refused.
@@ -239,7 +243,7 @@ impl Transport {
         let address = listener.local_addr()?;
         let shared = Arc::new(Shared::new(settings, incoming, Lane::Normal));
         roster::adjust(&shared, None);
-        shared.tasks.spawn(task::boxed(accept::run(listener, Arc::clone(&shared))));
+        shared.tasks.spawn(accept::run(listener, Arc::clone(&shared)));
         shared.tasks.close();
         Ok(Self { shared, address })
     }
@@ -285,7 +289,7 @@ impl Transport {
     }
 
     /// Returns the state of the link to each peer, for metrics and status.
-    pub fn peers(&self) -> SortedMap<MemberId, PeerState> {
+    pub fn peers(&self) -> BTreeMap<MemberId, PeerState> {
         self.shared.links.all().iter().map(|(id, link)| (*id, link.state())).collect()
     }
 

@@ -1,8 +1,10 @@
 //! A member's side of the connections from standalone observers, which carry frames in both
 //! directions.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use biplane_kernel::domain::MemberId;
 use bytes::{Bytes, BytesMut};
 use rustls::pki_types::CertificateDer;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -15,7 +17,6 @@ use super::hello::Mismatch;
 use super::limits::MAX_OBSERVER_FRAME;
 use super::queue::FrameQueue;
 use super::{Incoming, Shared};
-use crate::kernel::domain::{MemberId, SortedMap};
 
 /// The send queue for one observer.
 #[derive(Debug, Default)]
@@ -46,10 +47,10 @@ impl Outlet {
 
 /// The send queues of the connected observers.
 #[derive(Debug, Default)]
-pub(super) struct Outlets(Mutex<SortedMap<MemberId, Arc<Outlet>>>);
+pub(super) struct Outlets(Mutex<BTreeMap<MemberId, Arc<Outlet>>>);
 
 impl Outlets {
-    fn all(&self) -> MutexGuard<'_, SortedMap<MemberId, Arc<Outlet>>> {
+    fn all(&self) -> MutexGuard<'_, BTreeMap<MemberId, Arc<Outlet>>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -1,15 +1,15 @@
 //! Logs refused connections, suppressing repeats of the same peer and reason.
 
+use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
 use super::limits::{REFUSAL_AGAIN, REFUSALS};
-use crate::kernel::domain::SortedMap;
 
 /// The recently logged refusals.
 #[derive(Debug, Default)]
 pub(super) struct RefusalLog {
-    seen: Mutex<SortedMap<(String, String), Said>>,
+    seen: Mutex<BTreeMap<(String, String), Said>>,
 }
 
 /// When a refusal was last logged.

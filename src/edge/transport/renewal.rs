@@ -9,7 +9,7 @@ use super::dial::{self, Connection, DialError};
 use super::frame::FrameError;
 use super::limits::RENEW_AGAIN;
 use super::link::Link;
-use crate::edge::identity::{Changes, MemberTls};
+use crate::identity::{Changes, MemberTls};
 
 /// Decides when to replace a link's connection.
 pub(super) struct Renewal {

@@ -1,9 +1,11 @@
 //! The list of members (roster) and the links to them. Both change while the process runs.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use arc_swap::ArcSwap;
+use biplane_kernel::domain::{Address, MemberId, MemberName};
 use rustls::pki_types::{CertificateDer, ServerName};
 use tokio::sync::watch;
 
@@ -11,17 +13,15 @@ use super::hello::{Greeting, Lane};
 use super::limits::UNKNOWN_MEMBERS;
 use super::link::Link;
 use super::{Peer, Shared, bulk};
-use crate::edge::identity::member_server_name;
-use crate::edge::task;
-use crate::kernel::domain::{Address, MemberId, MemberName, SortedMap};
+use crate::identity::member_server_name;
 
 /// The members that this process knows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Roster {
     /// The members to connect to. May include this one.
-    pub peers: SortedMap<MemberId, Peer>,
+    pub peers: BTreeMap<MemberId, Peer>,
     /// The members that have left the cluster.
-    pub gone: SortedMap<MemberId, Gone>,
+    pub gone: BTreeMap<MemberId, Gone>,
     /// The highest known id. A higher one belongs to a member that joined while this one was away.
     pub highest_id: MemberId,
 }
@@ -57,9 +57,9 @@ fn is_for(chain: &[CertificateDer<'static>], name: &str) -> bool {
 
 impl Roster {
     /// Creates a roster of these members, with none departed.
-    pub fn of(peers: SortedMap<MemberId, Peer>) -> Self {
+    pub fn of(peers: BTreeMap<MemberId, Peer>) -> Self {
         let highest_id = peers.keys().next_back().copied().unwrap_or(MemberId(0));
-        Self { peers, gone: SortedMap::new(), highest_id }
+        Self { peers, gone: BTreeMap::new(), highest_id }
     }
 
     /// Returns whether the certificate carries the name of a current member.
@@ -114,11 +114,11 @@ impl Roster {
 
 /// The links of a transport.
 pub(super) struct Links {
-    all: ArcSwap<SortedMap<MemberId, Arc<Link>>>,
+    all: ArcSwap<BTreeMap<MemberId, Arc<Link>>>,
     roster: watch::Sender<Roster>,
     /// Members that have connected but are not in the roster yet. This lock is also held while
     /// `all` is updated.
-    newer: Mutex<SortedMap<MemberId, Peer>>,
+    newer: Mutex<BTreeMap<MemberId, Peer>>,
 }
 
 impl Links {
@@ -135,7 +135,7 @@ impl Links {
         self.all.load().get(&id).cloned()
     }
 
-    pub(super) fn all(&self) -> Arc<SortedMap<MemberId, Arc<Link>>> {
+    pub(super) fn all(&self) -> Arc<BTreeMap<MemberId, Arc<Link>>> {
         self.all.load_full()
     }
 
@@ -158,7 +158,7 @@ pub(super) fn adjust(shared: &Arc<Shared>, newcomer: Option<(MemberId, Peer)>) {
     wanted.extend(roster.peers);
     wanted.remove(&shared.settings.me);
     let mut all = links.all().as_ref().clone();
-    for (_, link) in all.take_if(|id, link| wanted.get(id) != Some(&link.peer)) {
+    for (_, link) in all.extract_if(.., |id, link| wanted.get(id) != Some(&link.peer)) {
         link.dropped.cancel();
     }
     for (id, peer) in wanted {
@@ -169,9 +169,9 @@ pub(super) fn adjust(shared: &Arc<Shared>, newcomer: Option<(MemberId, Peer)>) {
 
 fn open(shared: &Arc<Shared>, id: MemberId, peer: Peer) -> Arc<Link> {
     let link = Arc::new(Link::new(id, peer, shared.lane));
-    shared.tasks.spawn(task::boxed(Arc::clone(&link).run_normal(Arc::clone(shared))));
+    shared.tasks.spawn(Arc::clone(&link).run_normal(Arc::clone(shared)));
     if shared.lane != Lane::Observer {
-        shared.tasks.spawn(task::boxed(bulk::run(Arc::clone(&link), Arc::clone(shared))));
+        shared.tasks.spawn(bulk::run(Arc::clone(&link), Arc::clone(shared)));
     }
     link
 }

@@ -8,6 +8,7 @@ use std::pin::pin;
 use std::sync::OnceLock;
 use std::sync::atomic::Ordering;
 
+use biplane_kernel::domain::PlaneName;
 use bytes::Bytes;
 use futures_util::future::{Either, select};
 use hyper::body::Incoming;
@@ -26,9 +27,8 @@ use super::front::Backend;
 use super::headers;
 use super::request::Outgoing;
 use super::session::{Busy, Session};
-use crate::gateway::lane::Served;
-use crate::gateway::{limits, link};
-use crate::kernel::domain::PlaneName;
+use crate::lane::Served;
+use crate::{limits, link};
 
 /// Handles a request, and returns a plane's response or an error response.
 pub(super) async fn handle(busy: Busy, request: Request<Incoming>) -> Response<ResponseBody> {

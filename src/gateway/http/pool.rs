@@ -1,8 +1,11 @@
 //! The pool of reusable connections to planes.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use biplane_kernel::controller::RouteEntry;
+use biplane_kernel::domain::PlaneName;
 use futures_util::FutureExt as _;
 use futures_util::future::select;
 use hyper::body::Incoming;
@@ -15,11 +18,9 @@ use tokio_util::task::TaskTracker;
 
 use super::body::RequestBody;
 use super::login::Logins;
-use crate::gateway::limits;
-use crate::gateway::route::CarriedRoute;
-use crate::gateway::when_woken::WhenWoken;
-use crate::kernel::controller::RouteEntry;
-use crate::kernel::domain::{PlaneName, SortedMap};
+use crate::limits;
+use crate::route::CarriedRoute;
+use crate::when_woken::WhenWoken;
 
 /// Maximum number of pooled connections that are examined for one request. An HTTP/1 connection
 /// that was just returned may not be ready yet.
@@ -119,10 +120,10 @@ struct Kept {
 
 /// The pooled connections of one route. The gateway's `connections` setting limits their number.
 #[derive(Default)]
-pub(super) struct Pool(Mutex<SortedMap<PlaneName, Kept>>);
+pub(super) struct Pool(Mutex<BTreeMap<PlaneName, Kept>>);
 
 impl Pool {
-    fn planes(&self) -> MutexGuard<'_, SortedMap<PlaneName, Kept>> {
+    fn planes(&self) -> MutexGuard<'_, BTreeMap<PlaneName, Kept>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

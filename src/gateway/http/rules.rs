@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::str::FromStr;
 
-use crate::kernel::domain::ServiceName;
+use biplane_kernel::domain::ServiceName;
 
 /// The hosts that a rule matches. Names are lower-case ASCII.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

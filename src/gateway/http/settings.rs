@@ -1,12 +1,14 @@
 //! The settings of an `http` listener.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use biplane_edge::identity::CompanyFiles;
+use biplane_kernel::domain::ServiceName;
+
 use super::rules::Rule;
-use crate::edge::identity::CompanyFiles;
-use crate::gateway::limits;
-use crate::kernel::domain::{ServiceName, SortedMap};
+use crate::limits;
 
 /// The settings that an `http` listener has in addition to those of a `tcp` listener.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,7 +20,7 @@ pub struct HttpMode {
     /// A client's connection is closed after this long without a request.
     pub idle_timeout: Duration,
     /// Upstream settings for the routes that do not use the defaults.
-    pub upstreams: SortedMap<ServiceName, UpstreamSettings>,
+    pub upstreams: BTreeMap<ServiceName, UpstreamSettings>,
 }
 
 impl HttpMode {

@@ -1,8 +1,9 @@
 //! Tests reconfiguring listeners while connections are open, and the PROXY protocol on both sides.
 
+use biplane_kernel::ledger::ProxyProtocol;
+
 use super::super::Network;
 use super::*;
-use crate::kernel::ledger::ProxyProtocol;
 
 fn web() -> ServiceName {
     name(ServiceName::new("web"))

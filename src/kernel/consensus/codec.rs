@@ -14,7 +14,7 @@ use super::log::{entry_type, from_conf_state, kind_of, to_conf_state};
 use super::record::Membership;
 use super::wire_error::{FORMAT, WireError};
 use super::{admit, limits};
-use crate::kernel::domain::MemberId;
+use crate::domain::MemberId;
 
 /// Typical upper bound on the encoded header of a message or entry, in bytes. Used to size the
 /// buffer so that it need not grow.

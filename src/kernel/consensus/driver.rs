@@ -12,7 +12,7 @@ mod saved;
 mod shown;
 mod tie;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 
 use bytes::Bytes;
@@ -25,9 +25,8 @@ use super::{
     ConsensusError, ConsensusOutput, ConsensusSettings, NotProposed, ReadContext, WireError, admit,
     codec, election, limits,
 };
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::{Incarnation, MemberId, SortedMap};
-use crate::kernel::mutants::{self, Mutant};
+use crate::domain::{Incarnation, MemberId};
+use crate::mutants::{self, Mutant};
 
 /// The second half of a `Ready`, which waits for the disk.
 struct Half {
@@ -55,7 +54,7 @@ pub struct Consensus {
     role: (u64, u64, bool),
     ticks: u64,
     /// The tick at which a message from each peer last arrived.
-    heard: SortedMap<u64, u64>,
+    heard: BTreeMap<u64, u64>,
     /// The last tick at which a leader was known.
     leader_known_at: u64,
     outputs: VecDeque<ConsensusOutput>,
@@ -115,7 +114,7 @@ impl Consensus {
             unjudged: VecDeque::new(),
             role,
             ticks: 0,
-            heard: SortedMap::new(),
+            heard: BTreeMap::new(),
             leader_known_at: 0,
             outputs: VecDeque::new(),
             settled: false,
@@ -414,7 +413,7 @@ impl Consensus {
 
     /// Emits messages sorted by receiver, because Raft's own order comes from a hash map.
     fn send(&mut self, mut messages: Vec<pb::Message>) {
-        messages.order_by_key(|message| message.to);
+        messages.sort_by_key(|message| message.to);
         // A read forwarded on behalf of another member would arrive with the wrong sender. Drop it,
         // since reads may be lost.
         messages.retain(|message| message.from == self.settings.id.0);

@@ -1,6 +1,6 @@
 //! Deterministic election timeouts. This is the only place where Raft would use randomness.
 
-use crate::kernel::domain::bits::splitmix;
+use crate::domain::bits::splitmix;
 
 /// Returns a timeout in `min..max` ticks, hashed from the seed, member, term and incarnation. It
 /// changes with each real election, so split votes do not repeat, and it is the same in every run
@@ -20,12 +20,13 @@ pub(super) fn timeout(
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use super::*;
-    use crate::kernel::domain::SortedSet;
 
     #[test]
     fn timeout_stays_in_range_and_varies_by_member_and_term() {
-        let mut seen = SortedSet::new();
+        let mut seen = BTreeSet::new();
         for id in 1..=3 {
             for term in 0..20 {
                 let ticks = timeout(7, id, term, 1, (10, 20));
@@ -33,7 +34,7 @@ mod tests {
                 seen.insert((id, term, ticks));
             }
         }
-        let distinct: SortedSet<_> = seen.iter().map(|(_, _, t)| *t).collect();
+        let distinct: BTreeSet<_> = seen.iter().map(|(_, _, t)| *t).collect();
         assert!(distinct.len() > 5, "{distinct:?}");
         assert_eq!(timeout(7, 1, 1, 1, (10, 10)), 10);
     }

@@ -1,15 +1,14 @@
 //! The outputs of consensus, and its reasons for refusing a proposal.
 
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use super::record::{LogEntry, PersistBatch, SnapshotRecord};
-use biplane_wire::{Decode, Encode};
-
-use crate::kernel::domain::{Incarnation, MemberId};
+use crate::domain::{Incarnation, MemberId};
 
 /// A globally unique id of a read round, so that a response to another round or another process
 /// cannot be mistaken for it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ReadContext {
     /// The member that requests the read.
     pub member: MemberId,

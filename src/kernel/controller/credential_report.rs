@@ -1,12 +1,12 @@
 //! A controller's report on certificates and tokens. It is both an input and a message to the other
 //! members.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{PrincipalName, WallTime};
+use crate::domain::{PrincipalName, WallTime};
 
 /// The certificate or token with which a gateway, an agent or a client last logged in.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Login {
     /// The party that logged in, such as `gateway edge-1`.
     pub party: String,
@@ -19,7 +19,7 @@ pub struct Login {
 }
 
 /// One controller's report on certificates and tokens.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CredentialReport {
     /// The reason why the controller could not load its changed certificate files.
     pub fault: Option<String>,

@@ -2,7 +2,7 @@
 //! compares them.
 
 use super::{Output, Response, View};
-use crate::kernel::lease::Answer;
+use crate::lease::Answer;
 
 /// A running hash of outputs. It detects diverging runs, but is not cryptographic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -91,7 +91,7 @@ impl OutputDigest {
         digest
     }
 
-    fn persist(&mut self, batch: &crate::kernel::consensus::PersistBatch) {
+    fn persist(&mut self, batch: &crate::consensus::PersistBatch) {
         self.word(batch.number);
         self.word(batch.first_index.unwrap_or_default());
         self.word(u64::from(batch.reset_log));

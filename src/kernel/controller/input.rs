@@ -1,29 +1,29 @@
 //! The inputs of a controller.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use super::credential_report::CredentialReport;
 use super::ids::RequestId;
 use super::paths::report::{CarrierReport, ControllerReport};
 use super::upkeep_report::UpkeepReport;
-use crate::kernel::domain::{
+use crate::domain::{
     AlarmId, AskId, DrillId, Epoch, GatewayName, GroupName, HolderName, HostName, Incarnation,
     MemberId, MemberName, MetricSample, PlaneName, PrincipalName, ProbeResult, RuleName,
-    ServiceName, ShiftId, SortedMap, SortedSet, SwitchoverId, WallTime, as_text,
+    ServiceName, ShiftId, SwitchoverId, WallTime, as_text,
 };
-use crate::kernel::drill::DrillKind;
-use crate::kernel::lease::{Holder, Renewal, Run, Unwell};
-use crate::kernel::ledger::{Cluster, MemberWish, ShiftControl, TokenChange};
-use crate::kernel::schema::JsonSchema;
-use crate::kernel::shift::Traffic;
-use crate::kernel::switchover::{AcceptedLoss, Intervention};
-use crate::kernel::zone::EpochRecord;
+use crate::drill::DrillKind;
+use crate::lease::{Holder, Renewal, Run, Unwell};
+use crate::ledger::{Cluster, MemberWish, ShiftControl, TokenChange};
+use crate::shift::Traffic;
+use crate::switchover::{AcceptedLoss, Intervention};
+use crate::zone::EpochRecord;
 
 /// One input. The runtime reads `now` for each input, after taking it from the queue.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Input {
     /// The time of the last `WaitUntil` has come. Sending this early is harmless.
     TimePassed,
@@ -115,7 +115,7 @@ impl Input {
 }
 
 /// An authenticated client request.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClientRequest {
     /// Echoed in the reply.
     pub id: RequestId,
@@ -135,7 +135,7 @@ impl ClientRequest {
 }
 
 /// The operation that a client requests.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Action {
     /// A linearizable read: the reply's view includes everything acknowledged before the request
     /// arrived.
@@ -222,21 +222,72 @@ pub enum Action {
     /// A holder reports that it runs its services.
     Started {
         holder: Holder,
-        /// The plane and epoch on which it runs each group.
-        acts: SortedMap<GroupName, (PlaneName, Epoch)>,
+        /// On which host it runs.
+        host: HostName,
+        /// On which planes.
+        planes: BTreeSet<PlaneName>,
+        /// Of which groups.
+        groups: BTreeSet<GroupName>,
+        /// Processes of its name that ran before it on its disk, and have ended.
+        after: BTreeSet<Run>,
+        /// Whether it is a gateway.
+        gateway: bool,
+    },
+    /// Practise a move.
+    Drill(DrillRequest),
+    /// End a drill early.
+    AbortDrill {
+        /// Which.
+        drill: DrillId,
+        /// Why.
+        reason: String,
+    },
+    /// Let all groups leave a plane.
+    Evacuate {
+        /// Which.
+        plane: PlaneName,
+        /// So many at a time.
+        at_once: u32,
+        /// Why.
+        reason: String,
+    },
+    /// Let no further one leave it.
+    AbortEvacuation {
+        /// Why.
+        reason: String,
+    },
+    /// Move users by and by.
+    Shift(ShiftRequest),
+    /// Pause a shift, let it go on, or end it early.
+    Steer {
+        /// Which.
+        shift: ShiftId,
+        /// What.
+        what: ShiftControl,
+        /// Why.
+        reason: String,
+    },
+    /// A holder asks to go on.
+    Renew(Arc<[Renewal]>),
+    /// A holder acts.
+    Started {
+        /// Who.
+        holder: Holder,
+        /// For which groups, on which plane, at which epoch.
+        acts: BTreeMap<GroupName, (PlaneName, Epoch)>,
         /// The groups whose started service is unhealthy.
-        unwell: SortedMap<GroupName, Unwell>,
+        unwell: BTreeMap<GroupName, Unwell>,
     },
     /// A holder confirms that it has stopped, for these fences.
     Return {
         holder: Holder,
         /// The log index of each group's fence.
-        fences: SortedMap<GroupName, u64>,
+        fences: BTreeMap<GroupName, u64>,
         /// Earlier processes with the same name and disk, which have ended.
-        after: SortedSet<Run>,
+        after: BTreeSet<Run>,
         /// The groups that the holder gives up because it is exiting. For them, the confirmation
         /// covers any current or future fence.
-        resigns: SortedSet<GroupName>,
+        resigns: BTreeSet<GroupName>,
     },
     /// An operator certifies that the service has stopped on every host of a fenced plane. A second
     /// operator must approve.
@@ -256,14 +307,14 @@ pub enum Action {
     FinishUpgrade {
         ruleset: u32,
         /// The lost members, which cannot report whether they know the ruleset.
-        lost: SortedSet<MemberName>,
+        lost: BTreeSet<MemberName>,
     },
     /// Remove a holder, so that no process of this name gets leases any more.
     RemoveHolder { name: HolderName, reason: String },
 }
 
 /// A request to replace the cluster's configuration.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConfigRequest {
     /// The text of the cluster file.
     pub text: String,
@@ -279,7 +330,8 @@ pub struct ConfigRequest {
 
 /// A planned switchover is graceful and runs prechecks. A forced one gives up the source plane, and
 /// skips and lists the prechecks.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum SwitchKind {
     /// Stops at any failed precheck.
@@ -290,7 +342,7 @@ pub enum SwitchKind {
 }
 
 /// An operator's request to switch one group.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SwitchRequest {
     pub group: GroupName,
     /// The target plane. `None` means the standby plane.
@@ -308,7 +360,7 @@ pub struct SwitchRequest {
     pub accept_loss: Option<AcceptedLoss>,
     /// The safety rules to override.
     #[serde(default)]
-    pub overrides: Arc<SortedSet<RuleName>>,
+    pub overrides: Arc<BTreeSet<RuleName>>,
     /// Whether the switchover begins only after another operator approves it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub proposed: bool,
@@ -318,7 +370,7 @@ pub struct SwitchRequest {
 }
 
 /// A request for a drill of one group.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DrillRequest {
     pub group: GroupName,
     pub kind: DrillKind,
@@ -327,13 +379,13 @@ pub struct DrillRequest {
     /// The time for which the group stays on the other plane, in milliseconds.
     pub stay_ms: u64,
     /// The safety rules to override.
-    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-    pub overrides: SortedSet<RuleName>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub overrides: BTreeSet<RuleName>,
     pub reason: String,
 }
 
 /// A request for a gradual shift of one group.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ShiftRequest {
     pub group: GroupName,
     /// The percentage of users on the other plane at each step. After the last step, all users
@@ -356,7 +408,8 @@ pub struct ShiftRequest {
 
 /// A connect failure or a reset that a gateway saw. It triggers health checks, but never counts as
 /// a vote.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct DataPlaneHint {
     /// The gateway that saw the failure.
     pub gateway: GatewayName,
@@ -367,27 +420,28 @@ pub struct DataPlaneHint {
 }
 
 /// A gateway's report of the routes that it follows. Sent on every change and every second.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct GatewayReport {
     /// The gateway's name.
     pub gateway: GatewayName,
     /// The incarnation of the gateway's process.
     pub incarnation: Incarnation,
     /// The epoch that the gateway has applied for each group.
-    pub groups: SortedMap<GroupName, Epoch>,
+    pub groups: BTreeMap<GroupName, Epoch>,
     /// Connections lost since the process started: neither plane accepted them, they broke before a
     /// response, or they were cut.
     pub connections_failed: u64,
     /// Lost connections by group. Groups that lost none are omitted.
     #[serde(default)]
-    pub lost: SortedMap<GroupName, u64>,
+    pub lost: BTreeMap<GroupName, u64>,
     /// The outcomes of each group's connections since its route last changed.
     #[serde(default)]
-    pub traffic: SortedMap<GroupName, Traffic>,
+    pub traffic: BTreeMap<GroupName, Traffic>,
 }
 
 /// The result of an effect.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Receipt {
     /// The id from the `EffectOrder`.
     pub id: super::ids::EffectId,
@@ -396,7 +450,7 @@ pub struct Receipt {
 }
 
 /// The outcome of an effect.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ReceiptOutcome {
     /// The epoch record that a DNS server returned.
     Dns(EpochRecord),

@@ -113,7 +113,6 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
 use compare::part::Comparing;
 use leader::Leader;
 use member::agreement::Agreement;
@@ -127,14 +126,15 @@ use publish_state::Publishing;
 use request::clients::Requests;
 use request::logins::Logins;
 use request::reads::Reads;
+use serde::{Deserialize, Serialize};
 use soft_state::SoftState;
 
-use crate::kernel::consensus::{Consensus, ConsensusSettings, Membership, Recovered};
-use crate::kernel::domain::{MemberId, Moment, Timer, WallTime, packed};
-use crate::kernel::ledger::{Cluster, Ledger};
+use crate::consensus::{Consensus, ConsensusSettings, Membership, Recovered};
+use crate::domain::{MemberId, Moment, Timer, WallTime, packed};
+use crate::ledger::{Cluster, Ledger};
 
 /// The parameters with which a controller starts.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Boot {
     /// This member's id.
     pub me: MemberId,
@@ -158,8 +158,7 @@ pub struct Boot {
     /// The number of entries above which the log is compacted: [`limits::LOG_ENTRIES`], or fewer in
     /// a simulation.
     pub log_entries: usize,
-    /// The newest ruleset that this member announces: [`crate::kernel::ledger::RULESET`], or a
-    /// lower one to simulate an older version.
+    /// The newest ruleset that it says it knows: [`crate::ledger::RULESET`], or less to stand for an older version.
     #[serde(default = "newest_ruleset")]
     pub ruleset: u32,
     /// The policy for raising the ruleset when this member leads.
@@ -171,7 +170,7 @@ pub struct Boot {
 }
 
 /// One member of a cluster. It owns the parts, and passes each input to those that need it.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Controller {
     cx: Context,
     out: Sink,

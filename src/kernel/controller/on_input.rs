@@ -1,6 +1,7 @@
 //! Dispatches each input and peer message to the parts. The handlers are short, and leave most work
 //! to the turn.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -12,9 +13,9 @@ use super::observer::unmade::UNASKED;
 use super::paths::registry::pass_on;
 use super::peer::{PeerMessage, Present};
 use super::{CarrierReport, Controller, DataPlaneHint, GatewayReport, Input, Level, Sink};
-use crate::kernel::consensus::{FORGOTTEN, SnapshotRecord, WireError, is_answer};
-use crate::kernel::domain::{MemberId, ServiceName, SortedMap, read_json, reasons};
-use crate::kernel::ledger::{Command, Ledger, MemberCommand};
+use crate::consensus::{FORGOTTEN, SnapshotRecord, WireError, is_answer};
+use crate::domain::{MemberId, ServiceName, read_json, reasons};
+use crate::ledger::{Command, Ledger, MemberCommand};
 
 /// Checks that a leader's snapshot can replace this node's ledger.
 fn readable(snapshot: &SnapshotRecord) -> Result<(), String> {
@@ -288,7 +289,7 @@ impl Controller {
         }
     }
 
-    fn on_round_trips(&mut self, from: MemberId, row: SortedMap<MemberId, u64>) {
+    fn on_round_trips(&mut self, from: MemberId, row: BTreeMap<MemberId, u64>) {
         if self.cx.distances.on_shared(from, row) {
             self.out.view_changed();
         }

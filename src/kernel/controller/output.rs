@@ -1,25 +1,25 @@
 //! The outputs of a controller. The runtime makes no decisions: it carries out each output and
 //! returns a receipt as an input.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use super::compare::shown::Advice;
 use super::ids::{EffectId, RequestId};
 use super::view::published::View;
-use crate::kernel::consensus::PersistBatch;
-use crate::kernel::domain::{
+use crate::consensus::PersistBatch;
+use crate::domain::{
     Address, AskId, DeviceName, DrillId, Endpoint, Epoch, EvacuationId, EventId, GroupName,
     HostName, MemberId, Moment, NotifyName, PlaneName, ProbeOrder, ProbeTarget, Reason, ShiftId,
-    SortedMap, SwitchoverId, Timer,
+    SwitchoverId, Timer,
 };
-use crate::kernel::lease::Answer;
-use crate::kernel::ledger::{AuditRecord, Change, Notify, RefusalReason};
-use crate::kernel::schema::JsonSchema;
-use crate::kernel::switchover::Hook;
+use crate::lease::Answer;
+use crate::ledger::{AuditRecord, Change, Notify, RefusalReason};
+use crate::switchover::Hook;
 
 /// A hook to run, with the details of its switchover that the program receives.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -189,7 +189,7 @@ pub enum Effect {
 }
 
 /// One fence for which a fencing device is called.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FenceOrder {
     pub group: GroupName,
     /// The plane that was fenced.
@@ -217,7 +217,7 @@ pub enum Response {
     /// Committed for all of a holder's groups except the refused ones.
     Leases {
         /// The refused groups, each with the reason.
-        refused: SortedMap<GroupName, RefusalReason>,
+        refused: BTreeMap<GroupName, RefusalReason>,
     },
     /// The result of each of a holder's renewals, together with the renewal.
     Renewed(Vec<Answer>),
@@ -249,7 +249,8 @@ pub enum Response {
 }
 
 /// The result of a switchover's dry run.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Plan {
     /// The group.
     pub group: GroupName,
@@ -272,7 +273,8 @@ pub struct Plan {
 }
 
 /// The result of a configuration's dry run.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct ConfigPlan {
     /// The number of the configuration in force, with which the new one is compared.
     pub version: u64,
@@ -289,7 +291,7 @@ pub struct ConfigPlan {
 }
 
 /// The reason why a request was refused, and what to do next.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Refusal {
     /// The machine-readable class.
     pub kind: RefusalKind,
@@ -300,7 +302,7 @@ pub struct Refusal {
 }
 
 /// The classes of refusal. The API maps each to an HTTP status.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum RefusalKind {
     /// 404: no such group, plane or switchover.

@@ -2,19 +2,20 @@
 //! are JSON, so that an older leader can log a newer member's command without understanding every
 //! field.
 
-use biplane_wire::{Decode, Encode, binary, json};
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use super::credential_report::CredentialReport;
 use super::input::{DataPlaneHint, GatewayReport};
 use super::upkeep_report::UpkeepReport;
-use crate::kernel::domain::{
-    Epoch, GatewayName, GroupName, Incarnation, MemberId, QuestionId, ServiceName, SortedMap,
-    SwitchoverId,
+use crate::domain::{
+    Epoch, GatewayName, GroupName, Incarnation, MemberId, QuestionId, ServiceName, SwitchoverId,
 };
-use crate::kernel::lease::Holder;
-use crate::kernel::ledger::{Ballot, Command, ObserverState};
-use crate::kernel::shift::Traffic;
+use crate::lease::Holder;
+use crate::ledger::{Ballot, Command, ObserverState};
+use crate::shift::Traffic;
 
 /// Format version of the frames that members exchange.
 const FORMAT: u8 = 1;
@@ -25,10 +26,10 @@ const COMMANDS_MAX: usize = 64;
 const BYTES_MAX: usize = 1 << 20;
 
 /// A message between members, or between a member and a standalone observer.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum PeerMessage {
     /// An encoded Raft message.
-    Raft(#[serde(with = "biplane_wire::byte_string")] Vec<u8>),
+    Raft(#[serde(with = "serde_bytes")] Vec<u8>),
     /// A liveness message, sent to all members. `apart` is set if the sender does not take part in
     /// consensus.
     Heartbeat { incarnation: Incarnation, applied: u64, ruleset: u32, apart: bool },
@@ -63,9 +64,9 @@ pub(super) enum PeerMessage {
     Holders(Vec<Holder>),
     /// The number of connections that a gateway process has lost so far, by group. Sent to members
     /// that support ruleset 5.
-    Losses(GatewayName, Incarnation, SortedMap<GroupName, u64>),
+    Losses(GatewayName, Incarnation, BTreeMap<GroupName, u64>),
     /// A gateway's traffic counters, by group. Sent to members that support ruleset 5.
-    Traffic(GatewayName, SortedMap<GroupName, Traffic>),
+    Traffic(GatewayName, BTreeMap<GroupName, Traffic>),
     /// The sender's report on certificates and tokens. Sent to members that support ruleset 9.
     Credentials(CredentialReport),
     /// The sender's report on its backups and on old controllers. Sent to members that support
@@ -73,23 +74,23 @@ pub(super) enum PeerMessage {
     Upkeep(UpkeepReport),
     /// Sent by the leader: the parties that each switchover's verification is waiting for. Requires
     /// ruleset 10.
-    Awaited(SortedMap<SwitchoverId, Vec<String>>),
+    Awaited(BTreeMap<SwitchoverId, Vec<String>>),
     /// The path report of a gateway or driver, as JSON. Sent to members that support ruleset 12.
-    CarrierPaths(#[serde(with = "biplane_wire::byte_string")] Vec<u8>),
+    CarrierPaths(#[serde(with = "serde_bytes")] Vec<u8>),
     /// The sender's own path report, as JSON. Sent to members that support ruleset 12.
-    OwnPaths(#[serde(with = "biplane_wire::byte_string")] Vec<u8>),
+    OwnPaths(#[serde(with = "serde_bytes")] Vec<u8>),
     /// The round-trip time from the sender to each other member and observer, in milliseconds.
     /// Requires ruleset 12.
-    RoundTrips(SortedMap<MemberId, u64>),
+    RoundTrips(BTreeMap<MemberId, u64>),
 }
 
 /// The part of a [`GatewayReport`] that members relay in one message. Loss and traffic counters are
 /// sent separately, so that older members can decode this one.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct GatewayWord {
     gateway: GatewayName,
     incarnation: Incarnation,
-    groups: SortedMap<GroupName, Epoch>,
+    groups: BTreeMap<GroupName, Epoch>,
     connections_failed: u64,
 }
 
@@ -109,14 +110,14 @@ impl From<GatewayWord> for GatewayReport {
             incarnation,
             groups,
             connections_failed,
-            lost: SortedMap::new(),
-            traffic: SortedMap::new(),
+            lost: BTreeMap::new(),
+            traffic: BTreeMap::new(),
         }
     }
 }
 
 /// The heartbeat of a standalone observer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Present {
     pub(super) incarnation: Incarnation,
     /// The log index of the newest brief that the observer has applied.
@@ -130,7 +131,7 @@ pub(super) struct Present {
 }
 
 /// A state update (brief) that a member sends to a standalone observer after applying log entries.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Brief {
     /// The log index that this brief reflects.
     pub(super) index: u64,
@@ -147,18 +148,18 @@ pub(super) struct Brief {
 }
 
 /// A borrowing form of [`PeerMessage::Raft`]. It saves a copy for the most common kind of frame.
-#[derive(Encode)]
+#[derive(Serialize)]
 enum RaftFrame<'a> {
-    Raft(#[serde(with = "biplane_wire::byte_string")] &'a [u8]),
+    Raft(#[serde(with = "serde_bytes")] &'a [u8]),
 }
 
 /// Initial capacity of a frame's buffer, in bytes. Most frames fit.
 const ROOM: usize = 64;
 
-fn written(message: &impl Encode, room: usize) -> Bytes {
+fn written(message: &impl Serialize, room: usize) -> Bytes {
     let mut bytes = Vec::with_capacity(room);
     bytes.push(FORMAT);
-    let bytes = binary::to_extend(message, bytes)
+    let bytes = postcard::to_extend(message, bytes)
         .expect("frames hold numbers, text and lists of known length: postcard takes them all");
     Bytes::from(bytes)
 }
@@ -187,7 +188,7 @@ impl PeerMessage {
         if *format != FORMAT {
             return None;
         }
-        let (message, left) = binary::take_from_bytes::<Self>(rest).ok()?;
+        let (message, left) = postcard::take_from_bytes::<Self>(rest).ok()?;
         left.is_empty().then_some(message)
     }
 
@@ -197,7 +198,7 @@ impl PeerMessage {
         let mut frames = Vec::new();
         let (mut frame, mut size) = (Vec::new(), 0);
         for command in commands {
-            let bytes = json::to_vec(command);
+            let bytes = serde_json::to_vec(command);
             let bytes = bytes.expect("commands hold only text keys: all JSON");
             if !frame.is_empty() && (frame.len() >= COMMANDS_MAX || size + bytes.len() > BYTES_MAX)
             {
@@ -216,19 +217,20 @@ impl PeerMessage {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
     use std::sync::Arc;
 
     use proptest::prelude::*;
 
     use super::*;
-    use crate::kernel::domain::{HealthState, HolderName, PlaneName, SortedSet, StatePair};
-    use crate::kernel::lease::Run;
-    use crate::kernel::ledger::RequestKey;
+    use crate::domain::{HealthState, HolderName, PlaneName, StatePair};
+    use crate::lease::Run;
+    use crate::ledger::RequestKey;
 
     fn brief() -> Brief {
         let web = ServiceName::new("web").expect("a good name");
         let pair = StatePair([HealthState::Up, HealthState::Down]);
-        let states = SortedMap::from([(web.clone(), pair)]);
+        let states = BTreeMap::from([(web.clone(), pair)]);
         let incarnation = Incarnation(2);
         let (seq, isolated, lost) = (5, false, true);
         let ballot = Ballot { incarnation, seq, isolated, states: states.clone() };
@@ -252,12 +254,12 @@ mod tests {
         let report = GatewayReport {
             gateway: gateway.clone(),
             incarnation: Incarnation(4),
-            groups: SortedMap::from([(group.clone(), Epoch { generation: 1, counter: 300 })]),
+            groups: BTreeMap::from([(group.clone(), Epoch { generation: 1, counter: 300 })]),
             connections_failed: 2,
-            lost: SortedMap::new(),
-            traffic: SortedMap::new(),
+            lost: BTreeMap::new(),
+            traffic: BTreeMap::new(),
         };
-        let lost = SortedMap::from([(group.clone(), 300)]);
+        let lost = BTreeMap::from([(group.clone(), 300)]);
         let losses = PeerMessage::Losses(gateway.clone(), Incarnation(4), lost);
         let heartbeat = PeerMessage::Heartbeat {
             incarnation: Incarnation(3),
@@ -321,7 +323,7 @@ mod tests {
         let freeze = |reason: usize| Command::Freeze {
             request: RequestKey::new(MemberId(1), Incarnation(1), 1),
             by: String::new(),
-            groups: SortedSet::new(),
+            groups: BTreeSet::new(),
             on: true,
             reason: "r".repeat(reason),
             for_ms: None,

@@ -1,12 +1,13 @@
 //! Publishes the `View` that DNS, gateways and the API read. The replicated state in it is
 //! committed and durable.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::member::participation::{BEHIND, SLOW_DISK};
 use super::view::distance;
 use super::{Controller, Output, ReadDetails, View, limits};
-use crate::kernel::domain::{SortedMap, SwitchoverId};
+use crate::domain::SwitchoverId;
 
 impl Controller {
     pub(super) fn publish(&mut self) {
@@ -85,7 +86,7 @@ impl Controller {
             wiring: self.soft.paths.wiring(&self.cx.ledger),
             holders: Arc::clone(self.soft.holders.heard()),
             details,
-            seen: SortedMap::new(),
+            seen: BTreeMap::new(),
             apart: self
                 .soft
                 .peers

@@ -1,10 +1,8 @@
 //! Serialises a whole controller for the replay journal. The functions live in this crate so that
 //! the encoders for all of its state are compiled only once.
 
-use biplane_wire::json;
-
 use super::{Boot, Controller};
-use crate::kernel::domain::read_json;
+use crate::domain::read_json;
 
 impl Boot {
     /// Serialises the start-up parameters as JSON.
@@ -13,7 +11,7 @@ impl Boot {
     ///
     /// Returns a message naming the part that cannot be serialised.
     pub fn to_json(&self) -> Result<Vec<u8>, String> {
-        json::to_vec(self).map_err(|error| error.to_string())
+        serde_json::to_vec(self).map_err(|error| error.to_string())
     }
 
     /// Parses the output of [`Self::to_json`].
@@ -34,7 +32,7 @@ impl Controller {
     ///
     /// Returns a message naming the part that cannot be serialised.
     pub fn to_json(&self) -> Result<Vec<u8>, String> {
-        json::to_vec(self).map_err(|error| error.to_string())
+        serde_json::to_vec(self).map_err(|error| error.to_string())
     }
 
     /// Parses the output of [`Self::to_json`]. May panic if the bytes describe a state that no

@@ -1,9 +1,9 @@
 //! The runtime's report on backups and old controllers, which the kernel cannot observe itself.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 /// A problem with a controller's scheduled backups.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BackupTrouble {
     /// The last backup could not be written, for the given reason.
     Failed(String),
@@ -12,7 +12,7 @@ pub enum BackupTrouble {
 }
 
 /// The upkeep report of one controller. It is empty if there are no problems.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpkeepReport {
     /// The problem with the controller's scheduled backups, if any.
     pub backup: Option<BackupTrouble>,

@@ -1,13 +1,14 @@
 //! The rulesets that members support, and the setting that controls when a newer one is activated.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{MemberId, Moment, SortedMap};
+use crate::domain::{MemberId, Moment};
 
 /// Controls when the leader activates (raises) a ruleset that all members support.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Raise {
     /// As soon as the last member reports support.
     #[default]
@@ -22,7 +23,7 @@ pub enum Raise {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct UpgradeShown {
     /// The newest ruleset that each member has reported.
-    pub known: SortedMap<MemberId, u32>,
+    pub known: BTreeMap<MemberId, u32>,
     /// This node's setting for activating a newer ruleset.
     pub raise: Raise,
     /// A ruleset newer than the active one that all members support, and the time since which they

@@ -1,16 +1,16 @@
 //! The roles of clients, and their scope.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::{GroupName, PrincipalName};
-use crate::kernel::domain::sorted::SortedSet;
-use crate::kernel::schema::JsonSchema;
 
 /// The role of a client, which determines its permissions.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum AccessRole {
     /// May read everything except tokens, and run dry runs.
@@ -63,14 +63,14 @@ impl FromStr for AccessRole {
 }
 
 /// An authenticated client.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Principal {
     /// The client's name, which appears in every record that it causes.
     pub name: PrincipalName,
     pub role: AccessRole,
     /// The groups that the client may operate on. Empty means all.
-    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-    pub groups: SortedSet<GroupName>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub groups: BTreeSet<GroupName>,
 }
 
 impl Principal {

@@ -3,13 +3,12 @@
 use std::fmt;
 use std::str::FromStr;
 
-use biplane_wire::{Decode, Encode};
-
-use crate::kernel::schema::JsonSchema;
+use serde::{Deserialize, Serialize};
 
 /// The version of a group's route, written `generation.counter`. It grows with every change of the
 /// route, is never reused for a group name, and is passed to everything that applies the route.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(into = "String", try_from = "String")]
 pub struct Epoch {
     /// The generation, which a restore or an emergency recovery (break-glass) raises. It is 1 in a

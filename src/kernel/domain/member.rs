@@ -2,12 +2,11 @@
 
 use std::fmt;
 
-use biplane_wire::{Decode, Encode};
-
-use crate::kernel::schema::JsonSchema;
+use serde::{Deserialize, Serialize};
 
 /// The Raft id of a controller. It is bound to one disk permanently, and is never zero.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(transparent)]
 pub struct MemberId(pub u64);
 
@@ -19,8 +18,9 @@ impl fmt::Display for MemberId {
 
 /// A counter in the data directory that is durably incremented each time the process starts.
 #[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema,
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(transparent)]
 pub struct Incarnation(pub u64);
 
@@ -42,7 +42,7 @@ impl Quorum {
 
     /// Returns n / 2 + 1, the smallest size at which any two sets of voters overlap.
     pub fn majority(self) -> usize {
-        if crate::kernel::mutants::active(crate::kernel::mutants::Mutant::M39HalfIsAMajority) {
+        if crate::mutants::active(crate::mutants::Mutant::M39HalfIsAMajority) {
             return self.configured / 2;
         }
         self.configured / 2 + 1

@@ -2,20 +2,14 @@
 
 use std::time::Duration;
 
-use biplane_wire::{Decode, Decoded, Encode, Sink, Source};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::whole_ms;
 
-pub fn encode(span: &Duration, to: Sink<'_>) {
-    whole_ms(*span).encode(to);
+pub fn serialize<S: Serializer>(span: &Duration, serializer: S) -> Result<S::Ok, S::Error> {
+    whole_ms(*span).serialize(serializer)
 }
 
-pub fn decode(from: &mut dyn Source) -> Decoded<Duration> {
-    u64::decode(from).map(Duration::from_millis)
-}
-
-/// Serialises a field's default value for its JSON schema.
-#[cfg(feature = "schemas")]
-pub fn serialize<S: serde::Serializer>(span: &Duration, to: S) -> Result<S::Ok, S::Error> {
-    to.serialize_u64(whole_ms(*span))
+pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Duration, D::Error> {
+    u64::deserialize(deserializer).map(Duration::from_millis)
 }

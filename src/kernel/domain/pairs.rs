@@ -1,17 +1,21 @@
 //! Encodes a map with non-string keys as a JSON list of pairs. Use it with `#[serde(with)]`.
 
-use biplane_wire::{Decode, Decoded, Encode, Sink, Source};
+use std::collections::BTreeMap;
 
-use crate::kernel::domain::sorted::SortedMap;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-pub fn encode<K: Encode, V: Encode>(map: &SortedMap<K, V>, to: Sink<'_>) {
-    let mut pairs: Vec<(&dyn Encode, &dyn Encode)> = Vec::with_capacity(map.len());
-    for (key, value) in map {
-        pairs.push((key, value));
-    }
-    pairs.encode(to);
+pub fn serialize<K: Serialize, V: Serialize, S: Serializer>(
+    map: &BTreeMap<K, V>,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    serializer.collect_seq(map)
 }
 
-pub fn decode<K: Decode + Ord, V: Decode>(from: &mut dyn Source) -> Decoded<SortedMap<K, V>> {
-    Some(Vec::<(K, V)>::decode(from)?.into_iter().collect())
+pub fn deserialize<'de, K, V, D>(deserializer: D) -> Result<BTreeMap<K, V>, D::Error>
+where
+    K: Deserialize<'de> + Ord,
+    V: Deserialize<'de>,
+    D: Deserializer<'de>,
+{
+    Ok(Vec::<(K, V)>::deserialize(deserializer)?.into_iter().collect())
 }

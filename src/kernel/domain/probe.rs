@@ -4,15 +4,15 @@ use std::fmt;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use biplane_wire::{Data, Decode, Encode, Sink, impl_serde};
+use serde::{Deserialize, Serialize, Serializer};
 
 use super::{Moment, ProbeKind};
-use crate::kernel::schema::JsonSchema;
 
 /// A host and a port. The host is an IP address or a DNS name, which is resolved for each probe.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(try_from = "String")]
-#[schemars(into = "String")]
+#[cfg_attr(feature = "schemas", schemars(into = "String"))]
 pub struct Endpoint {
     /// An IP address, or a DNS name without a trailing dot.
     pub host: String,
@@ -48,13 +48,11 @@ impl fmt::Display for Endpoint {
     }
 }
 
-impl Encode for Endpoint {
-    fn encode(&self, to: Sink<'_>) {
-        to(Data::Display(self));
+impl Serialize for Endpoint {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        to.collect_str(self)
     }
 }
-
-impl_serde!(Serialize for Endpoint);
 
 impl TryFrom<String> for Endpoint {
     type Error = String;
@@ -77,7 +75,7 @@ impl TryFrom<String> for Endpoint {
 }
 
 /// The full description of a probe. Health checks with equal targets share one probe.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ProbeTarget {
     pub endpoint: Endpoint,
     pub kind: ProbeKind,
@@ -86,12 +84,12 @@ pub struct ProbeTarget {
 }
 
 /// The sequence number of a probe. A process never reuses one.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct ProbeId(pub u64);
 
 /// The kernel's request to run a probe immediately.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProbeOrder {
     /// An id that the result echoes.
     pub id: ProbeId,
@@ -99,7 +97,7 @@ pub struct ProbeOrder {
 }
 
 /// The reason a probe failed.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ProbeFault {
     /// The connection was refused.
@@ -134,7 +132,7 @@ impl fmt::Display for ProbeFault {
 }
 
 /// The duration of each stage of a probe. A stage that was not reached is zero.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProbeTimings {
     /// Time to establish the connection.
     pub connect: Duration,
@@ -146,7 +144,7 @@ pub struct ProbeTimings {
     pub total: Duration,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProbeResult {
     /// The id of the `ProbeOrder`.
     pub id: ProbeId,
@@ -157,7 +155,7 @@ pub struct ProbeResult {
 }
 
 /// One sample from the result of a metrics query.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MetricSample {
     /// The values of the two requested labels. A missing label is empty.
     pub labels: [String; 2],

@@ -1,6 +1,6 @@
 //! The kinds of probe, each with its request and the response that it expects.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::{Decimal, PlaneName, RequestFields};
 
@@ -9,7 +9,7 @@ use super::{Decimal, PlaneName, RequestFields};
 const FIELDS_SINCE: u32 = 8;
 
 /// The request and expected response of an HTTP probe.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct HttpProbe {
     /// Path and query, starting with `/`.
     pub path: String,
@@ -46,7 +46,7 @@ pub struct HttpProbe {
 }
 
 /// The certificate requirements of a TLS probe.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct TlsProbe {
     /// The SNI server name (RFC 6066, section 3). If empty, the endpoint's host is used.
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -64,7 +64,7 @@ pub struct TlsProbe {
 }
 
 /// The record types that a DNS probe can query.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "UPPERCASE")]
 pub enum DnsType {
     A,
@@ -100,7 +100,7 @@ impl DnsType {
 }
 
 /// The query of a DNS probe. The probe requires NOERROR and a record of the queried type.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct DnsProbe {
     /// The name to query, in lower case and without a trailing dot.
     pub name: String,
@@ -113,7 +113,7 @@ pub struct DnsProbe {
 }
 
 /// A probe of the standard gRPC health service. The probe requires the status SERVING.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct GrpcProbe {
     /// The service to check. If empty, the server as a whole is checked.
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -137,7 +137,7 @@ pub struct GrpcProbe {
 
 /// A Prometheus query. The result must have at least one sample, and every sample must be within
 /// the bounds.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct PrometheusProbe {
     /// A PromQL expression that yields a scalar or an instant vector.
     pub query: String,
@@ -167,7 +167,7 @@ pub struct PrometheusProbe {
 }
 
 /// A probe that runs a program and requires exit status 0.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ExecProbe {
     /// The absolute path of the program. It runs only on nodes that allow its directory.
     pub program: String,
@@ -176,7 +176,7 @@ pub struct ExecProbe {
     pub args: Vec<String>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ProbeKind {
     /// A TCP connection that is opened and closed.
@@ -295,7 +295,7 @@ impl ProbeKind {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::domain::{BasicAuth, FieldValue};
+    use crate::domain::{BasicAuth, FieldValue};
 
     #[test]
     fn json_format_of_probe_kinds_is_stable() {

@@ -1,14 +1,13 @@
 //! Extra headers and credentials that a health check sends. Secrets are referenced by file path, so
 //! their values never enter the log.
 
-use biplane_wire::decode::{Found, Want};
-use biplane_wire::shape::{Names, Presence, Record};
-use biplane_wire::{Data, Decode, Decoded, Encode, Sink, Source, impl_serde};
+use std::collections::BTreeMap;
 
-use crate::kernel::domain::sorted::SortedMap;
+use serde::{Deserialize, Serialize};
 
 /// The value of a request header that a health check sends.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(untagged, expecting = "a header must be text or a file")]
 pub enum FieldValue {
     /// A literal value.
     Text(String),
@@ -17,46 +16,13 @@ pub enum FieldValue {
         /// An absolute path.
         file: String,
         /// Text to send before the contents, for example `Bearer `.
+        #[serde(default, skip_serializing_if = "String::is_empty")]
         prefix: String,
     },
 }
 
-const FILE: Record = Record {
-    expected: "text or a file",
-    names: &["file", "prefix"],
-    presence: &[Presence::Required, Presence::Defaulted],
-    closed: false,
-};
-
-impl_serde!(FieldValue);
-
-/// Encodes the value untagged, without the variant name.
-impl Encode for FieldValue {
-    fn encode(&self, to: Sink<'_>) {
-        match self {
-            Self::Text(text) => text.encode(to),
-            Self::File { file, prefix } => to(Data::Struct(
-                &Names { name: "FieldValue", parts: FILE.names },
-                &[Some(file), (!prefix.is_empty()).then_some(prefix)],
-            )),
-        }
-    }
-}
-
-impl Decode for FieldValue {
-    fn decode(from: &mut dyn Source) -> Decoded<Self> {
-        let (mut found, mut file, mut prefix) = (Found::List, None, Some(String::new()));
-        from.read(Want::Any(&mut found, &mut None::<()>, &FILE, &mut [&mut file, &mut prefix]))?;
-        match found {
-            Found::Text(text) => Some(Self::Text(text)),
-            Found::Struct => Some(Self::File { file: file?, prefix: prefix? }),
-            Found::Number(_) | Found::List => from.checked(Err("a header must be text or a file")),
-        }
-    }
-}
-
 /// Credentials for HTTP Basic authentication (RFC 7617).
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct BasicAuth {
     pub user: String,
     /// The absolute path of the password file, which each node reads locally.
@@ -64,11 +30,11 @@ pub struct BasicAuth {
 }
 
 /// Extra headers and credentials for the request of a health check.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RequestFields {
     /// Headers by lower-case name.
-    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
-    pub headers: SortedMap<String, FieldValue>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub headers: BTreeMap<String, FieldValue>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub basic_auth: Option<BasicAuth>,
 }

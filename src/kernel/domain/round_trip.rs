@@ -3,11 +3,11 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 /// An estimator that takes the minimum of the latest measurements. Queues, retransmissions and busy
 /// hosts only add delay, so the minimum is closest to the true network latency.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RoundTrip(VecDeque<Duration>);
 
 impl RoundTrip {

@@ -1,12 +1,12 @@
 //! The route of a group, which decides the plane that its users are sent to.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::{Epoch, PlaneName};
-use crate::kernel::schema::JsonSchema;
 
 /// The route of a group: its active plane and an epoch.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Route {
     /// The plane that users are sent to.
     pub plane: PlaneName,

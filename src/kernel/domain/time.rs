@@ -5,14 +5,14 @@ use std::fmt;
 use std::ops::Add;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
-
-use crate::kernel::schema::JsonSchema;
+use serde::{Deserialize, Serialize};
 
 /// A point on one process's monotonic clock, in microseconds since an arbitrary start.
 ///
 /// Moments of different processes are never compared.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 #[serde(transparent)]
 pub struct Moment(u64);
 
@@ -46,7 +46,7 @@ impl Add<Duration> for Moment {
 }
 
 /// The reason for a wake-up that a state machine requests. Every wake-up has one.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Timer {
     /// A Raft tick is due.
@@ -72,8 +72,9 @@ pub enum Timer {
 /// Time in milliseconds as recorded in the replicated log. It can lag behind real time, but never
 /// runs ahead by more than clock drift.
 #[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema,
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(transparent)]
 pub struct LedgerTime(pub u64);
 
@@ -126,8 +127,9 @@ pub fn spoken_span(span: Duration) -> String {
 /// Milliseconds since 1970-01-01T00:00:00Z on a controller's wall clock. Used only for calendars
 /// and display.
 #[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema,
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(transparent)]
 pub struct WallTime(pub u64);
 

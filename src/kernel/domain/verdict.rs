@@ -1,13 +1,13 @@
 //! The result of a drill or a gradual shift, and timestamps for their records.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::{LedgerTime, WallTime, named};
-use crate::kernel::schema::JsonSchema;
 
 named! {
     /// The result of a drill or a gradual shift.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
     pub enum Verdict {
         /// Every step succeeded, and the goal was met.
         Succeeded = "succeeded",
@@ -21,7 +21,8 @@ named! {
 }
 
 /// A timestamp in both clocks of the replicated log.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Stamp {
     /// Ledger time.
     pub at: LedgerTime,

@@ -1,15 +1,15 @@
 //! The evidence that users reach the plane to which a switchover has sent them.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::reason::{Reason, Reasons};
 use super::time::WallTime;
-use crate::kernel::enums::named;
-use crate::kernel::schema::JsonSchema;
+use crate::enums::named;
 
 named! {
     /// The overall result of verifying a new route.
-    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
     pub enum VerificationResult {
         /// Every path to the group has been shown to lead to the new plane.
         Verified = "verified",
@@ -24,7 +24,8 @@ named! {
 
 /// The evidence from a group's paths after its route changed. A path is a gateway, a driver's
 /// target, an address in a DNS answer, a secondary DNS server or a public endpoint.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Verification {
     /// The overall result.
     pub result: VerificationResult,

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::ProbeTarget;
+use crate::domain::ProbeTarget;
 
 /// A group's `abort` table. It applies to every drill of the group, scheduled or manual.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AbortRule {
     /// The drill turns back unless the other plane serves users within this time.
     #[serde(default, skip_serializing_if = "Option::is_none")]

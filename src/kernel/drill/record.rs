@@ -1,17 +1,19 @@
 //! The record of a drill, which the ledger stores and the API returns.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
 
 use super::table::State;
-use crate::kernel::domain::{
-    DrillId, GroupName, LedgerTime, PlaneName, Reason, Reasons, RuleName, SortedSet, Stamp,
-    SwitchoverId, Verdict, Verification, VerificationResult, WallTime, named, reasons,
+use crate::domain::{
+    DrillId, GroupName, LedgerTime, PlaneName, Reason, Reasons, RuleName, Stamp, SwitchoverId,
+    Verdict, Verification, VerificationResult, WallTime, named, reasons,
 };
-use crate::kernel::schema::JsonSchema;
 
 named! {
     /// The scenario that a drill tests.
-    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
     pub enum DrillKind {
         /// A planned switchover to the other plane and back.
         #[default]
@@ -29,7 +31,8 @@ named! {
 }
 
 /// A drill of one group: `GET /v1/drills/{id}`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Drill {
     /// The id of the drill.
     pub id: DrillId,
@@ -55,8 +58,8 @@ pub struct Drill {
     /// The time that the group stays on the other plane, in milliseconds.
     pub stay_ms: u64,
     /// Names of the safety rules that the outbound switchover ignores.
-    #[serde(default, rename = "override", skip_serializing_if = "SortedSet::is_empty")]
-    pub overrides: SortedSet<RuleName>,
+    #[serde(default, rename = "override", skip_serializing_if = "BTreeSet::is_empty")]
+    pub overrides: BTreeSet<RuleName>,
     /// For a `controllers` drill, the Raft term whose leader must hand over.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub term: Option<u64>,
@@ -183,7 +186,7 @@ mod tests {
             scheduled: None,
             goal_ms,
             stay_ms: 0,
-            overrides: SortedSet::new(),
+            overrides: BTreeSet::new(),
             term: None,
             state: State::Returning,
             began: stamp,

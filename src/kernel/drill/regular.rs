@@ -1,15 +1,16 @@
 //! Settings of scheduled drills.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::record::DrillKind;
-use crate::kernel::domain::{RuleName, SortedSet};
-use crate::kernel::schedule::Written;
+use crate::domain::RuleName;
+use crate::schedule::Written;
 
 /// A group's `drill` table, which schedules recurring drills.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RegularDrill {
     /// The schedule.
     pub when: Written,
@@ -22,6 +23,6 @@ pub struct RegularDrill {
     /// Maximum delay of the start. A drill that cannot start within this time is skipped.
     pub late: Duration,
     /// Safety rules that the drill ignores.
-    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-    pub overrides: SortedSet<RuleName>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub overrides: BTreeSet<RuleName>,
 }

@@ -1,14 +1,14 @@
 //! The state machine of a drill. `docs/reference/drill.dot` is generated from the table, and a test
 //! checks that it is current.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{named, transitions};
-use crate::kernel::schema::JsonSchema;
+use crate::domain::{named, transitions};
 
 named! {
     /// The state of a drill.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
     pub enum State {
         /// The group has yet to reach the other plane.
         Leaving = "leaving",
@@ -23,7 +23,7 @@ named! {
 
 named! {
     /// An event in a drill. Events derive from the ledger, so every controller sees the same ones.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
     pub enum Event {
         /// The group and its users have reached the other plane.
         Arrive = "arrive",

@@ -4,22 +4,23 @@
 //! timeout. A program or a DNS query cannot do that, so it uses the round-trip time to the plane's
 //! site, as measured by probes of reference targets.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::limits::TRAVEL;
-use crate::kernel::domain::{Endpoint, ProbeFault, ProbeResult, ProbeTarget, RoundTrip, SortedMap};
+use crate::domain::{Endpoint, ProbeFault, ProbeResult, ProbeTarget, RoundTrip};
 
 /// The round-trip times to the sites of both planes.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct PlaneDistances {
     /// For each plane, the reference targets that represent its site. Empty for a plane at the
     /// observer's own site.
     landmarks: [Vec<Endpoint>; 2],
     /// An estimate, possibly without measurements, for each landmark whose first probe has ended.
-    measured: SortedMap<Endpoint, RoundTrip>,
+    measured: BTreeMap<Endpoint, RoundTrip>,
 }
 
 impl PlaneDistances {
@@ -70,7 +71,7 @@ impl PlaneDistances {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::domain::{ExecProbe, Moment, ProbeId, ProbeKind, ProbeTimings};
+    use crate::domain::{ExecProbe, Moment, ProbeId, ProbeKind, ProbeTimings};
 
     const fn ms(millis: u64) -> Duration {
         Duration::from_millis(millis)

@@ -1,18 +1,16 @@
 //! Maps health checks to probe targets, so that equal checks of one endpoint share a probe.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::{Require, Service, limits};
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::{
-    CheckName, Endpoint, PlaneName, ProbeKind, ProbeTarget, ServiceName, SortedMap,
-};
+use crate::domain::{CheckName, Endpoint, PlaneName, ProbeKind, ProbeTarget, ServiceName};
 
 /// A probe target with its thresholds and intervals.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(super) struct ProbeSpec {
     pub(super) judged: Judged,
     pub(super) interval: Duration,
@@ -21,7 +19,7 @@ pub(super) struct ProbeSpec {
 
 /// The part of a `ProbeSpec` that gives past results their meaning. Results survive a
 /// reconfiguration if this part is unchanged.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(super) struct Judged {
     pub(super) target: Arc<ProbeTarget>,
     pub(super) fall: u32,
@@ -30,7 +28,7 @@ pub(super) struct Judged {
 }
 
 /// The checks of a service, each with the index of its target on each plane.
-#[derive(Debug, Encode, Decode)]
+#[derive(Debug, Serialize, Deserialize)]
 pub(super) struct ServiceLayout {
     pub(super) name: ServiceName,
     pub(super) require: Require,
@@ -41,7 +39,7 @@ pub(super) struct ServiceLayout {
 
 /// The mapping between services and probe targets. It is immutable, so that a prober is cheap to
 /// clone.
-#[derive(Debug, Default, Encode, Decode)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Layout {
     /// The sorted specs. A target is identified by its index here.
     pub(super) specs: Vec<ProbeSpec>,
@@ -56,11 +54,11 @@ pub(super) struct Layout {
 impl Layout {
     pub(super) fn new(
         planes: &[PlaneName; 2],
-        services: &SortedMap<ServiceName, Service>,
+        services: &BTreeMap<ServiceName, Service>,
         references: &[Endpoint],
         reference_interval: Duration,
     ) -> Self {
-        let mut numbers: SortedMap<ProbeSpec, usize> = SortedMap::new();
+        let mut numbers: BTreeMap<ProbeSpec, usize> = BTreeMap::new();
         for check in services.values().flat_map(|service| service.checks.values()) {
             for target in planes.iter().filter_map(|plane| check.targets.get(plane)) {
                 numbers.insert(spec_of(check, target), 0);
@@ -95,12 +93,12 @@ impl Layout {
             })
             .collect();
         for list in &mut users {
-            list.order();
+            list.sort();
             list.dedup();
         }
         let mut references: Vec<usize> =
             references.iter().filter_map(|spec| numbers.get(spec).copied()).collect();
-        references.order();
+        references.sort();
         references.dedup();
         Self { specs: numbers.into_keys().collect(), users, services, references }
     }
@@ -132,7 +130,7 @@ impl Layout {
 /// rate by up to a ninth.
 pub fn probe_rate(
     planes: &[PlaneName; 2],
-    services: &SortedMap<ServiceName, Service>,
+    services: &BTreeMap<ServiceName, Service>,
     references: &[Endpoint],
     reference_interval: Duration,
 ) -> u64 {

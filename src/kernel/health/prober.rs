@@ -1,19 +1,19 @@
 //! Schedules the probes of one observer and evaluates their results.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::distance::PlaneDistances;
 use super::layout::{Judged, Layout};
 use super::seen::CheckSeen;
 use super::target::Target;
 use super::{CheckState, Service, evaluate};
-use crate::kernel::domain::{
+use crate::domain::{
     CheckName, Endpoint, HealthState, Moment, PlaneName, ProbeFault, ProbeId, ProbeOrder,
-    ProbeResult, ServiceName, SortedMap, SortedSet, StatePair,
+    ProbeResult, ServiceName, StatePair,
 };
 
 /// The changes that a probe result caused. Lists are sorted by service name and have no duplicates.
@@ -35,7 +35,7 @@ pub struct Changes {
 }
 
 /// The last reported state of a service on one plane.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Known {
     state: HealthState,
     suspect: bool,
@@ -48,7 +48,7 @@ struct Known {
 /// one may start if a confirmation round (question) needs a probe that began after it. A probe
 /// without a result after its timeout, [`super::limits::TRAVEL`] and
 /// [`super::limits::RESULT_GRACE`] is abandoned and counts as neither success nor failure.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Prober {
     seed: u64,
     last_id: u64,
@@ -56,14 +56,14 @@ pub struct Prober {
     /// The state of each target, in the order of `layout.specs`.
     targets: Vec<Target>,
     /// One entry per target, ordered by its `due` time.
-    queue: SortedSet<(Moment, usize)>,
-    in_flight: SortedMap<ProbeId, usize>,
+    queue: BTreeSet<(Moment, usize)>,
+    in_flight: BTreeMap<ProbeId, usize>,
     /// Indexed by service, then by plane.
     known: Vec<[Known; 2]>,
-    reports: SortedMap<ServiceName, StatePair>,
-    suspects: SortedMap<ServiceName, [bool; 2]>,
+    reports: BTreeMap<ServiceName, StatePair>,
+    suspects: BTreeMap<ServiceName, [bool; 2]>,
     /// Targets whose checks are unknown because their probes cannot run.
-    unmade: SortedSet<usize>,
+    unmade: BTreeSet<usize>,
     #[serde(default)]
     distances: PlaneDistances,
     /// Targets that an abandoned probe has changed since the last call of `given_up`, each with its
@@ -80,12 +80,12 @@ impl Prober {
             last_id: 0,
             layout: Arc::default(),
             targets: Vec::new(),
-            queue: SortedSet::new(),
-            in_flight: SortedMap::new(),
+            queue: BTreeSet::new(),
+            in_flight: BTreeMap::new(),
             known: Vec::new(),
-            reports: SortedMap::new(),
-            suspects: SortedMap::new(),
-            unmade: SortedSet::new(),
+            reports: BTreeMap::new(),
+            suspects: BTreeMap::new(),
+            unmade: BTreeSet::new(),
             distances: PlaneDistances::default(),
             given_up: Vec::new(),
         }
@@ -98,12 +98,12 @@ impl Prober {
         &mut self,
         now: Moment,
         planes: &[PlaneName; 2],
-        services: &SortedMap<ServiceName, Service>,
+        services: &BTreeMap<ServiceName, Service>,
         references: &[Endpoint],
         reference_interval: Duration,
     ) {
         let layout = Layout::new(planes, services, references, reference_interval);
-        let mut kept: SortedMap<Judged, VecDeque<Target>> = SortedMap::new();
+        let mut kept: BTreeMap<Judged, VecDeque<Target>> = BTreeMap::new();
         for (spec, target) in self.layout.specs.iter().zip(std::mem::take(&mut self.targets)) {
             kept.entry(spec.judged.clone()).or_default().push_back(target);
         }
@@ -327,14 +327,14 @@ impl Prober {
 
     /// Probes the targets of `services` as soon as their `fast_interval` allows, because a hint
     /// suggests a failure. A target with a probe in flight is probed again after that probe ends.
-    pub fn hasten(&mut self, now: Moment, services: &SortedSet<ServiceName>) {
+    pub fn hasten(&mut self, now: Moment, services: &BTreeSet<ServiceName>) {
         self.hasten_services(now, services, false);
     }
 
     /// Like `hasten`, but for a confirmation round that was just seen, and including the reference
     /// targets. A probe in flight began too early to count for the round, so a new one starts in
     /// parallel.
-    pub fn question(&mut self, now: Moment, services: &SortedSet<ServiceName>) {
+    pub fn question(&mut self, now: Moment, services: &BTreeSet<ServiceName>) {
         self.hasten_services(now, services, true);
         let layout = Arc::clone(&self.layout);
         for number in &layout.references {
@@ -342,7 +342,7 @@ impl Prober {
         }
     }
 
-    fn hasten_services(&mut self, now: Moment, services: &SortedSet<ServiceName>, beside: bool) {
+    fn hasten_services(&mut self, now: Moment, services: &BTreeSet<ServiceName>, beside: bool) {
         let layout = Arc::clone(&self.layout);
         for place in services.iter().filter_map(|name| layout.service(name)) {
             for number in layout.targets_of(place) {
@@ -380,13 +380,13 @@ impl Prober {
     }
 
     /// Returns the debounced state of every configured service.
-    pub fn reports(&self) -> &SortedMap<ServiceName, StatePair> {
+    pub fn reports(&self) -> &BTreeMap<ServiceName, StatePair> {
         &self.reports
     }
 
     /// Returns the suspect services, with a flag for each plane. A service is suspect if the latest
     /// probe of one of its checks failed, or if it is reported as down or degraded.
-    pub fn suspects(&self) -> &SortedMap<ServiceName, [bool; 2]> {
+    pub fn suspects(&self) -> &BTreeMap<ServiceName, [bool; 2]> {
         &self.suspects
     }
 
@@ -426,7 +426,7 @@ impl Prober {
         &self,
         service: &ServiceName,
         now: Moment,
-    ) -> Option<[SortedMap<CheckName, CheckSeen>; 2]> {
+    ) -> Option<[BTreeMap<CheckName, CheckSeen>; 2]> {
         let service = &self.layout.services[self.layout.service(service)?];
         Some([0, 1].map(|plane| {
             let seen = service.checks.iter().filter_map(|(name, numbers)| {
@@ -440,7 +440,7 @@ impl Prober {
 
     /// Returns a description of each check of a service, by plane, or `None` for an unknown
     /// service.
-    pub fn describe(&self, service: &ServiceName) -> Option<[SortedMap<CheckName, String>; 2]> {
+    pub fn describe(&self, service: &ServiceName) -> Option<[BTreeMap<CheckName, String>; 2]> {
         let service = &self.layout.services[self.layout.service(service)?];
         Some([0, 1].map(|plane| {
             let words = service.checks.iter().map(|(name, numbers)| {

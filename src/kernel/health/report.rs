@@ -1,14 +1,14 @@
 //! Debounces one observer's probe results for one target.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::HealthState;
+use crate::domain::HealthState;
 
 /// Hysteresis: `fall` consecutive failures make a target down, and `rise` consecutive successes
 /// make it up.
 ///
 /// The state starts as unknown, and the same thresholds apply to the first change.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Debounce {
     fall: u32,
     rise: u32,

@@ -1,18 +1,15 @@
 //! One observer's details of each check, for display: thresholds, state and recent probes.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::limits;
-use crate::kernel::domain::{
-    CheckName, Moment, PlaneName, ProbeFault, ProbeResult, ServiceName, SortedMap, whole_ms,
-};
-use crate::kernel::schema::JsonSchema;
+use crate::domain::{CheckName, Moment, PlaneName, ProbeFault, ProbeResult, ServiceName, whole_ms};
 
 /// A finished probe.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Sample {
     began: Moment,
     took: Duration,
@@ -20,7 +17,7 @@ pub(super) struct Sample {
 }
 
 /// The most recent probes of one target, oldest first.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Samples(VecDeque<Sample>);
 
 impl Samples {
@@ -43,7 +40,8 @@ impl Samples {
 }
 
 /// A finished probe.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct SampleSeen {
     /// Milliseconds since the probe started.
     pub ago_ms: u64,
@@ -55,7 +53,8 @@ pub struct SampleSeen {
 }
 
 /// One observer's view of one check on one plane.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct CheckSeen {
     /// The state after `fall` and `rise` are applied: `unknown`, `up`, `slow` or `down`.
     pub state: String,
@@ -81,4 +80,4 @@ pub struct CheckSeen {
 }
 
 /// One observer's view of its checks, by service, plane and check.
-pub type Seen = SortedMap<ServiceName, SortedMap<PlaneName, SortedMap<CheckName, CheckSeen>>>;
+pub type Seen = BTreeMap<ServiceName, BTreeMap<PlaneName, BTreeMap<CheckName, CheckSeen>>>;

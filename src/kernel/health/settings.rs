@@ -1,14 +1,15 @@
 //! The configuration of a service and its health checks.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{CheckName, PlaneName, ProbeKind, ProbeTarget, ServiceName, SortedMap};
+use crate::domain::{CheckName, PlaneName, ProbeKind, ProbeTarget, ServiceName};
 
 /// The number of a service's checks that must pass.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Require {
     #[default]
@@ -18,10 +19,10 @@ pub enum Require {
 }
 
 /// One check of a service, with its target on each plane.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Check {
     /// The target on each plane. Both planes have an entry.
-    pub targets: SortedMap<PlaneName, Arc<ProbeTarget>>,
+    pub targets: BTreeMap<PlaneName, Arc<ProbeTarget>>,
     /// Time between the starts of two probes while the results agree with the reported state.
     pub interval: Duration,
     /// Time between the starts of two probes while the results disagree with the reported state.
@@ -35,13 +36,13 @@ pub struct Check {
     pub slow: Option<Duration>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Service {
     /// Whether a failure of this service counts as a failure of its group. Other services are only
     /// displayed.
     pub critical: bool,
     /// The health checks. There is at least one.
-    pub checks: SortedMap<CheckName, Check>,
+    pub checks: BTreeMap<CheckName, Check>,
     #[serde(default)]
     pub require: Require,
     /// The services that this one calls. The plane comparison uses them to find likely culprits.

@@ -5,7 +5,7 @@ use std::hash::{Hash, Hasher};
 use std::time::Duration;
 
 use super::limits;
-use crate::kernel::domain::bits::splitmix;
+use crate::domain::bits::splitmix;
 
 /// The 64-bit FNV-1a hash (Fowler, Noll, Vo). Unlike the standard library's default hasher, it is
 /// the same in every run.

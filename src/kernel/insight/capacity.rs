@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 /// Number of hourly load peaks that are retained: 28 days.
 const HOURS_KEPT: usize = 672;
@@ -13,7 +13,7 @@ const PERCENTILE: usize = 95;
 const HOUR: u64 = 3_600;
 
 /// The highest rate that a plane has served while healthy.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Served {
     pub rate: u64,
     /// The last time that the plane served this rate, in seconds.
@@ -21,7 +21,7 @@ pub struct Served {
 }
 
 /// Whether a plane can carry the whole group for the next hour.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Capacity {
     /// The plane has already served the rate that the next hour may need.
@@ -47,7 +47,7 @@ pub enum Capacity {
 /// healthy. It takes at most 6 kB.
 ///
 /// Rates may be in any consistent unit, such as requests per second. They are capped at 2^32 - 1.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Room {
     /// Hourly peaks, oldest first. An hour without a measurement is `None`.
     peaks: VecDeque<Option<u32>>,

@@ -1,22 +1,20 @@
 //! Finds likely culprits: services that got worse by more than the services they call can explain.
 
 use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 
-use biplane_wire::{Decode, Encode};
-
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::{SortedMap, SortedSet};
+use serde::{Deserialize, Serialize};
 
 /// Maximum number of likely culprits that are reported.
 pub const MAX_CULPRITS: usize = 3;
 
 /// The call graph of the services, and the rate at which each is called. The default is empty.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Calls {
     /// (caller, callee) pairs.
-    edges: SortedSet<(usize, usize)>,
-    rates: SortedMap<usize, u64>,
-    exempt: SortedSet<usize>,
+    edges: BTreeSet<(usize, usize)>,
+    rates: BTreeMap<usize, u64>,
+    exempt: BTreeSet<usize>,
 }
 
 impl Calls {
@@ -59,7 +57,7 @@ impl FromIterator<(usize, usize)> for Calls {
 }
 
 /// A likely culprit. Rises are in the unit of the signal.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Culprit {
     /// The index of the service.
     pub service: usize,
@@ -92,7 +90,7 @@ pub fn culprits(rises: &[Option<i64>], calls: &Calls) -> Vec<Culprit> {
         })
         .filter(|(Reverse(own), service)| *own > 0 && !calls.exempt.contains(service))
         .collect();
-    ranked.order();
+    ranked.sort();
     ranked
         .into_iter()
         .take(MAX_CULPRITS)

@@ -4,7 +4,7 @@
 //! therefore needs a cumulative sum (CUSUM) to which each window adds a limited amount, and a χ²
 //! test over all counts since that sum was last zero.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::finding::{Evidence, Place, Values};
 use super::window::Reading;
@@ -39,7 +39,7 @@ const MILLION: u64 = 1_000_000;
 const PLACES: [Place; 3] = [Place::Plane(0), Place::Plane(1), Place::Both];
 
 /// The number of requests on one plane, and how many of them failed.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Count {
     requests: u32,
     failures: u32,
@@ -71,7 +71,7 @@ fn root(ppm: u64) -> i64 {
 }
 
 /// The accumulated evidence of a problem on one plane or on both.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Run {
     /// The cumulative sum, in hundredths of a deviation.
     sum: u16,
@@ -135,7 +135,7 @@ impl Run {
 }
 
 /// The failure statistics of one service.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Failures {
     collected: [Count; 2],
     /// Number of windows since the last comparison.

@@ -1,11 +1,11 @@
 //! The result types of the plane comparison.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::culprits::Culprit;
 
 /// The metric that is compared.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Signal {
     /// Median latency, in microseconds.
@@ -15,7 +15,7 @@ pub enum Signal {
 }
 
 /// The result of the comparison after a window.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Assessment {
     /// No service has had enough windows with readings from both planes.
@@ -57,7 +57,7 @@ impl Assessment {
 
 /// The evidence of a problem, from the service that shows it best. Values are in the unit of the
 /// signal.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Finding {
     /// The index of the service: the likeliest culprit among the unusual ones.
     pub service: usize,
@@ -81,7 +81,7 @@ impl Finding {
 }
 
 /// The location of a problem, according to one signal of one service.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Place {
     /// Only on the plane with this index.
     Plane(u8),

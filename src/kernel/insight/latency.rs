@@ -1,7 +1,7 @@
 //! Tracks the latency of one service: learns its usual values, and decides when a problem is
 //! confirmed.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::finding::{Evidence, Place};
 use super::level::{follow, level, stored};
@@ -33,7 +33,7 @@ const FASTER_WINDOWS: u8 = 6;
 const CLASS_WINDOWS: u32 = 12;
 
 /// Consecutive comparisons that locate a problem in the same place.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Streak {
     place: Place,
     samples: u8,
@@ -65,7 +65,7 @@ impl Streak {
 }
 
 /// The latest latencies of one plane that no comparison has used yet, in microseconds.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Collected {
     micros: [u32; ANSWERS],
     count: u8,
@@ -89,7 +89,7 @@ impl Collected {
 }
 
 /// The latency statistics of one service.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Latency {
     /// The usual latency, indexed by the slot of the load class.
     usual: Vec<Usual>,

@@ -1,7 +1,7 @@
 //! Load classes, four for each doubling of the request rate. Each class has a slot that indexes the
 //! usual values at that load.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::level::{DOUBLING, level};
 
@@ -12,7 +12,7 @@ const CLASSES_KEPT: usize = 20;
 pub(super) type Class = Option<u8>;
 
 /// The load classes that a group has seen.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Classes {
     /// For each slot, its class and the window in which that class was last seen.
     slots: Vec<(Class, u64)>,

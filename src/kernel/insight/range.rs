@@ -1,6 +1,6 @@
 //! Detects unusual values: those well outside the range of the last 28 days.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 /// Number of days whose minimum and maximum are retained.
 const DAYS_KEPT: u64 = 28;
@@ -19,7 +19,7 @@ const WIDTH_PERCENT: i128 = 5;
 const DAY: u64 = 86_400;
 
 /// The side of the usual range on which a value lies.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Side {
     High,
@@ -27,7 +27,7 @@ pub enum Side {
 }
 
 /// A value well outside the usual range, in the unit of the signal.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Unusual {
     pub side: Side,
     pub value: i64,
@@ -60,7 +60,7 @@ struct Ends {
 }
 
 /// The daily minima and maxima of one signal, in at most 280 bytes.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Range {
     /// The start of the current day, in seconds.
     today: u64,

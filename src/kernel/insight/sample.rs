@@ -4,7 +4,7 @@
 //! explains it, and it is currently slower than the other plane. If a plane gets faster or
 //! recovers, only the first condition holds.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::finding::{Place, Values};
 use super::level::{BUCKET, level, number};
@@ -25,7 +25,7 @@ const LEAST_MICROS: u32 = 1_000;
 const PEERS_NEEDED: usize = 3;
 
 /// The load class that supplied a sample's usual values, relative to its own class.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Basis {
     Own,
     Higher,
@@ -33,7 +33,7 @@ pub(super) enum Basis {
 }
 
 /// The latencies of one comparison, together with the usual ones.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Sample {
     /// The median latency of each plane.
     pub(super) micros: [u32; 2],

@@ -1,6 +1,6 @@
 //! Summarises the responses and failures of one service on one plane during one window.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 /// Maximum number of latencies that a window stores. Beyond that, it stores a uniform sample.
 const SAMPLES_KEPT: usize = 32;
@@ -10,7 +10,7 @@ const PLACES: u32 = 11;
 
 /// The summary of one service on one plane in one window. The default is a missing reading, which
 /// is no evidence.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reading {
     /// The median latency of successful responses, in microseconds.
     pub median_us: Option<u64>,
@@ -43,7 +43,7 @@ impl Reading {
 
 /// Collects the results of one service on one plane until the window ends. It takes 72 bytes and
 /// does not allocate.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Window {
     samples: [u16; SAMPLES_KEPT],
     answers: u32,

@@ -11,18 +11,18 @@ mod held;
 mod ready;
 mod watch;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
 use exchange::AGAIN;
 use held::Held;
+use serde::{Deserialize, Serialize};
 use watch::Watch;
 
 use super::hold::{Phase, Right};
 use super::renewal::{Answer, Holder, Refusal, Unwell};
-use crate::kernel::domain::{Epoch, GroupName, Moment, PlaneName, SortedMap, SortedSet};
-use crate::kernel::mutants::{self, Mutant};
+use crate::domain::{Epoch, GroupName, Moment, PlaneName};
+use crate::mutants::{self, Mutant};
 
 pub use exchange::{AgentInput, AgentOutput, CheckRule, HookKind};
 
@@ -31,9 +31,9 @@ pub use exchange::{AgentInput, AgentOutput, CheckRule, HookKind};
 const RESIGNING: Duration = Duration::from_secs(2);
 
 /// A request to the controllers that is resent until they respond.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 struct Asked {
-    what: SortedSet<GroupName>,
+    what: BTreeSet<GroupName>,
     again: Option<Moment>,
 }
 
@@ -45,14 +45,14 @@ enum Heard {
 }
 
 /// The agent of one host.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Agent {
     holder: Holder,
     plane: PlaneName,
     /// Timeout for the initial `fence` hook, which runs before the lease terms are known.
     patience: Duration,
     now: Moment,
-    groups: SortedMap<GroupName, Held>,
+    groups: BTreeMap<GroupName, Held>,
     registering: Asked,
     starting: Asked,
     ailing: Asked,
@@ -73,7 +73,7 @@ impl Agent {
     pub fn new(
         holder: &Holder,
         plane: &PlaneName,
-        fenced: SortedMap<GroupName, Option<Epoch>>,
+        fenced: BTreeMap<GroupName, Option<Epoch>>,
         patience: Duration,
         now: Moment,
     ) -> Self {
@@ -112,7 +112,7 @@ impl Agent {
 
     /// Enables the `check` hook for the running services of these groups.
     #[must_use]
-    pub fn with_checks(mut self, rules: SortedMap<GroupName, CheckRule>) -> Self {
+    pub fn with_checks(mut self, rules: BTreeMap<GroupName, CheckRule>) -> Self {
         for (group, rule) in rules {
             if let Some(held) = self.groups.get_mut(&group) {
                 held.check = Some(rule);
@@ -351,7 +351,7 @@ impl Agent {
                 && fenced.is_none_or(|fence| fence.plane != *plane)
         };
         let wanted = self.groups.iter().filter(|(_, held)| wants(held));
-        let wanted: SortedSet<GroupName> = wanted.map(|(group, _)| group.clone()).collect();
+        let wanted: BTreeSet<GroupName> = wanted.map(|(group, _)| group.clone()).collect();
         if self.registering.is_due(&wanted, self.now) {
             for group in &wanted {
                 // The registration may take effect even if its reply is lost.
@@ -368,7 +368,7 @@ impl Agent {
             .iter()
             .filter(|(_, held)| held.seated)
             .filter_map(|(group, held)| Some((group.clone(), (plane.clone(), held.acts?))));
-        let acts: SortedMap<GroupName, (PlaneName, Epoch)> = acts.collect();
+        let acts: BTreeMap<GroupName, (PlaneName, Epoch)> = acts.collect();
         if self.starting.is_due(&acts.keys().cloned().collect(), self.now) {
             self.outputs.push_back(AgentOutput::Started(acts));
         }
@@ -377,7 +377,7 @@ impl Agent {
     fn tell_unwell(&mut self) {
         let seated = self.groups.iter().filter(|(_, held)| held.seated);
         let said = seated.filter_map(|(group, held)| Some((group.clone(), held.unwell.clone()?)));
-        let said: SortedMap<GroupName, Unwell> = said.collect();
+        let said: BTreeMap<GroupName, Unwell> = said.collect();
         if self.ailing.is_due(&said.keys().cloned().collect(), self.now) {
             self.outputs.push_back(AgentOutput::Unwell(said));
         }
@@ -393,14 +393,14 @@ impl Agent {
             }
             Some((group.clone(), held.hold.owed()?))
         });
-        let fences: SortedMap<GroupName, u64> = fences.collect();
+        let fences: BTreeMap<GroupName, u64> = fences.collect();
         if self.returning.is_due(&fences.keys().cloned().collect(), self.now) {
             self.outputs.push_back(AgentOutput::Return(fences));
         }
     }
 
     /// Returns the groups in which the agent may be registered and is ready to resign.
-    fn to_resign(&self) -> SortedSet<GroupName> {
+    fn to_resign(&self) -> BTreeSet<GroupName> {
         let free = |held: &Held| held.known && held.cleared && held.kept >= held.hold.fenced();
         self.groups.iter().filter(|(_, held)| free(held)).map(|(group, _)| group.clone()).collect()
     }
@@ -428,7 +428,7 @@ impl Agent {
 impl Asked {
     /// Returns whether to send the request for `wanted`, because it names a new group or the retry
     /// interval has passed. If so, records it as sent.
-    fn is_due(&mut self, wanted: &SortedSet<GroupName>, now: Moment) -> bool {
+    fn is_due(&mut self, wanted: &BTreeSet<GroupName>, now: Moment) -> bool {
         if wanted.is_empty() {
             *self = Self::default();
             return false;

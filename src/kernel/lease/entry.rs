@@ -3,15 +3,15 @@
 
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::tenure::GroupLease;
 use super::terms::Terms;
-use crate::kernel::domain::{Epoch, PlaneName, millis};
-use crate::kernel::schema::JsonSchema;
+use crate::domain::{Epoch, PlaneName, millis};
 
 /// The lease of one exclusive group, as agents and gateways see it.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct LeaseEntry {
     /// The plane that may run the service. Absent while the group is fenced.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -24,20 +24,20 @@ pub struct LeaseEntry {
     /// The lease length. A holder has stopped at the latest this long after it sent its last
     /// granted renewal.
     #[serde(rename = "length_ms", with = "millis")]
-    #[schemars(with = "u64")]
+    #[cfg_attr(feature = "schemas", schemars(with = "u64"))]
     pub length: Duration,
     /// The time that a holder needs to stop the service.
     #[serde(rename = "stop_ms", with = "millis")]
-    #[schemars(with = "u64")]
+    #[cfg_attr(feature = "schemas", schemars(with = "u64"))]
     pub stop: Duration,
     /// The interval between renewals.
     #[serde(rename = "renew_ms", with = "millis")]
-    #[schemars(with = "u64")]
+    #[cfg_attr(feature = "schemas", schemars(with = "u64"))]
     pub renew: Duration,
     /// The time after which a holder tries the next controller, while it still accepts a late reply
     /// from the previous one. 0 if unspecified.
     #[serde(rename = "timeout_ms", with = "millis", default)]
-    #[schemars(with = "u64")]
+    #[cfg_attr(feature = "schemas", schemars(with = "u64"))]
     pub timeout: Duration,
     /// Whether a holder that loses contact with the controllers keeps running until it is fenced.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -49,7 +49,8 @@ pub struct LeaseEntry {
 }
 
 /// A fence in effect, which revokes the lease of a plane.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct FenceEntry {
     /// The index of the log entry that set the fence. A holder quotes it when it confirms that it
     /// has stopped.

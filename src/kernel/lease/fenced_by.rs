@@ -1,12 +1,12 @@
 //! Requests to fencing devices, and the source of a confirmation that a host is cut off.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::DeviceName;
+use crate::domain::DeviceName;
 
 /// Identifies a request to a fencing device by its log entry. A response counts only for its own
 /// request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Asked {
     /// The index of the entry that announces the request. The device is called after that entry is
     /// applied, and thus after the fence.
@@ -17,7 +17,7 @@ pub struct Asked {
 }
 
 /// The source of the confirmation that a host is cut off.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum FencedBy {
     /// A fencing device.

@@ -4,7 +4,7 @@
 
 use super::renewal::{Answer, Refusal, Renewal};
 use super::tenure::GroupLease;
-use crate::kernel::domain::GroupName;
+use crate::domain::GroupName;
 
 /// Grants or refuses each renewal. `tenure` must look up leases in a state that includes everything
 /// committed before the renewals arrived.

@@ -1,18 +1,19 @@
 //! The holder's side of a lease: when it may run the service, and when it must stop on its own.
 //! Decisions depend only on the holder's clock, read at the point of use. Timers are only hints.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::limits::RENEWALS_SENT;
 use super::renewal::{Holder, Renewal};
 use super::terms::Terms;
-use crate::kernel::domain::{Epoch, GroupName, Moment, PlaneName, SortedMap};
-use crate::kernel::mutants::{self, Mutant};
+use crate::domain::{Epoch, GroupName, Moment, PlaneName};
+use crate::mutants::{self, Mutant};
 
 /// The state of one group's service at a holder.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Phase {
     /// No part of the service is running.
@@ -40,7 +41,7 @@ impl Phase {
 }
 
 /// A holder's permission to run the service.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Right {
     pub epoch: Epoch,
     /// The time from which the holder must not begin any new work.
@@ -48,7 +49,7 @@ pub struct Right {
 }
 
 /// An action that the holder must take immediately.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Order {
     /// Start the service. A start that has not finished by the deadline is killed.
     Start {
@@ -70,7 +71,7 @@ pub enum Order {
     },
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 struct Sent {
     at: Moment,
     epoch: Epoch,
@@ -80,7 +81,7 @@ struct Sent {
 }
 
 /// A lease that was granted.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 struct Lease {
     epoch: Epoch,
     /// The time by which the service must have stopped. `Moment::NEVER` if the lease lasts until a
@@ -91,14 +92,14 @@ struct Lease {
 }
 
 /// One holder's view of the lease of one group.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct HeldLease {
     holder: Holder,
     group: GroupName,
     plane: PlaneName,
     terms: Terms,
     seq: u64,
-    sent: SortedMap<u64, Sent>,
+    sent: BTreeMap<u64, Sent>,
     lease: Option<Lease>,
     /// The highest epoch that this process or an earlier one saw fenced. Epochs up to it are never
     /// held again.
@@ -127,7 +128,7 @@ impl HeldLease {
             plane,
             terms,
             seq: 0,
-            sent: SortedMap::new(),
+            sent: BTreeMap::new(),
             lease: None,
             fenced,
             owed: None,

@@ -1,13 +1,14 @@
 //! Records when a controller process applied each fence or removal of a holder, on its own clock.
 //! The wait for leases to expire counts from that time.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::tenure::{GroupLease, Proof};
-use crate::kernel::domain::{GroupName, Moment, SortedMap, pairs};
-use crate::kernel::mutants::{self, Mutant};
+use crate::domain::{GroupName, Moment, pairs};
+use crate::mutants::{self, Mutant};
 
 /// Placeholder index under which the planted fault M41 records a fence that is appended and has no
 /// index yet. Unused otherwise.
@@ -15,8 +16,8 @@ const APPENDED: u64 = u64::MAX;
 
 /// The apply times of one process, by group and log index. A restarted process records new times
 /// when it applies the entries again, which can only lengthen the wait.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Encode, Decode)]
-pub struct FenceTimes(#[serde(with = "pairs")] SortedMap<(GroupName, u64), Moment>);
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct FenceTimes(#[serde(with = "pairs")] BTreeMap<(GroupName, u64), Moment>);
 
 impl FenceTimes {
     /// Records that this process has just applied the entry at `index`, which fences the group or

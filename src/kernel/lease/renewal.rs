@@ -3,13 +3,13 @@
 use std::fmt;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{Epoch, GroupName, HolderName, PlaneName, millis};
-use crate::kernel::schema::JsonSchema;
+use crate::domain::{Epoch, GroupName, HolderName, PlaneName, millis};
 
 /// A report that an agent's `check` hook fails.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Unwell {
     /// The agent's plane.
@@ -24,9 +24,10 @@ pub struct Unwell {
 
 /// A process id of 128 random bits, drawn at startup. It tells apart processes that have the same
 /// name.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(into = "String", try_from = "String")]
-#[schemars(with = "String", extend("pattern" = "^[0-9a-fA-F]{32}$"))]
+#[cfg_attr(feature = "schemas", schemars(with = "String", extend("pattern" = "^[0-9a-fA-F]{32}$")))]
 pub struct Run(pub u128);
 
 impl Run {
@@ -66,7 +67,8 @@ impl fmt::Debug for Run {
 }
 
 /// One process of an agent or a gateway.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Holder {
     /// The name of the agent or gateway.
     pub name: HolderName,
@@ -82,7 +84,8 @@ impl fmt::Display for Holder {
 
 /// A holder's request to extend its lease. The grant echoes every field, so it cannot be mistaken
 /// for the reply to another request.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Renewal {
     /// The requesting process.
     pub holder: Holder,
@@ -96,7 +99,7 @@ pub struct Renewal {
     pub epoch: Epoch,
     /// The lease length that the holder assumes.
     #[serde(rename = "length_ms", with = "millis")]
-    #[schemars(with = "u64")]
+    #[cfg_attr(feature = "schemas", schemars(with = "u64"))]
     pub lease: Duration,
     /// Whether the holder assumes that it may keep running until it is fenced.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -106,8 +109,9 @@ pub struct Renewal {
 /// The reason a renewal is refused. The holder may run until its previous grant ends, and no
 /// longer.
 #[derive(
-    Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema, thiserror::Error,
+    Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, thiserror::Error,
 )]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub enum Refusal {
     /// The group has no lease.
     #[error("there is no exclusive group of this name")]
@@ -137,7 +141,7 @@ pub enum Refusal {
     OtherTerms {
         /// The lease length in force.
         #[serde(rename = "length_ms", with = "millis")]
-        #[schemars(with = "u64")]
+        #[cfg_attr(feature = "schemas", schemars(with = "u64"))]
         lease: Duration,
         /// Whether holders keep running until they are fenced, under the terms in force.
         keep: bool,
@@ -145,7 +149,8 @@ pub enum Refusal {
 }
 
 /// A controller's reply to a renewal.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub enum Answer {
     /// The lease is granted. It ends one lease length after this renewal was sent.
     Granted(Renewal),

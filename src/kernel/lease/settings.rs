@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::terms::Terms;
-use crate::kernel::domain::named;
+use crate::domain::named;
 
 named! {
     /// The mechanism that stops a plane from serving after its lease has ended.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
     pub enum Enforcement {
         /// Only an agent. The service keeps running if the agent is paused.
         Cooperative = "cooperative",
@@ -23,7 +23,7 @@ named! {
 }
 
 /// The settings of an exclusive group, which runs on one plane at a time.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Exclusive {
     pub terms: Terms,
     pub enforcement: Enforcement,

@@ -4,17 +4,18 @@
 //! The state is part of the ledger. Each command either succeeds, or is refused with a reason and
 //! changes nothing.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::fenced_by::Asked;
 use super::limits::{REGISTERED, RUNS_FOLLOWED};
 use super::renewal::{Holder, Run, Unwell};
 use super::tenure_error::{Outcome, TenureError};
 use super::terms::Terms;
-use crate::kernel::domain::{Epoch, HolderName, HostName, PlaneName, SortedMap, SortedSet, pairs};
-use crate::kernel::mutants::{self, Mutant};
+use crate::domain::{Epoch, HolderName, HostName, PlaneName, pairs};
+use crate::mutants::{self, Mutant};
 
 mod fenced;
 mod judge;
@@ -23,7 +24,7 @@ mod restored;
 pub use restored::RestoredFence;
 
 /// Whether a registered process can still be granted leases.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum RegistrationState {
     /// The process can be granted leases.
@@ -38,7 +39,7 @@ pub enum RegistrationState {
 }
 
 /// The key of a registration (seat): one process on one plane. A gateway has one on each plane.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RegisteredHolder {
     pub plane: PlaneName,
     pub holder: Holder,
@@ -46,7 +47,7 @@ pub struct RegisteredHolder {
 
 /// The registration (seat) of a process that may run the group's service, or may still be running
 /// it.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Registration {
     /// The host of the process, which a fencing device can cut off.
     pub host: HostName,
@@ -64,8 +65,8 @@ pub struct Registration {
     pub gateway: bool,
     /// Earlier processes with the same name. Their delayed registrations must not displace this
     /// one.
-    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-    pub after: SortedSet<Run>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub after: BTreeSet<Run>,
 }
 
 impl Registration {
@@ -76,7 +77,7 @@ impl Registration {
 }
 
 /// The revocation of a plane's lease, in progress or complete.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Fence {
     /// The index of the entry that set the fence. Every command that ends the fence names this
     /// index.
@@ -97,7 +98,7 @@ pub struct Fence {
 }
 
 /// The evidence that the service has stopped on a fenced plane.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Proof {
     /// The proposing controller has waited for `GroupLease::wait` since it applied the fence.
@@ -107,7 +108,7 @@ pub enum Proof {
 }
 
 /// The lease of one group.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct GroupLease {
     /// The active plane and its epoch.
     active: Option<(PlaneName, Epoch)>,
@@ -115,10 +116,10 @@ pub struct GroupLease {
     last: Epoch,
     fence: Option<Fence>,
     #[serde(with = "pairs")]
-    seats: SortedMap<RegisteredHolder, Registration>,
+    seats: BTreeMap<RegisteredHolder, Registration>,
     /// The latest device request for each host whose holders the fence waits for.
-    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
-    asked: SortedMap<HostName, Asked>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    asked: BTreeMap<HostName, Asked>,
     /// Whether a holder has resigned from the active plane since it became active.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     resigned: bool,
@@ -141,8 +142,8 @@ impl GroupLease {
     /// Creates the lease of a new group, with `plane` active at `epoch`.
     pub const fn new(plane: PlaneName, epoch: Epoch, terms: Terms) -> Self {
         let active = Some((plane, epoch));
-        let seats = SortedMap::new();
-        let asked = SortedMap::new();
+        let seats = BTreeMap::new();
+        let asked = BTreeMap::new();
         let (fence, resigned) = (None, false);
         let (last, longest, began) = (epoch, terms, 0);
         Self { active, last, fence, seats, asked, resigned, terms, longest, began }
@@ -199,7 +200,7 @@ impl GroupLease {
     }
 
     /// Returns all registrations (seats), including those of removed processes that may still run.
-    pub const fn seats(&self) -> &SortedMap<RegisteredHolder, Registration> {
+    pub const fn seats(&self) -> &BTreeMap<RegisteredHolder, Registration> {
         &self.seats
     }
 
@@ -239,7 +240,7 @@ impl GroupLease {
     pub fn register(
         &mut self,
         seat: RegisteredHolder,
-        (host, after): (HostName, &SortedSet<Run>),
+        (host, after): (HostName, &BTreeSet<Run>),
         index: u64,
     ) -> Outcome {
         if let Some(fence) = self.fence.as_ref().filter(|fence| fence.plane == seat.plane) {
@@ -270,7 +271,7 @@ impl GroupLease {
         let theirs = self.seats.iter().filter(|(other, known)| followed(other, known));
         let theirs = theirs.flat_map(|(_, known)| known.after.iter());
         let all = after.iter().chain(theirs).copied().filter(|run| *run != seat.holder.run);
-        let mut before = SortedSet::new();
+        let mut before = BTreeSet::new();
         for run in all {
             if before.len() < RUNS_FOLLOWED {
                 before.insert(run);
@@ -416,7 +417,7 @@ impl GroupLease {
     ///
     /// # Errors
     /// If that fence is not in progress, or does not wait for the holder.
-    pub fn returned(&mut self, holder: &Holder, after: &SortedSet<Run>, fence: u64) -> Outcome {
+    pub fn returned(&mut self, holder: &Holder, after: &BTreeSet<Run>, fence: u64) -> Outcome {
         let fence = self.mistaken(fence, Mutant::M43AnyReturnCounts);
         let plane = self.under_way(fence)?.plane.clone();
         let all = mutants::active(Mutant::M65OneStandsForTwins);

@@ -2,15 +2,15 @@
 
 use std::fmt;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::limits::REGISTERED;
-use crate::kernel::domain::{Epoch, Field, PlaneName, Reason, reasons};
+use crate::domain::{Epoch, Field, PlaneName, Reason, reasons};
 
 pub(crate) type Outcome = Result<(), TenureError>;
 
 /// The reason a lease command was refused. A refused command changes nothing.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum TenureError {
     /// The plane is being fenced.
     Fencing { plane: PlaneName },

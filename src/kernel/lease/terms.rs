@@ -3,15 +3,15 @@
 
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::limits::DRIFT_PPM;
-use crate::kernel::mutants::{self, Mutant};
+use crate::mutants::{self, Mutant};
 
 const MILLION: u128 = 1_000_000;
 
 /// The replicated terms of a group's leases. Each renewal and grant carries the lease length.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Terms {
     /// The lease length, D. A holder has stopped at the latest this long after it sent its last
     /// granted renewal, on its own clock.

@@ -1,10 +1,11 @@
 //! Tests of a lease from its first renewal to the handover to the other plane, including the cases
 //! in which a weaker rule would be unsafe.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::*;
-use crate::kernel::domain::{Epoch, GroupName, HolderName, HostName, Moment, PlaneName, SortedSet};
+use crate::domain::{Epoch, GroupName, HolderName, HostName, Moment, PlaneName};
 
 mod fenced;
 mod seats;
@@ -46,8 +47,8 @@ fn host(name: &str) -> HostName {
 }
 
 /// Returns the registration arguments for a process on host `at` that has no predecessors.
-fn alone(at: &str) -> (HostName, &'static SortedSet<Run>) {
-    static NOBODY: SortedSet<Run> = SortedSet::new();
+fn alone(at: &str) -> (HostName, &'static BTreeSet<Run>) {
+    static NOBODY: BTreeSet<Run> = BTreeSet::new();
     (host(at), &NOBODY)
 }
 
@@ -205,18 +206,18 @@ fn other_plane_activates_after_all_holders_confirm_the_current_fence() {
     let mut tenure = tenure();
     let (east, west) = (holder("agent-e", 1), holder("agent-w", 2));
     assert_eq!(
-        tenure.returned(&east, &SortedSet::new(), 4),
+        tenure.returned(&east, &BTreeSet::new(), 4),
         Err(TenureError::NotFenced {}),
         "of no fence"
     );
     assert_eq!(tenure.fence(7), Ok(()));
     assert!(matches!(tenure.fence(8), Err(TenureError::Fencing { .. })));
     assert_eq!(
-        tenure.returned(&east, &SortedSet::new(), 4),
+        tenure.returned(&east, &BTreeSet::new(), 4),
         Err(TenureError::OtherFence { named: 4, stands: 7 })
     );
     assert_eq!(
-        tenure.returned(&west, &SortedSet::new(), 7),
+        tenure.returned(&west, &BTreeSet::new(), 7),
         Err(TenureError::Unknown {}),
         "nobody waits for it"
     );
@@ -226,7 +227,7 @@ fn other_plane_activates_after_all_holders_confirm_the_current_fence() {
         tenure.register(seat("agent-f", 3, "east"), alone("east-1"), 8),
         Err(TenureError::Fencing { .. })
     ));
-    assert_eq!(tenure.returned(&east, &SortedSet::new(), 7), Ok(()));
+    assert_eq!(tenure.returned(&east, &BTreeSet::new(), 7), Ok(()));
     assert_eq!(tenure.fence_done(7, Proof::Accounted), Ok(()));
     assert_eq!(tenure.fence_done(7, Proof::Waited), Err(TenureError::Done {}));
     let old = TenureError::OldEpoch { epoch: epoch(1), last: epoch(1) };
@@ -330,7 +331,7 @@ fn keep_lease_never_expires_and_stops_in_time_when_fenced() {
     assert_eq!(hold.ends(), Some(by));
     hold.stopped();
     assert_eq!(hold.order(at(900_100)), Some(Order::Return { fence: 7 }));
-    assert_eq!(tenure.returned(&holder("agent-e", 1), &SortedSet::new(), 7), Ok(()));
+    assert_eq!(tenure.returned(&holder("agent-e", 1), &BTreeSet::new(), 7), Ok(()));
     assert_eq!(tenure.fence_done(7, Proof::Accounted), Ok(()));
     assert!(!tenure.keeps());
 }
@@ -390,8 +391,8 @@ fn gateway_registers_on_both_planes_and_starts_on_the_active_one() {
     assert_eq!(tenure.started(&seat("agent-e", 9, "east"), epoch(1)), Err(TenureError::Unknown {}));
     // The gateway returns only its registration on the fenced plane, and keeps the other.
     assert_eq!(tenure.fence(6), Ok(()));
-    assert_eq!(tenure.returned(&east.holder, &SortedSet::new(), 6), Ok(()));
-    assert_eq!(tenure.returned(&holder("agent-e", 1), &SortedSet::new(), 6), Ok(()));
+    assert_eq!(tenure.returned(&east.holder, &BTreeSet::new(), 6), Ok(()));
+    assert_eq!(tenure.returned(&holder("agent-e", 1), &BTreeSet::new(), 6), Ok(()));
     assert_eq!(tenure.fence_done(6, Proof::Accounted), Ok(()));
     assert_eq!(tenure.activate(plane("west"), epoch(2)), Ok(()));
     assert_eq!(tenure.started(&west, epoch(2)), Ok(()));
@@ -406,7 +407,7 @@ fn gateway_registers_on_both_planes_and_starts_on_the_active_one() {
 fn process_accounts_only_for_predecessors_on_its_own_disk() {
     let mut tenure = tenure();
     tenure.set_terms(Terms { keep: true, ..terms() });
-    let after: SortedSet<Run> = [Run(1)].into();
+    let after: BTreeSet<Run> = [Run(1)].into();
     // A process on another host cannot know what its predecessor left running.
     let mut elsewhere = tenure.clone();
     assert_eq!(elsewhere.register(seat("agent-e", 5, "east"), (host("east-9"), &after), 9), Ok(()));
@@ -414,12 +415,12 @@ fn process_accounts_only_for_predecessors_on_its_own_disk() {
     assert_eq!(tenure.register(seat("agent-e", 5, "east"), (host("east-1"), &after), 9), Ok(()));
     assert_eq!(tenure.buried().count(), 0);
     assert_eq!(tenure.fence(11), Ok(()));
-    assert_eq!(tenure.returned(&holder("agent-e", 5), &SortedSet::new(), 11), Ok(()));
+    assert_eq!(tenure.returned(&holder("agent-e", 5), &BTreeSet::new(), 11), Ok(()));
     // If the process starts during a fence, its `Return` also covers its predecessors.
     let mut late = self::tenure();
     assert_eq!(late.fence(11), Ok(()));
     let again = holder("agent-e", 5);
-    assert_eq!(late.returned(&again, &SortedSet::new(), 11), Err(TenureError::Unknown {}));
+    assert_eq!(late.returned(&again, &BTreeSet::new(), 11), Err(TenureError::Unknown {}));
     assert_eq!(late.returned(&again, &after, 11), Ok(()));
     assert_eq!(late.accounted(), Ok(()));
     assert_eq!(

@@ -2,16 +2,15 @@
 
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use super::limits::AUDIT_LINKS;
-use crate::kernel::domain::bits::hex;
-use crate::kernel::schema::JsonSchema;
+use crate::domain::bits::hex;
 
 /// One link of the chain: an entry's index, and the head hash after that entry.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuditLink {
     /// Raft index.
     pub index: u64,
@@ -21,7 +20,7 @@ pub struct AuditLink {
 }
 
 /// The head hash of the chain, its length and its latest links.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Audit {
     /// Number of entries in the chain.
     pub count: u64,
@@ -89,7 +88,8 @@ impl AuditRecord {
 }
 
 /// One line of the audit log.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct AuditLine {
     /// Raft index of the entry.
     pub index: u64,
@@ -120,7 +120,8 @@ impl AuditLine {
 }
 
 /// A page of one node's audit archive: `GET /v1/audit`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct AuditPage {
     /// The index of the oldest entry that this node still has, if any.
     pub oldest: Option<u64>,
@@ -133,7 +134,8 @@ pub struct AuditPage {
 
 /// The current head of the audit chain: `GET /v1/audit/head`. Record it to detect later changes to
 /// any entry up to this one.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct AuditHead {
     /// The number of entries in the chain.
     pub count: u64,

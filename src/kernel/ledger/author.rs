@@ -1,11 +1,10 @@
 //! Identifies the author of a command, the author's reason and the request that carried it.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
 use super::limits;
-use crate::kernel::domain::{Incarnation, MemberId, Reason, WallTime};
-use crate::kernel::schema::JsonSchema;
+use crate::domain::{Incarnation, MemberId, Reason, WallTime};
 
 /// An operator's request to set or lift a freeze or a drain.
 #[derive(Debug)]
@@ -26,7 +25,8 @@ pub(super) fn shortened(reason: String) -> String {
 }
 
 /// The author and time of an action.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Done {
     /// The author.
     pub by: String,
@@ -35,7 +35,7 @@ pub struct Done {
 }
 
 /// A permanently unique id of a request: the controller, its incarnation and a counter.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RequestKey {
     /// The client's idempotency key. It is the first field, so that requests with the same key sort
     /// together. Since ruleset 10.
@@ -57,7 +57,7 @@ impl RequestKey {
 }
 
 /// Hashes of a client's idempotency key and of its request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ClientKey {
     /// The hash of the principal and the key.
     pub(super) key: [u64; 2],

@@ -1,9 +1,10 @@
 //! The commands of the replicated log. They are self-describing JSON: unknown fields stay in the
 //! bytes and are ignored, and an unknown command is refused with a reason.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::access::token::TokenChange;
 use super::author::RequestKey;
@@ -12,23 +13,22 @@ use super::lease::proof::FenceProof;
 use super::member::command::MemberCommand;
 use super::outage::state::SharedFault;
 use super::switchover::command::{HookReceipt, InterveneCommand};
-use crate::kernel::domain::{
+use crate::domain::{
     AlarmId, AskId, DeviceName, DrillId, Epoch, EventId, FreezeName, GatewayName, GroupName,
     HolderName, HostName, Incarnation, MemberId, NotifyName, PlaneName, PrincipalName, QuestionId,
-    Reason, ServiceName, ShiftId, SortedMap, SortedSet, StatePair, SwitchoverId, Verification,
-    WallTime,
+    Reason, ServiceName, ShiftId, StatePair, SwitchoverId, Verification, WallTime,
 };
-use crate::kernel::lease::{Holder, RegisteredHolder, Run, Unwell};
-use crate::kernel::ledger::alarm::state::Condition;
-use crate::kernel::ledger::evacuation::command::{AbortEvacuationCommand, EvacuateCommand};
-use crate::kernel::ledger::settings::cluster::Cluster;
-use crate::kernel::ledger::shift::command::{ShiftCommand, SteerCommand};
-use crate::kernel::ledger::switchover::command::{Move, SwitchCommand};
-use crate::kernel::shift::Compared;
-use crate::kernel::switchover::Event;
+use crate::lease::{Holder, RegisteredHolder, Run, Unwell};
+use crate::ledger::alarm::state::Condition;
+use crate::ledger::evacuation::command::{AbortEvacuationCommand, EvacuateCommand};
+use crate::ledger::settings::cluster::Cluster;
+use crate::ledger::shift::command::{ShiftCommand, SteerCommand};
+use crate::ledger::switchover::command::{Move, SwitchCommand};
+use crate::shift::Compared;
+use crate::switchover::Event;
 
 /// A request to replace the configuration.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConfigCommand {
     pub request: RequestKey,
     pub by: String,
@@ -46,7 +46,7 @@ pub struct ConfigCommand {
 ///
 /// Several variants share these fields: `request` identifies a client request, so that it is
 /// applied only once. `by` names its author, and `reason` is the author's explanation.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Command {
     /// Sets configuration 1. The first leader proposes it.
@@ -73,7 +73,7 @@ pub enum Command {
         /// Whether the observer cannot reach other sites.
         isolated: bool,
         /// The services whose states differ from those in the ledger.
-        states: SortedMap<ServiceName, StatePair>,
+        states: BTreeMap<ServiceName, StatePair>,
     },
     /// The errors of an observer's failed checks. The command precedes the report or health vote
     /// that it explains, and affects no decision. Since ruleset 12.
@@ -90,7 +90,7 @@ pub enum Command {
     },
     /// Opens a confirmation round, in which every observer checks these groups again.
     Question {
-        groups: SortedSet<GroupName>,
+        groups: BTreeSet<GroupName>,
         /// The configuration version that the round refers to.
         config: u64,
         /// The leader's reason for opening the round, for display.
@@ -109,7 +109,7 @@ pub enum Command {
         /// round opened.
         isolated: bool,
         /// The states according to probes that began after the round opened.
-        states: SortedMap<ServiceName, StatePair>,
+        states: BTreeMap<ServiceName, StatePair>,
     },
     /// Moves groups because a quorum of health votes calls for it. Every controller checks the
     /// decision when it applies it.
@@ -148,7 +148,7 @@ pub enum Command {
         request: RequestKey,
         by: String,
         /// The groups. An empty set means all groups.
-        groups: SortedSet<GroupName>,
+        groups: BTreeSet<GroupName>,
         /// `true` to freeze, and `false` to thaw.
         on: bool,
         reason: String,
@@ -225,12 +225,12 @@ pub enum Command {
         holder: Holder,
         /// The host of the process, which a fencing device can cut off.
         host: HostName,
-        planes: SortedSet<PlaneName>,
-        groups: SortedSet<GroupName>,
+        planes: BTreeSet<PlaneName>,
+        groups: BTreeSet<GroupName>,
         /// Exited processes with the same name that ran earlier on this disk. The new process has
         /// stopped anything that they left running.
-        #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-        after: SortedSet<Run>,
+        #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+        after: BTreeSet<Run>,
         /// Whether the holder is a gateway.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         gateway: bool,
@@ -240,24 +240,24 @@ pub enum Command {
         request: RequestKey,
         holder: Holder,
         /// For each group, the plane and epoch at which its service runs.
-        acts: SortedMap<GroupName, (PlaneName, Epoch)>,
+        acts: BTreeMap<GroupName, (PlaneName, Epoch)>,
         /// The groups whose service is unhealthy. Since ruleset 5.
-        #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
-        unwell: SortedMap<GroupName, Unwell>,
+        #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+        unwell: BTreeMap<GroupName, Unwell>,
     },
     /// A holder confirms that its services have stopped for these fences. Since ruleset 4.
     Return {
         request: RequestKey,
         holder: Holder,
         /// The log index of each group's fence.
-        fences: SortedMap<GroupName, u64>,
+        fences: BTreeMap<GroupName, u64>,
         /// Exited processes with the same name that ran earlier on this disk.
-        #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-        after: SortedSet<Run>,
+        #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+        after: BTreeSet<Run>,
         /// The groups that the holder leaves because it is exiting. This satisfies any current or
         /// future fence.
-        #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-        resigns: SortedSet<GroupName>,
+        #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+        resigns: BTreeSet<GroupName>,
     },
     /// Stops granting leases to every process with this name. Since ruleset 4.
     RemoveHolder {
@@ -365,7 +365,7 @@ pub enum Command {
         device: DeviceName,
         host: HostName,
         /// The log index of each group's fence.
-        fences: SortedMap<GroupName, u64>,
+        fences: BTreeMap<GroupName, u64>,
     },
     /// A fencing device has cut off the host. Since ruleset 4.
     Confirm {
@@ -374,7 +374,7 @@ pub enum Command {
         /// The index of the `AskDevice` entry.
         asked: u64,
         /// The log index of each group's fence.
-        fences: SortedMap<GroupName, u64>,
+        fences: BTreeMap<GroupName, u64>,
         /// The end of the device's output.
         #[serde(default, skip_serializing_if = "String::is_empty")]
         said: String,
@@ -386,7 +386,7 @@ pub enum Command {
         /// The index of the `AskDevice` entry.
         asked: u64,
         /// The log index of each group's fence.
-        fences: SortedMap<GroupName, u64>,
+        fences: BTreeMap<GroupName, u64>,
         /// The error, with the end of the device's output.
         why: Reason,
     },

@@ -1,7 +1,7 @@
 //! Converts the reasons that the leader puts into commands to the form that the ruleset requires.
 
 use super::command::Command;
-use crate::kernel::domain::Form;
+use crate::domain::Form;
 
 impl Command {
     /// Converts the command's reasons to `form`. A controller below ruleset 9 cannot parse a

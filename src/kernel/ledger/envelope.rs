@@ -1,10 +1,10 @@
 //! The encoding of a log entry: a batch of commands with timestamps.
 
-use biplane_wire::{Decode, Encode, json};
+use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 use super::command::Command;
-use crate::kernel::domain::{LedgerTime, MemberId, WallTime, read_json};
+use crate::domain::{LedgerTime, MemberId, WallTime, read_json};
 
 /// The log entry format that this version writes. It reads every format up to this one.
 pub const FORMAT: u32 = 1;
@@ -19,7 +19,7 @@ pub const RULESET: u32 = 12;
 const HEAD: &[u8] = b"{\"format\":";
 
 /// The contents of one log entry.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Envelope {
     /// The writer's [`FORMAT`].
     pub format: u32,
@@ -48,7 +48,7 @@ struct Loose<'a> {
 impl Envelope {
     /// Returns the bytes to write to the log.
     pub fn encode(&self) -> Vec<u8> {
-        json::to_vec(self).expect("commands hold only text keys, numbers and text: all JSON")
+        serde_json::to_vec(self).expect("commands hold only text keys, numbers and text: all JSON")
     }
 
     /// Returns the format number of a log entry, or `None` if it lacks the usual prefix.

@@ -3,17 +3,17 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::event_about::About;
 use super::limits;
 use super::store::store;
-use crate::kernel::domain::{EventId, GroupName, Reason, Reasons, WallTime, named};
-use crate::kernel::schema::JsonSchema;
+use crate::domain::{EventId, GroupName, Reason, Reasons, WallTime, named};
 
 named! {
     /// The category of an event.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
     pub enum EventKind {
         /// A new configuration took effect.
         Configured = "configured",
@@ -51,7 +51,8 @@ named! {
 }
 
 /// An entry of the event log.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct LoggedEvent {
     /// The id of the event. Ids increase, but have gaps.
     pub id: EventId,
@@ -84,7 +85,7 @@ impl LoggedEvent {
 }
 
 /// The most recent events.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Events {
     /// The retained events, oldest first.
     pub kept: VecDeque<Arc<LoggedEvent>>,

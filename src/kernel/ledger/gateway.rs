@@ -5,8 +5,8 @@ use super::alarm::apply::clear_alarm;
 use super::author::shortened;
 use super::state::{Entry, Ledger};
 use super::{AlarmKind, Applied, EventKind, Evidence, Outcome, RefusalReason, Refused, limits};
-use crate::kernel::domain::{AlarmId, Epoch, GatewayName, GroupName, Reason, reasons};
-use crate::kernel::switchover::State;
+use crate::domain::{AlarmId, Epoch, GatewayName, GroupName, Reason, reasons};
+use crate::switchover::State;
 
 /// Removes a gateway that is permanently gone. Its alarms are cleared, and nothing waits for it.
 pub(super) fn remove_gateway(

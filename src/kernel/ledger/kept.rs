@@ -1,23 +1,24 @@
 //! Stores running and recent drills or gradual shifts.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{GroupName, SortedMap};
+use crate::domain::GroupName;
 
 /// Records by id, oldest first. Each group has at most one that is running.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Kept<Id: Ord, T> {
     /// The running records, and the most recent ended ones.
-    pub kept: SortedMap<Id, Arc<T>>,
+    pub kept: BTreeMap<Id, Arc<T>>,
     /// The id of each group's running record.
-    pub live: SortedMap<GroupName, Id>,
+    pub live: BTreeMap<GroupName, Id>,
 }
 
 impl<Id: Ord, T> Default for Kept<Id, T> {
     fn default() -> Self {
-        Self { kept: SortedMap::new(), live: SortedMap::new() }
+        Self { kept: BTreeMap::new(), live: BTreeMap::new() }
     }
 }
 

@@ -1,25 +1,26 @@
 //! The results of applying commands. A committed command never fails: it either takes effect or is
 //! refused with a reason.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::{Phase, RequestKey, limits};
-use crate::kernel::domain::{
+use crate::domain::{
     AlarmId, AskId, DeviceName, DrillId, Epoch, EvacuationId, Field, Form, GatewayName, GroupName,
     HostName, MemberId, PlaneName, PrincipalName, QuestionId, Reason, RuleName, ServiceName,
-    ShiftId, SortedMap, SortedSet, SwitchoverId, reasons,
+    ShiftId, SwitchoverId, reasons,
 };
-use crate::kernel::lease::TenureError;
-use crate::kernel::mutants::{self, Mutant};
-use crate::kernel::policy::Hold;
-use crate::kernel::shift;
-use crate::kernel::switchover::{Event, Hook, State};
+use crate::lease::TenureError;
+use crate::mutants::{self, Mutant};
+use crate::policy::Hold;
+use crate::shift;
+use crate::switchover::{Event, Hook, State};
 
 /// The result of a client request.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Outcome {
     /// The switchover is recorded. The flag is `true` if an earlier request created it.
@@ -31,8 +32,8 @@ pub enum Outcome {
     /// A holder's request was carried out for all of its groups except the refused ones.
     Leases {
         /// The refused groups, each with the reason.
-        #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
-        refused: SortedMap<GroupName, RefusalReason>,
+        #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+        refused: BTreeMap<GroupName, RefusalReason>,
     },
     /// This approval request was opened.
     Asked(AskId),
@@ -89,7 +90,7 @@ impl<T: Into<Self>> From<Result<T, RefusalReason>> for Outcome {
 }
 
 /// The reason a command was refused.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum RefusalReason {
     /// This version does not know the command.
@@ -265,7 +266,7 @@ pub enum Applied {
     /// A confirmation round was opened.
     Asked(QuestionId),
     /// A confirmation round about these groups was closed. The ledger may already have dropped it.
-    Closed(QuestionId, Arc<SortedSet<GroupName>>),
+    Closed(QuestionId, Arc<BTreeSet<GroupName>>),
     /// Health votes in a confirmation round changed for these services.
     Voted(QuestionId, Vec<ServiceName>),
     /// An observer's reports changed for these services.
@@ -286,7 +287,7 @@ pub enum Applied {
     /// with this index.
     Waits(GroupName, u64),
     /// The leader's request to a fencing device is logged, for this host and these fences.
-    DeviceAsked(DeviceName, HostName, SortedMap<GroupName, u64>),
+    DeviceAsked(DeviceName, HostName, BTreeMap<GroupName, u64>),
     /// An approval request was opened or changed its state.
     Ask(AskId),
     /// An alarm was raised, acknowledged or cleared.

@@ -2,8 +2,8 @@
 //! identity and clock.
 
 use super::Ledger;
-use crate::kernel::domain::WallTime;
-use crate::kernel::mutants::{self, Mutant};
+use crate::domain::WallTime;
+use crate::mutants::{self, Mutant};
 
 impl Ledger {
     /// Sets the identity (any number that differs between processes) and wall clock of the node

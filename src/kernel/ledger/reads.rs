@@ -1,5 +1,6 @@
 //! Read-only accessors of the ledger.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::{
@@ -7,12 +8,12 @@ use super::{
     GroupState, KeptConfig, Ledger, Members, Months, ObserverState, Outcome, Question, RequestKey,
     Restriction, Shifts, TokenState,
 };
-use crate::kernel::domain::{
+use crate::domain::{
     AskId, EvacuationId, GroupName, LedgerTime, MemberId, PlaneName, PrincipalName, QuestionId,
-    Reason, Route, ServiceName, SortedMap, Stamp, SwitchoverId, WallTime,
+    Reason, Route, ServiceName, Stamp, SwitchoverId, WallTime,
 };
-use crate::kernel::lease::GroupLease;
-use crate::kernel::switchover::Switchover;
+use crate::lease::GroupLease;
+use crate::switchover::Switchover;
 
 impl Ledger {
     /// Returns the Raft index of the last applied entry.
@@ -52,17 +53,17 @@ impl Ledger {
 
     /// Returns the texts of the latest configurations by version. The text of the current one may
     /// be missing.
-    pub fn configs(&self) -> &SortedMap<u64, Arc<KeptConfig>> {
+    pub fn configs(&self) -> &BTreeMap<u64, Arc<KeptConfig>> {
         self.settings.configs()
     }
 
     /// Returns the tokens by name, including revoked ones.
-    pub const fn tokens(&self) -> &Arc<SortedMap<PrincipalName, Arc<TokenState>>> {
+    pub const fn tokens(&self) -> &Arc<BTreeMap<PrincipalName, Arc<TokenState>>> {
         self.access.tokens()
     }
 
     /// Returns the approval requests (asks) by id.
-    pub const fn asks(&self) -> &Arc<SortedMap<AskId, Arc<ApprovalRequest>>> {
+    pub const fn asks(&self) -> &Arc<BTreeMap<AskId, Arc<ApprovalRequest>>> {
         self.approvals.asks()
     }
 
@@ -87,7 +88,7 @@ impl Ledger {
     }
 
     /// Returns the author and expiry of each plane's exclusion (drain).
-    pub const fn drains(&self) -> &SortedMap<PlaneName, Restriction> {
+    pub const fn drains(&self) -> &BTreeMap<PlaneName, Restriction> {
         self.freezes.drains()
     }
 
@@ -101,20 +102,20 @@ impl Ledger {
         *self.routing.revision()
     }
 
-    pub const fn routes(&self) -> &Arc<SortedMap<GroupName, Route>> {
+    pub const fn routes(&self) -> &Arc<BTreeMap<GroupName, Route>> {
         self.routing.routes()
     }
 
-    pub fn groups(&self) -> &SortedMap<GroupName, GroupState> {
+    pub fn groups(&self) -> &BTreeMap<GroupName, GroupState> {
         self.groups.all()
     }
 
-    pub const fn observers(&self) -> &SortedMap<MemberId, ObserverState> {
+    pub const fn observers(&self) -> &BTreeMap<MemberId, ObserverState> {
         self.votes.observers()
     }
 
     /// Returns the open and recently closed confirmation rounds (questions).
-    pub fn questions(&self) -> &SortedMap<QuestionId, Arc<Question>> {
+    pub fn questions(&self) -> &BTreeMap<QuestionId, Arc<Question>> {
         self.votes.questions()
     }
 
@@ -123,17 +124,17 @@ impl Ledger {
         self.votes.open().iter().filter_map(|id| Some((*id, self.questions().get(id)?.as_ref())))
     }
 
-    pub fn switchovers(&self) -> &SortedMap<SwitchoverId, Arc<Switchover>> {
+    pub fn switchovers(&self) -> &BTreeMap<SwitchoverId, Arc<Switchover>> {
         self.switchovers.switchovers()
     }
 
     /// Returns the excluded (drained) planes, each with the reason.
-    pub const fn drained(&self) -> &SortedMap<PlaneName, Reason> {
+    pub const fn drained(&self) -> &BTreeMap<PlaneName, Reason> {
         self.freezes.drained()
     }
 
     /// Returns the serial of each DNS zone.
-    pub const fn serials(&self) -> &SortedMap<String, u32> {
+    pub const fn serials(&self) -> &BTreeMap<String, u32> {
         self.routing.serials()
     }
 
@@ -178,7 +179,7 @@ impl Ledger {
     }
 
     /// Returns the lease state (tenure) of each group that has one.
-    pub fn tenures(&self) -> &SortedMap<GroupName, Arc<GroupLease>> {
+    pub fn tenures(&self) -> &BTreeMap<GroupName, Arc<GroupLease>> {
         self.leases.tenures()
     }
 

@@ -1,42 +1,42 @@
 //! Stores the outcomes of requests, so that a repeated request is not applied twice. The store is
 //! bounded in size and age.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
 
 use super::{ClientKey, Outcome, RefusalReason, RequestKey, limits};
-use crate::kernel::domain::{
-    Incarnation, LedgerTime, MemberId, SortedMap, SortedSet, SwitchoverId, pairs,
-};
-use crate::kernel::mutants::{self, Mutant};
+use crate::domain::{Incarnation, LedgerTime, MemberId, SwitchoverId, pairs};
+use crate::mutants::{self, Mutant};
 
 /// A principal and its idempotency key.
 type GivenKey = (String, String);
 
 /// The outcomes of requests, by request key and by idempotency key.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "Written")]
 pub(super) struct Settled {
     #[serde(with = "pairs")]
-    requests: SortedMap<RequestKey, (LedgerTime, Outcome)>,
+    requests: BTreeMap<RequestKey, (LedgerTime, Outcome)>,
     /// For each idempotency key of a switchover request: the time, the hash of the body, and the
     /// resulting switchover.
     #[serde(with = "pairs")]
-    keys: SortedMap<GivenKey, (LedgerTime, String, SwitchoverId)>,
+    keys: BTreeMap<GivenKey, (LedgerTime, String, SwitchoverId)>,
     /// An index by age, oldest first. Every log entry checks for expired outcomes, and there are
     /// too many to scan.
     #[serde(skip)]
-    requests_by_age: SortedSet<(LedgerTime, RequestKey)>,
+    requests_by_age: BTreeSet<(LedgerTime, RequestKey)>,
     #[serde(skip)]
-    keys_by_age: SortedSet<(LedgerTime, GivenKey)>,
+    keys_by_age: BTreeSet<(LedgerTime, GivenKey)>,
 }
 
 /// The form in which the outcomes are stored in a snapshot, without the indexes.
-#[derive(Decode)]
+#[derive(Deserialize)]
 struct Written {
     #[serde(with = "pairs")]
-    requests: SortedMap<RequestKey, (LedgerTime, Outcome)>,
+    requests: BTreeMap<RequestKey, (LedgerTime, Outcome)>,
     #[serde(with = "pairs")]
-    keys: SortedMap<GivenKey, (LedgerTime, String, SwitchoverId)>,
+    keys: BTreeMap<GivenKey, (LedgerTime, String, SwitchoverId)>,
 }
 
 impl From<Written> for Settled {

@@ -1,6 +1,7 @@
 //! The replicated state, with one store for each capability. It is cheap to clone, because the
 //! large parts are shared until they change.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::access::token::AccessStore;
@@ -24,9 +25,7 @@ use super::since::EVENTS_SINCE;
 use super::since::REASONS_SINCE;
 use super::switchover::state::SwitchoverStore;
 use super::{Applied, Audit, RefusalReason, Refused};
-use crate::kernel::domain::{
-    EventId, Form, GroupName, LedgerTime, Reason, Reasons, SortedSet, WallTime,
-};
+use crate::domain::{EventId, Form, GroupName, LedgerTime, Reason, Reasons, WallTime};
 
 /// The replicated state of the cluster. A capability can read any store, but changes another
 /// capability's store only through that capability's functions.
@@ -82,7 +81,7 @@ pub(crate) struct Entry {
     /// Number of gradual shifts that this entry has started so far.
     pub(super) shifted: u32,
     /// Groups whose route changed.
-    pub(super) routed: SortedSet<GroupName>,
+    pub(super) routed: BTreeSet<GroupName>,
     pub(super) applied: Vec<Applied>,
 }
 

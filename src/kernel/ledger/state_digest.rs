@@ -4,7 +4,7 @@
 use std::any::Any;
 use std::sync::Arc;
 
-use biplane_wire::Encode;
+use serde::Serialize;
 
 use super::Ledger;
 
@@ -12,10 +12,10 @@ use super::Ledger;
 pub trait Look {
     /// Visits a part that successive states share until it changes. `place` is a fixed number that
     /// identifies the part.
-    fn shared<T: Encode + Any + Send + Sync>(&mut self, place: usize, part: &Arc<T>);
+    fn shared<T: Serialize + Any + Send + Sync>(&mut self, place: usize, part: &Arc<T>);
 
     /// Visits a part that is small, or that changes with every entry.
-    fn own(&mut self, part: &impl Encode);
+    fn own(&mut self, part: &impl Serialize);
 }
 
 impl Ledger {
@@ -93,7 +93,7 @@ mod tests {
     }
 
     impl Look for Seen {
-        fn shared<T: Encode + Any + Send + Sync>(&mut self, place: usize, part: &Arc<T>) {
+        fn shared<T: Serialize + Any + Send + Sync>(&mut self, place: usize, part: &Arc<T>) {
             let known = self.parts.get(place - 1);
             let same = known.is_some_and(|known| std::ptr::addr_eq(&**known, &**part));
             self.same += usize::from(same);
@@ -103,8 +103,8 @@ mod tests {
             self.own(part);
         }
 
-        fn own(&mut self, part: &impl Encode) {
-            self.bytes += biplane_wire::json::to_vec(part).expect("all of a state is JSON").len();
+        fn own(&mut self, part: &impl Serialize) {
+            self.bytes += serde_json::to_vec(part).expect("all of a state is JSON").len();
         }
     }
 
@@ -116,7 +116,7 @@ mod tests {
         let _ = ledger.apply(1, 1, b"");
         ledger.look(&mut seen);
         assert_eq!(seen.same, 17);
-        ledger.groups.ensure(&crate::kernel::domain::GroupName::new("shop").expect("a good name"));
+        ledger.groups.ensure(&crate::domain::GroupName::new("shop").expect("a good name"));
         seen.same = 0;
         ledger.look(&mut seen);
         assert_eq!(seen.same, 16, "it was changed, and is no longer the one that is held");

@@ -4,14 +4,14 @@
 //! The rules restrict every move of a healthy group. They keep a group on a failed plane only if a
 //! rule lists it in `yields`.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::{BTreeMap, BTreeSet};
 
-use crate::kernel::domain::{
-    GroupName, PlaneName, Reason, RuleName, SortedMap, SortedSet, reasons,
-};
+use serde::{Deserialize, Serialize};
+
+use crate::domain::{GroupName, PlaneName, Reason, RuleName, reasons};
 
 /// The constraint that a rule places on its groups.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Demand {
     /// At least `count` of the groups must stay on the plane.
@@ -21,21 +21,27 @@ pub enum Demand {
         count: usize,
         /// Groups that stay on a failed plane if the other has no room. They do not count against
         /// the failover of the remaining groups.
-        #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-        yields: SortedSet<GroupName>,
+        #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+        yields: BTreeSet<GroupName>,
     },
-    /// In an evacuation or a failback, the rule's groups move after `groups`.
-    After { groups: SortedSet<GroupName> },
-    /// The rule's groups may move to a plane only if all of `groups` are already there.
-    Gate { groups: SortedSet<GroupName> },
+    /// Where all move, they go after these: when a plane is left by all, and on the way home.
+    After {
+        /// Which.
+        groups: BTreeSet<GroupName>,
+    },
+    /// They go to the plane only where all of these are there.
+    Gate {
+        /// Which.
+        groups: BTreeSet<GroupName>,
+    },
 }
 
 /// A safety rule.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rule {
     pub demand: Demand,
     /// The groups that the rule applies to.
-    pub of: SortedSet<GroupName>,
+    pub of: BTreeSet<GroupName>,
     /// The plane that the rule applies to, or `None` for both.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub on: Option<PlaneName>,
@@ -139,7 +145,7 @@ impl Rule {
     }
 
     /// Returns the groups that must move before this rule's groups, if this is an ordering rule.
-    pub const fn first(&self) -> Option<&SortedSet<GroupName>> {
+    pub const fn first(&self) -> Option<&BTreeSet<GroupName>> {
         match &self.demand {
             Demand::After { groups } | Demand::Gate { groups } => Some(groups),
             _ => None,
@@ -147,7 +153,7 @@ impl Rule {
     }
 
     /// Returns the groups that must be on `to` before `group` moves there.
-    pub fn before(&self, group: &GroupName, to: &PlaneName) -> Option<&SortedSet<GroupName>> {
+    pub fn before(&self, group: &GroupName, to: &PlaneName) -> Option<&BTreeSet<GroupName>> {
         self.first().filter(|_| self.of.contains(group) && self.binds(to))
     }
 }
@@ -173,7 +179,7 @@ pub struct Trap {
 /// Moves away from a failed plane only add groups to the other one, and `at_least` and `gate` do
 /// not apply to failovers. So users are trapped exactly when an `at_most` rule has more groups that
 /// do not yield than its `count`.
-pub fn traps(rules: &SortedMap<RuleName, Rule>, planes: [&PlaneName; 2]) -> Vec<Trap> {
+pub fn traps(rules: &BTreeMap<RuleName, Rule>, planes: [&PlaneName; 2]) -> Vec<Trap> {
     let full = rules.iter().filter_map(|(name, rule)| no_room(name, rule, planes));
     let circles = [0, 1].into_iter().filter_map(|to| circle(rules, planes[to]));
     let mut traps: Vec<Trap> = full.chain(circles).collect();
@@ -204,8 +210,8 @@ fn no_room(name: &RuleName, rule: &Rule, planes: [&PlaneName; 2]) -> Option<Trap
 }
 
 /// Detects groups that would wait for each other on a move to `to`.
-fn circle(rules: &SortedMap<RuleName, Rule>, to: &PlaneName) -> Option<Trap> {
-    let mut waits: SortedMap<&GroupName, SortedSet<&GroupName>> = SortedMap::new();
+fn circle(rules: &BTreeMap<RuleName, Rule>, to: &PlaneName) -> Option<Trap> {
+    let mut waits: BTreeMap<&GroupName, BTreeSet<&GroupName>> = BTreeMap::new();
     for rule in rules.values() {
         for group in &rule.of {
             waits.entry(group).or_default().extend(rule.before(group, to).into_iter().flatten());
@@ -234,7 +240,7 @@ fn circle(rules: &SortedMap<RuleName, Rule>, to: &PlaneName) -> Option<Trap> {
         next = waits.get(next)?.iter().copied().find(|first| waits.contains_key(*first))?;
     }
     let circle = &met[met.iter().position(|group| *group == next)?..];
-    let within = |before: &SortedSet<GroupName>| circle.iter().any(|one| before.contains(*one));
+    let within = |before: &BTreeSet<GroupName>| circle.iter().any(|one| before.contains(*one));
     let rule = rules
         .iter()
         .find(|(_, rule)| circle.iter().any(|group| rule.before(group, to).is_some_and(within)));

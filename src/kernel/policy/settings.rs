@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::named;
-use crate::kernel::schema::JsonSchema;
+use crate::domain::named;
 
 named! {
     /// Whether a failover is automatic, needs approval, or is off.
-    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
     pub enum Mode {
         /// Biplane detects the failure, and an operator approves the failover.
         #[default]
@@ -22,7 +22,7 @@ named! {
 }
 
 /// The rule for when the active plane counts as failed.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum OutWhen {
     /// Any critical service is down.
@@ -33,7 +33,7 @@ pub enum OutWhen {
 }
 
 /// The behaviour when neither plane is healthy.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum WhenBothDown {
     /// The route stays, and DNS keeps serving it.
@@ -45,7 +45,7 @@ pub enum WhenBothDown {
 }
 
 /// At most `switches` automatic switchovers of a group within `window`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Budget {
     pub switches: u32,
     /// Measured in ledger time.
@@ -54,7 +54,7 @@ pub struct Budget {
 
 /// A plane whose verdict went down `downs` times within `window` is unstable, and is not a target
 /// until it is stable again.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FlapLimit {
     pub downs: u32,
     /// Measured in ledger time. The plane must also be stable for this long to become a target
@@ -63,7 +63,7 @@ pub struct FlapLimit {
 }
 
 /// The settings that govern automatic moves of a group.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Policy {
     pub mode: Mode,
     /// The cooldown: minimum time between the last route change and an automatic one.

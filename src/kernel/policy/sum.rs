@@ -1,8 +1,8 @@
 //! Summarises the verdicts of a group's services into the health of a plane.
 
-use crate::kernel::domain::{Reason, ServiceName, reasons};
-use crate::kernel::health::Verdict;
-use crate::kernel::policy::settings::OutWhen;
+use crate::domain::{Reason, ServiceName, reasons};
+use crate::health::Verdict;
+use crate::policy::settings::OutWhen;
 
 /// A group's critical services on one plane, counted by verdict. Other services are not counted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

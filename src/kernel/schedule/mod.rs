@@ -8,14 +8,13 @@ mod cron;
 #[cfg(test)]
 mod tests;
 
-use biplane_wire::{Decode, Encode};
+use cron::Cron;
 use jiff::civil::{Date, DateTime};
 use jiff::tz::{TimeZone, TimeZoneDatabase};
 use jiff::{Timestamp, ToSpan as _};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{Reason, WallTime, reasons};
-use crate::kernel::schema::JsonSchema;
-use cron::Cron;
+use crate::domain::{Reason, WallTime, reasons};
 
 /// Number of days searched for the next time of a schedule. The next 29 February can be eight years
 /// away.
@@ -23,7 +22,8 @@ const DAYS_AHEAD: usize = 9 * 366;
 
 /// A date range in the schedule's time zone. Each bound is written as `2026-12-20` or
 /// `2026-12-20T18:00`.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Window {
     /// Start of the range, inclusive.
     pub from: String,
@@ -32,7 +32,7 @@ pub struct Window {
 }
 
 /// A schedule as written in the configuration, before parsing.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Written {
     /// A cron expression: `MINUTE HOUR DAY MONTH WEEKDAY`.
     pub at: String,

@@ -17,8 +17,8 @@ use std::time::Duration;
 
 use super::tally::{BUCKETS, Tally, bucket};
 use super::windows::Windows;
-use crate::kernel::domain::{Reason, reasons};
-use crate::kernel::mutants::{self, Mutant};
+use crate::domain::{Reason, reasons};
+use crate::mutants::{self, Mutant};
 
 /// The point in a step at which the planes are compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,17 +1,17 @@
 //! The record of a gradual shift. The ledger stores it, and the API shows the same structure.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::table::State;
 use super::tally::Tally;
-use crate::kernel::domain::{
+use crate::domain::{
     Epoch, GroupName, LedgerTime, PlaneName, Reason, Reasons, ShiftId, Stamp, SwitchoverId,
     Verdict, WallTime,
 };
-use crate::kernel::schema::JsonSchema;
 
 /// The result of the leader's comparison of the planes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum Found {
     /// The target plane is not worse.
@@ -23,7 +23,8 @@ pub enum Found {
 }
 
 /// The gateways' measurements of one plane during a step.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Seen {
     /// Number of connections that the plane answered.
     pub answered: u64,
@@ -49,7 +50,8 @@ impl From<&Tally> for Seen {
 }
 
 /// The comparison of the planes at the end of a step.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Compared {
     /// The result of the comparison.
     pub found: Found,
@@ -66,7 +68,8 @@ pub struct Compared {
 }
 
 /// One step of a gradual shift or of its rollback.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Rung {
     /// Percentage of users on the target plane.
     pub share: u8,
@@ -80,7 +83,8 @@ pub struct Rung {
 }
 
 /// The result of the last trial shift to a group's standby plane.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Tried {
     /// The trial shift.
     pub shift: ShiftId,
@@ -108,7 +112,8 @@ impl Tried {
 }
 
 /// A gradual shift of one group: `GET /v1/shifts/{id}`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Shift {
     /// The id of the shift.
     pub id: ShiftId,

@@ -1,14 +1,14 @@
 //! The state machine of a gradual shift. `docs/reference/shift.dot` is generated from the table,
 //! and a test keeps it current.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{named, transitions};
-use crate::kernel::schema::JsonSchema;
+use crate::domain::{named, transitions};
 
 named! {
     /// The state of a gradual shift.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
     pub enum State {
         /// Some users are on the target plane, and the planes are being compared.
         Comparing = "comparing",
@@ -25,7 +25,7 @@ named! {
 
 named! {
     /// An event that changes the state of a gradual shift.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
     pub enum Event {
         /// More users move to the target.
         Raise = "raise",

@@ -1,11 +1,11 @@
 //! The gateways' counts and latency histograms of a group's connections to one plane.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{Epoch, PlaneName, SortedMap};
-use crate::kernel::schema::JsonSchema;
+use crate::domain::{Epoch, PlaneName};
 
 /// Start of the first bucket of the latency histogram, in microseconds. Shorter latencies also
 /// count in that bucket.
@@ -18,9 +18,10 @@ pub const BUCKETS: u8 = 200;
 
 /// A histogram of a plane's response times: the number of connections per bucket. Each bucket
 /// begins 9 % later than the previous one.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(transparent)]
-pub struct Waits(SortedMap<u8, u64>);
+pub struct Waits(BTreeMap<u8, u64>);
 
 impl Waits {
     /// Records one response time.
@@ -76,7 +77,8 @@ fn begin(bucket: u8) -> u128 {
 }
 
 /// The outcomes of a group's connections to one plane.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Tally {
     /// Number of connections that the plane answered.
     pub answered: u64,
@@ -115,12 +117,13 @@ impl Tally {
 }
 
 /// One gateway's counts for a group since its route reached the given epoch.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Traffic {
     /// The epoch of the route.
     pub epoch: Epoch,
     /// The counts for each plane.
-    pub planes: SortedMap<PlaneName, Tally>,
+    pub planes: BTreeMap<PlaneName, Tally>,
 }
 
 #[cfg(test)]

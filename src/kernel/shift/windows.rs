@@ -7,7 +7,7 @@
 //! failures would have. It applies only if a plane's windows vary by more than chance, that is, by
 //! two standard deviations of the dispersion.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::limits;
 
@@ -17,7 +17,7 @@ type Window = [(u64, u64); 2];
 /// Minimum number of time windows needed to estimate whether failures come in bursts.
 const FEWEST: usize = 8;
 /// The counts of one step, in time windows of equal length.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Windows {
     full: Vec<Window>,
     /// The window being filled. It holds `parts` intervals so far.

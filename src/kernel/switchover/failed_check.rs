@@ -1,16 +1,15 @@
 //! The result of a failed health check, as stored in records.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{
-    CheckName, Field, MemberName, PlaneName, Reason, ServiceName, SortedSet, reasons,
-};
-use crate::kernel::schema::JsonSchema;
+use crate::domain::{CheckName, Field, MemberName, PlaneName, Reason, ServiceName, reasons};
 
 /// One result of a failed or slow check, and the observers that reported it.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct FailedCheck {
     /// The service that was checked.
     pub service: ServiceName,
@@ -23,7 +22,7 @@ pub struct FailedCheck {
     /// untrusted text.
     pub saw: String,
     /// The observers that reported this result.
-    pub observers: SortedSet<MemberName>,
+    pub observers: BTreeSet<MemberName>,
 }
 
 impl FailedCheck {

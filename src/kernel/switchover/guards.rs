@@ -1,12 +1,13 @@
 //! A snapshot of a group's failover conditions (guards), stored in a switchover's record when it is
 //! decided.
 
-use crate::kernel::domain::{Form, Reason};
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
+
+use crate::domain::{Form, Reason};
 
 /// The values of a group's failover conditions at one moment. Durations are milliseconds of ledger
 /// time.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Guards {
     /// The ruleset in force.
     pub ruleset: u32,

@@ -1,21 +1,20 @@
 //! Hooks that a switchover runs on the leader's host, their results, and the ways in which an
 //! operator can intervene in a switchover.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{LedgerTime, PlaneName, SortedMap, WallTime, millis, named};
-use crate::kernel::domain::{Reason, lag_in_words};
-use crate::kernel::schema::JsonSchema;
+use crate::domain::{LedgerTime, PlaneName, WallTime, millis, named};
+use crate::domain::{Reason, lag_in_words};
 
 named! {
     /// The kind of hook.
-    #[derive(
-        Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, JsonSchema,
-    )]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
     pub enum Hook {
         /// Runs before a planned switchover changes anything. If it fails, the switchover ends.
         Before = "before",
@@ -28,7 +27,7 @@ named! {
 }
 
 /// A hook's program and timeout.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HookProgram {
     /// An absolute path and arguments, not interpreted by a shell. The program runs only on
     /// controllers that allow its directory.
@@ -41,7 +40,7 @@ pub struct HookProgram {
 pub const LAGGED: &str = "replication lag";
 
 /// The limit on the target's replication lag at activation, and how the lag is measured.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Replication {
     /// The program that prints the lag.
     pub program: HookProgram,
@@ -55,7 +54,7 @@ pub struct Replication {
 }
 
 /// The hooks of a group.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hooks {
     /// Runs before a planned switchover changes anything.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -84,7 +83,7 @@ impl Hooks {
 }
 
 /// The recorded result of a hook's last attempt.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HookNote {
     /// Whether the hook succeeded.
     pub passed: bool,
@@ -106,7 +105,7 @@ pub struct HookNote {
 }
 
 /// The last replication lag of the standby plane that was measured between switchovers.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KnownLag {
     /// The lagging plane.
     pub plane: PlaneName,
@@ -117,10 +116,10 @@ pub struct KnownLag {
 }
 
 /// The hook results of a switchover.
-pub type HookNotes = SortedMap<Hook, HookNote>;
+pub type HookNotes = BTreeMap<Hook, HookNote>;
 
 /// The loss of the source's writes that an operator accepts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum AcceptedLoss {
     /// At most the writes of this period. Serialised in milliseconds.
@@ -179,7 +178,8 @@ pub fn parse_lag(text: &str) -> Option<u64> {
 
 named! {
     /// An operator's action on a switchover.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Encode, Decode, JsonSchema)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
     pub enum Intervention {
         /// Repeats the step at which the switchover is stuck.
         Retry = "retry",

@@ -1,24 +1,24 @@
 //! The record of a switchover. The ledger stores it, and it is also the switchover's live state.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::failed_check::FailedCheck;
 use super::guards::Guards;
 use super::hooks::{AcceptedLoss, HookNotes, KnownLag};
 use super::table::{Event, IllegalEvent, State};
-use crate::kernel::domain::{
+use crate::domain::{
     DrillId, Epoch, EvacuationId, Form, GroupName, HostName, LedgerTime, MemberId, PlaneName,
-    QuestionId, Reason, Reasons, ServiceName, ShiftId, SortedMap, StatePair, SwitchoverId,
-    Verification, VerificationResult, WallTime, named,
+    QuestionId, Reason, Reasons, ServiceName, ShiftId, StatePair, SwitchoverId, Verification,
+    VerificationResult, WallTime, named,
 };
-use crate::kernel::lease::{Enforcement, FencedBy};
-use crate::kernel::schema::JsonSchema;
+use crate::lease::{Enforcement, FencedBy};
 
 named! {
     /// The origin of a switchover, which determines its prechecks.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
     pub enum Kind {
         /// Requested by an operator, with all prechecks.
         Planned = "planned",
@@ -39,7 +39,7 @@ impl Kind {
 }
 
 /// The time at which a step was taken.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StepTime {
     /// The step's name: `detected`, `decided`, `fenced`, `routed`, `verified`, or a name for
     /// another event of the table.
@@ -52,7 +52,7 @@ pub struct StepTime {
 }
 
 /// One attempt to make sure that a host has stopped running the service.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fencing {
     pub host: HostName,
     /// The device or the operators that report the result.
@@ -67,7 +67,8 @@ pub struct Fencing {
 }
 
 /// A delay that kept a group on a failed plane.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Delay {
     /// The cause, as it was described when the delay began.
     pub why: Reason,
@@ -89,7 +90,7 @@ impl Delay {
 }
 
 /// One move of a group to the other plane.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Switchover {
     pub id: SwitchoverId,
     pub group: GroupName,
@@ -108,7 +109,7 @@ pub struct Switchover {
     /// The confirmation round whose votes decided it.
     pub question: Option<QuestionId>,
     /// The votes of that round on the group's services, by observer. Each has one letter per plane.
-    pub ballots: SortedMap<MemberId, SortedMap<ServiceName, StatePair>>,
+    pub ballots: BTreeMap<MemberId, BTreeMap<ServiceName, StatePair>>,
     /// The failover conditions at the time of the decision. Absent in records of older rulesets.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub guards: Option<Arc<Guards>>,
@@ -146,14 +147,14 @@ pub struct Switchover {
 }
 
 /// How a switchover hands the service over: enforcement, hooks and replication lag.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Handover {
     /// How an exclusive group is kept from running after its lease ends, as configured at the time
     /// of the decision.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub enforcement: Option<Enforcement>,
     /// The results of the hooks that ran.
-    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub hooks: HookNotes,
     /// The target's replication lag, as last measured before the source was fenced.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -168,7 +169,7 @@ pub struct Handover {
 }
 
 /// The effect of a switchover on users.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Impact {
     /// Number of connections that gateways lost because of the switchover.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -188,7 +189,7 @@ pub struct Impact {
 }
 
 /// A plane that performed worse than usual, relative to the other.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WorsePlane {
     pub plane: PlaneName,
     /// The measurement that showed it.
@@ -292,7 +293,7 @@ impl Switchover {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::domain::{Epoch, SwitchoverId};
+    use crate::domain::{Epoch, SwitchoverId};
 
     #[test]
     fn recorded_steps_and_fencing_attempts_are_bounded() {
@@ -308,7 +309,7 @@ mod tests {
             by: Reason::default(),
             cause: Reason::default(),
             question: None,
-            ballots: SortedMap::new(),
+            ballots: BTreeMap::new(),
             guards: None,
             handover: Handover::default(),
             impact: Impact::default(),

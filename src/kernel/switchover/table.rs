@@ -2,13 +2,13 @@
 //! and an exclusive group is fenced in between. `docs/reference/switchover.dot` is generated from
 //! the transition table, and a test keeps it current.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{named, transitions};
+use crate::domain::{named, transitions};
 
 named! {
     /// The state of a switchover.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
     pub enum State {
         /// Accepted, but not started.
         Planned = "planned",
@@ -41,7 +41,7 @@ named! {
 
 named! {
     /// An event that advances a switchover. Each is a command in the log.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
     pub enum Event {
         /// Prechecks begin, or begin again after the `before` hook.
         Precheck = "precheck",

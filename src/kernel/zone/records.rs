@@ -1,10 +1,9 @@
 //! Static DNS records from the cluster file, which do not depend on any route.
 
+use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, Ipv6Addr};
 
-use biplane_wire::{Decode, Encode};
-
-use crate::kernel::domain::SortedMap;
+use serde::{Deserialize, Serialize};
 
 /// A lower-case domain name without a trailing dot, with labels of 1–63 octets and at most 253
 /// octets in total. `config` validates this, and lower layers rely on it.
@@ -14,20 +13,20 @@ pub type DomainName = String;
 pub const FIXED_TTL: u32 = 3600;
 
 /// The static part of a zone, which does not depend on any route.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fixed {
     /// TTL in seconds of NS and SOA records, of the name servers' addresses, and of static records
     /// without their own TTL.
     #[serde(default = "usual_ttl", skip_serializing_if = "is_usual_ttl")]
     pub ttl: u32,
     /// Records by full name; one set of each type.
-    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
-    pub records: SortedMap<DomainName, Vec<FixedSet>>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub records: BTreeMap<DomainName, Vec<FixedSet>>,
 }
 
 impl Default for Fixed {
     fn default() -> Self {
-        Self { ttl: FIXED_TTL, records: SortedMap::new() }
+        Self { ttl: FIXED_TTL, records: BTreeMap::new() }
     }
 }
 
@@ -48,7 +47,7 @@ const fn is_usual_ttl(ttl: &u32) -> bool {
 }
 
 /// The records of one type at one name.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FixedSet {
     /// The TTL in seconds. Defaults to [`Fixed::ttl`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -58,7 +57,7 @@ pub struct FixedSet {
 
 /// A non-empty list of records of one type. Names are fully qualified, and an empty name is the
 /// root (`.`), meaning "no host".
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum FixedData {
     /// IPv4 addresses.
@@ -80,7 +79,7 @@ pub enum FixedData {
 }
 
 /// A mail exchanger (RFC 1035, section 3.3.9).
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Mx {
     /// Lower values are tried first.
     pub preference: u16,
@@ -89,7 +88,7 @@ pub struct Mx {
 }
 
 /// A certification authority authorisation (RFC 8659).
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Caa {
     /// With 128 (critical), an authority that does not know the tag must not issue.
     pub flags: u8,
@@ -99,7 +98,7 @@ pub struct Caa {
 }
 
 /// A service location (RFC 2782).
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Srv {
     /// Lower values are tried first.
     pub priority: u16,

@@ -1,15 +1,16 @@
 //! The settings of a DNS zone, as configured in the cluster file.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::records::{DomainName, Fixed};
-use crate::kernel::domain::{GroupName, PlaneName, SortedMap};
+use crate::domain::{GroupName, PlaneName};
 
 /// How a controller answers for a zone while it is cut off from the quorum.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum CutOff {
     /// Keep serving the last known records, in the spirit of RFC 8767.
@@ -19,7 +20,7 @@ pub enum CutOff {
 }
 
 /// The fields of the SOA record that an operator chooses (RFC 1035, section 3.3.13).
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Soa {
     /// Primary name server.
     pub mname: DomainName,
@@ -36,7 +37,7 @@ pub struct Soa {
 }
 
 /// A name server of the zone.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NameServer {
     pub name: DomainName,
     /// The server's addresses, published only if its name is inside the zone.
@@ -44,17 +45,17 @@ pub struct NameServer {
 }
 
 /// A name that follows a group's route. On each plane it has addresses or an alias.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ZoneName {
     /// The full name. `*.NAME` matches all names below `NAME` that do not exist.
     pub name: DomainName,
     /// The group whose route the name follows.
     pub group: GroupName,
     /// Addresses by plane. Never empty for a plane without an alias.
-    pub addresses: SortedMap<PlaneName, Vec<IpAddr>>,
+    pub addresses: BTreeMap<PlaneName, Vec<IpAddr>>,
     /// CNAME targets by plane, served instead of addresses.
-    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
-    pub aliases: SortedMap<PlaneName, DomainName>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub aliases: BTreeMap<PlaneName, DomainName>,
 }
 
 impl ZoneName {
@@ -65,7 +66,7 @@ impl ZoneName {
 }
 
 /// A zone for which every controller is authoritative.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ZoneSettings {
     /// The apex.
     pub origin: DomainName,

@@ -1,23 +1,25 @@
 //! Detects configured groups that an agent can never hold: the cluster has no such exclusive group,
 //! or the agent's disk has newer epochs.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Mutex;
 use std::time::Duration;
 
+use biplane_kernel::controller::RouteTable;
+use biplane_kernel::domain::{Epoch, GroupName, Moment};
+use biplane_kernel::lease::Agent;
+
 use super::locked;
-use crate::kernel::controller::RouteTable;
-use crate::kernel::domain::{Epoch, GroupName, Moment, SortedMap};
-use crate::kernel::lease::Agent;
 
 /// The groups that the agent cannot hold, each with an explanation. Only the agent can report them,
 /// because no controller hears of a group that does not exist.
 #[derive(Debug, Default)]
 pub(super) struct Unheld {
-    missing: Mutex<SortedMap<GroupName, String>>,
+    missing: Mutex<BTreeMap<GroupName, String>>,
     /// For groups blocked by a newer epoch on disk: since when, and the message once it has been
     /// logged.
-    barred: Mutex<SortedMap<GroupName, (Moment, Option<String>)>>,
+    barred: Mutex<BTreeMap<GroupName, (Moment, Option<String>)>>,
 }
 
 /// Time before an agent reports that its stored epoch is newer than the controllers'. A lagging
@@ -28,7 +30,7 @@ impl Unheld {
     /// Compares the configured groups with the controllers' table, and logs changes.
     pub(super) fn judge(&self, groups: &[GroupName], table: &RouteTable) {
         let unheld = groups.iter().filter(|group| !table.leases.contains_key(*group));
-        let unheld: SortedMap<_, _> =
+        let unheld: BTreeMap<_, _> =
             unheld.map(|group| (group.clone(), reason(group, table))).collect();
         let mut before = locked(&self.missing);
         for (group, why) in unheld.iter().filter(|(group, why)| before.get(*group) != Some(*why)) {
@@ -84,9 +86,10 @@ fn barred(group: &GroupName, data_dir: &Path, (fenced, says): (Epoch, Epoch)) ->
 
 #[cfg(test)]
 mod tests {
+    use biplane_kernel::domain::PlaneName;
+    use biplane_kernel::lease::AgentInput;
+
     use super::*;
-    use crate::kernel::domain::PlaneName;
-    use crate::kernel::lease::AgentInput;
 
     #[test]
     fn missing_and_shared_groups_get_different_explanations() {

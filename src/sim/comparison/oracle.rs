@@ -1,13 +1,14 @@
 //! Scores the comparison's results against the injected faults.
 
-use biplane_wire::Encode;
+use std::collections::BTreeMap;
+
+use biplane_kernel::insight::{Assessment, Signal, WINDOW_SECONDS};
+use serde::Serialize;
 
 use super::faults::{Episode, Kind};
-use crate::kernel::domain::SortedMap;
-use crate::kernel::insight::{Assessment, Signal, WINDOW_SECONDS};
 
 /// A false alarm: the comparison blamed a plane that had no fault of its own.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Mistake {
     /// The seed of the run.
     pub seed: u64,
@@ -29,7 +30,7 @@ pub struct Score {
     pub episodes: u64,
     /// The episodes with the right result (their plane, or "shared"), counted by detection time in
     /// seconds.
-    pub delays: SortedMap<u64, u64>,
+    pub delays: BTreeMap<u64, u64>,
     /// Number of detected episodes that a single service caused.
     pub with_culprit: u64,
     /// Number of those in which that service was ranked as the first culprit at once.
@@ -60,7 +61,7 @@ pub struct Outcome {
     /// The false alarms.
     pub mistakes: Vec<Mistake>,
     /// The scores by kind of episode.
-    pub scores: SortedMap<Kind, Score>,
+    pub scores: BTreeMap<Kind, Score>,
 }
 
 impl Outcome {

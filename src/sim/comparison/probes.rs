@@ -1,9 +1,10 @@
 //! Simulates the observers' measurements, with the noise of real machines and networks.
 
+use biplane_kernel::insight::{Reading, Window};
+
 use super::ONE;
 use super::stack::Truth;
-use crate::kernel::insight::{Reading, Window};
-use crate::sim::rng::Rng;
+use crate::rng::Rng;
 
 /// Minimum number of windows between two stalls of a plane. Two in a row would be a real slowdown.
 const STALLS_APART: u32 = 6;

@@ -1,7 +1,7 @@
 //! A simulated target: a stamp and two values, like the A and AAAA records of a name.
 
-use crate::edge::actuate::{Observed, Stamp, Wanted};
-use crate::kernel::domain::{Epoch, PlaneName};
+use biplane_edge::actuate::{Observed, Stamp, Wanted};
+use biplane_kernel::domain::{Epoch, PlaneName};
 
 /// A violation of the contract for targets, which a run must detect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -2,28 +2,28 @@
 //! also across restarts. Each link follows from the previous one, none is skipped, and every
 //! applied entry has one.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use biplane_kernel::consensus::PersistBatch;
+use biplane_kernel::controller::View;
+use biplane_kernel::ledger::AuditRecord;
 use sha2::{Digest, Sha256};
 
 use super::{Book, Committed, Finding, Oracle};
-use crate::kernel::consensus::PersistBatch;
-use crate::kernel::controller::View;
-use crate::kernel::domain::{SortedMap, SortedSet};
-use crate::kernel::ledger::AuditRecord;
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 /// The chain as the nodes emitted it.
 #[derive(Debug, Default)]
 pub(super) struct Audit {
     /// The links by index, each with the number of links up to and including it.
-    links: SortedMap<u64, (AuditRecord, u64)>,
+    links: BTreeMap<u64, (AuditRecord, u64)>,
     /// The last index for which each node emitted a link.
-    last: SortedMap<usize, u64>,
+    last: BTreeMap<usize, u64>,
     /// The indices of the snapshots that each node wrote, which cover the links up to them. There
     /// can be several, because earlier log entries are applied first and the next snapshot may be
     /// written meanwhile.
-    taken: SortedMap<usize, SortedSet<u64>>,
+    taken: BTreeMap<usize, BTreeSet<u64>>,
 }
 
 /// Returns the chain's head after an entry: the SHA-256 of the previous head, index, term and data,

@@ -2,16 +2,16 @@
 //! entries with their true times, the committed chain and the health checks. It is built from
 //! observations only, never from the kernel's decisions.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
+use biplane_kernel::consensus::{PersistBatch, Recovered};
+use biplane_kernel::domain::{GroupName, Incarnation, MemberId, WallTime};
+use biplane_kernel::ledger::{Cluster, Command, Envelope, FAILBACK, Ledger};
+use biplane_kernel::switchover::Switchover;
+
 use super::{Memberships, Reports, Settings};
-use crate::kernel::consensus::{PersistBatch, Recovered};
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::{GroupName, Incarnation, MemberId, SortedMap, WallTime};
-use crate::kernel::ledger::{Cluster, Command, Envelope, FAILBACK, Ledger};
-use crate::kernel::switchover::Switchover;
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 /// One entry that some node wrote.
 #[derive(Clone, Debug)]
@@ -30,7 +30,7 @@ pub struct Terms {
     base: (u64, u64),
     terms: VecDeque<u64>,
     /// The terms of compacted entries that no node has published as applied yet.
-    compacted: SortedMap<u64, u64>,
+    compacted: BTreeMap<u64, u64>,
 }
 
 impl Terms {
@@ -140,7 +140,7 @@ pub struct NodeBook {
 #[derive(Debug, Default)]
 pub struct Book {
     /// All written entries, by (index, term).
-    pub entries: SortedMap<(u64, u64), Known>,
+    pub entries: BTreeMap<(u64, u64), Known>,
     pub nodes: Vec<NodeBook>,
     /// The index of the last restore, or 0 before the first.
     pub base: u64,
@@ -151,21 +151,21 @@ pub struct Book {
     /// The memberships in the chain.
     pub memberships: Memberships,
     /// The node index of each member that joined later.
-    pub seats: SortedMap<MemberId, usize>,
+    pub seats: BTreeMap<MemberId, usize>,
     /// The observers' reports in the chain.
     pub reports: Reports,
     /// The initial wall clock time, or `None` once any wall clock has jumped.
     pub wall_began: Option<WallTime>,
     /// The recent health checks.
-    pub probes: SortedMap<Watched, VecDeque<ProbeSeen>>,
+    pub probes: BTreeMap<Watched, VecDeque<ProbeSeen>>,
     /// The start and end times of the checks by which each observer process reached another site.
-    pub outside: SortedMap<(MemberId, Incarnation), VecDeque<(Micros, Micros)>>,
+    pub outside: BTreeMap<(MemberId, Incarnation), VecDeque<(Micros, Micros)>>,
     /// Since when all members have been running with prompt links between them.
     pub calm_since: Option<Micros>,
     /// Since when the gateways' reports have also reached all members promptly.
     pub heard_since: Option<Micros>,
     /// Since when a critical service has really been failing, by group, plane and service.
-    pub bad_since: SortedMap<(GroupName, usize, usize), Micros>,
+    pub bad_since: BTreeMap<(GroupName, usize, usize), Micros>,
     /// Since when there has been no sign against any plane: no unhealthy service, cut link or lost
     /// check.
     pub well_since: Option<Micros>,
@@ -332,7 +332,7 @@ impl Book {
         let falls = self.sleeps.iter().map(|(from, _)| (*from, 1_i32));
         let wakes = self.sleeps.iter().map(|(_, until)| (*until, -1));
         let mut turns: Vec<(Micros, i32)> = falls.chain(wakes).collect();
-        turns.order();
+        turns.sort();
         let (mut asleep, mut since, mut slept) = (0, 0, 0);
         for (at, change) in turns {
             if 2 * asleep > i32::try_from(self.nodes.len()).unwrap_or(i32::MAX) {

@@ -5,33 +5,32 @@
 //! From ruleset 8 on, only an automatic switchover starts a cooldown, and a group may leave a dead
 //! plane once within it.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::{AskId, GroupName, HealthState, ServiceName, SwitchoverId};
+use biplane_kernel::ledger::{Cluster, Command, FAILBACK};
+use biplane_kernel::switchover::{Event, Kind, Switchover};
+
 use super::{Book, Committed, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{
-    AskId, GroupName, HealthState, ServiceName, SortedMap, SortedSet, SwitchoverId,
-};
-use crate::kernel::ledger::{Cluster, Command, FAILBACK};
-use crate::kernel::switchover::{Event, Kind, Switchover};
-use crate::sim::queue::{MS, Micros, SECOND};
+use crate::queue::{MS, Micros, SECOND};
 
 /// The true times of decisions, route changes and approval requests.
 #[derive(Debug, Default)]
 pub(super) struct Bounded {
     /// When each step of a switchover was first logged. If a step is refused and repeated, this
     /// time is too early, which makes the check more lenient.
-    stepped: SortedMap<(SwitchoverId, Event), Micros>,
-    judged: SortedSet<SwitchoverId>,
+    stepped: BTreeMap<(SwitchoverId, Event), Micros>,
+    judged: BTreeSet<SwitchoverId>,
     /// The new ruleset, by the index of the entry that raised it.
-    raised: SortedMap<u64, u32>,
+    raised: BTreeMap<u64, u32>,
     /// The log index and the time of each automatic switchover.
-    decided: SortedMap<GroupName, Vec<(u64, Micros)>>,
+    decided: BTreeMap<GroupName, Vec<(u64, Micros)>>,
     /// The newest approval request seen, and when each group's recent requests were first
     /// published.
-    asked: (Option<AskId>, SortedMap<GroupName, VecDeque<Micros>>),
+    asked: (Option<AskId>, BTreeMap<GroupName, VecDeque<Micros>>),
 }
 
 /// From this ruleset on, a manual switchover starts no cooldown, and a group may leave a dead plane
@@ -176,7 +175,7 @@ impl Oracle for Bounded {
 
     fn published(&mut self, book: &Book, at: Micros, _node: usize, view: &View) -> Finding {
         self.ask(at, view)?;
-        let mut in_flight: SortedMap<&GroupName, SwitchoverId> = SortedMap::new();
+        let mut in_flight: BTreeMap<&GroupName, SwitchoverId> = BTreeMap::new();
         for (id, switchover) in view.ledger.switchovers() {
             if switchover.state.in_flight()
                 && let Some(other) = in_flight.insert(&switchover.group, *id)

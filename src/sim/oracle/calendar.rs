@@ -1,11 +1,14 @@
 //! Oracle for schedules: scheduled drills and freeze windows begin on time across leader changes.
 //! Each scheduled time starts at most one drill, and none is missed.
 
+use std::collections::BTreeMap;
+
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::{DrillId, GroupName, WallTime};
+use biplane_kernel::ledger::{self, Cluster, FreezeWindow};
+
 use super::{Book, End, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{DrillId, GroupName, SortedMap, WallTime};
-use crate::kernel::ledger::{self, Cluster, FreezeWindow};
-use crate::sim::queue::{Micros, SECOND};
+use crate::queue::{Micros, SECOND};
 
 /// One minute in milliseconds. All simulated schedules fire on whole minutes.
 const MINUTE: u64 = 60_000;
@@ -18,7 +21,7 @@ const ELECTED: Micros = 4 * SECOND;
 /// The drill that was started for each group and scheduled time.
 #[derive(Debug, Default)]
 pub(super) struct Calendar {
-    begun: SortedMap<(GroupName, WallTime), DrillId>,
+    begun: BTreeMap<(GroupName, WallTime), DrillId>,
     shown: u64,
 }
 

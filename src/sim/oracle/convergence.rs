@@ -1,9 +1,10 @@
 //! Convergence oracle: once a healed quorum is at rest, members with the same applied index hold
 //! byte-identical state, and no member lags far behind.
 
+use std::collections::BTreeMap;
+
 use super::{Book, End, Finding, Oracle};
-use crate::kernel::domain::SortedMap;
-use crate::sim::rest::BEHIND;
+use crate::rest::BEHIND;
 
 /// Checks only the end of the run.
 #[derive(Debug, Default)]
@@ -15,7 +16,7 @@ impl Oracle for Convergence {
     }
 
     fn ended(&mut self, _book: &Book, end: &End<'_>) -> Finding {
-        let mut states: SortedMap<u64, (u64, String)> = SortedMap::new();
+        let mut states: BTreeMap<u64, (u64, String)> = BTreeMap::new();
         let highest = end.healthy.iter().map(|view| view.applied).max().unwrap_or_default();
         for view in &end.healthy {
             let digest = view.ledger.digest();

@@ -1,20 +1,22 @@
 //! Oracle for notifications: no alarm notice is lost. A notice that the log marks as delivered has
 //! reached its receiver, and every other notice is still queued.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::{EventId, NotifyName};
+use biplane_kernel::ledger::Alarms;
+
 use super::{Book, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{EventId, NotifyName, SortedSet};
-use crate::kernel::ledger::Alarms;
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 /// The notices that are still pending for some receiver, and those that were delivered.
 #[derive(Debug, Default)]
 pub(super) struct Delivered {
-    waiting: SortedSet<EventId>,
+    waiting: BTreeSet<EventId>,
     newest: EventId,
-    handed: SortedSet<(NotifyName, EventId)>,
+    handed: BTreeSet<(NotifyName, EventId)>,
     last: Option<Arc<Alarms>>,
     shown: u64,
 }

@@ -5,25 +5,28 @@
 //! - A drill that takes too long turns back.
 //! - A finished drill leaves no state behind.
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::{DrillId, GroupName, SwitchoverId, Verdict};
+use biplane_kernel::drill::{Drill, DrillKind, State};
+use biplane_kernel::ledger::{self, Command};
+use biplane_kernel::switchover::Switchover;
+
 use super::fold::{Fold, Guarded};
 use super::{Book, Committed, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{DrillId, GroupName, SortedMap, SortedSet, SwitchoverId, Verdict};
-use crate::kernel::drill::{Drill, DrillKind, State};
-use crate::kernel::ledger::{self, Command};
-use crate::kernel::switchover::Switchover;
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 /// The oracle's own record of drills, built from the log.
 #[derive(Debug, Default)]
 pub(super) struct Drills {
     fold: Fold,
     /// The drills requested at each log index, with the freezes and drains in force at that point.
-    wanted: SortedMap<u64, Vec<(GroupName, DrillKind, Guarded)>>,
+    wanted: BTreeMap<u64, Vec<(GroupName, DrillKind, Guarded)>>,
     /// The freezes and drains after each entry that changed them.
-    after: SortedMap<u64, Guarded>,
-    judged: SortedSet<SwitchoverId>,
-    ended: SortedSet<DrillId>,
+    after: BTreeMap<u64, Guarded>,
+    judged: BTreeSet<SwitchoverId>,
+    ended: BTreeSet<DrillId>,
     /// The highest index that any controller has published.
     shown: u64,
 }

@@ -4,18 +4,18 @@
 //! - A request that was acknowledged to a client stays in the log.
 //! - The order of the log agrees with the real-time order that clients saw.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::{Book, Committed, End, Finding, Oracle, majority};
-use crate::kernel::controller::View;
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::SortedMap;
-use crate::kernel::ledger::{
+use biplane_kernel::controller::View;
+use biplane_kernel::ledger::{
     AbortEvacuationCommand, Cluster, Command, DrillCommand, EvacuateCommand, InterveneCommand,
     MemberCommand, ShiftCommand, SteerCommand,
 };
-use crate::sim::client::{Heard, Op, Wish};
-use crate::sim::queue::Micros;
+
+use super::{Book, Committed, End, Finding, Oracle, majority};
+use crate::client::{Heard, Op, Wish};
+use crate::queue::Micros;
 
 /// The position of each client command in the log.
 #[derive(Debug)]
@@ -23,12 +23,12 @@ pub(super) struct Durable {
     members: usize,
     /// The log indices of each request, keyed by its reason text, which identifies it. There may be
     /// several, because a refused request can be retried.
-    logged: SortedMap<String, Vec<u64>>,
+    logged: BTreeMap<String, Vec<u64>>,
 }
 
 impl Durable {
     pub(super) fn new(cluster: &Arc<Cluster>) -> Self {
-        Self { members: cluster.members.len(), logged: SortedMap::new() }
+        Self { members: cluster.members.len(), logged: BTreeMap::new() }
     }
 
     /// Returns the position of a request in the log order, or `None` if no response confirmed that
@@ -129,7 +129,7 @@ impl Oracle for Durable {
             events.push((op.asked, false, place, number));
             events.push((answered, true, place, number));
         }
-        events.order();
+        events.sort();
         let mut highest = 0;
         for (_, answer, place, number) in events {
             if !answer {

@@ -1,12 +1,15 @@
 //! Oracle for P1 at a store that rejects older epochs: each epoch is written by only one plane.
 //! This covers all writes, including late ones and those that no agent supervises.
 
+use std::collections::BTreeMap;
+
+use biplane_kernel::domain::{Epoch, GroupName};
+
 use super::{Finding, Oracle};
-use crate::kernel::domain::{Epoch, GroupName, SortedMap};
 
 /// For each group, the newest epoch at which the store accepted a write, and the plane that wrote.
 #[derive(Debug, Default)]
-pub(super) struct EpochOwner(SortedMap<GroupName, (Epoch, usize)>);
+pub(super) struct EpochOwner(BTreeMap<GroupName, (Epoch, usize)>);
 
 impl Oracle for EpochOwner {
     fn name(&self) -> &'static str {
@@ -26,7 +29,7 @@ impl Oracle for EpochOwner {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::cluster::group;
+    use crate::cluster::group;
 
     #[test]
     fn detects_two_planes_writing_at_one_epoch() {

@@ -2,23 +2,25 @@
 //! brought back, a group that was moved is not listed as staying, and no group drops out of the
 //! record.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::{EvacuationId, GroupName};
+use biplane_kernel::ledger::Evacuation;
+use biplane_kernel::switchover::{State, Switchover};
+
 use super::{Book, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{EvacuationId, GroupName, SortedMap, SortedSet};
-use crate::kernel::ledger::Evacuation;
-use crate::kernel::switchover::{State, Switchover};
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 /// The groups that each evacuation has listed so far.
 #[derive(Debug, Default)]
 pub(super) struct Evacuations {
-    listed: SortedMap<EvacuationId, SortedSet<GroupName>>,
+    listed: BTreeMap<EvacuationId, BTreeSet<GroupName>>,
     /// The groups listed as moved. Each is checked once, when it first appears.
-    left: SortedSet<(EvacuationId, GroupName)>,
+    left: BTreeSet<(EvacuationId, GroupName)>,
     /// The groups listed as staying, also checked once.
-    stayed: SortedSet<(EvacuationId, GroupName)>,
+    stayed: BTreeSet<(EvacuationId, GroupName)>,
     shown: u64,
 }
 

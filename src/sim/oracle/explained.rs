@@ -2,12 +2,15 @@
 //! configuration, and the result of each condition (guard). A finished switchover also records its
 //! outcome.
 
+use std::collections::BTreeSet;
+
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::SwitchoverId;
+use biplane_kernel::ledger::Mode;
+use biplane_kernel::switchover::{Kind, Switchover};
+
 use super::{Book, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{SortedSet, SwitchoverId};
-use crate::kernel::ledger::Mode;
-use crate::kernel::switchover::{Kind, Switchover};
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 /// The first ruleset that stores the conditions (guards) in the record.
 const GUARDS_SINCE: u32 = 3;
@@ -15,9 +18,9 @@ const GUARDS_SINCE: u32 = 3;
 /// The switchovers already checked.
 #[derive(Debug, Default)]
 pub(super) struct Explained {
-    seen: SortedSet<SwitchoverId>,
+    seen: BTreeSet<SwitchoverId>,
     /// Those in `seen` that have not ended.
-    live: SortedSet<SwitchoverId>,
+    live: BTreeSet<SwitchoverId>,
 }
 
 /// Describes what the record of a decision lacks, or where it contradicts the log.

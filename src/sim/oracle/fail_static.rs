@@ -4,18 +4,20 @@
 //!
 //! The `durable` oracle checks that a node without a quorum publishes nothing new.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::{Epoch, GroupName, PlaneName, Route};
+
 use super::{Book, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{Epoch, GroupName, PlaneName, Route, SortedMap};
-use crate::sim::gateway::Gateway;
-use crate::sim::queue::Micros;
+use crate::gateway::Gateway;
+use crate::queue::Micros;
 
 /// The routes that a node published last.
 #[derive(Debug)]
 struct Shown {
-    routes: Arc<SortedMap<GroupName, Route>>,
+    routes: Arc<BTreeMap<GroupName, Route>>,
     /// The planes of its configuration, in order.
     planes: Vec<PlaneName>,
 }
@@ -24,8 +26,8 @@ struct Shown {
 #[derive(Debug, Default)]
 pub(super) struct FailStatic {
     /// The plane of each epoch of a group.
-    leads: SortedMap<(GroupName, Epoch), PlaneName>,
-    nodes: SortedMap<usize, Shown>,
+    leads: BTreeMap<(GroupName, Epoch), PlaneName>,
+    nodes: BTreeMap<usize, Shown>,
 }
 
 impl FailStatic {

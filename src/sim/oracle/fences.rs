@@ -2,9 +2,10 @@
 //! never renews an epoch that its disk records as fenced, and never stops at a newer epoch because
 //! an older one was fenced.
 
+use biplane_kernel::domain::{Epoch, GroupName};
+
 use super::{Finding, Oracle};
-use crate::kernel::domain::{Epoch, GroupName};
-use crate::sim::holders::holder_name;
+use crate::holders::holder_name;
 
 #[derive(Debug, Default)]
 pub(super) struct Fences;

@@ -1,14 +1,15 @@
 //! Derives freezes and drains from the log, independently of the kernel, for the oracles that need
 //! them.
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use biplane_kernel::domain::{FreezeName, GroupName, LedgerTime, PlaneName, WallTime, whole_ms};
+use biplane_kernel::ledger::{Cluster, Command, FreezeWindow, RequestKey};
+
 use super::{Book, Committed};
-use crate::kernel::domain::{
-    FreezeName, GroupName, LedgerTime, PlaneName, SortedMap, SortedSet, WallTime, whole_ms,
-};
-use crate::kernel::ledger::{Cluster, Command, FreezeWindow, RequestKey};
 
 /// The frozen groups and the drained planes.
-pub(super) type Guarded = (SortedSet<GroupName>, SortedSet<PlaneName>);
+pub(super) type Guarded = (BTreeSet<GroupName>, BTreeSet<PlaneName>);
 
 /// A group's freeze.
 #[derive(Clone, Debug)]
@@ -24,15 +25,15 @@ struct Frozen {
 pub(super) struct Fold {
     /// The state after the last command.
     pub(super) now: Guarded,
-    frozen: SortedMap<GroupName, Frozen>,
+    frozen: BTreeMap<GroupName, Frozen>,
     /// When each drain ends, or `None` if an operator must end it.
-    drained: SortedMap<PlaneName, Option<LedgerTime>>,
+    drained: BTreeMap<PlaneName, Option<LedgerTime>>,
     /// For each freeze window, the latest start time that has been handled.
-    begun: SortedMap<FreezeName, WallTime>,
+    begun: BTreeMap<FreezeName, WallTime>,
     time: LedgerTime,
     wall: WallTime,
     /// The requests already applied. A request may be logged again, and then has no effect.
-    done: SortedSet<RequestKey>,
+    done: BTreeSet<RequestKey>,
 }
 
 impl Fold {

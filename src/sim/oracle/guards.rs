@@ -1,12 +1,15 @@
 //! Oracle for freezes and drains: at every index they match the log, with each request applied once
 //! and in log order.
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::PlaneName;
+use biplane_kernel::ledger::{Command, RequestKey};
+
 use super::fold::{Fold, Guarded};
 use super::{Book, Committed, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{PlaneName, SortedMap, SortedSet};
-use crate::kernel::ledger::{Command, RequestKey};
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 /// The freezes and drains that the log implies at each index.
 #[derive(Debug, Default)]
@@ -18,12 +21,12 @@ pub(super) struct Guards {
     /// The state after each entry that changed it, and the planes for which an evacuation was
     /// requested. An evacuation drains its plane only if it starts, so those planes are not
     /// compared.
-    after: SortedMap<u64, (Guarded, SortedSet<PlaneName>)>,
-    left: SortedSet<PlaneName>,
+    after: BTreeMap<u64, (Guarded, BTreeSet<PlaneName>)>,
+    left: BTreeSet<PlaneName>,
     /// The drain requests already applied. A request may be logged again, and then has no effect.
-    done: SortedSet<RequestKey>,
+    done: BTreeSet<RequestKey>,
     /// The index up to which each node has been compared.
-    compared: SortedMap<usize, u64>,
+    compared: BTreeMap<usize, u64>,
 }
 
 impl Oracle for Guards {

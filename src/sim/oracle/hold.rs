@@ -6,15 +6,17 @@
 //! - No automatic switchover happens while a dependency of both planes is down.
 //! - No planned switchover targets a drained plane.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::{PlaneName, SwitchoverId};
+use biplane_kernel::ledger::{Cluster, Command};
+use biplane_kernel::switchover::{Kind, Switchover};
 
 use super::fold::{Fold, Guarded};
 use super::{Book, Committed, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{PlaneName, SortedMap, SortedSet, SwitchoverId};
-use crate::kernel::ledger::{Cluster, Command};
-use crate::kernel::switchover::{Kind, Switchover};
-use crate::sim::queue::{Micros, SECOND};
+use crate::queue::{Micros, SECOND};
 
 /// The freezes and drains that the log implies at each decision.
 #[derive(Debug)]
@@ -23,10 +25,10 @@ pub(super) struct Hold {
     oldest: Micros,
     fold: Fold,
     /// The freezes and drains at each entry that holds a decision.
-    at_decision: SortedMap<u64, Guarded>,
+    at_decision: BTreeMap<u64, Guarded>,
     /// By log index, the planes that were drained before, during and after that entry.
-    drained: SortedMap<u64, SortedSet<PlaneName>>,
-    judged: SortedSet<SwitchoverId>,
+    drained: BTreeMap<u64, BTreeSet<PlaneName>>,
+    judged: BTreeSet<SwitchoverId>,
 }
 
 impl Hold {
@@ -35,9 +37,9 @@ impl Hold {
         Self {
             oldest: Micros::try_from(window).unwrap_or(Micros::MAX) + SECOND,
             fold: Fold::default(),
-            at_decision: SortedMap::new(),
-            drained: SortedMap::new(),
-            judged: SortedSet::new(),
+            at_decision: BTreeMap::new(),
+            drained: BTreeMap::new(),
+            judged: BTreeSet::new(),
         }
     }
 

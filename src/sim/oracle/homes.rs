@@ -2,19 +2,21 @@
 //! than requested. A group fails back only after a failover and after the delay of its policy, and
 //! only a limited number of groups fail back at once.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::SwitchoverId;
+use biplane_kernel::ledger::FAILBACK;
+use biplane_kernel::ledger::limits::FAILBACK_SHARE;
+use biplane_kernel::switchover::Switchover;
+
 use super::{Book, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{SortedSet, SwitchoverId};
-use crate::kernel::ledger::FAILBACK;
-use crate::kernel::ledger::limits::FAILBACK_SHARE;
-use crate::kernel::switchover::Switchover;
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 /// The failbacks already checked.
 #[derive(Debug, Default)]
-pub(super) struct Homes(SortedSet<SwitchoverId>);
+pub(super) struct Homes(BTreeSet<SwitchoverId>);
 
 impl Oracle for Homes {
     fn name(&self) -> &'static str {

@@ -2,17 +2,20 @@
 //! For example, a controller checks DNS for a switchover only during verification or while
 //! stragglers remain, and sends only notifications that are in the ledger.
 
+use std::collections::BTreeMap;
+
+use biplane_kernel::controller::{Effect, FenceOrder, Size, View};
+use biplane_kernel::domain::GroupName;
+use biplane_kernel::ledger::Group;
+use biplane_kernel::switchover::{Hook, State};
+
 use super::{Book, End, Finding, Oracle};
-use crate::kernel::controller::{Effect, FenceOrder, Size, View};
-use crate::kernel::domain::{GroupName, SortedMap};
-use crate::kernel::ledger::Group;
-use crate::kernel::switchover::{Hook, State};
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 /// For each node, the effects of its last turn that its previous view did not justify, each with
 /// the reason. Its next view must justify them.
 #[derive(Debug, Default)]
-pub(super) struct Intent(SortedMap<usize, Vec<(Effect, String)>>);
+pub(super) struct Intent(BTreeMap<usize, Vec<(Effect, String)>>);
 
 /// Returns why the view does not justify the effect, or `None` if it does.
 fn unexplained(view: Option<&View>, effect: &Effect) -> Option<String> {

@@ -2,7 +2,7 @@
 //! controller of the restored cluster. Resolvers cannot tell the two apart.
 
 use super::{Finding, Oracle};
-use crate::sim::queue::{Micros, SECOND};
+use crate::queue::{Micros, SECOND};
 
 /// Time within which the old controller must stop. It exceeds the longest delay between connection
 /// attempts.

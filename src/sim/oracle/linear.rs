@@ -5,9 +5,11 @@
 //! for linearizability", 2017): pending operations are ordered only when a response forces it, and
 //! no search state is visited twice.
 
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::{SortedSet, SwitchoverId};
-use crate::sim::queue::Micros;
+use std::collections::BTreeSet;
+
+use biplane_kernel::domain::SwitchoverId;
+
+use crate::queue::Micros;
 
 /// The state of a group that clients can read: the counter of its epoch (0 before the group
 /// exists), the index of its plane, and whether it is frozen.
@@ -97,7 +99,7 @@ pub(super) struct Span {
 
 /// A partial order of the history: the resulting model, and the pending operations that it has
 /// already applied.
-type Situation = (Model, SortedSet<usize>);
+type Situation = (Model, BTreeSet<usize>);
 
 /// Maximum number of states that one search visits.
 const SITUATIONS: usize = 1_000_000;
@@ -126,10 +128,10 @@ fn search_within(spans: &[Span], exclusive: bool, most: usize) -> Verdict {
         events.push((span.from, false, place));
         events.extend(span.until.map(|until| (until.max(span.from), true, place)));
     }
-    events.order();
+    events.sort();
     let mut situations =
-        SortedSet::from([(Model { exclusive, ..Model::default() }, SortedSet::new())]);
-    let mut under_way: SortedSet<usize> = SortedSet::new();
+        BTreeSet::from([(Model { exclusive, ..Model::default() }, BTreeSet::new())]);
+    let mut under_way: BTreeSet<usize> = BTreeSet::new();
     let mut visited = 0;
     for (_, ends, place) in events {
         if !ends {
@@ -161,7 +163,7 @@ fn search_within(spans: &[Span], exclusive: bool, most: usize) -> Verdict {
 
 /// Applies every pending operation that is possible here and leaves the model unchanged: reads, and
 /// switchovers that begin and release the group at once.
-fn with_idle(spans: &[Span], under_way: &SortedSet<usize>, situation: Situation) -> Situation {
+fn with_idle(spans: &[Span], under_way: &BTreeSet<usize>, situation: Situation) -> Situation {
     let (model, mut done) = situation;
     for place in under_way {
         let deed = spans[*place].deed;
@@ -192,13 +194,13 @@ fn with_idle(spans: &[Span], under_way: &SortedSet<usize>, situation: Situation)
 /// possible. Returns `None` if the search reaches its limit.
 fn with(
     spans: &[Span],
-    under_way: &SortedSet<usize>,
+    under_way: &BTreeSet<usize>,
     wanted: usize,
-    from: SortedSet<Situation>,
+    from: BTreeSet<Situation>,
     (visited, most): (&mut usize, usize),
-) -> Option<SortedSet<Situation>> {
-    let mut found = SortedSet::new();
-    let mut seen: SortedSet<Situation> = SortedSet::new();
+) -> Option<BTreeSet<Situation>> {
+    let mut found = BTreeSet::new();
+    let mut seen: BTreeSet<Situation> = BTreeSet::new();
     let mut next: Vec<Situation> = from.into_iter().collect();
     while let Some(situation) = next.pop() {
         if situation.1.contains(&wanted) {
@@ -217,7 +219,7 @@ fn with(
         // order stays valid when the two are swapped.
         let mut tried: Vec<Deed> = Vec::new();
         let mut rest: Vec<usize> = under_way.difference(&done).copied().collect();
-        rest.order_by_key(|place| spans[*place].until.unwrap_or(Micros::MAX));
+        rest.sort_by_key(|place| spans[*place].until.unwrap_or(Micros::MAX));
         for place in &rest {
             let Span { deed, until, .. } = &spans[*place];
             let deed = *deed;

@@ -2,8 +2,9 @@
 //! (Raft paper, figure 3). By induction it is enough that such entries are equal and follow entries
 //! of equal terms.
 
+use biplane_kernel::consensus::PersistBatch;
+
 use super::{Book, Finding, Oracle};
-use crate::kernel::consensus::PersistBatch;
 
 /// Stateless, because the `Book` holds every entry.
 #[derive(Debug)]

@@ -7,18 +7,20 @@
 //! - A new member votes only once it has the log.
 //! - An old member is released only when all others know that it left.
 
+use std::collections::BTreeSet;
+
+use biplane_kernel::consensus::{Membership, PersistBatch};
+use biplane_kernel::controller::View;
+use biplane_kernel::ledger::{Command, MemberCommand};
+
 use super::{Book, Committed, Finding, Oracle, majority};
-use crate::kernel::consensus::{Membership, PersistBatch};
-use crate::kernel::controller::View;
-use crate::kernel::domain::SortedSet;
-use crate::kernel::ledger::{Command, MemberCommand};
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 /// The state of the membership oracle.
 #[derive(Debug, Default)]
 pub(super) struct Members {
     /// The ids that have been admitted as learners.
-    admitted: SortedSet<u64>,
+    admitted: BTreeSet<u64>,
     /// Snapshots at indices that no node has published yet, as (node, index, members).
     snapshots: Vec<(usize, u64, Membership)>,
 }

@@ -1,9 +1,10 @@
 //! Derives the Raft membership at each index from the committed commands, independently of the
 //! kernel.
 
-use crate::kernel::consensus::Membership;
-use crate::kernel::domain::{SortedMap, SortedSet};
-use crate::kernel::ledger::{Command, MemberCommand, MemberWish, NewFile, RequestKey, Transition};
+use std::collections::{BTreeMap, BTreeSet};
+
+use biplane_kernel::consensus::Membership;
+use biplane_kernel::ledger::{Command, MemberCommand, MemberWish, NewFile, RequestKey, Transition};
 
 /// The membership at every index.
 #[derive(Debug, Default)]
@@ -12,9 +13,9 @@ pub struct Memberships {
     since: Vec<(u64, Membership)>,
     /// The cluster file of each request to replace a member, by log index. A cancellation removes
     /// all of them.
-    plans: SortedMap<u64, NewFile>,
+    plans: BTreeMap<u64, NewFile>,
     /// The requests already applied. A request may be logged again.
-    done: SortedSet<RequestKey>,
+    done: BTreeSet<RequestKey>,
     /// The log index and the cluster file of the replacement whose new member was admitted.
     admitted: Option<(u64, NewFile)>,
 }

@@ -1,7 +1,8 @@
 //! Oracle for P10 (bounded): no collection in a controller grows beyond its limit.
 
+use biplane_kernel::controller::Size;
+
 use super::{Finding, Oracle};
-use crate::kernel::controller::Size;
 
 /// Checks the sizes of a controller's collections after each of its turns.
 #[derive(Debug, Default)]

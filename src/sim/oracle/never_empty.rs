@@ -1,7 +1,8 @@
 //! Oracle for P3 (never empty): every DNS answer for a group's name contains an address.
 
+use biplane_kernel::domain::GroupName;
+
 use super::{Finding, Oracle};
-use crate::kernel::domain::GroupName;
 
 #[derive(Debug, Default)]
 pub(super) struct NeverEmpty;
@@ -22,7 +23,7 @@ impl Oracle for NeverEmpty {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::cluster::group;
+    use crate::cluster::group;
 
     #[test]
     fn detects_dns_answer_without_address() {

@@ -2,34 +2,36 @@
 //! across restarts. No record set is empty. A zone's serial never decreases, and identifies one
 //! content.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::{Epoch, GroupName, PlaneName, Route};
+use biplane_kernel::ledger::Cluster;
+use biplane_kernel::zone::{RecordSet, Zone};
+
 use super::{Book, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{Epoch, GroupName, PlaneName, Route, SortedMap, SortedSet};
-use crate::kernel::ledger::Cluster;
-use crate::kernel::zone::{RecordSet, Zone};
-use crate::sim::gateway::Gateway;
-use crate::sim::queue::Micros;
+use crate::gateway::Gateway;
+use crate::queue::Micros;
 
 /// The newest epochs and zones that each node and gateway has published.
 #[derive(Debug, Default)]
 pub(super) struct NeverOlder {
-    nodes: SortedMap<(usize, GroupName), Epoch>,
-    gateways: SortedMap<(String, GroupName), Epoch>,
+    nodes: BTreeMap<(usize, GroupName), Epoch>,
+    gateways: BTreeMap<(String, GroupName), Epoch>,
     /// The last zone of each node, to skip zones that have not changed.
-    zones: SortedMap<(usize, String), Arc<Zone>>,
+    zones: BTreeMap<(usize, String), Arc<Zone>>,
     /// The plane of each epoch, which must be the same on all nodes.
-    planes: SortedMap<(GroupName, Epoch), PlaneName>,
-    contents: SortedMap<(String, u32), Arc<Zone>>,
+    planes: BTreeMap<(GroupName, Epoch), PlaneName>,
+    contents: BTreeMap<(String, u32), Arc<Zone>>,
     /// The last view of each node, to skip views that have not changed.
-    shown: SortedMap<usize, Shown>,
+    shown: BTreeMap<usize, Shown>,
 }
 
 /// The parts of a view that this oracle checks.
 type Shown =
-    (Arc<SortedMap<GroupName, Route>>, Arc<SortedMap<String, Arc<Zone>>>, Option<Arc<Cluster>>);
+    (Arc<BTreeMap<GroupName, Route>>, Arc<BTreeMap<String, Arc<Zone>>>, Option<Arc<Cluster>>);
 
 /// Compares by pointer identity.
 fn is_the_same(one: &Shown, other: &Shown) -> bool {
@@ -90,10 +92,10 @@ fn leads_where_the_routes_do(node: usize, view: &View) -> Finding {
             let alias = set.and_then(|set| set.cname.as_ref());
             let shown = set.map(|set| {
                 let four = set.a.iter().copied().map(IpAddr::V4);
-                four.chain(set.aaaa.iter().copied().map(IpAddr::V6)).collect::<SortedSet<_>>()
+                four.chain(set.aaaa.iter().copied().map(IpAddr::V6)).collect::<BTreeSet<_>>()
             });
             if shown.as_ref().is_none_or(|shown| {
-                !shown.iter().eq(&wanted.iter().copied().collect::<SortedSet<_>>())
+                !shown.iter().eq(&wanted.iter().copied().collect::<BTreeSet<_>>())
                     || alias != name.aliases.get(&route.plane)
             }) {
                 return Err(format!(

@@ -4,9 +4,10 @@
 //!
 //! It also checks that some server answers as long as resolvers can reach a live one.
 
+use biplane_kernel::domain::GroupName;
+
 use super::{Finding, Oracle};
-use crate::kernel::domain::GroupName;
-use crate::sim::queue::{MS, Micros, SECOND};
+use crate::queue::{MS, Micros, SECOND};
 
 /// Time for a server to notice that it is cut off (the longest election), and to learn the newer
 /// route in another way.
@@ -48,7 +49,7 @@ impl Oracle for OldAnswers {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::cluster::group;
+    use crate::cluster::group;
 
     #[test]
     fn detects_stale_or_missing_answers_after_the_bound() {

@@ -1,19 +1,22 @@
 //! Oracle for P5 (done once): an operator's request takes effect once, however often the client or
 //! the receiving node resends it. A refused request has no effect.
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::SwitchoverId;
+use biplane_kernel::ledger::FAILBACK;
+use biplane_kernel::switchover::Kind;
+
 use super::{Book, End, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{SortedMap, SortedSet, SwitchoverId};
-use crate::kernel::ledger::FAILBACK;
-use crate::kernel::switchover::Kind;
-use crate::sim::client::{Heard, Wish};
-use crate::sim::queue::Micros;
+use crate::client::{Heard, Wish};
+use crate::queue::Micros;
 
 /// The switchover that each request started. A request is identified by its reason text.
 #[derive(Debug, Default)]
 pub(super) struct Once {
-    made: SortedMap<String, SwitchoverId>,
-    seen: SortedSet<SwitchoverId>,
+    made: BTreeMap<String, SwitchoverId>,
+    seen: BTreeSet<SwitchoverId>,
 }
 
 impl Oracle for Once {

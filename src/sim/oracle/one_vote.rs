@@ -4,11 +4,12 @@
 //! The oracle parses the frames between members itself, independently of the kernel. A vote is
 //! binding once it has left the process.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use biplane_kernel::ledger::Cluster;
+
 use super::{Book, Finding, Oracle, majority};
-use crate::kernel::domain::{SortedMap, SortedSet};
-use crate::kernel::ledger::Cluster;
 
 /// A Raft vote that a member has sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,15 +52,15 @@ impl Vote {
 #[derive(Debug)]
 pub(super) struct OneVote {
     members: usize,
-    votes: SortedMap<(u64, u64), u64>,
+    votes: BTreeMap<(u64, u64), u64>,
     /// The (term, leader) pairs whose votes have been counted.
-    counted: SortedSet<(u64, usize)>,
+    counted: BTreeSet<(u64, usize)>,
 }
 
 impl OneVote {
     pub(super) fn new(cluster: &Arc<Cluster>) -> Self {
         let members = cluster.members.len();
-        Self { members, votes: SortedMap::new(), counted: SortedSet::new() }
+        Self { members, votes: BTreeMap::new(), counted: BTreeSet::new() }
     }
 }
 

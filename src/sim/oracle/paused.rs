@@ -1,12 +1,15 @@
 //! Oracle for pauses: a paused switchover takes no step until an operator resumes it, ends it, or
 //! starts another one.
 
+use std::collections::BTreeMap;
+
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::SwitchoverId;
+use biplane_kernel::ledger::Command;
+use biplane_kernel::switchover::{Intervention, StepTime, Switchover};
+
 use super::{Book, Committed, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{SortedMap, SwitchoverId};
-use crate::kernel::ledger::Command;
-use crate::kernel::switchover::{Intervention, StepTime, Switchover};
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 /// The steps that may follow `paused`.
 const ENDS: [&str; 3] = ["resumed", "abandoned", "overtaken"];
@@ -14,7 +17,7 @@ const ENDS: [&str; 3] = ["resumed", "abandoned", "overtaken"];
 /// How often operators resumed each switchover.
 #[derive(Debug, Default)]
 pub(super) struct Paused {
-    resumed: SortedMap<SwitchoverId, usize>,
+    resumed: BTreeMap<SwitchoverId, usize>,
     shown: u64,
 }
 

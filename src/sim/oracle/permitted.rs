@@ -5,24 +5,26 @@
 //! - With a drill requirement (`license`), an automatic switchover needs a successful drill within
 //!   that period.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::{GroupName, PlaneName, SwitchoverId, Verdict};
+use biplane_kernel::drill::{Drill, DrillKind};
+use biplane_kernel::ledger::{Command, Mode};
+use biplane_kernel::switchover::{Kind, Switchover};
+
 use super::{Book, Committed, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{GroupName, PlaneName, SortedMap, SortedSet, SwitchoverId, Verdict};
-use crate::kernel::drill::{Drill, DrillKind};
-use crate::kernel::ledger::{Command, Mode};
-use crate::kernel::switchover::{Kind, Switchover};
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 /// The oracle's own record of approval requests and approvals.
 #[derive(Debug, Default)]
 pub(super) struct Permitted {
     /// The moves for which approval was requested, by the log index of the request.
-    asked: SortedMap<u64, Vec<(GroupName, PlaneName)>>,
+    asked: BTreeMap<u64, Vec<(GroupName, PlaneName)>>,
     /// Each approval as (its log index, the log index of the request).
     approved: Vec<(u64, u64)>,
-    judged: SortedSet<SwitchoverId>,
+    judged: BTreeSet<SwitchoverId>,
 }
 
 impl Permitted {

@@ -6,19 +6,22 @@
 //!   operator has accepted the data loss.
 //! - The `after` hook of a completed switchover has been started, or is still queued.
 
+use std::collections::BTreeSet;
+
+use biplane_kernel::controller::{Effect, View};
+use biplane_kernel::domain::SwitchoverId;
+use biplane_kernel::switchover::{Hook, Hooks, Kind, State, Switchover};
+
 use super::{Book, Finding, Oracle};
-use crate::kernel::controller::{Effect, View};
-use crate::kernel::domain::{SortedSet, SwitchoverId};
-use crate::kernel::switchover::{Hook, Hooks, Kind, State, Switchover};
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 /// The switchovers already checked, on leaving the source and on opening the target.
 #[derive(Debug, Default)]
 pub(super) struct Programs {
-    left: SortedSet<SwitchoverId>,
-    opened: SortedSet<SwitchoverId>,
+    left: BTreeSet<SwitchoverId>,
+    opened: BTreeSet<SwitchoverId>,
     /// Switchovers whose hook `after` a controller has started.
-    ran_after: SortedSet<SwitchoverId>,
+    ran_after: BTreeSet<SwitchoverId>,
     shown: u64,
 }
 
@@ -69,7 +72,7 @@ impl Oracle for Programs {
         for s in view.ledger.switchovers().values() {
             // Check a hook only if it is configured both at the decision and in this view. One that
             // was added or removed in between proves nothing.
-            let of = |cluster: &crate::kernel::ledger::Cluster| {
+            let of = |cluster: &biplane_kernel::ledger::Cluster| {
                 cluster.groups.get(&s.group).map(|group| group.hooks.clone())
             };
             let then = || book.settings.at(s.id.index).and_then(|cluster| of(cluster));

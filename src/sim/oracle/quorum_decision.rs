@@ -6,17 +6,19 @@
 //! - Each vote rests on a probe that really began after the round was logged, and really had that
 //!   result.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::{Book, Committed, Finding, Oracle, majority};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::{
     Epoch, GroupName, HealthState, Incarnation, MemberId, PlaneName, QuestionId, ServiceName,
-    SiteName, SortedMap, SortedSet, StatePair, SwitchoverId,
+    SiteName, StatePair, SwitchoverId,
 };
-use crate::kernel::ledger::{Cluster, Command, FAILBACK};
-use crate::kernel::switchover::{Event, Kind, Switchover};
-use crate::sim::queue::Micros;
+use biplane_kernel::ledger::{Cluster, Command, FAILBACK};
+use biplane_kernel::switchover::{Event, Kind, Switchover};
+
+use super::{Book, Committed, Finding, Oracle, majority};
+use crate::queue::Micros;
 
 /// One observer's health vote in one confirmation round.
 #[derive(Clone, Debug, Default)]
@@ -26,30 +28,30 @@ struct Vote {
     /// sites. `None` if it is isolated.
     reaches: Option<Micros>,
     /// The state that it reported for each service, and when that entry was written.
-    states: SortedMap<ServiceName, (StatePair, Micros)>,
+    states: BTreeMap<ServiceName, (StatePair, Micros)>,
 }
 
-type Votes = SortedMap<MemberId, Vote>;
+type Votes = BTreeMap<MemberId, Vote>;
 
 /// The oracle's own tally of health votes and route changes.
 #[derive(Debug)]
 pub(super) struct QuorumDecision {
     cluster: Arc<Cluster>,
     services: Vec<ServiceName>,
-    words: SortedMap<MemberId, (Incarnation, u64)>,
-    votes: SortedMap<QuestionId, Votes>,
+    words: BTreeMap<MemberId, (Incarnation, u64)>,
+    votes: BTreeMap<QuestionId, Votes>,
     /// For each routing step of a switchover: the index that selects the configuration, the
     /// confirmation round, and the votes at that point.
-    at_route: SortedMap<SwitchoverId, Vec<(u64, QuestionId, Votes)>>,
-    shown: SortedMap<GroupName, Epoch>,
+    at_route: BTreeMap<SwitchoverId, Vec<(u64, QuestionId, Votes)>>,
+    shown: BTreeMap<GroupName, Epoch>,
     /// The first epoch of each group that a later configuration added.
-    began: SortedMap<GroupName, Epoch>,
+    began: BTreeMap<GroupName, Epoch>,
     /// The epoch at which each exclusive group was last seen active. Its route may follow much
     /// later, or never.
-    opened: SortedMap<GroupName, Epoch>,
-    judged: SortedSet<SwitchoverId>,
+    opened: BTreeMap<GroupName, Epoch>,
+    judged: BTreeSet<SwitchoverId>,
     /// The moves that operators proposed, by the log index of the proposal.
-    proposed: SortedMap<u64, Vec<(GroupName, PlaneName)>>,
+    proposed: BTreeMap<u64, Vec<(GroupName, PlaneName)>>,
 }
 
 impl QuorumDecision {
@@ -57,14 +59,14 @@ impl QuorumDecision {
         Self {
             cluster: Arc::clone(cluster),
             services: cluster.services.keys().cloned().collect(),
-            words: SortedMap::new(),
-            votes: SortedMap::new(),
-            at_route: SortedMap::new(),
-            shown: SortedMap::new(),
-            began: SortedMap::new(),
-            opened: SortedMap::new(),
-            judged: SortedSet::new(),
-            proposed: SortedMap::new(),
+            words: BTreeMap::new(),
+            votes: BTreeMap::new(),
+            at_route: BTreeMap::new(),
+            shown: BTreeMap::new(),
+            began: BTreeMap::new(),
+            opened: BTreeMap::new(),
+            judged: BTreeSet::new(),
+            proposed: BTreeMap::new(),
         }
     }
 
@@ -175,7 +177,7 @@ impl QuorumDecision {
         if s.kind == Kind::Planned {
             return Ok(());
         }
-        let mut sites: SortedSet<&SiteName> = SortedSet::new();
+        let mut sites: BTreeSet<&SiteName> = BTreeSet::new();
         let mut out = false;
         for name in settings.services.iter().filter(critical) {
             // In a drill the source may be healthy, and then a majority must vote that it is up.
@@ -377,7 +379,7 @@ impl Oracle for QuorumDecision {
             // switchover then changes the route, the two share one epoch and count once.
             let opened = of_group.iter().filter_map(|s| Some((s.epoch?, &s.to)));
             let opened = opened.filter(|(epoch, _)| *epoch <= route.epoch);
-            let moved = opened.collect::<SortedSet<_>>().len();
+            let moved = opened.collect::<BTreeSet<_>>().len();
             let has = |s: &Switchover, step: &str| s.steps.iter().any(|x| x.step == step);
             let back = |s: &Switchover| if has(s, "fencing") { "undone" } else { "undoing" };
             let undone = of_group.iter().filter(|s| has(s, back(s))).count();

@@ -1,11 +1,14 @@
 //! Derives the observers' health reports from the log, and the majority's verdict on each group,
 //! independently of the kernel.
 
-use super::{Committed, Settings, majority};
-use crate::kernel::domain::{
-    GroupName, HealthState, Incarnation, MemberId, ServiceName, SortedMap, SortedSet, StatePair,
+use std::collections::{BTreeMap, BTreeSet};
+
+use biplane_kernel::domain::{
+    GroupName, HealthState, Incarnation, MemberId, ServiceName, StatePair,
 };
-use crate::kernel::ledger::{Cluster, Command, MemberCommand};
+use biplane_kernel::ledger::{Cluster, Command, MemberCommand};
+
+use super::{Committed, Settings, majority};
 
 /// The latest report of one observer.
 #[derive(Debug, Default)]
@@ -13,24 +16,24 @@ struct Said {
     word: (Incarnation, u64),
     lost: bool,
     isolated: bool,
-    states: SortedMap<ServiceName, StatePair>,
+    states: BTreeMap<ServiceName, StatePair>,
 }
 
 /// The majority's verdicts after a log entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Judged {
     /// The (group, plane) pairs in which all critical services are up.
-    pub good: SortedSet<(GroupName, usize)>,
+    pub good: BTreeSet<(GroupName, usize)>,
     /// The groups that depend on a shared service which is down on both planes.
-    pub in_vain: SortedSet<GroupName>,
+    pub in_vain: BTreeSet<GroupName>,
 }
 
 /// The reports of all observers, and the history of verdicts.
 #[derive(Debug, Default)]
 pub struct Reports {
-    observers: SortedMap<MemberId, Said>,
+    observers: BTreeMap<MemberId, Said>,
     /// The verdicts after each entry that changed them.
-    judged: SortedMap<u64, Judged>,
+    judged: BTreeMap<u64, Judged>,
 }
 
 impl Reports {
@@ -149,7 +152,7 @@ impl Reports {
 
     /// Returns the verdicts after the entry at `index`.
     pub(super) fn at(&self, index: u64) -> &Judged {
-        static NOTHING: Judged = Judged { good: SortedSet::new(), in_vain: SortedSet::new() };
+        static NOTHING: Judged = Judged { good: BTreeSet::new(), in_vain: BTreeSet::new() };
         self.judged.range(..=index).next_back().map_or(&NOTHING, |(_, judged)| judged)
     }
 
@@ -159,7 +162,9 @@ impl Reports {
         entries: std::ops::RangeInclusive<u64>,
         what: &(GroupName, usize),
     ) -> bool {
-        let mut since = self.judged.range(entries.clone()).map(|(_, judged)| judged);
+        let mut since = (self.judged.range(entries.start()..))
+            .take_while(|(index, _)| *index <= entries.end())
+            .map(|(_, judged)| judged);
         self.at(entries.start().saturating_sub(1)).good.contains(what)
             || since.any(|judged| judged.good.contains(what))
     }

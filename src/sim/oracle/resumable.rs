@@ -3,23 +3,25 @@
 //! at rest. Its epoch routes to the target, and after a rollback the next epoch routes to the
 //! source.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::{Epoch, GroupName, PlaneName, Route, SwitchoverId};
+use biplane_kernel::ledger::AlarmKind;
+use biplane_kernel::switchover::{State, Switchover};
+
 use super::{Book, End, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{Epoch, GroupName, PlaneName, Route, SortedMap, SwitchoverId};
-use crate::kernel::ledger::AlarmKind;
-use crate::kernel::switchover::{State, Switchover};
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 /// The progress of each switchover.
 #[derive(Debug, Default)]
 pub(super) struct Resumable {
-    seen: SortedMap<SwitchoverId, (u64, State, Option<Epoch>)>,
+    seen: BTreeMap<SwitchoverId, (u64, State, Option<Epoch>)>,
     /// The plane of each epoch of a group, as first published.
-    leads: SortedMap<(GroupName, Epoch), PlaneName>,
+    leads: BTreeMap<(GroupName, Epoch), PlaneName>,
     /// The routes that each node published last.
-    routes: SortedMap<usize, Arc<SortedMap<GroupName, Route>>>,
+    routes: BTreeMap<usize, Arc<BTreeMap<GroupName, Route>>>,
 }
 
 /// Returns the position of a state in the life of a switchover. The rank must not decrease.

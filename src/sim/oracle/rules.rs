@@ -5,20 +5,23 @@
 //! The planes of the other groups are inferred from their switchovers. Where that is uncertain, the
 //! oracle reports nothing.
 
+use std::collections::BTreeSet;
+
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::{GroupName, LedgerTime, PlaneName, SwitchoverId};
+use biplane_kernel::ledger::Cluster;
+use biplane_kernel::policy::{Demand, Rule};
+use biplane_kernel::switchover::{State, Switchover};
+
 use super::{Book, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{GroupName, LedgerTime, PlaneName, SortedSet, SwitchoverId};
-use crate::kernel::ledger::Cluster;
-use crate::kernel::policy::{Demand, Rule};
-use crate::kernel::switchover::{State, Switchover};
-use crate::sim::queue::{Micros, SECOND};
+use crate::queue::{Micros, SECOND};
 
 /// A generous bound on the time until observers' reports reflect the true health.
 const LONG: Micros = 10 * SECOND;
 
 /// The switchovers already checked.
 #[derive(Debug, Default)]
-pub(super) struct Rules(SortedSet<SwitchoverId>);
+pub(super) struct Rules(BTreeSet<SwitchoverId>);
 
 impl Oracle for Rules {
     fn name(&self) -> &'static str {

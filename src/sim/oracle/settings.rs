@@ -1,12 +1,14 @@
 //! Tracks which configuration is in force at each log index. It checks that each configuration is
 //! based on the previous one, and that nodes publish no other.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::GroupName;
+use biplane_kernel::ledger::{Cluster, Command, NewFile};
+
 use super::{Committed, Finding};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{GroupName, SortedMap};
-use crate::kernel::ledger::{Cluster, Command, NewFile};
 
 /// A configuration in the log, which may have been refused.
 #[derive(Debug)]
@@ -26,7 +28,7 @@ pub struct Settings {
     in_force: Vec<(u64, Arc<Cluster>)>,
     /// The version and configuration that each node published last, so that they are compared only
     /// once.
-    shown: SortedMap<usize, (u64, Arc<Cluster>)>,
+    shown: BTreeMap<usize, (u64, Arc<Cluster>)>,
     /// True once an entry was missed because every log had compacted it.
     blind: bool,
 }

@@ -7,23 +7,26 @@
 //! - A paused shift raises an alarm.
 //! - A finished shift leaves no share of users behind.
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::{GroupName, ShiftId};
+use biplane_kernel::ledger::{AlarmKind, Command, ShiftControl};
+use biplane_kernel::shift::{Compared, Found, Rung, Seen, Shift, State};
+
 use super::{Book, Committed, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{GroupName, ShiftId, SortedMap, SortedSet};
-use crate::kernel::ledger::{AlarmKind, Command, ShiftControl};
-use crate::kernel::shift::{Compared, Found, Rung, Seen, Shift, State};
-use crate::sim::queue::{Micros, SECOND};
+use crate::queue::{Micros, SECOND};
 
 /// The operators' requests about shifts, taken from the log.
 #[derive(Debug, Default)]
 pub(super) struct Shifts {
     /// The groups for which a shift was requested, by log index.
-    wanted: SortedMap<u64, Vec<GroupName>>,
+    wanted: BTreeMap<u64, Vec<GroupName>>,
     /// How often an operator skipped a step of each shift.
-    skipped: SortedMap<ShiftId, usize>,
-    ended: SortedSet<ShiftId>,
+    skipped: BTreeMap<ShiftId, usize>,
+    ended: BTreeSet<ShiftId>,
     /// When each paused shift was first published as paused.
-    waits: SortedMap<ShiftId, Micros>,
+    waits: BTreeMap<ShiftId, Micros>,
 }
 
 impl Shifts {

@@ -2,13 +2,16 @@
 //! writes as they arrive in true time, not the state of any agent. No write has an older epoch than
 //! an earlier write, and each epoch belongs to one plane.
 
+use std::collections::BTreeMap;
+
+use biplane_kernel::domain::{Epoch, GroupName};
+
 use super::{Finding, Oracle};
-use crate::kernel::domain::{Epoch, GroupName, SortedMap};
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 /// The epoch, plane and arrival time of each group's newest write.
 #[derive(Debug, Default)]
-pub(super) struct SingleWriter(SortedMap<GroupName, (Epoch, usize, Micros)>);
+pub(super) struct SingleWriter(BTreeMap<GroupName, (Epoch, usize, Micros)>);
 
 impl Oracle for SingleWriter {
     fn name(&self) -> &'static str {

@@ -2,7 +2,7 @@
 //! files and on disk. No reload or restart can then lock a party out.
 
 use super::{Finding, Oracle};
-use crate::sim::certificates::Party;
+use crate::certificates::Party;
 
 #[derive(Debug)]
 pub(super) struct Trust;
@@ -30,7 +30,7 @@ impl Oracle for Trust {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sim::certificates::{Certificate, Files};
+    use crate::certificates::{Certificate, Files};
 
     #[test]
     fn detects_signer_missing_from_loaded_or_stored_bundle() {

@@ -1,21 +1,24 @@
 //! Oracle for the two-person rule: where it applies, a single operator cannot move a group off a
 //! healthy plane.
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::{GroupName, SwitchoverId};
+use biplane_kernel::ledger::{Command, FAILBACK};
+use biplane_kernel::switchover::{Kind, Switchover};
+
 use super::{Book, Committed, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{GroupName, SortedMap, SortedSet, SwitchoverId};
-use crate::kernel::ledger::{Command, FAILBACK};
-use crate::kernel::switchover::{Kind, Switchover};
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 /// The oracle's own record of proposals and approvals.
 #[derive(Debug, Default)]
 pub(super) struct TwoPersons {
     /// The group and the proposer, by the log index of the proposal.
-    proposed: SortedMap<u64, Vec<(GroupName, String)>>,
+    proposed: BTreeMap<u64, Vec<(GroupName, String)>>,
     /// The index of the proposal and the approver, by the log index of the approval.
-    approved: SortedMap<u64, Vec<(u64, String)>>,
-    judged: SortedSet<SwitchoverId>,
+    approved: BTreeMap<u64, Vec<(u64, String)>>,
+    judged: BTreeSet<SwitchoverId>,
 }
 
 impl TwoPersons {

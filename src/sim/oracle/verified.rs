@@ -5,35 +5,35 @@
 //! - Each public endpoint (front door) of the group has passed a check since the route changed.
 //! - If the gateways reach all controllers, at least one of them follows the epoch.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::{Endpoint, Epoch, GatewayName, GroupName, Route, SwitchoverId};
+use biplane_kernel::ledger::Command;
+use biplane_kernel::switchover::{Event, Intervention, State, Switchover};
+
 use super::{Book, Committed, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{
-    Endpoint, Epoch, GatewayName, GroupName, Route, SortedMap, SortedSet, SwitchoverId,
-};
-use crate::kernel::ledger::Command;
-use crate::kernel::switchover::{Event, Intervention, State, Switchover};
-use crate::sim::gateway::Gateway;
-use crate::sim::queue::{Micros, SECOND};
+use crate::gateway::Gateway;
+use crate::queue::{Micros, SECOND};
 
 /// When nodes and gateways first followed each epoch.
 #[derive(Debug, Default)]
 pub(super) struct Verified {
     /// When each node first published each epoch, in ascending order.
-    shown: SortedMap<(GroupName, usize), Vec<(Epoch, Micros)>>,
+    shown: BTreeMap<(GroupName, usize), Vec<(Epoch, Micros)>>,
     /// The routes that each node published last.
-    routes: SortedMap<usize, Arc<SortedMap<GroupName, Route>>>,
+    routes: BTreeMap<usize, Arc<BTreeMap<GroupName, Route>>>,
     /// When a leader first logged each switchover as verified. The entry is removed once a node
     /// publishes the switchover as done.
-    written: SortedMap<SwitchoverId, Micros>,
-    seen: SortedSet<SwitchoverId>,
+    written: BTreeMap<SwitchoverId, Micros>,
+    seen: BTreeSet<SwitchoverId>,
     /// When each switchover's route change was first logged.
-    routed: SortedMap<SwitchoverId, Micros>,
+    routed: BTreeMap<SwitchoverId, Micros>,
     /// The times at which a check of each public endpoint passed.
-    opened: SortedMap<Endpoint, Vec<Micros>>,
+    opened: BTreeMap<Endpoint, Vec<Micros>>,
     /// When each gateway first followed each epoch, in ascending order.
-    followed: SortedMap<(GroupName, GatewayName), Vec<(Epoch, Micros)>>,
+    followed: BTreeMap<(GroupName, GatewayName), Vec<(Epoch, Micros)>>,
 }
 
 /// Time within which controllers learn of a connected gateway and the epochs that it follows.
@@ -141,7 +141,7 @@ impl Oracle for Verified {
         Ok(())
     }
 
-    fn served(&mut self, at: Micros, node: usize, shown: &SortedMap<GroupName, Epoch>) -> Finding {
+    fn served(&mut self, at: Micros, node: usize, shown: &BTreeMap<GroupName, Epoch>) -> Finding {
         shown.iter().for_each(|(group, epoch)| self.show(at, node, group, *epoch));
         Ok(())
     }

@@ -1,16 +1,19 @@
 //! Oracle for rollbacks: a switchover is rolled back only to a plane that a majority of the
 //! observers reported as healthy at that time.
 
+use std::collections::BTreeSet;
+
+use biplane_kernel::controller::View;
+use biplane_kernel::domain::SwitchoverId;
+use biplane_kernel::switchover::Switchover;
+
 use super::{Book, Finding, Oracle};
-use crate::kernel::controller::View;
-use crate::kernel::domain::{SortedSet, SwitchoverId};
-use crate::kernel::switchover::Switchover;
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 /// The rollbacks already checked.
 #[derive(Debug, Default)]
 pub(super) struct WayBack {
-    judged: SortedSet<SwitchoverId>,
+    judged: BTreeSet<SwitchoverId>,
     /// The highest index that any controller has published.
     shown: u64,
 }

@@ -11,17 +11,19 @@
 //!
 //! Claims about a gateway count only while every controller receives its reports.
 
-use super::{Book, Committed, Finding, Oracle};
-use crate::kernel::controller::{ReadinessResult, ReadinessTopic, View};
-use crate::kernel::domain::{
-    DrillId, GroupName, SortedMap, SortedSet, SwitchoverId, Verdict, Verification,
-    VerificationResult,
+use std::collections::{BTreeMap, BTreeSet};
+
+use biplane_kernel::controller::{ReadinessResult, ReadinessTopic, View};
+use biplane_kernel::domain::{
+    DrillId, GroupName, SwitchoverId, Verdict, Verification, VerificationResult,
 };
-use crate::kernel::ledger::Command;
-use crate::kernel::switchover::{Event, State, Switchover};
-use crate::sim::gateway;
-use crate::sim::paths::{PathState, Via, Visit};
-use crate::sim::queue::{Micros, SECOND};
+use biplane_kernel::ledger::Command;
+use biplane_kernel::switchover::{Event, State, Switchover};
+
+use super::{Book, Committed, Finding, Oracle};
+use crate::gateway;
+use crate::paths::{PathState, Via, Visit};
+use crate::queue::{Micros, SECOND};
 
 /// Time within which controllers learn of a fault on a path: one check and one periodic report.
 const NOTICED: Micros = 7 * SECOND;
@@ -31,16 +33,16 @@ const DRILL_NOTICES: Micros = 3 * SECOND;
 /// The responses that users received, and the claims that remain to be compared with them.
 #[derive(Debug, Default)]
 pub(super) struct Witness {
-    visits: SortedMap<GroupName, Vec<(Micros, Visit)>>,
+    visits: BTreeMap<GroupName, Vec<(Micros, Visit)>>,
     /// Since when the path of each (gateway, plane) has been blocked or crossed.
-    misled: SortedMap<(usize, usize), Micros>,
+    misled: BTreeMap<(usize, usize), Micros>,
     /// When a leader wrote the first entry about each switchover's route.
-    routed: SortedMap<SwitchoverId, Micros>,
+    routed: BTreeMap<SwitchoverId, Micros>,
     /// When a leader wrote that a switchover is done.
-    done: SortedMap<SwitchoverId, Micros>,
+    done: BTreeMap<SwitchoverId, Micros>,
     /// The switchovers in `done` that have not been checked yet.
-    claims: SortedSet<SwitchoverId>,
-    drills: SortedSet<DrillId>,
+    claims: BTreeSet<SwitchoverId>,
+    drills: BTreeSet<DrillId>,
     next_readiness: Micros,
 }
 
@@ -77,7 +79,7 @@ impl Witness {
         }
         match claim.result {
             VerificationResult::Verified => {
-                let paths: SortedSet<Via> = visits.clone().map(|it| it.via).collect();
+                let paths: BTreeSet<Via> = visits.clone().map(|it| it.via).collect();
                 let mut known =
                     paths.into_iter().filter(|via| *via == Via::Dns || is_heard(book, routed));
                 match known.find(|via| !visits.clone().any(|it| it.via == *via && arrived(it))) {
@@ -117,7 +119,7 @@ impl Witness {
             else {
                 continue;
             };
-            let mut at_home = SortedMap::new();
+            let mut at_home = BTreeMap::new();
             for (at, visit) in
                 self.visits(&drill.group, from, until).filter(|(_, it)| it.via != Via::Dns)
             {
@@ -221,7 +223,8 @@ impl Oracle for Witness {
         let done = |id: &SwitchoverId| {
             view.ledger.switchovers().get(id).filter(|it| it.state == State::Done)
         };
-        for switchover in self.claims.take_if(|id| done(id).is_some()).iter().filter_map(done) {
+        let finished: Vec<_> = self.claims.extract_if(.., |id| done(id).is_some()).collect();
+        for switchover in finished.iter().filter_map(done) {
             let to = view.cluster.as_ref().and_then(|cluster| cluster.plane_index(&switchover.to));
             if let Some((to, claim)) = to.zip(switchover.impact.verification.as_ref()) {
                 self.judge_switchover(book, to, switchover, claim)?;

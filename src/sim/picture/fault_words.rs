@@ -1,9 +1,9 @@
 //! Descriptions of faults for the timeline.
 
-use crate::sim::action::{Action, Outsider, Rough};
-use crate::sim::plane::{Planes, ServiceState};
-use crate::sim::queue::{MS, Micros, SECOND};
-use crate::sim::ways::Ways;
+use crate::action::{Action, Outsider, Rough};
+use crate::plane::{Planes, ServiceState};
+use crate::queue::{MS, Micros, SECOND};
+use crate::ways::Ways;
 
 /// Describes the links between outsiders and a member that are cut, lossy or slow.
 pub(super) fn from_outside(ways: &Ways, member: usize) -> Option<String> {

@@ -21,8 +21,7 @@
 use serde::Serialize;
 
 use super::model::{Head, Picture};
-use crate::kernel::domain::Order as _;
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 /// The format version of these lines, and of the data in the HTML page.
 pub(super) const FORMAT: u32 = 1;
@@ -136,6 +135,6 @@ fn rest(picture: &Picture) -> impl Iterator<Item = Line<'_>> {
         (message.sent, line)
     });
     let mut lines: Vec<_> = states.chain(faults).chain(events).chain(messages).collect();
-    lines.order_by_key(|(at, _)| *at);
+    lines.sort_by_key(|(at, _)| *at);
     lines.into_iter().map(|(_, line)| line)
 }

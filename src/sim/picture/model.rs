@@ -1,6 +1,6 @@
 //! The data types of a timeline.
 
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 /// The finished timeline of one run.
 #[derive(Clone, Debug, PartialEq, Eq)]

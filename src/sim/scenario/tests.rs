@@ -1,11 +1,11 @@
 //! Tests of the scenario language. They also check that every scenario in `simulations/` passes,
 //! and that each of its expectations can fail.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use super::*;
-use crate::kernel::domain::{SortedMap, SortedSet};
-use crate::sim::campaign::{Options, drawn};
+use crate::campaign::{Options, drawn};
 
 fn scenarios() -> Vec<(String, Scenario)> {
     let dir = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../simulations");
@@ -30,7 +30,7 @@ fn scenarios() -> Vec<(String, Scenario)> {
 /// Returns a sample of each file's runs, spread over its matrix, because all runs take minutes in a
 /// debug build. `tests/run --all` runs all of them.
 fn some_of_each() -> Vec<(String, Scenario)> {
-    let mut files: SortedMap<String, Vec<(String, Scenario)>> = SortedMap::new();
+    let mut files: BTreeMap<String, Vec<(String, Scenario)>> = BTreeMap::new();
     for (name, scenario) in scenarios() {
         let file = name.split(' ').next().unwrap_or_default().to_owned();
         files.entry(file).or_default().push((name, scenario));
@@ -67,7 +67,7 @@ fn runs(report: &Report, name: &str) {
 fn every_scenario_passes_and_each_expectation_can_fail() {
     let all = scenarios();
     assert!(all.len() >= RUNS, "{} runs", all.len());
-    let troubles: SortedSet<&str> =
+    let troubles: BTreeSet<&str> =
         all.iter().map(|(name, _)| name.split(' ').next().unwrap_or_default()).collect();
     assert!(troubles.len() >= FILES, "{} troubles", troubles.len());
     let some = some_of_each();

@@ -3,12 +3,12 @@
 //! group's fence, and must be accepted only once no agent runs the service.
 
 use super::{FAULTS_FROM, HEALED_AT, Plan};
-use crate::sim::action::{Action, AgentTrouble, Who};
-use crate::sim::client::Wish;
-use crate::sim::cluster::{EXTRA, PLANES, WITH_EXTRA, WITH_EXTRA_SHARED, group};
-use crate::sim::holders::AGENTS;
-use crate::sim::queue::{MS, Micros, SECOND};
-use crate::sim::rng::Rng;
+use crate::action::{Action, AgentTrouble, Who};
+use crate::client::Wish;
+use crate::cluster::{EXTRA, PLANES, WITH_EXTRA, WITH_EXTRA_SHARED, group};
+use crate::holders::AGENTS;
+use crate::queue::{MS, Micros, SECOND};
+use crate::rng::Rng;
 
 impl Plan {
     pub(super) fn draw_created(&mut self, rng: &mut Rng, lease: Micros) {

@@ -2,19 +2,20 @@
 //! stops halfway, sometimes just when a plane is fenced. The device never falsely reports success,
 //! because fencing relies on that.
 
+use biplane_kernel::domain::GroupName;
+
 use super::{FAULTS_FROM, HEALED_AT, Plan};
-use crate::kernel::domain::GroupName;
-use crate::sim::action::{Action, AgentTrouble, DeviceTrouble, Who};
-use crate::sim::client::Wish;
-use crate::sim::cluster::group;
-use crate::sim::holders::AGENTS;
-use crate::sim::queue::{MS, Micros, SECOND};
-use crate::sim::rng::Rng;
+use crate::action::{Action, AgentTrouble, DeviceTrouble, Who};
+use crate::client::Wish;
+use crate::cluster::group;
+use crate::holders::AGENTS;
+use crate::queue::{MS, Micros, SECOND};
+use crate::rng::Rng;
 
 impl Plan {
     /// Draws whether there is a fencing device, and whether only the device can fence a silent
     /// agent (`on_loss keep`).
-    pub(super) fn with_devices(shape: &mut crate::sim::cluster::Shape, rng: &mut Rng) {
+    pub(super) fn with_devices(shape: &mut crate::cluster::Shape, rng: &mut Rng) {
         if shape.exclusive.is_some() && rng.chance(400) {
             shape.devices = true;
             shape.keep = rng.chance(300);

@@ -1,7 +1,10 @@
 //! The kinds of fault, and the choice of kinds for a seed.
 
-use crate::kernel::domain::{SortedSet, listed};
-use crate::sim::rng::Rng;
+use std::collections::BTreeSet;
+
+use biplane_kernel::domain::listed;
+
+use crate::rng::Rng;
 
 /// Minimum number of kinds of fault in a seed.
 pub const FEWEST: usize = 3;
@@ -170,7 +173,7 @@ impl Fault {
 }
 
 /// Draws the kinds of fault for a seed.
-pub(super) fn draw(rng: &mut Rng, profile: Profile) -> SortedSet<Fault> {
+pub(super) fn draw(rng: &mut Rng, profile: Profile) -> BTreeSet<Fault> {
     match profile {
         Profile::Swarm if rng.chance(200) => return Fault::PLAIN.into_iter().collect(),
         Profile::Swarm | Profile::Leases => {}
@@ -181,8 +184,7 @@ pub(super) fn draw(rng: &mut Rng, profile: Profile) -> SortedSet<Fault> {
         Profile::Planes => return Fault::PLANES.into_iter().collect(),
     }
     let keep = u32::try_from(rng.between(120, 700)).unwrap_or(300);
-    let mut faults: SortedSet<Fault> =
-        Fault::ALL.into_iter().filter(|_| rng.chance(keep)).collect();
+    let mut faults: BTreeSet<Fault> = Fault::ALL.into_iter().filter(|_| rng.chance(keep)).collect();
     // Plane failures are the main use case, so most runs have them.
     if rng.chance(900) {
         faults.insert(Fault::Plane);

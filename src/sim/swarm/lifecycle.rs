@@ -1,10 +1,10 @@
 //! Adds a restore, an upgrade or a CA rotation to some runs, on top of their other faults.
 
 use super::{END, FAULTS_FROM, HEALED_AT, Plan};
-use crate::sim::action::{Action, Outsider, Who};
-use crate::sim::lifecycle::{LifecycleAction, Return};
-use crate::sim::queue::{MS, Micros, SECOND};
-use crate::sim::rng::Rng;
+use crate::action::{Action, Outsider, Who};
+use crate::lifecycle::{LifecycleAction, Return};
+use crate::queue::{MS, Micros, SECOND};
+use crate::rng::Rng;
 
 /// Upgrades per thousand runs that replace no controller.
 const UPGRADES: u32 = 60;

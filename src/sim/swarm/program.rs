@@ -1,10 +1,11 @@
 //! Generates faults of switchover hooks.
 
+use biplane_kernel::switchover::Hook;
+
 use super::{FAULTS_FROM, HEALED_AT, Plan};
-use crate::kernel::switchover::Hook;
-use crate::sim::action::Action;
-use crate::sim::programs::Does;
-use crate::sim::rng::Rng;
+use crate::action::Action;
+use crate::programs::Does;
+use crate::rng::Rng;
 
 impl Plan {
     /// Makes hooks fail, hang or report replication lag at random times. All hooks pass again after

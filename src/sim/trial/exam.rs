@@ -1,14 +1,15 @@
 //! Runs all trials on a cluster, searches for cures, and runs the same seeds again with the advised
 //! settings.
 
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
+use biplane_kernel::ledger::Cluster;
+
 use super::cure::{Cure, cure};
 use super::{Change, Complaint, Trial, changes};
-use crate::kernel::domain::SortedMap;
-use crate::kernel::ledger::Cluster;
-use crate::sim::campaign::spread;
+use crate::campaign::spread;
 
 /// The results of all trials of a cluster.
 #[derive(Clone, Debug)]
@@ -61,7 +62,7 @@ pub struct Examiner<'a> {
 }
 
 /// The seeds in which each complaint occurred.
-type Found = SortedMap<Complaint, Vec<u64>>;
+type Found = BTreeMap<Complaint, Vec<u64>>;
 
 impl Examiner<'_> {
     /// Runs the trials on a cluster. `tell` receives progress messages.

@@ -1,10 +1,11 @@
 //! Tests of trials on the example cluster, and on variants of it.
 
+use biplane_config::parse_cluster;
+use biplane_kernel::domain::GroupName;
+
 use super::*;
-use crate::config::parse_cluster;
-use crate::kernel::domain::GroupName;
-use crate::sim::adopt::adopt;
-use crate::sim::campaign::{Options, run_seed};
+use crate::adopt::adopt;
+use crate::campaign::{Options, run_seed};
 
 const EXAMPLE: &str = include_str!("../../../config/cluster.toml");
 
@@ -18,7 +19,7 @@ fn example(changes: &[(&str, &str)]) -> Arc<Cluster> {
     adopt(&checked.expect("it is sound").cluster).cluster
 }
 
-fn complaints(trial: Trial, cluster: &Arc<Cluster>) -> SortedSet<Complaint> {
+fn complaints(trial: Trial, cluster: &Arc<Cluster>) -> BTreeSet<Complaint> {
     (1..=2).flat_map(|seed| trial.run(cluster, seed).complaints).collect()
 }
 
@@ -27,7 +28,7 @@ fn example_cluster_has_no_complaints_in_ask_or_auto_mode() {
     for mode in ["ask", "auto"] {
         let cluster = example(&[("mode = \"auto\"", &format!("mode = \"{mode}\""))]);
         for trial in Trial::ALL.into_iter().filter(|trial| trial.pointless(&cluster).is_none()) {
-            assert_eq!(complaints(trial, &cluster), SortedSet::new(), "{mode}: {}", trial.name());
+            assert_eq!(complaints(trial, &cluster), BTreeSet::new(), "{mode}: {}", trial.name());
         }
     }
 }
@@ -47,7 +48,7 @@ fn subsecond_pause_causes_no_failover_with_default_checks() {
     let cluster = example(&[(&EXAMPLE[EXAMPLE.find("# A service:").expect("a service")..], text)]);
     // If the requests during its pauses were lost instead of answered late, this seed would fail
     // over.
-    assert_eq!(Trial::Hiccup.run(&cluster, 12).complaints, SortedSet::new());
+    assert_eq!(Trial::Hiccup.run(&cluster, 12).complaints, BTreeSet::new());
 }
 
 #[test]
@@ -56,7 +57,7 @@ fn outage_trial_tolerates_drill_requirement_and_yielding_group() {
                  checks.port.kind = 'tcp'\n[groups.batch]\nservices = ['batch']\nmode = 'auto'\n\
                  [rules.small]\nat_most = 1\nof = ['batch', 'shop']\non = 'west'\nyields = ['batch']\n[references]";
     let cluster = example(&[("[references]", batch), ("# license =", "license =")]);
-    assert_eq!(Trial::Outage.run(&cluster, 1).complaints, SortedSet::new());
+    assert_eq!(Trial::Outage.run(&cluster, 1).complaints, BTreeSet::new());
 }
 
 /// Returns the example cluster with its members replaced by `count` generated ones, each at its own
@@ -82,7 +83,7 @@ fn clusters_of_one_and_five_members_pass_seeds_and_calm_trial() {
             let outcome = run_seed(seed, &options);
             assert_eq!(outcome.violation, None, "{size} members, seed {seed}");
         }
-        assert_eq!(complaints(Trial::Calm, &cluster), SortedSet::new(), "{size} members");
+        assert_eq!(complaints(Trial::Calm, &cluster), BTreeSet::new(), "{size} members");
     }
 }
 
@@ -117,12 +118,12 @@ fn long_dns_ttl_is_reported_and_shorter_ttl_cures_it() {
     let cluster = example(&[("\nttl = 5 ", "\nttl = 300 ")]);
     let shop = GroupName::new("shop").unwrap();
     let remembered = Complaint::Remembered(shop.clone());
-    assert_eq!(complaints(Trial::Outage, &cluster), SortedSet::from([remembered]));
+    assert_eq!(complaints(Trial::Outage, &cluster), BTreeSet::from([remembered]));
     let shorter = Setting::Ttl(shop).with(&cluster, 20);
     let [Change { key, before, after }] = &changes(&cluster, &shorter)[..] else { panic!("one") };
     assert_eq!((key.as_str(), before.as_str()), ("zones.\"gslb.example.com\".ttl", "300"));
     assert_eq!(
         (after.as_str(), complaints(Trial::Outage, &Arc::new(shorter))),
-        ("20", SortedSet::new())
+        ("20", BTreeSet::new())
     );
 }

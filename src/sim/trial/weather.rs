@@ -1,10 +1,11 @@
 //! The ordinary conditions that every trial assumes, and how long users and operators wait. They
 //! are printed with every result.
 
-use crate::config::limits::words;
-use crate::sim::disk::Pace;
-use crate::sim::network::Weather;
-use crate::sim::queue::{MS, Micros, SECOND};
+use biplane_config::limits::words;
+
+use crate::disk::Pace;
+use crate::network::Weather;
+use crate::queue::{MS, Micros, SECOND};
 
 /// The network between members: sites within one country, with an occasional retransmission.
 pub(super) const NETWORK: Weather = Weather {

@@ -1,15 +1,16 @@
 //! Injects faults into the agents of exclusive groups, gateways that hold leases, and their hosts.
 
+use biplane_kernel::lease::AgentInput;
+use biplane_kernel::mutants::{self, Mutant};
+
 use super::agents::Holders;
 use super::env::Env;
 use super::event::{Event, HolderEvent};
 use super::gateways::Gateways;
-use crate::kernel::lease::AgentInput;
-use crate::kernel::mutants::{self, Mutant};
-use crate::sim::action::AgentTrouble;
-use crate::sim::counts::Class;
-use crate::sim::holders::{gateway_at, gateway_of, one_process};
-use crate::sim::queue::{Micros, SECOND};
+use crate::action::AgentTrouble;
+use crate::counts::Class;
+use crate::holders::{gateway_at, gateway_of, one_process};
+use crate::queue::{Micros, SECOND};
 
 impl Holders {
     /// Kills a holder's process. A service that it started keeps running.

@@ -4,18 +4,20 @@
 //! A link is cut while one end does not accept the other's certificate. Unlike real connections,
 //! simulated ones do not outlast an expiry.
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use biplane_edge::api::client::Gate;
+
 use super::World;
 use super::census::{self, Visit};
 use super::cutting::lift;
 use super::drawing::draw_truth;
 use super::event::Event;
 use super::watching::Mark;
-use crate::edge::api::client::Gate;
-use crate::kernel::domain::{SortedMap, SortedSet};
-use crate::sim::action::{Action, Outsider};
-use crate::sim::certificates::{Certificate, CertificateAction, Files, Hosts, Party, Step};
-use crate::sim::counts::Class;
-use crate::sim::queue::{MS, Micros};
+use crate::action::{Action, Outsider};
+use crate::certificates::{Certificate, CertificateAction, Files, Hosts, Party, Step};
+use crate::counts::Class;
+use crate::queue::{MS, Micros};
 
 /// Interval at which files and links are checked.
 const LOOK: Micros = 250 * MS;
@@ -35,9 +37,9 @@ pub(super) struct Certificates {
     /// The index of the gateways' party.
     pub(super) gateways: usize,
     /// For each controller and observer, the process (`life`) that has loaded its files.
-    lives: SortedMap<usize, u32>,
+    lives: BTreeMap<usize, u32>,
     /// The last request of the gateways and of the agents at each controller, by node and party.
-    pub(super) visits: SortedMap<(usize, usize), Visit>,
+    pub(super) visits: BTreeMap<(usize, usize), Visit>,
     /// The CA's directory, with the most recently issued certificate. The operator's client uses it
     /// too.
     pub(super) authority: Option<Files>,
@@ -74,7 +76,7 @@ pub(super) const fn place_of(world: &World, party: usize) -> usize {
 }
 
 fn begin(world: &mut World) -> Files {
-    let files = |certificate| Files { bundle: SortedSet::from([FIRST.signer]), certificate };
+    let files = |certificate| Files { bundle: BTreeSet::from([FIRST.signer]), certificate };
     let cluster = &world.env.cluster;
     let members = cluster.members.values().map(|member| &member.name);
     let names = members.chain(cluster.observers.values().map(|observer| &observer.name));
@@ -139,7 +141,7 @@ fn rotate(world: &mut World, authority: &mut Files) -> Result<(), &'static str> 
         Step::Prepare => authority.bundle.extend([newest + 1]),
         Step::Issue => authority.certificate = Some(Certificate { signer: newest, ..FIRST }),
         Step::Finish => {
-            authority.bundle = SortedSet::from([newest]);
+            authority.bundle = BTreeSet::from([newest]);
             world.env.see(Class::AuthorityReplaced);
         }
     }

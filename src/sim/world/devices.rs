@@ -1,20 +1,23 @@
 //! Simulates the fencing device of the agents' hosts. It cuts a host off on request and reports
 //! that, unless it is set to fail, hang, respond late, stop halfway or lie.
 
+use std::collections::BTreeMap;
+
+use biplane_kernel::controller::{EffectId, Input, Receipt, ReceiptOutcome};
+use biplane_kernel::domain::HostName;
+
 use super::agents::Holders;
 use super::env::Env;
 use super::event::{Event, HolderEvent};
 use super::gateways::Gateways;
 use super::processes::Processes;
-use crate::kernel::controller::{EffectId, Input, Receipt, ReceiptOutcome};
-use crate::kernel::domain::{HostName, SortedMap};
-use crate::sim::action::{AgentTrouble, DeviceTrouble};
-use crate::sim::counts::Class;
-use crate::sim::holders::host_name;
-use crate::sim::queue::{MS, Micros, SECOND};
+use crate::action::{AgentTrouble, DeviceTrouble};
+use crate::counts::Class;
+use crate::holders::host_name;
+use crate::queue::{MS, Micros, SECOND};
 
 /// The device's fault for each host, and when it ends.
-pub(super) type DeviceTroubles = SortedMap<usize, (DeviceTrouble, Micros)>;
+pub(super) type DeviceTroubles = BTreeMap<usize, (DeviceTrouble, Micros)>;
 
 impl Holders {
     /// Injects a fault into the device of one host.

@@ -1,10 +1,11 @@
 //! Tells the oracles how agents react to fences, and which leases they request and receive.
 
+use biplane_kernel::domain::{Epoch, GroupName, Moment};
+use biplane_kernel::lease::{Agent, AgentInput, Answer, Refusal, Renewal};
+
 use super::agents::Holders;
 use super::env::Env;
-use crate::kernel::domain::{Epoch, GroupName, Moment};
-use crate::kernel::lease::{Agent, AgentInput, Answer, Refusal, Renewal};
-use crate::sim::queue::Micros;
+use crate::queue::Micros;
 
 /// A group, the epoch of the agent's lease, and the older epoch of a fence that the agent learns
 /// of.

@@ -1,17 +1,20 @@
 //! Detects, from the true state of the world, rare situations that a campaign must reach. Without
 //! them, some oracles would never be exercised.
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use biplane_kernel::consensus::PersistBatch;
+use biplane_kernel::controller::{Controller, Response, View};
+use biplane_kernel::domain::{GroupName, SwitchoverId};
+use biplane_kernel::ledger::{Command, Envelope};
+use biplane_kernel::switchover::Event;
+
 use super::env::Env;
 use super::processes::Processes;
-use crate::kernel::consensus::PersistBatch;
-use crate::kernel::controller::{Controller, Response, View};
-use crate::kernel::domain::{GroupName, SortedMap, SortedSet, SwitchoverId};
-use crate::kernel::ledger::{Command, Envelope};
-use crate::kernel::switchover::Event;
-use crate::sim::client::Wish;
-use crate::sim::counts::{Class, Counts};
-use crate::sim::oracle::Committed;
-use crate::sim::queue::Micros;
+use crate::client::Wish;
+use crate::counts::{Class, Counts};
+use crate::oracle::Committed;
+use crate::queue::Micros;
 
 /// A client request that a node has received.
 #[derive(Clone, Copy, Debug)]
@@ -41,25 +44,25 @@ pub(super) struct Goals {
     /// Since when each node has been running without reaching a quorum.
     alone_since: Vec<Option<Micros>>,
     /// The entries that are unlikely to commit, by log index.
-    tried: SortedMap<u64, Vec<Tried>>,
+    tried: BTreeMap<u64, Vec<Tried>>,
     /// The log index of each manual switchover, keyed by the reason text that identifies its
     /// request.
-    switches: SortedMap<String, u64>,
+    switches: BTreeMap<String, u64>,
     /// The switchover requests that were logged twice, as (first index, repeated index).
-    again: SortedSet<(u64, u64)>,
+    again: BTreeSet<(u64, u64)>,
     /// The newest published configuration version, and the exclusive groups that were removed while
     /// their fence was still in force.
-    gone: (u64, SortedSet<GroupName>),
+    gone: (u64, BTreeSet<GroupName>),
 }
 
 impl Goals {
     pub(super) fn new(members: usize) -> Self {
         Self {
             alone_since: vec![None; members],
-            tried: SortedMap::new(),
-            switches: SortedMap::new(),
-            again: SortedSet::new(),
-            gone: (0, SortedSet::new()),
+            tried: BTreeMap::new(),
+            switches: BTreeMap::new(),
+            again: BTreeSet::new(),
+            gone: (0, BTreeSet::new()),
         }
     }
 
@@ -125,7 +128,7 @@ impl Goals {
             }
         }
         let made = |index| view.ledger.switchovers().contains_key(&SwitchoverId { index, nth: 0 });
-        let shown = self.again.take_if(|(_, again)| *again <= view.applied);
+        let shown = self.again.extract_if(.., |(_, again)| *again <= view.applied);
         for (first, again) in shown {
             if made(first) && !made(again) {
                 counts.see(Class::DuplicateSuppressed);

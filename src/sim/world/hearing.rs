@@ -4,7 +4,7 @@
 use super::env::Env;
 use super::gateways::Gateways;
 use super::processes::Processes;
-use crate::sim::action::Outsider;
+use crate::action::Outsider;
 
 /// Updates `calm_since` and `heard_since` after an event that may block or unblock the gateways'
 /// reports.

@@ -1,11 +1,12 @@
 //! Detects actions without effect, which usually are mistakes in a scenario.
 
+use std::collections::BTreeSet;
+
 use super::env::Env;
 use super::gateways::Gateways;
 use super::processes::Processes;
-use crate::kernel::domain::SortedSet;
-use crate::sim::action::{Action, Frames, Rough, Who};
-use crate::sim::plane::Planes;
+use crate::action::{Action, Frames, Rough, Who};
+use crate::plane::Planes;
 
 /// Collects the actions that had no effect.
 #[derive(Debug, Default)]
@@ -13,7 +14,7 @@ pub(super) struct IdleActions {
     /// The actions that target kinds of frame.
     frame_faults: Vec<Action>,
     /// The kinds of frame that such an action hit.
-    pub(super) frames_struck: SortedSet<Frames>,
+    pub(super) frames_struck: BTreeSet<Frames>,
     /// The actions without effect, each with the reason.
     pub(super) in_vain: Vec<(Action, &'static str)>,
 }

@@ -5,22 +5,23 @@ use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
+use biplane_kernel::consensus::Recovered;
+use biplane_kernel::controller::{Boot, Controller, Input, Raise, View};
+use biplane_kernel::domain::{MemberId, Moment};
+use biplane_kernel::ledger::{Cluster, RULESET};
+
 use super::env::Env;
 use super::event::Event;
 use super::following::DnsServers;
 use super::processes::Processes;
-use crate::kernel::consensus::Recovered;
-use crate::kernel::controller::{Boot, Controller, Input, Raise, View};
-use crate::kernel::domain::{MemberId, Moment};
-use crate::kernel::ledger::{Cluster, RULESET};
-use crate::sim::action::Doom;
-use crate::sim::clock::Clock;
-use crate::sim::counts::Class;
-use crate::sim::disk::{Disk, OpenError};
-use crate::sim::lifecycle::OLD_RULESET;
-use crate::sim::oracle::Recorder;
-use crate::sim::queue::{MS, Micros, SECOND};
-use crate::sim::trace::{self, Note};
+use crate::action::Doom;
+use crate::clock::Clock;
+use crate::counts::Class;
+use crate::disk::{Disk, OpenError};
+use crate::lifecycle::OLD_RULESET;
+use crate::oracle::Recorder;
+use crate::queue::{MS, Micros, SECOND};
+use crate::trace::{self, Note};
 
 /// The state of a paused process.
 #[derive(Debug)]
@@ -66,7 +67,7 @@ pub(super) struct Node {
     pub(super) doom: Option<(Doom, Micros)>,
     /// Whether the process sent a Raft vote in this turn.
     pub(super) voted: bool,
-    pub(super) incarnation: crate::kernel::domain::Incarnation,
+    pub(super) incarnation: biplane_kernel::domain::Incarnation,
     pub(super) recorder: Option<Recorder>,
     pub(super) disk_failed: bool,
     /// Whether bits on its disk were corrupted. The store may then refuse to open, and the node
@@ -100,7 +101,7 @@ impl Node {
             pause: None,
             doom: None,
             voted: false,
-            incarnation: crate::kernel::domain::Incarnation::default(),
+            incarnation: biplane_kernel::domain::Incarnation::default(),
             recorder: None,
             disk_failed: false,
             rotten: false,

@@ -1,11 +1,12 @@
 //! The sites of members and observers, and which other sites they reach. The oracles use this to
 //! check an observer's claim that it is not isolated.
 
+use biplane_kernel::domain::SiteName;
+
 use super::env::Env;
 use super::processes::Processes;
-use crate::kernel::domain::SiteName;
-use crate::sim::plane::Target;
-use crate::sim::queue::Micros;
+use crate::plane::Target;
+use crate::queue::Micros;
 
 /// Returns the site of a member or an observer.
 fn site_of(env: &Env, place: usize) -> Option<&SiteName> {

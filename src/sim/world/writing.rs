@@ -1,14 +1,15 @@
 //! Simulates the writes of exclusive groups as they arrive at two stores: one that accepts
 //! everything, and one that rejects older epochs.
 
+use biplane_kernel::domain::{Epoch, GroupName};
+
 use super::agents::{Holders, exclusive};
 use super::env::Env;
 use super::event::{Event, HolderEvent};
-use crate::kernel::domain::{Epoch, GroupName};
-use crate::sim::counts::Class;
-use crate::sim::holders::gateway_of;
-use crate::sim::queue::{MS, Micros, SECOND};
-use crate::sim::store::Taken;
+use crate::counts::Class;
+use crate::holders::gateway_of;
+use crate::queue::{MS, Micros, SECOND};
+use crate::store::Taken;
 
 /// Interval between writes of an application, or of the users behind a gateway.
 pub(super) const WRITES: Micros = 40 * MS;

@@ -1,13 +1,15 @@
 //! Extracts the operators' actions from the recording, as requests to repeat in the simulated
 //! cluster.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use biplane_kernel::controller::{Action, SwitchKind, SwitchRequest};
+use biplane_kernel::domain::{AskId, GroupName, LedgerTime, PlaneName};
+use biplane_kernel::ledger::{AskState, CALENDAR, Cluster, FAILBACK, Ledger};
+use biplane_kernel::switchover::{Kind, Switchover};
+
 use super::history::Seen;
-use crate::kernel::controller::{Action, SwitchKind, SwitchRequest};
-use crate::kernel::domain::{AskId, GroupName, LedgerTime, PlaneName, SortedMap, SortedSet};
-use crate::kernel::ledger::{AskState, CALENDAR, Cluster, FAILBACK, Ledger};
-use crate::kernel::switchover::{Kind, Switchover};
 
 /// A recorded approval request.
 #[derive(Clone, Copy, Debug)]
@@ -30,12 +32,12 @@ pub(super) struct Answer {
 pub(super) struct Operators {
     /// The actions, each with its time.
     pub(super) actions: Vec<(u64, Action)>,
-    requests: SortedMap<GroupName, Vec<Request>>,
+    requests: BTreeMap<GroupName, Vec<Request>>,
     /// The frozen groups, each with the end of its freeze window, or `None` if an operator froze
     /// it.
-    frozen: SortedMap<GroupName, Option<LedgerTime>>,
-    drained: SortedSet<PlaneName>,
-    failed_over: SortedSet<GroupName>,
+    frozen: BTreeMap<GroupName, Option<LedgerTime>>,
+    drained: BTreeSet<PlaneName>,
+    failed_over: BTreeSet<GroupName>,
 }
 
 impl Operators {
@@ -76,7 +78,7 @@ impl Operators {
     /// Records freezes and thaws. Freeze windows belong to the policy, so only ending one early
     /// counts as an operator's action.
     fn see_freezes(&mut self, at: u64, ledger: &Ledger) {
-        let mut changed: SortedMap<(bool, String), Vec<GroupName>> = SortedMap::new();
+        let mut changed: BTreeMap<(bool, String), Vec<GroupName>> = BTreeMap::new();
         for (group, state) in ledger.groups() {
             let window = state.frozen_by.as_ref().filter(|placed| placed.by == CALENDAR);
             let change = match (&state.frozen, self.frozen.get(group).copied()) {

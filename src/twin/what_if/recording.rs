@@ -1,8 +1,17 @@
 //! Reads the inputs of a what-if replay from a journal, in one pass.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
+
+use biplane_edge::journal::Header;
+use biplane_kernel::controller::{Controller, Input, Output};
+use biplane_kernel::domain::{
+    GroupName, Incarnation, MemberId, MemberName, Moment, ProbeId, ProbeResult, ProbeTarget,
+    WallTime, whole_ms,
+};
+use biplane_kernel::ledger::{Cluster, Ledger};
 
 use super::history::{History, Seen};
 use super::limits;
@@ -11,16 +20,9 @@ use super::probes::{CheckKey, Probes};
 use super::report::Error;
 use super::reports::{Reports, note_reports};
 use super::spans::Spans;
-use crate::edge::journal::Header;
-use crate::kernel::controller::{Controller, Input, Output};
-use crate::kernel::domain::{
-    GroupName, Incarnation, MemberId, MemberName, Moment, ProbeId, ProbeResult, ProbeTarget,
-    SortedMap, WallTime, whole_ms,
-};
-use crate::kernel::ledger::{Cluster, Ledger};
-use crate::twin::replay::replay_to;
-use crate::twin::report::{Outcome, Report};
-use crate::twin::run::Listener;
+use crate::replay::replay_to;
+use crate::report::{Outcome, Report};
+use crate::run::Listener;
 
 /// Milliseconds after a controller rejoins the quorum during which a what-if replay assumes that
 /// new entries may describe earlier events.
@@ -49,7 +51,7 @@ pub(super) struct Settings {
     /// When the configuration was read from the ledger.
     pub(super) at: u64,
     /// The last successful drill of each group at that time.
-    pub(super) drilled: SortedMap<GroupName, WallTime>,
+    pub(super) drilled: BTreeMap<GroupName, WallTime>,
 }
 
 impl Settings {
@@ -138,7 +140,7 @@ struct Process {
     /// The index of the last entry that was examined.
     index: u64,
     /// The checks that each running probe serves.
-    in_flight: SortedMap<ProbeId, Arc<[CheckKey]>>,
+    in_flight: BTreeMap<ProbeId, Arc<[CheckKey]>>,
 }
 
 impl Process {
@@ -153,7 +155,7 @@ struct Recorder {
     now: u64,
     controller: Option<MemberName>,
     /// The active configuration's version, and the checks that each of its probe targets serves.
-    checks: (u64, SortedMap<Arc<ProbeTarget>, Arc<[CheckKey]>>),
+    checks: (u64, BTreeMap<Arc<ProbeTarget>, Arc<[CheckKey]>>),
     settings: Option<Settings>,
     had_outage: bool,
     reconfigured: bool,
@@ -296,8 +298,8 @@ impl Listener for Recorder {
 }
 
 /// Groups the checks by probe target, because equal checks of several services are probed once.
-fn checks_by_target(config: &Cluster) -> SortedMap<Arc<ProbeTarget>, Arc<[CheckKey]>> {
-    let mut checks: SortedMap<Arc<ProbeTarget>, Vec<CheckKey>> = SortedMap::new();
+fn checks_by_target(config: &Cluster) -> BTreeMap<Arc<ProbeTarget>, Arc<[CheckKey]>> {
+    let mut checks: BTreeMap<Arc<ProbeTarget>, Vec<CheckKey>> = BTreeMap::new();
     for (service, settings) in &config.services {
         for (name, check) in &settings.checks {
             for (plane, target) in &check.targets {

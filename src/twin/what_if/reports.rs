@@ -1,21 +1,24 @@
 //! Extracts each observer's health reports from the recorded ledger.
 
+use std::collections::BTreeMap;
+
+use biplane_kernel::domain::{HealthState, MemberName, PlaneName, ServiceName, whole_ms};
+use biplane_kernel::ledger::{Cluster, Ledger, ObserverState};
+
 use super::spans::Spans;
-use crate::kernel::domain::{HealthState, MemberName, PlaneName, ServiceName, SortedMap, whole_ms};
-use crate::kernel::ledger::{Cluster, Ledger, ObserverState};
 
 /// The reports of one observer.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Reported {
     /// The times at which it reported each service down on each plane.
-    pub(super) down: SortedMap<(ServiceName, PlaneName), Spans>,
+    pub(super) down: BTreeMap<(ServiceName, PlaneName), Spans>,
     /// The times at which the leader received nothing from it.
     pub(super) silent: Spans,
     last: ObserverState,
 }
 
 /// The reports of all observers, by name.
-pub(super) type Reports = SortedMap<MemberName, Reported>;
+pub(super) type Reports = BTreeMap<MemberName, Reported>;
 
 /// Records the changes of the observers' reports in a new state of the ledger.
 pub(super) fn note_reports(reports: &mut Reports, at: u64, ledger: &Ledger, config: &Cluster) {

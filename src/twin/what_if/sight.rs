@@ -4,14 +4,17 @@
 //! observer therefore gets that controller's probe results, except while its own reports contradict
 //! them.
 
+use std::collections::BTreeMap;
+
+use biplane_kernel::domain::{GroupName, MemberName, PlaneName, ServiceName, whole_ms};
+use biplane_kernel::health::{Check, Require, Service};
+use biplane_kernel::ledger::Cluster;
+use biplane_sim::world::ProbeReply;
+
 use super::probes::{Series, at_once};
 use super::recording::{Recording, Stretch};
 use super::reports::Reported;
 use super::spans::Spans;
-use crate::kernel::domain::{GroupName, MemberName, PlaneName, ServiceName, SortedMap, whole_ms};
-use crate::kernel::health::{Check, Require, Service};
-use crate::kernel::ledger::Cluster;
-use crate::sim::world::ProbeReply;
 
 /// Milliseconds that a what-if replay allows for an observer's report to reach the replicated log.
 const COMMIT: u64 = 1_000;
@@ -65,11 +68,11 @@ pub(super) fn time_to_report(check: &Check, count: u32) -> u64 {
 #[derive(Debug, Default)]
 pub(super) struct Sight {
     /// The observers that disagreed with the recording controller, by service and plane.
-    dissent: SortedMap<(ServiceName, PlaneName), SortedMap<MemberName, Dissent>>,
+    dissent: BTreeMap<(ServiceName, PlaneName), BTreeMap<MemberName, Dissent>>,
     /// The times at which a majority of the observers saw a service fail.
-    down: SortedMap<(ServiceName, PlaneName), Spans>,
+    down: BTreeMap<(ServiceName, PlaneName), Spans>,
     /// The outages of each plane during which its agents did not respond.
-    pub(super) lost_agents: SortedMap<PlaneName, Spans>,
+    pub(super) lost_agents: BTreeMap<PlaneName, Spans>,
 }
 
 impl Sight {
@@ -129,8 +132,7 @@ impl Sight {
             let timeout = check.targets.get(plane)?.timeout;
             series.trouble(check.slow.map_or(timeout, |slow| slow.min(timeout)))
         });
-        let others =
-            self.dissent.values().flat_map(SortedMap::values).flat_map(|it| it.down.iter());
+        let others = self.dissent.values().flat_map(BTreeMap::values).flat_map(|it| it.down.iter());
         own.chain(others).reduce(|one, other| (one.0.min(other.0), one.1.max(other.1)))
     }
 

@@ -1,7 +1,5 @@
 //! Sets of time spans.
 
-use crate::kernel::domain::Order as _;
-
 /// Half-open spans `from..to` in milliseconds. They are sorted and non-empty, and neither overlap
 /// nor touch.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -11,7 +9,7 @@ impl FromIterator<(u64, u64)> for Spans {
     /// Builds the union of spans in any order.
     fn from_iter<I: IntoIterator<Item = (u64, u64)>>(spans: I) -> Self {
         let mut all: Vec<_> = spans.into_iter().filter(|(from, to)| from < to).collect();
-        all.order();
+        all.sort();
         let mut merged: Vec<(u64, u64)> = Vec::new();
         for (from, to) in all {
             match merged.last_mut() {
@@ -40,7 +38,7 @@ impl Spans {
     pub(super) fn in_at_least<'a>(count: usize, sets: impl IntoIterator<Item = &'a Self>) -> Self {
         let edges = sets.into_iter().flat_map(Self::iter);
         let mut edges: Vec<_> = edges.flat_map(|(from, to)| [(from, true), (to, false)]).collect();
-        edges.order();
+        edges.sort();
         let (mut found, mut depth) = (Self::default(), 0_usize);
         for (at, begins) in edges {
             depth = if begins { depth + 1 } else { depth - 1 };
@@ -98,8 +96,9 @@ impl Spans {
 
 #[cfg(test)]
 mod tests {
+    use biplane_kernel::domain::bits::mix;
+
     use super::*;
-    use crate::kernel::domain::bits::mix;
 
     #[test]
     fn set_operations_match_pointwise_evaluation() {

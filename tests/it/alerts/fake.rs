@@ -7,6 +7,7 @@
 //! lost sites and the plane comparison, which their own tests raise for real. It uses the product's
 //! recorder and metric names.
 
+use std::collections::BTreeMap;
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
@@ -17,7 +18,6 @@ use biplane::edge::telemetry::names::{
     LAG, OPEN_QUESTIONS, PERSIST_SECONDS, QUEUE_DEPTH, QUEUE_DROPPED, QUORUM,
 };
 use biplane::edge::telemetry::{Metrics, record_alarms};
-use biplane::kernel::domain::SortedMap;
 
 /// The alerts that the fake exporter triggers.
 pub(super) const FAKED: &[&str] = &[
@@ -119,7 +119,7 @@ fn say(bad: bool) {
         "upgrade",
     ];
     record_alarms(
-        &kinds.map(|kind| (kind.to_owned(), count)).into_iter().collect::<SortedMap<_, _>>(),
+        &kinds.map(|kind| (kind.to_owned(), count)).into_iter().collect::<BTreeMap<_, _>>(),
     );
     metrics::gauge!(CLOCK_DIFFERENCE, "member" => "x").set(or_none(-2.5));
     metrics::gauge!(LAG, "member" => "x").set(or_none(50_000.0));

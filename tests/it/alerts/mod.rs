@@ -13,7 +13,6 @@ use std::process::Command;
 
 use biplane::edge::telemetry::{METRICS, MetricKind, MetricName};
 use biplane::kernel::ledger::AlarmKind;
-
 use rules::{Rule, rules};
 
 /// The `promtool` unit tests of the alerts, relative to the crate's directory.

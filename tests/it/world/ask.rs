@@ -105,7 +105,7 @@ impl Api {
     }
 
     /// Sends a command without an idempotency key, so it must be harmless to repeat.
-    pub(crate) fn post<B: biplane_wire::Encode + Sync>(
+    pub(crate) fn post<B: serde::Serialize + Sync>(
         &self,
         path: &str,
         body: &B,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::edge::agent::{Watchdog, WatchdogState};
+use crate::agent::{Watchdog, WatchdogState};
 
 #[test]
 fn watchdog_opens_on_first_pet_and_disarms_with_magic_close() {

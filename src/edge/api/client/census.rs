@@ -1,13 +1,14 @@
 //! Merges the reports of all controllers about the parties.
 
-use crate::edge::api::{Party, PartyKind};
-use crate::kernel::domain::SortedMap;
+use std::collections::BTreeMap;
+
+use crate::api::{Party, PartyKind};
 
 /// The newest reports about each party. A party may have several, because several controllers can
 /// see it at once.
 #[derive(Debug, Default)]
 pub struct Census {
-    newest: SortedMap<(PartyKind, String), Vec<Party>>,
+    newest: BTreeMap<(PartyKind, String), Vec<Party>>,
 }
 
 impl Census {

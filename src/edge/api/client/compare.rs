@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::{Request, header};
+use biplane_kernel::domain::Address;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use http_body_util::Full;
 use tokio::sync::OnceCell;
@@ -16,7 +17,6 @@ use tokio::time::timeout;
 use super::ApiClient;
 use super::answer::read_all;
 use super::connection::{Connection, SendFault};
-use crate::kernel::domain::Address;
 
 /// Time that the other controllers have to report their log index after the first one has. A
 /// distant one needs three round trips.

@@ -1,7 +1,8 @@
 //! The errors of the API client.
 
+use biplane_kernel::domain::Address;
+
 use super::super::problem::Problem;
-use crate::kernel::domain::Address;
 
 /// The reason why a request failed. [`ApiError::UnknownOutcome`] and [`ApiError::BadAnswer`] leave
 /// open whether a write happened; the others mean that it did not.

@@ -1,10 +1,11 @@
 //! The conditions that every party must meet before a step of `rotate-ca`. The command and the
 //! simulator both use them.
 
+use biplane_kernel::mutants::{self, Mutant};
+
 use super::census::Census;
-use crate::edge::api::{Party, PartyKind};
-use crate::edge::identity::Fingerprint;
-use crate::kernel::mutants::{self, Mutant};
+use crate::api::{Party, PartyKind};
+use crate::identity::Fingerprint;
 
 /// The precondition of a step of a CA rotation.
 #[derive(Clone, Debug)]

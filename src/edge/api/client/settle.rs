@@ -2,10 +2,10 @@
 //! invalid.
 
 use axum::http::Method;
+use biplane_kernel::domain::Address;
 
 use super::Order;
 use super::error::ApiError;
-use crate::kernel::domain::Address;
 
 /// Returns the path that tells the outcome of a request to `path`.
 pub(super) fn settled_by(path: &str) -> String {

@@ -108,8 +108,9 @@ async fn hedged_request_uses_whichever_controller_responds_first() {
 
 #[tokio::test]
 async fn pre_restore_controller_is_skipped_by_requests_and_watches() {
+    use biplane_kernel::domain::{Epoch, first_index_of};
+
     use super::{EventNews, EventWatch, NewestLog, WatchEvent};
-    use crate::kernel::domain::{Epoch, first_index_of};
 
     let at = |index: u64, length: usize| {
         let head = format!(

@@ -2,16 +2,16 @@
 //! each of them, even without a quorum.
 
 use axum::http::{HeaderMap, HeaderValue, header};
+use biplane_kernel::domain::bits::hex;
 
-use crate::edge::api::limits::LOGIN_LASTS;
-use crate::kernel::domain::bits::hex;
+use crate::api::limits::LOGIN_LASTS;
 
 /// The cookie name. With the `__Host-` prefix, browsers accept it only over TLS and never send it
 /// to another host.
 const NAME: &str = "__Host-biplane";
 
 /// Returns the token in a request's cookie, if there is a readable one.
-pub(in crate::edge::api) fn token(headers: &HeaderMap) -> Option<String> {
+pub(in crate::api) fn token(headers: &HeaderMap) -> Option<String> {
     // Other programs on this host may have set cookies that are not ASCII.
     let lines = headers.get_all(header::COOKIE).iter();
     let mut cookies = lines.flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
@@ -30,7 +30,7 @@ pub(super) fn set(token: &str) -> HeaderValue {
 }
 
 /// Returns the `Set-Cookie` header that removes the cookie.
-pub(in crate::edge::api) fn clear() -> HeaderValue {
+pub(in crate::api) fn clear() -> HeaderValue {
     header_of("", 0)
 }
 

@@ -1,8 +1,9 @@
 //! Tests of the read endpoints over real sockets.
 
+use biplane_kernel::controller::{Action, Refusal, RefusalKind, Response};
+
 use super::fixture::*;
-use crate::edge::api::Limits;
-use crate::kernel::controller::{Action, Refusal, RefusalKind, Response};
+use crate::api::Limits;
 
 #[tokio::test]
 async fn each_read_endpoint_returns_its_part_of_state() {

@@ -1,19 +1,18 @@
 //! Follows the published views and renders each change of the route table once.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use biplane_wire::{Encode, json};
+use biplane_kernel::controller::{NameTable, RouteTable, View};
 use bytes::Bytes;
+use serde::Serialize;
 use tokio::sync::{broadcast, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::super::backend::Backend;
 use super::super::limits::{Limits, ROUTE_EVENTS};
 use super::{Current, Frame, NAMES, ROUTE, RouteChange, TABLE};
-use crate::edge::task;
-use crate::kernel::controller::{NameTable, RouteTable, View};
-use crate::kernel::domain::SortedMap;
 
 /// Pause after rendering the route table for watchers, as a multiple of the rendering time. A table
 /// of 10,000 routes that changes constantly then costs at most a quarter of a core. Tables that
@@ -86,7 +85,7 @@ impl Follower {
             return;
         }
         let last = self.last.take();
-        let rendered = task::spawn_blocking(move || {
+        let rendered = tokio::task::spawn_blocking(move || {
             let (table, names) = (shows.route_table(), shows.names());
             let news = last.as_ref().is_none_or(|(last, _)| *last != table).then(|| {
                 let whole = event(TABLE, table.revision, &table);
@@ -136,7 +135,7 @@ async fn until(moment: Option<Instant>) {
 
 /// Returns one event for each changed route, or `None` if the whole table must be sent instead.
 fn changes(old: &RouteTable, new: &RouteTable) -> Option<Bytes> {
-    let gone = |routes: &SortedMap<_, _>| old.routes.keys().any(|name| !routes.contains_key(name));
+    let gone = |routes: &BTreeMap<_, _>| old.routes.keys().any(|name| !routes.contains_key(name));
     let changed: Vec<_> =
         new.routes.iter().filter(|(name, entry)| old.routes.get(*name) != Some(*entry)).collect();
     if old.leases != new.leases
@@ -163,8 +162,8 @@ fn with_names(routes: Bytes, names: &NameTable) -> Bytes {
     [routes, event(NAMES, names.revision, names)].concat().into()
 }
 
-fn event<T: Encode>(name: &str, id: u64, data: &T) -> Bytes {
+fn event<T: Serialize>(name: &str, id: u64, data: &T) -> Bytes {
     // Compact JSON has no line breaks, so one `data` line is enough.
-    let data = json::to_string(data).expect("maps with text keys always render as JSON");
+    let data = serde_json::to_string(data).expect("maps with text keys always render as JSON");
     Bytes::from(format!("event: {name}\nid: {id}\ndata: {data}\n\n"))
 }

@@ -16,9 +16,12 @@ use axum::body::Body;
 use axum::extract::State;
 use axum::http::{HeaderValue, header};
 use axum::response::{IntoResponse as _, Response};
-use biplane_wire::{Decode, Encode};
+use biplane_kernel::controller::RouteEntry;
+use biplane_kernel::domain::ServiceName;
 use bytes::Bytes;
+use follower::Follower;
 use futures_util::stream::{self, BoxStream, StreamExt as _};
+use serde::{Deserialize, Serialize};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, broadcast, watch};
 use tokio::time::{Interval, MissedTickBehavior};
 use tokio_util::sync::CancellationToken;
@@ -27,10 +30,6 @@ use super::ApiState;
 use super::backend::Backend;
 use super::limits::Limits;
 use super::problem::{Problem, ProblemKind};
-use crate::edge::task;
-use crate::kernel::controller::RouteEntry;
-use crate::kernel::domain::ServiceName;
-use follower::Follower;
 
 /// The content type of a watch response.
 pub(super) const MEDIA_TYPE: &str = "text/event-stream";
@@ -39,8 +38,7 @@ pub(super) const TABLE: &str = "table";
 /// Name of the event that carries a [`RouteChange`].
 pub(super) const ROUTE: &str = "route";
 
-/// Name of the event that carries a [`crate::kernel::controller::NameTable`]. It follows the events
-/// of each table or route change.
+/// Name of the event that carries a [`biplane_kernel::controller::NameTable`], after each of the others.
 pub(super) const NAMES: &str = "names";
 
 /// Time that a watcher waits for the first route table after the controller starts.
@@ -49,7 +47,7 @@ const FIRST_TABLE: Duration = Duration::from_secs(1);
 pub(super) const KEEP_ALIVE: Bytes = Bytes::from_static(b": alive\n\n");
 
 /// One changed route, as an event carries it.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RouteChange {
     pub name: ServiceName,
     /// The new state of the route.
@@ -92,7 +90,7 @@ impl Hub {
         let (serving_tx, serving) = watch::channel(true);
         let (frames, _) = broadcast::channel(limits.watch_backlog.max(1));
         let follower = Follower::new(backend, limits, current_tx, serving_tx, frames.clone());
-        task::spawn(follower.run(shutdown.clone()));
+        tokio::spawn(follower.run(shutdown.clone()));
         let watchers = Arc::new(Semaphore::new(limits.watchers));
         Self { current, serving, frames, watchers, shutdown }
     }

@@ -22,19 +22,21 @@ use std::time::Instant;
 use arc_swap::ArcSwap;
 use tokio::sync::{Notify, Semaphore};
 
-pub use crate::edge::identity::TsigKey;
+pub use crate::identity::TsigKey;
 pub(super) use notify::announce;
 pub(super) use request::is_for_secondaries;
 pub(super) use send::{answer_tcp, answer_udp};
 
+use std::collections::{BTreeMap, BTreeSet};
+
+use biplane_kernel::zone::{Zone, is_newer};
+use history::History;
+
 use super::Published;
 use super::limits::MAX_TRANSFERS;
 use super::tally::Count;
-use crate::kernel::domain::{SortedMap, SortedSet};
-use crate::kernel::zone::{Zone, is_newer};
-use history::History;
 
-type Zones = Arc<SortedMap<String, Arc<Zone>>>;
+type Zones = Arc<BTreeMap<String, Arc<Zone>>>;
 
 /// A set of servers that may transfer zones. A request must pass both `allows` and `key`.
 pub struct Secondary {
@@ -47,7 +49,7 @@ pub struct Secondary {
     /// The key that must sign requests, and that signs responses and NOTIFY messages.
     pub key: Option<TsigKey>,
     /// The origins of the zones that it may transfer. Empty means all zones.
-    pub zones: SortedSet<String>,
+    pub zones: BTreeSet<String>,
 }
 
 impl Secondary {
@@ -69,7 +71,7 @@ pub struct SecondaryAddress {
     pub name: String,
     /// The destination of NOTIFY messages. `None` for a secondary that only polls.
     pub address: Option<SocketAddr>,
-    zones: SortedSet<String>,
+    zones: BTreeSet<String>,
 }
 
 impl SecondaryAddress {
@@ -84,16 +86,16 @@ impl SecondaryAddress {
 pub struct Transfers {
     secondaries: Vec<Secondary>,
     /// The zones of the controller's own ledger.
-    committed: ArcSwap<SortedMap<String, Arc<Zone>>>,
+    committed: ArcSwap<BTreeMap<String, Arc<Zone>>>,
     /// Wakes the task that sends NOTIFY messages.
     changed: Notify,
     /// The change history of each zone, by origin. Comparing two zones is slow, so only threads
     /// that may block take this lock.
-    histories: Mutex<SortedMap<String, History>>,
+    histories: Mutex<BTreeMap<String, History>>,
     running: Semaphore,
     rejected: Count,
     /// The reason why the last NOTIFY failed, by secondary and address.
-    notify_faults: Mutex<SortedMap<(String, SocketAddr), String>>,
+    notify_faults: Mutex<BTreeMap<(String, SocketAddr), String>>,
 }
 
 impl Transfers {
@@ -102,7 +104,7 @@ impl Transfers {
     /// # Errors
     /// Fails if two different keys have the same name. The message names their secondaries.
     pub fn new(secondaries: Vec<Secondary>) -> Result<Self, String> {
-        let mut keys = SortedMap::new();
+        let mut keys = BTreeMap::new();
         for secondary in &secondaries {
             let Some(key) = &secondary.key else { continue };
             let (first, known) = *keys.entry(key.name()).or_insert((&secondary.name, key));
@@ -145,7 +147,7 @@ impl Transfers {
         self.notify_faults().get(&(secondary.name.clone(), secondary.address?)).cloned()
     }
 
-    fn notify_faults(&self) -> MutexGuard<'_, SortedMap<(String, SocketAddr), String>> {
+    fn notify_faults(&self) -> MutexGuard<'_, BTreeMap<(String, SocketAddr), String>> {
         self.notify_faults.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -170,7 +172,7 @@ impl Transfers {
         Some(if is_newer(served.serial, own.serial) { Arc::clone(served) } else { own })
     }
 
-    fn histories(&self) -> MutexGuard<'_, SortedMap<String, History>> {
+    fn histories(&self) -> MutexGuard<'_, BTreeMap<String, History>> {
         self.histories.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

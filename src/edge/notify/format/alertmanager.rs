@@ -6,11 +6,11 @@
 
 use std::time::Duration;
 
+use biplane_kernel::domain::{WallTime, whole_ms};
+use biplane_kernel::ledger::{AlarmKind, Phase};
 use serde_json::{Map, Value, json};
 
 use super::message::{Alive, Bundle, Message};
-use crate::kernel::domain::{WallTime, whole_ms};
-use crate::kernel::ledger::{AlarmKind, Phase};
 
 /// Number of rounds after which Alertmanager resolves an alert that is not resent. A lost message
 /// or a change of leader therefore resolves no alert.

@@ -1,12 +1,11 @@
 //! Parses the kernel's alarm messages, and formats them as one line for operators.
 
-use biplane_wire::{Decode, json};
-
-use crate::kernel::domain::WallTime;
-use crate::kernel::ledger::{AlarmKind, Done, Phase};
+use biplane_kernel::domain::WallTime;
+use biplane_kernel::ledger::{AlarmKind, Done, Phase};
+use serde::Deserialize;
 
 /// A change of an alarm, or a reminder that it is still open.
-#[derive(Clone, Debug, Decode)]
+#[derive(Clone, Debug, Deserialize)]
 pub(super) struct Message {
     /// The notice's id. `None` for a reminder.
     #[serde(default)]
@@ -31,7 +30,7 @@ pub(super) struct Message {
 }
 
 /// A heartbeat, which reports that the cluster has a leader.
-#[derive(Clone, Debug, Decode)]
+#[derive(Clone, Debug, Deserialize)]
 pub(super) struct Alive {
     pub(super) cluster: String,
     pub(super) at: WallTime,
@@ -40,7 +39,7 @@ pub(super) struct Alive {
 }
 
 /// The messages of one notification.
-#[derive(Clone, Debug, Decode)]
+#[derive(Clone, Debug, Deserialize)]
 pub(super) struct Bundle {
     pub(super) messages: Vec<Message>,
     #[serde(default)]
@@ -49,7 +48,7 @@ pub(super) struct Bundle {
 
 impl Bundle {
     pub(super) fn read(body: &str) -> Result<Self, String> {
-        json::from_str(body).map_err(|error| format!("cannot be formatted: {error}"))
+        serde_json::from_str(body).map_err(|error| format!("cannot be formatted: {error}"))
     }
 }
 
@@ -83,9 +82,9 @@ impl Alive {
 
 /// Parses a message or a heartbeat in Biplane's own JSON as a bundle of one.
 pub(super) fn single(body: &str) -> Result<Bundle, String> {
-    let message = json::from_str(body).map(|it| Bundle { messages: vec![it], alive: None });
+    let message = serde_json::from_str(body).map(|it| Bundle { messages: vec![it], alive: None });
     let alive = |it| Bundle { messages: Vec::new(), alive: Some(it) };
     message
-        .or_else(|error| json::from_str(body).map(alive).or(Err(error)))
+        .or_else(|error| serde_json::from_str(body).map(alive).or(Err(error)))
         .map_err(|error| format!("cannot be formatted as text: {error}"))
 }

@@ -3,11 +3,11 @@
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
+use biplane_kernel::domain::ExecProbe;
 use tempfile::TempDir;
 
 use super::super::limits;
 use super::*;
-use crate::kernel::domain::ExecProbe;
 
 /// Returns the directory of `/bin/sh`. Allowing it lets a test pass any script as an argument.
 fn shells() -> PathBuf {

@@ -1,6 +1,7 @@
 //! Tests of `grpc` checks, against tonic's health server and against servers that violate the
 //! protocol.
 
+use biplane_kernel::domain::GrpcProbe;
 use bytes::Bytes;
 use h2::server::SendResponse;
 use hyper::{HeaderMap, Request, Response};
@@ -8,7 +9,6 @@ use tonic_health::ServingStatus;
 use tonic_health::server::{HealthReporter, health_reporter};
 
 use super::*;
-use crate::kernel::domain::GrpcProbe;
 
 pub(super) fn about(service: &str) -> GrpcProbe {
     GrpcProbe { service: service.to_owned(), ..GrpcProbe::default() }

@@ -1,8 +1,9 @@
 //! Tests of `prometheus` checks against mock responses. The integration tests use a real
 //! Prometheus.
 
+use biplane_kernel::domain::{Decimal, PrometheusProbe};
+
 use super::*;
-use crate::kernel::domain::{Decimal, PrometheusProbe};
 
 fn decimal(text: &str) -> Option<Decimal> {
     Decimal::try_from(text.to_owned()).ok()

@@ -1,11 +1,11 @@
 //! Tests checks against setups that users have: unusual servers, HTTP/2, private certificate
 //! authorities, secrets and public endpoints.
 
+use biplane_kernel::domain::{BasicAuth, FieldValue, GrpcProbe, RequestFields, TlsProbe};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 
 use super::grpc::treating;
 use super::*;
-use crate::kernel::domain::{BasicAuth, FieldValue, GrpcProbe, RequestFields, TlsProbe};
 
 /// A timeout that is long enough for a busy machine, for tests that are not about timing.
 const AMPLE: Duration = Duration::from_secs(8);

@@ -1,7 +1,8 @@
 //! Tests the connections of an `http` listener: reuse, switchovers, leases, limits and closing.
 
+use biplane_kernel::ledger::ProxyProtocol;
+
 use super::*;
-use crate::kernel::ledger::ProxyProtocol;
 
 #[tokio::test]
 async fn keep_alive_clients_share_pool_and_follow_switchover() {

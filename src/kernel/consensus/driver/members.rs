@@ -6,14 +6,14 @@
 //! protobuf that Raft puts into such an entry. Raft learns only then that the entry is applied,
 //! because it must not campaign with the old members.
 //!
-//! [`LogEntry::CHANGE`]: crate::kernel::consensus::LogEntry::CHANGE
+//! [`LogEntry::CHANGE`]: crate::consensus::LogEntry::CHANGE
 
 use raft::eraftpb as pb;
 
 use super::Consensus;
-use crate::kernel::consensus::log::from_conf_state;
-use crate::kernel::consensus::{Membership, NotProposed};
-use crate::kernel::mutants::{self, Mutant};
+use crate::consensus::log::from_conf_state;
+use crate::consensus::{Membership, NotProposed};
+use crate::mutants::{self, Mutant};
 
 impl Consensus {
     /// Returns Raft's current membership. It is empty on a new member until its first snapshot.

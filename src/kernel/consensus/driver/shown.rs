@@ -3,7 +3,7 @@
 use raft::StateRole;
 
 use super::Consensus;
-use crate::kernel::domain::MemberId;
+use crate::domain::MemberId;
 
 impl Consensus {
     /// Returns whether this member is the leader.

@@ -13,14 +13,14 @@ mod ties;
 mod wild;
 mod wire;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
 use raft::eraftpb::MessageType;
 
 use super::codec::decode;
 use super::*;
-use crate::kernel::domain::{Incarnation, MemberId, SortedMap, SortedSet};
+use crate::domain::{Incarnation, MemberId};
 
 /// One member and its disk.
 struct Node {
@@ -56,18 +56,18 @@ impl Node {
 type UnderWay = (u64, u64, Bytes, bool);
 
 struct Trio {
-    nodes: SortedMap<u64, Node>,
+    nodes: BTreeMap<u64, Node>,
     net: VecDeque<UnderWay>,
     /// Members that are partitioned from all others.
-    cut: SortedSet<u64>,
+    cut: BTreeSet<u64>,
     seed: u64,
     /// Every message under 1,000 bytes that a member sent, in order.
     trace: Vec<(u64, u64, Bytes)>,
     reads: u64,
     /// The entry applied at each index. No member may ever apply a different one there.
-    chain: SortedMap<u64, LogEntry>,
+    chain: BTreeMap<u64, LogEntry>,
     /// The leader of each term.
-    leaders: SortedMap<u64, u64>,
+    leaders: BTreeMap<u64, u64>,
     /// The number of leaders' snapshots that were installed.
     restores: usize,
 }
@@ -75,14 +75,14 @@ struct Trio {
 impl Trio {
     fn new(seed: u64) -> Self {
         let mut trio = Self {
-            nodes: SortedMap::new(),
+            nodes: BTreeMap::new(),
             net: VecDeque::new(),
-            cut: SortedSet::new(),
+            cut: BTreeSet::new(),
             seed,
             trace: Vec::new(),
             reads: 0,
-            chain: SortedMap::new(),
-            leaders: SortedMap::new(),
+            chain: BTreeMap::new(),
+            leaders: BTreeMap::new(),
             restores: 0,
         };
         for id in 1..=3 {
@@ -253,7 +253,7 @@ impl Trio {
 
     /// Returns the leader that all connected members follow.
     fn leader(&self) -> Option<u64> {
-        let mut leaders: SortedSet<Option<MemberId>> = SortedSet::new();
+        let mut leaders: BTreeSet<Option<MemberId>> = BTreeSet::new();
         for (_, node) in self.nodes.iter().filter(|(id, _)| !self.cut.contains(id)) {
             leaders.insert(node.consensus.leader());
         }

@@ -2,17 +2,15 @@
 
 use std::sync::Arc;
 
-use biplane_wire::{Encode, json};
+use serde::Serialize;
 
 use super::link::link;
-use crate::kernel::controller::Context;
-use crate::kernel::domain::{
-    AlarmId, EventId, GroupName, MemberName, PlaneName, Reasons, WallTime,
-};
-use crate::kernel::ledger::{Alarm, AlarmKind, Cluster, Done, Notice, Notify, Phase};
+use crate::controller::Context;
+use crate::domain::{AlarmId, EventId, GroupName, MemberName, PlaneName, Reasons, WallTime};
+use crate::ledger::{Alarm, AlarmKind, Cluster, Done, Notice, Notify, Phase};
 
 /// The notification for one alarm.
-#[derive(Encode)]
+#[derive(Serialize)]
 struct Message<'a> {
     /// The id by which a receiver detects duplicates. Absent in a reminder that an alarm is still
     /// open.
@@ -76,7 +74,7 @@ impl<'a> Message<'a> {
 }
 
 /// The heartbeat, which shows that the cluster has a leader.
-#[derive(Encode)]
+#[derive(Serialize)]
 struct Alive<'a> {
     cluster: &'a MemberName,
     phase: &'static str,
@@ -86,15 +84,15 @@ struct Alive<'a> {
 }
 
 /// The input from which formats other than Biplane's own are rendered.
-#[derive(Encode)]
+#[derive(Serialize)]
 struct Bundle<'a> {
     messages: Vec<Message<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     alive: Option<Alive<'a>>,
 }
 
-fn json(value: &impl Encode) -> String {
-    json::to_string(value).expect("names, numbers and text are all JSON")
+fn json(value: &impl Serialize) -> String {
+    serde_json::to_string(value).expect("names, numbers and text are all JSON")
 }
 
 /// Returns the body for a single notice.

@@ -1,14 +1,16 @@
 //! The set of alarm conditions that the leader finds in one check.
 
-use crate::kernel::domain::{GroupName, Reason, SortedMap};
-use crate::kernel::ledger::{AlarmKind, Condition};
+use std::collections::BTreeMap;
+
+use crate::domain::{GroupName, Reason};
+use crate::ledger::{AlarmKind, Condition};
 
 /// The identity of an alarm: its kind and subject.
 pub(crate) type About = (AlarmKind, String);
 
 /// Alarm conditions by kind and subject.
 #[derive(Default)]
-pub(crate) struct Conditions(pub(crate) SortedMap<About, Condition>);
+pub(crate) struct Conditions(pub(crate) BTreeMap<About, Condition>);
 
 impl Conditions {
     pub(crate) fn add(&mut self, kind: AlarmKind, subject: &str, text: Reason) -> &mut Condition {

@@ -1,18 +1,19 @@
 //! Delivery state of one alarm receiver: the message in flight, failures and retry times.
 
+use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::bodies::{Sender, alive, bundle, message, still_open};
-use crate::kernel::controller::retry::backoff;
-use crate::kernel::controller::{Context, Sink, limits};
-use crate::kernel::controller::{Effect, EffectId, Level, Receipt, ReceiptOutcome};
-use crate::kernel::domain::{AlarmId, EventId, Moment, NotifyName, Reason, SortedMap, reasons};
-use crate::kernel::ledger::{Alarm, AlarmKind, Cluster, Command, Format, Ledger, Notice, Notify};
-use crate::kernel::mutants::{self, Mutant};
+use crate::controller::retry::backoff;
+use crate::controller::{Context, Sink, limits};
+use crate::controller::{Effect, EffectId, Level, Receipt, ReceiptOutcome};
+use crate::domain::{AlarmId, EventId, Moment, NotifyName, Reason, reasons};
+use crate::ledger::{Alarm, AlarmKind, Cluster, Command, Format, Ledger, Notice, Notify};
+use crate::mutants::{self, Mutant};
 
 /// An event to log, if any. The caller prefixes the text with the receiver's name.
 type News = Option<(Level, String)>;
@@ -22,7 +23,7 @@ type News = Option<(Level, String)>;
 type Letter = (Option<EventId>, String, bool);
 
 /// A message that was skipped because the receiver will never accept it.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 struct PassedOver {
     at: Moment,
     /// The subject of the message and the receiver's error.
@@ -32,7 +33,7 @@ struct PassedOver {
 }
 
 /// The state of delivery to one receiver.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Receiver {
     /// The message in flight: its effect, its newest notice (`None` for a heartbeat) and the
     /// deadline for its receipt.
@@ -272,7 +273,7 @@ impl Receiver {
 
     /// Returns the next batch of open alarms to repeat. Continues after the previous batch, and
     /// starts over once all were sent.
-    fn repeats(&mut self, open: &SortedMap<AlarmId, Arc<Alarm>>) -> Vec<Arc<Alarm>> {
+    fn repeats(&mut self, open: &BTreeMap<AlarmId, Arc<Alarm>>) -> Vec<Arc<Alarm>> {
         let after = self.repeated.map_or(Bound::Unbounded, Bound::Excluded);
         let rest = open.range((after, Bound::Unbounded)).map(|(_, alarm)| Arc::clone(alarm));
         let alarms: Vec<Arc<Alarm>> = rest.take(limits::REPEATED).collect();
@@ -380,8 +381,8 @@ fn notice_in_words(ledger: &Ledger, name: &NotifyName, id: EventId) -> Option<Re
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::domain::WallTime;
-    use crate::kernel::ledger::{AlarmKind, Condition};
+    use crate::domain::WallTime;
+    use crate::ledger::{AlarmKind, Condition};
 
     #[test]
     fn open_alarms_are_repeated_in_bounded_batches() {
@@ -394,7 +395,7 @@ mod tests {
             (id, Arc::new(Alarm { id, condition, at: WallTime(0), acknowledged: None }))
         };
         let count = u32::try_from(limits::REPEATED).expect("not that many") + 1;
-        let open: SortedMap<AlarmId, Arc<Alarm>> = (0..count).map(alarm).collect();
+        let open: BTreeMap<AlarmId, Arc<Alarm>> = (0..count).map(alarm).collect();
         let mut receiver = Receiver::default();
         let sizes = [(); 3].map(|()| receiver.repeats(&open).len());
         assert_eq!(sizes, [limits::REPEATED, 1, limits::REPEATED]);

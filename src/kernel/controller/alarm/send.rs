@@ -3,16 +3,18 @@
 //! twice, with the same id. A notice that a receiver refuses permanently is skipped, so that it
 //! does not block later ones.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
 
 use super::receiver::Receiver;
-use crate::kernel::controller::{Context, Receipt, Sink};
-use crate::kernel::domain::{Moment, NotifyName, Reason, SortedMap};
+use crate::controller::{Context, Receipt, Sink};
+use crate::domain::{Moment, NotifyName, Reason};
 
 /// Delivers notices to every configured receiver.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Notifying {
-    by_name: SortedMap<NotifyName, Receiver>,
+    by_name: BTreeMap<NotifyName, Receiver>,
     /// The log index at which the receivers were last checked.
     looked_at: u64,
 }
@@ -75,9 +77,9 @@ impl Notifying {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::tests::fixture::*;
-    use crate::kernel::controller::{ReceiptOutcome, limits};
-    use crate::kernel::ledger::{AlarmKind, Command, Condition, Notify, NotifyKind};
+    use crate::controller::tests::fixture::*;
+    use crate::controller::{ReceiptOutcome, limits};
+    use crate::ledger::{AlarmKind, Command, Condition, Notify, NotifyKind};
 
     fn with_notice() -> (Fixture, Notifying) {
         let mut cluster = shared();

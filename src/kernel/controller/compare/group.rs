@@ -2,13 +2,13 @@
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::load::{Carried, Load, Unit};
 use super::shown::{MeasuredBy, Measurement};
-use crate::kernel::domain::{GroupName, ServiceName, WallTime, whole_ms};
-use crate::kernel::insight::{Assessment, Calls, Comparison, Finding, Range, Reading, Unusual};
-use crate::kernel::ledger::{Cluster, Group};
+use crate::domain::{GroupName, ServiceName, WallTime, whole_ms};
+use crate::insight::{Assessment, Calls, Comparison, Finding, Range, Reading, Unusual};
+use crate::ledger::{Cluster, Group};
 
 /// A plane counts as serving a load well if at most one in this many requests fails.
 const FAILS_ONE_IN: u64 = 100;
@@ -22,7 +22,7 @@ pub(super) fn compared_services(group: &Group) -> impl Iterator<Item = &ServiceN
 }
 
 /// User traffic to both planes in one window.
-#[derive(Clone, Copy, Debug, Default, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Traffic {
     /// Rates by plane, in thousandths per second.
     pub(super) rates: [u64; 2],
@@ -48,7 +48,7 @@ pub(super) struct Observed {
 
 /// A reading packed into twelve bytes: latency in microseconds (0 if unknown), requests and
 /// failures.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Last([u32; 3]);
 
 impl Last {
@@ -68,7 +68,7 @@ impl Last {
 }
 
 /// The comparison based on one source, and its latest readings.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 struct Source {
     by: MeasuredBy,
     comparison: Comparison,
@@ -133,7 +133,7 @@ pub(super) struct Found<'a> {
 }
 
 /// The comparison state of one group.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Compared {
     pub(super) name: GroupName,
     /// A hash of the settings that the measurements depend on.

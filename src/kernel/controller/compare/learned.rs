@@ -3,20 +3,20 @@
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode, json};
+use serde::{Deserialize, Serialize};
 
 use super::group::Compared;
-use crate::kernel::domain::PlaneName;
-use crate::kernel::domain::{GroupName, Reason, WallTime, read_json, reasons};
-use crate::kernel::insight::Capacity;
-use crate::kernel::ledger::{Cluster, Ledger};
+use crate::domain::PlaneName;
+use crate::domain::{GroupName, Reason, WallTime, read_json, reasons};
+use crate::insight::Capacity;
+use crate::ledger::{Cluster, Ledger};
 
 /// Minimum load that can cause a capacity warning, in thousandths per second.
 const LEAST_LOAD: u64 = 1_000;
 
 /// The learned baselines: the usual differences between the planes, the 28-day ranges, and the
 /// loads that each plane has served.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Learned {
     /// The groups, sorted by name.
     pub(super) groups: Vec<Arc<Compared>>,
@@ -37,7 +37,7 @@ impl Learned {
 
     /// Serialises the state as JSON, for storage in a file.
     pub fn to_json(&self) -> Vec<u8> {
-        json::to_vec(self).expect("names, numbers and lists are all JSON")
+        serde_json::to_vec(self).expect("names, numbers and lists are all JSON")
     }
 
     /// Parses the output of [`Self::to_json`]. Stored findings are ignored until the next window

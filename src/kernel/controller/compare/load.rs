@@ -2,16 +2,16 @@
 
 use std::collections::VecDeque;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::insight::{Capacity, Range, Room, Unusual};
+use crate::insight::{Capacity, Range, Room, Unusual};
 
 /// Number of windows whose median counts as the load. A finding takes two windows, so a load that
 /// causes one never counts as served well.
 const STEADY_WINDOWS: usize = 5;
 
 /// The unit in which a load is measured.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Unit {
     /// Requests, from a query.
     Requests,
@@ -29,7 +29,7 @@ impl Unit {
 }
 
 /// The load in one window, by plane.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Carried {
     /// Rates in thousandths per second.
     pub(super) rates: [u64; 2],
@@ -44,7 +44,7 @@ impl Carried {
 }
 
 /// The load history of one group. Rates are in thousandths per second.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Load {
     unit: Unit,
     recent: VecDeque<Carried>,

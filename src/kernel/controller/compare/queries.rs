@@ -1,19 +1,19 @@
 //! Runs the queries of `[comparison.prometheus]` once in each window, and sorts their samples by
 //! service and plane.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::group::Traffic;
-use crate::kernel::controller::{Effect, EffectId, Receipt, ReceiptOutcome, Sink};
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::{MetricSample, ServiceName, SortedMap, SortedSet};
-use crate::kernel::insight::Reading;
-use crate::kernel::ledger::{Cluster, Metric, MetricSource};
+use crate::controller::{Effect, EffectId, Receipt, ReceiptOutcome, Sink};
+use crate::domain::{MetricSample, ServiceName};
+use crate::insight::Reading;
+use crate::ledger::{Cluster, Metric, MetricSource};
 
 /// A query in flight.
-#[derive(Clone, Copy, Debug, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 struct Asked {
     effect: EffectId,
     metric: Metric,
@@ -23,7 +23,7 @@ struct Asked {
 
 /// The metrics of one service on one plane: latency in microseconds, rates in millionths of a
 /// request per second.
-#[derive(Clone, Copy, Debug, Default, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 struct Values {
     latency: Option<u64>,
     requests: Option<u64>,
@@ -31,9 +31,9 @@ struct Values {
 }
 
 /// The results of one window.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Results {
-    values: SortedMap<ServiceName, [Values; 2]>,
+    values: BTreeMap<ServiceName, [Values; 2]>,
     /// Whether the failures query succeeded, by plane. If so, a service without a sample has no
     /// failures.
     failures_known: [bool; 2],
@@ -71,14 +71,14 @@ impl Results {
 }
 
 /// The queries of the open window.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Queries {
     /// The queries in flight, or `None` until they are started.
     asked: Option<Vec<Asked>>,
     results: Results,
     /// The callees of each service, as last reported by each plane's server. Retained when a query
     /// fails.
-    calls: [SortedMap<ServiceName, SortedSet<ServiceName>>; 2],
+    calls: [BTreeMap<ServiceName, BTreeSet<ServiceName>>; 2],
 }
 
 impl Queries {
@@ -197,7 +197,7 @@ impl Queries {
             self.note(config, late, "was not answered within half a window");
         }
         let mut results = std::mem::take(&mut self.results);
-        results.problems.order();
+        results.problems.sort();
         results
     }
 }
@@ -217,9 +217,9 @@ fn unknown(source: &MetricSource, asked: Asked, sample: &MetricSample) -> String
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::tests::fixture::*;
-    use crate::kernel::domain::{Endpoint, PrometheusProbe};
-    use crate::kernel::ledger::MetricLabels;
+    use crate::controller::tests::fixture::*;
+    use crate::domain::{Endpoint, PrometheusProbe};
+    use crate::ledger::MetricLabels;
 
     /// Returns a configuration with a server per plane and queries for latency, requests and
     /// failures.

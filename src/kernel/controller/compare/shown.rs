@@ -1,14 +1,14 @@
 //! API types of the plane comparison.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::BTreeMap;
 
-use crate::kernel::domain::{
-    GroupName, PlaneName, Reasons, ServiceName, SortedMap, WallTime, named,
-};
-use crate::kernel::schema::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::domain::{GroupName, PlaneName, Reasons, ServiceName, WallTime, named};
 
 /// The result of the plane comparison for a group.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum ComparisonResult {
     /// The usual difference between the planes is not known yet.
@@ -31,7 +31,8 @@ impl ComparisonResult {
 }
 
 /// Whether a switchover would help the users.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Advice {
     /// Whether a switchover would help. Absent if that is not known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -45,7 +46,8 @@ pub struct Advice {
 
 /// The comparison result for one group. Fields other than `result` are present if the result is
 /// unusual, or if many user requests fail.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct ComparisonSummary {
     /// The result according to the controller that served this response.
     pub result: ComparisonResult,
@@ -89,9 +91,8 @@ impl ComparisonSummary {
 
 named! {
     /// The source of a measurement.
-    #[derive(
-        Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, JsonSchema,
-    )]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
     pub enum MeasuredBy {
         /// The health checks of the controller.
         Checks = "checks",
@@ -103,7 +104,8 @@ named! {
 }
 
 /// The measurement of one service on one plane in the last window.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Measurement {
     /// The median response time in microseconds; absent without a successful response.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -115,18 +117,20 @@ pub struct Measurement {
 }
 
 /// The measurements of one service on both planes.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct ServiceMeasured {
     /// The service. Gateways measure a group as a whole, under the name of its first service.
     pub service: ServiceName,
     /// The source of the measurements.
     pub source: MeasuredBy,
     /// The measurement on each plane. Planes without one are omitted.
-    pub planes: SortedMap<PlaneName, Measurement>,
+    pub planes: BTreeMap<PlaneName, Measurement>,
 }
 
 /// Whether the standby plane can carry a group for the next hour.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Capacity {
     /// The unit of load: `requests` if a query provides them, otherwise `connections` at gateways.
     /// The figures are in thousandths of this unit per second.
@@ -134,7 +138,7 @@ pub struct Capacity {
     /// The load that the next hour is unlikely to exceed.
     pub expected_milli: u64,
     /// The highest load that each plane has served well. A plane that has served none is left out.
-    pub proven_milli: SortedMap<PlaneName, u64>,
+    pub proven_milli: BTreeMap<PlaneName, u64>,
     /// Whether the standby plane has served the expected load well before.
     pub enough: bool,
     /// The assessment as a sentence.
@@ -142,7 +146,8 @@ pub struct Capacity {
 }
 
 /// The full plane comparison of one group, returned by `GET /v1/comparison/{name}`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct GroupComparison {
     /// The name of the group.
     pub group: GroupName,

@@ -1,20 +1,20 @@
 //! Checks the abort conditions of drills that have moved a group. When one is met, the leader logs
 //! the abort with its reason.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::controller::retry::Retry;
-use crate::kernel::controller::shift::compare::Shifting;
-use crate::kernel::controller::switchover::losses::Losses;
-use crate::kernel::controller::{Context, Effect, Receipt, Sink, limits};
-use crate::kernel::domain::{DrillId, GroupName, Moment, Reason, SortedMap, reasons};
-use crate::kernel::drill::{AbortRule, State};
-use crate::kernel::ledger::Command;
+use crate::controller::retry::Retry;
+use crate::controller::shift::compare::Shifting;
+use crate::controller::switchover::losses::Losses;
+use crate::controller::{Context, Effect, Receipt, Sink, limits};
+use crate::domain::{DrillId, GroupName, Moment, Reason, reasons};
+use crate::drill::{AbortRule, State};
+use crate::ledger::Command;
 
 /// The leader's abort state for one drill whose group is on the other plane.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 struct Watched {
     /// The group's count of lost connections when the leader first saw it on the other plane.
     lost: u64,
@@ -47,8 +47,8 @@ impl Watched {
 }
 
 /// The abort state of all drills that have abort conditions and whose group is on the other plane.
-#[derive(Clone, Debug, Default, Encode, Decode)]
-pub(crate) struct Watching(SortedMap<DrillId, Watched>);
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Watching(BTreeMap<DrillId, Watched>);
 
 impl Watching {
     /// Returns the number of watched drills.
@@ -71,7 +71,7 @@ impl Watching {
         let live = drills.running();
         let away = live.filter(|drill| drill.state == State::Away);
         let away = away.filter(|drill| abort_rule(cx, &drill.group).is_some());
-        let away: SortedMap<_, _> = away.map(|drill| (drill.id, &drill.group)).collect();
+        let away: BTreeMap<_, _> = away.map(|drill| (drill.id, &drill.group)).collect();
         self.0.retain(|id, _| away.contains_key(id));
         for (id, group) in away {
             self.watch_drill(cx, out, losses, shifting, id, group);
@@ -147,7 +147,7 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::kernel::controller::tests::fixture::*;
+    use crate::controller::tests::fixture::*;
     #[test]
     fn failures_before_first_sample_or_window_are_ignored() {
         let at = |seconds| Moment::ZERO + Duration::from_secs(100 + seconds);

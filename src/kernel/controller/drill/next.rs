@@ -1,18 +1,18 @@
 //! Computes the next scheduled drill and freeze window.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{FreezeName, GroupName, WallTime};
-use crate::kernel::ledger::Ledger;
-use crate::kernel::schedule::{Schedule, Written};
-use crate::kernel::schema::JsonSchema;
+use crate::domain::{FreezeName, GroupName, WallTime};
+use crate::ledger::Ledger;
+use crate::schedule::{Schedule, Written};
 
 /// Maximum number of consecutive scheduled times excluded by the calendar that are skipped when
 /// searching for the next allowed one.
 pub(crate) const BARRED_LOOKED_AT: usize = 1_000;
 
 /// The time of a group's next scheduled drill.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct NextDrill {
     /// The start time.
     pub at: WallTime,

@@ -1,21 +1,21 @@
 //! Drill plans, reports and alarm texts for operators. The ledger itself advances the drills.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::controller::{Context, SwitchoverRecord, View};
-use crate::kernel::domain::{
-    DrillId, GroupName, PlaneName, Reason, RuleName, SortedMap, SortedSet, SwitchoverId, Verdict,
-    reasons,
+use crate::controller::{Context, SwitchoverRecord, View};
+use crate::domain::{
+    DrillId, GroupName, PlaneName, Reason, RuleName, SwitchoverId, Verdict, reasons,
 };
-use crate::kernel::drill::{Drill, DrillKind, State};
-use crate::kernel::ledger::{self, Group, Ledger, Mode};
-use crate::kernel::schema::JsonSchema;
-use crate::kernel::switchover::Switchover;
+use crate::drill::{Drill, DrillKind, State};
+use crate::ledger::{self, Group, Ledger, Mode};
+use crate::switchover::Switchover;
 
 /// The plan of a drill, if it were started at this moment.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct DrillPlan {
     /// The name of the group.
     pub group: GroupName,
@@ -35,7 +35,8 @@ pub struct DrillPlan {
 }
 
 /// A drill with the records of its switchovers: `GET /v1/drills/{id}`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct DrillReport {
     /// The drill.
     #[serde(flatten)]
@@ -91,8 +92,8 @@ pub(crate) fn overdue_drills(cx: &Context) -> Vec<(GroupName, Reason)> {
 }
 
 /// Returns each group's last failed or refused scheduled drill, unless a drill has succeeded since.
-fn failed_by_schedule(ledger: &Ledger) -> SortedMap<&GroupName, &Arc<Drill>> {
-    let mut last = SortedMap::new();
+fn failed_by_schedule(ledger: &Ledger) -> BTreeMap<&GroupName, &Arc<Drill>> {
+    let mut last = BTreeMap::new();
     for drill in ledger.drills().kept.values() {
         match drill.verdict {
             Some(Verdict::Failed | Verdict::Refused) if drill.scheduled.is_some() => {
@@ -110,7 +111,7 @@ fn failed_by_schedule(ledger: &Ledger) -> SortedMap<&GroupName, &Arc<Drill>> {
 /// Returns an alarm text for each group that a drill moved and did not bring back, until the group
 /// is moved again.
 pub(crate) fn left_away(ledger: &Ledger) -> Vec<(GroupName, Reason)> {
-    let mut newest = SortedMap::new();
+    let mut newest = BTreeMap::new();
     for drill in ledger.drills().kept.values().filter(|drill| drill.away.is_some()) {
         newest.insert(&drill.group, drill);
     }
@@ -139,7 +140,7 @@ impl View {
         &self,
         group: &GroupName,
         kind: DrillKind,
-        overrides: &SortedSet<RuleName>,
+        overrides: &BTreeSet<RuleName>,
         stay_ms: u64,
     ) -> Option<DrillPlan> {
         let home = self.ledger.routes().get(group)?.plane.clone();

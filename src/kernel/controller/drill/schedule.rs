@@ -1,24 +1,23 @@
 //! Starts scheduled drills and freeze windows. The leader proposes each one when it is due. The log
 //! records it, so that a later leader does not start it again.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::controller::member::health::Cards;
-use crate::kernel::controller::{Context, Sink, limits};
-use crate::kernel::domain::{
-    FreezeName, GroupName, MemberId, Moment, SortedMap, WallTime, reasons, whole_ms,
-};
-use crate::kernel::drill::RegularDrill;
-use crate::kernel::ledger::{self, Cluster, Command, DRILLS_SINCE, FreezeWindow, KINDS_SINCE};
-use crate::kernel::schedule::Schedule;
+use crate::controller::member::health::Cards;
+use crate::controller::{Context, Sink, limits};
+use crate::domain::{FreezeName, GroupName, MemberId, Moment, WallTime, reasons, whole_ms};
+use crate::drill::RegularDrill;
+use crate::ledger::{self, Cluster, Command, DRILLS_SINCE, FreezeWindow, KINDS_SINCE};
+use crate::schedule::Schedule;
 
 /// Time after which a scheduled drill or freeze window is proposed again if it has not reached the
 /// log.
 const AGAIN: Duration = Duration::from_secs(5);
 
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 struct Due {
     /// The cache key: the configuration version and the last scheduled time that was handled.
     of: (u64, WallTime),
@@ -30,10 +29,10 @@ struct Due {
 
 /// The leader's cache of next scheduled times. Evaluating every calendar each second would be too
 /// costly.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Schedules {
-    groups: SortedMap<GroupName, Due>,
-    freezes: SortedMap<FreezeName, Due>,
+    groups: BTreeMap<GroupName, Due>,
+    freezes: BTreeMap<FreezeName, Due>,
 }
 
 impl Schedules {
@@ -171,7 +170,7 @@ fn is_reached(cx: &Context, cards: &Cards, at: WallTime, config: &Cluster) -> bo
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::tests::fixture::*;
+    use crate::controller::tests::fixture::*;
 
     fn proposed(after: Duration, other_clock_ms: u64) -> Vec<Command> {
         let mut f = Fixture::new(regular("15 22 * * *", Vec::new()));

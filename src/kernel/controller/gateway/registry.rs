@@ -1,16 +1,17 @@
 //! The last report of each gateway.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::shown::GatewaysShown;
-use crate::kernel::controller::{Context, GatewayReport, Level, Sink, limits};
-use crate::kernel::domain::{Epoch, GatewayName, GroupName, Moment, SortedMap, SortedSet};
-use crate::kernel::ledger::{AlarmKind, Ledger};
+use crate::controller::{Context, GatewayReport, Level, Sink, limits};
+use crate::domain::{Epoch, GatewayName, GroupName, Moment};
+use crate::ledger::{AlarmKind, Ledger};
 
 /// A summary of the groups for which a gateway follows an outdated route.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Behind {
     /// The number of such groups.
     pub(crate) groups: usize,
@@ -21,7 +22,7 @@ pub(crate) struct Behind {
 }
 
 /// A gateway's last report, and when it was received.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct GatewayHeard {
     pub(crate) report: GatewayReport,
     pub(crate) at: Moment,
@@ -34,7 +35,7 @@ pub(crate) struct GatewayHeard {
 }
 
 /// A summary of the groups for which a gateway follows a newer epoch than the route's.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Newer {
     /// The number of such groups.
     pub(crate) groups: usize,
@@ -44,18 +45,18 @@ pub(crate) struct Newer {
 }
 
 /// The gateways whose reports this member has received, directly or through another member.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Gateways {
-    heard: SortedMap<GatewayName, GatewayHeard>,
+    heard: BTreeMap<GatewayName, GatewayHeard>,
     /// Gateways that have signed off while a `gateway-lost` alarm names them.
-    farewells: SortedSet<GatewayName>,
+    farewells: BTreeSet<GatewayName>,
     /// The summary for views, cached until a gateway reports.
     #[serde(skip)]
     shown: Option<Arc<GatewaysShown>>,
 }
 
 impl Gateways {
-    pub(crate) const fn heard(&self) -> &SortedMap<GatewayName, GatewayHeard> {
+    pub(crate) const fn heard(&self) -> &BTreeMap<GatewayName, GatewayHeard> {
         &self.heard
     }
 

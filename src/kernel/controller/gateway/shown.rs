@@ -1,6 +1,8 @@
 //! The summary of gateways that views contain.
 
-use crate::kernel::domain::{Epoch, GatewayName, GroupName, Moment, SortedMap};
+use std::collections::BTreeMap;
+
+use crate::domain::{Epoch, GatewayName, GroupName, Moment};
 
 /// For each gateway, the epoch that it follows per group and the time of its last report.
-pub type GatewaysShown = SortedMap<GatewayName, (SortedMap<GroupName, Epoch>, Moment)>;
+pub type GatewaysShown = BTreeMap<GatewayName, (BTreeMap<GroupName, Epoch>, Moment)>;

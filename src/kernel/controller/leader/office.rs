@@ -1,16 +1,16 @@
 //! The leader's access to the log. It stamps entries with ledger time, and proposes ticks to
 //! advance that time while a timer depends on it.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::consensus::{Consensus, Membership, NotProposed};
-use crate::kernel::controller::lease::waits::LeaseWaits;
-use crate::kernel::controller::member::proposals::Proposals;
-use crate::kernel::controller::{Context, Level, Measure, Output, Sink, limits};
-use crate::kernel::domain::{LedgerTime, Moment};
-use crate::kernel::ledger::{self, Command, Envelope, FORMAT, Ledger};
+use crate::consensus::{Consensus, Membership, NotProposed};
+use crate::controller::lease::waits::LeaseWaits;
+use crate::controller::member::proposals::Proposals;
+use crate::controller::{Context, Level, Measure, Output, Sink, limits};
+use crate::domain::{LedgerTime, Moment};
+use crate::ledger::{self, Command, Envelope, FORMAT, Ledger};
 
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Office {
     /// When this node became leader, and the ledger time at that moment. `None` while it does not
     /// lead.
@@ -174,7 +174,7 @@ impl Office {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::tests::fixture::*;
+    use crate::controller::tests::fixture::*;
 
     #[test]
     fn ledger_time_continues_within_term_and_rebases_in_next() {

@@ -2,31 +2,30 @@
 //! lease. Each request is logged before it is sent, and its result afterwards. A response that is
 //! late or belongs to an earlier request is not accepted.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::waits::LeaseWaits;
-use crate::kernel::controller::question::standby::is_up_by_reports;
-use crate::kernel::controller::retry::backoff;
-use crate::kernel::controller::{Context, Sink, limits};
-use crate::kernel::controller::{Effect, EffectId, FenceOrder, Receipt, ReceiptOutcome};
-use crate::kernel::domain::{
-    DeviceName, GroupName, HostName, Moment, PlaneName, Reason, SortedMap, pairs, reasons,
-};
-use crate::kernel::lease::{GroupLease, RegistrationState};
-use crate::kernel::ledger::{Command, Device, Ledger};
-use crate::kernel::mutants::{self, Mutant};
-use crate::kernel::switchover::{Kind, State, Switchover};
+use crate::controller::question::standby::is_up_by_reports;
+use crate::controller::retry::backoff;
+use crate::controller::{Context, Sink, limits};
+use crate::controller::{Effect, EffectId, FenceOrder, Receipt, ReceiptOutcome};
+use crate::domain::{DeviceName, GroupName, HostName, Moment, PlaneName, Reason, pairs, reasons};
+use crate::lease::{GroupLease, RegistrationState};
+use crate::ledger::{Command, Device, Ledger};
+use crate::mutants::{self, Mutant};
+use crate::switchover::{Kind, State, Switchover};
 
 /// The log index of each group's fence.
-type Fences = SortedMap<GroupName, u64>;
+type Fences = BTreeMap<GroupName, u64>;
 
 /// A device and the host that it is to cut off.
 type Key = (DeviceName, HostName);
 
 /// The progress of a request to a device.
-#[derive(Clone, Copy, Debug, Default, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 enum Stage {
     /// No request is in flight.
     #[default]
@@ -44,7 +43,7 @@ enum Stage {
 }
 
 /// The state of cutting off one host with one device.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 struct Request {
     fences: Fences,
     stage: Stage,
@@ -54,17 +53,17 @@ struct Request {
 }
 
 /// The leader's requests to fencing devices.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Devices {
     #[serde(with = "pairs")]
-    by_host: SortedMap<Key, Request>,
+    by_host: BTreeMap<Key, Request>,
     /// The time of the next check.
     due: Moment,
 }
 
 impl Default for Devices {
     fn default() -> Self {
-        Self { by_host: SortedMap::new(), due: Moment::NEVER }
+        Self { by_host: BTreeMap::new(), due: Moment::NEVER }
     }
 }
 
@@ -253,8 +252,8 @@ impl Devices {
 
 /// Returns the requests that are due, with their fences, and the time at which the next one becomes
 /// due.
-fn devices_wanted(cx: &Context, waits: &LeaseWaits) -> (SortedMap<Key, Fences>, Moment) {
-    let (mut wanted, mut due) = (SortedMap::<Key, Fences>::new(), Moment::NEVER);
+fn devices_wanted(cx: &Context, waits: &LeaseWaits) -> (BTreeMap<Key, Fences>, Moment) {
+    let (mut wanted, mut due) = (BTreeMap::<Key, Fences>::new(), Moment::NEVER);
     let Some(config) = cx.ledger.config().filter(|config| !config.devices.is_empty()) else {
         return (wanted, due);
     };
@@ -323,7 +322,7 @@ fn device_due(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::tests::fixture::*;
+    use crate::controller::tests::fixture::*;
 
     fn host() -> HostName {
         HostName::new("host-1").unwrap()

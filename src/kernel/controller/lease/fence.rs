@@ -1,31 +1,32 @@
 //! The leader's timers for exclusive groups: switchovers that wait for holders, and holder
 //! registrations (seats) that wait to be freed.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
 
 use super::waits::LeaseWaits;
-use crate::kernel::controller::switchover::steps::Steps;
-use crate::kernel::controller::{Context, Sink, limits};
-use crate::kernel::domain::{GroupName, Moment, Reason, SortedMap, SortedSet, SwitchoverId};
-use crate::kernel::lease::RegisteredHolder;
-use crate::kernel::ledger::Command;
-use crate::kernel::mutants::{self, Mutant};
-
-use crate::kernel::switchover::State;
+use crate::controller::switchover::steps::Steps;
+use crate::controller::{Context, Sink, limits};
+use crate::domain::{GroupName, Moment, Reason, SwitchoverId};
+use crate::lease::RegisteredHolder;
+use crate::ledger::Command;
+use crate::mutants::{self, Mutant};
+use crate::switchover::State;
 
 /// The leader's waits for each switchover of an exclusive group.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Fencing {
     /// The time at which each waiting switchover must be driven again.
-    waiting: SortedMap<SwitchoverId, Moment>,
+    waiting: BTreeMap<SwitchoverId, Moment>,
     /// When this leader first saw each switchover's target open, that is, allowed to run the group.
-    opened: SortedMap<SwitchoverId, Moment>,
+    opened: BTreeMap<SwitchoverId, Moment>,
     /// Switchovers for whose target this leader has requested a confirmation round since the source
     /// was proven to have stopped.
-    asked: SortedSet<SwitchoverId>,
+    asked: BTreeSet<SwitchoverId>,
     /// For each switchover: since when and why no plane runs the group, although the wait for the
     /// source is over.
-    nobody: SortedMap<SwitchoverId, (Moment, Reason)>,
+    nobody: BTreeMap<SwitchoverId, (Moment, Reason)>,
 }
 
 impl Fencing {
@@ -94,17 +95,17 @@ impl Fencing {
 }
 
 /// Frees the registrations (seats) of removed holders, and the names of removed groups.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct SeatRelease {
     look_at: Moment,
     /// Groups with a proposed command that is not yet applied.
-    proposed: SortedSet<GroupName>,
+    proposed: BTreeSet<GroupName>,
 }
 
 impl SeatRelease {
     /// Forgets the proposals of a leader that steps down.
     pub(crate) fn vacated(self) -> Self {
-        Self { proposed: SortedSet::new(), ..self }
+        Self { proposed: BTreeSet::new(), ..self }
     }
 
     /// Called when a command about this group's lease was applied or refused.
@@ -149,8 +150,8 @@ impl SeatRelease {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::tests::fixture::*;
-    use crate::kernel::domain::HolderName;
+    use crate::controller::tests::fixture::*;
+    use crate::domain::HolderName;
 
     #[test]
     fn time_without_active_plane_counts_from_first_reason_until_fencing_ends() {

@@ -1,18 +1,19 @@
 //! Tracks when each agent was last in contact, and decides whether it is silent. Published views
 //! include this.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::controller::limits;
-use crate::kernel::domain::{Moment, SortedMap, pairs};
-use crate::kernel::lease::limits::STANDS_BY;
-use crate::kernel::lease::{GroupLease, Holder, RegisteredHolder};
+use crate::controller::limits;
+use crate::domain::{Moment, pairs};
+use crate::lease::limits::STANDS_BY;
+use crate::lease::{GroupLease, Holder, RegisteredHolder};
 
 /// The last contact with each holder, either with this process or as reported by another member.
-#[derive(Clone, Debug, Default, Encode, Decode)]
-pub struct HoldersHeard(#[serde(with = "pairs")] pub(crate) SortedMap<Holder, Moment>);
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct HoldersHeard(#[serde(with = "pairs")] pub(crate) BTreeMap<Holder, Moment>);
 
 /// Judges from the last contact times whether an agent is alive or silent at `now`.
 #[derive(Clone, Copy, Debug)]

@@ -6,10 +6,10 @@
 
 use super::distances::ECHO;
 use super::peers::Peers;
-use crate::kernel::controller::peer::PeerMessage;
-use crate::kernel::controller::{Context, Sink, limits};
-use crate::kernel::domain::{GroupName, RoundTrip};
-use crate::kernel::ledger::EVIDENCE_SINCE;
+use crate::controller::peer::PeerMessage;
+use crate::controller::{Context, Sink, limits};
+use crate::domain::{GroupName, RoundTrip};
+use crate::ledger::EVIDENCE_SINCE;
 
 /// The group name used in measurements. If such a group exists, the response is merely larger.
 const ECHO_GROUP: &str = "round-trip";
@@ -42,9 +42,9 @@ fn share(cx: &Context, out: &mut Sink, peers: &Peers) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::member::health::Cards;
-    use crate::kernel::controller::tests::fixture::*;
-    use crate::kernel::domain::MemberId;
+    use crate::controller::member::health::Cards;
+    use crate::controller::tests::fixture::*;
+    use crate::domain::MemberId;
 
     #[test]
     fn clock_offset_excludes_travel_time() {

@@ -2,25 +2,23 @@
 //! are shown to operators, raise alarms, and are consulted by schedules and by the replacement of a
 //! controller.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::peers::Peers;
-use crate::kernel::controller::peer::PeerMessage;
-use crate::kernel::controller::{Context, MemberHealth, Sink, limits};
-use crate::kernel::domain::{
-    MemberId, MemberName, Moment, Reason, SortedMap, WallTime, reasons, whole_ms,
-};
+use crate::controller::peer::PeerMessage;
+use crate::controller::{Context, MemberHealth, Sink, limits};
+use crate::domain::{MemberId, MemberName, Moment, Reason, WallTime, reasons, whole_ms};
 
 /// First ruleset in which members understand cards, the messages with a member's clock and
 /// certificate expiry.
 const CARDS_SINCE: u32 = 2;
 
 /// The data from one member's recent cards.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 struct Told {
     /// The start of each recent time span, and the smallest clock offset seen in it.
     clocks: VecDeque<(Moment, i64)>,
@@ -59,15 +57,15 @@ impl Told {
 }
 
 /// The cards received from other members, and the time to send the next one.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Cards {
     /// When this member's own certificate expires.
     certificate_until: Option<WallTime>,
     due: Moment,
-    told: SortedMap<MemberId, Told>,
+    told: BTreeMap<MemberId, Told>,
     /// The summary for views, cached until a card changes.
     #[serde(skip)]
-    shown: Option<Arc<SortedMap<MemberId, MemberHealth>>>,
+    shown: Option<Arc<BTreeMap<MemberId, MemberHealth>>>,
 }
 
 impl Cards {
@@ -140,7 +138,7 @@ impl Cards {
     }
 
     /// Returns the health of this member and of all that have sent a card.
-    pub(crate) fn shown(&self, cx: &Context) -> Arc<SortedMap<MemberId, MemberHealth>> {
+    pub(crate) fn shown(&self, cx: &Context) -> Arc<BTreeMap<MemberId, MemberHealth>> {
         if let Some(shown) = &self.shown {
             return Arc::clone(shown);
         }

@@ -12,10 +12,10 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::controller::{Context, Level, Sink};
-use crate::kernel::domain::Moment;
+use crate::controller::{Context, Level, Sink};
+use crate::domain::Moment;
 
 /// A node stops taking part in consensus while a disk write has taken more than this many times
 /// `election_max`.
@@ -30,13 +30,13 @@ pub(crate) const BEHIND: &str =
     "this node receives messages, but no log entries: it shows what it last knew";
 
 /// The applied index of a member that was ahead of this node, and when that was reported.
-#[derive(Clone, Copy, Debug, Default, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 struct FurthestMember {
     index: u64,
     since: Moment,
 }
 
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Participation {
     /// Writes in flight, each with its number and start time.
     persists: VecDeque<(u64, Moment)>,

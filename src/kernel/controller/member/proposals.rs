@@ -3,14 +3,14 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::controller::limits;
-use crate::kernel::domain::Moment;
+use crate::controller::limits;
+use crate::domain::Moment;
 
 /// The entries that a leader has proposed in its term and not yet applied. They are applied in the
 /// order of their proposals.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Proposals {
     made: u64,
     applied: u64,
@@ -46,7 +46,7 @@ impl Proposals {
 }
 
 /// The entries that a node knows to be committed and has not yet applied.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Committed {
     known: u64,
     /// Commit indexes, each with the time at which it became known. Bounded, so some may be

@@ -4,23 +4,23 @@
 //! The wait is not in the log, whose entries older members must understand. Each member times it
 //! locally and starts over after a restart, so the wait can only be longer than configured.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::peers::Peers;
-use crate::kernel::controller::alarm::conditions::Conditions;
-use crate::kernel::controller::versions::{Raise, UpgradeShown};
-use crate::kernel::controller::{Action, Context, Refusal, RefusalKind, Sink, limits};
-use crate::kernel::domain::{MemberId, MemberName, Moment, reasons};
-use crate::kernel::ledger::{AlarmKind, RESTORE_SINCE, RULESET};
-use crate::kernel::mutants::{self, Mutant};
+use crate::controller::alarm::conditions::Conditions;
+use crate::controller::versions::{Raise, UpgradeShown};
+use crate::controller::{Action, Context, Refusal, RefusalKind, Sink, limits};
+use crate::domain::{MemberId, MemberName, Moment, reasons};
+use crate::ledger::{AlarmKind, RESTORE_SINCE, RULESET};
+use crate::mutants::{self, Mutant};
 
-/// The default of [`crate::kernel::controller::Boot::ruleset`].
+/// The default of [`crate::controller::Boot::ruleset`].
 pub(crate) const fn newest_ruleset() -> u32 {
     RULESET
 }
 
 /// This member's raise setting, and what it has seen of all members' versions.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Raising {
     raise: Raise,
     /// A ruleset newer than the active one that all members support, and the time since which they

@@ -2,14 +2,16 @@
 //! messages do not reach them or they stay behind the log. They look alive, yet losing one more
 //! member may end the quorum.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
 
 use super::peers::Peers;
-use crate::kernel::controller::{Context, limits};
-use crate::kernel::domain::{MemberId, Moment, Reason, SortedMap, reasons};
+use crate::controller::{Context, limits};
+use crate::domain::{MemberId, Moment, Reason, reasons};
 
 /// The leader's record of one member's progress.
-#[derive(Clone, Copy, Debug, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 struct Reached {
     /// When the member last responded to a Raft message.
     answered: Moment,
@@ -18,8 +20,8 @@ struct Reached {
 }
 
 /// The progress of each member from which the leader receives heartbeats.
-#[derive(Clone, Debug, Default, Encode, Decode)]
-pub(crate) struct Reach(SortedMap<MemberId, Reached>);
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Reach(BTreeMap<MemberId, Reached>);
 
 impl Reach {
     /// Records a member's Raft response.
@@ -76,7 +78,7 @@ impl Reach {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::tests::fixture::*;
+    use crate::controller::tests::fixture::*;
 
     #[test]
     fn live_member_must_also_respond_and_catch_up() {

@@ -1,10 +1,11 @@
 //! Reports the sizes of a controller's tables with their limits, to check that nothing grows
 //! without bound.
 
-use crate::kernel::consensus::limits as consensus;
-use crate::kernel::controller::{Controller, limits};
-use crate::kernel::domain::SortedMap;
-use crate::kernel::ledger::{AlarmKind, limits as ledger};
+use std::collections::BTreeMap;
+
+use crate::consensus::limits as consensus;
+use crate::controller::{Controller, limits};
+use crate::ledger::{AlarmKind, limits as ledger};
 
 /// The size and limit of one table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -75,7 +76,7 @@ impl Controller {
         let members = self.cx.everybody().max(self.cx.file.observing().configured());
         let switchovers = 2 * ledger::SWITCHOVERS_KEPT + groups;
         let alarms = state.alarms_kept();
-        let unreturned = state.unreturned().values().map(SortedMap::len).sum();
+        let unreturned = state.unreturned().values().map(BTreeMap::len).sum();
         let ballots = state.questions().values().map(|question| question.ballots.len()).max();
         [
             size("shifts that go on", state.shifts().live.len(), ledger::SHIFTS_AT_ONCE),

@@ -1,14 +1,16 @@
 //! The leader marks silent observers as lost, so that their votes stop counting.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::BTreeMap;
 
-use crate::kernel::controller::{Context, Sink};
-use crate::kernel::domain::{MemberId, Moment, SortedMap};
-use crate::kernel::ledger::Command;
+use serde::{Deserialize, Serialize};
 
-#[derive(Clone, Debug, Default, Encode, Decode)]
+use crate::controller::{Context, Sink};
+use crate::domain::{MemberId, Moment};
+use crate::ledger::Command;
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Liveness {
-    heard: SortedMap<MemberId, Moment>,
+    heard: BTreeMap<MemberId, Moment>,
     /// A cached (log index, time): while the index is unchanged, no observer can become silent
     /// before that time.
     none_silent: (u64, Moment),
@@ -67,7 +69,7 @@ impl Liveness {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::tests::fixture::*;
+    use crate::controller::tests::fixture::*;
 
     #[test]
     fn only_silent_observer_is_marked_lost() {

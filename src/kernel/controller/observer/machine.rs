@@ -5,7 +5,7 @@
 //! It is driven like the controller: `handle(now, input)`, then `poll()` until that returns `None`.
 //! The last output is [`ObserverOutput::WaitUntil`].
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -14,14 +14,14 @@ use super::own_reports::{ObserverView, OwnReports};
 use super::seen::{seen_frame, seen_of};
 use super::turn::{landmarks_of, references_of};
 use super::unmade::Telling;
-use crate::kernel::controller::peer::{Brief, PeerMessage, Present};
-use crate::kernel::controller::{Event, Level, limits};
-use crate::kernel::domain::{
-    Incarnation, MemberId, Moment, ProbeOrder, ProbeResult, QuestionId, ServiceName, SortedMap,
-    SortedSet, WallTime, read_json, whole_ms,
+use crate::controller::peer::{Brief, PeerMessage, Present};
+use crate::controller::{Event, Level, limits};
+use crate::domain::{
+    Incarnation, MemberId, Moment, ProbeOrder, ProbeResult, QuestionId, ServiceName, WallTime,
+    read_json, whole_ms,
 };
-use crate::kernel::health::{Changes, Prober};
-use crate::kernel::ledger::{Ballot, Cluster, Member, ObserverState};
+use crate::health::{Changes, Prober};
+use crate::ledger::{Ballot, Cluster, Member, ObserverState};
 
 /// The start-up parameters of a standalone observer.
 #[derive(Clone, Debug)]
@@ -81,7 +81,7 @@ pub enum ObserverOutput {
 /// An open confirmation round (question), as described by the last brief.
 #[derive(Clone, Debug)]
 struct Open {
-    services: SortedSet<ServiceName>,
+    services: BTreeSet<ServiceName>,
     ballot: Option<Ballot>,
 }
 
@@ -90,7 +90,7 @@ struct Open {
 pub struct Observer {
     me: MemberId,
     /// The controllers, with the addresses at which this observer reaches them.
-    members: SortedMap<MemberId, Member>,
+    members: BTreeMap<MemberId, Member>,
     incarnation: Incarnation,
     certificate_until: u64,
     now: Moment,
@@ -102,7 +102,7 @@ pub struct Observer {
     /// The log index of the newest brief applied.
     taken: u64,
     held: Option<ObserverState>,
-    questions: SortedMap<QuestionId, Open>,
+    questions: BTreeMap<QuestionId, Open>,
     present_due: Moment,
     telling: Telling,
     left: bool,
@@ -125,7 +125,7 @@ impl Observer {
             config: None,
             taken: 0,
             held: None,
-            questions: SortedMap::new(),
+            questions: BTreeMap::new(),
             present_due: now,
             telling: Telling::default(),
             left: false,
@@ -319,7 +319,7 @@ impl Observer {
             let stays = was.is_none_or(|was| was.member_address == logged.member_address);
             (*id, self.members.get(id).filter(|_| stays).unwrap_or(logged).clone())
         };
-        let members: SortedMap<MemberId, Member> = cluster.members.iter().map(reached).collect();
+        let members: BTreeMap<MemberId, Member> = cluster.members.iter().map(reached).collect();
         if members != self.members {
             self.outputs.push_back(ObserverOutput::Members(members.values().cloned().collect()));
             self.members = members;
@@ -345,7 +345,7 @@ impl Observer {
     fn take_questions(&mut self, told: Vec<(QuestionId, Vec<ServiceName>, Option<Ballot>)>) {
         let was = std::mem::take(&mut self.questions);
         for (id, services, ballot) in told {
-            let services: SortedSet<ServiceName> = services.into_iter().collect();
+            let services: BTreeSet<ServiceName> = services.into_iter().collect();
             let open = Open { services, ballot };
             match was.get(&id) {
                 None => {
@@ -368,21 +368,21 @@ impl Observer {
 
 /// Returns the services whose reported state in the ledger has changed.
 fn changed(was: Option<&ObserverState>, is: Option<&ObserverState>) -> Vec<ServiceName> {
-    let empty = SortedMap::new();
+    let empty = BTreeMap::new();
     let [was, is] = [was, is].map(|state| state.map_or(&empty, |state| &*state.states));
     differing(was, is)
 }
 
 fn voted(was: Option<&Ballot>, is: Option<&Ballot>) -> Vec<ServiceName> {
-    let empty = SortedMap::new();
+    let empty = BTreeMap::new();
     let [was, is] = [was, is].map(|ballot| ballot.map_or(&empty, |ballot| &ballot.states));
     differing(was, is)
 }
 
 fn differing<T: PartialEq>(
-    was: &SortedMap<ServiceName, T>,
-    is: &SortedMap<ServiceName, T>,
+    was: &BTreeMap<ServiceName, T>,
+    is: &BTreeMap<ServiceName, T>,
 ) -> Vec<ServiceName> {
-    let names: SortedSet<&ServiceName> = was.keys().chain(is.keys()).collect();
+    let names: BTreeSet<&ServiceName> = was.keys().chain(is.keys()).collect();
     names.into_iter().filter(|name| was.get(*name) != is.get(*name)).cloned().collect()
 }

@@ -2,15 +2,15 @@
 //! controller compares with its own ledger, and a standalone observer with the briefs that members
 //! send it.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
 
 use super::retransmit::Outgoing;
-use crate::kernel::domain::{
-    Incarnation, MemberId, Moment, QuestionId, ServiceName, SortedMap, StatePair,
-};
-use crate::kernel::health::{Changes, Prober};
-use crate::kernel::ledger::{Ballot, Command, ObserverState};
-use crate::kernel::mutants::{self, Mutant};
+use crate::domain::{Incarnation, MemberId, Moment, QuestionId, ServiceName, StatePair};
+use crate::health::{Changes, Prober};
+use crate::ledger::{Ballot, Command, ObserverState};
+use crate::mutants::{self, Mutant};
 
 /// An observer's identity and check results at one moment.
 #[derive(Clone, Copy, Debug)]
@@ -39,7 +39,7 @@ impl ObserverView<'_> {
 }
 
 /// This observer's state for one open confirmation round (question).
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 struct Asked {
     /// When this process learned of the round. Only checks begun later count for it.
     seen: Moment,
@@ -48,10 +48,10 @@ struct Asked {
 }
 
 /// An observer's reports and votes that are still to be sent.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct OwnReports {
     seq: u64,
-    asked: SortedMap<QuestionId, Asked>,
+    asked: BTreeMap<QuestionId, Asked>,
     /// The reports that the ledger lacks.
     reports: Outgoing,
     /// Whether to send a report even if no state differs, so that the ledger learns of this

@@ -6,18 +6,20 @@
 //! omitted while it already has them. Each of the observer's heartbeats names the last brief that
 //! it applied, so lost briefs are resent.
 
-use biplane_wire::{Decode, Encode, json};
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use super::turn::services_of;
-use crate::kernel::controller::member::peers::Peers;
-use crate::kernel::controller::peer::{Brief, PeerMessage, Present};
-use crate::kernel::controller::{Context, Level, Sink, limits};
-use crate::kernel::domain::{MemberId, Moment, SortedMap, read_json};
-use crate::kernel::ledger::{Command, Ledger};
+use crate::controller::member::peers::Peers;
+use crate::controller::peer::{Brief, PeerMessage, Present};
+use crate::controller::{Context, Level, Sink, limits};
+use crate::domain::{MemberId, Moment, read_json};
+use crate::ledger::{Command, Ledger};
 
 /// One standalone observer.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 struct RemoteObserver {
     /// The observer's last heartbeat.
     present: Option<Present>,
@@ -44,9 +46,9 @@ impl RemoteObserver {
 }
 
 /// Keeps the configured standalone observers up to date.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Briefs {
-    visitors: SortedMap<MemberId, RemoteObserver>,
+    visitors: BTreeMap<MemberId, RemoteObserver>,
 }
 
 impl Briefs {
@@ -159,7 +161,7 @@ impl Briefs {
         let settings = (present.config != config && !on_its_way).then(|| {
             visitor.settings_sent = Some((config, now));
             let settings = cx.ledger.config().map(AsRef::as_ref);
-            json::to_vec(&settings).expect("settings hold only text keys: all JSON").into()
+            serde_json::to_vec(&settings).expect("settings hold only text keys: all JSON").into()
         });
         let news = visitor.reported > present.taken || present.taken == 0;
         let held = news.then(|| cx.ledger.observers().get(&id).cloned());

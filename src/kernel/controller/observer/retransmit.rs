@@ -1,24 +1,25 @@
 //! Retransmission of an observer's states. Each is sent once, and again only when it may have been
 //! lost. States in flight are not repeated, or they would overload a slow leader.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::controller::limits;
-use crate::kernel::domain::{Moment, ServiceName, SortedMap, SortedSet, StatePair};
+use crate::controller::limits;
+use crate::domain::{Moment, ServiceName, StatePair};
 
 /// Service states that have yet to reach the ledger.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Outgoing {
     /// Services whose state may differ from the ledger's.
-    pub(crate) pending: SortedSet<ServiceName>,
+    pub(crate) pending: BTreeSet<ServiceName>,
     /// The pending services that were added since the last message.
-    added: SortedSet<ServiceName>,
+    added: BTreeSet<ServiceName>,
     /// Whether anything was added since the last message.
     pub(crate) fresh: bool,
     /// The last state sent for each service that the ledger does not have yet, and when.
-    sent: SortedMap<ServiceName, (StatePair, Moment)>,
+    sent: BTreeMap<ServiceName, (StatePair, Moment)>,
     last: Option<Moment>,
     /// When all pending services were last scanned.
     searched: Option<Moment>,
@@ -73,7 +74,7 @@ impl Outgoing {
         &mut self,
         now: Moment,
         differs: impl Fn(&ServiceName) -> Option<StatePair>,
-    ) -> SortedMap<ServiceName, StatePair> {
+    ) -> BTreeMap<ServiceName, StatePair> {
         let patience = self.patience();
         let added = std::mem::take(&mut self.added);
         // Scan only the newly added services, unless earlier ones may have been lost.
@@ -81,7 +82,7 @@ impl Outgoing {
         let services = if all { self.pending.clone() } else { added };
         self.searched = if all { Some(now) } else { self.searched };
         self.fresh = false;
-        let mut states = SortedMap::new();
+        let mut states = BTreeMap::new();
         let mut repeated = false;
         for service in services {
             let Some(pair) = differs(&service) else {
@@ -113,7 +114,7 @@ impl Outgoing {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::domain::HealthState;
+    use crate::domain::HealthState;
 
     fn service(name: &str) -> ServiceName {
         ServiceName::new(name).expect("a good name")

@@ -1,30 +1,29 @@
 //! The path reports that a controller has received. Views share them.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::report::{CarrierKind, CarrierReport, ControllerReport};
-use crate::kernel::controller::gateway::shown::GatewaysShown;
-use crate::kernel::controller::limits;
-use crate::kernel::domain::{
-    GatewayName, GroupName, MemberId, Moment, PlaneName, SortedMap, WallTime,
-};
+use crate::controller::gateway::shown::GatewaysShown;
+use crate::controller::limits;
+use crate::domain::{GatewayName, GroupName, MemberId, Moment, PlaneName, WallTime};
 
 /// A report, and when it arrived.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Received<T> {
     pub(crate) report: Arc<T>,
     pub(crate) at: Moment,
 }
 
 /// The reports that a controller has received.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct PathReports {
-    pub(super) carriers: SortedMap<GatewayName, Received<CarrierReport>>,
-    pub(super) controllers: SortedMap<MemberId, Received<ControllerReport>>,
+    pub(super) carriers: BTreeMap<GatewayName, Received<CarrierReport>>,
+    pub(super) controllers: BTreeMap<MemberId, Received<ControllerReport>>,
     /// When this process last saw gateways count users served by each plane.
-    pub(super) served: SortedMap<GroupName, SortedMap<PlaneName, WallTime>>,
+    pub(super) served: BTreeMap<GroupName, BTreeMap<PlaneName, WallTime>>,
 }
 
 impl PathReports {

@@ -1,20 +1,21 @@
 //! The path reports of gateways, drivers and controllers, and the checks that they run to produce
 //! them.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::IpAddr;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{
+use crate::domain::{
     Endpoint, Epoch, GatewayName, GroupName, Incarnation, MemberId, MemberName, NotifyName,
-    PlaneName, ServiceName, SortedMap, SortedSet,
+    PlaneName, ServiceName,
 };
-use crate::kernel::schema::JsonSchema;
 
 /// An HTTP health check as it is run along a path. It has no secrets and does not judge
 /// certificates.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct HttpCheck {
     /// Path and query.
     pub path: String,
@@ -33,7 +34,8 @@ pub struct HttpCheck {
 }
 
 /// The check of one plane along a path.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct PathCheck {
     /// The request. Without one, a connection is enough.
     pub http: Option<HttpCheck>,
@@ -43,7 +45,8 @@ pub struct PathCheck {
 }
 
 /// The result of one check along a path.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum PathResult {
     /// The check passed, and the response identified the plane.
@@ -81,7 +84,8 @@ impl fmt::Display for PathResult {
 }
 
 /// The last check of one plane by a gateway or a driver.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct PlaneChecked {
     /// The epoch that the sender followed when the check began.
     pub epoch: Epoch,
@@ -94,7 +98,8 @@ pub struct PlaneChecked {
 }
 
 /// Counts of users' requests or connections at one plane.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct UserCounts {
     /// The number that the plane served.
     pub answered: u64,
@@ -103,7 +108,8 @@ pub struct UserCounts {
 }
 
 /// The user counts of one group at one gateway.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct GroupUsers {
     /// The epoch at which counting began. The counts also restart when the path to its plane has
     /// been repaired.
@@ -111,21 +117,23 @@ pub struct GroupUsers {
     /// Whether there were users shortly before that epoch, so that more are to be expected.
     pub busy: bool,
     /// The counts, by plane.
-    pub planes: SortedMap<PlaneName, UserCounts>,
+    pub planes: BTreeMap<PlaneName, UserCounts>,
 }
 
 /// The check results of one route at one gateway or driver.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct RoutePaths {
     /// The last check of each plane. A plane is absent until its first check has ended.
-    pub planes: SortedMap<PlaneName, PlaneChecked>,
+    pub planes: BTreeMap<PlaneName, PlaneChecked>,
     /// Whether the check has ever passed here, on either plane. If not, its failure may only mean
     /// that the sender is not allowed to run it.
     pub has_passed: bool,
 }
 
 /// The kind of sender of a [`CarrierReport`].
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum CarrierKind {
     /// A gateway: users' connections pass through it.
@@ -138,7 +146,8 @@ pub enum CarrierKind {
 }
 
 /// The path report of a gateway or a driver's target: the body of `PUT /v1/gateways/{name}/paths`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct CarrierReport {
     /// The sender's name.
     pub gateway: GatewayName,
@@ -149,10 +158,10 @@ pub struct CarrierReport {
     /// The kind of sender.
     pub kind: CarrierKind,
     /// The routes that the sender is set up for, including those that the configuration lacks.
-    pub routes: SortedMap<ServiceName, RoutePaths>,
+    pub routes: BTreeMap<ServiceName, RoutePaths>,
     /// The user counts, by group.
     #[serde(default)]
-    pub users: SortedMap<GroupName, GroupUsers>,
+    pub users: BTreeMap<GroupName, GroupUsers>,
     /// The addresses at which a gateway accepts users.
     #[serde(default)]
     pub listeners: Vec<Endpoint>,
@@ -161,7 +170,7 @@ pub struct CarrierReport {
     pub addresses: Vec<IpAddr>,
     /// The controllers that accepted the sender's last report.
     #[serde(default)]
-    pub controllers: SortedSet<MemberName>,
+    pub controllers: BTreeSet<MemberName>,
     /// Why a driver cannot write to its target.
     #[serde(default)]
     pub fault: Option<String>,
@@ -175,25 +184,26 @@ impl CarrierReport {
             incarnation,
             sequence: 0,
             kind,
-            routes: SortedMap::new(),
-            users: SortedMap::new(),
+            routes: BTreeMap::new(),
+            users: BTreeMap::new(),
             listeners: Vec::new(),
             addresses: Vec::new(),
-            controllers: SortedSet::new(),
+            controllers: BTreeSet::new(),
             fault: None,
         }
     }
 }
 
 /// The response to a [`CarrierReport`].
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct CarrierChecks {
     /// The responding controller.
     pub controller: MemberName,
     /// The version of the configuration from which the checks come.
     pub config: u64,
     /// The checks to run, by route and plane.
-    pub routes: SortedMap<ServiceName, SortedMap<PlaneName, PathCheck>>,
+    pub routes: BTreeMap<ServiceName, BTreeMap<PlaneName, PathCheck>>,
 }
 
 /// An address in a DNS answer that controllers check, because no health check does.
@@ -211,7 +221,7 @@ pub struct AddressCheck {
 }
 
 /// A controller's last check of one [`AddressCheck`].
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AddressChecked {
     /// The plane for which the address is published.
     pub plane: PlaneName,
@@ -224,7 +234,7 @@ pub struct AddressChecked {
 }
 
 /// The check result for one zone at one address of a secondary name server.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SecondaryChecked {
     /// The secondary's name and address.
     pub name: String,
@@ -241,25 +251,25 @@ pub struct SecondaryChecked {
 }
 
 /// The results of one controller's checks other than the planes' health checks.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ControllerReport {
     /// The results for the addresses in DNS answers, by group.
-    pub addresses: SortedMap<GroupName, Vec<AddressChecked>>,
+    pub addresses: BTreeMap<GroupName, Vec<AddressChecked>>,
     /// The addresses of the host names in endpoints, upstreams and CNAMEs.
-    pub resolved: SortedMap<String, Vec<IpAddr>>,
+    pub resolved: BTreeMap<String, Vec<IpAddr>>,
     /// The result for each route's public endpoint: the error, or `None` if it passed.
-    pub public_endpoints: SortedMap<ServiceName, Option<String>>,
+    pub public_endpoints: BTreeMap<ServiceName, Option<String>>,
     /// The result for each name server, by address: the error, or `None` if it responds.
-    pub name_servers: SortedMap<String, Option<String>>,
+    pub name_servers: BTreeMap<String, Option<String>>,
     /// The results for the secondaries in the controller's `node.toml`.
     pub secondaries: Vec<SecondaryChecked>,
     /// The result for each alarm receiver: why this controller could not deliver to it, or `None`.
-    pub receivers: SortedMap<NotifyName, Option<String>>,
+    pub receivers: BTreeMap<NotifyName, Option<String>>,
     /// The result of connecting to each other controller's member address: the error, or `None`.
-    pub controllers: SortedMap<MemberId, Option<String>>,
+    pub controllers: BTreeMap<MemberId, Option<String>>,
     /// The gateways that have signed off, and whose address accepts connections again.
-    pub unreported: SortedMap<GatewayName, Endpoint>,
+    pub unreported: BTreeMap<GatewayName, Endpoint>,
     /// Whether the controller serves pull interfaces, whose clients Biplane does not know.
     pub serves_pull: bool,
 }

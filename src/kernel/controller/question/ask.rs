@@ -1,19 +1,18 @@
 //! Opens confirmation rounds (questions). The leader proposes one while there is evidence against a
 //! group's active plane and no round is open for that group.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::times::AskTimes;
-use crate::kernel::controller::{Context, Sink, limits};
-use crate::kernel::domain::{
-    GroupName, HealthState, MemberId, Moment, Reason, ServiceName, SortedMap, SortedSet, reasons,
-};
-use crate::kernel::ledger::{self, Command, Evidence, Ledger};
+use crate::controller::{Context, Sink, limits};
+use crate::domain::{GroupName, HealthState, MemberId, Moment, Reason, ServiceName, reasons};
+use crate::ledger::{self, Command, Evidence, Ledger};
 
 /// The backoff between one group's confirmation rounds.
-#[derive(Clone, Copy, Debug, Encode, Decode)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct Backoff {
     /// When the last round closed.
     closed: Moment,
@@ -22,15 +21,15 @@ pub(crate) struct Backoff {
 }
 
 /// The leader's schedule of confirmation rounds.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Questions {
     ask_at: AskTimes,
-    backoff: SortedMap<GroupName, Backoff>,
+    backoff: BTreeMap<GroupName, Backoff>,
     /// The last failed check or gateway hint against each group's active plane. Neither is in the
     /// ledger.
-    suspected: SortedMap<GroupName, (Moment, Reason)>,
+    suspected: BTreeMap<GroupName, (Moment, Reason)>,
     /// The groups in a round that is proposed and not yet applied.
-    asking: SortedSet<GroupName>,
+    asking: BTreeSet<GroupName>,
 }
 
 impl Questions {
@@ -52,7 +51,7 @@ impl Questions {
     }
 
     /// Returns the groups whose last round ended without a move.
-    pub(crate) const fn paused(&self) -> &SortedMap<GroupName, Backoff> {
+    pub(crate) const fn paused(&self) -> &BTreeMap<GroupName, Backoff> {
         &self.backoff
     }
 
@@ -80,8 +79,8 @@ impl Questions {
         cx: &Context,
         observer: MemberId,
         services: &[ServiceName],
-    ) -> SortedSet<GroupName> {
-        let mut seen = SortedSet::new();
+    ) -> BTreeSet<GroupName> {
+        let mut seen = BTreeSet::new();
         for service in services {
             let Some(group) = cx.ledger.group_of(service).cloned() else { continue };
             let says = |plane| cx.ledger.voice(observer, service, plane, Evidence::Reports);
@@ -129,7 +128,7 @@ impl Questions {
     pub(crate) fn propose_due_questions(&mut self, cx: &Context, out: &mut Sink) {
         // The key determines the order of the rounds, so it uses the legacy sentence, which never
         // changes.
-        let mut by_reason: SortedMap<String, (Reason, SortedSet<GroupName>)> = SortedMap::new();
+        let mut by_reason: BTreeMap<String, (Reason, BTreeSet<GroupName>)> = BTreeMap::new();
         while let Some(group) = self.ask_at.take_due(cx.now) {
             let open = cx.ledger.groups().get(&group).is_none_or(|g| g.question.is_some());
             if open || self.asking.contains(&group) || cx.ledger.in_flight(&group) {
@@ -139,7 +138,7 @@ impl Questions {
                 Some(why) => {
                     by_reason
                         .entry(why.legacy())
-                        .or_insert_with(|| (why, SortedSet::new()))
+                        .or_insert_with(|| (why, BTreeSet::new()))
                         .1
                         .insert(group);
                 }
@@ -158,13 +157,13 @@ impl Questions {
         &mut self,
         ledger: &Ledger,
         out: &mut Sink,
-        groups: SortedSet<GroupName>,
+        groups: BTreeSet<GroupName>,
         why: &Reason,
     ) {
         let config = ledger.config_version();
         let groups: Vec<GroupName> = groups.into_iter().collect();
         for chunk in groups.chunks(limits::ENTRY_WEIGHT) {
-            let groups: SortedSet<GroupName> = chunk.iter().cloned().collect();
+            let groups: BTreeSet<GroupName> = chunk.iter().cloned().collect();
             self.asking.extend(groups.iter().cloned());
             out.propose(Command::Question { groups, config, why: why.clone() });
         }
@@ -254,7 +253,7 @@ fn is_reported(ledger: &Ledger, group: &GroupName) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::tests::fixture::*;
+    use crate::controller::tests::fixture::*;
 
     #[test]
     fn only_suspect_active_plane_opens_round_and_only_once() {

@@ -1,15 +1,17 @@
 //! A queue of groups by the time of their next confirmation round, indexed by both name and time.
 //! The leader polls it in every turn, and ten thousand groups may be waiting.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::{BTreeMap, BTreeSet};
 
-use crate::kernel::domain::{GroupName, Moment, SortedMap, SortedSet};
+use serde::{Deserialize, Serialize};
+
+use crate::domain::{GroupName, Moment};
 
 /// The queue. Each group is in both collections, with the same time.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct AskTimes {
-    of: SortedMap<GroupName, Moment>,
-    order: SortedSet<(Moment, GroupName)>,
+    of: BTreeMap<GroupName, Moment>,
+    order: BTreeSet<(Moment, GroupName)>,
 }
 
 impl AskTimes {

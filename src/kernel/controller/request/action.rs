@@ -1,7 +1,7 @@
 //! Properties of each request: the ruleset that it needs, and the URL that reports its outcome.
 
-use crate::kernel::controller::{Action, DrillRequest, ShiftRequest, SwitchRequest};
-use crate::kernel::ledger::{
+use crate::controller::{Action, DrillRequest, ShiftRequest, SwitchRequest};
+use crate::ledger::{
     ALARMS_SINCE, DRILLS_SINCE, DrillCommand, KINDS_SINCE, LEASES_SINCE, MEMBERS_SINCE,
     MONTHS_SINCE, PROPOSER_SINCE, RequestKey, ShiftCommand, TOKENS_SINCE, WATCHED_SINCE,
 };

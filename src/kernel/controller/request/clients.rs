@@ -2,31 +2,32 @@
 //! until its outcome is known. A request whose command may have been logged never gets the response
 //! "failed": it gets *unknown*, with the URL that reports the outcome.
 
+use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
-use biplane_wire::{Decode, Encode, json};
+use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
 use super::configure::{configure_command, resend_after};
 use super::reads::Reads;
 use super::refusals::refusal;
-use crate::kernel::controller::output::{Output, Refusal, RefusalKind, Response};
-use crate::kernel::controller::sink::LeaderAt;
-use crate::kernel::controller::soft_state::SoftState;
-use crate::kernel::controller::switchover::plan::plan;
-use crate::kernel::controller::{Action, ClientRequest, ConfigRequest, SwitchKind, SwitchRequest};
-use crate::kernel::controller::{Context, RequestId, Sink};
-use crate::kernel::domain::bits::hex;
-use crate::kernel::domain::{Moment, SortedMap, pairs};
-use crate::kernel::ledger::{
+use crate::controller::output::{Output, Refusal, RefusalKind, Response};
+use crate::controller::sink::LeaderAt;
+use crate::controller::soft_state::SoftState;
+use crate::controller::switchover::plan::plan;
+use crate::controller::{Action, ClientRequest, ConfigRequest, SwitchKind, SwitchRequest};
+use crate::controller::{Context, RequestId, Sink};
+use crate::domain::bits::hex;
+use crate::domain::{Moment, pairs};
+use crate::ledger::{
     AbortEvacuationCommand, By, ClientKey, Command, EvacuateCommand, InterveneCommand, KEYS_SINCE,
     Ledger, MemberCommand, Move, Outcome, RefusalReason, RequestKey, SteerCommand, SwitchCommand,
     UpgradeCommand, foregone_proposal, outcome_of_key,
 };
-use crate::kernel::switchover::Kind;
+use crate::switchover::Kind;
 
 /// A request that awaits its response.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 struct Pending {
     principal: String,
     action: Action,
@@ -41,12 +42,12 @@ struct Pending {
 }
 
 /// The requests that await their response.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Requests {
     counter: u64,
-    pending: SortedMap<RequestId, Pending>,
+    pending: BTreeMap<RequestId, Pending>,
     #[serde(with = "pairs")]
-    by_key: SortedMap<RequestKey, RequestId>,
+    by_key: BTreeMap<RequestKey, RequestId>,
 }
 
 impl Requests {
@@ -300,8 +301,8 @@ fn client_key(ledger: &Ledger, request: &ClientRequest) -> Option<ClientKey> {
         }
         Action::Configure(wish) if wish.dry_run => return None,
         // As for a switch, the base version is not part of the request's identity.
-        Action::Configure(wish) => json::to_vec(&(&wish.text, &wish.reason)),
-        action => json::to_vec(action),
+        Action::Configure(wish) => serde_json::to_vec(&(&wish.text, &wish.reason)),
+        action => serde_json::to_vec(action),
     };
     Some(ClientKey::new(&request.principal, key, &body.expect("names and words are all JSON")))
 }
@@ -395,9 +396,9 @@ fn body_hash(switch: &SwitchRequest) -> String {
     let SwitchRequest { group, to, kind, reason, accept_loss, overrides, .. } = switch;
     let overrides = overrides.as_ref();
     let body = match (accept_loss, overrides.is_empty()) {
-        (None, true) => json::to_vec(&(group, to, kind, reason)),
-        (Some(loss), true) => json::to_vec(&(group, to, kind, reason, loss)),
-        (loss, false) => json::to_vec(&(group, to, kind, reason, loss, overrides)),
+        (None, true) => serde_json::to_vec(&(group, to, kind, reason)),
+        (Some(loss), true) => serde_json::to_vec(&(group, to, kind, reason, loss)),
+        (loss, false) => serde_json::to_vec(&(group, to, kind, reason, loss, overrides)),
     };
     let body = body.expect("names and words are all JSON");
     hex(&Sha256::digest(body))

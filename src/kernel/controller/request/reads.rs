@@ -6,12 +6,12 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::consensus::ReadContext;
-use crate::kernel::controller::{Context, RequestId, limits};
-use crate::kernel::domain::{Incarnation, Moment};
-use crate::kernel::mutants::{self, Mutant};
+use crate::consensus::ReadContext;
+use crate::controller::{Context, RequestId, limits};
+use crate::domain::{Incarnation, Moment};
+use crate::mutants::{self, Mutant};
 
 /// Time after which an unconfirmed round of reads is followed by another, with a new context. The
 /// earlier round stays valid.
@@ -20,7 +20,7 @@ const ROUND_EVERY: Duration = Duration::from_millis(100);
 /// one.
 const ROUNDS_MAX: usize = 32;
 
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 struct Round {
     context: ReadContext,
     began: Moment,
@@ -28,7 +28,7 @@ struct Round {
 }
 
 /// The linearizable reads in progress.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Reads {
     counter: u64,
     /// Requests waiting for the next round.
@@ -149,7 +149,7 @@ impl Reads {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::tests::fixture::*;
+    use crate::controller::tests::fixture::*;
 
     #[test]
     fn late_confirmation_covers_only_requests_before_its_round() {

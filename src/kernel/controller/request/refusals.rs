@@ -1,9 +1,9 @@
 //! Turns the ledger's refusals into messages for operators, with advice on what to do next.
 
-use crate::kernel::controller::{Refusal, RefusalKind};
-use crate::kernel::domain::{Field, GroupName, RuleName, nearest};
-use crate::kernel::ledger::{Ledger, RefusalReason};
-use crate::kernel::policy::Hold;
+use crate::controller::{Refusal, RefusalKind};
+use crate::domain::{Field, GroupName, RuleName, nearest};
+use crate::ledger::{Ledger, RefusalReason};
+use crate::policy::Hold;
 
 /// Converts a refusal of the ledger for a client. For an unknown name, suggests the closest known
 /// one.

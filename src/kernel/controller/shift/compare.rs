@@ -4,26 +4,27 @@
 //! Gateways restart their counters with each epoch of a route and always report totals. So every
 //! member has the same data, and a new leader continues where the old one stopped.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::BTreeMap;
 
-use crate::kernel::controller::peer::PeerMessage;
-use crate::kernel::controller::{Context, GatewayReport, Sink, SoFar, limits};
-use crate::kernel::domain::{
-    Epoch, GatewayName, GroupName, LedgerTime, Moment, Reason, Reasons, Route, ShiftId, SortedMap,
-    reasons,
+use serde::{Deserialize, Serialize};
+
+use crate::controller::peer::PeerMessage;
+use crate::controller::{Context, GatewayReport, Sink, SoFar, limits};
+use crate::domain::{
+    Epoch, GatewayName, GroupName, LedgerTime, Moment, Reason, Reasons, Route, ShiftId, reasons,
 };
-use crate::kernel::ledger::{Command, DRILLS_SINCE, Ledger};
-use crate::kernel::mutants::{self, Mutant};
-use crate::kernel::shift::{
+use crate::ledger::{Command, DRILLS_SINCE, Ledger};
+use crate::mutants::{self, Mutant};
+use crate::shift::{
     Compared, Found, Look, Seen, Shift, State, Tally, Traffic, Windows, limits as of_shifts,
     needed, worse,
 };
 
 /// Each gateway's latest counters for the groups in a shift or drill.
-type Heard = SortedMap<GatewayName, SortedMap<GroupName, Traffic>>;
+type Heard = BTreeMap<GatewayName, BTreeMap<GroupName, Traffic>>;
 
 /// The sampling windows of one step.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 struct Sampled {
     epoch: Epoch,
     /// When the last window ended.
@@ -54,13 +55,13 @@ impl Sampled {
 }
 
 /// The traffic counters of groups in a shift or drill.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Shifting {
     heard: Heard,
     /// The step (by epoch) for which this leader last proposed a comparison, and when.
-    told: SortedMap<ShiftId, (Epoch, Moment)>,
+    told: BTreeMap<ShiftId, (Epoch, Moment)>,
     /// The sampling windows of each shift's current step.
-    sampled: SortedMap<ShiftId, Sampled>,
+    sampled: BTreeMap<ShiftId, Sampled>,
 }
 
 impl Shifting {
@@ -112,7 +113,7 @@ impl Shifting {
         &mut self,
         cx: &Context,
         gateway: GatewayName,
-        mut traffic: SortedMap<GroupName, Traffic>,
+        mut traffic: BTreeMap<GroupName, Traffic>,
     ) {
         let (shifts, drills) = (&cx.ledger.shifts().live, &cx.ledger.drills().live);
         traffic.retain(|group, _| shifts.contains_key(group) || drills.contains_key(group));
@@ -173,7 +174,7 @@ impl Shifting {
     }
 
     /// Returns the counters of each running shift since its last step.
-    pub(crate) fn counted_so_far(&self, ledger: &Ledger) -> SortedMap<ShiftId, SoFar> {
+    pub(crate) fn counted_so_far(&self, ledger: &Ledger) -> BTreeMap<ShiftId, SoFar> {
         let shifts = ledger.shifts();
         let live = shifts.running();
         let so_far = live.filter_map(|shift| {
@@ -256,8 +257,8 @@ fn too_few_samples(shift: &Shift, wanted: u64, home: &Tally, to: &Tally) -> Reas
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::ShiftRequest;
-    use crate::kernel::controller::tests::fixture::*;
+    use crate::controller::ShiftRequest;
+    use crate::controller::tests::fixture::*;
 
     #[test]
     fn step_is_judged_once_from_gateway_counters() {

@@ -1,10 +1,10 @@
 //! Plans, progress reports and alarm texts for gradual shifts.
 
-use crate::kernel::controller::{ShiftPlan, ShiftReport, View};
-use crate::kernel::domain::{GroupName, Reason, ShiftId, reasons};
-use crate::kernel::ledger::{self, Evidence, Ledger};
-use crate::kernel::mutants::{self, Mutant};
-use crate::kernel::shift::{Shift, State};
+use crate::controller::{ShiftPlan, ShiftReport, View};
+use crate::domain::{GroupName, Reason, ShiftId, reasons};
+use crate::ledger::{self, Evidence, Ledger};
+use crate::mutants::{self, Mutant};
+use crate::shift::{Shift, State};
 
 impl View {
     /// Returns the plan of a shift started at this moment, or `None` for an unknown group.

@@ -1,13 +1,13 @@
 //! API types of gradual shifts.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{GroupName, PlaneName};
-use crate::kernel::schema::JsonSchema;
-use crate::kernel::shift::{Seen, Shift};
+use crate::domain::{GroupName, PlaneName};
+use crate::shift::{Seen, Shift};
 
 /// The plan of a gradual shift, if it were started at this moment.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct ShiftPlan {
     /// The name of the group.
     pub group: GroupName,
@@ -25,7 +25,8 @@ pub struct ShiftPlan {
 }
 
 /// The gateways' counters for both planes since the current step of a shift began.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct SoFar {
     /// The counters for the plane that the users are leaving.
     pub home: Seen,
@@ -36,7 +37,8 @@ pub struct SoFar {
 }
 
 /// A gradual shift with its progress: `GET /v1/shifts/{id}`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct ShiftReport {
     /// The shift.
     #[serde(flatten)]

@@ -1,21 +1,22 @@
 //! Tracks what each verification is waiting for. Only the leader knows this, so it sends it to the
 //! other controllers for display.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::controller::peer::PeerMessage;
-use crate::kernel::controller::{Context, Sink, limits};
-use crate::kernel::domain::{Moment, SortedMap, SwitchoverId};
-use crate::kernel::ledger::HEALTH_SINCE;
+use crate::controller::peer::PeerMessage;
+use crate::controller::{Context, Sink, limits};
+use crate::domain::{Moment, SwitchoverId};
+use crate::ledger::HEALTH_SINCE;
 
 /// For each switchover, descriptions of the DNS servers, gateways and public endpoints that do not
 /// follow its route yet.
-pub(crate) type AwaitedShown = SortedMap<SwitchoverId, Vec<String>>;
+pub(crate) type AwaitedShown = BTreeMap<SwitchoverId, Vec<String>>;
 
 /// The leader's latest report of what verifications are waiting for.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Awaited {
     shown: Arc<AwaitedShown>,
     next_look: Moment,

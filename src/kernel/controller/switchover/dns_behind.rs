@@ -2,17 +2,17 @@
 //! serves the route, and raises an alarm meanwhile. The switchover's record names them, so a new
 //! leader can continue.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::BTreeMap;
 
-use crate::kernel::controller::retry::Retry;
-use crate::kernel::controller::{Context, Effect, Receipt, ReceiptOutcome, Sink, limits};
-use crate::kernel::domain::{
-    Epoch, GroupName, MemberId, Moment, PlaneName, Reason, SortedMap, SwitchoverId, reasons,
-};
-use crate::kernel::ledger::{Ledger, WATCHED_SINCE};
+use serde::{Deserialize, Serialize};
+
+use crate::controller::retry::Retry;
+use crate::controller::{Context, Effect, Receipt, ReceiptOutcome, Sink, limits};
+use crate::domain::{Epoch, GroupName, MemberId, Moment, PlaneName, Reason, SwitchoverId, reasons};
+use crate::ledger::{Ledger, WATCHED_SINCE};
 
 /// A server's last response.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum DnsAnswer {
     /// The server has not been queried yet.
     Nothing,
@@ -25,7 +25,7 @@ enum DnsAnswer {
 }
 
 /// A DNS server that has not followed a switchover.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 struct Late {
     /// The newest switchover that the server had not followed.
     switchover: SwitchoverId,
@@ -35,9 +35,9 @@ struct Late {
 }
 
 /// The DNS servers that the leader keeps querying.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct DnsBehind {
-    late: SortedMap<MemberId, Late>,
+    late: BTreeMap<MemberId, Late>,
     /// Whether this leader has scanned the switchovers of earlier leaders.
     taken_over: bool,
 }
@@ -144,8 +144,8 @@ impl DnsBehind {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::tests::fixture::*;
-    use crate::kernel::switchover::{Kind, State};
+    use crate::controller::tests::fixture::*;
+    use crate::switchover::{Kind, State};
 
     #[test]
     fn new_leader_polls_late_server_until_it_serves_route() {

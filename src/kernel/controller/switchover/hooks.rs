@@ -1,21 +1,22 @@
 //! Switchover hooks. The leader runs them on its own host and logs their results. A new leader
 //! reruns a hook that has no logged result, so a hook may run twice, with the same switchover id.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::steps::Steps;
-use crate::kernel::controller::lease::waits::LeaseWaits;
-use crate::kernel::controller::retry::Retry;
-use crate::kernel::controller::{Context, Sink, limits};
-use crate::kernel::controller::{Effect, HookOrder, Level, Receipt, ReceiptOutcome};
-use crate::kernel::domain::{Field, Moment, Reason, SortedMap, SwitchoverId, reasons};
-use crate::kernel::ledger::{self, Command, HookReceipt, Ledger};
-use crate::kernel::switchover::{Hook, Replication, State, Switchover, parse_lag};
+use crate::controller::lease::waits::LeaseWaits;
+use crate::controller::retry::Retry;
+use crate::controller::{Context, Sink, limits};
+use crate::controller::{Effect, HookOrder, Level, Receipt, ReceiptOutcome};
+use crate::domain::{Field, Moment, Reason, SwitchoverId, reasons};
+use crate::ledger::{self, Command, HookReceipt, Ledger};
+use crate::switchover::{Hook, Replication, State, Switchover, parse_lag};
 
 /// A hook that is running or has been attempted.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 struct Running {
     hook: Hook,
     /// For the `replication` hook, the log index of the fence.
@@ -40,9 +41,9 @@ pub(crate) enum CatchUp {
 }
 
 /// The current hook of each switchover.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct RunningHooks {
-    by_switchover: SortedMap<SwitchoverId, Running>,
+    by_switchover: BTreeMap<SwitchoverId, Running>,
 }
 
 impl RunningHooks {
@@ -256,8 +257,8 @@ pub(crate) fn receipt_of(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::controller::tests::fixture::*;
-    use crate::kernel::switchover::Kind;
+    use crate::controller::tests::fixture::*;
+    use crate::switchover::Kind;
 
     #[test]
     fn hook_with_lost_receipt_reruns_and_old_receipt_is_ignored() {

@@ -4,22 +4,22 @@
 //! member receives every gateway's counts, so any leader can log the total when a switchover has
 //! ended.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::controller::gateway::registry::Gateways;
-use crate::kernel::controller::peer::PeerMessage;
-use crate::kernel::controller::{Context, GatewayReport, Sink, limits};
-use crate::kernel::domain::{GatewayName, GroupName, Incarnation, Moment, SortedMap, SwitchoverId};
-use crate::kernel::ledger::{Command, DRILLS_SINCE, Ledger};
+use crate::controller::gateway::registry::Gateways;
+use crate::controller::peer::PeerMessage;
+use crate::controller::{Context, GatewayReport, Sink, limits};
+use crate::domain::{GatewayName, GroupName, Incarnation, Moment, SwitchoverId};
+use crate::ledger::{Command, DRILLS_SINCE, Ledger};
 
 /// Samples of one group's total lost connections since this process started. The oldest sample
 /// predates the window and serves as its baseline.
 type Counts = VecDeque<(Moment, u64)>;
 
 /// A switchover whose losses are not in the ledger yet.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 struct Open {
     group: GroupName,
     /// The group's total shortly before the switchover began.
@@ -31,18 +31,18 @@ struct Open {
 }
 
 /// A gateway's latest loss counters.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 struct Said {
     incarnation: Incarnation,
-    lost: SortedMap<GroupName, u64>,
+    lost: BTreeMap<GroupName, u64>,
 }
 
 /// The gateways' loss counters, and the switchovers for which they are being counted.
-#[derive(Clone, Debug, Default, Encode, Decode)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Losses {
-    said: SortedMap<GatewayName, Said>,
-    counts: SortedMap<GroupName, Counts>,
-    open: SortedMap<SwitchoverId, Open>,
+    said: BTreeMap<GatewayName, Said>,
+    counts: BTreeMap<GroupName, Counts>,
+    open: BTreeMap<SwitchoverId, Open>,
     /// The time of the next expiry check.
     look_at: Moment,
 }
@@ -137,7 +137,7 @@ impl Losses {
         cx: &Context,
         gateway: GatewayName,
         incarnation: Incarnation,
-        mut lost: SortedMap<GroupName, u64>,
+        mut lost: BTreeMap<GroupName, u64>,
     ) {
         lost.retain(|group, _| cx.ledger.routes().contains_key(group));
         self.heard(cx.now, gateway, Said { incarnation, lost });

@@ -1,8 +1,8 @@
 //! Tests of diverging states, unknown entry formats and unknown rulesets.
 
 use super::*;
-use crate::kernel::controller::member::agreement::Agreement;
-use crate::kernel::ledger::{Command, Envelope, FORMAT, Ledger, RULESET};
+use crate::controller::member::agreement::Agreement;
+use crate::ledger::{Command, Envelope, FORMAT, Ledger, RULESET};
 
 /// Appends `count` log entries by freezing and thawing.
 fn entries(trio: &mut Trio, count: u64) {

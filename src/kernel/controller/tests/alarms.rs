@@ -2,8 +2,8 @@
 //! of leader.
 
 use super::*;
-use crate::kernel::domain::{AlarmId, AskId, NotifyName};
-use crate::kernel::ledger::{AlarmKind, Notify, NotifyKind, limits as ledger_limits};
+use crate::domain::{AlarmId, AskId, NotifyName};
+use crate::ledger::{AlarmKind, Notify, NotifyKind, limits as ledger_limits};
 
 /// Returns a cluster that sends alarms and heartbeats to the receiver `pager`.
 pub(super) fn telling(mode: Mode) -> Trio {
@@ -33,7 +33,7 @@ pub(super) fn alarm_of(trio: &Trio, kind: AlarmKind) -> Option<AlarmId> {
 
 /// Returns the phases of the delivered notices for one kind of alarm, without duplicates.
 pub(super) fn told(trio: &Trio, kind: &str) -> Vec<String> {
-    let mut seen = SortedSet::new();
+    let mut seen = BTreeSet::new();
     let messages = trio.pager.told.borrow();
     let read = |body: &String| -> Option<String> {
         let message: serde_json::Value = serde_json::from_str(body).expect("JSON");

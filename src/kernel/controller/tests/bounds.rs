@@ -1,8 +1,8 @@
 //! Tests of each limit, at the limit and one beyond it.
 
 use super::*;
-use crate::kernel::domain::{ServiceName, StatePair};
-use crate::kernel::ledger::{Command, Envelope};
+use crate::domain::{ServiceName, StatePair};
+use crate::ledger::{Command, Envelope};
 
 /// Returns a cluster with this many groups on east, each with one service and one DNS name.
 pub(crate) fn many(groups: usize, mode: Mode) -> Cluster {

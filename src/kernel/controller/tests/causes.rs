@@ -3,8 +3,8 @@
 
 use super::alarms::{alarm_of, telling};
 use super::*;
-use crate::kernel::ledger::{AlarmKind, Outage, OutageResult, outages};
-use crate::kernel::switchover::Delay;
+use crate::ledger::{AlarmKind, Outage, OutageResult, outages};
+use crate::switchover::Delay;
 
 const REFUSED: &str = "check tcp: connection refused";
 
@@ -79,7 +79,7 @@ fn outage_without_switchover_records_cause_and_holds() {
             (outage.switchover, outage.end.unwrap().result),
             (None, OutageResult::Recovered)
         );
-        let planes: SortedSet<&str> =
+        let planes: BTreeSet<&str> =
             outage.failed_checks.iter().map(|it| it.plane.as_str()).collect();
         assert_eq!(planes.len(), if west_up { 1 } else { 2 }, "{outage:#?}");
         let reason = |it: &Delay| it.why.to_string().contains(held) && it.ms >= 5_000;

@@ -2,8 +2,8 @@
 //! nothing.
 
 use super::*;
-use crate::kernel::domain::CheckName;
-use crate::kernel::ledger::AlarmKind;
+use crate::domain::CheckName;
+use crate::ledger::AlarmKind;
 
 const ALL: [MemberId; 3] = [MemberId(1), MemberId(2), MemberId(3)];
 

@@ -2,8 +2,8 @@
 //! followed a switchover.
 
 use super::*;
-use crate::kernel::ledger::{AlarmKind, WATCHED_SINCE};
-use crate::kernel::zone::{Zone, ZoneSettings};
+use crate::ledger::{AlarmKind, WATCHED_SINCE};
+use crate::zone::{Zone, ZoneSettings};
 
 /// Returns a trio on a ruleset that watches DNS servers, with its leader and another member.
 fn trio() -> (Trio, MemberId, MemberId) {
@@ -81,7 +81,7 @@ fn restored_server_ignores_routes_from_before_restore() {
     let (mut restored, old) = (trio.view(other.0), trio.view(leader.0).names());
     let mut ledger: serde_json::Value =
         serde_json::from_slice(&restored.ledger.to_bytes()).unwrap();
-    ledger["ledger"]["revision"] = crate::kernel::domain::first_index_of(2).into();
+    ledger["ledger"]["revision"] = crate::domain::first_index_of(2).into();
     restored.ledger = Arc::new(Ledger::from_bytes(ledger.to_string().as_bytes()).unwrap());
     following.shown(trio.now, &restored);
     following.told(leader, &old);
@@ -119,7 +119,7 @@ fn after_config_change_server_defers_or_else_serves_newest_routes() {
     following.answered(trio.now, trio.now, []);
     let served = following.served();
     assert!(served.withheld.is_empty());
-    let names = |zones: &SortedMap<String, Arc<Zone>>| {
+    let names = |zones: &BTreeMap<String, Arc<Zone>>| {
         zones.values().map(|zone| zone.names.clone()).collect::<Vec<_>>()
     };
     assert_eq!(names(&served.zones), names(&new.zones));

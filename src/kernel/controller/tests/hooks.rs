@@ -1,13 +1,11 @@
 //! Tests of switchover hooks, replication lag and operator interventions.
 
-use super::leases::{go, intervene, ms, secs, terms, took, until, with_agents, with_agents_of};
-use crate::kernel::ledger;
+use std::collections::BTreeSet;
 
+use super::leases::{go, intervene, ms, secs, terms, took, until, with_agents, with_agents_of};
 use super::*;
-use crate::kernel::domain::SortedSet;
-use crate::kernel::switchover::{
-    AcceptedLoss, Hook, HookProgram, Hooks, Intervention, Replication, State,
-};
+use crate::ledger;
+use crate::switchover::{AcceptedLoss, Hook, HookProgram, Hooks, Intervention, Replication, State};
 
 fn program() -> HookProgram {
     HookProgram { program: vec!["/usr/lib/biplane/hook".to_owned()], timeout: secs(1) }
@@ -356,7 +354,7 @@ fn lag_polls_beyond_concurrency_limit_wait() {
     assert_eq!((trio.lags_asked.len(), trio.lost_receipts), (limits::LAGS_AT_ONCE, 0));
     // No receipt arrives. Once the polls expire, there is room for the last group.
     trio.run(secs(4));
-    let asked: SortedSet<String> = trio.lags_asked.iter().cloned().collect();
+    let asked: BTreeSet<String> = trio.lags_asked.iter().cloned().collect();
     assert_eq!((asked.len(), trio.lags_asked.len()), (groups, groups));
 }
 

@@ -2,7 +2,7 @@
 
 use super::alarms::{alarm_of, telling, told};
 use super::*;
-use crate::kernel::ledger::AlarmKind;
+use crate::ledger::AlarmKind;
 
 fn remove_gateway(trio: &mut Trio, name: &str) -> Response {
     let name = GatewayName::new(name).expect("a good name");
@@ -76,7 +76,7 @@ fn operator_can_remove_lost_gateway_but_not_live_one() {
 fn gateway_ahead_of_log_raises_alarm_and_route_epoch() {
     let mut trio = telling(Mode::Auto);
     let own = trio.view(1).routes[&group("shop")].epoch;
-    let newer = crate::kernel::domain::Epoch { counter: own.counter + 3, ..own };
+    let newer = crate::domain::Epoch { counter: own.counter + 3, ..own };
     let now = |t: &Trio| t.view(1).routes[&group("shop")].epoch;
     for _ in 0..limits::GATEWAY_BEHIND.as_secs() - 1 {
         trio.gateway_says(1, newer);

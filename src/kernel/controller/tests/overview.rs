@@ -2,8 +2,8 @@
 //! idempotency keys.
 
 use super::*;
-use crate::kernel::domain::ServiceName;
-use crate::kernel::drill::DrillKind;
+use crate::domain::ServiceName;
+use crate::drill::DrillKind;
 
 pub(super) fn overview(trio: &Trio, at: u64, page: &GroupPage) -> Overview {
     trio.view(at).overview(trio.now, page)
@@ -57,7 +57,7 @@ fn groups_are_paged_with_troubled_ones_first() {
         let service = ServiceName::new(&format!("s{number}")).expect("a good name");
         cluster.services.insert(service.clone(), web.clone());
         let services = vec![service];
-        let like_shop = crate::kernel::ledger::Group { services, ..shop.clone() };
+        let like_shop = crate::ledger::Group { services, ..shop.clone() };
         settings::add_group(&mut cluster, &format!("g{number}"), like_shop);
     }
     let mut trio = Trio::steady_of(cluster);
@@ -104,7 +104,7 @@ fn drill_resent_with_same_key_starts_once() {
             kind: DrillKind::DryRun,
             goal_ms: None,
             stay_ms,
-            overrides: SortedSet::new(),
+            overrides: BTreeSet::new(),
             reason: String::new(),
         })
     };

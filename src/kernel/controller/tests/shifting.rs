@@ -1,8 +1,8 @@
 //! Tests of the leader's comparison of the planes in a gradual shift, based on gateway counters.
 
 use super::*;
-use crate::kernel::domain::{Epoch, Verdict};
-use crate::kernel::shift::{Shift, State, Tally, Traffic, Waits, limits as of_shifts};
+use crate::domain::{Epoch, Verdict};
+use crate::shift::{Shift, State, Tally, Traffic, Waits, limits as of_shifts};
 
 const BAKE: Duration = Duration::from_secs(10);
 
@@ -67,7 +67,7 @@ impl Trio {
             incarnation: Incarnation(1),
             groups: [(group("shop"), epoch)].into(),
             connections_failed: 0,
-            lost: SortedMap::new(),
+            lost: BTreeMap::new(),
             traffic: [(group("shop"), traffic)].into(),
         });
     }

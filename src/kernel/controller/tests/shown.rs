@@ -2,7 +2,7 @@
 //! stale state.
 
 use super::*;
-use crate::kernel::domain::Epoch;
+use crate::domain::Epoch;
 
 fn status(trio: &Trio, id: u64) -> Status {
     trio.view(id).status(trio.now)

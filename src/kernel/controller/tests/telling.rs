@@ -1,8 +1,8 @@
 //! Tests of alarm delivery, with receivers that accept, refuse or delay messages.
 
 use super::*;
-use crate::kernel::domain::NotifyName;
-use crate::kernel::ledger::{AlarmKind, Format, Notify, NotifyKind};
+use crate::domain::NotifyName;
+use crate::ledger::{AlarmKind, Format, Notify, NotifyKind};
 
 type Answer = Result<ReceiptOutcome, String>;
 

@@ -1,8 +1,8 @@
 //! Tests of delayed ruleset activation, after a set time or by an operator.
 
 use super::*;
-use crate::kernel::domain::MemberName;
-use crate::kernel::ledger::{AlarmKind, RULESET};
+use crate::domain::MemberName;
+use crate::ledger::{AlarmKind, RULESET};
 
 const NEXT: u32 = RULESET + 1;
 const WAIT: Duration = Duration::from_secs(20);
@@ -81,8 +81,8 @@ fn finishing_upgrade_requires_every_member_upgraded_or_lost() {
 #[test]
 fn new_cluster_raises_at_once_and_lasting_mixed_versions_alarm() {
     use super::fixture::{Fixture, shared};
-    use crate::kernel::controller::alarm::conditions::Conditions;
-    use crate::kernel::controller::member::peers::Peers;
+    use crate::controller::alarm::conditions::Conditions;
+    use crate::controller::member::peers::Peers;
 
     let (mut raising, mut peers) = (Raising::new(Raise::ByHand), Peers::default());
     assert!(raising.is_due(&Fixture::unconfigured(shared()).cx, &peers));

@@ -2,8 +2,8 @@
 //! or disagree.
 
 use super::*;
-use crate::kernel::domain::{Epoch, GatewayName};
-use crate::kernel::ledger::AlarmKind;
+use crate::domain::{Epoch, GatewayName};
+use crate::ledger::AlarmKind;
 
 /// Returns a trio with a long `verify_timeout`.
 fn patient(mode: Mode) -> Trio {

@@ -1,7 +1,7 @@
 //! Tests of standalone observers. With three controllers and two observers, a majority is three of
 //! five.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -10,14 +10,10 @@ use super::super::peer::PeerMessage;
 use super::super::*;
 use super::cluster::{Trio, group, plane};
 use super::settings::cluster;
-use crate::kernel::domain::{
-    HealthState, Incarnation, MemberName, ServiceName, SiteName, SortedMap, SortedSet,
-};
-use crate::kernel::ledger::{
-    Command, Evidence, Move, Observer as Configured, RequestKey, SwitchCommand,
-};
-use crate::kernel::policy::Mode;
-use crate::kernel::switchover::Kind;
+use crate::domain::{HealthState, Incarnation, MemberName, ServiceName, SiteName};
+use crate::ledger::{Command, Evidence, Move, Observer as Configured, RequestKey, SwitchCommand};
+use crate::policy::Mode;
+use crate::switchover::Kind;
 
 pub(super) const ONE: MemberId = MemberId(101);
 const TWO: MemberId = MemberId(102);
@@ -25,10 +21,10 @@ const TWO: MemberId = MemberId(102);
 /// The standalone observers and their pending inputs.
 #[derive(Default)]
 pub(super) struct Visitors {
-    machines: SortedMap<MemberId, (Observer, Moment)>,
+    machines: BTreeMap<MemberId, (Observer, Moment)>,
     told: VecDeque<(MemberId, ObserverInput)>,
     /// Observers that neither run nor receive anything.
-    asleep: SortedSet<MemberId>,
+    asleep: BTreeSet<MemberId>,
     /// The random state for network faults. If set, frames to and from observers are lost,
     /// duplicated and reordered.
     chaos: Option<u64>,
@@ -256,7 +252,7 @@ fn observer_impersonating_member_is_rejected() {
         kind: Kind::Forced,
         idempotency: None,
         accept_loss: None,
-        overrides: SortedSet::new(),
+        overrides: BTreeSet::new(),
         proposer: false,
         reason: String::new(),
     });
@@ -265,7 +261,7 @@ fn observer_impersonating_member_is_rejected() {
         incarnation: Incarnation(9),
         seq: 1,
         isolated: true,
-        states: SortedMap::new(),
+        states: BTreeMap::new(),
     };
     let raft = PeerMessage::Raft(vec![1, 2, 3]);
     let ahead = PeerMessage::Ahead { committed: 9_999, last: 1 };

@@ -1,8 +1,8 @@
 //! Tests of drills that end early because of the group's `abort` table.
 
 use super::*;
-use crate::kernel::domain::{Endpoint, ProbeKind, ProbeTarget, Verdict};
-use crate::kernel::drill::{AbortRule, Drill, DrillKind, State};
+use crate::domain::{Endpoint, ProbeKind, ProbeTarget, Verdict};
+use crate::drill::{AbortRule, Drill, DrillKind, State};
 
 const fn secs(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
@@ -19,7 +19,7 @@ fn away(rule: AbortRule) -> Trio {
         kind: DrillKind::Switch,
         goal_ms: None,
         stay_ms: 600_000,
-        overrides: SortedSet::new(),
+        overrides: BTreeSet::new(),
         reason: String::new(),
     };
     let reply = trio.ask_action(1, Action::Drill(drill));

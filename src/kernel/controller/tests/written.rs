@@ -1,6 +1,6 @@
 //! The simulated disk of these tests.
 
-use crate::kernel::consensus::{PersistBatch, Recovered};
+use crate::consensus::{PersistBatch, Recovered};
 
 /// Applies a batch to the disk, in the order of a real write.
 pub(super) fn write(disk: &mut Recovered, batch: PersistBatch) {

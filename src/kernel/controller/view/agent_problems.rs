@@ -1,11 +1,13 @@
 //! Describes problems with the agents of exclusive groups: failing checks, silence, and stops that
 //! were never confirmed.
 
+use std::collections::BTreeMap;
+
 use super::leases::{LeaseStatus, Trouble, UnreturnedStatus};
-use crate::kernel::controller::lease::heard::Listener;
-use crate::kernel::domain::{GroupName, PlaneName, Reason, SortedMap, reasons};
-use crate::kernel::lease::{GroupLease, RegisteredHolder, Registration, RegistrationState};
-use crate::kernel::ledger::{Cluster, Ledger};
+use crate::controller::lease::heard::Listener;
+use crate::domain::{GroupName, PlaneName, Reason, reasons};
+use crate::lease::{GroupLease, RegisteredHolder, Registration, RegistrationState};
+use crate::ledger::{Cluster, Ledger};
 
 impl Listener<'_> {
     /// Returns the problem of a registered agent, if any. An agent that has stopped its service
@@ -96,8 +98,8 @@ impl Listener<'_> {
     pub(crate) fn agents_in_trouble(
         &self,
         ledger: &Ledger,
-    ) -> SortedMap<String, (GroupName, Reason)> {
-        let mut all = SortedMap::new();
+    ) -> BTreeMap<String, (GroupName, Reason)> {
+        let mut all = BTreeMap::new();
         for (group, tenure) in ledger.tenures() {
             for (seat, known) in tenure.seats() {
                 let Some(trouble) = self.trouble(tenure, seat, known) else { continue };

@@ -3,10 +3,10 @@
 
 use std::time::Duration;
 
-use crate::kernel::controller::GuardStatus;
-use crate::kernel::domain::{Field, Reasons, reasons, span_words};
-use crate::kernel::policy::Hold;
-use crate::kernel::switchover::Guards;
+use crate::controller::GuardStatus;
+use crate::domain::{Field, Reasons, reasons, span_words};
+use crate::policy::Hold;
+use crate::switchover::Guards;
 
 /// Returns each condition with its value, in order of importance.
 pub(crate) fn guard_words(guards: &Guards) -> Vec<GuardStatus> {

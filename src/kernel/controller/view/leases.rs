@@ -3,18 +3,17 @@
 
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{
+use crate::domain::{
     DeviceName, Epoch, GroupName, HolderName, HostName, PlaneName, Reason, Reasons, WallTime,
     reasons, whole_ms,
 };
-use crate::kernel::lease::{
+use crate::lease::{
     Exclusive, FencedBy, GroupLease, RegisteredHolder, Registration, RegistrationState,
 };
-use crate::kernel::ledger::Cluster;
-use crate::kernel::schema::JsonSchema;
-use crate::kernel::switchover::Fencing;
+use crate::ledger::Cluster;
+use crate::switchover::Fencing;
 
 /// A problem with an agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -57,7 +56,8 @@ impl Trouble {
 }
 
 /// The lease of an exclusive group, in `GET /v1/groups/{name}`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct LeaseStatus {
     /// How a plane is kept from running the group after its lease ends: `cooperative`, `bounded` or
     /// `strong`.
@@ -81,7 +81,8 @@ pub struct LeaseStatus {
 }
 
 /// An agent that never confirmed that it had stopped.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct UnreturnedStatus {
     /// The agent's name.
     pub name: HolderName,
@@ -92,7 +93,8 @@ pub struct UnreturnedStatus {
 }
 
 /// A fence that is in place.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct FenceStatus {
     /// The plane that may not run the group any more.
     pub plane: PlaneName,
@@ -107,7 +109,8 @@ pub struct FenceStatus {
 }
 
 /// A process that is registered as a holder of the lease.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct HolderStatus {
     /// The holder's name.
     pub name: HolderName,
@@ -136,7 +139,8 @@ pub struct HolderStatus {
 
 /// One attempt to make sure that a host of the fenced plane has stopped running the group. Part of
 /// a switchover's record.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct FencingRecord {
     /// The host.
     pub host: HostName,

@@ -3,22 +3,23 @@
 //!
 //! No field counts time, so two overviews are equal unless something has happened.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
 
 use super::status::{MemberStatus, PlaneStatus, SwitchoverRecord};
 use super::waiting::{AlarmStatus, AskStatus};
-use crate::kernel::controller::compare::shown::ComparisonSummary;
-use crate::kernel::controller::drill::next::NextDrill;
-use crate::kernel::controller::paths::readiness::ReadinessSummary;
-use crate::kernel::domain::{
-    DrillId, Epoch, GatewayName, GroupName, MemberName, PlaneName, ServiceName, ShiftId, SortedMap,
-    WallTime,
+use crate::controller::compare::shown::ComparisonSummary;
+use crate::controller::drill::next::NextDrill;
+use crate::controller::paths::readiness::ReadinessSummary;
+use crate::domain::{
+    DrillId, Epoch, GatewayName, GroupName, MemberName, PlaneName, ServiceName, ShiftId, WallTime,
 };
-use crate::kernel::ledger::{LoggedEvent, Mode, RestrictionAuthor};
-use crate::kernel::schema::JsonSchema;
+use crate::ledger::{LoggedEvent, Mode, RestrictionAuthor};
 
 /// The state of the cluster on one screen.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Overview {
     /// The cluster's name.
     pub cluster: String,
@@ -54,7 +55,8 @@ pub struct Overview {
 }
 
 /// The `[goals]` of the configuration, in milliseconds from the start of a failure.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct GoalsShown {
     /// The goal for detecting the failure.
     pub detect_ms: u64,
@@ -65,7 +67,8 @@ pub struct GoalsShown {
 }
 
 /// Totals of the whole cluster.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Counts {
     /// All groups.
     pub groups: usize,
@@ -94,7 +97,8 @@ pub struct Counts {
 }
 
 /// An approval request that waits for an answer.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct OpenAsk {
     /// The request, without `left_ms`.
     pub ask: AskStatus,
@@ -105,7 +109,8 @@ pub struct OpenAsk {
 }
 
 /// How a gateway follows the routes.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct GatewayRow {
     /// The gateway's name.
     pub name: GatewayName,
@@ -117,7 +122,8 @@ pub struct GatewayRow {
 
 /// A one-line summary of a group. Fields that also appear in `GET /v1/groups/{name}` have the same
 /// meaning.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct GroupRow {
     /// The group's name.
     pub name: GroupName,
@@ -158,14 +164,15 @@ pub struct GroupRow {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub readiness: Option<ReadinessSummary>,
     /// The group's health on each plane.
-    pub health: SortedMap<PlaneName, PlaneHealth>,
+    pub health: BTreeMap<PlaneName, PlaneHealth>,
     /// The plane comparison, if its result is unusual.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub comparison: Option<ComparisonSummary>,
 }
 
 /// The critical services of a group on one plane.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct PlaneHealth {
     /// The worst of their verdicts: `down`, `degraded`, `partial`, `no-data` or `up`.
     pub verdict: String,
@@ -182,7 +189,7 @@ pub struct PlaneHealth {
 }
 
 /// Selects the groups that an overview lists.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct GroupPage {
     /// A case-insensitive substring of the group names. A group with exactly this name comes first.
@@ -193,7 +200,7 @@ pub struct GroupPage {
 }
 
 /// The sort order of groups. Ties are sorted by name.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Decode)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum GroupOrder {
     /// Groups that wait for an operator first, then unhealthy ones, moving ones, those without a

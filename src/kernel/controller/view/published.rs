@@ -1,26 +1,26 @@
 //! The state that a controller publishes. It is cheap to clone, and immutable once published.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::distance::SiteRoundTrip;
-use crate::kernel::controller::compare::learned::Learned;
-use crate::kernel::controller::gateway::shown::GatewaysShown;
-use crate::kernel::controller::lease::heard::HoldersHeard;
-use crate::kernel::controller::paths::received::PathReports;
-use crate::kernel::controller::paths::wiring::Wiring;
-use crate::kernel::controller::shift::shown::SoFar;
-use crate::kernel::controller::versions::UpgradeShown;
-use crate::kernel::domain::{
+use crate::controller::compare::learned::Learned;
+use crate::controller::gateway::shown::GatewaysShown;
+use crate::controller::lease::heard::HoldersHeard;
+use crate::controller::paths::received::PathReports;
+use crate::controller::paths::wiring::Wiring;
+use crate::controller::shift::shown::SoFar;
+use crate::controller::versions::UpgradeShown;
+use crate::domain::{
     Endpoint, Epoch, GroupName, MemberId, Moment, PlaneName, Route, ServiceName, ShiftId,
-    SortedMap, SortedSet, SwitchoverId, WallTime,
+    SwitchoverId, WallTime,
 };
-use crate::kernel::health::{Prober, Seen};
-use crate::kernel::lease::LeaseEntry;
-use crate::kernel::ledger::{Cluster, Ledger, OnSwitch, ProxyProtocol};
-use crate::kernel::schema::JsonSchema;
-use crate::kernel::zone::Zone;
+use crate::health::{Prober, Seen};
+use crate::lease::LeaseEntry;
+use crate::ledger::{Cluster, Ledger, OnSwitch, ProxyProtocol};
+use crate::zone::Zone;
 
 /// The published state of one node.
 #[derive(Clone, Debug)]
@@ -33,13 +33,13 @@ pub struct View {
     pub term: u64,
     /// The leader, if one is known.
     pub leader: Option<MemberId>,
-    /// Whether this node was in contact with a quorum and its disk kept up when it published. Used
-    /// for [`crate::kernel::zone::CutOff`], and by clients that follow this node.
+    /// Whether this node was in touch with a quorum when it published, and its disk with it: for
+    /// [`crate::zone::CutOff`], and for those who follow it.
     pub in_quorum: bool,
     /// The time since which the node has been without a quorum, if `in_quorum` is false.
     pub cut_off_since: Moment,
     /// When this process last received a message from each other member.
-    pub heard: SortedMap<MemberId, Moment>,
+    pub heard: BTreeMap<MemberId, Moment>,
     /// When this process started.
     pub started: Moment,
     /// When the view was made.
@@ -47,15 +47,15 @@ pub struct View {
     /// This node's wall clock when the view was made.
     pub wall: WallTime,
     /// Each member's clock offset and certificate expiry.
-    pub cards: Arc<SortedMap<MemberId, MemberHealth>>,
+    pub cards: Arc<BTreeMap<MemberId, MemberHealth>>,
     /// The round trips between sites.
     pub round_trips: Vec<SiteRoundTrip>,
     /// The active configuration. `None` until the first leader has logged it.
     pub cluster: Option<Arc<Cluster>>,
     /// Routes by group.
-    pub routes: Arc<SortedMap<GroupName, Route>>,
+    pub routes: Arc<BTreeMap<GroupName, Route>>,
     /// Zones by origin, ready to be served.
-    pub zones: Arc<SortedMap<String, Arc<Zone>>>,
+    pub zones: Arc<BTreeMap<String, Arc<Zone>>>,
     /// The replicated state.
     pub ledger: Arc<Ledger>,
     /// The known gateways, with the epoch that each follows per group and the time of its last
@@ -71,32 +71,32 @@ pub struct View {
     pub details: Option<Arc<ReadDetails>>,
     /// Each observer's recent check results for one group. Only filled in the response to an
     /// explain request.
-    pub seen: SortedMap<MemberId, Arc<Seen>>,
+    pub seen: BTreeMap<MemberId, Arc<Seen>>,
     /// The running members known to take no part in consensus, possibly including this node.
-    pub apart: SortedSet<MemberId>,
+    pub apart: BTreeSet<MemberId>,
     /// The applied index that each other member last reported.
-    pub applied_by: SortedMap<MemberId, u64>,
+    pub applied_by: BTreeMap<MemberId, u64>,
     /// Warnings about this node, for operators.
     pub warnings: Vec<String>,
     /// This node's view of the members' versions.
     pub upgrade: UpgradeShown,
     /// The leader's latest report of what each verification is waiting for.
-    pub awaited: Arc<SortedMap<SwitchoverId, Vec<String>>>,
+    pub awaited: Arc<BTreeMap<SwitchoverId, Vec<String>>>,
     /// This node's state of the plane comparison.
     pub learned: Arc<Learned>,
 }
 
 /// State that changes too often to be published.
-#[derive(Clone, Debug, Encode)]
+#[derive(Clone, Debug, Serialize)]
 pub struct ReadDetails {
     /// This node's health checks.
     pub prober: Prober,
     /// The gateways' counters for each shift's current step.
-    pub so_far: SortedMap<ShiftId, SoFar>,
+    pub so_far: BTreeMap<ShiftId, SoFar>,
 }
 
 /// A member's clock offset and certificate expiry, derived from its cards.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberHealth {
     /// How far the member's wall clock is ahead of this node's, according to its last card, which
     /// may have been delayed.
@@ -110,20 +110,22 @@ pub struct MemberHealth {
 }
 
 /// The routes that gateways follow: `GET /v1/routes`, and each event of `GET /v1/watch`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct RouteTable {
     /// A number that grows whenever the table changes. The same number means the same table on
     /// every node.
     pub revision: u64,
     /// The gateway routes, by name.
-    pub routes: SortedMap<ServiceName, RouteEntry>,
+    pub routes: BTreeMap<ServiceName, RouteEntry>,
     /// The leases that holders of exclusive groups follow, by group.
-    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
-    pub leases: SortedMap<GroupName, LeaseEntry>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub leases: BTreeMap<GroupName, LeaseEntry>,
 }
 
 /// One route that gateways carry.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct RouteEntry {
     /// The group that the route follows.
     pub group: GroupName,
@@ -135,7 +137,7 @@ pub struct RouteEntry {
     /// for a forced or automatic switchover.
     pub on_switch: OnSwitch,
     /// The upstream on each plane.
-    pub upstream: SortedMap<PlaneName, Endpoint>,
+    pub upstream: BTreeMap<PlaneName, Endpoint>,
     /// During a gradual shift, the percentage of users that go to the other plane.
     #[serde(default, skip_serializing_if = "is_none")]
     pub share: u8,

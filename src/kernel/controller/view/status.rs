@@ -1,26 +1,28 @@
 //! API types of `status` and `explain`. The API serves them as they are, and the command line
 //! prints them.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
 
 use super::distance::SiteRoundTrip;
 use super::leases::{FencingRecord, LeaseStatus};
-use crate::kernel::controller::compare::shown::{Advice, ComparisonSummary, GroupComparison};
-use crate::kernel::controller::drill::next::NextDrill;
-use crate::kernel::controller::paths::readiness::ReadinessSummary;
-use crate::kernel::domain::{
+use crate::controller::compare::shown::{Advice, ComparisonSummary, GroupComparison};
+use crate::controller::drill::next::NextDrill;
+use crate::controller::paths::readiness::ReadinessSummary;
+use crate::domain::{
     AskId, CheckName, DrillId, Epoch, EvacuationId, GatewayName, GroupName, HealthState,
     LedgerTime, MemberId, MemberName, PlaneName, Reasons, ServiceName, ShiftId, SiteName,
-    SortedMap, Verification, WallTime,
+    Verification, WallTime,
 };
-use crate::kernel::health::Seen;
-use crate::kernel::ledger::{GoesHome, Mode, RestrictionAuthor};
-use crate::kernel::schema::JsonSchema;
-use crate::kernel::shift::Tried;
-use crate::kernel::switchover::{Delay, Hook, KnownLag};
+use crate::health::Seen;
+use crate::ledger::{GoesHome, Mode, RestrictionAuthor};
+use crate::shift::Tried;
+use crate::switchover::{Delay, Hook, KnownLag};
 
 /// The response of `GET /v1/status`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Status {
     /// The cluster's name.
     pub cluster: String,
@@ -57,8 +59,8 @@ pub struct Status {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub round_trips: Vec<SiteRoundTrip>,
     /// The number of open alarms, by kind.
-    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
-    pub alarms: SortedMap<String, usize>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub alarms: BTreeMap<String, usize>,
     /// The number of open confirmation rounds.
     #[serde(default)]
     pub open_questions: usize,
@@ -69,7 +71,8 @@ pub struct Status {
 }
 
 /// One plane.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct PlaneStatus {
     /// The plane's name.
     pub name: PlaneName,
@@ -86,7 +89,8 @@ pub struct PlaneStatus {
 }
 
 /// One controller or standalone observer.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct MemberStatus {
     /// Raft id.
     pub id: MemberId,
@@ -123,7 +127,8 @@ pub struct MemberStatus {
 }
 
 /// One group.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct GroupStatus {
     /// The group's name.
     pub name: GroupName,
@@ -187,7 +192,8 @@ pub struct GroupStatus {
 }
 
 /// The replication lag: how far a plane's data is behind the active plane's.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct LagStatus {
     /// The plane that is behind.
     pub plane: PlaneName,
@@ -207,18 +213,20 @@ impl From<&KnownLag> for LagStatus {
 }
 
 /// One service.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct ServiceStatus {
     /// The service's name.
     pub name: ServiceName,
     /// Whether a failure of the service counts as a failure of its group.
     pub critical: bool,
     /// The service's health on each plane.
-    pub planes: SortedMap<PlaneName, ServiceOnPlane>,
+    pub planes: BTreeMap<PlaneName, ServiceOnPlane>,
 }
 
 /// One service on one plane.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct ServiceOnPlane {
     /// The quorum's verdict: `up`, `degraded`, `down`, `partial` or `no-data`.
     pub verdict: String,
@@ -227,22 +235,24 @@ pub struct ServiceOnPlane {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub since: Option<WallTime>,
     /// Each observer's report.
-    pub reports: SortedMap<MemberName, HealthState>,
+    pub reports: BTreeMap<MemberName, HealthState>,
 }
 
 /// One gateway.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct GatewayStatus {
     /// The gateway's name.
     pub name: GatewayName,
     /// The milliseconds since the gateway's last report.
     pub silent_ms: u64,
     /// The epoch that the gateway follows, by group.
-    pub groups: SortedMap<GroupName, Epoch>,
+    pub groups: BTreeMap<GroupName, Epoch>,
 }
 
 /// The full record of one switchover: `GET /v1/switchovers/{id}`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct SwitchoverRecord {
     /// The switchover's id.
     pub id: String,
@@ -266,7 +276,7 @@ pub struct SwitchoverRecord {
     /// The reason for the switchover.
     pub cause: String,
     /// The health votes that decided the switchover: observer → service → plane → state.
-    pub ballots: SortedMap<MemberName, SortedMap<ServiceName, SortedMap<PlaneName, HealthState>>>,
+    pub ballots: BTreeMap<MemberName, BTreeMap<ServiceName, BTreeMap<PlaneName, HealthState>>>,
     /// The rules and conditions under which a switchover was decided.
     #[serde(flatten)]
     pub decided: DecisionRecord,
@@ -310,7 +320,8 @@ pub struct SwitchoverRecord {
 }
 
 /// The rules and conditions under which a switchover was decided.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct DecisionRecord {
     /// The ruleset under which the switchover was decided. Absent in records of rulesets below 3,
     /// like `config_version` and `guards`.
@@ -326,7 +337,8 @@ pub struct DecisionRecord {
 }
 
 /// How a switchover hands the service over: enforcement, hooks and replication lag.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct HandoverRecord {
     /// How a plane of an exclusive group is kept from running after its lease ends, as configured
     /// at the time of the decision: `cooperative`, `bounded` or `strong`. Absent for a shared
@@ -349,7 +361,8 @@ pub struct HandoverRecord {
 }
 
 /// The impact of a switchover on users.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct ImpactRecord {
     /// The connections that gateways lost from 10 s before the switchover began until 3 s after it
     /// ended. Absent until then, and if no gateway carries the group.
@@ -369,7 +382,7 @@ pub struct ImpactRecord {
     pub advice: Option<Advice>,
     /// The failed checks on the source plane. Absent in records of rulesets below 12.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub failed_checks: Vec<crate::kernel::switchover::FailedCheck>,
+    pub failed_checks: Vec<crate::switchover::FailedCheck>,
     /// Whether users reached the new plane; absent until that is judged, and in records of rulesets
     /// below 12.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -377,7 +390,8 @@ pub struct ImpactRecord {
 }
 
 /// The result of a switchover's hook.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct HookRecord {
     /// `before`, `replication` or `after`.
     pub hook: Hook,
@@ -401,7 +415,8 @@ pub struct HookRecord {
 }
 
 /// One step of a switchover.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct StepRecord {
     /// `detected`, `decided`, `routed`, … A switchover that is done ends with `verified`,
     /// `unverified`, `broken` or `accepted`.
@@ -414,7 +429,8 @@ pub struct StepRecord {
 
 /// The response of `GET /v1/explain/{group}`: why the group is on its plane, and what would have to
 /// change for a switchover.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Explanation {
     /// The group, as in `status`.
     pub group: GroupStatus,
@@ -429,19 +445,20 @@ pub struct Explanation {
     pub question: Option<QuestionStatus>,
     /// A summary of the verdicts on the group's critical services, by plane.
     #[serde(default)]
-    pub sums: SortedMap<PlaneName, String>,
+    pub sums: BTreeMap<PlaneName, String>,
     /// Each observer's reports, vote and check results.
     #[serde(default)]
-    pub observers: SortedMap<MemberName, ObserverExplained>,
+    pub observers: BTreeMap<MemberName, ObserverExplained>,
     /// Descriptions of this node's own latest checks: service → plane → check.
-    pub probes: SortedMap<ServiceName, SortedMap<PlaneName, SortedMap<CheckName, String>>>,
+    pub probes: BTreeMap<ServiceName, BTreeMap<PlaneName, BTreeMap<CheckName, String>>>,
     /// The plane comparison, with its measurements.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub comparison: Option<GroupComparison>,
 }
 
 /// One condition (guard) for a switchover.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct GuardStatus {
     /// `source`, `target`, `drain`, `flap`, `freeze`, `dwell`, `budget`, `in-flight`, `sites`,
     /// `mode`, `rules`, `trial`.
@@ -456,7 +473,8 @@ pub struct GuardStatus {
 }
 
 /// A confirmation round, in which the observers check a group again.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct QuestionStatus {
     /// The round's id.
     pub id: String,
@@ -470,7 +488,8 @@ pub struct QuestionStatus {
 }
 
 /// One observer, in an explanation.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct ObserverExplained {
     /// The observer's site.
     pub site: SiteName,
@@ -480,10 +499,10 @@ pub struct ObserverExplained {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
     /// The observer's reports: service → plane.
-    pub reports: SortedMap<ServiceName, SortedMap<PlaneName, HealthState>>,
+    pub reports: BTreeMap<ServiceName, BTreeMap<PlaneName, HealthState>>,
     /// The observer's health vote in the open round: service → plane. Absent until it has voted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub ballot: Option<SortedMap<ServiceName, SortedMap<PlaneName, HealthState>>>,
+    pub ballot: Option<BTreeMap<ServiceName, BTreeMap<PlaneName, HealthState>>>,
     /// The observer's checks with their thresholds and latest samples: service → plane → check.
     /// Covers up to fifty services, unhealthy ones first. Absent if the observer did not respond in
     /// time, or in a stale read, which queries no observer.

@@ -1,21 +1,20 @@
 //! Renders the items that wait for an operator: approval requests and alarms.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
 
 use super::published::View;
-use crate::kernel::controller::compare::advice;
-use crate::kernel::controller::compare::shown::Advice;
-use crate::kernel::domain::{
-    AlarmId, AskId, Epoch, GroupName, LedgerTime, PlaneName, Reasons, SortedMap, SwitchoverId,
-    WallTime,
+use crate::controller::compare::advice;
+use crate::controller::compare::shown::Advice;
+use crate::domain::{
+    AlarmId, AskId, Epoch, GroupName, LedgerTime, PlaneName, Reasons, SwitchoverId, WallTime,
 };
-use crate::kernel::ledger::{
-    Alarm, AlarmKind, ApprovalRequest, AskState, Certifies, Done, Proposal,
-};
-use crate::kernel::schema::JsonSchema;
+use crate::ledger::{Alarm, AlarmKind, ApprovalRequest, AskState, Certifies, Done, Proposal};
 
 /// One approval request: `GET /v1/asks`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct AskStatus {
     /// The request's id.
     pub id: AskId,
@@ -68,7 +67,8 @@ pub struct AskStatus {
 }
 
 /// The options of a proposed switch, as in the body of `POST /v1/groups/{name}/propose`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct ProposalStatus {
     /// `planned` or `forced`.
     pub kind: String,
@@ -81,7 +81,8 @@ pub struct ProposalStatus {
 }
 
 /// An operator's statement that no host of a fenced plane runs the group any more.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct CertifiesStatus {
     /// The certifying operator.
     pub by: String,
@@ -92,7 +93,8 @@ pub struct CertifiesStatus {
 }
 
 /// One open alarm: `GET /v1/alarms`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct AlarmStatus {
     /// The alarm's id.
     pub id: AlarmId,
@@ -145,8 +147,8 @@ impl View {
     }
 
     /// Returns the number of open alarms of each kind.
-    pub fn alarms_by_kind(&self) -> SortedMap<String, usize> {
-        let mut counts = SortedMap::new();
+    pub fn alarms_by_kind(&self) -> BTreeMap<String, usize> {
+        let mut counts = BTreeMap::new();
         for alarm in self.ledger.alarms_kept().open.values() {
             *counts.entry(alarm.condition.kind.as_str().to_owned()).or_default() += 1;
         }

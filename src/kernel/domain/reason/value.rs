@@ -4,8 +4,6 @@ use std::sync::Arc;
 
 use smol_str::SmolStr;
 
-use crate::kernel::domain::sorted::Order as _;
-
 /// An optional field that any kind can carry. Catalogue entries must not declare it.
 pub(super) const DETAIL: &str = "detail";
 
@@ -52,7 +50,7 @@ impl From<String> for Reason {
 impl Reason {
     pub(super) fn of_kind(kind: SmolStr, mut fields: Vec<(SmolStr, Self)>) -> Self {
         fields.retain(|(_, value)| !value.is_empty());
-        fields.order_by(|one, other| one.0.cmp(&other.0));
+        fields.sort_by(|one, other| one.0.cmp(&other.0));
         Self(Value::Kind(Arc::new(Node { kind, fields: fields.into() })))
     }
 

@@ -1,13 +1,14 @@
 //! The inputs and outputs of the agent's state machine.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::super::entry::LeaseEntry;
 use super::super::renewal::{Answer, Renewal};
-use crate::kernel::domain::{Epoch, GroupName, Moment, PlaneName, SortedMap, SortedSet, named};
-use crate::kernel::lease::renewal::Unwell;
+use crate::domain::{Epoch, GroupName, Moment, PlaneName, named};
+use crate::lease::renewal::Unwell;
 
 /// Delay before an agent resends an unanswered request to the controllers, or retries a failed
 /// hook.
@@ -15,7 +16,7 @@ pub(super) const AGAIN: Duration = Duration::from_millis(500);
 
 named! {
     /// The purpose of a hook.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
     pub enum HookKind {
         /// Starts the service.
         Activate = "activate",
@@ -30,7 +31,7 @@ named! {
 }
 
 /// The settings of the `check` hook.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CheckRule {
     /// Time between the starts of two checks. A check that takes longer is killed and counts as
     /// failed.
@@ -40,17 +41,17 @@ pub struct CheckRule {
 }
 
 /// An input to the agent.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AgentInput {
     TimePassed,
     /// The controllers' lease table, which lists all exclusive groups.
-    Followed(SortedMap<GroupName, LeaseEntry>),
+    Followed(BTreeMap<GroupName, LeaseEntry>),
     /// The reply to `Register`.
     Registered {
         /// The groups in the request.
-        asked: SortedSet<GroupName>,
+        asked: BTreeSet<GroupName>,
         /// The groups among them that were refused.
-        refused: SortedSet<GroupName>,
+        refused: BTreeSet<GroupName>,
     },
     /// The replies to `Renew`.
     Renewed(Vec<Answer>),
@@ -58,24 +59,24 @@ pub enum AgentInput {
     StartedTold {
         /// The reported epochs. Each report was accepted or is obsolete, except for those in
         /// `unseated`.
-        told: SortedMap<GroupName, Epoch>,
+        told: BTreeMap<GroupName, Epoch>,
         /// The groups in which the agent is not registered.
-        unseated: SortedSet<GroupName>,
+        unseated: BTreeSet<GroupName>,
     },
     /// The reply to `Unwell`. Each report was accepted or is obsolete, except for those in
     /// `unseated`.
     UnwellTold {
         /// The reports that were sent.
-        told: SortedMap<GroupName, Unwell>,
+        told: BTreeMap<GroupName, Unwell>,
         /// The groups in which the agent is not registered.
-        unseated: SortedSet<GroupName>,
+        unseated: BTreeSet<GroupName>,
     },
     /// The reply to `Resign`. In each group, the resignation was accepted or the agent was not
     /// registered.
-    Resigned(SortedSet<GroupName>),
+    Resigned(BTreeSet<GroupName>),
     /// The reply to `Return`. In each group, the confirmation was accepted or the fence does not
     /// wait for the agent.
-    Returned(SortedMap<GroupName, u64>),
+    Returned(BTreeMap<GroupName, u64>),
     /// A hook has finished.
     HookEnded {
         group: GroupName,
@@ -98,18 +99,18 @@ pub enum AgentInput {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AgentOutput {
     /// Register as a holder of these groups.
-    Register(SortedSet<GroupName>),
+    Register(BTreeSet<GroupName>),
     /// Send these lease renewals.
     Renew(Vec<Renewal>),
     /// Report that these services are running.
-    Started(SortedMap<GroupName, (PlaneName, Epoch)>),
+    Started(BTreeMap<GroupName, (PlaneName, Epoch)>),
     /// Report that these services are unhealthy.
-    Unwell(SortedMap<GroupName, Unwell>),
+    Unwell(BTreeMap<GroupName, Unwell>),
     /// Confirm that the services have stopped for these fences.
-    Return(SortedMap<GroupName, u64>),
+    Return(BTreeMap<GroupName, u64>),
     /// Report that the services have stopped and the process is exiting, which also satisfies any
     /// later fence.
-    Resign(SortedSet<GroupName>),
+    Resign(BTreeSet<GroupName>),
     /// Run a hook. If it is still running at the deadline, a `Kill` follows.
     Run {
         group: GroupName,

@@ -9,7 +9,7 @@ use super::super::hold::Phase;
 use super::super::limits::STANDS_BY;
 use super::Agent;
 use super::held::Held;
-use crate::kernel::domain::{GroupName, Moment, PlaneName};
+use crate::domain::{GroupName, Moment, PlaneName};
 
 impl Agent {
     /// Returns `Ok` if the group's service is running here and healthy, or could be started here,

@@ -8,15 +8,15 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::super::entry::LeaseEntry;
 use super::super::hold::{HeldLease, Phase};
 use super::exchange::AgentOutput;
-use crate::kernel::domain::Moment;
+use crate::domain::Moment;
 
 /// The agent's view of the watchdog device.
-#[derive(Clone, Debug, Encode, Decode)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Watch {
     timeout: Duration,
     /// Whether the device's timer is running.

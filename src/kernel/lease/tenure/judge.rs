@@ -1,8 +1,8 @@
 //! Decides from the replicated state whether a renewal is granted.
 
 use super::{GroupLease, RegisteredHolder, Registration, RegistrationState};
-use crate::kernel::lease::renewal::{Refusal, Renewal};
-use crate::kernel::lease::terms::Terms;
+use crate::lease::renewal::{Refusal, Renewal};
+use crate::lease::terms::Terms;
 
 /// Maximum number of lease registrations that are searched linearly. More are looked up by key.
 const FEW: usize = 16;

@@ -1,14 +1,14 @@
 //! The lease state after a restore. The end of the log is lost, so a holder on either plane may
 //! have a lease, and the old controllers may still renew it. Only operators can rule that out.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::{Fence, GroupLease};
-use crate::kernel::domain::{Epoch, PlaneName};
-use crate::kernel::mutants::{self, Mutant};
+use crate::domain::{Epoch, PlaneName};
+use crate::mutants::{self, Mutant};
 
 /// The stage of a fence that a restore has set.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum RestoredFence {
     /// Two operators must certify that the old controllers are off. Waiting does not end this

@@ -47,14 +47,14 @@ fn remembered_predecessors_are_limited() {
     for (own, late) in [(most - 1, Err(TenureError::Again {})), (most, Ok(()))] {
         let mut tenure = GroupLease::new(plane("east"), epoch(1), terms());
         // Process 0 succeeds process 1000. Process 2000 then succeeds process 0 and others.
-        let first: SortedSet<Run> = [Run(1_000)].into();
-        let mut take = |run, after: &SortedSet<Run>| {
+        let first: BTreeSet<Run> = [Run(1_000)].into();
+        let mut take = |run, after: &BTreeSet<Run>| {
             tenure.register(seat("agent-e", run, "east"), (host("east-1"), after), 5)
         };
         assert_eq!(take(0, &first), Ok(()));
-        let others: SortedSet<Run> = (0..own).map(Run).collect();
+        let others: BTreeSet<Run> = (0..own).map(Run).collect();
         assert_eq!(take(2_000, &others), Ok(()));
-        assert_eq!(take(1_000, &SortedSet::new()), late, "{own}");
+        assert_eq!(take(1_000, &BTreeSet::new()), late, "{own}");
         assert_eq!(
             tenure.seats()[&seat("agent-e", 2_000, "east")].after.len(),
             limits::RUNS_FOLLOWED

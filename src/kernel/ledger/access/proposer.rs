@@ -5,8 +5,8 @@
 //! command. The ledger recognises a proposer by its token or, for certificates and token files, by
 //! [`SwitchCommand::proposer`].
 
-use crate::kernel::domain::{AccessRole, PrincipalName, reasons};
-use crate::kernel::ledger::{
+use crate::domain::{AccessRole, PrincipalName, reasons};
+use crate::ledger::{
     Command, Ledger, MemberCommand, PROPOSER_SINCE, RefusalReason, RequestKey, SwitchCommand,
 };
 

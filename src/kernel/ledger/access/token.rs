@@ -1,22 +1,21 @@
 //! The replicated state of access tokens.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{
-    AccessRole, GroupName, Incarnation, MemberId, PrincipalName, SortedMap, SortedSet, WallTime,
-};
-use crate::kernel::ledger::store::store;
-use crate::kernel::ledger::{Done, RefusalReason, limits};
+use crate::domain::{AccessRole, GroupName, Incarnation, MemberId, PrincipalName, WallTime};
+use crate::ledger::store::store;
+use crate::ledger::{Done, RefusalReason, limits};
 
 /// The stored record of a token. It holds a hash, never the secret.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TokenState {
     pub role: AccessRole,
     /// The groups to which the token is limited. An empty set means all groups.
-    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-    pub groups: SortedSet<GroupName>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub groups: BTreeSet<GroupName>,
     /// The SHA-256 of the token in hex. Empty if the record only revokes a name.
     pub hash: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -29,15 +28,15 @@ pub struct TokenState {
 }
 
 /// A change to a token.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum TokenChange {
     /// Creates a token. The secret stays with its creator.
     Create {
         role: AccessRole,
         /// The groups to which the token is limited. An empty set means all groups.
-        #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-        groups: SortedSet<GroupName>,
+        #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+        groups: BTreeSet<GroupName>,
         /// The SHA-256 of the token in hex.
         hash: String,
         #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -58,9 +57,9 @@ impl TokenChange {
 store! {
     /// Tokens and failed logins.
     AccessStore {
-        pub(super) tokens: Arc<SortedMap<PrincipalName, Arc<TokenState>>>,
+        pub(super) tokens: Arc<BTreeMap<PrincipalName, Arc<TokenState>>>,
         /// The incarnation and sequence number of each controller's last report of failed logins.
-        pub(super) logins: SortedMap<MemberId, (Incarnation, u64)>,
+        pub(super) logins: BTreeMap<MemberId, (Incarnation, u64)>,
     }
 }
 
@@ -89,7 +88,7 @@ impl AccessStore {
         let token = tokens.entry(name).or_insert_with(|| {
             Arc::new(TokenState {
                 role: AccessRole::Viewer,
-                groups: SortedSet::new(),
+                groups: BTreeSet::new(),
                 hash: String::new(),
                 expires: None,
                 made: done.clone(),

@@ -1,14 +1,14 @@
 //! The kinds of alarm, and which of them page an operator.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::named;
-use crate::kernel::ledger::{EVIDENCE_SINCE, INSIGHT_SINCE, RESTORE_SINCE, WATCHED_SINCE};
-use crate::kernel::schema::JsonSchema;
+use crate::domain::named;
+use crate::ledger::{EVIDENCE_SINCE, INSIGHT_SINCE, RESTORE_SINCE, WATCHED_SINCE};
 
 named! {
     /// The kind of problem that an alarm reports.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Encode, Decode, JsonSchema)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
     pub enum AlarmKind {
         /// An approval request is waiting for an operator.
         Ask = "ask",
@@ -149,7 +149,7 @@ impl AlarmKind {
             | Self::Drill
             | Self::Agent
             | Self::Standby
-            | Self::More => crate::kernel::ledger::since::ALARMS_SINCE,
+            | Self::More => crate::ledger::since::ALARMS_SINCE,
         }
     }
 }

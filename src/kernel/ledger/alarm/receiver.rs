@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use super::format::Format;
-use crate::kernel::domain::NotifyName;
-use crate::kernel::ledger::settings::cluster::{Member, Notify, NotifyKind};
+use crate::domain::NotifyName;
+use crate::ledger::settings::cluster::{Member, Notify, NotifyKind};
 
 /// Default interval at which open alarms are resent to Alertmanager, which forgets alerts that are
 /// not repeated.

@@ -1,22 +1,19 @@
 //! The open alarms, and the notifications (notices) that some receiver still lacks.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::kind::AlarmKind;
-use crate::kernel::domain::{
-    AlarmId, EventId, GroupName, NotifyName, PlaneName, Reason, SortedMap, WallTime, named,
-};
-use crate::kernel::ledger::author::{Done, shortened};
-use crate::kernel::ledger::store::store;
-use crate::kernel::ledger::{Cluster, limits};
-use crate::kernel::schema::JsonSchema;
-use crate::kernel::switchover::WorsePlane;
+use crate::domain::{AlarmId, EventId, GroupName, NotifyName, PlaneName, Reason, WallTime, named};
+use crate::ledger::author::{Done, shortened};
+use crate::ledger::store::store;
+use crate::ledger::{Cluster, limits};
+use crate::switchover::WorsePlane;
 
 /// The problem for which an alarm is raised.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Condition {
     pub kind: AlarmKind,
     /// The name of the affected group, controller, gateway or alarm kind. Together with `kind`, it
@@ -33,7 +30,7 @@ pub struct Condition {
 }
 
 /// An open alarm.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Alarm {
     pub id: AlarmId,
     #[serde(flatten)]
@@ -47,7 +44,8 @@ pub struct Alarm {
 
 named! {
     /// A change in the life of an alarm.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
     pub enum Phase {
         /// The alarm was raised.
         Raised = "raised",
@@ -59,7 +57,7 @@ named! {
 }
 
 /// A notification about a change of an alarm.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Notice {
     /// The id of the corresponding event. Receivers use it to detect duplicates.
     pub id: EventId,
@@ -71,17 +69,17 @@ pub struct Notice {
 }
 
 /// The open alarms and the undelivered notifications.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Alarms {
-    pub open: SortedMap<AlarmId, Arc<Alarm>>,
+    pub open: BTreeMap<AlarmId, Arc<Alarm>>,
     /// The notifications that some receiver still lacks, oldest first.
     pub notices: VecDeque<Arc<Notice>>,
     /// The last notification that was delivered to each receiver.
-    pub told: SortedMap<NotifyName, EventId>,
+    pub told: BTreeMap<NotifyName, EventId>,
     /// Open alarms whose notifications are suppressed, each with the `site-lost` alarm that covers
     /// it. Since ruleset 12.
-    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
-    pub covered: SortedMap<AlarmId, AlarmId>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub covered: BTreeMap<AlarmId, AlarmId>,
 }
 
 impl Alarms {
@@ -130,7 +128,7 @@ impl Alarms {
     /// Drops the oldest notification of the most frequent kind, so that no kind can displace
     /// another.
     pub(super) fn forget_a_notice(&mut self) {
-        let mut counts: SortedMap<AlarmKind, usize> = SortedMap::new();
+        let mut counts: BTreeMap<AlarmKind, usize> = BTreeMap::new();
         for notice in &self.notices {
             *counts.entry(notice.alarm.condition.kind).or_default() += 1;
         }

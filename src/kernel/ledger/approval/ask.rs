@@ -1,18 +1,18 @@
 //! Approval requests (asks) and their states.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{
-    AskId, Epoch, GroupName, LedgerTime, PlaneName, Reason, SortedMap, SwitchoverId, WallTime,
-    reasons,
+use crate::domain::{
+    AskId, Epoch, GroupName, LedgerTime, PlaneName, Reason, SwitchoverId, WallTime, reasons,
 };
-use crate::kernel::ledger::store::store;
-use crate::kernel::ledger::{Done, Proposal, SwitchCommand, limits};
+use crate::ledger::store::store;
+use crate::ledger::{Done, Proposal, SwitchCommand, limits};
 
 /// The state of an approval request.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum AskState {
     /// The request is waiting for an answer.
@@ -54,7 +54,7 @@ impl AskState {
 
 /// An operator's certification that the service has stopped on all hosts of a fenced plane. It
 /// takes effect if a second operator approves it during that fence.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Certifies {
     /// The certifying operator.
     pub by: String,
@@ -64,7 +64,7 @@ pub struct Certifies {
 }
 
 /// A request for an operator's approval.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApprovalRequest {
     pub id: AskId,
     pub group: GroupName,
@@ -112,7 +112,7 @@ impl ApprovalRequest {
 store! {
     /// The live approval requests, and the most recently closed ones.
     ApprovalStore {
-        pub(super) asks: Arc<SortedMap<AskId, Arc<ApprovalRequest>>>,
+        pub(super) asks: Arc<BTreeMap<AskId, Arc<ApprovalRequest>>>,
     }
 }
 

@@ -1,10 +1,12 @@
 //! The command that starts a drill.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::BTreeSet;
 
-use crate::kernel::domain::{GroupName, RuleName, SortedSet, WallTime};
-use crate::kernel::drill::DrillKind;
-use crate::kernel::ledger::RequestKey;
+use serde::{Deserialize, Serialize};
+
+use crate::domain::{GroupName, RuleName, WallTime};
+use crate::drill::DrillKind;
+use crate::ledger::RequestKey;
 
 /// The parameters of a drill, from an operator or from a schedule.
 #[derive(Clone, Debug)]
@@ -14,13 +16,13 @@ pub(crate) struct Wanted {
     pub(crate) group: GroupName,
     pub(crate) goal_ms: Option<u64>,
     pub(crate) stay_ms: u64,
-    pub(crate) overrides: SortedSet<RuleName>,
+    pub(crate) overrides: BTreeSet<RuleName>,
     pub(crate) reason: String,
     pub(crate) scheduled: Option<WallTime>,
 }
 
 /// An operator's request to start a drill.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DrillCommand {
     pub request: RequestKey,
     pub by: String,
@@ -32,8 +34,8 @@ pub struct DrillCommand {
     /// The time that the group stays on the other plane, in milliseconds.
     pub stay_ms: u64,
     /// Safety rules that the drill ignores. Since ruleset 7.
-    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-    pub overrides: SortedSet<RuleName>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub overrides: BTreeSet<RuleName>,
     #[serde(default)]
     pub reason: String,
 }

@@ -1,11 +1,11 @@
 //! Queries about drills for other capabilities: simulated (rehearsed) outages and the drill
 //! requirement (licence).
 
-use crate::kernel::domain::{DrillId, GroupName, WallTime};
-use crate::kernel::drill::{Drill, DrillKind, State};
-use crate::kernel::ledger::{Evidence, Ledger, MONTHS_SINCE, limits};
-use crate::kernel::mutants::{self, Mutant};
-use crate::kernel::switchover::Switchover;
+use crate::domain::{DrillId, GroupName, WallTime};
+use crate::drill::{Drill, DrillKind, State};
+use crate::ledger::{Evidence, Ledger, MONTHS_SINCE, limits};
+use crate::mutants::{self, Mutant};
+use crate::switchover::Switchover;
 
 /// Returns whether this is an outage drill in its outbound phase, in which the quorum decides to
 /// move the group.

@@ -1,18 +1,16 @@
 //! The commands and the record of an evacuation.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{
-    EvacuationId, GroupName, PlaneName, Reason, Reasons, SortedMap, SortedSet, Stamp, SwitchoverId,
-};
-use crate::kernel::ledger::RequestKey;
-use crate::kernel::ledger::store::store;
-use crate::kernel::schema::JsonSchema;
+use crate::domain::{EvacuationId, GroupName, PlaneName, Reason, Reasons, Stamp, SwitchoverId};
+use crate::ledger::RequestKey;
+use crate::ledger::store::store;
 
 /// An operator's request to move all groups off a plane.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EvacuateCommand {
     pub request: RequestKey,
     pub by: String,
@@ -25,7 +23,7 @@ pub struct EvacuateCommand {
 }
 
 /// An operator's request to stop the running evacuation from moving any more groups.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AbortEvacuationCommand {
     pub request: RequestKey,
     pub by: String,
@@ -34,7 +32,8 @@ pub struct AbortEvacuationCommand {
 }
 
 /// An evacuation, in which all groups leave a plane: `GET /v1/evacuations/{id}`.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Evacuation {
     /// The id of the evacuation.
     pub id: EvacuationId,
@@ -57,17 +56,17 @@ pub struct Evacuation {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub aborted: Option<Reason>,
     /// Groups that have not started to move.
-    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-    pub waiting: SortedSet<GroupName>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub waiting: BTreeSet<GroupName>,
     /// Groups that are moving, each with its switchover.
-    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
-    pub moving: SortedMap<GroupName, SwitchoverId>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub moving: BTreeMap<GroupName, SwitchoverId>,
     /// Groups that the other plane serves.
-    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-    pub moved: SortedSet<GroupName>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub moved: BTreeSet<GroupName>,
     /// Groups that did not move, each with the reason.
-    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
-    pub left: SortedMap<GroupName, Reason>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub left: BTreeMap<GroupName, Reason>,
     /// The structured form of the text fields.
     #[serde(default, skip_serializing_if = "Reasons::is_empty")]
     pub reasons: Reasons,
@@ -89,7 +88,7 @@ impl Evacuation {
 }
 
 /// The retained evacuations, oldest first. Only the last one can be running.
-pub type Evacuations = SortedMap<EvacuationId, Arc<Evacuation>>;
+pub type Evacuations = BTreeMap<EvacuationId, Arc<Evacuation>>;
 
 store! {
     /// The running evacuation and recent ones.

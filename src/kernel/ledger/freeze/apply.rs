@@ -1,22 +1,23 @@
 //! Applies freezes by operators and by the calendar. No automatic switchover moves a frozen group.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::placed::{CALENDAR, FreezeKey, Restriction};
-use crate::kernel::domain::{
-    FreezeName, GroupName, LedgerTime, Reason, SortedSet, SwitchoverId, WallTime, reasons, whole_ms,
+use crate::domain::{
+    FreezeName, GroupName, LedgerTime, Reason, SwitchoverId, WallTime, reasons, whole_ms,
 };
-use crate::kernel::ledger::author::OperatorChange;
-use crate::kernel::ledger::question::apply::close_questions;
-use crate::kernel::ledger::state::{Entry, Ledger};
-use crate::kernel::ledger::switchover::apply::advance_switchover;
-use crate::kernel::ledger::switchover::step::Step;
-use crate::kernel::ledger::{
+use crate::ledger::author::OperatorChange;
+use crate::ledger::question::apply::close_questions;
+use crate::ledger::state::{Entry, Ledger};
+use crate::ledger::switchover::apply::advance_switchover;
+use crate::ledger::switchover::step::Step;
+use crate::ledger::{
     ALARMS_SINCE, Applied, Cluster, EventKind, FreezeWindow, GroupState, KINDS_SINCE, MONTHS_SINCE,
     Outcome, RefusalReason, Refused,
 };
-use crate::kernel::mutants::{self, Mutant};
-use crate::kernel::switchover::{Event, Switchover};
+use crate::mutants::{self, Mutant};
+use crate::switchover::{Event, Switchover};
 
 /// Applies a freeze window that began at `at` and lasts for `left` more milliseconds. Each
 /// occurrence is applied once, so a group that an operator thaws during it stays thawed.
@@ -39,7 +40,7 @@ pub(crate) fn freeze_window(
     }
     let placed = placed_now(ledger, CALENDAR, Some(left));
     let all = window.groups.is_empty();
-    let touched: SortedSet<GroupName> = ledger
+    let touched: BTreeSet<GroupName> = ledger
         .groups()
         .iter()
         .filter(|(group, state)| {
@@ -50,7 +51,7 @@ pub(crate) fn freeze_window(
         .collect();
     let reason = frozen_for(name);
     let named =
-        if touched.len() == ledger.groups().len() { SortedSet::new() } else { touched.clone() };
+        if touched.len() == ledger.groups().len() { BTreeSet::new() } else { touched.clone() };
     if touched.is_empty() {
         return;
     }
@@ -121,7 +122,7 @@ pub(crate) fn freeze(
     ledger: &mut Ledger,
     entry: &mut Entry,
     by: String,
-    named: SortedSet<GroupName>,
+    named: BTreeSet<GroupName>,
     wish: OperatorChange,
     abort: bool,
 ) -> Outcome {
@@ -136,7 +137,7 @@ pub(crate) fn freeze(
     tell_frozen(ledger, entry, &named, on, &by, &reason);
     let known = ledger.ruleset() >= ALARMS_SINCE;
     let placed = (on && known).then(|| placed_now(ledger, &by, for_ms));
-    let touched: SortedSet<GroupName> =
+    let touched: BTreeSet<GroupName> =
         if named.is_empty() { ledger.groups().keys().cloned().collect() } else { named };
     let reason = on.then_some(reason);
     // The longer of two freezes wins. To end it sooner, an operator must thaw the group.
@@ -164,7 +165,7 @@ pub(crate) fn freeze(
 fn turn_back(
     ledger: &mut Ledger,
     entry: &mut Entry,
-    groups: &SortedSet<GroupName>,
+    groups: &BTreeSet<GroupName>,
     by: &str,
     all: bool,
 ) {
@@ -193,7 +194,7 @@ fn turn_back(
 fn tell_frozen(
     ledger: &mut Ledger,
     entry: &mut Entry,
-    named: &SortedSet<GroupName>,
+    named: &BTreeSet<GroupName>,
     on: bool,
     by: &str,
     reason: &Reason,
@@ -238,11 +239,11 @@ pub(crate) fn thaw_the_expired(ledger: &mut Ledger, entry: &mut Entry) {
 
 /// Closes the confirmation rounds of thawed groups, so that health votes from during the freeze
 /// decide nothing.
-fn forget_ballots_about(ledger: &mut Ledger, entry: &mut Entry, thawed: &SortedSet<GroupName>) {
+fn forget_ballots_about(ledger: &mut Ledger, entry: &mut Entry, thawed: &BTreeSet<GroupName>) {
     if ledger.ruleset() < ALARMS_SINCE {
         return;
     }
-    let asked: SortedSet<_> = thawed
+    let asked: BTreeSet<_> = thawed
         .iter()
         .filter_map(|group| ledger.groups().get(group).and_then(|state| state.question))
         .collect();

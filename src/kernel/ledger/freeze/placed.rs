@@ -1,16 +1,17 @@
 //! The author and expiry of a freeze or a drain, and the store that holds them.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::BTreeMap;
 
-use crate::kernel::domain::{FreezeName, LedgerTime, PlaneName, Reason, SortedMap, WallTime};
-use crate::kernel::ledger::store::store;
-use crate::kernel::schema::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::domain::{FreezeName, LedgerTime, PlaneName, Reason, WallTime};
+use crate::ledger::store::store;
 
 /// The author that `status` shows for a freeze by a freeze window.
 pub const CALENDAR: &str = "calendar";
 
 /// The author and duration of a freeze or a drain.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Restriction {
     pub by: String,
     /// The start time, on the leader's wall clock.
@@ -25,8 +26,9 @@ pub struct Restriction {
 }
 
 /// The author and duration of a freeze or a plane exclusion (drain).
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
-#[schemars(rename = "PlacedBy")]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", schemars(rename = "PlacedBy"))]
 pub struct RestrictionAuthor {
     /// The author.
     pub by: String,
@@ -47,11 +49,11 @@ store! {
     /// Freeze windows and drains. The freeze of a group is part of its `GroupState`.
     FreezeStore {
         /// The last handled start of each freeze window.
-        pub(super) freeze_windows: SortedMap<FreezeName, WallTime>,
+        pub(super) freeze_windows: BTreeMap<FreezeName, WallTime>,
         /// The author and expiry of each plane's drain.
-        pub(super) drains: SortedMap<PlaneName, Restriction>,
+        pub(super) drains: BTreeMap<PlaneName, Restriction>,
         /// The reason for each plane's drain.
-        pub(super) drained: SortedMap<PlaneName, Reason>,
+        pub(super) drained: BTreeMap<PlaneName, Reason>,
     }
 }
 

@@ -1,17 +1,16 @@
 //! Evaluates safety rules against the current location of each group. This module only reads the
 //! ledger.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::kernel::domain::{
-    GroupName, PlaneName, Reason, RuleName, ServiceName, SortedMap, SortedSet,
-};
-use crate::kernel::health::Verdict;
-use crate::kernel::ledger::question::verdicts::verdicts;
-use crate::kernel::ledger::{Ledger, RefusalReason};
-use crate::kernel::mutants::{self, Mutant};
-use crate::kernel::policy::{Going, Presence};
-use crate::kernel::switchover::{State, Switchover};
+use crate::domain::{GroupName, PlaneName, Reason, RuleName, ServiceName};
+use crate::health::Verdict;
+use crate::ledger::question::verdicts::verdicts;
+use crate::ledger::{Ledger, RefusalReason};
+use crate::mutants::{self, Mutant};
+use crate::policy::{Going, Presence};
+use crate::switchover::{State, Switchover};
 
 /// Returns the rules that moving the group to `to` would break, each with an explanation. `out` is
 /// whether the group has failed on its active plane.
@@ -43,7 +42,7 @@ pub fn rules_against<'a>(
 /// name.
 pub(crate) fn known_rules(
     ledger: &Ledger,
-    named: &SortedSet<RuleName>,
+    named: &BTreeSet<RuleName>,
 ) -> Result<(), RefusalReason> {
     let rules = ledger.config().map(|config| &config.rules);
     let known = |rule: &&RuleName| rules.is_some_and(|rules| rules.contains_key(*rule));
@@ -52,8 +51,8 @@ pub(crate) fn known_rules(
 }
 
 /// Returns the shared dependencies that are down, each with the groups whose failover it blocks.
-pub fn shared_down(ledger: &Ledger) -> SortedMap<&ServiceName, SortedSet<&GroupName>> {
-    let mut down: SortedMap<_, SortedSet<_>> = SortedMap::new();
+pub fn shared_down(ledger: &Ledger) -> BTreeMap<&ServiceName, BTreeSet<&GroupName>> {
+    let mut down: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
     for (group, settings) in ledger.settings.config().iter().flat_map(|config| &config.groups) {
         for service in &settings.shared {
             let known = down.contains_key(service);
@@ -80,7 +79,7 @@ pub(crate) fn goes_before<'a>(
     ledger: &'a Ledger,
     group: &GroupName,
     to: &PlaneName,
-) -> SortedSet<&'a GroupName> {
+) -> BTreeSet<&'a GroupName> {
     let rules = ledger.settings.config().iter().flat_map(|config| config.rules.values());
     rules.filter_map(|rule| rule.before(group, to)).flatten().collect()
 }
@@ -94,9 +93,9 @@ pub(crate) fn gives_way(ledger: &Ledger, group: &GroupName, to: &PlaneName) -> b
 /// Returns whether ordering rules connect the two groups, directly or through other groups.
 pub fn depend(ledger: &Ledger, one: &GroupName, other: &GroupName) -> bool {
     let rules = ledger.settings.config().iter().flat_map(|config| config.rules.values());
-    let mut ties: Vec<SortedSet<&GroupName>> =
+    let mut ties: Vec<BTreeSet<&GroupName>> =
         rules.filter_map(|rule| Some(rule.of.iter().chain(rule.first()?).collect())).collect();
-    let mut tree = SortedSet::from([one]);
+    let mut tree = BTreeSet::from([one]);
     while let Some(tied) = ties.iter().position(|tie| !tie.is_disjoint(&tree)) {
         tree.extend(ties.swap_remove(tied));
     }

@@ -1,8 +1,8 @@
 //! Captures the current state of each condition (guard) of a group.
 
-use crate::kernel::domain::{GroupName, whole_ms};
-use crate::kernel::ledger::{Evidence, Ledger};
-use crate::kernel::switchover::Guards;
+use crate::domain::{GroupName, whole_ms};
+use crate::ledger::{Evidence, Ledger};
+use crate::switchover::Guards;
 
 /// Returns the group's conditions, from replicated state alone, or `None` if the group is unknown.
 pub fn guards_of(ledger: &Ledger, group: &GroupName, evidence: Evidence) -> Option<Guards> {

@@ -1,22 +1,22 @@
 //! Applies the confirmations that hosts are cut off. They come from fencing devices, whose requests
 //! are logged before they are sent, or from the certification of two operators.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use super::fence::change_lease;
-use crate::kernel::domain::{
-    AskId, DeviceName, Field, GroupName, HostName, PlaneName, Reason, SortedMap, SortedSet, reasons,
-};
-use crate::kernel::lease::{Asked, FencedBy, GroupLease};
-use crate::kernel::ledger::approval::apply::{end_ask, forget_old_asks, insert_ask};
-use crate::kernel::ledger::author::{Done, shortened};
-use crate::kernel::ledger::state::{Entry, Ledger};
-use crate::kernel::ledger::{
+use crate::domain::{AskId, DeviceName, Field, GroupName, HostName, PlaneName, Reason, reasons};
+use crate::lease::{Asked, FencedBy, GroupLease};
+use crate::ledger::approval::apply::{end_ask, forget_old_asks, insert_ask};
+use crate::ledger::author::{Done, shortened};
+use crate::ledger::state::{Entry, Ledger};
+use crate::ledger::{
     Applied, ApprovalRequest, AskState, Certifies, EventKind, Outcome, RefusalReason, Refused,
 };
-use crate::kernel::policy::ASK_EXPIRES;
-use crate::kernel::switchover::Fencing;
+use crate::policy::ASK_EXPIRES;
+use crate::switchover::Fencing;
 
 /// The log index of each group's fence.
-pub(crate) type Fences = SortedMap<GroupName, u64>;
+pub(crate) type Fences = BTreeMap<GroupName, u64>;
 
 /// The response of a fencing device, or the reason for its failure.
 #[derive(Debug)]
@@ -161,7 +161,7 @@ pub(crate) fn approve_certificate(
     if *by == done.by {
         return Outcome::Refused(RefusalReason::SamePerson(ask.id));
     }
-    let mut hosts = SortedSet::new();
+    let mut hosts = BTreeSet::new();
     let index = entry.index;
     let restored = ledger.last_tenure(&ask.group).is_some_and(GroupLease::awaits_certificate);
     let certified = |tenure: &mut GroupLease| {

@@ -3,11 +3,11 @@
 //! before its active plane gets a lease.
 
 use super::fence::fence_group;
-use crate::kernel::domain::{GroupName, Reason, reasons};
-use crate::kernel::ledger::state::{Entry, Ledger};
-use crate::kernel::ledger::switchover::apply::{begin_switchover, new_switchover};
-use crate::kernel::ledger::{Cluster, KINDS_SINCE, Move, RefusalReason};
-use crate::kernel::switchover::{AcceptedLoss, Kind, State, forced_skips};
+use crate::domain::{GroupName, Reason, reasons};
+use crate::ledger::state::{Entry, Ledger};
+use crate::ledger::switchover::apply::{begin_switchover, new_switchover};
+use crate::ledger::{Cluster, KINDS_SINCE, Move, RefusalReason};
+use crate::switchover::{AcceptedLoss, Kind, State, forced_skips};
 
 /// Returns the refusal of a new configuration that is unsafe for the groups' leases or operations
 /// in progress.

@@ -1,17 +1,18 @@
 //! The store of leases.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::proof::AllUnreturned;
-use crate::kernel::domain::{GroupName, HolderName, HostName, SortedMap};
-use crate::kernel::lease::GroupLease;
-use crate::kernel::ledger::store::store;
+use crate::domain::{GroupName, HolderName, HostName};
+use crate::lease::GroupLease;
+use crate::ledger::store::store;
 
 store! {
     /// The leases of exclusive groups.
     LeaseStore {
         /// This includes removed groups whose service may still be running.
-        pub(super) tenures: Arc<SortedMap<GroupName, Arc<GroupLease>>>,
+        pub(super) tenures: Arc<BTreeMap<GroupName, Arc<GroupLease>>>,
         /// The agents that never confirmed that they had stopped.
         pub(super) unreturned: Arc<AllUnreturned>,
     }

@@ -2,16 +2,13 @@
 //! activated. A live agent has stopped its service by then. If the agent was killed or hung, the
 //! service may still be running.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::proof::{FenceProof, Unreturned};
-use crate::kernel::domain::{
-    Epoch, GroupName, HolderName, HostName, PlaneName, Reason, SortedMap, SortedSet, reasons,
-};
-use crate::kernel::lease::{
-    GroupLease, Holder, Proof, RegisteredHolder, Registration, RegistrationState,
-};
-use crate::kernel::ledger::{DRILLS_SINCE, Ledger, limits};
+use crate::domain::{Epoch, GroupName, HolderName, HostName, PlaneName, Reason, reasons};
+use crate::lease::{GroupLease, Holder, Proof, RegisteredHolder, Registration, RegistrationState};
+use crate::ledger::{DRILLS_SINCE, Ledger, limits};
 
 /// Returns the agents whose service may still be running, if the fence is completed only by
 /// waiting.
@@ -81,12 +78,12 @@ pub(crate) fn note_silent(
     }
     let all = Arc::make_mut(&mut ledger.leases.unreturned);
     for (name, host) in who {
-        let full = all.values().map(SortedMap::len).sum::<usize>() >= limits::UNRETURNED_KEPT;
+        let full = all.values().map(BTreeMap::len).sum::<usize>() >= limits::UNRETURNED_KEPT;
         let known = all.get(&host).is_some_and(|here| here.contains_key(&name));
         if full && !known {
             continue;
         }
-        let new = || Unreturned { plane: plane.clone(), groups: SortedSet::new() };
+        let new = || Unreturned { plane: plane.clone(), groups: BTreeSet::new() };
         let left = all.entry(host).or_default().entry(name).or_insert_with(new);
         left.plane = plane.clone();
         left.groups.insert(group.clone());

@@ -1,13 +1,13 @@
 //! Commands that replace a controller or change its address.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::MemberId;
-use crate::kernel::ledger::RequestKey;
-use crate::kernel::ledger::settings::cluster::Cluster;
+use crate::domain::MemberId;
+use crate::ledger::RequestKey;
+use crate::ledger::settings::cluster::Cluster;
 
 /// A command about controllers. Since ruleset 9.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MemberCommand {
     /// An operator's request.
@@ -25,7 +25,7 @@ pub enum MemberCommand {
 }
 
 /// The change of controllers that an operator requests.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MemberWish {
     /// Replace the controller that the file lacks with the one that it adds.
@@ -52,7 +52,7 @@ pub enum MemberWish {
 }
 
 /// A cluster file that differs from the active one in one controller.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewFile {
     /// The configuration version on which the author based the change.
     pub base: u64,
@@ -63,7 +63,7 @@ pub struct NewFile {
 }
 
 /// A step of a replacement that changes Raft's membership.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Transition {
     /// The new controller becomes a learner.

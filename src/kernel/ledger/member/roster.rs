@@ -1,8 +1,8 @@
 //! Determines which controllers a process talks to, and at which addresses.
 
-use crate::kernel::domain::MemberId;
-use crate::kernel::ledger::Ledger;
-use crate::kernel::ledger::settings::cluster::{Cluster, Member};
+use crate::domain::MemberId;
+use crate::ledger::Ledger;
+use crate::ledger::settings::cluster::{Cluster, Member};
 
 /// One process's view of the controllers. The log determines who they are. The process's own
 /// cluster file gives their addresses, unless it lacks the controller or the controller was moved.

@@ -1,21 +1,20 @@
 //! The state of a controller's replacement in progress, and the controllers that have left.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::consensus::Membership;
-use crate::kernel::domain::{
-    MemberId, MemberName, Reason, SortedMap, SortedSet, WallTime, named, reasons,
-};
-use crate::kernel::ledger::limits;
-use crate::kernel::ledger::settings::cluster::{Cluster, Member};
-use crate::kernel::ledger::store::store;
-use crate::kernel::schema::JsonSchema;
+use crate::consensus::Membership;
+use crate::domain::{MemberId, MemberName, Reason, WallTime, named, reasons};
+use crate::ledger::limits;
+use crate::ledger::settings::cluster::{Cluster, Member};
+use crate::ledger::store::store;
 
 named! {
     /// The stage of a controller's replacement.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
     pub enum ReplacementStep {
         /// The new controller may connect, but takes no part in the cluster yet.
         Planned = "planned",
@@ -30,7 +29,7 @@ named! {
 }
 
 /// The replacement of one controller by another.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Replacement {
     /// The log index of the request.
     pub plan: u64,
@@ -55,7 +54,8 @@ pub struct Replacement {
 }
 
 /// A controller that was replaced, or whose admission was cancelled. Its id is never reused.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Retired {
     /// The name of the controller.
     pub name: MemberName,
@@ -67,7 +67,7 @@ pub struct Retired {
 }
 
 /// The ledger's state about controllers, apart from the configuration.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Members {
     /// The highest id that a replacement has used, or 0 before the first replacement.
     pub(super) highest_id: u64,
@@ -75,10 +75,10 @@ pub struct Members {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub change: Option<Replacement>,
     /// The last [`limits::RETIRED_KEPT`] controllers that left.
-    pub retired: SortedMap<MemberId, Retired>,
+    pub retired: BTreeMap<MemberId, Retired>,
     /// Controllers whose address was changed. The log's addresses for them override those in any
     /// cluster file.
-    pub moved: SortedSet<MemberId>,
+    pub moved: BTreeSet<MemberId>,
 }
 
 impl Members {

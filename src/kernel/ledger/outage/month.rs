@@ -1,16 +1,17 @@
 //! The outage statistics of a month, and the downtime that is still being counted.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::state::{Faults, Outages};
-use crate::kernel::domain::{PlaneName, SortedMap, Stamp};
-use crate::kernel::ledger::store::store;
-use crate::kernel::schema::JsonSchema;
+use crate::domain::{PlaneName, Stamp};
+use crate::ledger::store::store;
 
 /// The outage statistics of one month: `GET /v1/months`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Month {
     /// The number of times that a group's active plane failed, whether or not the group moved.
     pub outages: u64,
@@ -34,7 +35,7 @@ pub struct Month {
 }
 
 /// The downtime of a group that is still being counted. Since ruleset 11.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Downtime {
     /// The time at which the users' current outage was detected.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -57,7 +58,7 @@ impl Downtime {
 }
 
 /// A plane that failed for a group and has not recovered yet.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct FailedPlane {
     pub(super) plane: PlaneName,
     pub(super) detected: Stamp,
@@ -66,7 +67,7 @@ pub(super) struct FailedPlane {
 }
 
 /// Statistics by month, with keys such as `2026-12`.
-pub type Months = SortedMap<String, Month>;
+pub type Months = BTreeMap<String, Month>;
 
 store! {
     /// The monthly statistics, the outage records, and the current errors of failed checks.

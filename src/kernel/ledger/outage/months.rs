@@ -9,9 +9,9 @@ use super::downtime::{begin_downtime, end_downtime};
 use super::month::OutageKey;
 use super::records::{close_record, open_record};
 use super::times::{after_fault, month_of, seen_within_ms};
-use crate::kernel::domain::{GroupName, Stamp};
-use crate::kernel::ledger::{Ledger, MONTHS_SINCE, limits};
-use crate::kernel::switchover::Switchover;
+use crate::domain::{GroupName, Stamp};
+use crate::ledger::{Ledger, MONTHS_SINCE, limits};
+use crate::switchover::Switchover;
 
 /// Starts an outage because the group's active plane has failed, whether or not the group can move.
 /// It remains one outage until the users are served, however many attempts that takes.

@@ -1,23 +1,25 @@
 //! Updates each group after an entry is applied: since when its active plane has failed, and
 //! whether its preferred plane is healthy.
 
+use std::collections::BTreeSet;
+
 use super::downtime::look_at_failed_plane;
 use super::month::OutageKey;
 use super::months::{begin_outage, end_outage, first_seen};
 use super::records::{add_failed_checks, close_removed};
-use crate::kernel::domain::{GroupName, HealthState, ServiceName, SortedSet, Stamp};
-use crate::kernel::ledger::state::{Entry, Ledger};
-use crate::kernel::ledger::switchover::delay::begin_delays;
-use crate::kernel::ledger::switchover::failback::look_home;
-use crate::kernel::ledger::{Applied, Evidence, INSIGHT_SINCE, KINDS_SINCE, MONTHS_SINCE};
-use crate::kernel::switchover::State;
+use crate::domain::{GroupName, HealthState, ServiceName, Stamp};
+use crate::ledger::state::{Entry, Ledger};
+use crate::ledger::switchover::delay::begin_delays;
+use crate::ledger::switchover::failback::look_home;
+use crate::ledger::{Applied, Evidence, INSIGHT_SINCE, KINDS_SINCE, MONTHS_SINCE};
+use crate::switchover::State;
 
 /// Re-evaluates the groups whose reports, route or switchover this entry changed.
 pub(crate) fn look_at_planes(ledger: &mut Ledger, entry: &Entry) {
     if ledger.ruleset() < KINDS_SINCE {
         return;
     }
-    let (mut groups, mut all) = (SortedSet::new(), false);
+    let (mut groups, mut all) = (BTreeSet::new(), false);
     for applied in &entry.applied {
         match applied {
             Applied::Reported(_, services) => {

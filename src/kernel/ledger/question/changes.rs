@@ -1,16 +1,15 @@
 //! Records when each verdict last changed, and emits events for the changes.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::state::Standing;
 use super::verdicts::verdicts;
-use crate::kernel::domain::{
-    PlaneName, ServiceName, SortedMap, SortedSet, WallTime, reasons, whole_ms,
-};
-use crate::kernel::health::Verdict;
-use crate::kernel::ledger::state::{Entry, Ledger};
-use crate::kernel::ledger::{Applied, EventKind, Evidence, HEALTH_SINCE, failed_checks_of, limits};
-use crate::kernel::switchover::FailedCheck;
+use crate::domain::{PlaneName, ServiceName, WallTime, reasons, whole_ms};
+use crate::health::Verdict;
+use crate::ledger::state::{Entry, Ledger};
+use crate::ledger::{Applied, EventKind, Evidence, HEALTH_SINCE, failed_checks_of, limits};
+use crate::switchover::FailedCheck;
 
 /// The default for a service without a recorded verdict.
 const UNSEEN: Standing = Standing { is: Verdict::NoData, since: None, changes: 0 };
@@ -37,7 +36,7 @@ pub(crate) fn note_verdicts(ledger: &mut Ledger, entry: &mut Entry, ruleset: u32
     let raised = ruleset < HEALTH_SINCE;
     let affects_all =
         |it| matches!(it, &(Applied::Lost(_) | Applied::Configured | Applied::Members));
-    let services: SortedSet<&ServiceName> = if raised || entry.applied.iter().any(affects_all) {
+    let services: BTreeSet<&ServiceName> = if raised || entry.applied.iter().any(affects_all) {
         if ledger.votes.standing.keys().any(|name| !config.services.contains_key(name)) {
             let standing = Arc::make_mut(&mut ledger.votes.standing);
             standing.retain(|name, _| config.services.contains_key(name));
@@ -105,7 +104,7 @@ fn tell_one(ledger: &mut Ledger, entry: &mut Entry, planes: [&PlaneName; 2], cha
 /// Emits one event per plane and verdict, so that a failing plane cannot push all other events out
 /// of the event log.
 fn tell_many(ledger: &mut Ledger, entry: &mut Entry, planes: [&PlaneName; 2], changes: &[Change]) {
-    let mut alike: SortedMap<(usize, Verdict), Vec<&Change>> = SortedMap::new();
+    let mut alike: BTreeMap<(usize, Verdict), Vec<&Change>> = BTreeMap::new();
     for change in changes {
         alike.entry((change.plane, change.now.is)).or_default().push(change);
     }

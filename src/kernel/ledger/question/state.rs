@@ -1,20 +1,21 @@
 //! The stored forms of reports, confirmation rounds (questions) and health votes (ballots).
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{
-    GroupName, Incarnation, LedgerTime, MemberId, QuestionId, Reason, ServiceName, SortedMap,
-    SortedSet, StatePair, WallTime,
+use crate::domain::{
+    GroupName, Incarnation, LedgerTime, MemberId, QuestionId, Reason, ServiceName, StatePair,
+    WallTime,
 };
-use crate::kernel::health::{Service, Verdict};
-use crate::kernel::ledger::store::store;
-use crate::kernel::ledger::{Cluster, limits};
-use crate::kernel::mutants::{self, Mutant};
+use crate::health::{Service, Verdict};
+use crate::ledger::store::store;
+use crate::ledger::{Cluster, limits};
+use crate::mutants::{self, Mutant};
 
 /// The replicated state of one observer.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ObserverState {
     /// The incarnation of the observer's process.
     pub incarnation: Incarnation,
@@ -25,11 +26,11 @@ pub struct ObserverState {
     /// Whether the observer cannot reach other sites.
     pub isolated: bool,
     /// The reported state of each service.
-    pub states: Arc<SortedMap<ServiceName, StatePair>>,
+    pub states: Arc<BTreeMap<ServiceName, StatePair>>,
 }
 
 /// One observer's health vote in one confirmation round.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ballot {
     /// The incarnation of the observer's process.
     pub incarnation: Incarnation,
@@ -38,13 +39,13 @@ pub struct Ballot {
     /// Whether the observer cannot reach other sites.
     pub isolated: bool,
     /// The observer's vote on each service.
-    pub states: SortedMap<ServiceName, StatePair>,
+    pub states: BTreeMap<ServiceName, StatePair>,
 }
 
 /// A confirmation round and its health votes.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Question {
-    pub groups: Arc<SortedSet<GroupName>>,
+    pub groups: Arc<BTreeSet<GroupName>>,
     /// The configuration version that the round refers to.
     pub config: u64,
     /// The time at which the round was opened.
@@ -59,11 +60,11 @@ pub struct Question {
     /// Whether the round still accepts votes.
     pub open: bool,
     /// The health votes, by observer.
-    pub ballots: SortedMap<MemberId, Arc<Ballot>>,
+    pub ballots: BTreeMap<MemberId, Arc<Ballot>>,
 }
 
 /// The recorded verdict of one service on one plane.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Standing {
     pub(super) is: Verdict,
     /// The time of the last change. `None` if that was before the ruleset that records it.
@@ -76,12 +77,12 @@ pub(crate) struct Standing {
 store! {
     /// The observers' reports and health votes.
     VoteStore {
-        pub(super) observers: SortedMap<MemberId, ObserverState>,
+        pub(super) observers: BTreeMap<MemberId, ObserverState>,
         /// The times at which each service went down, by plane.
-        pub(super) flaps: Arc<SortedMap<ServiceName, [Vec<LedgerTime>; 2]>>,
+        pub(super) flaps: Arc<BTreeMap<ServiceName, [Vec<LedgerTime>; 2]>>,
         /// The verdicts of each service that has had one, for each plane. Since ruleset 10.
-        pub(super) standing: Arc<SortedMap<ServiceName, [Standing; 2]>>,
-        pub(super) questions: Arc<SortedMap<QuestionId, Arc<Question>>>,
+        pub(super) standing: Arc<BTreeMap<ServiceName, [Standing; 2]>>,
+        pub(super) questions: Arc<BTreeMap<QuestionId, Arc<Question>>>,
         /// The open confirmation rounds, oldest first. Derived from `questions`.
         pub(super) open: Vec<QuestionId>,
     }
@@ -147,7 +148,7 @@ impl VoteStore {
             let both = old.services.get(name).zip(new.services.get(name));
             both.is_some_and(|(old, new)| seen(old) == seen(new))
         };
-        let others: SortedSet<ServiceName> =
+        let others: BTreeSet<ServiceName> =
             old.services.keys().filter(|name| !same(name)).cloned().collect();
         if others.is_empty() {
             return;

@@ -1,14 +1,14 @@
 //! The entry that records a restore in the audit log.
 
-use biplane_wire::{Decode, Encode, json};
+use serde::{Deserialize, Serialize};
 
 use super::record::Restored;
-use crate::kernel::domain::{LedgerTime, MemberId, WallTime, read_json};
-use crate::kernel::ledger::FORMAT;
+use crate::domain::{LedgerTime, MemberId, WallTime, read_json};
+use crate::ledger::FORMAT;
 
 /// A line of the audit log, shaped like a log entry with one command. No controller proposes or
 /// applies it.
-#[derive(Encode, Decode)]
+#[derive(Serialize, Deserialize)]
 struct AuditEntry {
     format: u32,
     at: LedgerTime,
@@ -17,7 +17,7 @@ struct AuditEntry {
     commands: [Line; 1],
 }
 
-#[derive(Encode, Decode)]
+#[derive(Serialize, Deserialize)]
 struct Line {
     restored: Restored,
 }
@@ -27,7 +27,7 @@ impl Restored {
     pub(super) fn audit_entry(&self, at: LedgerTime) -> Vec<u8> {
         let commands = [Line { restored: self.clone() }];
         let entry = AuditEntry { format: FORMAT, at, wall: self.at, by: MemberId(0), commands };
-        json::to_vec(&entry).expect("the record has only text and number keys: all JSON")
+        serde_json::to_vec(&entry).expect("the record has only text and number keys: all JSON")
     }
 
     /// Returns the restore that an audit log entry records, if any.

@@ -1,16 +1,16 @@
 //! The record of a restore in the replicated state.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::BTreeMap;
 
-use crate::kernel::domain::{
-    GroupName, Lineage, MemberId, MemberName, PlaneName, SortedMap, WallTime,
-};
+use serde::{Deserialize, Serialize};
+
+use crate::domain::{GroupName, Lineage, MemberId, MemberName, PlaneName, WallTime};
 
 /// The subject of the alarm that asks an operator to check the tokens after a restore.
 pub const TOKENS_RESTORED: &str = "tokens";
 
 /// The record of one restore.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Restored {
     /// The lineage that the restore began.
     pub lineage: Lineage,
@@ -25,7 +25,7 @@ pub struct Restored {
     pub by: String,
     pub reason: String,
     /// The groups whose active plane differs from the one in the backup.
-    pub routes: SortedMap<GroupName, PlaneName>,
+    pub routes: BTreeMap<GroupName, PlaneName>,
     /// The controllers in the backup. Older records refer to them by these ids.
-    pub members: SortedMap<MemberId, MemberName>,
+    pub members: BTreeMap<MemberId, MemberName>,
 }

@@ -1,31 +1,30 @@
 //! The validated cluster file: the settings that all controllers share through the log.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::comparison::ComparisonSettings;
-use crate::kernel::domain::{
+use crate::domain::{
     Address, DeviceName, Endpoint, FreezeName, GroupName, HostName, MemberId, MemberName,
-    NotifyName, PlaneName, ProbeKind, Quorum, RuleName, ServiceName, SiteName, SortedMap,
-    SortedSet, named,
+    NotifyName, PlaneName, ProbeKind, Quorum, RuleName, ServiceName, SiteName, named,
 };
-use crate::kernel::drill::{AbortRule, RegularDrill};
-use crate::kernel::health::Service;
-use crate::kernel::lease::Exclusive;
-use crate::kernel::ledger::alarm::format::Format;
-use crate::kernel::ledger::since::{
+use crate::drill::{AbortRule, RegularDrill};
+use crate::health::Service;
+use crate::lease::Exclusive;
+use crate::ledger::alarm::format::Format;
+use crate::ledger::since::{
     ALARMS_SINCE, DRILLS_SINCE, EVIDENCE_SINCE, INSIGHT_SINCE, KINDS_SINCE, LEASES_SINCE,
     MONTHS_SINCE, WATCHED_SINCE, WITNESS_SINCE,
 };
-use crate::kernel::policy::{ASK_EXPIRES, OutWhen, Policy, Rule};
-use crate::kernel::schedule::Written;
-use crate::kernel::schema::JsonSchema;
-use crate::kernel::switchover::Hooks;
-use crate::kernel::zone::ZoneSettings;
+use crate::policy::{ASK_EXPIRES, OutWhen, Policy, Rule};
+use crate::schedule::Written;
+use crate::switchover::Hooks;
+use crate::zone::ZoneSettings;
 
 /// The health check of a route's public endpoint (front door).
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DoorCheck {
     /// The request and the expected response.
     pub kind: ProbeKind,
@@ -33,7 +32,7 @@ pub struct DoorCheck {
 }
 
 /// One of the two planes.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Plane {
     pub name: PlaneName,
     pub site: SiteName,
@@ -41,7 +40,7 @@ pub struct Plane {
 
 named! {
     /// The role of a member of the control cluster.
-    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
+    #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
     pub enum Role {
         /// Votes, runs health checks, and serves DNS and the API.
         #[default]
@@ -52,7 +51,7 @@ named! {
 }
 
 /// A member of the control cluster: a controller or a witness.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {
     /// Raft id.
     pub id: MemberId,
@@ -72,7 +71,7 @@ pub struct Member {
 }
 
 /// A standalone observer, which runs health checks and casts health votes. It has no vote in Raft.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Observer {
     /// The observer's id, from the same id space as the members.
     pub id: MemberId,
@@ -82,7 +81,8 @@ pub struct Observer {
 }
 
 /// The handling of a gateway's connections to the old plane after a switchover.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum OnSwitch {
     /// After a planned switchover, the connections continue until they end. They are cut if the
@@ -94,7 +94,7 @@ pub enum OnSwitch {
 }
 
 /// A group of services that move together.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Group {
     /// The group's services. There is at least one, and each service belongs to only one group.
     pub services: Vec<ServiceName>,
@@ -129,7 +129,8 @@ pub struct Group {
 
 /// A version of the PROXY protocol, which sends the client's address in a header at the start of a
 /// connection.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum ProxyProtocol {
     /// Version 1, a line of text.
@@ -139,11 +140,11 @@ pub enum ProxyProtocol {
 }
 
 /// A gateway route: the group that it follows, and its upstream address on each plane.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GatewayRoute {
     pub group: GroupName,
     /// The upstream address by plane. Both planes have an entry.
-    pub upstream: SortedMap<PlaneName, Endpoint>,
+    pub upstream: BTreeMap<PlaneName, Endpoint>,
     /// The public endpoint that verification checks from outside, if any. It is a gateway's
     /// listening address.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -158,7 +159,7 @@ pub struct GatewayRoute {
 }
 
 /// The transport by which a receiver gets alarms.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum NotifyKind {
     /// A signed POST to this URL. Each controller has the signing secret locally.
@@ -171,7 +172,7 @@ pub enum NotifyKind {
 }
 
 /// A receiver of alarms.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Notify {
     pub kind: NotifyKind,
     /// The format of a webhook's body. If absent, it is inferred from the URL. Since ruleset 8.
@@ -190,13 +191,13 @@ pub struct Notify {
 
 /// A fencing device, which cuts off hosts so that their services stop. Each controller configures
 /// its program locally.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Device {
     /// The hosts that the device can cut off, by the names under which their holders register.
-    pub hosts: SortedSet<HostName>,
+    pub hosts: BTreeSet<HostName>,
     /// The exclusive groups that the device serves. An empty set means all.
-    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-    pub groups: SortedSet<GroupName>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub groups: BTreeSet<GroupName>,
     /// Timeout for one request, after which the program is killed.
     pub timeout: Duration,
     /// The time to wait for the holders' confirmation, beyond their stop time, before the device is
@@ -212,19 +213,19 @@ impl Device {
 }
 
 /// A recurring period without automatic switchovers.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FreezeWindow {
     /// The schedule of the start times.
     pub when: Written,
     /// The duration of each occurrence.
     pub lasts: Duration,
     /// The affected groups. An empty set means all.
-    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-    pub groups: SortedSet<GroupName>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub groups: BTreeSet<GroupName>,
 }
 
 /// The cluster's timers.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Timing {
     /// The length of a Raft tick.
     pub tick: Duration,
@@ -248,7 +249,7 @@ pub struct Timing {
 
 /// The time goals for detecting, locating and recovering from an outage. Reports measure outages
 /// against them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Goals {
     /// The goal for the time from a fault to its detection.
     pub detect: Duration,
@@ -277,37 +278,37 @@ impl Goals {
 }
 
 /// The whole cluster file, parsed and validated.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cluster {
     /// The cluster's name. Members of a cluster with another name are refused.
     pub name: MemberName,
     /// The two planes, in the order of the file.
     pub planes: [Plane; 2],
-    pub members: SortedMap<MemberId, Member>,
+    pub members: BTreeMap<MemberId, Member>,
     /// The standalone observers.
-    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
-    pub observers: SortedMap<MemberId, Observer>,
-    pub services: SortedMap<ServiceName, Service>,
-    pub groups: SortedMap<GroupName, Group>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub observers: BTreeMap<MemberId, Observer>,
+    pub services: BTreeMap<ServiceName, Service>,
+    pub groups: BTreeMap<GroupName, Group>,
     /// The DNS zones, by origin.
-    pub zones: SortedMap<String, ZoneSettings>,
+    pub zones: BTreeMap<String, ZoneSettings>,
     /// The gateway routes.
-    pub routes: SortedMap<ServiceName, GatewayRoute>,
+    pub routes: BTreeMap<ServiceName, GatewayRoute>,
     /// Addresses at other sites that an observer probes, in addition to the controllers, to detect
     /// whether it is isolated.
-    pub references: SortedMap<SiteName, Vec<Endpoint>>,
+    pub references: BTreeMap<SiteName, Vec<Endpoint>>,
     /// The receivers of alarms.
-    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
-    pub notify: SortedMap<NotifyName, Notify>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub notify: BTreeMap<NotifyName, Notify>,
     /// The fencing devices.
-    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
-    pub devices: SortedMap<DeviceName, Device>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub devices: BTreeMap<DeviceName, Device>,
     /// The freeze windows.
-    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
-    pub freezes: SortedMap<FreezeName, FreezeWindow>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub freezes: BTreeMap<FreezeName, FreezeWindow>,
     /// The safety rules that span groups.
-    #[serde(default, skip_serializing_if = "SortedMap::is_empty")]
-    pub rules: SortedMap<RuleName, Rule>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub rules: BTreeMap<RuleName, Rule>,
     #[serde(default, skip_serializing_if = "Goals::are_usual")]
     pub goals: Goals,
     #[serde(default, skip_serializing_if = "ComparisonSettings::is_default")]
@@ -419,8 +420,8 @@ impl Cluster {
 
     /// Returns the number of members, and of observers including members, at each site that has an
     /// observer.
-    pub fn sites(&self) -> SortedMap<&SiteName, (usize, usize)> {
-        let mut sites: SortedMap<&SiteName, (usize, usize)> = SortedMap::new();
+    pub fn sites(&self) -> BTreeMap<&SiteName, (usize, usize)> {
+        let mut sites: BTreeMap<&SiteName, (usize, usize)> = BTreeMap::new();
         for (id, _, site) in self.all_observers() {
             let (members, observers) = sites.entry(site).or_default();
             *members += usize::from(self.members.contains_key(&id));

@@ -1,24 +1,23 @@
 //! The `[comparison]` table of the cluster file. The plane comparison also works without it.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{
-    Endpoint, GroupName, PlaneName, ProbeKind, ProbeTarget, PrometheusProbe, SortedMap, SortedSet,
-};
-use crate::kernel::insight::{LEARNING_WINDOWS, WINDOW_SECONDS};
+use crate::domain::{Endpoint, GroupName, PlaneName, ProbeKind, ProbeTarget, PrometheusProbe};
+use crate::insight::{LEARNING_WINDOWS, WINDOW_SECONDS};
 
 /// The settings of the plane comparison.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ComparisonSettings {
     /// The minimum length of a window over which responses are summarised.
     pub window: Duration,
     /// Number of windows to learn from before the first result.
     pub learn: u32,
     /// Groups that are not compared.
-    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-    pub exclude: SortedSet<GroupName>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub exclude: BTreeSet<GroupName>,
     /// Queries for metrics of real user traffic.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub prometheus: Option<Box<MetricSource>>,
@@ -40,14 +39,14 @@ impl Default for ComparisonSettings {
         Self {
             window: Self::WINDOW,
             learn: Self::LEARN,
-            exclude: SortedSet::new(),
+            exclude: BTreeSet::new(),
             prometheus: None,
         }
     }
 }
 
 /// The quantity that a query measures.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Metric {
     /// The median response time in seconds, by service and plane.
@@ -76,7 +75,7 @@ impl Metric {
 }
 
 /// The labels of query results that name services and planes.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MetricLabels {
     /// The label for the measured service.
     pub service: String,
@@ -89,14 +88,14 @@ pub struct MetricLabels {
 }
 
 /// Servers with the Prometheus query API, and the queries to send them.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MetricSource {
     /// The server for each plane. Both planes may use the same one.
-    pub endpoints: SortedMap<PlaneName, Endpoint>,
+    pub endpoints: BTreeMap<PlaneName, Endpoint>,
     /// The path, TLS settings and headers of each request. Its query and bounds are unset.
     pub request: PrometheusProbe,
     /// The queries, in PromQL.
-    pub queries: SortedMap<Metric, String>,
+    pub queries: BTreeMap<Metric, String>,
     pub labels: MetricLabels,
 }
 

@@ -1,16 +1,15 @@
 //! Computes the differences between two configurations, as keys of the cluster file with their old
 //! and new values.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::apply::with_addresses_of;
 use super::cluster::Cluster;
 use super::words::{as_written, key_as_written};
-use crate::kernel::domain::Order as _;
-use crate::kernel::domain::SortedSet;
-use crate::kernel::ledger::limits::CHANGES_SHOWN;
-use crate::kernel::schema::JsonSchema;
+use crate::ledger::limits::CHANGES_SHOWN;
 
 /// The key of a list whose order matters. It is always shown as changed as a whole.
 const IN_ORDER: &str = "args";
@@ -18,7 +17,8 @@ const IN_ORDER: &str = "args";
 /// One difference between two configurations. Values are the JSON form of the cluster file:
 /// durations are strings such as `5s`, endpoints are `HOST:PORT`, and tables are objects. If both
 /// `was` and `is` are absent, only the order of the entries has changed.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Change {
     /// The key as written in the cluster file, for example `services.web.checks.page.fall` or
     /// `zones."shop.example".ttl`.
@@ -44,7 +44,7 @@ pub fn changes(old: &Cluster, new: &Cluster) -> (Vec<Change>, usize) {
     let mut found = Vec::new();
     tables("", &as_written(old), &as_written(&new), &mut found);
     found.extend(in_another_order(old, &new, &found));
-    found.order_by(|one, other| one.path.cmp(&other.path));
+    found.sort_by(|one, other| one.path.cmp(&other.path));
     let all = found.len();
     found.truncate(CHANGES_SHOWN);
     (found, all)
@@ -67,7 +67,7 @@ fn in_another_order(old: &Cluster, new: &Cluster, found: &[Change]) -> Vec<Chang
 }
 
 fn tables(path: &str, was: &Map<String, Value>, is: &Map<String, Value>, found: &mut Vec<Change>) {
-    let keys: SortedSet<&String> = was.keys().chain(is.keys()).collect();
+    let keys: BTreeSet<&String> = was.keys().chain(is.keys()).collect();
     for key in keys {
         let written = key_as_written(key);
         let path = if path.is_empty() { written } else { format!("{path}.{written}") };
@@ -104,9 +104,9 @@ fn change(path: String, key: &str, was: Option<&Value>, is: Option<&Value>) -> C
 fn elements(was: &[Value], is: &[Value]) -> (Vec<Value>, Vec<Value>) {
     // The lists in the cluster file contain strings.
     let texts =
-        |list: &[Value]| -> SortedSet<String> { list.iter().map(Value::to_string).collect() };
+        |list: &[Value]| -> BTreeSet<String> { list.iter().map(Value::to_string).collect() };
     let (before, after) = (texts(was), texts(is));
-    let beside = |list: &[Value], other: &SortedSet<String>, inside: bool| -> Vec<Value> {
+    let beside = |list: &[Value], other: &BTreeSet<String>, inside: bool| -> Vec<Value> {
         list.iter().filter(|one| other.contains(&one.to_string()) == inside).cloned().collect()
     };
     let repeated = before.len() < was.len() || after.len() < is.len();

@@ -1,16 +1,17 @@
 //! The store of the active configuration, and of earlier ones for display and rollback.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
 use super::cluster::{Cluster, Goals, Group};
-use crate::kernel::domain::{GroupName, PlaneName, Reason, ServiceName, SortedMap, WallTime};
-use crate::kernel::ledger::limits;
-use crate::kernel::ledger::store::store;
+use crate::domain::{GroupName, PlaneName, Reason, ServiceName, WallTime};
+use crate::ledger::limits;
+use crate::ledger::store::store;
 
 /// The original text of a configuration, with its author.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeptConfig {
     pub text: String,
     pub by: Reason,
@@ -24,9 +25,9 @@ store! {
     SettingsStore {
         pub(super) config: Option<Arc<Cluster>>,
         pub(super) config_version: u64,
-        pub(super) configs: Arc<SortedMap<u64, Arc<KeptConfig>>>,
+        pub(super) configs: Arc<BTreeMap<u64, Arc<KeptConfig>>>,
         /// The group of each service. Derived from `config`.
-        pub(super) group_of: Arc<SortedMap<ServiceName, GroupName>>,
+        pub(super) group_of: Arc<BTreeMap<ServiceName, GroupName>>,
         /// Whether any group has automatic failback. Derived from `config`.
         pub(super) sends_home: bool,
     }
@@ -61,7 +62,7 @@ impl SettingsStore {
 
     /// Rebuilds the fields that derive from the configuration.
     pub(crate) fn index_services(&mut self) {
-        let mut group_of = SortedMap::new();
+        let mut group_of = BTreeMap::new();
         self.sends_home = false;
         if let Some(config) = &self.config {
             for (name, group) in &config.groups {
@@ -77,7 +78,7 @@ impl SettingsStore {
     pub(super) fn keep(&mut self, kept: KeptConfig) {
         let configs = Arc::make_mut(&mut self.configs);
         configs.insert(self.config_version, Arc::new(kept));
-        let bytes = |configs: &SortedMap<u64, Arc<KeptConfig>>| {
+        let bytes = |configs: &BTreeMap<u64, Arc<KeptConfig>>| {
             configs.values().map(|kept| kept.text.len()).sum::<usize>()
         };
         // Always keep the active one, however large it is.

@@ -1,13 +1,12 @@
 //! Commands that start and control gradual shifts.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{GroupName, ShiftId, named};
-use crate::kernel::ledger::RequestKey;
-use crate::kernel::schema::JsonSchema;
+use crate::domain::{GroupName, ShiftId, named};
+use crate::ledger::RequestKey;
 
 /// An operator's request to start a gradual shift.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ShiftCommand {
     pub request: RequestKey,
     pub by: String,
@@ -31,7 +30,7 @@ pub struct ShiftCommand {
 }
 
 /// An operator's request to pause, resume, advance or abort a gradual shift.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SteerCommand {
     pub request: RequestKey,
     pub by: String,
@@ -43,7 +42,8 @@ pub struct SteerCommand {
 
 named! {
     /// An operator's action on a gradual shift.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+    #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
     pub enum ShiftControl {
         /// Hold the shift at its current share.
         Pause = "pause",

@@ -1,11 +1,11 @@
 //! Determines the next step of a gradual shift. This module only reads the ledger, so every node
 //! gets the same result.
 
-use crate::kernel::domain::{Reason, Verdict, VerificationResult, reasons};
-use crate::kernel::ledger::facts::is_out;
-use crate::kernel::ledger::{Evidence, Ledger, MONTHS_SINCE};
-use crate::kernel::shift::{Shift, State};
-use crate::kernel::switchover::{self, Switchover};
+use crate::domain::{Reason, Verdict, VerificationResult, reasons};
+use crate::ledger::facts::is_out;
+use crate::ledger::{Evidence, Ledger, MONTHS_SINCE};
+use crate::shift::{Shift, State};
+use crate::switchover::{self, Switchover};
 
 /// The next step of a shift.
 #[derive(Debug)]

@@ -2,10 +2,10 @@
 //! those of operators.
 
 use super::kept::{FAILBACK, SwitchoverKey};
-use crate::kernel::domain::{GroupName, LedgerTime};
-use crate::kernel::ledger::since::{ALL_TIMES_SINCE, OWN_DWELL_SINCE};
-use crate::kernel::ledger::{Ledger, limits};
-use crate::kernel::switchover::Kind;
+use crate::domain::{GroupName, LedgerTime};
+use crate::ledger::since::{ALL_TIMES_SINCE, OWN_DWELL_SINCE};
+use crate::ledger::{Ledger, limits};
+use crate::switchover::Kind;
 
 /// Returns the start of the cooldown for a group whose route is changing. An automatic switchover
 /// starts a cooldown, and an operator's switchover ends it.

@@ -1,15 +1,15 @@
 //! The commands about switchovers.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::BTreeSet;
 
-use crate::kernel::domain::{
-    Epoch, GroupName, PlaneName, Reason, RuleName, SortedSet, SwitchoverId,
-};
-use crate::kernel::ledger::author::RequestKey;
-use crate::kernel::switchover::{AcceptedLoss, Hook, Intervention, Kind};
+use serde::{Deserialize, Serialize};
+
+use crate::domain::{Epoch, GroupName, PlaneName, Reason, RuleName, SwitchoverId};
+use crate::ledger::author::RequestKey;
+use crate::switchover::{AcceptedLoss, Hook, Intervention, Kind};
 
 /// A proposed switchover that awaits approval.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Proposal {
     pub switch: SwitchCommand,
     /// The configuration version at the time of the proposal.
@@ -17,7 +17,7 @@ pub struct Proposal {
 }
 
 /// The result of a hook that the leader ran.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HookReceipt {
     pub hook: Hook,
     /// Whether the hook succeeded.
@@ -34,7 +34,7 @@ pub struct HookReceipt {
 }
 
 /// An operator's action on a switchover.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InterveneCommand {
     pub request: RequestKey,
     pub by: String,
@@ -48,7 +48,7 @@ pub struct InterveneCommand {
 }
 
 /// The move of one group to another plane.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Move {
     pub group: GroupName,
     pub to: PlaneName,
@@ -57,7 +57,7 @@ pub struct Move {
 }
 
 /// An operator's request for a switchover.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SwitchCommand {
     pub request: RequestKey,
     pub by: String,
@@ -74,8 +74,8 @@ pub struct SwitchCommand {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub accept_loss: Option<AcceptedLoss>,
     /// Safety rules that the switchover ignores. Since ruleset 6.
-    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-    pub overrides: SortedSet<RuleName>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub overrides: BTreeSet<RuleName>,
     /// Whether `by` has the role `proposer`. Since ruleset 11.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub proposer: bool,

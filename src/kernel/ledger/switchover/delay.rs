@@ -5,12 +5,12 @@
 //! move. Many groups that move at once therefore cost one evaluation each.
 
 use super::kept::{KeptBack, SwitchoverKey};
-use crate::kernel::domain::{Field, GroupName, Reason, Reasons, reasons};
-use crate::kernel::ledger::drill::status::rehearsed;
-use crate::kernel::ledger::outage::records::keep_delays;
-use crate::kernel::ledger::{Evidence, Ledger, WATCHED_SINCE, limits};
-use crate::kernel::policy::{Decision, Hold};
-use crate::kernel::switchover::{Delay, Switchover};
+use crate::domain::{Field, GroupName, Reason, Reasons, reasons};
+use crate::ledger::drill::status::rehearsed;
+use crate::ledger::outage::records::keep_delays;
+use crate::ledger::{Evidence, Ledger, WATCHED_SINCE, limits};
+use crate::policy::{Decision, Hold};
+use crate::switchover::{Delay, Switchover};
 
 /// Resets a group's delays when its plane fails or recovers, because they belong to the previous
 /// outage.

@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
-use crate::kernel::domain::{Endpoint, PlaneName, ProbeKind, ProbeTarget};
-use crate::kernel::health::{Require, Service};
-use crate::kernel::ledger::settings::cluster::{Cluster, DoorCheck, GatewayRoute};
+use crate::domain::{Endpoint, PlaneName, ProbeKind, ProbeTarget};
+use crate::health::{Require, Service};
+use crate::ledger::settings::cluster::{Cluster, DoorCheck, GatewayRoute};
 
 /// Minimum timeout when a service's own check is used at the public endpoint, because the path from
 /// outside is longer.

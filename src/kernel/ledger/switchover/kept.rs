@@ -1,15 +1,14 @@
 //! The state that a group keeps between switchovers: its pending failback and its delays.
 
-use biplane_wire::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 
-use crate::kernel::domain::{LedgerTime, PlaneName, Reason, Stamp, WallTime};
-use crate::kernel::schema::JsonSchema;
+use crate::domain::{LedgerTime, PlaneName, Reason, Stamp, WallTime};
 
 /// The author that the record of an automatic failback names.
 pub const FAILBACK: &str = "failback";
 
 /// The wait for a failback: the group is away, and its preferred plane (home) is healthy.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HomeWell {
     /// The time since which the preferred plane has been continuously healthy.
     pub since: Stamp,
@@ -18,7 +17,8 @@ pub struct HomeWell {
 }
 
 /// A pending automatic failback, which takes place unless something prevents it.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, JsonSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct GoesHome {
     /// The preferred plane, to which the group will return.
     pub plane: PlaneName,
@@ -29,7 +29,7 @@ pub struct GoesHome {
 }
 
 /// One reason that delays a group's failover.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeptBack {
     /// The reason as it was first recorded.
     pub why: Reason,

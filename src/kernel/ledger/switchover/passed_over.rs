@@ -1,9 +1,9 @@
 //! Lists the restrictions and operations of other operators that a manual switchover overrides or
 //! ends. The list is shown beforehand, and stored in the switchover's record.
 
-use crate::kernel::domain::{GroupName, PlaneName, Reason, reasons};
-use crate::kernel::ledger::{AskState, Evidence, Ledger};
-use crate::kernel::switchover::{Event, Kind, Switchover};
+use crate::domain::{GroupName, PlaneName, Reason, reasons};
+use crate::ledger::{AskState, Evidence, Ledger};
+use crate::switchover::{Event, Kind, Switchover};
 
 /// First ruleset in which a switchover's record lists the restrictions and operations that it
 /// overrode.

@@ -1,9 +1,9 @@
 //! Handles switchovers in a restore. Their progress after the backup is unknown, so none continues.
 
 use super::kept::SwitchoverKey;
-use crate::kernel::domain::{GroupName, SwitchoverId, reasons};
-use crate::kernel::ledger::Ledger;
-use crate::kernel::switchover::{State, Switchover};
+use crate::domain::{GroupName, SwitchoverId, reasons};
+use crate::ledger::Ledger;
+use crate::switchover::{State, Switchover};
 
 /// Ends running and stuck switchovers, drops pending `after` hooks, and starts the cooldown of
 /// every group.

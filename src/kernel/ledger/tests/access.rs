@@ -39,7 +39,7 @@ fn token_name_is_used_once_and_revocation_is_permanent() {
     assert!(known.revoked.is_none());
     let other = TokenChange::Create {
         role: AccessRole::Admin,
-        groups: SortedSet::new(),
+        groups: BTreeSet::new(),
         hash: "11".repeat(32),
         expires: None,
     };

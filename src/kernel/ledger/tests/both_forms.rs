@@ -4,7 +4,7 @@
 use serde_json::Value;
 
 use super::*;
-use crate::kernel::domain::{Form, Reason, read_json};
+use crate::domain::{Form, Reason, read_json};
 
 /// The same log, applied once with legacy sentences and once with structured reasons.
 #[derive(Clone, Debug, Default)]
@@ -12,7 +12,7 @@ pub(super) struct BothForms {
     pub(super) legacy: Ledger,
     pub(super) structured: Ledger,
     /// Every string that has occurred in a command so far.
-    given: SortedSet<String>,
+    given: BTreeSet<String>,
     stopped: bool,
 }
 

@@ -1,7 +1,7 @@
 //! Tests that the state is bounded. Each limit is tested at its value and one beyond.
 
 use super::*;
-use crate::kernel::policy::Hold;
+use crate::policy::Hold;
 
 #[test]
 fn old_switchovers_are_pruned_except_the_latest_of_each_group() {

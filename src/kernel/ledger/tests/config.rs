@@ -1,9 +1,9 @@
 //! Tests of replacing the configuration: its effects, its refusals and its diff.
 
 use super::*;
-use crate::kernel::domain::{CheckName, Endpoint, ProbeKind, ProbeTarget, TlsProbe};
-use crate::kernel::health::Check;
-use crate::kernel::zone::NameServer;
+use crate::domain::{CheckName, Endpoint, ProbeKind, ProbeTarget, TlsProbe};
+use crate::health::Check;
+use crate::zone::NameServer;
 
 /// Returns a ledger at the newest ruleset, which supports reconfiguration.
 fn book() -> Book {
@@ -28,7 +28,7 @@ fn check(port: u16) -> Check {
         })
     };
     Check {
-        targets: SortedMap::from([
+        targets: BTreeMap::from([
             (plane("east"), target("10.0.0.1")),
             (plane("west"), target("10.0.0.2")),
         ]),

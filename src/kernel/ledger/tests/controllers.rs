@@ -2,8 +2,8 @@
 //! moves.
 
 use super::*;
-use crate::kernel::domain::Verdict;
-use crate::kernel::drill::{self, DrillKind, State};
+use crate::domain::Verdict;
+use crate::drill::{self, DrillKind, State};
 
 #[test]
 fn controller_drill_succeeds_after_leader_change_and_stay() {

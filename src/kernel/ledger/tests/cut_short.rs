@@ -1,9 +1,9 @@
 //! Tests of drills that are cut short by their time limit or by a `CutShort` command.
 
 use super::*;
-use crate::kernel::domain::Verdict;
-use crate::kernel::drill::{AbortRule, DrillKind, State};
-use crate::kernel::switchover;
+use crate::domain::Verdict;
+use crate::drill::{AbortRule, DrillKind, State};
+use crate::switchover;
 
 #[test]
 fn drill_that_misses_its_time_limit_is_undone_and_fails() {

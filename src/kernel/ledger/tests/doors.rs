@@ -2,11 +2,9 @@
 //! inherits those of the service behind it.
 
 use super::*;
-use crate::kernel::domain::{
-    CheckName, Endpoint, ExecProbe, HttpProbe, ProbeKind, ProbeTarget, TlsProbe,
-};
-use crate::kernel::health::Check;
-use crate::kernel::ledger::{DoorCheck, GatewayRoute};
+use crate::domain::{CheckName, Endpoint, ExecProbe, HttpProbe, ProbeKind, ProbeTarget, TlsProbe};
+use crate::health::Check;
+use crate::ledger::{DoorCheck, GatewayRoute};
 
 fn at(host: &str, port: u16) -> Endpoint {
     Endpoint { host: host.to_owned(), port }

@@ -1,7 +1,7 @@
 //! Tests of the cooldown (dwell). An automatic switchover starts it, and a manual one does not.
 
 use super::*;
-use crate::kernel::policy::Hold;
+use crate::policy::Hold;
 
 const NOW: u32 = RULESET;
 

@@ -1,7 +1,7 @@
 //! Tests of automatic failback after a failover.
 
 use super::*;
-use crate::kernel::ledger::{FAILBACK, KINDS_SINCE};
+use crate::ledger::{FAILBACK, KINDS_SINCE};
 
 /// Returns a cluster in which `shop` and `mail` fail back after a minute.
 fn homing() -> Cluster {

@@ -1,7 +1,7 @@
 //! Tests of failover notifications and of the recorded reason for a delayed failover.
 
 use super::*;
-use crate::kernel::ledger::{FAILBACK, MONTHS_SINCE, WATCHED_SINCE};
+use crate::ledger::{FAILBACK, MONTHS_SINCE, WATCHED_SINCE};
 
 /// Returns a ledger with a notification target and automatic failover for `shop`, `mail` and `more`
 /// further groups.
@@ -10,7 +10,7 @@ fn crowd(ruleset: u32, more: usize) -> Book {
     for name in (0..more).map(|number| format!("g{number}")) {
         let served = Service {
             critical: true,
-            checks: SortedMap::new(),
+            checks: BTreeMap::new(),
             require: Require::All,
             calls: Vec::new(),
         };

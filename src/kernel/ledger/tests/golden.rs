@@ -11,9 +11,9 @@ use super::months::story_of_months;
 use super::shifts::story_of_shifts;
 use super::*;
 use super::{evacuations::story_of_evacuations, gateways::story_of_gateways};
-use crate::kernel::lease::{Proof, RegisteredHolder};
-use crate::kernel::ledger::HookReceipt;
-use crate::kernel::switchover::{Hook, Intervention};
+use crate::lease::{Proof, RegisteredHolder};
+use crate::ledger::HookReceipt;
+use crate::switchover::{Hook, Intervention};
 
 /// Returns the committed golden file. If the environment variable `REWRITE` is set, overwrites it
 /// with `now` first.
@@ -340,7 +340,7 @@ fn there_is_a_golden_file_for_each_command() {
     story_3(&mut each);
     story_4(&mut each);
     later_stories(&mut each);
-    let told: SortedSet<&str> = all.iter().map(|(_, command)| name(command)).collect();
+    let told: BTreeSet<&str> = all.iter().map(|(_, command)| name(command)).collect();
     assert_eq!(told.len(), 52);
     for (file, command) in all {
         assert!(file.starts_with(name(&command)), "{file}");
@@ -381,7 +381,7 @@ fn ruleset_2_snapshot_round_trips() {
 #[test]
 fn ruleset_3_snapshot_round_trips_and_keeps_timers() {
     let book = story_3(|_, _| {});
-    let kinds: SortedSet<&str> =
+    let kinds: BTreeSet<&str> =
         book.ledger.events().kept.iter().map(|event| event.kind.as_str()).collect();
     for kind in ["ask", "alarm", "login", "freeze", "drain"] {
         assert!(kinds.contains(kind), "{kind}: {kinds:?}");

@@ -3,8 +3,8 @@
 
 use super::leases::{exclusive, holder};
 use super::*;
-use crate::kernel::lease::Proof;
-use crate::kernel::ledger::{FenceProof, KINDS_SINCE};
+use crate::lease::Proof;
+use crate::ledger::{FenceProof, KINDS_SINCE};
 
 fn acts(book: &Book, name: &str) -> Option<(String, u64)> {
     let tenure = book.ledger.tenure(&group(name))?;
@@ -36,7 +36,7 @@ fn group_made_exclusive_is_activated_after_standby_plane_is_fenced() {
     assert_eq!(record.cause, "configuration 2 made it exclusive");
     assert_eq!((acts(&book, "shop"), book.on("shop").as_str()), (None, "east"));
     // An agent on the active plane can register at once, but gets no lease yet.
-    let taken = Outcome::Leases { refused: SortedMap::new() };
+    let taken = Outcome::Leases { refused: BTreeMap::new() };
     assert_eq!(book.register(&holder("agent-e", 1), "east", "shop"), taken);
     let tenure = book.ledger.tenure(&group("shop")).expect("it is exclusive");
     let standing = tenure.fence_standing().expect("it stands");

@@ -3,10 +3,10 @@
 
 use super::golden::golden;
 use super::*;
-use crate::kernel::domain::RuleName;
-use crate::kernel::drill::DrillKind;
-use crate::kernel::ledger::MONTHS_SINCE;
-use crate::kernel::policy::{Demand, Rule};
+use crate::domain::RuleName;
+use crate::drill::DrillKind;
+use crate::ledger::MONTHS_SINCE;
+use crate::policy::{Demand, Rule};
 
 /// Returns a healthy ledger whose ruleset keeps monthly statistics.
 fn counting() -> Book {

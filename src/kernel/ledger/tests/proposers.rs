@@ -2,7 +2,7 @@
 //! limited in number.
 
 use super::*;
-use crate::kernel::switchover::AcceptedLoss;
+use crate::switchover::AcceptedLoss;
 
 fn raised(cluster: Cluster, ruleset: u32) -> Book {
     let mut book = Book::with(cluster);
@@ -17,7 +17,7 @@ fn book() -> Book {
 }
 
 fn proposer_token() -> TokenChange {
-    let (role, groups, hash) = (AccessRole::Proposer, SortedSet::new(), "ab".repeat(32));
+    let (role, groups, hash) = (AccessRole::Proposer, BTreeSet::new(), "ab".repeat(32));
     TokenChange::Create { role, groups, hash, expires: None }
 }
 

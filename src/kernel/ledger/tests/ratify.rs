@@ -2,7 +2,7 @@
 //! decision.
 
 use super::*;
-use crate::kernel::policy::Hold;
+use crate::policy::Hold;
 
 /// Returns the hold that blocked the decision. Panics unless there is exactly one.
 fn only_hold(applied: &[Applied]) -> Hold {
@@ -75,7 +75,7 @@ fn decision_on_unknown_round_or_round_of_other_group_is_refused() {
 #[test]
 fn round_for_other_configuration_version_is_not_opened() {
     let mut book = Book::new();
-    let groups = SortedSet::from([group("shop")]);
+    let groups = BTreeSet::from([group("shop")]);
     let applied = book.log(vec![Command::Question { groups, config: 2, why: "test".into() }]);
     assert_eq!(refused(&applied), [&RefusalReason::OtherConfiguration(2)]);
     assert!(book.ledger.questions().is_empty());

@@ -1,7 +1,7 @@
 //! Tests of operators' requests: validation, and that a repeated request takes effect only once.
 
 use super::*;
-use crate::kernel::policy::{Hold, WhenBothDown};
+use crate::policy::{Hold, WhenBothDown};
 
 fn keyed(book: &mut Book, by: &str, body: &str) -> Command {
     let command = book.switch_command(Kind::Forced, "shop", "west");
@@ -88,7 +88,7 @@ fn freeze_naming_unknown_group_freezes_nothing() {
     let Command::Freeze { request, by, on, reason, .. } = book.freeze(true) else {
         panic!("a freeze")
     };
-    let groups = SortedSet::from([group("shop"), group("nothing")]);
+    let groups = BTreeSet::from([group("shop"), group("nothing")]);
     let outcome = book.settle(Command::Freeze {
         request,
         by,
@@ -120,7 +120,7 @@ fn freeze_and_switch_are_refused_before_configuration() {
         reason,
         idempotency: None,
         accept_loss: None,
-        overrides: SortedSet::new(),
+        overrides: BTreeSet::new(),
         proposer: false,
     };
     let outcome = book.settle(Command::Switch(command));

@@ -2,10 +2,10 @@
 //! names the rules that an operator overrode.
 
 use super::*;
-use crate::kernel::domain::{RuleName, Verdict};
-use crate::kernel::drill::DrillKind;
-use crate::kernel::ledger::KINDS_SINCE;
-use crate::kernel::policy::{Demand, Hold, Rule};
+use crate::domain::{RuleName, Verdict};
+use crate::drill::DrillKind;
+use crate::ledger::KINDS_SINCE;
+use crate::policy::{Demand, Hold, Rule};
 
 /// Returns a ledger in which `shop` and `mail` are on `east` and this rule is configured.
 fn ruled(demand: Demand, of: &[&str]) -> Book {
@@ -91,7 +91,7 @@ fn dependent_groups_cannot_be_drilled_at_the_same_time() {
     let mut book = ruled(Demand::Gate { groups: [group("mail")].into() }, &["shop"]);
     book.start(DrillKind::Outage, "mail");
     let obstacles =
-        drill_obstacles(&book.ledger, &group("shop"), DrillKind::Controllers, &SortedSet::new());
+        drill_obstacles(&book.ledger, &group("shop"), DrillKind::Controllers, &BTreeSet::new());
     assert!(obstacles[0].legacy().contains("shop and mail depend on each other"), "{obstacles:?}");
 }
 

@@ -3,7 +3,7 @@
 
 use super::golden::golden;
 use super::*;
-use crate::kernel::domain::{Verification, VerificationResult, reasons};
+use crate::domain::{Verification, VerificationResult, reasons};
 
 /// Logs a forced switchover that ends with a broken path, and from ruleset 12 on an alarm about it.
 /// Returns the ledger and its log.

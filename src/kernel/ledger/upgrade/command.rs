@@ -1,19 +1,21 @@
 //! The log command that finishes an upgrade.
 
-use biplane_wire::{Decode, Encode};
+use std::collections::BTreeSet;
 
-use crate::kernel::domain::{MemberName, SortedSet};
-use crate::kernel::ledger::RequestKey;
+use serde::{Deserialize, Serialize};
+
+use crate::domain::MemberName;
+use crate::ledger::RequestKey;
 
 /// An operator's request to put a ruleset in force at once. The leader logs `Raise` first, which
 /// every version understands.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpgradeCommand {
     pub request: RequestKey,
     /// The operator who made the request.
     pub by: String,
     pub ruleset: u32,
     /// The members that were not consulted because they are lost.
-    #[serde(default, skip_serializing_if = "SortedSet::is_empty")]
-    pub lost: SortedSet<MemberName>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub lost: BTreeSet<MemberName>,
 }

@@ -11,7 +11,7 @@ fn group(name: &str) -> GroupName {
     GroupName::new(name).unwrap()
 }
 
-fn groups(names: &[&str]) -> SortedSet<GroupName> {
+fn groups(names: &[&str]) -> BTreeSet<GroupName> {
     names.iter().map(|name| group(name)).collect()
 }
 
@@ -116,7 +116,7 @@ fn rule_applies_only_to_its_plane_and_describes_violation() {
     );
 }
 
-fn named(rules: Vec<Rule>) -> SortedMap<RuleName, Rule> {
+fn named(rules: Vec<Rule>) -> BTreeMap<RuleName, Rule> {
     let name = |n: usize| RuleName::new(&format!("r{n}")).unwrap();
     rules.into_iter().enumerate().map(|(n, rule)| (name(n), rule)).collect()
 }
@@ -144,7 +144,7 @@ fn trapping_rule_is_reported_with_example() {
 /// a group blocked by a rule to which it does not yield. `on_west` is a bit set of the groups that
 /// start on `west`.
 fn somebody_is_trapped(
-    rules: &SortedMap<RuleName, Rule>,
+    rules: &BTreeMap<RuleName, Rule>,
     out: bool,
     (from, on_west): (usize, u32),
 ) -> bool {
@@ -152,7 +152,7 @@ fn somebody_is_trapped(
     let start: Vec<usize> =
         (0..GROUPS.len()).map(|n| usize::from(on_west & (1 << n) != 0)).collect();
     let mut todo = vec![start];
-    let mut seen = SortedSet::new();
+    let mut seen = BTreeSet::new();
     while let Some(at) = todo.pop() {
         if !seen.insert(at.clone()) {
             continue;
@@ -183,7 +183,7 @@ fn somebody_is_trapped(
     false
 }
 
-fn some_groups() -> impl Strategy<Value = SortedSet<GroupName>> {
+fn some_groups() -> impl Strategy<Value = BTreeSet<GroupName>> {
     (1_u32..32).prop_map(|bits| {
         let there = GROUPS.iter().enumerate().filter(|(n, _)| bits & (1 << n) != 0);
         there.map(|(_, name)| group(name)).collect()
@@ -205,7 +205,7 @@ fn order_rule() -> impl Strategy<Value = Rule> {
     (some_groups(), some_groups(), a_plane()).prop_filter_map(
         "nobody waits for himself",
         |(of, groups, on)| {
-            let groups: SortedSet<GroupName> = groups.difference(&of).cloned().collect();
+            let groups: BTreeSet<GroupName> = groups.difference(&of).cloned().collect();
             (!groups.is_empty()).then_some(Rule { demand: Demand::Gate { groups }, of, on })
         },
     )

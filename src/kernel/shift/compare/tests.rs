@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::*;
-use crate::kernel::domain::bits::next_splitmix;
+use crate::domain::bits::next_splitmix;
 
 /// A deterministic pseudo-random generator (Steele and Vigna's `SplitMix64`).
 struct Dice(u64);
@@ -159,7 +159,7 @@ fn thirty_percent_more_latency_is_detected_in_first_step() {
 #[test]
 fn small_differences_are_tolerated_at_any_sample_size() {
     let plane = |failed: u64, bucket: u8| {
-        let mut waits = crate::kernel::shift::Waits::default();
+        let mut waits = crate::shift::Waits::default();
         (0..10).for_each(|further| waits.put(bucket + further, 1_000_000));
         Tally { answered: 10_000_000, failed, waits }
     };

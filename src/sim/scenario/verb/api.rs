@@ -2,10 +2,8 @@
 //! outsiders, through its API, its DNS server or the public endpoint.
 
 use super::Verb;
-use crate::sim::action::{Action, Outsider, Rough};
-use crate::sim::scenario::words::{
-    both, for_word, micros, node, thousandths, time, until, who_word,
-};
+use crate::action::{Action, Outsider, Rough};
+use crate::scenario::words::{both, for_word, micros, node, thousandths, time, until, who_word};
 
 pub(super) const VERB: Verb = Verb {
     usage: "shut WHO to OUTSIDER [for TIME] · open WHO to OUTSIDER · \

@@ -1,14 +1,15 @@
 //! The verb `ask`: an operator's request to a node. Without `ask WHO`, the request goes to a
 //! follower.
 
+use biplane_kernel::drill::DrillKind;
+use biplane_kernel::ledger::ShiftControl;
+use biplane_kernel::switchover::{AcceptedLoss, Intervention};
+
 use super::Verb;
-use crate::kernel::drill::DrillKind;
-use crate::kernel::ledger::ShiftControl;
-use crate::kernel::switchover::{AcceptedLoss, Intervention};
-use crate::sim::action::{Action, Who};
-use crate::sim::client::Wish;
-use crate::sim::queue::{MS, Micros, SECOND};
-use crate::sim::scenario::words::{
+use crate::action::{Action, Who};
+use crate::client::Wish;
+use crate::queue::{MS, Micros, SECOND};
+use crate::scenario::words::{
     agent, both, group, micros, node, number, plane_name, time, who_word,
 };
 

@@ -1,7 +1,7 @@
 //! The verb `calm`: ends network faults and lying disks, and cancels pending crashes (`doom`).
 
 use super::Verb;
-use crate::sim::action::Action;
+use crate::action::Action;
 
 pub(super) const VERB: Verb = Verb { usage: "calm", read, write };
 

@@ -23,7 +23,7 @@ mod program;
 mod room;
 mod sight;
 
-use crate::sim::action::Action;
+use crate::action::Action;
 
 /// The parser and the writer of one family of actions.
 pub(super) struct Verb {

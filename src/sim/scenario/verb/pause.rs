@@ -2,8 +2,8 @@
 //! between two turns, or together with its machine's clock, respectively.
 
 use super::Verb;
-use crate::sim::action::Action;
-use crate::sim::scenario::words::{both, micros, node, time, who_word};
+use crate::action::Action;
+use crate::scenario::words::{both, micros, node, time, who_word};
 
 pub(super) const VERB: Verb =
     Verb { usage: "pause WHO for TIME · stop WHO for TIME · suspend WHO for TIME", read, write };

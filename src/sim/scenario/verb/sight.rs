@@ -2,9 +2,9 @@
 //! path to that plane.
 
 use super::Verb;
-use crate::sim::action::Action;
-use crate::sim::cluster::PLANES;
-use crate::sim::scenario::words::{
+use crate::action::Action;
+use crate::cluster::PLANES;
+use crate::scenario::words::{
     both, for_word, micros, plane, thousandths, time, until, who, who_word,
 };
 

@@ -1,12 +1,13 @@
 //! Tests of the oracles that depend on the configuration in force, on Raft votes, or on published
 //! routes and external effects.
 
+use biplane_kernel::controller::Effect;
+use biplane_kernel::domain::{EventId, MemberId, PlaneName, Route, SwitchoverId};
+use biplane_kernel::ledger::Mode;
+use biplane_kernel::switchover::Switchover;
+
 use super::*;
-use crate::kernel::controller::Effect;
-use crate::kernel::domain::{EventId, MemberId, PlaneName, Route, SwitchoverId};
-use crate::kernel::ledger::Mode;
-use crate::kernel::switchover::Switchover;
-use crate::sim::oracle::Settings;
+use crate::oracle::Settings;
 
 /// Rewrites the oracles' records as if `cluster` had been the configuration from the start.
 pub(super) fn under(world: &mut World, cluster: Cluster) {
@@ -129,7 +130,7 @@ fn detects_incomplete_or_contradictory_switchover_record() {
         let mut view = view.clone();
         let mut ledger = serde_json::to_value(view.ledger.as_ref()).expect("it is written");
         let written = ledger["switchovers"].clone();
-        let mut switchovers: SortedMap<SwitchoverId, Switchover> =
+        let mut switchovers: BTreeMap<SwitchoverId, Switchover> =
             serde_json::from_value(written).expect("as it was written");
         switchovers.values_mut().for_each(change);
         ledger["switchovers"] = serde_json::to_value(switchovers).expect("it is written");

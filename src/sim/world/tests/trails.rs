@@ -1,8 +1,9 @@
 //! Tests of the oracles for a run's whole history: the audit log, memory limits and
 //! linearizability.
 
+use biplane_kernel::controller::Size;
+
 use super::*;
-use crate::kernel::controller::Size;
 
 /// Returns a finished world and its audit records.
 fn trail() -> (World, Vec<AuditRecord>) {
@@ -51,10 +52,10 @@ fn audit_log_continues_from_end_of_snapshot() {
     let (_, links) = trail();
     let (mut oracle, _) = told(&links);
     let mut book = Book::new(NODES);
-    let snapshot = crate::kernel::consensus::SnapshotRecord {
+    let snapshot = biplane_kernel::consensus::SnapshotRecord {
         index: links[3].index,
         term: 1,
-        membership: crate::kernel::consensus::Membership::default(),
+        membership: biplane_kernel::consensus::Membership::default(),
         data: Bytes::new(),
     };
     let taken = PersistBatch { snapshot: Some(snapshot.clone()), ..PersistBatch::default() };
@@ -65,9 +66,9 @@ fn audit_log_continues_from_end_of_snapshot() {
     let next = PersistBatch { snapshot: Some(next), ..PersistBatch::default() };
     assert_eq!(oracle.ordered(&book, 1, &next), Ok(()));
     assert_eq!(oracle.audited(1, &links[4]), Ok(()));
-    let recovered = crate::kernel::consensus::Recovered {
+    let recovered = biplane_kernel::consensus::Recovered {
         snapshot: Some(snapshot),
-        ..crate::kernel::consensus::Recovered::default()
+        ..biplane_kernel::consensus::Recovered::default()
     };
     book.started(1, MemberId(2), &recovered);
     assert_eq!(oracle.started(&book, 1), Ok(()));

@@ -1,9 +1,10 @@
 //! Tests of the server's limits, each at the limit and one beyond.
 
+use biplane_kernel::zone::{CutOff, ZoneName, render};
+
 use super::super::super::limits::{TCP_PAYLOAD, UDP_CLASSIC, UDP_PAYLOAD};
 use super::super::super::sample::{addresses, follows, query_edns, route, settings};
 use super::*;
-use crate::kernel::zone::{CutOff, ZoneName, render};
 
 /// Returns a name whose response has exactly `octets` octets: the header, the question, 16 for each
 /// address, and an OPT record if `opt`.

@@ -2,8 +2,8 @@
 //! count.
 
 use super::*;
-use crate::kernel::domain::{AskId, DeviceName};
-use crate::kernel::ledger::{AlarmKind, Device};
+use crate::domain::{AskId, DeviceName};
+use crate::ledger::{AlarmKind, Device};
 
 const TIMEOUT: Duration = secs(4);
 
@@ -23,7 +23,7 @@ fn with_device(mode: Mode, keep: bool) -> (Trio, Agent, Agent) {
     let terms = Terms { keep, ..terms() };
     let mut cluster = exclusive(mode, terms);
     let hosts = [HostName::new("host-1").expect("a good name")].into();
-    let device = Device { hosts, groups: SortedSet::new(), timeout: TIMEOUT, after: ms(500) };
+    let device = Device { hosts, groups: BTreeSet::new(), timeout: TIMEOUT, after: ms(500) };
     cluster.devices.insert(rack(), device);
     agents_of(Trio::of(cluster), terms)
 }
@@ -171,7 +171,7 @@ fn device_requests_beyond_concurrency_limit_wait() {
     let host = |n: usize| HostName::new(&format!("host-{n}")).expect("a good name");
     let mut cluster = exclusive(Mode::Ask, Terms { keep: true, ..terms() });
     let hosts = (0..=limits::DEVICES_AT_ONCE).map(host).collect();
-    let device = Device { hosts, groups: SortedSet::new(), timeout: TIMEOUT, after: ms(500) };
+    let device = Device { hosts, groups: BTreeSet::new(), timeout: TIMEOUT, after: ms(500) };
     cluster.devices.insert(rack(), device);
     let mut trio = Trio::of(cluster);
     trio.run_until("the configuration", Trio::configured);

@@ -2,8 +2,8 @@
 //! stop.
 
 use super::*;
-use crate::kernel::lease::Unwell;
-use crate::kernel::ledger::AlarmKind;
+use crate::lease::Unwell;
+use crate::ledger::AlarmKind;
 
 /// Returns the texts of the open agent alarms.
 fn alarms(trio: &Trio) -> Vec<String> {
@@ -35,7 +35,7 @@ fn stands_by(trio: &mut Trio, agent: &Agent) {
         seq: 1,
         group: group("shop"),
         plane: agent.plane.clone(),
-        epoch: crate::kernel::domain::Epoch { generation: 1, counter: 1 },
+        epoch: crate::domain::Epoch { generation: 1, counter: 1 },
         lease: terms().lease,
         keep: false,
     };
@@ -47,7 +47,7 @@ fn says(trio: &mut Trio, agent: &Agent, stopped: bool) {
     let epoch = trio.view(1).routes[&group("shop")].epoch;
     let unwell = Unwell { plane: agent.plane.clone(), epoch, stopped };
     let (holder, unwell) = (agent.holder.clone(), [(group("shop"), unwell)].into());
-    let reply = trio.ask_action(2, Action::Started { holder, acts: SortedMap::new(), unwell });
+    let reply = trio.ask_action(2, Action::Started { holder, acts: BTreeMap::new(), unwell });
     assert!(matches!(&reply, Response::Leases { refused } if refused.is_empty()), "{reply:?}");
     trio.run(ms(100));
 }
@@ -175,7 +175,7 @@ fn name_of_running_agent_cannot_be_taken() {
         assert!(matches!(reply, Response::Done), "{reply:?}");
         let view = trio.view(3);
         let tenure = view.ledger.tenure(&group("shop")).expect("it is exclusive");
-        let live = |standing| standing == crate::kernel::lease::RegistrationState::Live {};
+        let live = |standing| standing == crate::lease::RegistrationState::Live {};
         let of = tenure
             .seats()
             .iter()

@@ -1,7 +1,7 @@
 //! Tests of the time for which no plane runs a group: until the lease expires, and hardly longer.
 
 use super::*;
-use crate::kernel::switchover::State;
+use crate::switchover::State;
 
 /// Returns a cluster with the shortest timers that a cluster file allows.
 fn fast(terms: Terms) -> Cluster {

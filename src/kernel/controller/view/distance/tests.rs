@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::*;
-use crate::kernel::controller::tests::fixture::*;
+use crate::controller::tests::fixture::*;
 
 /// Returns the round trips when only east is far, by `ms`. The controllers are 1 at east, 2 at west
 /// and 3 at third.

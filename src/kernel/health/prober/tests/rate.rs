@@ -2,11 +2,11 @@
 
 use super::super::super::{limits, probe_rate};
 use super::*;
-use crate::kernel::domain::TlsProbe;
+use crate::domain::TlsProbe;
 
 /// Returns services whose checks include duplicates, and some that differ only in thresholds or
 /// intervals.
-fn services() -> SortedMap<ServiceName, Service> {
+fn services() -> BTreeMap<ServiceName, Service> {
     let slower = Check { interval: 3 * SECOND, fast_interval: SECOND, ..check("mail") };
     let stricter = Check { fall: 1, ..check("shop") };
     let rarely =
@@ -21,14 +21,14 @@ fn services() -> SortedMap<ServiceName, Service> {
 
 #[test]
 fn rate_counts_equal_checks_once_unless_thresholds_differ() {
-    let rate = |services: &SortedMap<ServiceName, Service>, references: &[Endpoint]| {
+    let rate = |services: &BTreeMap<ServiceName, Service>, references: &[Endpoint]| {
         probe_rate(&planes(), services, references, SECOND)
     };
     // Per plane: `shop` at five probes a second for each of its two sets of thresholds, and `mail`
     // and `archive` at one each.
     assert_eq!(rate(&services(), &[]), 2 * (5 + 5 + 1 + 1));
     assert_eq!(rate(&services(), &[endpoint("far"), endpoint("far")]), 24 + 5);
-    assert_eq!(rate(&SortedMap::new(), &[]), 0);
+    assert_eq!(rate(&BTreeMap::new(), &[]), 0);
 }
 
 #[test]
@@ -42,7 +42,7 @@ fn checks_with_different_expectations_are_probed_separately() {
         check
     };
     let rate = |checks: &[(&str, Check)]| {
-        let services = SortedMap::from([(name("shop"), service(checks, Require::All))]);
+        let services = BTreeMap::from([(name("shop"), service(checks, Require::All))]);
         probe_rate(&planes(), &services, &[], SECOND)
     };
     assert_eq!(rate(&[("one", tls(14)), ("two", tls(14))]), 10);
@@ -55,7 +55,7 @@ fn worst_case_probe_rate_stays_within_the_estimate() {
     let most = probe_rate(&planes(), &services(), &references, SECOND);
     let mut prober = Prober::new(3);
     prober.configure(Moment::ZERO, &planes(), &services(), &references, SECOND);
-    let all: SortedSet<ServiceName> = services().into_keys().collect();
+    let all: BTreeSet<ServiceName> = services().into_keys().collect();
     let mut starts: Vec<Moment> = Vec::new();
     let mut now = Moment::ZERO;
     for step in 0..20_000_u64 {

@@ -10,7 +10,7 @@ fn agent_runs_the_fence_hook_before_registering_for_a_new_lease() {
     bench.follow();
     bench.hook(HookKind::Deactivate, true);
     // The group becomes shared, and something other than the agent starts its services.
-    bench.put(AgentInput::Followed(SortedMap::new()));
+    bench.put(AgentInput::Followed(BTreeMap::new()));
     bench.pass(2_000);
     assert_eq!(bench.running, None);
     bench.tenure =
