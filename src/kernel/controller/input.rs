@@ -193,10 +193,10 @@ pub enum Action {
         holder: Holder,
         /// The host on which the holder runs.
         host: HostName,
-        planes: SortedSet<PlaneName>,
-        groups: SortedSet<GroupName>,
+        planes: BTreeSet<PlaneName>,
+        groups: BTreeSet<GroupName>,
         /// Earlier processes with the same name and disk, which have ended.
-        after: SortedSet<Run>,
+        after: BTreeSet<Run>,
         /// Whether the holder is a gateway.
         gateway: bool,
     },
@@ -222,58 +222,7 @@ pub enum Action {
     /// A holder reports that it runs its services.
     Started {
         holder: Holder,
-        /// On which host it runs.
-        host: HostName,
-        /// On which planes.
-        planes: BTreeSet<PlaneName>,
-        /// Of which groups.
-        groups: BTreeSet<GroupName>,
-        /// Processes of its name that ran before it on its disk, and have ended.
-        after: BTreeSet<Run>,
-        /// Whether it is a gateway.
-        gateway: bool,
-    },
-    /// Practise a move.
-    Drill(DrillRequest),
-    /// End a drill early.
-    AbortDrill {
-        /// Which.
-        drill: DrillId,
-        /// Why.
-        reason: String,
-    },
-    /// Let all groups leave a plane.
-    Evacuate {
-        /// Which.
-        plane: PlaneName,
-        /// So many at a time.
-        at_once: u32,
-        /// Why.
-        reason: String,
-    },
-    /// Let no further one leave it.
-    AbortEvacuation {
-        /// Why.
-        reason: String,
-    },
-    /// Move users by and by.
-    Shift(ShiftRequest),
-    /// Pause a shift, let it go on, or end it early.
-    Steer {
-        /// Which.
-        shift: ShiftId,
-        /// What.
-        what: ShiftControl,
-        /// Why.
-        reason: String,
-    },
-    /// A holder asks to go on.
-    Renew(Arc<[Renewal]>),
-    /// A holder acts.
-    Started {
-        /// Who.
-        holder: Holder,
-        /// For which groups, on which plane, at which epoch.
+        /// The plane and epoch on which it runs each group.
         acts: BTreeMap<GroupName, (PlaneName, Epoch)>,
         /// The groups whose started service is unhealthy.
         unwell: BTreeMap<GroupName, Unwell>,

@@ -24,16 +24,10 @@ pub enum Demand {
         #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
         yields: BTreeSet<GroupName>,
     },
-    /// Where all move, they go after these: when a plane is left by all, and on the way home.
-    After {
-        /// Which.
-        groups: BTreeSet<GroupName>,
-    },
-    /// They go to the plane only where all of these are there.
-    Gate {
-        /// Which.
-        groups: BTreeSet<GroupName>,
-    },
+    /// In an evacuation or a failback, the rule's groups move after `groups`.
+    After { groups: BTreeSet<GroupName> },
+    /// The rule's groups may move to a plane only if all of `groups` are already there.
+    Gate { groups: BTreeSet<GroupName> },
 }
 
 /// A safety rule.
