@@ -29,6 +29,41 @@ test_build() {
     [ ! -e refused ] || fail "a refused build wrote files"
 }
 
+test_notices() {
+    step "licenses of dependencies"
+    local notices=first/image/THIRD-PARTY-NOTICES linked part
+    dpkg-deb --fsys-tarfile first/*.deb | tar -xO ./usr/share/doc/biplane/THIRD-PARTY-NOTICES | cmp - "$notices"
+    tar -xO -f first/*.tar.gz --wildcards '*/share/doc/biplane/THIRD-PARTY-NOTICES' | cmp - "$notices"
+
+    linked=$(env -C "$tree" cargo tree --quiet --locked --package biplane --edges normal,no-proc-macro --prefix none |
+        awk '$1 !~ /^biplane(-|$)/ { print "Crate:", $1, substr($2, 2) }' | sort -u)
+    contains "$linked" 'Crate: tokio '
+    equal "$(grep -vxFf "$notices" <<<"$linked" || true)" ''
+    # Each crate is followed by a text, or by the reason why it has none.
+    equal "$(awk '/^=+$/ && crate { print crate } /^Crate: / { crate = $0 } /^--- |has no license file/ { crate = "" }' "$notices")" ''
+    for part in '--- LICENSE-BoringSSL' '--- third_party/fiat/LICENSE' '--- c_src/mimalloc/' 'Microsoft Corporation' \
+        'IANA Time Zone Database' 'The Rust standard library'; do
+        grep -qF -- "$part" "$notices" || fail "the notices lack \"$part\""
+    done
+    ! grep -qF /registry/src/ "$notices" || fail "the notices name a directory of this machine"
+}
+
+# Runs the script in a small project, whose one dependency has no license file.
+test_crates_without_license_file() {
+    local notices=$work/small/config/package/notices license
+    install -D "$tree/config/package/notices" "$notices"
+    cp "$tree/LICENSE" small/
+    mkdir -p small/src bare/src
+    touch {small,bare}/src/lib.rs
+    printf '[package]\nname = "biplane"\nedition = "2024"\n[dependencies]\nbare.path = "../bare"\n' >small/Cargo.toml
+    for license in MIT 'MIT AND Apache-2.0' 'Apache-2.0 WITH LLVM-exception' 'Apache-2.0/MIT'; do
+        printf '[package]\nname = "bare"\nedition = "2024"\nlicense = "%s"\n' "$license" >bare/Cargo.toml
+        quietly env -C small cargo generate-lockfile --offline
+        if [ "$license" = Apache-2.0/MIT ]; then exits 0 "$notices"; else exits 1 "$notices"; fi
+        contains "$said" 'has no license file'
+    done
+}
+
 test_lintian() {
     step "lintian"
     # The builder chooses whether the program keeps its symbols.

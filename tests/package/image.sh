@@ -84,6 +84,7 @@ is_confined() {
     exits 1 touch "$process/root/usr/bin/other"
     contains "$said" 'Read-only file system'
     [ -s "$process/root/etc/ssl/certs/ca-certificates.crt" ] || fail "the image has no public authorities"
+    cmp "$process/root/usr/share/doc/biplane/THIRD-PARTY-NOTICES" "$work/first/image/THIRD-PARTY-NOTICES"
 }
 
 # fails_while_paused ROLE
