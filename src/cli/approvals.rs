@@ -7,14 +7,14 @@ use biplane_kernel::domain::{AlarmId, AskId, nearest};
 use biplane_kernel::ledger::AlarmKind;
 
 use super::exit::{Exit, Failure};
-use super::follow::{self, Ended, passes};
+use super::follow::{self, WaitOutcome, is_transient};
 use super::reach::Reach;
 use super::render::{Table, millis, printable};
 use super::show::comparison::advice;
 use super::{Context, block_on, output, print, print_json, switch};
 
 /// Interval at which the command line polls the state of an approval request.
-const EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Arguments of `pending`.
 #[derive(Clone, Debug, clap::Args)]
@@ -133,7 +133,7 @@ pub(super) fn approve(args: &ApproveArgs, context: &Context) -> Result<Exit, Fai
         let path = format!("/v1/asks/{}/approve", ask.id);
         reach.order(&path, &args.reason, &check_with("pending --all")).await?;
         if args.no_wait {
-            return told(context, &ask, "approved");
+            return print_decision(context, &ask, "approved");
         }
         let limit = Duration::from_secs(args.wait);
         wait_for(&reach, &ask, limit, context.shared.json).await
@@ -187,8 +187,8 @@ pub(super) async fn until_switched(
     };
     let left = limit.saturating_sub(began.elapsed());
     match follow::until_ended(&reach.client, &switchover, left, tell).await? {
-        Ended::Yes(record) => switch::ended_of(reach, &record, json).await,
-        Ended::NotYet => Err(not_yet(&switchover, limit)),
+        WaitOutcome::Yes(record) => switch::ended_of(reach, &record, json).await,
+        WaitOutcome::NotYet => Err(not_yet(&switchover, limit)),
     }
 }
 
@@ -217,13 +217,13 @@ async fn until(
         match reach.client.get_json::<AskStatus>(&path).await {
             Ok(ask) if settled(&ask) => return Ok(ask),
             Ok(_) => {}
-            Err(error) if passes(&error) => {}
+            Err(error) if is_transient(&error) => {}
             Err(error) => return Err(error.into()),
         }
         if began.elapsed() >= limit {
             return Err(not_yet(&id.to_string(), limit));
         }
-        tokio::time::sleep(EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -250,11 +250,11 @@ pub(super) fn deny(args: &DenyArgs, context: &Context) -> Result<Exit, Failure> 
         let ask = find(&reach, &args.which).await?;
         let path = format!("/v1/asks/{}/deny", ask.id);
         reach.order(&path, &args.reason, &check_with("pending --all")).await?;
-        told(context, &ask, "denied")
+        print_decision(context, &ask, "denied")
     })?
 }
 
-fn told(context: &Context, ask: &AskStatus, what: &str) -> Result<Exit, Failure> {
+fn print_decision(context: &Context, ask: &AskStatus, what: &str) -> Result<Exit, Failure> {
     let value = serde_json::json!({ "ask": ask.id, "group": ask.group, "answer": what });
     output(context.shared.json, &value, || format!("{} {what}: {}\n", ask.id, ask.group))?;
     Ok(Exit::Done)

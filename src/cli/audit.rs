@@ -11,7 +11,7 @@ mod judge;
 
 use biplane_kernel::ledger::{Audit, AuditHead, AuditLine, AuditPage};
 use biplane_runtime::clock::Clock;
-use file::{FORMAT, Footer, Header, Out};
+use file::{ExportWriter, FORMAT, Footer, Header};
 use judge::{Verified, judge};
 
 use super::exit::{Exit, Failure};
@@ -104,15 +104,20 @@ impl Exported {
     }
 }
 
-fn create(file: &Path) -> Result<Out, Failure> {
+fn create(file: &Path) -> Result<ExportWriter, Failure> {
     let created = File::create_new(file).map_err(|error| {
         let next = "name a new file in a directory that you may write to";
         Failure::failed(format!("{}: {error}", file.display()), next)
     })?;
-    Ok(Out::new(created))
+    Ok(ExportWriter::new(created))
 }
 
-async fn export(reach: &Reach, out: &mut Out, file: &Path, from: u64) -> Result<Exported, Failure> {
+async fn export(
+    reach: &Reach,
+    out: &mut ExportWriter,
+    file: &Path,
+    from: u64,
+) -> Result<Exported, Failure> {
     let head: AuditHead = reach.client.get_json("/v1/audit/head").await?;
     let status: biplane_kernel::controller::Status = reach.client.get_json("/v1/status").await?;
     let full = |error: std::io::Error| {
@@ -125,7 +130,7 @@ async fn export(reach: &Reach, out: &mut Out, file: &Path, from: u64) -> Result<
     let mut next = from;
     let mut before: Option<String> = None;
     while next <= head.index {
-        let lines = fullest(reach, next, before.as_deref(), &head).await?;
+        let lines = longest_page(reach, next, before.as_deref(), &head).await?;
         let Some(last) = lines.last() else { break };
         next = last.index + 1;
         for line in &lines {
@@ -150,7 +155,7 @@ async fn export(reach: &Reach, out: &mut Out, file: &Path, from: u64) -> Result<
 }
 
 /// Fetches the longest gapless page, starting at `from`, that any controller has.
-async fn fullest(
+async fn longest_page(
     reach: &Reach,
     from: u64,
     before: Option<&str>,
@@ -161,7 +166,7 @@ async fn fullest(
     for client in reach.each() {
         match client.get_json::<AuditPage>(&format!("/v1/audit?from={from}")).await {
             Ok(page) => {
-                let lines = sound_part(page.lines, before, head.index);
+                let lines = gapless_prefix(page.lines, before, head.index);
                 if lines.len() > best.len() {
                     best = lines;
                 }
@@ -182,7 +187,7 @@ async fn fullest(
     for client in reach.each() {
         match client.get_json::<AuditPage>(&format!("/v1/audit?from={from}")).await {
             Ok(page) if !page.lines.is_empty() => {
-                return Ok(sound_part(page.lines, None, head.index));
+                return Ok(gapless_prefix(page.lines, None, head.index));
             }
             Ok(_) => {}
             Err(error) => refused = Some(error),
@@ -197,7 +202,7 @@ const PAGE_ENOUGH: usize = 100;
 
 /// Returns the leading lines that form an unbroken chain from the hash `before`, up to index
 /// `until`.
-fn sound_part(lines: Vec<AuditLine>, before: Option<&str>, until: u64) -> Vec<AuditLine> {
+fn gapless_prefix(lines: Vec<AuditLine>, before: Option<&str>, until: u64) -> Vec<AuditLine> {
     let mut part: Vec<AuditLine> = Vec::new();
     for line in lines {
         let last = part.last().map(|line| line.head.as_str()).or(before);

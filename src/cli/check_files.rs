@@ -9,7 +9,7 @@ use biplane_kernel::domain::ProbeKind;
 use biplane_kernel::ledger::Cluster;
 
 /// A file that a health check refers to.
-struct Named {
+struct ReferencedFile {
     /// Key path of the check in the cluster file.
     keys: Vec<String>,
     path: String,
@@ -38,11 +38,11 @@ fn checks(cluster: &Cluster) -> impl Iterator<Item = (Vec<String>, &ProbeKind)> 
     of_services.chain(of_drills).chain(of_doors)
 }
 
-fn named_by(cluster: &Cluster) -> Vec<Named> {
+fn named_by(cluster: &Cluster) -> Vec<ReferencedFile> {
     let mut named = Vec::new();
     for (keys, kind) in checks(cluster) {
         let mut note = |path: &str, secret| {
-            named.push(Named { keys: keys.clone(), path: path.to_owned(), secret });
+            named.push(ReferencedFile { keys: keys.clone(), path: path.to_owned(), secret });
         };
         if kind.ca().starts_with('/') {
             note(kind.ca(), false);
@@ -62,7 +62,7 @@ pub(super) fn missing(
     cluster: &Cluster,
     secrets: &[PathBuf],
 ) -> Vec<String> {
-    let told = |named: Named| {
+    let told = |named: ReferencedFile| {
         let why = obstacle(&named, secrets)?;
         let keys: Vec<&str> = named.keys.iter().map(String::as_str).collect();
         let line = line_of(text, &keys).map(|line| format!(":{line}")).unwrap_or_default();
@@ -75,7 +75,10 @@ pub(super) fn missing(
     named_by(cluster).into_iter().filter_map(told).collect()
 }
 
-fn obstacle(Named { path, secret, .. }: &Named, secrets: &[PathBuf]) -> Option<String> {
+fn obstacle(
+    ReferencedFile { path, secret, .. }: &ReferencedFile,
+    secrets: &[PathBuf],
+) -> Option<String> {
     let real = match fs::File::open(path).and_then(|_| fs::canonicalize(path)) {
         Ok(real) => real,
         Err(error) => return Some(format!("this node cannot read {path}: {error}")),
@@ -90,7 +93,7 @@ fn obstacle(Named { path, secret, .. }: &Named, secrets: &[PathBuf]) -> Option<S
 /// Returns a hint if checks refer to files, which cannot be verified without `node.toml`.
 pub(super) fn of_nodes(cluster: &Cluster) -> Option<String> {
     let named = named_by(cluster);
-    let Named { keys, path, .. } = named.first()?;
+    let ReferencedFile { keys, path, .. } = named.first()?;
     let more = match named.len() - 1 {
         0 => String::new(),
         more => format!(", and {more} more"),

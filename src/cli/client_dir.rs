@@ -12,7 +12,7 @@ pub(super) const CLIENT_FILE: &str = "client.toml";
 
 /// The possible sources of the client directory.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Surroundings {
+pub(super) struct DirSources {
     /// `--dir`.
     pub(super) option: Option<PathBuf>,
     /// `$BIPLANE_DIR`.
@@ -21,7 +21,7 @@ pub(super) struct Surroundings {
     pub(super) home: Option<OsString>,
 }
 
-impl Surroundings {
+impl DirSources {
     /// Reads the environment variables of this process.
     pub(super) fn of_this_process(option: Option<PathBuf>) -> Self {
         Self { option, variable: std::env::var_os(VARIABLE), home: std::env::var_os("HOME") }
@@ -70,7 +70,7 @@ mod tests {
         let at_home = home.path().join(".config/biplane");
         std::fs::create_dir_all(&at_home).unwrap();
         std::fs::write(at_home.join(CLIENT_FILE), "").unwrap();
-        let mut around = Surroundings {
+        let mut around = DirSources {
             option: Some(a.path().to_owned()),
             variable: Some(b.path().into()),
             home: Some(home.path().into()),
@@ -85,13 +85,13 @@ mod tests {
     #[test]
     fn mistyped_directory_does_not_fall_back_to_another_cluster() {
         let good = place_with_client_file();
-        let around = Surroundings {
+        let around = DirSources {
             option: Some(PathBuf::from("/nowhere")),
             variable: Some(good.path().into()),
             home: None,
         };
         let failure = around.directory().unwrap_err();
         assert!(failure.what.contains("/nowhere") && failure.what.contains("--dir"), "{failure}");
-        assert!(Surroundings::default().directory().is_err());
+        assert!(DirSources::default().directory().is_err());
     }
 }

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use biplane_config::parse_cluster;
-use biplane_edge::api::client::{Answer, ApiError};
+use biplane_edge::api::client::{ApiError, ApiResponse};
 use biplane_edge::api::{ConfigBody, ConfigWish, ConfiguredBody};
 use biplane_kernel::controller::ConfigPlan;
 use biplane_kernel::ledger::Change;
@@ -170,7 +170,7 @@ async fn apply_to(
     };
     let mut wish = ConfigWish { text, reason: args.reason, dry_run: true };
     let condition = base.to_string();
-    let plan: Answer<ConfigPlan> =
+    let plan: ApiResponse<ConfigPlan> =
         reach.client.put_json_over("/v1/config", &wish, &condition).await?;
     let plan = plan.body;
     let json = context.shared.json;
@@ -183,7 +183,7 @@ async fn apply_to(
         print(&planned(&plan));
     }
     wish.dry_run = false;
-    let answer: Answer<ConfiguredBody> =
+    let answer: ApiResponse<ConfiguredBody> =
         reach.client.put_json_over("/v1/config", &wish, &condition).await.map_err(unsettled)?;
     output(json, &answer.body, || done(&answer.body, plan.in_force))?;
     Ok(Exit::Done)

@@ -12,7 +12,7 @@ use biplane_kernel::domain::{
 use biplane_kernel::drill::{Drill, DrillKind, State};
 
 use super::exit::{Exit, Failure};
-use super::follow::{self, Followed};
+use super::follow::{self, PollTarget};
 use super::freeze::{in_ms, span};
 use super::reach::Reach;
 use super::render::{Table, millis, printable};
@@ -20,7 +20,7 @@ use super::show::comparison::labelled;
 use super::{Context, block_on, output, print, print_json, show, typed};
 
 /// Interval at which the command line polls a running drill.
-const EVERY: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Commands on drills.
 #[derive(Clone, Debug, clap::Subcommand)]
@@ -221,7 +221,7 @@ async fn start(reach: &Reach, args: StartArgs, json: bool) -> Result<Exit, Failu
 async fn until_ended(reach: &Reach, id: DrillId, json: bool) -> Result<Drill, Failure> {
     let shown_by = format!("biplane drill status {id}");
     let (path, what) = (format!("/v1/drills/{id}"), format!("drill {id}"));
-    let followed = Followed { path, what, shown_by: &shown_by, every: EVERY };
+    let followed = PollTarget { path, what, shown_by: &shown_by, every: POLL_INTERVAL };
     let (mut told, mut waited, mut warned) = (None, None, json);
     let ended = |DrillReport { drill, waits_for, capacity_warning, .. }: &DrillReport| {
         if let Some(warning) = capacity_warning.as_ref().filter(|_| !warned) {
@@ -240,7 +240,7 @@ async fn until_ended(reach: &Reach, id: DrillId, json: bool) -> Result<Drill, Fa
         }
         drill.state == State::Ended
     };
-    Ok(follow::until_it_rests(&reach.client, followed, ended).await?.drill)
+    Ok(follow::poll_until_settled(&reach.client, followed, ended).await?.drill)
 }
 
 /// Describes the direction of a drill, or the plane on which its group stays.
@@ -316,7 +316,7 @@ async fn abort(reach: &Reach, args: AbortArgs, json: bool) -> Result<Exit, Failu
     let AbortArgs { which, reason } = args;
     let id = match which {
         Some(id) => id,
-        None => the_live_one(reach).await?,
+        None => only_running_drill(reach).await?,
     };
     let path = format!("/v1/drills/{id}/abort");
     reach.order(&path, &reason, &check_with(&format!("status {id}"))).await?;
@@ -328,7 +328,7 @@ async fn abort(reach: &Reach, args: AbortArgs, json: bool) -> Result<Exit, Failu
 }
 
 /// Returns the only running drill. Fails if there is none, or more than one.
-async fn the_live_one(reach: &Reach) -> Result<DrillId, Failure> {
+async fn only_running_drill(reach: &Reach) -> Result<DrillId, Failure> {
     let drills: Vec<Drill> = reach.client.get_json("/v1/drills").await?;
     let live: Vec<&Drill> = drills.iter().filter(|drill| drill.verdict.is_none()).collect();
     match live[..] {

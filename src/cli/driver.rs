@@ -27,7 +27,7 @@ pub struct DriverArgs {
 
 /// The result of `--check` for one target.
 #[derive(Debug, Serialize)]
-struct Checked<'a> {
+struct TargetCheck<'a> {
     target: &'a str,
     ok: bool,
     state: &'static str,
@@ -74,12 +74,12 @@ fn check(settings: &DriverSettings, context: &Context) -> Result<Exit, Failure> 
             Ok(Inspection::Ahead) => ("ahead", "it has a newer epoch than the route".to_owned()),
             Err(failure) => (failure.word(), failure.to_string()),
         };
-        all.push(Checked { target: &target.name, ok: result.is_ok(), state, detail });
+        all.push(TargetCheck { target: &target.name, ok: result.is_ok(), state, detail });
     }
     if context.shared.json {
         print_json(&all)?;
     } else {
-        for Checked { target, ok, state, detail } in &all {
+        for TargetCheck { target, ok, state, detail } in &all {
             let word = if *ok { "ok" } else { state };
             print(&wrapped(&format!("{target}: {word}: {}", printable(detail)), "  "));
         }

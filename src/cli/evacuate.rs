@@ -8,13 +8,13 @@ use biplane_kernel::domain::{EvacuationId, GroupName, PlaneName, VerificationRes
 use biplane_kernel::ledger::Evacuation;
 
 use super::exit::{Exit, Failure};
-use super::follow::{self, Followed};
+use super::follow::{self, PollTarget};
 use super::reach::Reach;
 use super::render::printable;
 use super::{Context, block_on, output, print, typed};
 
 /// Interval at which the command line polls a running evacuation.
-const EVERY: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Advice for a request whose outcome is unknown.
 const CHECK: &str = "`biplane evacuate` shows the last evacuation; only one runs at a time";
 
@@ -119,7 +119,7 @@ async fn tell_unverified(reach: &Reach, id: EvacuationId, json: bool) -> usize {
 /// Polls an evacuation until it ends, and prints its progress.
 async fn until_over(reach: &Reach, id: EvacuationId, json: bool) -> Result<Evacuation, Failure> {
     let (path, what) = (format!("/v1/evacuations/{id}"), id.to_string());
-    let followed = Followed { path, what, shown_by: "biplane evacuate", every: EVERY };
+    let followed = PollTarget { path, what, shown_by: "biplane evacuate", every: POLL_INTERVAL };
     let mut told = usize::MAX;
     let over = |it: &Evacuation| {
         let settled = it.moved.len() + it.left.len();
@@ -130,7 +130,7 @@ async fn until_over(reach: &Reach, id: EvacuationId, json: bool) -> Result<Evacu
         }
         it.ended.is_some()
     };
-    follow::until_it_rests(&reach.client, followed, over).await
+    follow::poll_until_settled(&reach.client, followed, over).await
 }
 
 fn plan_words(plan: &EvacuationPlan) -> String {

@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use biplane_edge::api::EventsBody;
-use biplane_edge::api::client::EventNews;
+use biplane_edge::api::client::EventUpdate;
 use biplane_kernel::domain::EventId;
 use biplane_kernel::ledger::LoggedEvent;
 
 use super::exit::{Exit, Failure};
 use super::reach::Reach;
 use super::render::printable;
-use super::{Context, block_on, print, reads_on, say};
+use super::{Context, block_on, print, say, try_print};
 
 /// Arguments.
 #[derive(Clone, Debug, clap::Args)]
@@ -70,13 +70,13 @@ async fn follow(reach: Reach, newest: EventId, json: bool) -> Result<(), Failure
     let mut watch = Arc::clone(&client).events(Some(newest));
     loop {
         match watch.next().await {
-            EventNews::Event(event) => {
-                if !reads_on(&line(&event, json)?) {
+            EventUpdate::Event(event) => {
+                if !try_print(&line(&event, json)?) {
                     return Ok(());
                 }
             }
-            EventNews::Gap => gap(),
-            EventNews::Lost { controller, why, turned_away } => {
+            EventUpdate::Gap => gap(),
+            EventUpdate::Lost { controller, why, turned_away } => {
                 say(&format!(
                     "biplane: lost the connection to {controller}: {}; trying the next controller",
                     printable(&why)

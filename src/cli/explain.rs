@@ -30,7 +30,7 @@ pub struct ExplainArgs {
 }
 
 /// Formats the checks that were failing when the switchover began.
-fn checks_of_then(record: &SwitchoverRecord) -> String {
+fn failed_checks_text(record: &SwitchoverRecord) -> String {
     let checks = record.impact.failed_checks.iter();
     let lines: Vec<String> =
         checks.map(|it| format!("  {}\n", printable(&it.to_string()))).collect();
@@ -64,7 +64,7 @@ impl ExplainArgs {
 /// The `--json` output for a switchover: its record, and the current state of its group if that
 /// still exists.
 #[derive(Serialize)]
-struct Recorded {
+struct SwitchoverJson {
     #[serde(flatten)]
     record: SwitchoverRecord,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -88,13 +88,13 @@ pub(super) fn run(args: &ExplainArgs, context: &Context) -> Result<Exit, Failure
             let now = block_on(reach.read::<Explanation>(&path, stale))?.ok();
             let now = now.map(|(explanation, _)| explanation);
             if json {
-                print_json(&Recorded { record, now })?
+                print_json(&SwitchoverJson { record, now })?
             } else {
                 if id == "last" {
                     print(&Trouble::of_cluster(&reach)?);
                 }
-                print(&wrong_now(&reach, now.as_ref(), stale)?);
-                print(&(show::switchover(&record) + &checks_of_then(&record)));
+                print(&current_problem(&reach, now.as_ref(), stale)?);
+                print(&(show::switchover(&record) + &failed_checks_text(&record)));
                 // Omit the switchover that was just printed.
                 if let Some(now) = now.map(|now| without(now, &record.id)) {
                     print(&format!("\nThe group now:\n{}", show::explanation(&now, args.samples)));
@@ -106,7 +106,7 @@ pub(super) fn run(args: &ExplainArgs, context: &Context) -> Result<Exit, Failure
             let path = format!("/v1/explain/{group}");
             let asked = block_on(reach.read::<Explanation>(&path, args.stale))?;
             let (explained, refused) = asked.map_err(|error| {
-                let elsewhere = told_by(group.as_str()).filter(|_| error.status() == Some(404));
+                let elsewhere = hint_for_id(group.as_str()).filter(|_| error.status() == Some(404));
                 let Failure { exit, what, next } = Failure::from(error);
                 Failure { exit, what, next: elsewhere.unwrap_or(next) }
             })?;
@@ -120,7 +120,7 @@ pub(super) fn run(args: &ExplainArgs, context: &Context) -> Result<Exit, Failure
                     );
                 }
                 let stale = args.stale || refused.is_some();
-                print(&wrong_now(&reach, Some(&explained), stale)?);
+                print(&current_problem(&reach, Some(&explained), stale)?);
                 print(&show::explanation(&explained, args.samples))
             }
             refused
@@ -130,7 +130,7 @@ pub(super) fn run(args: &ExplainArgs, context: &Context) -> Result<Exit, Failure
 }
 
 /// Formats the current problem of the group, which is printed first.
-fn wrong_now(
+fn current_problem(
     reach: &reach::Reach,
     now: Option<&Explanation>,
     stale: bool,
@@ -143,7 +143,7 @@ fn wrong_now(
 }
 
 /// If `word` is the id of another kind of record, returns a hint that names the command for it.
-fn told_by(word: &str) -> Option<String> {
+fn hint_for_id(word: &str) -> Option<String> {
     let (what, command) = if word.parse::<DrillId>().is_ok() {
         ("a drill", format!("drill report {word}"))
     } else if word.parse::<ShiftId>().is_ok() {
@@ -190,13 +190,13 @@ mod tests {
 
     #[test]
     fn other_ids_get_a_hint_to_the_right_command() {
-        let told = |word| told_by(word).unwrap_or_default();
+        let told = |word| hint_for_id(word).unwrap_or_default();
         assert!(told("d12-0").contains("`biplane drill report d12-0`"));
         assert!(told("g12-0").contains("`biplane shift status g12-0`"));
         assert!(told("p12-0").contains("`biplane pending --all`"));
         assert!(told("a12-0").contains("`biplane alarms`"));
         assert!(told("v12-0").contains("`biplane events`"));
-        assert_eq!(told_by("shop"), None);
+        assert_eq!(hint_for_id("shop"), None);
     }
 
     #[test]

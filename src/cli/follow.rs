@@ -11,11 +11,11 @@ use super::say;
 
 /// Interval at which the command line polls a running switchover. It feels immediate, and puts
 /// little load on a controller.
-const EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The result of waiting for a switchover.
 #[derive(Debug)]
-pub(super) enum Ended {
+pub(super) enum WaitOutcome {
     /// The switchover ended in time.
     Yes(Box<SwitchoverRecord>),
     /// The switchover is still running, or no controller responds.
@@ -34,7 +34,7 @@ pub(super) async fn until_ended(
     id: &str,
     limit: Duration,
     mut tell: impl FnMut(&SwitchoverRecord),
-) -> Result<Ended, Failure> {
+) -> Result<WaitOutcome, Failure> {
     let path = format!("/v1/switchovers/{id}");
     let began = Instant::now();
     let mut told = false;
@@ -43,10 +43,10 @@ pub(super) async fn until_ended(
             Ok(record) => {
                 tell(&record);
                 if is_final(&record.state) {
-                    return Ok(Ended::Yes(Box::new(record)));
+                    return Ok(WaitOutcome::Yes(Box::new(record)));
                 }
             }
-            Err(error) if passes(&error) => {
+            Err(error) if is_transient(&error) => {
                 if !std::mem::replace(&mut told, true) {
                     say(&format!(
                         "biplane: cannot follow {id} now ({error}); it continues as soon as a majority of the controllers is \
@@ -57,19 +57,19 @@ pub(super) async fn until_ended(
             Err(error) => return Err(error.into()),
         }
         if began.elapsed() >= limit {
-            return Ok(Ended::NotYet);
+            return Ok(WaitOutcome::NotYet);
         }
-        tokio::time::sleep(EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
 /// Maximum time without a response while the command line follows a drill, shift or evacuation. It
 /// leaves room for a leader election.
-const PATIENCE: Duration = Duration::from_secs(60);
+const UNREACHABLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Describes a record to poll.
 #[derive(Debug)]
-pub(super) struct Followed<'a> {
+pub(super) struct PollTarget<'a> {
     /// The API path of the record.
     pub(super) path: String,
     /// The kind and id of the record, as in "shift g120-0".
@@ -82,9 +82,9 @@ pub(super) struct Followed<'a> {
 
 /// Polls a record and passes every response to `rests`, until that returns true because the record
 /// has ended or waits for an operator.
-pub(super) async fn until_it_rests<T: DeserializeOwned>(
+pub(super) async fn poll_until_settled<T: DeserializeOwned>(
     client: &ApiClient,
-    Followed { path, what, shown_by, every }: Followed<'_>,
+    PollTarget { path, what, shown_by, every }: PollTarget<'_>,
     mut rests: impl FnMut(&T) -> bool,
 ) -> Result<T, Failure> {
     let mut silent = Instant::now();
@@ -96,8 +96,8 @@ pub(super) async fn until_it_rests<T: DeserializeOwned>(
                     return Ok(record);
                 }
             }
-            Err(error) if passes(&error) && silent.elapsed() < PATIENCE => {}
-            Err(error) if passes(&error) => {
+            Err(error) if is_transient(&error) && silent.elapsed() < UNREACHABLE_TIMEOUT => {}
+            Err(error) if is_transient(&error) => {
                 return Err(Failure {
                     exit: Exit::Unknown,
                     what: format!("cannot follow {what}: {error}"),
@@ -111,7 +111,7 @@ pub(super) async fn until_it_rests<T: DeserializeOwned>(
 }
 
 /// Returns whether a retry may succeed: no controller is reachable, or the response was a 5xx.
-pub(super) fn passes(error: &ApiError) -> bool {
+pub(super) fn is_transient(error: &ApiError) -> bool {
     matches!(error, ApiError::Unreachable(_)) || error.status().is_some_and(|status| status >= 500)
 }
 
@@ -124,8 +124,8 @@ mod tests {
     #[test]
     fn unavailable_cluster_is_transient_but_not_found_is_not() {
         let problem = |kind| ApiError::Problem(Box::new(Problem::new(kind, "", "")));
-        assert!(passes(&ApiError::Unreachable(Vec::new())));
-        assert!(passes(&problem(ProblemKind::Unavailable)));
-        assert!(!passes(&problem(ProblemKind::NotFound)));
+        assert!(is_transient(&ApiError::Unreachable(Vec::new())));
+        assert!(is_transient(&problem(ProblemKind::Unavailable)));
+        assert!(!is_transient(&problem(ProblemKind::NotFound)));
     }
 }

@@ -18,7 +18,7 @@ use super::{Context, block_on, output, print, print_json, typed};
 #[derive(Clone, Debug, clap::Args)]
 pub struct FreezeArgs {
     #[command(flatten)]
-    whose: Whose,
+    whose: GroupSelection,
     /// Duration, for example 30m or 8h [default: until `biplane thaw`]
     #[arg(long = "for", value_name = "TIME", value_parser = span)]
     span: Option<Duration>,
@@ -31,12 +31,12 @@ pub struct FreezeArgs {
 #[derive(Clone, Debug, clap::Args)]
 pub struct ThawArgs {
     #[command(flatten)]
-    whose: Whose,
+    whose: GroupSelection,
 }
 
 /// Which groups, and why.
 #[derive(Clone, Debug, clap::Args)]
-struct Whose {
+struct GroupSelection {
     /// The group
     #[arg(value_parser = typed::name::<GroupName>, required_unless_present = "all")]
     group: Option<GroupName>,
@@ -48,7 +48,7 @@ struct Whose {
     reason: String,
 }
 
-impl Whose {
+impl GroupSelection {
     fn path(&self) -> String {
         match &self.group {
             Some(group) => format!("/v1/groups/{group}/freeze"),
@@ -123,7 +123,7 @@ pub(super) fn freeze(args: FreezeArgs, context: &Context) -> Result<Exit, Failur
 }
 
 /// Returns a message if an earlier freeze outlasts the new one and so stays in force.
-fn longer_freezes(whose: &Whose, span: Duration, context: &Context) -> Option<String> {
+fn longer_freezes(whose: &GroupSelection, span: Duration, context: &Context) -> Option<String> {
     let reach = Reach::open(&context.shared).ok()?;
     let status: Status = block_on(reach.client.get_json("/v1/status")).ok()?.ok()?;
     let mut longer = status.groups.iter().filter_map(|group| {

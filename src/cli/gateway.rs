@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use biplane_config::parse_gateway;
 use biplane_edge::telemetry::Metrics;
 use biplane_gateway::Sockets;
-use biplane_runtime::gateway_life::{self, Begin};
+use biplane_runtime::gateway_life::{self, GatewayStartOptions};
 use biplane_runtime::shutdown::stop_on_signals;
 use listenfd::ListenFd;
 
@@ -35,13 +35,13 @@ pub(super) fn run(args: &GatewayArgs, context: &Context) -> Result<Exit, Failure
         return remove_gateway::run(command, context);
     }
     // This must run before any other thread starts, because it removes environment variables.
-    let given = given();
+    let given = systemd_sockets();
     let file = args.file.as_deref().unwrap_or_else(|| Path::new("gateway.toml"));
     let text = reach::read(file)?;
     let settings = parse_gateway(file, &text)?;
     start_log(&settings.log)?;
     let metrics = Metrics::install().map_err(|error| Failure::failed(error.to_string(), ""))?;
-    let begin = Begin { file: file.to_owned(), takeover: args.takeover, given };
+    let begin = GatewayStartOptions { file: file.to_owned(), takeover: args.takeover, given };
     on_runtime(async {
         let stop = stop_on_signals().map_err(|error| Failure::failed(error.to_string(), ""))?;
         gateway_life::run(begin, settings, metrics, stop)
@@ -53,7 +53,7 @@ pub(super) fn run(args: &GatewayArgs, context: &Context) -> Result<Exit, Failure
 
 /// Takes the sockets that systemd opened for this process (sd_listen_fds(3)), with their names from
 /// the socket unit.
-fn given() -> Sockets {
+fn systemd_sockets() -> Sockets {
     let names = std::env::var("LISTEN_FDNAMES").unwrap_or_default();
     let mut names = names.split(':').map(str::to_owned);
     let mut given = ListenFd::from_env();

@@ -81,7 +81,7 @@ use serde::Serialize;
 pub struct Cli {
     /// Options of every command.
     #[command(flatten)]
-    pub shared: Shared,
+    pub shared: GlobalOptions,
     /// The command.
     #[command(subcommand)]
     pub command: Command,
@@ -89,7 +89,7 @@ pub struct Cli {
 
 /// Options of every command.
 #[derive(Clone, Debug, Default, clap::Args)]
-pub struct Shared {
+pub struct GlobalOptions {
     /// Print JSON instead of text
     #[arg(long, global = true)]
     pub json: bool,
@@ -213,12 +213,12 @@ pub enum Command {
 #[derive(Clone, Debug)]
 pub struct Context {
     /// The options that all commands accept.
-    pub shared: Shared,
+    pub shared: GlobalOptions,
 }
 
 /// Runs the program: parses the command line, runs the command and reports a failure.
 pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
-    say_bugs_plainly();
+    install_panic_hook();
     let cli = match parse(args) {
         Ok(cli) => cli,
         Err(error) => {
@@ -234,7 +234,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     // After a panic only the exit code is needed, so unwind safety does not matter. The panic hook
     // has printed the panic or, in the simulator, recorded it.
     match std::panic::catch_unwind(std::panic::AssertUnwindSafe(act)) {
-        Ok(Ok(exit)) => say_what_was_lost(exit, json).into(),
+        Ok(Ok(exit)) => report_stdout_error(exit, json).into(),
         Ok(Err(failure)) => {
             say(&failure.render(json));
             failure.exit.into()
@@ -354,7 +354,7 @@ fn run(command: Command, context: &Context) -> Result<Exit, Failure> {
 /// Installs a panic hook that reports each panic as a bug, with its location. A panic on the main
 /// thread ends the program with [`Exit::Bug`]; the owner of any other thread decides what its panic
 /// means.
-fn say_bugs_plainly() {
+fn install_panic_hook() {
     std::panic::set_hook(Box::new(|info| {
         let what = info.payload_as_str().unwrap_or("no message");
         let place = info.location().map_or_else(String::new, |place| format!(" at {place}"));
@@ -383,13 +383,13 @@ fn run_to_end(future: LocalBoxFuture<'_, ()>) -> Result<(), Failure> {
 }
 
 /// The first error in writing to standard output, if any.
-static LOST: std::sync::OnceLock<String> = std::sync::OnceLock::new();
+static STDOUT_ERROR: std::sync::OnceLock<String> = std::sync::OnceLock::new();
 
 /// Prints to standard output, without control characters: text from files and controllers must not
 /// control the terminal. A closed pipe is ignored. Any other error is reported on exit, so that the
 /// command does not stop half way.
 fn print(text: &str) {
-    reads_on(text);
+    try_print(text);
 }
 
 /// Prints a line to standard error, without control characters.
@@ -411,7 +411,7 @@ fn print_exactly(text: &str) {
 
 /// Like `print`, but returns `false` after a closed pipe or a write error, so that streaming output
 /// can stop.
-fn reads_on(text: &str) -> bool {
+fn try_print(text: &str) -> bool {
     write_out(&legible::lines(text))
 }
 
@@ -423,14 +423,14 @@ fn write_out(text: &str) -> bool {
     let Err(error) = out.write_all(text.as_bytes()).and_then(|()| out.flush()) else { return true };
     if error.kind() != std::io::ErrorKind::BrokenPipe {
         // Only the first error is reported.
-        let _ = LOST.set(error.to_string());
+        let _ = STDOUT_ERROR.set(error.to_string());
     }
     false
 }
 
 /// Reports an earlier error on standard output, and turns a successful exit into a failure.
-fn say_what_was_lost(exit: Exit, json: bool) -> Exit {
-    let Some(why) = LOST.get() else { return exit };
+fn report_stdout_error(exit: Exit, json: bool) -> Exit {
+    let Some(why) = STDOUT_ERROR.get() else { return exit };
     let failure = Failure::failed(
         format!("cannot write to standard output: {why}"),
         "the command ran, but its output is incomplete. If it changes something, check `biplane status` before you \

@@ -52,7 +52,7 @@ pub(super) fn start_log(log: &LogSettings) -> Result<(), Failure> {
 
 /// Runs `work` on a multi-threaded runtime, for long-running processes.
 pub(super) fn on_runtime<T>(work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
-    orphans::wait_for_them();
+    orphans::start_reaper();
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use biplane_config::parse_node;
-use biplane_edge::notify::Told;
+use biplane_edge::notify::Notification;
 use biplane_kernel::domain::{EventId, NotifyName, whole_ms};
 use biplane_kernel::ledger::{Format, Notify, NotifyKind};
 use biplane_runtime::node_parts::notifier;
@@ -35,7 +35,7 @@ pub struct TestArgs {
 
 /// The `--json` output of `notify test`.
 #[derive(Serialize)]
-struct Tested<'a> {
+struct NotifyTestResult<'a> {
     name: &'a NotifyName,
     format: &'a str,
     taken: bool,
@@ -78,7 +78,7 @@ fn test(TestArgs { name, node }: &TestArgs, context: &Context) -> Result<Exit, F
             body["url"] = json!(format!("{console}/#/"));
         }
         let body = if has_own_json(notify, &format) { body } else { json!({ "messages": [body] }) };
-        let told = Told {
+        let told = Notification {
             target: name.clone(),
             settings: notify.clone(),
             id: Some(id),
@@ -97,7 +97,7 @@ fn test(TestArgs { name, node }: &TestArgs, context: &Context) -> Result<Exit, F
     }
     let format = word(&format);
     if context.shared.json {
-        print_json(&Tested { name, format, taken: true })?;
+        print_json(&NotifyTestResult { name, format, taken: true })?;
     } else {
         print(&format!("{name} accepted a test alarm and its end, in the format {format}\n"));
     }

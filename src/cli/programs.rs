@@ -26,14 +26,14 @@ struct Source<'a> {
 
 impl Source<'_> {
     /// Formats a problem at a key path, with the file name and line.
-    fn says(&self, keys: &[&str], why: &str) -> String {
+    fn warning_at(&self, keys: &[&str], why: &str) -> String {
         let line = line_of(self.text, keys).map(|line| format!(":{line}")).unwrap_or_default();
         format!("{}{line}: `{}`: {why}", self.file.display(), keys.join("."))
     }
 
-    fn looks_at(&self, keys: &[&str], program: &[String]) -> Option<String> {
+    fn check_program(&self, keys: &[&str], program: &[String]) -> Option<String> {
         let why = obstacle(Path::new(program.first()?))?;
-        Some(self.says(keys, &why))
+        Some(self.warning_at(keys, &why))
     }
 }
 
@@ -76,7 +76,7 @@ fn secret(file: &Path) -> Option<String> {
 pub(super) fn of_agent(file: &Path, text: &str, settings: &AgentSettings) -> Vec<String> {
     let source = Source { file, text };
     let mut told: Vec<String> =
-        secret(&settings.token).iter().map(|why| source.says(&["token"], why)).collect();
+        secret(&settings.token).iter().map(|why| source.warning_at(&["token"], why)).collect();
     for (group, hooks) in &settings.groups {
         for (hook, program) in [
             ("activate", &hooks.activate),
@@ -84,7 +84,7 @@ pub(super) fn of_agent(file: &Path, text: &str, settings: &AgentSettings) -> Vec
             ("fence", &hooks.fence),
             ("check", &hooks.check),
         ] {
-            told.extend(source.looks_at(&["groups", group.as_str(), hook], program));
+            told.extend(source.check_program(&["groups", group.as_str(), hook], program));
         }
     }
     told
@@ -115,7 +115,9 @@ pub(super) fn of_node(file: &Path, text: &str, settings: &NodeSettings) -> Vec<S
     let notify = notify.map(|(name, local)| ("notify", name.as_str(), &local.program));
     let own = devices.chain(notify);
     let mut told: Vec<String> = own
-        .filter_map(|(table, name, program)| source.looks_at(&[table, name, "program"], program))
+        .filter_map(|(table, name, program)| {
+            source.check_program(&[table, name, "program"], program)
+        })
         .collect();
     told.extend(files(&source, settings));
     told.extend(of_cluster(file, settings));
@@ -129,7 +131,7 @@ fn files(source: &Source<'_>, settings: &NodeSettings) -> Vec<String> {
     let lacks = |(name, path): (&str, &PathBuf)| {
         let error = std::fs::File::open(path).err()?;
         let why = format!("{} cannot be read on this machine: {error}", path.display());
-        Some(source.says(&[name], &why))
+        Some(source.warning_at(&[name], &why))
     };
     let mut told: Vec<String> = named.into_iter().filter_map(lacks).collect();
     if told.len() == named.len() {
@@ -138,11 +140,11 @@ fn files(source: &Source<'_>, settings: &NodeSettings) -> Vec<String> {
         told.clear();
     }
     let console = settings.console.as_ref().and_then(|files| CompanyTls::read(files).err());
-    told.extend(console.map(|why| source.says(&["console"], &why)));
+    told.extend(console.map(|why| source.warning_at(&["console"], &why)));
     let notify = biplane_runtime::node_parts::notifier(settings).err();
     let secondaries = biplane_runtime::node_dns::transfers(settings).err();
-    told.extend(secondaries.map(|why| source.says(&["secondaries"], &why)));
-    told.extend(notify.map(|error| source.says(&["notify"], &error.to_string())));
+    told.extend(secondaries.map(|why| source.warning_at(&["secondaries"], &why)));
+    told.extend(notify.map(|error| source.warning_at(&["notify"], &error.to_string())));
     told
 }
 
@@ -167,7 +169,7 @@ fn of_cluster(node: &Path, settings: &NodeSettings) -> Vec<String> {
             format!("this controller may not run {program}: add its directory to `exec` in {node}")
         });
         let found = [obstacle(Path::new(&program)), outside];
-        told.extend(found.iter().flatten().map(|why| source.says(&keys, why)));
+        told.extend(found.iter().flatten().map(|why| source.warning_at(&keys, why)));
     }
     told.extend(check_files::missing((file, &text), &checked.cluster, &settings.secrets));
     told

@@ -13,8 +13,8 @@ use biplane_edge::identity::{Trust, api_client_tls, certified_client_tls};
 use biplane_kernel::domain::Address;
 use serde::de::DeserializeOwned;
 
-use super::Shared;
-use super::client_dir::{CLIENT_FILE, Surroundings};
+use super::GlobalOptions;
+use super::client_dir::{CLIENT_FILE, DirSources};
 use super::exit::{Exit, Failure};
 use super::known_generation::KnownGeneration;
 
@@ -25,14 +25,14 @@ pub(super) struct Reach {
     pub(super) client: ApiClient,
     controllers: Vec<Address>,
     /// The error that forced a stale read from a single controller, if there was one.
-    old: OnceLock<Failure>,
+    stale_cause: OnceLock<Failure>,
     _known: KnownGeneration,
 }
 
 impl Reach {
     /// Locates the client directory and loads it.
-    pub(super) fn open(shared: &Shared) -> Result<Self, Failure> {
-        let dir = Surroundings::of_this_process(shared.dir.clone()).directory()?;
+    pub(super) fn open(shared: &GlobalOptions) -> Result<Self, Failure> {
+        let dir = DirSources::of_this_process(shared.dir.clone()).directory()?;
         Self::in_directory(&dir)
     }
 
@@ -58,7 +58,12 @@ impl Reach {
         let known = KnownGeneration::read(dir, &trust);
         let client = client.trusting(trust).sharing(&known.newest).comparing();
         let client = client.with_credential(credential(&settings.credential, &file));
-        Ok(Self { client, controllers: settings.controllers, old: OnceLock::new(), _known: known })
+        Ok(Self {
+            client,
+            controllers: settings.controllers,
+            stale_cause: OnceLock::new(),
+            _known: known,
+        })
     }
 
     /// Sends a GET request. Without a quorum, falls back to one controller's local state, and also
@@ -81,7 +86,7 @@ impl Reach {
             return Err(error);
         }
         match self.client.get_json(&alone).await {
-            Ok(body) => Ok((body, Some(old_news(error)))),
+            Ok(body) => Ok((body, Some(stale_read_error(error)))),
             Err(_) => Err(error),
         }
     }
@@ -89,16 +94,16 @@ impl Reach {
     /// Fetches data that a command only displays. Without a quorum, it falls back to one
     /// controller's local state, and [`Self::shown`] reports that.
     pub(super) async fn show<T: DeserializeOwned>(&self, path: &str) -> Result<T, ApiError> {
-        let (body, refused) = self.read(path, self.old.get().is_some()).await?;
+        let (body, refused) = self.read(path, self.stale_cause.get().is_some()).await?;
         if let Some(why) = refused {
-            self.old.get_or_init(|| why);
+            self.stale_cause.get_or_init(|| why);
         }
         Ok(body)
     }
 
     /// Ends a read-only command. Fails if any of its data came from a stale read.
     pub(super) fn shown(mut self) -> Result<Exit, Failure> {
-        self.old.take().map_or(Ok(Exit::Done), Err)
+        self.stale_cause.take().map_or(Ok(Exit::Done), Err)
     }
 
     /// Posts a command whose body is only a reason. `next` is the advice to give if its outcome is
@@ -140,7 +145,7 @@ fn credential(shown: &Credential, client: &Path) -> String {
 }
 
 /// Adds a note to `error` that the output comes from one controller and may be stale.
-fn old_news(error: ApiError) -> Failure {
+fn stale_read_error(error: ApiError) -> Failure {
     let Failure { exit, what, next } = Failure::from(error);
     let next = format!("the output is the state that one controller knows, and may be old; {next}");
     Failure { exit, what, next }

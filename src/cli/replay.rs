@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use biplane_edge::journal::End;
 use biplane_kernel::domain::WallTime;
-use biplane_twin::{Outcome, Report, SegmentReport, Told, replay};
+use biplane_twin::{Outcome, ReplayedEvent, Report, SegmentReport, replay};
 use serde_json::{Value, json};
 
 use super::exit::{Exit, Failure};
@@ -34,7 +34,7 @@ pub(super) fn run(args: &ReplayArgs, context: &Context) -> Result<Exit, Failure>
         return what_if::run(&args.journal, &args.what_if, json);
     }
     let mut told = Vec::new();
-    let mut tell = |one: Told<'_>| {
+    let mut tell = |one: ReplayedEvent<'_>| {
         if args.tell && json {
             told.push(told_json(&one));
         } else if args.tell {
@@ -86,15 +86,15 @@ fn quietly<T>(act: impl FnOnce() -> T) -> T {
     done
 }
 
-fn told_line(told: &Told<'_>) -> String {
-    let Told { member, at, input, event } = told;
+fn told_line(told: &ReplayedEvent<'_>) -> String {
+    let ReplayedEvent { member, at, input, event } = told;
     let group = event.group.as_ref().map_or_else(String::new, |group| format!("{group}: "));
     let text = printable(&event.text);
     format!("{at}  member {member}  input {input:<8}  {:<10}  {group}{text}\n", event.kind)
 }
 
-fn told_json(told: &Told<'_>) -> Value {
-    let Told { member, at, input, event } = told;
+fn told_json(told: &ReplayedEvent<'_>) -> Value {
+    let ReplayedEvent { member, at, input, event } = told;
     json!({
         "member": member, "at": at, "input": input, "kind": event.kind, "group": event.group, "text": event.text,
     })

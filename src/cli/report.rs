@@ -110,7 +110,7 @@ pub(super) fn run(args: ReportArgs, context: &Context) -> Result<Exit, Failure> 
         Ok(Record::Switchover(it)) => Incident { now, ..Incident::of(&it, &goals) },
         Ok(Record::Outage(it)) => Incident { now, ..Incident::of_outage(&it, &goals) },
         Err(error) if last && error.status() == Some(404) && !now.is_empty() => {
-            let now = Now { now };
+            let now = CurrentProblems { now };
             match format {
                 Format::Text => print(&trouble::text(&now.now)),
                 Format::Md => print(&write::now_as_markdown(&now.now)),
@@ -170,7 +170,7 @@ async fn find(reach: &Reach, which: &str) -> Result<Record, ApiError> {
 
 /// The `--json` output if there are current problems but no switchover yet.
 #[derive(serde::Serialize)]
-struct Now {
+struct CurrentProblems {
     now: Vec<Trouble>,
 }
 

@@ -5,10 +5,10 @@ use std::time::Duration;
 use biplane_edge::api::{ShiftBegun, ShiftBody};
 use biplane_kernel::controller::{ShiftPlan, ShiftReport, SoFar};
 use biplane_kernel::domain::{GroupName, ShiftId, Verdict};
-use biplane_kernel::shift::{Found, Rung, Seen, Shift, State};
+use biplane_kernel::shift::{PlaneTrafficSummary, Shift, ShiftStep, State, StepComparisonResult};
 
 use super::exit::{Exit, Failure};
-use super::follow::{self, Followed};
+use super::follow::{self, PollTarget};
 use super::freeze::{in_ms, span};
 use super::reach::Reach;
 use super::render::{Table, micros, printable};
@@ -16,7 +16,7 @@ use super::show::comparison::labelled;
 use super::{Context, block_on, output, print, print_json, typed};
 
 /// Interval at which the command line polls a running shift.
-const EVERY: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Commands on shifts.
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum ShiftCommand {
@@ -204,7 +204,7 @@ async fn start(reach: &Reach, args: StartArgs, json: bool) -> Result<Exit, Failu
         output(json, &begun, || format!("shift {id} started: biplane shift status {id}\n"))?;
         return Ok(Exit::Done);
     }
-    let shift = until_it_rests(reach, id, json).await?;
+    let shift = follow_shift(reach, id, json).await?;
     if json {
         print_json(&shift)?;
     }
@@ -212,10 +212,10 @@ async fn start(reach: &Reach, args: StartArgs, json: bool) -> Result<Exit, Failu
 }
 
 /// Polls a shift until it has ended or waits for an operator, and prints each change.
-async fn until_it_rests(reach: &Reach, id: ShiftId, json: bool) -> Result<Shift, Failure> {
+async fn follow_shift(reach: &Reach, id: ShiftId, json: bool) -> Result<Shift, Failure> {
     let shown_by = format!("biplane shift status {id}");
     let (path, what) = (format!("/v1/shifts/{id}"), format!("shift {id}"));
-    let followed = Followed { path, what, shown_by: &shown_by, every: EVERY };
+    let followed = PollTarget { path, what, shown_by: &shown_by, every: POLL_INTERVAL };
     let mut told = None;
     let rests = |shift: &Shift| {
         let now = Some((shift.state, shift.share()));
@@ -225,7 +225,7 @@ async fn until_it_rests(reach: &Reach, id: ShiftId, json: bool) -> Result<Shift,
         }
         matches!(shift.state, State::Ended | State::Paused)
     };
-    follow::until_it_rests(&reach.client, followed, rests).await
+    follow::poll_until_settled(&reach.client, followed, rests).await
 }
 
 fn news(shift: &Shift) -> String {
@@ -264,7 +264,7 @@ async fn steer(reach: &Reach, args: SteerArgs, what: &str, json: bool) -> Result
     let SteerArgs { which, reason } = args;
     let id = match which {
         Some(id) => id,
-        None => the_live_one(reach, what).await?,
+        None => only_running_shift(reach, what).await?,
     };
     let path = format!("/v1/shifts/{id}/{what}");
     reach.order(&path, &reason, &check_with(&format!("status {id}"))).await?;
@@ -274,7 +274,7 @@ async fn steer(reach: &Reach, args: SteerArgs, what: &str, json: bool) -> Result
 }
 
 /// Returns the only running shift. Fails if there is none, or more than one.
-async fn the_live_one(reach: &Reach, what: &str) -> Result<ShiftId, Failure> {
+async fn only_running_shift(reach: &Reach, what: &str) -> Result<ShiftId, Failure> {
     let shifts: Vec<Shift> = reach.client.get_json("/v1/shifts").await?;
     let live: Vec<&Shift> = shifts.iter().filter(|shift| shift.verdict.is_none()).collect();
     match live[..] {
@@ -315,24 +315,24 @@ fn words(shift: &Shift, so_far: Option<&SoFar>) -> String {
     line("returns because", &turned.filter(|it| *it != why).unwrap_or_default());
     let mut steps =
         Table::new(&["SHARE", "SINCE", "PLANE", "ANSWERED", "FAILED", "MEDIAN", "P99", "RESULT"]);
-    for (number, Rung { share, since, compared, .. }) in (1..).zip(&shift.rungs) {
+    for (number, ShiftStep { share, since, compared, .. }) in (1..).zip(&shift.rungs) {
         let first = [format!("{share} %"), since.wall.to_string()];
         let counted = so_far.filter(|_| number == shift.rungs.len());
         let Some(compared) = compared else {
-            let nothing = Seen::default();
+            let nothing = PlaneTrafficSummary::default();
             let (here, there) = counted.map_or((&nothing, &nothing), |it| (&it.home, &it.to));
             let wanted = counted.map(|it| format!("so far; needs {} on each plane", it.wanted));
-            steps.row(seen(first, home.as_str(), here, String::new()));
+            steps.row(plane_row(first, home.as_str(), here, String::new()));
             let nobody = [String::new(), String::new()];
-            steps.row(seen(nobody, to.as_str(), there, wanted.unwrap_or_default()));
+            steps.row(plane_row(nobody, to.as_str(), there, wanted.unwrap_or_default()));
             continue;
         };
         let found = match compared.found {
-            Found::Fit => "good".to_owned(),
-            Found::Worse | Found::Unsure => compared.why.to_string(),
+            StepComparisonResult::Fit => "good".to_owned(),
+            StepComparisonResult::Worse | StepComparisonResult::Unsure => compared.why.to_string(),
         };
-        steps.row(seen(first, home.as_str(), &compared.home, String::new()));
-        steps.row(seen([String::new(), String::new()], to.as_str(), &compared.to, found));
+        steps.row(plane_row(first, home.as_str(), &compared.home, String::new()));
+        steps.row(plane_row([String::new(), String::new()], to.as_str(), &compared.to, found));
     }
     if !steps.is_empty() {
         text.push_str(&steps.render());
@@ -340,9 +340,14 @@ fn words(shift: &Shift, so_far: Option<&SoFar>) -> String {
     text
 }
 
-fn seen([share, since]: [String; 2], plane: &str, seen: &Seen, found: String) -> [String; 8] {
+fn plane_row(
+    [share, since]: [String; 2],
+    plane: &str,
+    seen: &PlaneTrafficSummary,
+    found: String,
+) -> [String; 8] {
     let time = |us: Option<u64>| us.map(micros).unwrap_or_default();
-    let Seen { answered, failed, half_us, most_us } = seen;
+    let PlaneTrafficSummary { answered, failed, half_us, most_us } = seen;
     let (half, most) = (time(*half_us), time(*most_us));
     [share, since, plane.to_owned(), answered.to_string(), failed.to_string(), half, most, found]
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use biplane_edge::api::client::{Answer, ApiError};
+use biplane_edge::api::client::{ApiError, ApiResponse};
 use biplane_edge::api::{AcceptedBody, AskedBody, CertifyBody, SwitchBody};
 use biplane_kernel::controller::{GroupStatus, Plan, SwitchKind, SwitchoverRecord};
 use biplane_kernel::domain::bits::hex;
@@ -12,7 +12,7 @@ use biplane_runtime::clock::Clock;
 use serde::Serialize;
 
 use super::exit::{Exit, Failure};
-use super::follow::{self, Ended};
+use super::follow::{self, WaitOutcome};
 use super::reach::Reach;
 use super::{Context, approvals, block_on, output, print, print_json, render, show, typed};
 
@@ -139,7 +139,7 @@ async fn certify(
 async fn switch(args: SwitchArgs, context: &Context, reach: &Reach) -> Result<Exit, Failure> {
     let path = format!("/v1/groups/{}/switch", args.group);
     let json = context.shared.json;
-    let epoch = from_where(&args, reach, json).await?;
+    let epoch = expected_epoch(&args, reach, json).await?;
     let key = args.key.unwrap_or_else(fresh_key);
     let body = SwitchBody {
         to: args.to,
@@ -151,7 +151,7 @@ async fn switch(args: SwitchArgs, context: &Context, reach: &Reach) -> Result<Ex
         reason: args.reason,
     };
     if args.dry_run {
-        let plan: Answer<Plan> = reach.client.post_json(&path, &body, None).await?;
+        let plan: ApiResponse<Plan> = reach.client.post_json(&path, &body, None).await?;
         output(json, &plan.body, || show::plan(&plan.body))?;
         return Ok(if plan.body.obstacles.is_empty() { Exit::Done } else { Exit::Failed });
     }
@@ -159,7 +159,7 @@ async fn switch(args: SwitchArgs, context: &Context, reach: &Reach) -> Result<Ex
         let limit = args.wait.map(Duration::from_secs);
         return propose(reach, &args.group, (&body, &key), limit, json).await;
     }
-    let answer: Answer<AcceptedBody> = reach
+    let answer: ApiResponse<AcceptedBody> = reach
         .client
         .post_json(&path, &body, Some(&key))
         .await
@@ -192,8 +192,8 @@ async fn switch(args: SwitchArgs, context: &Context, reach: &Reach) -> Result<Ex
     let wait = args.wait.unwrap_or(WAIT);
     let limit = Duration::from_secs(wait);
     match follow::until_ended(&reach.client, &switchover, limit, tell).await? {
-        Ended::Yes(record) => ended_of(reach, &record, json).await,
-        Ended::NotYet => Err(Failure {
+        WaitOutcome::Yes(record) => ended_of(reach, &record, json).await,
+        WaitOutcome::NotYet => Err(Failure {
             exit: Exit::Unknown,
             what: format!("switchover {switchover} has not ended after {wait} s"),
             next: format!("check again: biplane explain {switchover} (GET {url})"),
@@ -203,7 +203,7 @@ async fn switch(args: SwitchArgs, context: &Context, reach: &Reach) -> Result<Ex
 
 /// Runs the client-side checks, and returns the epoch on which the switchover is conditional:
 /// `--epoch`, or else that of the current route.
-async fn from_where(
+async fn expected_epoch(
     args: &SwitchArgs,
     reach: &Reach,
     json: bool,
@@ -225,18 +225,18 @@ async fn from_where(
         && args.key.is_none()
         && args.epoch.is_none_or(|epoch| epoch == before.epoch)
     {
-        not_twice(&before)?;
+        refuse_if_unfinished(&before)?;
     }
     if args.dry_run {
         return Ok(args.epoch);
     }
-    warn(json, &silent(&before));
+    warn(json, &silent_agent_warnings(&before));
     Ok(args.epoch.or(Some(before.epoch)))
 }
 
 /// Refuses a switch to "the other plane" while a switchover is unfinished: it may undo the same
 /// switch by a colleague.
-fn not_twice(before: &GroupStatus) -> Result<(), Failure> {
+fn refuse_if_unfinished(before: &GroupStatus) -> Result<(), Failure> {
     let GroupStatus { name, plane, switchover: Some(id), .. } = before else { return Ok(()) };
     Err(Failure::failed(
         format!("{name} has an unfinished switchover, {id}, and its route leads to {plane} now"),
@@ -281,7 +281,7 @@ pub(super) async fn ended_of(
     json: bool,
 ) -> Result<Exit, Failure> {
     let exit = ended(record, json);
-    warn(json, &not_followed(record));
+    warn(json, &stale_route_warnings(record));
     // Ignore a failure to read the group: the result is already final.
     if record.handover.enforcement.is_some()
         && let Ok(status) = group_now(reach, &record.group).await
@@ -297,7 +297,7 @@ async fn group_now(reach: &Reach, group: &GroupName) -> Result<GroupStatus, Fail
 
 /// Returns warnings about unresponsive agents on the active plane, which will not receive the order
 /// to stop.
-fn silent(status: &GroupStatus) -> Vec<String> {
+fn silent_agent_warnings(status: &GroupStatus) -> Vec<String> {
     let holders = status.lease.iter().flat_map(|lease| &lease.holders);
     let silent = holders.filter(|holder| holder.plane == status.plane);
     silent
@@ -329,7 +329,7 @@ fn unreturned(status: &GroupStatus) -> Vec<String> {
 
 /// Returns warnings about controllers and gateways that had not adopted the new route when the
 /// switchover ended.
-fn not_followed(record: &SwitchoverRecord) -> Vec<String> {
+fn stale_route_warnings(record: &SwitchoverRecord) -> Vec<String> {
     let SwitchoverRecord { from, to, converging, .. } = record;
     let done = record.state == "done";
     let late = converging.iter().filter(|_| done).map(|who| {

@@ -47,7 +47,7 @@ pub enum TokenCommand {
 
 /// The `--json` output for a new token.
 #[derive(Debug, Serialize)]
-struct Made<'a> {
+struct CreatedToken<'a> {
     name: &'a PrincipalName,
     role: AccessRole,
     token: &'a str,
@@ -65,7 +65,7 @@ pub(super) fn run(command: TokenCommand, context: &Context) -> Result<Exit, Fail
             let sent = block_on(reach.client.post_json::<_, ()>("/v1/tokens", &body, None))?;
             sent.map_err(unsettled)?;
             if context.shared.json {
-                print_json(&Made { name: &body.name, role, token: &token, expires })?;
+                print_json(&CreatedToken { name: &body.name, role, token: &token, expires })?;
             } else {
                 print(&format!("{token}\n"));
                 say(&format!(

@@ -13,7 +13,7 @@ use super::reach::Reach;
 
 /// Maximum number of groups whose problems `explain` and `report` show in full. The others are only
 /// counted.
-const TOLD: usize = 5;
+const MAX_PROBLEMS_SHOWN: usize = 5;
 
 /// The current problem of a group: its users have no service or a degraded one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -34,7 +34,7 @@ pub(super) struct Trouble {
 }
 
 /// Describes each critical service that is not up on `plane`.
-fn ill(group: &GroupStatus, plane: &PlaneName) -> Vec<String> {
+fn unhealthy_services(group: &GroupStatus, plane: &PlaneName) -> Vec<String> {
     let critical = group.services.iter().filter(|service| service.critical);
     let ill = critical.filter_map(|service| {
         let verdict = service.planes.get(plane).map(|seen| seen.verdict.as_str())?;
@@ -62,7 +62,8 @@ impl Trouble {
             group.services.iter().flat_map(|service| service.planes.keys()).collect();
         planes.sort_by_key(|plane| (**plane != group.plane, *plane));
         planes.dedup();
-        let by_plane: Vec<Vec<String>> = planes.iter().map(|plane| ill(group, plane)).collect();
+        let by_plane: Vec<Vec<String>> =
+            planes.iter().map(|plane| unhealthy_services(group, plane)).collect();
         let both = by_plane.len() > 1 && by_plane.iter().all(|ill| !ill.is_empty());
         let shown = if both { by_plane.concat() } else { by_plane.into_iter().next()? };
         // A shift that waits for an operator holds the group although nothing is unhealthy.
@@ -130,7 +131,7 @@ impl Trouble {
             "NO QUORUM: no switchover is possible until a majority of the controllers is back"
                 .to_owned()
         });
-        let lines = quorum.iter().chain(&status.warnings).take(TOLD);
+        let lines = quorum.iter().chain(&status.warnings).take(MAX_PROBLEMS_SHOWN);
         let mut text: String =
             lines.map(|line| format!("Now: {}\n", super::render::printable(line))).collect();
         if !text.is_empty() {
@@ -158,8 +159,9 @@ impl Trouble {
 
 /// Formats the first few problems as sentences, and counts the rest.
 pub(super) fn sentences(troubles: &[Trouble]) -> Vec<String> {
-    let mut all: Vec<String> = troubles.iter().take(TOLD).flat_map(Trouble::sentences).collect();
-    let more = troubles.len().saturating_sub(TOLD);
+    let mut all: Vec<String> =
+        troubles.iter().take(MAX_PROBLEMS_SHOWN).flat_map(Trouble::sentences).collect();
+    let more = troubles.len().saturating_sub(MAX_PROBLEMS_SHOWN);
     if more > 0 {
         all.push(format!("{more} more groups are unhealthy: `biplane status` shows them."));
     }
@@ -251,8 +253,11 @@ mod tests {
     #[test]
     fn problems_over_the_limit_are_only_counted() {
         let trouble = Trouble::of(&group("hold", "down", "down"), &[]).unwrap();
-        assert_eq!(sentences(&vec![trouble.clone(); TOLD]).len(), 3 * TOLD);
-        let more = sentences(&vec![trouble; TOLD + 1]);
+        assert_eq!(
+            sentences(&vec![trouble.clone(); MAX_PROBLEMS_SHOWN]).len(),
+            3 * MAX_PROBLEMS_SHOWN
+        );
+        let more = sentences(&vec![trouble; MAX_PROBLEMS_SHOWN + 1]);
         assert!(more.last().unwrap().starts_with("1 more"), "{more:?}");
     }
 }

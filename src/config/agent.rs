@@ -98,7 +98,7 @@ pub fn parse_agent(file: &Path, text: &str) -> Result<AgentSettings, Faults> {
         let watchdog = read_watchdog(file, top);
         let groups = read_groups(top);
         let kernel_gate = read_kernel_gate(top, Some(plane.as_ref()));
-        known_groups(top, kernel_gate.as_ref(), &groups);
+        check_pass_groups(top, kernel_gate.as_ref(), &groups);
         let log = read_log(top);
         let own = || name.as_ref().and_then(|name| HostName::new(name.as_str()).ok());
         Some(AgentSettings {
@@ -185,7 +185,7 @@ fn read_groups(top: &Section<'_>) -> BTreeMap<GroupName, Hooks> {
 
 /// Rejects packet-filter passes for groups that this agent does not run, because it would never
 /// hold their lease.
-fn known_groups(
+fn check_pass_groups(
     top: &Section<'_>,
     gate: Option<&GateSettings>,
     groups: &BTreeMap<GroupName, Hooks>,

@@ -28,7 +28,7 @@ pub fn duration(text: &str) -> Option<Duration> {
         let end = after.find(|c: char| !c.is_ascii_alphabetic()).unwrap_or(after.len());
         let (word, after) = after.split_at(end);
         let (at, length) = unit(word).filter(|(at, _)| *at >= next_unit)?;
-        nanos = nanos.checked_add(times(number, length)?)?;
+        nanos = nanos.checked_add(multiply_decimal(number, length)?)?;
         next_unit = at + 1;
         rest = after.trim_start();
     }
@@ -48,7 +48,7 @@ fn unit(word: &str) -> Option<(usize, u64)> {
 
 /// Multiplies `length` by a decimal number such as `1.5`. Returns `None` unless the result is an
 /// exact `u64`.
-fn times(number: &str, length: u64) -> Option<u64> {
+fn multiply_decimal(number: &str, length: u64) -> Option<u64> {
     let (whole, part) = number.split_once('.').unwrap_or((number, "0"));
     if part.is_empty() || part.len() > DIGITS {
         return None;

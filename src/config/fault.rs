@@ -11,7 +11,7 @@ const SHOWN: usize = 200;
 /// the part around the error.
 const EXCERPT: usize = 160;
 /// Maximum number of characters in the message of a configuration error.
-const WORDS: usize = 400;
+const MAX_MESSAGE_CHARS: usize = 400;
 /// Number of characters kept before the position of a configuration error when its line is cut.
 const BEFORE: usize = 60;
 
@@ -92,14 +92,14 @@ impl Faults {
         let name = if fault.path.is_empty() {
             String::new()
         } else {
-            format!("`{}`: ", told(&fault.path))
+            format!("`{}`: ", sanitise(&fault.path))
         };
         writeln!(
             f,
             "{}:{number}:{}: {name}{}",
             one_line(&self.file),
             column + 1,
-            told(&fault.what)
+            sanitise(&fault.what)
         )?;
         let wide = self.text.get(fault.place.clone()).map_or(1, |part| {
             one_line(&part.chars().take(EXCERPT).collect::<String>()).chars().count()
@@ -111,19 +111,19 @@ impl Faults {
         writeln!(f, " {number} | {before}{rest}")?;
         writeln!(f, " {gutter} | {}{carets}", " ".repeat(before.chars().count()))?;
         if !fault.write.is_empty() {
-            writeln!(f, " {gutter} = {}", told(&fault.write))?;
+            writeln!(f, " {gutter} = {}", sanitise(&fault.write))?;
         }
         Ok(())
     }
 }
 
 /// Escapes and truncates a message, which may quote the file.
-fn told(words: &str) -> String {
+fn sanitise(words: &str) -> String {
     // Escaping never shortens text, so a prefix of this length is enough.
-    let begin: String = words.chars().take(WORDS + 1).collect();
+    let begin: String = words.chars().take(MAX_MESSAGE_CHARS + 1).collect();
     let shown = one_line(&begin);
-    let mut told: String = shown.chars().take(WORDS).collect();
-    if shown.chars().nth(WORDS).is_some() {
+    let mut told: String = shown.chars().take(MAX_MESSAGE_CHARS).collect();
+    if shown.chars().nth(MAX_MESSAGE_CHARS).is_some() {
         told.push('…');
     }
     told
@@ -222,7 +222,7 @@ mod tests {
         };
         let shown = Faults::new("f", "a = 1\n", vec![fault], 0).to_string();
         assert!(shown.chars().all(|c| c == '\n' || !steers(c)), "{shown:?}");
-        assert!(shown.chars().count() < 2 * WORDS, "{shown:?}");
+        assert!(shown.chars().count() < 2 * MAX_MESSAGE_CHARS, "{shown:?}");
     }
 
     #[test]

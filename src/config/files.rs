@@ -21,7 +21,7 @@ use super::listen::read_listen;
 use super::pull::{PullSettings, read_pull};
 use super::reader::{Reader, Section};
 use super::secondaries::{SecondarySettings, read_secondaries};
-use super::taken::Taken;
+use super::taken::ListenAddresses;
 
 /// The logging settings of a process.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -175,7 +175,7 @@ pub fn parse_node(file: &Path, text: &str) -> Result<NodeSettings, Faults> {
         let listen = |key| top.parsed_or_none(key, "ADDRESS:PORT", super::cluster::socket);
         let (member_listen, api_listen) = (listen("member_listen"), listen("api_listen"));
         let dns_listen = listen("dns_listen");
-        let mut taken = Taken::on_one_host();
+        let mut taken = ListenAddresses::on_one_host();
         for (key, address) in [
             ("member_listen", member_listen),
             ("api_listen", api_listen),

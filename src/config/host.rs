@@ -71,13 +71,13 @@ fn host(text: &str) -> Result<String, String> {
 
 /// Returns an error for mistakes that do not depend on the port: spaces, URLs, users, paths and
 /// scope ids.
-fn is_no_host(text: &str) -> Option<String> {
+fn host_syntax_error(text: &str) -> Option<String> {
     if text.chars().any(char::is_whitespace) {
         let without: String = text.chars().filter(|c| !c.is_whitespace()).collect();
         return Some(format!("it contains a space; write `{without}`"));
     }
     if let Some((scheme, rest)) = text.split_once("://") {
-        return Some(of_url(scheme, rest));
+        return Some(url_advice(scheme, rest));
     }
     if text.contains('@') {
         return Some("write the user in `basic_auth` of the check".to_owned());
@@ -92,7 +92,7 @@ fn is_no_host(text: &str) -> Option<String> {
 }
 
 /// Suggests what to write instead of a URL.
-fn of_url(scheme: &str, rest: &str) -> String {
+fn url_advice(scheme: &str, rest: &str) -> String {
     let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
     let authority = authority.rsplit_once('@').map_or(authority, |(_, host)| host);
     let has_port = authority.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
@@ -113,7 +113,7 @@ fn of_url(scheme: &str, rest: &str) -> String {
 /// Parses `HOST:PORT`.
 pub(super) fn endpoint(text: &str) -> Result<Endpoint, String> {
     let wrong = |why: String| format!("`{text}` is not HOST:PORT: {why}");
-    if let Some(why) = is_no_host(text) {
+    if let Some(why) = host_syntax_error(text) {
         return Err(wrong(why));
     }
     if let Ok(address) = text.parse::<Ipv6Addr>() {
@@ -167,9 +167,9 @@ fn no_port(host: &str, port: &str) -> String {
 }
 
 /// Parses the host that a check names in its request: `HOST` or `HOST:PORT`.
-pub(super) fn asked_host(text: &str) -> Result<String, String> {
+pub(super) fn request_host(text: &str) -> Result<String, String> {
     let wrong = |why: String| format!("`{text}` is not the name of a host: {why}");
-    if let Some(why) = is_no_host(text) {
+    if let Some(why) = host_syntax_error(text) {
         return Err(wrong(why));
     }
     if let Ok(address) = text.parse::<Ipv6Addr>() {
@@ -266,10 +266,10 @@ mod tests {
             ("[2001:db8::1]", "[2001:db8::1]"),
             ("192.0.2.1", "192.0.2.1"),
         ] {
-            assert_eq!(asked_host(text).as_deref(), Ok(taken));
+            assert_eq!(request_host(text).as_deref(), Ok(taken));
         }
         for bad in ["", "https://www.shop.test", "www shop", "www.shop.test/x", "a:b"] {
-            assert!(asked_host(bad).is_err(), "{bad}");
+            assert!(request_host(bad).is_err(), "{bad}");
         }
     }
 }

@@ -10,7 +10,7 @@ use biplane_kernel::domain::ServiceName;
 
 use super::cluster::named_sections;
 use super::files::{path, path_or_none};
-use super::host::{asked_host, in_ascii};
+use super::host::{in_ascii, request_host};
 use super::limits::{self, NumberLimit};
 use super::reader::{Placed, Section};
 
@@ -110,7 +110,7 @@ fn host_name(text: &str) -> Result<String, String> {
             "`{text}` has a `*`, which is allowed only in a rule, as its first label"
         ));
     }
-    let host = asked_host(&in_ascii(text)?)?;
+    let host = request_host(&in_ascii(text)?)?;
     if host.contains(':') && !host.ends_with(']') {
         return Err(format!("`{text}` has a port, which is not compared"));
     }

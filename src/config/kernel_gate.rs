@@ -41,7 +41,7 @@ fn read_passes(section: &Section<'_>, plane: Option<Option<&PlaneName>>) -> Vec<
     let tables = section.tables("passes");
     for table in tables.iter().take(PASSES) {
         let Some(pass) = read_pass(table, plane) else { continue };
-        if let Some(other) = passes.iter().find(|other| meets(other, &pass)) {
+        if let Some(other) = passes.iter().find(|other| passes_overlap(other, &pass)) {
             let what = format!("group {} already has a pass for these packets", other.way.0);
             let write = "write another port or address, or remove this pass";
             table.fault(&table.place_of("port"), "port", what, write);
@@ -90,7 +90,7 @@ fn address(text: &str) -> Result<IpAddr, String> {
 }
 
 /// Returns whether some packet would match both passes.
-fn meets(one: &Pass, other: &Pass) -> bool {
+fn passes_overlap(one: &Pass, other: &Pass) -> bool {
     let addresses =
         one.address.is_none() || other.address.is_none() || one.address == other.address;
     one.protocol == other.protocol && one.port == other.port && addresses

@@ -8,7 +8,7 @@ use biplane_gateway::Network;
 use super::cluster::socket;
 use super::limits;
 use super::reader::Section;
-use super::taken::Taken;
+use super::taken::ListenAddresses;
 
 /// The pull interfaces of one controller, which proxies poll for the active plane. At least one of
 /// the two listeners is set.
@@ -24,7 +24,7 @@ pub struct PullSettings {
     pub overlap: Duration,
 }
 
-pub(super) fn read_pull(top: &Section<'_>, taken: &mut Taken) -> Option<PullSettings> {
+pub(super) fn read_pull(top: &Section<'_>, taken: &mut ListenAddresses) -> Option<PullSettings> {
     let section = top.section("pull")?;
     let [http, agent_check] = ["http", "agent_check"].map(|key| {
         let address = section.parsed_or_none(key, "ADDRESS:PORT", socket)?;

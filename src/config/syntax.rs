@@ -62,7 +62,7 @@ fn of_error(text: &str, error: &Error) -> Fault {
     } else if message.starts_with(EXTENDS) {
         (format!("`{there}` is both a value and a table"), "keep one of them".to_owned())
     } else {
-        let write = instead(text, place.start, &message);
+        let write = syntax_advice(text, place.start, &message);
         (format!("not TOML: {message}"), write)
     };
     Fault { place, path: String::new(), what, write }
@@ -78,7 +78,7 @@ fn looks_like_a_space(line: &str) -> Option<char> {
 }
 
 /// Prefixes of parser messages, each with its advice. The first match is used.
-const INSTEAD: &[(&str, &str)] = &[
+const SYNTAX_ADVICE: &[(&str, &str)] = &[
     ("missing comma", "put a `,` before it, or close what is open in the line above"),
     ("unclosed array", "close the list with `]`"),
     ("unclosed inline table", "close the table with `}`"),
@@ -98,7 +98,7 @@ const INSTEAD: &[(&str, &str)] = &[
 const A_VALUE: &str = "write a whole number (3), or a text in quotes (\"1s\")";
 
 /// Returns the advice for a syntax error at byte `at`.
-fn instead(text: &str, at: usize, message: &str) -> String {
+fn syntax_advice(text: &str, at: usize, message: &str) -> String {
     if message.starts_with("unclosed table") || message.starts_with("unclosed array table") {
         let before = text.get(..at).unwrap_or_default();
         let header = before.rsplit('\n').next().unwrap_or_default().trim();
@@ -111,7 +111,7 @@ fn instead(text: &str, at: usize, message: &str) -> String {
             _ => "remove the control character".to_owned(),
         };
     }
-    let known = INSTEAD.iter().find(|(begins, _)| message.starts_with(begins));
+    let known = SYNTAX_ADVICE.iter().find(|(begins, _)| message.starts_with(begins));
     known.map_or(A_VALUE, |(_, write)| write).to_owned()
 }
 

@@ -20,14 +20,14 @@ struct Owner {
 
 /// The listen addresses seen so far.
 #[derive(Default)]
-pub(super) struct Taken {
+pub(super) struct ListenAddresses {
     owners: Vec<Owner>,
     /// Whether all addresses are on one host. If so, a wildcard address conflicts with every
     /// address on the same port.
     one_host: bool,
 }
 
-impl Taken {
+impl ListenAddresses {
     /// Creates an empty set for the file of a single process.
     pub(super) const fn on_one_host() -> Self {
         Self { owners: Vec::new(), one_host: true }
@@ -44,7 +44,8 @@ impl Taken {
     ) {
         let place = section.place_of(key);
         let met = |owner: &&Owner| {
-            owner.address == address || (self.one_host && meet(&owner.address, &address))
+            owner.address == address
+                || (self.one_host && wildcard_conflict(&owner.address, &address))
         };
         // Port 0 selects any free port, so it never conflicts.
         if let Some(owner) = self.owners.iter().find(met).filter(|_| address.port() != 0) {
@@ -66,7 +67,7 @@ impl Taken {
 
 /// Returns whether one host cannot listen on both addresses, because the port is the same and one
 /// is a wildcard.
-fn meet(one: &Address, other: &Address) -> bool {
+fn wildcard_conflict(one: &Address, other: &Address) -> bool {
     let (Some(one), Some(other)) = (one.socket(), other.socket()) else { return false };
     let all = |address: SocketAddr| match address {
         SocketAddr::V4(address) => {

@@ -14,10 +14,10 @@ use rustix::process::{Pid, WaitId, WaitIdOptions, WaitOptions, getpid, waitid, w
 const PAUSE: Duration = Duration::from_millis(50);
 /// Number of scans after which an exited child is reaped as an orphan even though it looks like one
 /// of this process's own programs. They take at least a minute.
-const LOOKS: u32 = 1_200;
+const MAX_SCANS: u32 = 1_200;
 
 /// Starts a thread that reaps orphans, if this process is PID 1.
-pub fn wait_for_them() {
+pub fn start_reaper() {
     if !getpid().is_init() {
         return;
     }
@@ -27,7 +27,7 @@ pub fn wait_for_them() {
             // Blocks until a child has exited, without reaping it.
             let ended = waitid(WaitId::All, WaitIdOptions::EXITED | WaitIdOptions::NOWAIT);
             if ended.is_ok() {
-                look(&mut seen);
+                reap_orphans(&mut seen);
             }
             std::thread::sleep(PAUSE);
         }
@@ -70,7 +70,7 @@ fn process(name: &str) -> Option<Process> {
     Process::read(&fs::read_to_string(format!("/proc/{name}/stat")).ok()?)
 }
 
-fn look(seen: &mut BTreeMap<i32, u32>) {
+fn reap_orphans(seen: &mut BTreeMap<i32, u32>) {
     let (Some(me), Ok(all)) = (process("self"), fs::read_dir("/proc")) else { return };
     let names = all.flatten().filter_map(|entry| entry.file_name().into_string().ok());
     let numbers = names.filter(|name| name.bytes().all(|b| b.is_ascii_digit()));
@@ -78,7 +78,7 @@ fn look(seen: &mut BTreeMap<i32, u32>) {
     let mut still = BTreeMap::new();
     for child in ended.filter(|child| child.ended && child.parent == me.pid) {
         let looks = seen.get(&child.pid).copied().unwrap_or_default() + 1;
-        if child.is_own(&me) && looks < LOOKS {
+        if child.is_own(&me) && looks < MAX_SCANS {
             still.insert(child.pid, looks);
         } else if let Some(pid) = Pid::from_raw(child.pid) {
             // The process may have been reaped already.

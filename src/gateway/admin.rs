@@ -21,7 +21,7 @@ use tokio::time::Instant;
 
 use super::lane::Lane;
 use super::limits;
-use super::shared::{RoutesFrom, Shared};
+use super::shared::{GatewayState, RoutesFrom};
 
 /// The response to `GET /routes`.
 #[derive(Serialize)]
@@ -87,8 +87,8 @@ impl From<Tally> for RequestsShown {
 }
 
 /// Serves the admin port until the gateway stops.
-pub(super) async fn serve(shared: Arc<Shared>, listener: Arc<TcpListener>) {
-    let silent = shared.silent.clone();
+pub(super) async fn serve(shared: Arc<GatewayState>, listener: Arc<TcpListener>) {
+    let silent = shared.admin_closed.clone();
     silent
         .run_until_cancelled(accept(&listener, Arc::new(move |path| answer(&shared, path))))
         .await;
@@ -144,7 +144,7 @@ async fn accept(listener: &TcpListener, answer: Arc<Pages>) {
             });
             let connection = hyper::server::conn::http1::Builder::new()
                 .timer(TokioTimer::new())
-                .header_read_timeout(limits::ADMIN_PATIENCE)
+                .header_read_timeout(limits::ADMIN_TIMEOUT)
                 .max_buf_size(limits::ADMIN_HEADER_BYTES)
                 // The read buffer may grow beyond `max_buf_size`, so limit the header too.
                 .max_header_size(limits::ADMIN_HEADER_BYTES)
@@ -152,7 +152,7 @@ async fn accept(listener: &TcpListener, answer: Arc<Pages>) {
                 .keep_alive(false)
                 .serve_connection(TokioIo::new(stream), service);
             // Protocol errors are visible to the client, so they are not logged.
-            let _ = tokio::time::timeout(limits::ADMIN_PATIENCE * 2, connection).await;
+            let _ = tokio::time::timeout(limits::ADMIN_TIMEOUT * 2, connection).await;
             drop(permit);
         });
     }
@@ -167,7 +167,7 @@ fn refusal(request: &Request<Incoming>) -> Option<Response<Full<Bytes>>> {
     None
 }
 
-fn answer(shared: &Shared, path: &str) -> Response<Full<Bytes>> {
+fn answer(shared: &GatewayState, path: &str) -> Response<Full<Bytes>> {
     match path {
         "/healthz" => text(StatusCode::OK, "ok\n".to_owned()),
         "/readyz" => ready(shared),
@@ -185,7 +185,7 @@ fn answer(shared: &Shared, path: &str) -> Response<Full<Bytes>> {
 
 /// Serves `/routes/ROUTE/PLANE`: 200 if the route leads to the plane, otherwise 503. A load
 /// balancer can use it as a health check to follow the route.
-fn leads_to(shared: &Shared, route: &str, plane: &str) -> Response<Full<Bytes>> {
+fn leads_to(shared: &GatewayState, route: &str, plane: &str) -> Response<Full<Bytes>> {
     let routes = Arc::clone(&shared.routes.borrow());
     let Some(carried) = routes.get(route) else {
         let known: Vec<&str> = routes.keys().map(ServiceName::as_str).collect();
@@ -217,7 +217,7 @@ fn typed(status: StatusCode, kind: &'static str, body: String) -> Response<Full<
 }
 
 /// Serves `/readyz`: the gateway is ready once every listener has a route.
-fn ready(shared: &Shared) -> Response<Full<Bytes>> {
+fn ready(shared: &GatewayState) -> Response<Full<Bytes>> {
     let waiting = shared.unknown_routes();
     let waiting: Vec<&str> = waiting.iter().map(ServiceName::as_str).collect();
     if waiting.is_empty() {
@@ -233,7 +233,7 @@ fn ready(shared: &Shared) -> Response<Full<Bytes>> {
     text(StatusCode::SERVICE_UNAVAILABLE, why)
 }
 
-fn routes(shared: &Shared) -> Response<Full<Bytes>> {
+fn routes(shared: &GatewayState) -> Response<Full<Bytes>> {
     let routes = Arc::clone(&shared.routes.borrow());
     let shown = routes.iter().map(|(name, route)| {
         let (entry, lanes) = (route.entry.borrow().clone(), route.lanes());

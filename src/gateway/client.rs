@@ -44,11 +44,11 @@ pub(super) struct Refused;
 
 /// Rate-limits the log of refusals. Each route has one.
 #[derive(Debug, Default)]
-pub(super) struct Told(Mutex<Option<Instant>>);
+pub(super) struct LogThrottle(Mutex<Option<Instant>>);
 
-impl Told {
+impl LogThrottle {
     /// Returns whether a refusal may be logged again, and records the time if so.
-    pub(super) fn again(&self) -> bool {
+    pub(super) fn should_log(&self) -> bool {
         let mut told = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let again = told.is_none_or(|at| at.elapsed() >= limits::REFUSED_AGAIN);
         if again {
@@ -78,7 +78,7 @@ pub(super) async fn identify(
     }
     let refuse = |result, why: &dyn std::fmt::Display| {
         route.refused(result);
-        if route.told.again() {
+        if route.told.should_log() {
             let (route, at) = (&route.name, listen.address);
             let from = own.source.ip();
             tracing::warn!(%route, %at, %from, "refused a connection: {why}");

@@ -11,11 +11,11 @@ use tokio::time::sleep;
 
 use super::client::{self, Accepted};
 use super::lane::Lane;
-use super::link::{self, Link, Right, Unlinked};
+use super::link::{self, Link, LinkError, Permission};
 use super::relay::{Passing, Relay, Stopped};
 use super::route::CarriedRoute;
 use super::settings::Listen;
-use super::shared::Shared;
+use super::shared::GatewayState;
 use super::traffic::Counter;
 use super::when_woken::WhenWoken;
 use super::{limits, upstream};
@@ -39,7 +39,7 @@ enum End {
 
 /// Proxies a client's connection until it ends or is cut.
 pub(super) async fn carry(
-    shared: &Shared,
+    shared: &GatewayState,
     (route, listen): (&CarriedRoute, &Listen),
     mut client: Accepted,
 ) {
@@ -67,8 +67,8 @@ pub(super) async fn carry(
     };
     lane.ended(result);
     if matches!(end, End::Closed) {
-        if matches!(right, Right::Lease(_)) {
-            upstream::keep_the_rest(&stream);
+        if matches!(right, Permission::Lease(_)) {
+            upstream::flush_on_close(&stream);
         }
         drop((stream, client));
     } else {
@@ -83,7 +83,7 @@ pub(super) async fn carry(
 /// Connects to the route's plane, or else to the other one. Starts over if the route changes
 /// meanwhile.
 async fn open(
-    shared: &Shared,
+    shared: &GatewayState,
     (route, listen): (&CarriedRoute, &Listen),
     accepted: &mut Accepted,
 ) -> Option<Opened> {
@@ -97,9 +97,9 @@ async fn open(
                     counter.connected(link.began);
                     return Some(Opened { link, lane, epoch: entry.epoch, counter: Some(counter) });
                 }
-                Err(Unlinked::Moved) => continue 'anew,
-                Err(Unlinked::Plane) => counter.refused(),
-                Err(Unlinked::NoLease | Unlinked::Own) => {}
+                Err(LinkError::Moved) => continue 'anew,
+                Err(LinkError::Plane) => counter.refused(),
+                Err(LinkError::NoLease | LinkError::Local) => {}
             }
         }
         break;
@@ -109,7 +109,7 @@ async fn open(
 }
 
 async fn copy(
-    shared: &Shared,
+    shared: &GatewayState,
     route: &CarriedRoute,
     client: &mut TcpStream,
     opened: &mut Opened,
@@ -118,8 +118,8 @@ async fn copy(
     let right = &*right;
     let allows = || right.allows(&shared.clock);
     let passing = match right {
-        Right::Lease(_) => Passing::Guarded(&allows),
-        Right::Shared { .. } => Passing::Free(&shared.pipes),
+        Permission::Lease(_) => Passing::Guarded(&allows),
+        Permission::Shared { .. } => Passing::Free(&shared.pipes),
     };
     let (mut there, mut back) = (Relay::new(passing), Relay::new(passing));
     let revoked = pin!(link::revoked(shared, route, (&lane.plane, *epoch), right));

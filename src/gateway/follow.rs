@@ -22,7 +22,7 @@ pub(super) struct Followed {
 
 /// The changes that applying a route table caused.
 #[derive(Debug, Default)]
-pub(super) struct News {
+pub(super) struct TableChanges {
     /// The new entries of served routes that changed.
     pub(super) entries: Vec<Arc<RouteEntry>>,
     /// The names of those routes, in the same order.
@@ -57,8 +57,8 @@ impl Followed {
 
     /// Applies a route table. Entries with an older epoch are ignored. Routes that the table omits
     /// stay unchanged, because a controller that has no state yet sends an empty table.
-    pub(super) fn take(&mut self, table: &RouteTable) -> News {
-        let mut news = News::default();
+    pub(super) fn take(&mut self, table: &RouteTable) -> TableChanges {
+        let mut news = TableChanges::default();
         for (name, entry) in &table.routes {
             let known = self.epochs.get(&entry.group);
             if known.is_some_and(|known| entry.epoch < *known) {

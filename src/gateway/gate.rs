@@ -71,9 +71,9 @@ impl Gate {
     }
 
     /// Registers a connection of a shared group.
-    pub(super) fn welcome(self: Arc<Self>) -> Guest {
+    pub(super) fn enter_shared(self: Arc<Self>) -> SharedPass {
         self.guests.send_modify(|guests| *guests += 1);
-        Guest(self)
+        SharedPass(self)
     }
 
     /// Admits a connection if the gate is open or opens within `patience`.
@@ -91,9 +91,9 @@ impl Gate {
 
 /// A guard that counts a connection admitted while the group is shared.
 #[derive(Debug)]
-pub(super) struct Guest(Arc<Gate>);
+pub(super) struct SharedPass(Arc<Gate>);
 
-impl Drop for Guest {
+impl Drop for SharedPass {
     fn drop(&mut self) {
         self.0.guests.send_modify(|guests| *guests = guests.saturating_sub(1));
     }
@@ -174,7 +174,7 @@ mod tests {
         drop(pass);
         tokio::time::timeout(SOON, gate.empty(true)).await.expect("nobody is inside");
         // A connection admitted while the group was shared counts once the group is exclusive.
-        let guest = Arc::clone(&gate).welcome();
+        let guest = Arc::clone(&gate).enter_shared();
         tokio::time::timeout(SOON, gate.empty(false)).await.expect("guests may stay");
         assert!(tokio::time::timeout(SOON, gate.empty(true)).await.is_err(), "a guest is there");
         drop(guest);

@@ -16,7 +16,7 @@ const RESULTS: [&str; 8] = ["1xx", "2xx", "3xx", "4xx", "5xx", "error", "timeout
 
 /// The outcome of an HTTP request to a plane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Served {
+pub(super) enum RequestOutcome {
     /// The plane responded with this status, after this time.
     Status(u16, Duration),
     /// The plane did not accept the connection, or broke it.
@@ -28,7 +28,7 @@ pub(super) enum Served {
     Cancelled,
 }
 
-impl Served {
+impl RequestOutcome {
     /// Returns the response time, or `None` for a 5xx status or no response.
     pub(super) const fn wait(self) -> Option<Duration> {
         match self {
@@ -177,13 +177,13 @@ impl Lane {
     }
 
     /// Counts an HTTP request that ended at `now`.
-    pub(super) fn served(&self, served: Served, now: Instant) {
+    pub(super) fn served(&self, served: RequestOutcome, now: Instant) {
         let requests = self.requests();
         requests.results[served.place()].increment(1);
-        if let Served::Status(_, wait) = served {
+        if let RequestOutcome::Status(_, wait) = served {
             requests.duration.record(wait);
         }
-        if served != Served::Cancelled {
+        if served != RequestOutcome::Cancelled {
             traffic::note(&mut lock(&requests.recent).at(now)[0], served.wait());
         }
     }
@@ -234,10 +234,10 @@ mod tests {
     fn recent_requests_exclude_old_and_cancelled_ones() {
         let route = ServiceName::new("web").expect("a good name");
         let lane = Lane::new(&route, &PlaneName::new("east").expect("a good name"));
-        lane.served(Served::Status(503, Duration::ZERO), Instant::now());
+        lane.served(RequestOutcome::Status(503, Duration::ZERO), Instant::now());
         let later = |periods| Instant::now() + limits::RECENT * periods;
-        lane.served(Served::Status(404, Duration::ZERO), later(1));
-        lane.served(Served::Cancelled, later(1));
+        lane.served(RequestOutcome::Status(404, Duration::ZERO), later(1));
+        lane.served(RequestOutcome::Cancelled, later(1));
         let recent = |periods| lane.recent(later(periods)).map(|it| (it.answered, it.failed));
         assert_eq!([recent(1), recent(2), recent(3)], [Some((1, 1)), Some((1, 0)), None]);
     }

@@ -51,7 +51,7 @@ pub use settings::{GatewayError, GatewaySettings, Listen};
 pub use shared::RoutesFrom;
 pub use sockets::Sockets;
 pub use stored::{StoredFault, StoredRoutes};
-pub use takeover::{Predecessor, Successor, TakeoverDesk, TakeoverFault, hand_over};
+pub use takeover::{Predecessor, Successor, TakeoverFault, TakeoverListener, hand_over};
 
 #[cfg(test)]
 mod tests;

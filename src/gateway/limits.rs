@@ -33,7 +33,7 @@ pub const KEEP_ALIVE_EVERY: Duration = Duration::from_secs(10);
 pub const KEEP_ALIVE_LOST: u32 = 6;
 /// Time for which a plane is skipped after a connect timeout, as long as the other plane accepts
 /// connections. Afterwards one connection tries the skipped plane.
-pub const PASSED_OVER: Duration = Duration::from_secs(5);
+pub const SKIP_PLANE_FOR: Duration = Duration::from_secs(5);
 /// A PROXY header must arrive within this time.
 pub const PROXY_HEADER: Duration = Duration::from_secs(5);
 /// Maximum size of a PROXY header of version 1, in bytes, with its line end.
@@ -50,7 +50,7 @@ pub const SOCKETS: usize = 1_024;
 /// line is not read.
 pub const TAKEOVER_LINE: usize = 1_024;
 /// Timeout for each message between the two processes of a handover.
-pub const TAKEOVER_WORD: Duration = Duration::from_secs(5);
+pub const TAKEOVER_MESSAGE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time in which the new process must become ready after it receives the sockets. Otherwise the old
 /// process continues.
 pub const TAKEOVER_READY: Duration = Duration::from_secs(30);
@@ -66,7 +66,7 @@ pub const GROUPS: usize = 100_000;
 /// Maximum number of concurrent connections to the admin port. A further one is closed.
 pub const ADMIN_CONNECTIONS: usize = 64;
 /// Timeout for the header of an admin request. The whole connection may last twice as long.
-pub const ADMIN_PATIENCE: Duration = Duration::from_secs(5);
+pub const ADMIN_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum size of an admin request's line and headers together, in bytes. A larger request
 /// gets 431.
 pub const ADMIN_HEADER_BYTES: usize = 8 * 1024;
@@ -106,7 +106,7 @@ pub const ROUTE_CHANGES: usize = 3;
 pub const UPSTREAM_HANDSHAKE: u32 = 4;
 /// A request whose client disconnects after waiting this long counts as a timeout of the plane. An
 /// earlier disconnect counts as cancelled.
-pub const GAVE_UP: Duration = Duration::from_secs(1);
+pub const ABANDONED_AFTER: Duration = Duration::from_secs(1);
 /// Default time in which a plane must begin its response.
 pub const RESPONSE: Duration = Duration::from_secs(60);
 /// Maximum number of bytes of a certificate or key file that are compared to detect a change.

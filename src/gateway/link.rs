@@ -13,10 +13,10 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::client::Client;
-use super::gate::{Clock, Guest, Pass};
+use super::gate::{Clock, Pass, SharedPass};
 use super::lane::Lane;
 use super::route::CarriedRoute;
-use super::shared::Shared;
+use super::shared::GatewayState;
 use super::{limits, proxy, traffic, upstream};
 
 /// A connection to a plane.
@@ -24,20 +24,20 @@ pub(super) struct Link {
     pub(super) stream: TcpStream,
     /// Drop this after the stream, because a caller that shuts the gate waits for it and then
     /// reports the connection as ended.
-    pub(super) right: Right,
+    pub(super) right: Permission,
     /// When connecting began, after any wait for a lease.
     pub(super) began: Instant,
 }
 
 /// The permission under which a connection is proxied.
-pub(super) enum Right {
+pub(super) enum Permission {
     /// The group is exclusive. The permission ends with the lease.
     Lease(Pass),
     /// The group is shared. The permission ends if it becomes exclusive.
-    Shared { _guest: Guest },
+    Shared { _guest: SharedPass },
 }
 
-impl Right {
+impl Permission {
     /// Returns whether data may be forwarded at this moment.
     pub(super) fn allows(&self, clock: &Clock) -> bool {
         match self {
@@ -49,13 +49,13 @@ impl Right {
 
 /// The reason why no connection to a plane was opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Unlinked {
+pub(super) enum LinkError {
     /// The route changed meanwhile, so the caller must start over.
     Moved,
     /// The group is exclusive, and this gateway has no lease on the plane.
     NoLease,
     /// A local error, which does not count against the plane.
-    Own,
+    Local,
     /// The plane did not accept the connection.
     Plane,
 }
@@ -86,7 +86,7 @@ pub(super) fn planes<'a>(
     let first = traffic::plane_of(entry, client.address());
     match entry.upstream.keys().find(|plane| **plane != *first) {
         // While the planes are compared, each must keep its own clients, so none is skipped.
-        Some(other) if !entry.counts() && route.passes_over(first, entry.epoch, Instant::now) => {
+        Some(other) if !entry.counts() && route.should_skip(first, entry.epoch, Instant::now) => {
             (other, Some(first))
         }
         other => (first, other),
@@ -95,29 +95,29 @@ pub(super) fn planes<'a>(
 
 /// Connects to a plane of this entry, unless the route moves first.
 pub(super) async fn open(
-    shared: &Shared,
+    shared: &GatewayState,
     (route, entry): (&CarriedRoute, &RouteEntry),
     lane: &Lane,
     client: &Client,
-) -> Result<Link, Unlinked> {
+) -> Result<Link, LinkError> {
     let mut entries = route.entry.subscribe();
     let link = tokio::select! {
         biased;
         link = enter_and_connect(shared, (route, entry), lane, client) => link,
-        () = overtaken(&mut entries, entry.epoch) => Err(Unlinked::Moved),
+        () = overtaken(&mut entries, entry.epoch) => Err(LinkError::Moved),
     };
     // If the group became exclusive while connecting, the wait for the gate to empty may have
     // missed this connection.
     let exclusive = entries.borrow().as_ref().is_some_and(|now| now.exclusive);
-    if exclusive == entry.exclusive { link } else { Err(Unlinked::Moved) }
+    if exclusive == entry.exclusive { link } else { Err(LinkError::Moved) }
 }
 
 async fn enter_and_connect(
-    shared: &Shared,
+    shared: &GatewayState,
     (route, entry): (&CarriedRoute, &RouteEntry),
     lane: &Lane,
     client: &Client,
-) -> Result<Link, Unlinked> {
+) -> Result<Link, LinkError> {
     let plane = &lane.plane;
     let gate = shared.gates.of(&entry.group, plane);
     let right = if entry.exclusive {
@@ -125,20 +125,20 @@ async fn enter_and_connect(
         // reconnect.
         let Some(pass) = Box::pin(gate.enter(limits::GATE)).await else {
             lane.ended("no-lease");
-            return Err(Unlinked::NoLease);
+            return Err(LinkError::NoLease);
         };
-        Right::Lease(pass)
+        Permission::Lease(pass)
     } else {
-        Right::Shared { _guest: gate.welcome() }
+        Permission::Shared { _guest: gate.enter_shared() }
     };
-    let endpoint = entry.upstream.get(plane).ok_or(Unlinked::Own)?;
+    let endpoint = entry.upstream.get(plane).ok_or(LinkError::Local)?;
     let began = Instant::now();
     let patience = lane.connect_timeout(shared.settings.load().connect_timeout);
     let connected = async {
         let mut stream = upstream::connect(&shared.names, endpoint, began + patience).await?;
         lane.connected_in(began.elapsed());
         if entry.exclusive {
-            upstream::keep_little(&stream);
+            upstream::limit_unsent_data(&stream);
         }
         if let Some(version) = client.proxy_protocol.or(entry.proxy_protocol) {
             stream.write_all(&proxy::header(version, Some(client.ends))).await?;
@@ -159,23 +159,23 @@ async fn enter_and_connect(
     }
     // Skip only a plane that was slow to fail. Trying one that refuses at once costs no time.
     if began.elapsed() >= patience / 2 && plane == traffic::plane_of(entry, client.address()) {
-        route.was_silent(plane, entry.epoch, Instant::now());
+        route.record_connect_timeout(plane, entry.epoch, Instant::now());
     }
     if error.is_own() {
-        return Err(Unlinked::Own);
+        return Err(LinkError::Local);
     }
     shared.hints.send(&route.name, plane);
-    Err(Unlinked::Plane)
+    Err(LinkError::Plane)
 }
 
 /// Completes when a link must be cut: the route has left its plane with `on_switch = "cut"`, its
 /// permission has ended, or the gateway stops. `epoch` is the epoch of the entry that chose the
 /// plane.
 pub(super) async fn revoked(
-    shared: &Shared,
+    shared: &GatewayState,
     route: &CarriedRoute,
     (plane, mut epoch): (&PlaneName, Epoch),
-    right: &Right,
+    right: &Permission,
 ) {
     let mut entries = route.entry.subscribe();
     let is_cut = |entry: &Option<Arc<RouteEntry>>| {
@@ -184,14 +184,14 @@ pub(super) async fn revoked(
             // epoch cuts it.
             let left = entry.epoch > epoch && !entry.leads_to(plane);
             epoch = entry.epoch;
-            let shared_no_more = entry.exclusive && matches!(right, Right::Shared { .. });
+            let shared_no_more = entry.exclusive && matches!(right, Permission::Shared { .. });
             (left && entry.on_switch == OnSwitch::Cut) || shared_no_more
         })
     };
     let shut = async {
         match right {
-            Right::Lease(pass) => Box::pin(pass.shut()).await,
-            Right::Shared { .. } => std::future::pending().await,
+            Permission::Lease(pass) => Box::pin(pass.shut()).await,
+            Permission::Shared { .. } => std::future::pending().await,
         }
     };
     tokio::select! {

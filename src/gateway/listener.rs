@@ -12,14 +12,14 @@ use tokio_util::sync::CancellationToken;
 
 use super::client::Accepted;
 use super::connection::carry;
-use super::http::{self, Front, PlaneProtocol, Tls};
+use super::http::{self, HttpFrontend, PlaneProtocol, Tls};
 use super::limits;
 use super::path_check::Dialing;
 use super::route::CarriedRoute;
 use super::settings::{GatewayError, Listen};
-use super::shared::Shared;
+use super::shared::GatewayState;
 use super::sockets::{Bind, Sockets, bind, share};
-use super::upstream::{abort, settle};
+use super::upstream::{abort, set_socket_options};
 use super::when_woken::WhenWoken;
 
 /// A bound listener.
@@ -34,9 +34,9 @@ struct OpenListener {
 
 /// All listeners of a gateway.
 #[derive(Default)]
-pub(super) struct Doors(Mutex<Vec<OpenListener>>);
+pub(super) struct Listeners(Mutex<Vec<OpenListener>>);
 
-impl Doors {
+impl Listeners {
     /// Binds the `wanted` listeners, reusing matching sockets from `given`.
     pub(super) fn open(wanted: &[Listen], given: &mut Sockets) -> Result<Self, GatewayError> {
         let mut doors = Vec::new();
@@ -106,14 +106,14 @@ impl Doors {
     }
 
     /// Starts an accept task for each listener that has none.
-    pub(super) fn begin(&self, shared: &Arc<Shared>) {
+    pub(super) fn begin(&self, shared: &Arc<GatewayState>) {
         let mut doors = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         for door in doors.iter_mut().filter(|door| door.accepting.is_none()) {
             let Some(route) = shared.route(&door.listen.route) else { continue };
             let over = shared.closing.child_token();
             door.accepting = Some(over.clone());
-            let http = Front::start(shared, &door.listen, &door.tls, over.clone());
-            let entry = Arc::new(Entry { route, listen: door.listen.clone(), http });
+            let http = HttpFrontend::start(shared, &door.listen, &door.tls, over.clone());
+            let entry = Arc::new(ListenerContext { route, listen: door.listen.clone(), http });
             let accepting = accept(Arc::clone(shared), entry, Arc::clone(&door.socket), over);
             shared.accepting.spawn(accepting);
         }
@@ -142,7 +142,7 @@ impl Doors {
 
 impl OpenListener {
     fn new(listen: &Listen, tls: Tls, socket: Arc<TcpListener>) -> Self {
-        settle(&socket);
+        set_socket_options(&socket);
         Self { listen: listen.clone(), tls, socket, accepting: None }
     }
 
@@ -181,23 +181,23 @@ fn refused(listen: &Listen, source: io::Error) -> GatewayError {
 }
 
 /// The route and settings of a listener, shared by its connections.
-struct Entry {
+struct ListenerContext {
     route: Arc<CarriedRoute>,
     listen: Listen,
-    http: Option<Arc<Front>>,
+    http: Option<Arc<HttpFrontend>>,
 }
 
 /// Accepts connections until the listener is removed or the gateway closes, then drains the accept
 /// queue.
 async fn accept(
-    shared: Arc<Shared>,
-    entry: Arc<Entry>,
+    shared: Arc<GatewayState>,
+    entry: Arc<ListenerContext>,
     listener: Arc<TcpListener>,
     over: CancellationToken,
 ) {
     let mut told: Option<Instant> = None;
     // These connections may have arrived before the socket's options were set.
-    let queue = || std::iter::from_fn(|| waiting(&listener)).take(limits::BACKLOG as usize);
+    let queue = || std::iter::from_fn(|| accept_queued(&listener)).take(limits::BACKLOG as usize);
     queue().for_each(|client| take(&shared, &entry, client));
     let mut over = WhenWoken::new(Box::pin(over.cancelled()));
     loop {
@@ -222,14 +222,14 @@ async fn accept(
 }
 
 /// Accepts a queued connection without blocking, if there is one.
-fn waiting(listener: &TcpListener) -> Option<Accepted> {
+fn accept_queued(listener: &TcpListener) -> Option<Accepted> {
     let (socket, peer) = socket2::SockRef::from(listener).accept().ok()?;
     socket.set_nonblocking(true).ok()?;
-    settle(&socket);
+    set_socket_options(&socket);
     Some(Accepted { stream: TcpStream::from_std(socket.into()).ok()?, peer: peer.as_socket()? })
 }
 
-fn take(shared: &Arc<Shared>, entry: &Arc<Entry>, client: Accepted) {
+fn take(shared: &Arc<GatewayState>, entry: &Arc<ListenerContext>, client: Accepted) {
     let Some(place) = shared.admit() else {
         shared.count_failed(&entry.route);
         return abort(client.stream);

@@ -13,7 +13,7 @@ use tokio::io::AsyncWriteExt as _;
 use tokio::time::Instant;
 
 use super::http::PlaneProtocol;
-use super::shared::Shared;
+use super::shared::GatewayState;
 use super::{limits, proxy, upstream};
 
 /// How the listener of a route connects to planes.
@@ -27,7 +27,7 @@ pub(super) struct Dialing {
 
 /// Checks one plane of a route. Also returns the address that accepted the connection.
 pub(super) async fn check(
-    shared: &Shared,
+    shared: &GatewayState,
     prober: &PathProber,
     entry: &RouteEntry,
     plane: &PlaneName,
@@ -58,7 +58,7 @@ pub(super) async fn check(
 }
 
 async fn dial(
-    shared: &Shared,
+    shared: &GatewayState,
     endpoint: &Endpoint,
     header: Option<ProxyProtocol>,
     http: Option<&PlaneProtocol>,

@@ -14,7 +14,7 @@ use super::limits::PROXY_LINE;
 /// The first bytes of a version 2 header.
 const SIGNATURE: [u8; 12] = *b"\r\n\r\n\0\r\nQUIT\n";
 /// The first bytes of a version 1 header.
-const WORD: &[u8] = b"PROXY ";
+const V1_PREFIX: &[u8] = b"PROXY ";
 /// Size of a version 2 PROXY header before its addresses, in bytes.
 const HEAD: usize = 16;
 /// Number of bytes that are read to tell the PROXY versions apart. No header is shorter.
@@ -66,7 +66,7 @@ pub(super) async fn read(
         stream.read_exact(&mut start).await?;
         if start == SIGNATURE[..START] {
             read_v2(stream, &start).await
-        } else if start.starts_with(WORD) {
+        } else if start.starts_with(V1_PREFIX) {
             read_v1(stream, &start).await
         } else {
             Err(ProxyFault::None)

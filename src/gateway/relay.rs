@@ -41,7 +41,7 @@ pub(super) enum Passing<'a> {
 }
 
 /// Bytes that were read but not yet written.
-enum Held<'a> {
+enum Unwritten<'a> {
     Nothing,
     Bytes(Vec<u8>),
     Pipe(Pipe<'a>),
@@ -50,19 +50,26 @@ enum Held<'a> {
 /// The state of one direction of a connection.
 pub(super) struct Relay<'a> {
     passing: Passing<'a>,
-    held: Held<'a>,
+    held: Unwritten<'a>,
     /// How the sender ended. It takes effect after the pending bytes are written.
     end: Option<Result<(), Stopped>>,
     finished: bool,
     /// Whether the receiver's write side has been shut down.
-    told: bool,
+    end_forwarded: bool,
     /// The number of small reads left before splicing stops. 0 while copying.
     splicing: u8,
 }
 
 impl<'a> Relay<'a> {
     pub(super) const fn new(passing: Passing<'a>) -> Self {
-        Self { passing, held: Held::Nothing, end: None, finished: false, told: false, splicing: 0 }
+        Self {
+            passing,
+            held: Unwritten::Nothing,
+            end: None,
+            finished: false,
+            end_forwarded: false,
+            splicing: 0,
+        }
     }
 
     /// Forwards bytes until the sender closes its side. `seen` receives the bytes that are copied
@@ -99,7 +106,7 @@ impl<'a> Relay<'a> {
     /// Shuts down writing to `to` once this direction has finished. Not needed if both directions
     /// have finished, because the socket is then closed.
     pub(super) fn pass_on_end(&mut self, to: &TcpStream) {
-        if self.finished && !std::mem::replace(&mut self.told, true) {
+        if self.finished && !std::mem::replace(&mut self.end_forwarded, true) {
             // This fails only if the receiver is gone, which the other direction reports.
             let _ = shutdown(to, Shutdown::Write);
         }
@@ -122,7 +129,7 @@ impl<'a> Relay<'a> {
             _ if pipe.bytes() == 0 => Ok(false),
             _ => {
                 self.note(pipe.bytes());
-                self.held = Held::Pipe(pipe);
+                self.held = Unwritten::Pipe(pipe);
                 Ok(true)
             }
         }
@@ -160,7 +167,7 @@ impl<'a> Relay<'a> {
             self.note(bytes.len());
             let rest = &bytes[self.send(to, bytes)?..];
             if !rest.is_empty() {
-                self.held = Held::Bytes(rest.to_vec());
+                self.held = Unwritten::Bytes(rest.to_vec());
             }
         }
         Poll::Ready(Ok(()))
@@ -184,23 +191,24 @@ impl<'a> Relay<'a> {
         context: &mut Context<'_>,
         to: &TcpStream,
     ) -> Poll<Result<(), Stopped>> {
-        while !matches!(self.held, Held::Nothing) {
+        while !matches!(self.held, Unwritten::Nothing) {
             ready!(to.poll_write_ready(context)).map_err(|_| Stopped::Receiver)?;
-            match std::mem::replace(&mut self.held, Held::Nothing) {
-                Held::Bytes(mut bytes) => {
+            match std::mem::replace(&mut self.held, Unwritten::Nothing) {
+                Unwritten::Bytes(mut bytes) => {
                     bytes.drain(..self.send(to, &bytes)?);
                     if !bytes.is_empty() {
-                        self.held = Held::Bytes(bytes);
+                        self.held = Unwritten::Bytes(bytes);
                     }
                 }
-                Held::Pipe(mut pipe) => match to.try_io(Interest::WRITABLE, || pipe.drain(to)) {
+                Unwritten::Pipe(mut pipe) => match to.try_io(Interest::WRITABLE, || pipe.drain(to))
+                {
                     Err(error) if error.kind() != io::ErrorKind::WouldBlock => {
                         return Poll::Ready(Err(Stopped::Receiver));
                     }
-                    _ if pipe.bytes() > 0 => self.held = Held::Pipe(pipe),
+                    _ if pipe.bytes() > 0 => self.held = Unwritten::Pipe(pipe),
                     _ => {}
                 },
-                Held::Nothing => {}
+                Unwritten::Nothing => {}
             }
         }
         Poll::Ready(Ok(()))

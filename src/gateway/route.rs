@@ -8,7 +8,7 @@ use biplane_kernel::domain::{Epoch, PlaneName, ServiceName};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use super::client::Told;
+use super::client::LogThrottle;
 use super::lane::Lane;
 use super::limits;
 
@@ -19,14 +19,14 @@ pub(super) struct CarriedRoute {
     /// The current entry, or `None` before the first route table.
     pub(super) entry: watch::Sender<Option<Arc<RouteEntry>>>,
     lanes: Mutex<BTreeMap<PlaneName, Arc<Lane>>>,
-    silent: Mutex<Option<Silent>>,
+    silent: Mutex<Option<SkippedPlane>>,
     /// Rate-limits the log of refused clients.
-    pub(super) told: Told,
+    pub(super) told: LogThrottle,
 }
 
 /// A plane that is skipped because connecting to it timed out.
 #[derive(Debug)]
-struct Silent {
+struct SkippedPlane {
     plane: PlaneName,
     /// The route's epoch at the time. Under a newer epoch the plane is tried again.
     epoch: Epoch,
@@ -40,7 +40,8 @@ const REFUSALS: [&str; 3] = ["sender", "no-header", "tls"];
 impl CarriedRoute {
     pub(super) fn new(name: ServiceName) -> Self {
         let (entry, lanes) = (watch::Sender::new(None), Mutex::default());
-        let route = Self { name, entry, lanes, silent: Mutex::default(), told: Told::default() };
+        let route =
+            Self { name, entry, lanes, silent: Mutex::default(), told: LogThrottle::default() };
         // Initialise the counters, so that a rate includes the first refusal.
         REFUSALS.iter().for_each(|why| route.count_refused(why, 0));
         route
@@ -48,7 +49,7 @@ impl CarriedRoute {
 
     /// Returns whether to try the other plane first, because `plane` recently timed out. When that
     /// period ends, one caller gets `false` and probes the plane for all others.
-    pub(super) fn passes_over(
+    pub(super) fn should_skip(
         &self,
         plane: &PlaneName,
         epoch: Epoch,
@@ -60,16 +61,16 @@ impl CarriedRoute {
         let now = now();
         let passes = now < known.until;
         if !passes {
-            known.until = now + limits::PASSED_OVER;
+            known.until = now + limits::SKIP_PLANE_FOR;
         }
         passes
     }
 
     /// Records that `plane` did not accept a connection in time, so that it is skipped for a while.
-    pub(super) fn was_silent(&self, plane: &PlaneName, epoch: Epoch, now: Instant) {
-        let until = now + limits::PASSED_OVER;
+    pub(super) fn record_connect_timeout(&self, plane: &PlaneName, epoch: Epoch, now: Instant) {
+        let until = now + limits::SKIP_PLANE_FOR;
         let mut silent = self.silent.lock().unwrap_or_else(PoisonError::into_inner);
-        *silent = Some(Silent { plane: plane.clone(), epoch, until });
+        *silent = Some(SkippedPlane { plane: plane.clone(), epoch, until });
     }
 
     /// Records that `plane` accepted a connection, so that it is not skipped.
@@ -114,12 +115,12 @@ mod tests {
         let (east, west) = (plane("east"), plane("west"));
         let epoch = |counter| Epoch { generation: 1, counter };
         let now = Instant::now();
-        let passes = |counter, now| route.passes_over(&east, epoch(counter), || now);
+        let passes = |counter, now| route.should_skip(&east, epoch(counter), || now);
         assert!(!passes(1, now));
-        route.was_silent(&east, epoch(1), now);
-        assert!(passes(1, now) && !route.passes_over(&west, epoch(1), || now));
+        route.record_connect_timeout(&east, epoch(1), now);
+        assert!(passes(1, now) && !route.should_skip(&west, epoch(1), || now));
         assert!(!passes(2, now), "a new route means it");
-        let later = now + limits::PASSED_OVER;
+        let later = now + limits::SKIP_PLANE_FOR;
         assert_eq!([passes(1, later), passes(1, later)], [false, true], "one client tries it");
         route.answered(&west);
         assert!(passes(1, later));

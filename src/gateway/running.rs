@@ -21,17 +21,17 @@ use tokio_util::task::TaskTracker;
 use super::follow::Followed;
 use super::gate::Gates;
 use super::hints::Hints;
-use super::listener::Doors;
+use super::listener::Listeners;
 use super::pipes::Pipes;
 use super::settings::{GatewayError, GatewaySettings};
-use super::shared::{RoutesFrom, Shared, Upstreams};
+use super::shared::{GatewayState, RoutesFrom, Upstreams};
 use super::sockets::{Bind, Sockets, bind};
 use super::{admin, path_check};
 
 /// A running gateway. Dropping it cuts every connection.
 pub struct Gateway {
-    shared: Arc<Shared>,
-    doors: Doors,
+    shared: Arc<GatewayState>,
+    doors: Listeners,
     prober: Arc<PathProber>,
     admin: Mutex<Option<Arc<TcpListener>>>,
     _stop_on_drop: DropGuard,
@@ -78,10 +78,10 @@ impl Gateway {
         metrics: impl Fn() -> String + Send + Sync + 'static,
         clock: impl Fn() -> Moment + Send + Sync + 'static,
     ) -> Result<Self, GatewayError> {
-        let doors = Doors::open(&settings.listeners, given)?;
+        let doors = Listeners::open(&settings.listeners, given)?;
         let admin = settings.admin.map(|address| open_admin(address, given)).transpose()?;
         let stop = CancellationToken::new();
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(GatewayState {
             routes: watch::Sender::default(),
             hints: Hints::new(settings.name.clone(), hints),
             names: Names::of_system(),
@@ -94,7 +94,7 @@ impl Gateway {
             pipes: Pipes::default(),
             accepting: TaskTracker::new(),
             closing: stop.child_token(),
-            silent: stop.child_token(),
+            admin_closed: stop.child_token(),
             stop: stop.clone(),
             metrics: Box::new(metrics),
             carried: Mutex::default(),
@@ -275,7 +275,7 @@ impl Gateway {
     /// Stops accepting connections and closes the admin port. Connections already in an accept
     /// queue are still served.
     pub async fn close(&self) {
-        self.shared.silent.cancel();
+        self.shared.admin_closed.cancel();
         drop(self.admin.lock().unwrap_or_else(PoisonError::into_inner).take());
         self.close_listeners().await;
     }
@@ -322,7 +322,7 @@ fn open_admin(address: SocketAddr, given: &mut Sockets) -> Result<Arc<TcpListene
 }
 
 /// Applies each route table as it arrives.
-async fn follow(shared: Arc<Shared>, mut table: watch::Receiver<Arc<RouteTable>>) {
+async fn follow(shared: Arc<GatewayState>, mut table: watch::Receiver<Arc<RouteTable>>) {
     let (mut followed, mut routes) = (Followed::default(), shared.routes.subscribe());
     loop {
         let mine = Arc::clone(&routes.borrow_and_update());
@@ -348,7 +348,7 @@ async fn follow(shared: Arc<Shared>, mut table: watch::Receiver<Arc<RouteTable>>
             entry.upstream.values().for_each(|endpoint| shared.names.prepare(endpoint));
             route.entry.send_replace(Some(entry));
         }
-        if shared.carries(followed.carried()) || news.epochs || !news.names.is_empty() {
+        if shared.set_applied_epochs(followed.carried()) || news.epochs || !news.names.is_empty() {
             shared.changes.send_modify(|number| *number += 1);
         }
         tokio::select! {

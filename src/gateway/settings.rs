@@ -83,7 +83,7 @@ impl GatewaySettings {
 #[derive(Debug, thiserror::Error)]
 pub enum GatewayError {
     /// A port could not be bound.
-    #[error("cannot listen on {address} for {what}: {source}; {}", next(source, key))]
+    #[error("cannot listen on {address} for {what}: {source}; {}", bind_advice(source, key))]
     Bind {
         address: SocketAddr,
         /// The route's name, or a description of the admin port.
@@ -114,7 +114,7 @@ pub enum GatewayError {
 }
 
 /// Returns advice for a bind error.
-fn next(source: &io::Error, key: &str) -> String {
+fn bind_advice(source: &io::Error, key: &str) -> String {
     match source.kind() {
         io::ErrorKind::AddrNotAvailable => format!(
             "this host does not have the address ({key} in gateway.toml). If the address is added later, for example by keepalived, write \

@@ -23,7 +23,7 @@ use super::traffic::Counts;
 /// The routes that a gateway serves.
 pub(super) type Routes = BTreeMap<ServiceName, Arc<CarriedRoute>>;
 
-pub(super) struct Shared {
+pub(super) struct GatewayState {
     pub(super) settings: ArcSwap<GatewaySettings>,
     pub(super) routes: watch::Sender<Arc<Routes>>,
     pub(super) hints: Hints,
@@ -44,7 +44,7 @@ pub(super) struct Shared {
     /// Cancelled to stop accepting connections.
     pub(super) closing: CancellationToken,
     /// Cancelled to stop serving the admin port.
-    pub(super) silent: CancellationToken,
+    pub(super) admin_closed: CancellationToken,
     /// Cancelled to cut every connection.
     pub(super) stop: CancellationToken,
     /// Renders `/metrics`.
@@ -99,18 +99,18 @@ impl RoutesFrom {
 }
 
 /// A client connection's slot under the connection limit. A shutdown waits until it is dropped.
-pub(super) struct Place {
-    pub(super) shared: Arc<Shared>,
+pub(super) struct ConnectionSlot {
+    pub(super) shared: Arc<GatewayState>,
     _tracked: TaskTrackerToken,
 }
 
-impl Drop for Place {
+impl Drop for ConnectionSlot {
     fn drop(&mut self) {
         self.shared.carrying.fetch_sub(1, Ordering::Relaxed);
     }
 }
 
-impl Shared {
+impl GatewayState {
     /// Counts a failed connection, also for the route's group if that is known.
     pub(super) fn count_failed(&self, route: &CarriedRoute) {
         self.failed.fetch_add(1, Ordering::Relaxed);
@@ -146,20 +146,21 @@ impl Shared {
     }
 
     /// Reserves a slot for a client connection, or returns `None` at the limit.
-    pub(super) fn admit(self: &Arc<Self>) -> Option<Place> {
-        let place = || Place { shared: Arc::clone(self), _tracked: self.connections.token() };
-        self.raise(&self.carrying).then(place)
+    pub(super) fn admit(self: &Arc<Self>) -> Option<ConnectionSlot> {
+        let place =
+            || ConnectionSlot { shared: Arc::clone(self), _tracked: self.connections.token() };
+        self.try_increment(&self.carrying).then(place)
     }
 
     /// Increments `connections` unless it is at the limit, and returns whether it did.
-    pub(super) fn raise(&self, connections: &AtomicUsize) -> bool {
+    pub(super) fn try_increment(&self, connections: &AtomicUsize) -> bool {
         let most = self.settings.load().connections;
         let more = |now: usize| (now < most).then_some(now + 1);
         connections.fetch_update(Ordering::Relaxed, Ordering::Relaxed, more).is_ok()
     }
 
     /// Records the applied epochs, and returns whether they changed.
-    pub(super) fn carries(&self, epochs: BTreeMap<GroupName, Epoch>) -> bool {
+    pub(super) fn set_applied_epochs(&self, epochs: BTreeMap<GroupName, Epoch>) -> bool {
         let mut carried = self.carried.lock().unwrap_or_else(PoisonError::into_inner);
         let others = *carried != epochs;
         *carried = epochs;

@@ -22,7 +22,7 @@ const FORMAT: u32 = 1;
 
 /// The content of the file.
 #[derive(Serialize, Deserialize)]
-struct Held {
+struct RoutesFile {
     format: u32,
     /// Identifies the cluster: the SHA-256 of its CA file.
     cluster: String,
@@ -100,7 +100,7 @@ impl StoredRoutes {
         if format != FORMAT {
             return Err(StoredFault::Format(format));
         }
-        let held: Held = serde_json::from_slice(&text)?;
+        let held: RoutesFile = serde_json::from_slice(&text)?;
         let related = held.authorities.iter().any(|one| self.authorities.contains(one));
         if held.cluster != self.cluster && !related {
             return Err(StoredFault::Cluster);
@@ -115,7 +115,7 @@ impl StoredRoutes {
     pub fn write(&self, table: RouteTable) -> io::Result<()> {
         std::fs::create_dir_all(&self.dir)?;
         let (cluster, authorities) = (self.cluster.clone(), self.authorities.clone());
-        let held = Held { format: FORMAT, cluster, authorities, table: shared(table) };
+        let held = RoutesFile { format: FORMAT, cluster, authorities, table: shared(table) };
         let new = self.dir.join(format!("{NAME}.new"));
         let mut options = OpenOptions::new();
         let mut to = options.write(true).create(true).truncate(true).mode(0o600).open(&new)?;

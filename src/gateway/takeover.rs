@@ -26,7 +26,7 @@ use rustix::net::{
 };
 use tokio::net::UnixListener;
 
-use super::limits::{SOCKETS, TAKEOVER_LINE, TAKEOVER_READY, TAKEOVER_WORD};
+use super::limits::{SOCKETS, TAKEOVER_LINE, TAKEOVER_MESSAGE_TIMEOUT, TAKEOVER_READY};
 use super::sockets::Sockets;
 
 /// The socket's name in the gateway's data directory.
@@ -50,20 +50,20 @@ pub enum TakeoverFault {
 
 /// The Unix socket on which a running gateway waits for its successor.
 #[derive(Debug)]
-pub struct TakeoverDesk {
+pub struct TakeoverListener {
     listener: UnixListener,
     file: PathBuf,
 }
 
 /// Opens `dir` and returns it with a short path to the socket in it. A socket path is limited to
 /// 107 bytes, which the directory's path may exceed.
-fn short(dir: &Path) -> io::Result<(File, PathBuf)> {
+fn short_socket_path(dir: &Path) -> io::Result<(File, PathBuf)> {
     let dir = File::open(dir)?;
     let path = format!("/proc/self/fd/{}/{NAME}", dir.as_raw_fd());
     Ok((dir, path.into()))
 }
 
-impl TakeoverDesk {
+impl TakeoverListener {
     /// Binds the socket, replacing that of a previous process. Must be called within a tokio
     /// runtime.
     ///
@@ -76,7 +76,7 @@ impl TakeoverDesk {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
             _ => {}
         }
-        let (_dir, path) = short(dir)?;
+        let (_dir, path) = short_socket_path(dir)?;
         let listener = UnixListener::bind(path)?;
         std::fs::set_permissions(&file, std::fs::Permissions::from_mode(0o600))?;
         Ok(Self { listener, file })
@@ -125,7 +125,7 @@ pub fn hand_over(
     gateway: &GatewayName,
     sockets: &[impl AsFd],
 ) -> Result<Successor, TakeoverFault> {
-    patient(&stream, TAKEOVER_WORD)?;
+    set_timeouts(&stream, TAKEOVER_MESSAGE_TIMEOUT)?;
     let hello = line(&mut stream)?;
     let Some((name, pid)) = hello.strip_prefix("takeover 1 ").and_then(|told| told.split_once(' '))
     else {
@@ -149,7 +149,7 @@ pub fn hand_over(
         sendmsg(&stream, &[IoSlice::new(b".")], &mut control, SendFlags::NOSIGNAL)
             .map_err(io::Error::from)?;
     }
-    patient(&stream, TAKEOVER_READY)?;
+    set_timeouts(&stream, TAKEOVER_READY)?;
     match line(&mut stream)?.as_str() {
         "ready" => Ok(Successor { stream, pid }),
         other => Err(TakeoverFault::Word(other.to_owned())),
@@ -179,7 +179,7 @@ impl Predecessor {
         dir: &Path,
         gateway: &GatewayName,
     ) -> Result<Option<(Self, Sockets)>, TakeoverFault> {
-        let connected = short(dir).and_then(|(_dir, path)| UnixStream::connect(path));
+        let connected = short_socket_path(dir).and_then(|(_dir, path)| UnixStream::connect(path));
         let mut stream = match connected {
             Err(error)
                 if [io::ErrorKind::NotFound, io::ErrorKind::ConnectionRefused]
@@ -189,7 +189,7 @@ impl Predecessor {
             }
             connected => connected?,
         };
-        patient(&stream, TAKEOVER_WORD)?;
+        set_timeouts(&stream, TAKEOVER_MESSAGE_TIMEOUT)?;
         writeln!(stream, "takeover 1 {gateway} {}", std::process::id())?;
         let answer = line(&mut stream)?;
         if let Some(why) = answer.strip_prefix("no: ") {
@@ -215,7 +215,7 @@ impl Predecessor {
     }
 }
 
-fn patient(stream: &UnixStream, patience: Duration) -> io::Result<()> {
+fn set_timeouts(stream: &UnixStream, patience: Duration) -> io::Result<()> {
     stream.set_read_timeout(Some(patience))?;
     stream.set_write_timeout(Some(patience))
 }
@@ -269,7 +269,7 @@ mod tests {
     async fn sockets_are_handed_over_without_closing_port() {
         let (_temp, dir) = long();
         assert!(Predecessor::ask(&dir, &name("g1")).expect("nobody is no fault").is_none());
-        let desk = TakeoverDesk::open(&dir).expect("a socket");
+        let desk = TakeoverListener::open(&dir).expect("a socket");
         let socket = TcpListener::bind("127.0.0.1:0").expect("a port");
         let address = socket.local_addr().expect("an address");
         let next = tokio::task::spawn_blocking(move || {
@@ -295,7 +295,7 @@ mod tests {
     #[tokio::test]
     async fn takeover_by_differently_named_gateway_is_refused() {
         let (_temp, dir) = long();
-        let desk = TakeoverDesk::open(&dir).expect("a socket");
+        let desk = TakeoverListener::open(&dir).expect("a socket");
         let ask = tokio::task::spawn_blocking(move || Predecessor::ask(&dir, &name("g2")));
         let stream = desk.next().await.expect("somebody asks");
         let none: [TcpListener; 0] = [];

@@ -25,10 +25,10 @@ use tokio::sync::{mpsc, watch};
 use super::{Gateway, GatewayError, GatewaySettings, Listen, upstream};
 
 /// A timeout that only a broken test reaches.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 async fn in_time<T>(what: impl Future<Output = T>) -> T {
-    tokio::time::timeout(PATIENCE, what).await.expect("in time")
+    tokio::time::timeout(TEST_TIMEOUT, what).await.expect("in time")
 }
 
 fn local() -> SocketAddr {
@@ -57,7 +57,7 @@ async fn plane(greeting: &'static str) -> SocketAddr {
 }
 
 /// Returns a port with no listener.
-async fn nobody() -> SocketAddr {
+async fn closed_port() -> SocketAddr {
     let listener = TcpListener::bind(local()).await.expect("a port");
     listener.local_addr().expect("an address")
 }
@@ -86,7 +86,7 @@ async fn hole() -> Hole {
 
 struct World {
     /// The number of tables published so far.
-    told: AtomicU64,
+    published: AtomicU64,
     gateway: Option<Gateway>,
     table: watch::Sender<Arc<RouteTable>>,
     hints: mpsc::Receiver<DataPlaneHint>,
@@ -112,7 +112,7 @@ impl World {
                 Moment::from_micros(shown.load(Ordering::SeqCst))
             });
         let gateway = Some(gateway.expect("starts"));
-        Self { told: AtomicU64::new(0), gateway, table, hints, planes, clock }
+        Self { published: AtomicU64::new(0), gateway, table, hints, planes, clock }
     }
 
     /// Starts a gateway whose route leads to `east` at epoch 1.
@@ -141,7 +141,7 @@ impl World {
     }
 
     async fn publish_entry(&self, epoch: u64, plane: &str, change: impl FnOnce(&mut RouteEntry)) {
-        let told = self.told.fetch_add(1, Ordering::Relaxed) + 1;
+        let told = self.published.fetch_add(1, Ordering::Relaxed) + 1;
         let upstream: BTreeMap<PlaneName, Endpoint> = ["east", "west"]
             .into_iter()
             .zip(self.planes)
@@ -284,7 +284,7 @@ async fn draining_leaves_old_connections_alone_until_a_later_cut() {
 
 #[tokio::test]
 async fn refused_connect_falls_back_to_other_plane_and_sends_hint() {
-    let mut world = World::start([nobody().await, plane("west").await]).await;
+    let mut world = World::start([closed_port().await, plane("west").await]).await;
     let (mut stream, greeting) = world.arrive().await;
     assert_eq!(greeting, "west");
     assert!(echoes(&mut stream).await);
@@ -294,7 +294,7 @@ async fn refused_connect_falls_back_to_other_plane_and_sends_hint() {
 
 #[tokio::test]
 async fn fallback_connection_survives_switchover_to_its_plane() {
-    let world = World::start([nobody().await, plane("west").await]).await;
+    let world = World::start([closed_port().await, plane("west").await]).await;
     let (mut ahead, _) = world.arrive().await;
     // Repeating the epoch with another `on_switch` is not a switchover.
     world.publish(1, "east", OnSwitch::Cut).await;
@@ -315,7 +315,7 @@ async fn connect_timeout_falls_back_to_other_plane() {
 async fn switchover_while_connecting_leads_to_new_plane() {
     let hole = hole().await;
     let mut world = World::start_with([hole.address, plane("west").await], |settings| {
-        settings.connect_timeout = PATIENCE * 2;
+        settings.connect_timeout = TEST_TIMEOUT * 2;
     });
     world.publish(1, "east", OnSwitch::Drain).await;
     let mut stream = world.connect().await;
@@ -328,7 +328,7 @@ async fn switchover_while_connecting_leads_to_new_plane() {
 
 #[tokio::test]
 async fn client_is_reset_and_counted_when_both_planes_refuse() {
-    let mut world = World::start([nobody().await, nobody().await]).await;
+    let mut world = World::start([closed_port().await, closed_port().await]).await;
     let mut stream = world.connect().await;
     assert!(was_reset(&mut stream).await);
     assert_eq!(world.gateway().report().connections_failed, 1);
@@ -338,7 +338,7 @@ async fn client_is_reset_and_counted_when_both_planes_refuse() {
 
 #[tokio::test]
 async fn hints_are_rate_limited_and_do_not_block() {
-    let mut world = World::start([nobody().await, plane("west").await]).await;
+    let mut world = World::start([closed_port().await, plane("west").await]).await;
     let began = Instant::now();
     for _ in 0..40 {
         assert_eq!(world.arrive().await.1, "west");

@@ -54,7 +54,7 @@ pub(super) fn complete_handshake(stream: &TcpStream) {
 
 /// Limits the unsent data that can outlive a lease: shrinks the send buffer, and discards its
 /// content if the socket closes or the process is killed.
-pub(super) fn keep_little(stream: &TcpStream) {
+pub(super) fn limit_unsent_data(stream: &TcpStream) {
     // Without these options, more data may be in flight.
     let socket = socket2::SockRef::from(stream);
     let _ = socket.set_send_buffer_size(limits::COPY_BYTES);
@@ -63,12 +63,12 @@ pub(super) fn keep_little(stream: &TcpStream) {
 
 /// Restores the normal close after both sides have finished, so that unsent data is still
 /// delivered.
-pub(super) fn keep_the_rest(stream: &TcpStream) {
+pub(super) fn flush_on_close(stream: &TcpStream) {
     let _ = socket2::SockRef::from(stream).set_linger(None);
 }
 
 /// Sets `TCP_NODELAY` and keepalives. Connections accepted from a listening socket inherit both.
-pub(super) fn settle(socket: &impl AsFd) {
+pub(super) fn set_socket_options(socket: &impl AsFd) {
     let _ = socket2::SockRef::from(socket).set_tcp_nodelay(true);
     keep_alive(socket);
 }
@@ -105,7 +105,7 @@ mod tests {
     async fn accepted_socket_inherits_keepalive_without_user_timeout() {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("an address");
-        settle(&listener);
+        set_socket_options(&listener);
         let _client = TcpStream::connect(address).await.expect("connects");
         let (stream, _) = listener.accept().await.expect("accepts");
         assert!(stream.nodelay().expect("it tells that"), "options are inherited");

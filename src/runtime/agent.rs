@@ -12,27 +12,27 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use biplane_config::AgentSettings;
-use biplane_edge::agent::{Kept, KeptError, NoCgroup, WatchdogError};
+use biplane_edge::agent::{AgentStoreError, FenceStore, NoCgroup, WatchdogError};
 use biplane_edge::api::client::{NewestLog, Watch, WatchEvent};
 use biplane_edge::identity::IdentityError;
 use biplane_edge::kernel_gate::{GateError, KernelGate};
 use biplane_edge::telemetry::Metrics;
 use biplane_kernel::domain::{Epoch, GroupName, HolderName, Moment};
 use biplane_kernel::lease::{Agent, AgentInput, AgentOutput, Holder, HookKind, Run};
-use guard::Guard;
-use hooks::{HookHands, HookOrder};
+use guard::AgentWatchdog;
+use hooks::{HookOrder, HookRunner};
 use listen::listen;
-use teller::Teller;
+use teller::AgentResponder;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
-use unheld::Unheld;
+use unheld::UnholdableGroups;
 
 use super::clock::Clock;
-use super::holder_client::{HolderClient, Unheard};
+use super::holder_client::{HolderClient, LastRequestError};
 use super::kernel_gate;
-use super::limits::{AGENT_ANSWER, AGENT_INPUTS, AGENT_LOOK, LEASE_ANSWER};
-use super::previous_runs::Earlier;
+use super::limits::{AGENT_ANSWER, AGENT_INPUTS, AGENT_POLL_EVERY, LEASE_ANSWER};
+use super::previous_runs::PreviousRuns;
 use super::service;
 
 /// An error that prevents an agent from starting.
@@ -54,7 +54,7 @@ pub enum AgentError {
     },
     /// The stored state, which records the fenced epochs, cannot be used.
     #[error(transparent)]
-    Kept(#[from] KeptError),
+    Kept(#[from] AgentStoreError),
     /// The configuration requires a cgroup for hooks, but none is available.
     #[error("hooks cannot be killed as a cgroup: {0}; or write kill_hooks_by = \"process-group\"")]
     Cgroup(#[from] NoCgroup),
@@ -99,17 +99,17 @@ async fn run_until_stopped(
 struct RunningAgent {
     settings: Arc<AgentSettings>,
     machine: Arc<Mutex<Agent>>,
-    kept: Arc<Mutex<Kept>>,
-    earlier: Arc<Earlier>,
-    hooks: Arc<HookHands>,
-    guard: Arc<Guard>,
+    kept: Arc<Mutex<FenceStore>>,
+    earlier: Arc<PreviousRuns>,
+    hooks: Arc<HookRunner>,
+    guard: Arc<AgentWatchdog>,
     gate: Option<KernelGate>,
     /// The groups already logged as not covered by the watchdog.
     unwatched: BTreeSet<GroupName>,
-    unheld: Arc<Unheld>,
-    speaker: Arc<HolderClient>,
+    unheld: Arc<UnholdableGroups>,
+    holder_client: Arc<HolderClient>,
     inputs: mpsc::Receiver<AgentInput>,
-    into: mpsc::Sender<AgentInput>,
+    input_sender: mpsc::Sender<AgentInput>,
     kills: BTreeMap<GroupName, CancellationToken>,
     tasks: TaskTracker,
     /// Cancels the tasks that serve applications and talk to the controllers.
@@ -119,9 +119,9 @@ struct RunningAgent {
 
 impl RunningAgent {
     async fn start(settings: AgentSettings, metrics: Option<Metrics>) -> Result<Self, AgentError> {
-        let kept = Kept::open(&settings.data_dir)?;
+        let kept = FenceStore::open(&settings.data_dir)?;
         let settings = Arc::new(settings);
-        let hooks = Arc::new(HookHands::open(Arc::clone(&settings)).await?);
+        let hooks = Arc::new(HookRunner::open(Arc::clone(&settings)).await?);
         let started = Self::start_with(settings, kept, Arc::clone(&hooks), metrics).await;
         if let Err(why) = &started {
             // This process holds the lock on the data directory, so no other agent would stop
@@ -136,11 +136,11 @@ impl RunningAgent {
 
     async fn start_with(
         settings: Arc<AgentSettings>,
-        mut kept: Kept,
-        hooks: Arc<HookHands>,
+        mut kept: FenceStore,
+        hooks: Arc<HookRunner>,
         metrics: Option<Metrics>,
     ) -> Result<Self, AgentError> {
-        let guard = Arc::new(Guard::new(settings.watchdog.clone())?);
+        let guard = Arc::new(AgentWatchdog::new(settings.watchdog.clone())?);
         let newest = NewestLog::default();
         newest.remember(settings.groups.keys().filter_map(|group| kept.fenced(group)));
         let follows = Arc::new(access::client(&settings, AGENT_ANSWER)?.sharing(&newest));
@@ -148,14 +148,15 @@ impl RunningAgent {
         let run = new_run();
         let holder = Holder { name: settings.name.clone(), run };
         // Block all traffic that the configuration names, even if an earlier process left it open.
-        let gate = kernel_gate::shut(settings.kernel_gate.as_ref(), &holder).await?;
+        let gate = kernel_gate::start_closed(settings.kernel_gate.as_ref(), &holder).await?;
         let now = Clock.now();
         let machine = machine(&settings, &kept, &holder, now);
         let machine = Arc::new(Mutex::new(machine));
         let (into, inputs) = mpsc::channel(AGENT_INPUTS);
         let (tasks, end) = (TaskTracker::new(), CancellationToken::new());
-        let (unheld, unheard) = (Arc::new(Unheld::default()), Unheard::default());
-        let told = Teller {
+        let (unheld, unheard) =
+            (Arc::new(UnholdableGroups::default()), LastRequestError::default());
+        let told = AgentResponder {
             machine: Arc::clone(&machine),
             name: settings.name.clone(),
             plane: settings.plane.clone(),
@@ -163,7 +164,7 @@ impl RunningAgent {
             guard: Arc::clone(&guard),
             gate: gate.clone(),
             unheld: Arc::clone(&unheld),
-            unheard: Unheard::clone(&unheard),
+            unheard: LastRequestError::clone(&unheard),
             metrics,
         };
         listen(&settings, Arc::new(told), &tasks, &end).await?;
@@ -171,7 +172,7 @@ impl RunningAgent {
         // it. The next process must know about it.
         let after = kept.begin(run)?;
         let kept = Arc::new(Mutex::new(kept));
-        let earlier = Arc::new(Earlier::new(Arc::clone(&kept), after.clone()));
+        let earlier = Arc::new(PreviousRuns::new(Arc::clone(&kept), after.clone()));
         let groups = settings.groups.keys().cloned().collect();
         let followed = follow(follows.watch(), into.clone(), (groups, Arc::clone(&unheld)));
         tasks.spawn(end.clone().run_until_cancelled_owned(followed));
@@ -179,15 +180,15 @@ impl RunningAgent {
         tasks.spawn(end.clone().run_until_cancelled_owned(reloaded));
         tracing::info!(holder = %holder, plane = %settings.plane, "the agent has started: it runs the fence hooks first");
         Ok(Self {
-            speaker: Arc::new(HolderClient {
+            holder_client: Arc::new(HolderClient {
                 client: speaks,
                 holder,
                 host: settings.host.clone(),
                 after,
                 gateway: false,
                 gate: gate.clone(),
-                unheard,
-                patience: HolderClient::unhurried(),
+                last_error: unheard,
+                retry_after_ms: HolderClient::default_retry_after(),
                 requests: Mutex::default(),
             }),
             settings,
@@ -200,7 +201,7 @@ impl RunningAgent {
             unwatched: BTreeSet::new(),
             unheld,
             inputs,
-            into,
+            input_sender: into,
             kills: BTreeMap::new(),
             tasks,
             end,
@@ -211,7 +212,8 @@ impl RunningAgent {
     async fn until(mut self, stop: CancellationToken) {
         let mut leaves = false;
         // Maximum time between clock checks and between keep-alives to the service manager.
-        let look = service::watched_every().map_or(AGENT_LOOK, |every| every.min(AGENT_LOOK));
+        let look =
+            service::watched_every().map_or(AGENT_POLL_EVERY, |every| every.min(AGENT_POLL_EVERY));
         let mut alive = service::watched_every().map(|every| (Clock.now(), every));
         service::ready();
         loop {
@@ -236,14 +238,18 @@ impl RunningAgent {
             };
             let follows = matches!(input, AgentInput::Followed(_));
             if let AgentInput::Followed(leases) = &input {
-                self.speaker.follow(leases);
+                self.holder_client.follow(leases);
             }
             // The clock must be read after the input was received.
             locked(&self.machine).handle(Clock.now(), input);
             if follows {
-                self.tell_unwatched();
+                self.warn_about_unwatched_groups();
             }
-            self.unheld.look(&locked(&self.machine), &self.settings.data_dir, Clock.now());
+            self.unheld.check_stored_epochs(
+                &locked(&self.machine),
+                &self.settings.data_dir,
+                Clock.now(),
+            );
         }
         self.end.cancel();
         self.tasks.close();
@@ -256,7 +262,7 @@ impl RunningAgent {
     }
 
     /// Logs each group that the watchdog has stopped covering since the last call.
-    fn tell_unwatched(&mut self) {
+    fn warn_about_unwatched_groups(&mut self) {
         let machine = locked(&self.machine);
         let unwatched = machine.groups().filter(|group| machine.is_watched(group) == Some(false));
         let unwatched: BTreeSet<GroupName> = unwatched.cloned().collect();
@@ -283,8 +289,8 @@ impl RunningAgent {
                 }
                 Some(AgentOutput::Pet { by }) => self.guard.pet(by),
                 Some(AgentOutput::Disarm) => self.guard.disarm(),
-                Some(AgentOutput::Keep { group, epoch }) => self.keep(group, epoch),
-                Some(said) => self.say(said),
+                Some(AgentOutput::Keep { group, epoch }) => self.persist_fenced_epoch(group, epoch),
+                Some(said) => self.send_to_controllers(said),
             }
         }
     }
@@ -301,7 +307,7 @@ impl RunningAgent {
             .groups
             .get(&group)
             .is_none_or(|hooks| hook == HookKind::Deactivate && hooks.deactivate.is_empty());
-        let (kill, into) = (CancellationToken::new(), self.into.clone());
+        let (kill, into) = (CancellationToken::new(), self.input_sender.clone());
         self.kills.insert(group.clone(), kill.clone());
         let (hands, name) = (Arc::clone(&self.hooks), group.clone());
         let stops = matches!(hook, HookKind::Deactivate | HookKind::Fence);
@@ -326,8 +332,8 @@ impl RunningAgent {
 
     /// Persists the fenced epoch, retrying until it succeeds. The stop is not reported to the
     /// controllers before that.
-    fn keep(&self, group: GroupName, epoch: Epoch) {
-        let (kept, into) = (Arc::clone(&self.kept), self.into.clone());
+    fn persist_fenced_epoch(&self, group: GroupName, epoch: Epoch) {
+        let (kept, into) = (Arc::clone(&self.kept), self.input_sender.clone());
         let end = self.end.clone();
         self.tasks.spawn(end.run_until_cancelled_owned(async move {
             loop {
@@ -347,21 +353,22 @@ impl RunningAgent {
     }
 
     /// Sends a request to the controllers. The state machine repeats requests that get no response.
-    fn say(&self, said: AgentOutput) {
-        let (speaker, into, end) = (Arc::clone(&self.speaker), self.into.clone(), self.end.clone());
+    fn send_to_controllers(&self, said: AgentOutput) {
+        let (speaker, into, end) =
+            (Arc::clone(&self.holder_client), self.input_sender.clone(), self.end.clone());
         let (settings, earlier) = (Arc::clone(&self.settings), Arc::clone(&self.earlier));
         self.tasks.spawn(end.run_until_cancelled_owned(async move {
             let plane = &settings.plane;
-            if let Some(input) = speaker.say(plane, said).await {
+            if let Some(input) = speaker.send_request(plane, said).await {
                 let seats = settings.groups.keys().map(|group| (plane.clone(), group.clone()));
-                earlier.heard(plane, &input, &seats.collect()).await;
+                earlier.handle_response(plane, &input, &seats.collect()).await;
                 let _ = into.send(input).await;
             }
         }));
     }
 }
 
-fn machine(settings: &AgentSettings, kept: &Kept, holder: &Holder, now: Moment) -> Agent {
+fn machine(settings: &AgentSettings, kept: &FenceStore, holder: &Holder, now: Moment) -> Agent {
     let groups = settings.groups.keys();
     let fenced = groups.map(|group| (group.clone(), kept.fenced(group))).collect();
     let checks = settings.groups.iter();
@@ -390,7 +397,7 @@ fn locked<T>(machine: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
 async fn follow(
     mut watch: Watch,
     into: mpsc::Sender<AgentInput>,
-    (groups, unheld): (Vec<GroupName>, Arc<Unheld>),
+    (groups, unheld): (Vec<GroupName>, Arc<UnholdableGroups>),
 ) {
     let mut lost = false;
     while let Some(event) = watch.next().await {

@@ -87,7 +87,7 @@ impl Writer {
                 Ok(record) => {
                     self.bytes.fetch_sub(record.data.len(), Ordering::Relaxed);
                     let written = self.write(&record);
-                    self.judge(written);
+                    self.handle_write_result(written);
                 }
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => break,
@@ -95,7 +95,7 @@ impl Writer {
             if synced.elapsed() >= AUDIT_SYNC {
                 synced = Instant::now();
                 let synced = self.archive.as_mut().map_or(Ok(()), Archive::sync);
-                self.judge(synced);
+                self.handle_write_result(synced);
             }
         }
         if let Some(mut archive) = self.archive {
@@ -116,7 +116,7 @@ impl Writer {
 
     /// Handles the result of a write. After an error, the archive is closed and retried later. Each
     /// failure and recovery is logged once.
-    fn judge(&mut self, written: io::Result<()>) {
+    fn handle_write_result(&mut self, written: io::Result<()>) {
         match written {
             Ok(()) if self.archive.is_some() && self.failed.take().is_some() => {
                 tracing::info!(

@@ -18,7 +18,7 @@ use futures_util::future::{BoxFuture, FutureExt as _, Shared};
 use tokio::sync::{Semaphore, watch};
 
 use super::clock::Clock;
-use super::following::Desk;
+use super::following::ZonePublisher;
 use super::inbox::Inbox;
 use super::limits::AUDIT_READS;
 use super::parties::Parties;
@@ -53,7 +53,7 @@ pub struct NodeBackend {
     /// Tracks whether this process has caught up with the cluster at least once.
     pub caught_up: Arc<CaughtUp>,
     /// The source of the DNS server's zones, if there is a DNS server.
-    pub desk: Option<Arc<Desk>>,
+    pub desk: Option<Arc<ZonePublisher>>,
     /// Tracks which client uses which certificate or token, if this process serves the API.
     pub parties: Option<Arc<Parties>>,
     /// The history (lineage) that this controller's store belongs to.
@@ -66,7 +66,7 @@ pub struct NodeBackend {
 #[derive(Debug, Default)]
 pub struct CaughtUp {
     done: AtomicBool,
-    asked: Mutex<Option<Shared<BoxFuture<'static, bool>>>>,
+    pending_read: Mutex<Option<Shared<BoxFuture<'static, bool>>>>,
 }
 
 impl Backend for NodeBackend {
@@ -105,7 +105,8 @@ impl Backend for NodeBackend {
         if self.caught_up.done.load(Ordering::Acquire) {
             return Box::pin(std::future::ready(true));
         }
-        let mut under_way = self.caught_up.asked.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut under_way =
+            self.caught_up.pending_read.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(asked) = under_way.as_ref().filter(|asked| asked.peek().is_none()) {
             return Box::pin(asked.clone());
         }
@@ -223,7 +224,7 @@ mod tests {
     use biplane_kernel::controller::Input;
 
     use super::super::api_threads::ApiThreads;
-    use super::super::inbox::Taken;
+    use super::super::inbox::InboxPoll;
     use super::super::limits::{API_RENDERS, REQUEST_INPUTS};
     use super::*;
 
@@ -278,7 +279,7 @@ mod tests {
         let backend = backend();
         let answer = backend.ask("ann".to_owned(), Action::Read);
         let taken = backend.inbox.take(Duration::ZERO);
-        let Taken::Input(Input::Request(request)) = taken else { panic!("{taken:?}") };
+        let InboxPoll::Input(Input::Request(request)) = taken else { panic!("{taken:?}") };
         assert_eq!(request.principal, "ann");
         backend.replies.reply(request.id, Response::Done);
         assert!(matches!(answer.await, Response::Done));

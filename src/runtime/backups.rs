@@ -17,7 +17,7 @@ use biplane_kernel::ledger::{Backup, Ledger};
 
 use super::backend::NodeBackend;
 use super::clock::Clock;
-use super::limits::{BACKUP_AGAIN, BACKUP_GRACE};
+use super::limits::{BACKUP_GRACE, BACKUP_RETRY};
 
 /// The suffix of a backup's file name.
 const SUFFIX: &str = "Z.backup";
@@ -29,11 +29,11 @@ pub(super) struct Backups {
     /// The prefix of this controller's backup files. Controllers may share a directory.
     prefix: String,
     started: Instant,
-    last: Mutex<Last>,
+    last: Mutex<LastBackup>,
 }
 
 #[derive(Debug, Default)]
-struct Last {
+struct LastBackup {
     /// An instant, and the age of the newest backup at that instant.
     made: Option<(Instant, Duration)>,
     /// Why the last attempt failed.
@@ -61,7 +61,7 @@ impl Backups {
                 _ => false,
             };
             if !made {
-                tokio::time::sleep(interval.min(BACKUP_AGAIN)).await;
+                tokio::time::sleep(interval.min(BACKUP_RETRY)).await;
             }
         }
     }
@@ -142,7 +142,7 @@ impl Backups {
         failed.or_else(|| overdue.then_some(BackupTrouble::Overdue(ms)))
     }
 
-    fn last(&self) -> MutexGuard<'_, Last> {
+    fn last(&self) -> MutexGuard<'_, LastBackup> {
         self.last.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -59,7 +59,7 @@ impl Certificates {
         loop {
             reload.due().await;
             let this = self.clone();
-            reload.looked(off_thread(move || this.load()).await);
+            reload.record_result(off_thread(move || this.load()).await);
             self.fault.set(reload.fault());
         }
     }

@@ -23,9 +23,9 @@ type Views = watch::Receiver<Option<Arc<View>>>;
 type Stamp = Option<(SystemTime, u64)>;
 
 /// The result of checking the cluster file.
-enum Found {
+enum ClusterFileCheck {
     /// The configuration in the file.
-    Says(Arc<Cluster>),
+    Parsed(Arc<Cluster>),
     /// The file held an earlier configuration, and was updated to this version.
     Written(u64),
     /// The file holds an earlier configuration and cannot be written. Carries the active
@@ -52,18 +52,18 @@ pub(super) async fn watch(file: PathBuf, inbox: Inbox, views: Views) {
         }
         last = now;
         let path = file.clone();
-        let found = tokio::task::spawn_blocking(move || look(&path, &ledger)).await;
+        let found = tokio::task::spawn_blocking(move || check_and_update(&path, &ledger)).await;
         let shown = file.display();
         match found {
-            Ok(Ok(Found::Says(cluster))) => inbox.cluster_file(cluster),
-            Ok(Ok(Found::Written(version))) => {
+            Ok(Ok(ClusterFileCheck::Parsed(cluster))) => inbox.cluster_file(cluster),
+            Ok(Ok(ClusterFileCheck::Written(version))) => {
                 tracing::info!(
                     "{shown} was updated to configuration {version}, which is now in force"
                 );
                 // Read the new file on the next tick.
                 last.0 = None;
             }
-            Ok(Ok(Found::Behind(in_force, why))) => {
+            Ok(Ok(ClusterFileCheck::Behind(in_force, why))) => {
                 tracing::info!(
                     "{shown} holds an older configuration and cannot be updated ({why}): the cluster's configuration stays in force"
                 );
@@ -82,7 +82,7 @@ async fn stamp(file: &Path) -> Stamp {
     Some((found.modified().ok()?, found.len()))
 }
 
-fn look(file: &Path, ledger: &Ledger) -> Result<Found, String> {
+fn check_and_update(file: &Path, ledger: &Ledger) -> Result<ClusterFileCheck, String> {
     let name = file.display().to_string();
     let bytes = fs::read(file).map_err(|error| error.to_string())?;
     let text = text_of(&name, bytes).map_err(|faults| faults.to_string())?;
@@ -90,10 +90,12 @@ fn look(file: &Path, ledger: &Ledger) -> Result<Found, String> {
         let checked = parse_cluster(&name, text).map_err(|faults| faults.to_string())?;
         Ok::<_, String>(Arc::new(checked.cluster))
     };
-    let Some(newer) = newer(file, &text, ledger) else { return read(&text).map(Found::Says) };
+    let Some(newer) = newer(file, &text, ledger) else {
+        return read(&text).map(ClusterFileCheck::Parsed);
+    };
     match replace(file, newer) {
-        Ok(()) => Ok(Found::Written(ledger.config_version())),
-        Err(error) => Ok(Found::Behind(read(newer)?, error.to_string())),
+        Ok(()) => Ok(ClusterFileCheck::Written(ledger.config_version())),
+        Err(error) => Ok(ClusterFileCheck::Behind(read(newer)?, error.to_string())),
     }
 }
 

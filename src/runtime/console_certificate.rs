@@ -34,7 +34,7 @@ impl ConsoleCertificate {
             reload.due().await;
             let files = self.files.clone();
             let read = off_thread(move || CompanyTls::read(&files)).await;
-            reload.looked(read.map(|tls| {
+            reload.record_result(read.map(|tls| {
                 if tls != self.tls.get() {
                     let until = tls.until().map(tracing::field::display);
                     self.tls.set(tls);

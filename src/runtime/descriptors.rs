@@ -5,23 +5,23 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 /// Raises the soft limit to `needed`, or as far as the hard limit allows, and warns if that is too
 /// low. `who` names the process in the warning.
-pub(super) fn take(who: &str, needed: u64) {
+pub(super) fn raise_limit(who: &str, needed: u64) {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     let wanted = maximum.map_or(needed, |maximum| maximum.min(needed));
     if current.is_none_or(|current| current >= wanted) {
-        return tell((who, needed), current);
+        return warn_if_too_low((who, needed), current);
     }
     let raised = Rlimit { current: Some(wanted), maximum };
     match setrlimit(Resource::Nofile, raised) {
-        Ok(()) => tell((who, needed), Some(wanted)),
+        Ok(()) => warn_if_too_low((who, needed), Some(wanted)),
         Err(error) => {
             tracing::warn!(%error, "{who} cannot raise its limit of open files");
-            tell((who, needed), current);
+            warn_if_too_low((who, needed), current);
         }
     }
 }
 
-fn tell((who, needed): (&str, u64), may_have: Option<u64>) {
+fn warn_if_too_low((who, needed): (&str, u64), may_have: Option<u64>) {
     if let Some(few) = may_have.filter(|may_have| *may_have < needed) {
         tracing::warn!(
             "{who} may open {few} files, but with many connections it may need {needed}: set LimitNOFILE={needed} in its unit, or `ulimit -n`"
@@ -41,7 +41,7 @@ mod tests {
         if std::env::var_os(CHILD).is_some() {
             let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
             setrlimit(Resource::Nofile, Rlimit { current: Some(64), maximum }).unwrap();
-            take("this node", DESCRIPTORS);
+            raise_limit("this node", DESCRIPTORS);
             let most = maximum.map_or(DESCRIPTORS, |maximum| maximum.min(DESCRIPTORS));
             assert_eq!(getrlimit(Resource::Nofile).current, Some(most));
             return;

@@ -10,18 +10,18 @@ use std::time::Duration;
 use biplane_edge::storage::STORE_FILE;
 use tokio::sync::watch;
 
-use super::limits::{ROOM_BYTES, ROOM_LOOK};
+use super::limits::{FREE_SPACE_POLL_EVERY, ROOM_BYTES};
 
 /// A temporary file that is written to test for free space.
 const PROBE_FILE: &str = "room.probe";
 
 /// Waits until the disk has been full and has space again. Never returns if the disk never fills
 /// up.
-pub(super) async fn again(data_dir: &Path, mut full: watch::Receiver<bool>) {
+pub(super) async fn wait_for_space_after_full(data_dir: &Path, mut full: watch::Receiver<bool>) {
     if full.wait_for(|full| *full).await.is_err() {
         std::future::pending::<()>().await;
     }
-    wait(data_dir, ROOM_LOOK).await;
+    wait(data_dir, FREE_SPACE_POLL_EVERY).await;
 }
 
 /// Polls at intervals of `pause` until there is space.
@@ -80,7 +80,9 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let (told, full) = watch::channel(false);
         let short = Duration::from_millis(20);
-        assert!(tokio::time::timeout(short, again(dir.path(), full)).await.is_err());
+        assert!(
+            tokio::time::timeout(short, wait_for_space_after_full(dir.path(), full)).await.is_err()
+        );
         drop(told);
         let path = dir.path().to_owned();
         let waits = tokio::spawn(async move { wait(&path, Duration::from_millis(5)).await });

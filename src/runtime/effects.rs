@@ -9,7 +9,7 @@ use std::time::Duration;
 use biplane_edge::device::Devices;
 use biplane_edge::dns::NOTHING_LISTENS;
 use biplane_edge::names::Names;
-use biplane_edge::notify::{NotTold, Notifier, Told};
+use biplane_edge::notify::{DeliveryError, Notification, Notifier};
 use biplane_edge::probe::Programs;
 use biplane_edge::telemetry::names::QUEUE_DROPPED;
 use biplane_kernel::controller::{Effect, EffectOrder, HookOrder, Receipt, ReceiptOutcome};
@@ -24,7 +24,7 @@ use tokio::sync::{Semaphore, mpsc};
 use tokio::time::{Instant, timeout_at};
 
 use super::inbox::Inbox;
-use super::limits::{DEVICE_WORDS, EFFECT_ORDERS, EFFECTS_AT_ONCE};
+use super::limits::{DEVICE_REPORT_GRACE, EFFECT_ORDERS, EFFECTS_AT_ONCE};
 
 /// Queries a DNS server for the epoch record of a name, within a timeout. Errors are
 /// human-readable.
@@ -125,9 +125,9 @@ async fn perform_all(
                 matches!(effect, Effect::CutOff { .. } | Effect::KnockFrontDoor { .. });
             let left = deadline.saturating_duration_since(Instant::now());
             let deadline = match effect {
-                Effect::CutOff { .. } => deadline + DEVICE_WORDS,
+                Effect::CutOff { .. } => deadline + DEVICE_REPORT_GRACE,
                 // A check extends its own timeout for the distance to its target.
-                Effect::KnockFrontDoor { .. } => deadline + TRAVEL + DEVICE_WORDS,
+                Effect::KnockFrontDoor { .. } => deadline + TRAVEL + DEVICE_REPORT_GRACE,
                 _ => deadline,
             };
             let performed = perform(effect, if keeps_time { left } else { timeout }, &tools);
@@ -176,15 +176,15 @@ async fn perform(
             }
         }
         Effect::Notify { target, settings, id, body } => {
-            match tools.notifier.tell(Told { target, settings, id, body }).await {
+            match tools.notifier.tell(Notification { target, settings, id, body }).await {
                 Ok(()) => Ok(ReceiptOutcome::Told),
-                Err(NotTold::Refused(why)) => Ok(ReceiptOutcome::Refused(why)),
-                Err(NotTold::Busy { why, after }) => {
+                Err(DeliveryError::Refused(why)) => Ok(ReceiptOutcome::Refused(why)),
+                Err(DeliveryError::Busy { why, after }) => {
                     let after_ms = after.map(|after| u64::try_from(after.as_millis()));
                     let after_ms = after_ms.map(|ms| ms.unwrap_or(u64::MAX));
                     Ok(ReceiptOutcome::Busy { why, after_ms })
                 }
-                Err(NotTold::Failed(why)) => Err(why),
+                Err(DeliveryError::Failed(why)) => Err(why),
             }
         }
         Effect::Check(target) => (tools.check)(target).await.map(|()| ReceiptOutcome::Passed),
@@ -196,14 +196,17 @@ async fn perform(
             said.map(|said| ReceiptOutcome::CutOff { host, said })
         }
         Effect::KnockFrontDoor { checks, .. } => {
-            knock(checks, &tools.front_door).await.map(|()| ReceiptOutcome::FrontDoor)
+            run_endpoint_checks(checks, &tools.front_door).await.map(|()| ReceiptOutcome::FrontDoor)
         }
     }
 }
 
 /// Runs all checks of a public endpoint, and succeeds if any passes. Otherwise returns the error of
 /// the first in the list, which is the one that connects as users do.
-pub(super) async fn knock(checks: Vec<ProbeTarget>, check: &RunCheck) -> Result<(), String> {
+pub(super) async fn run_endpoint_checks(
+    checks: Vec<ProbeTarget>,
+    check: &RunCheck,
+) -> Result<(), String> {
     let asked = checks.into_iter().enumerate().map(|(place, target)| {
         let outcome = check(target);
         async move { (place, outcome.await) }
@@ -227,7 +230,7 @@ mod tests {
     use biplane_kernel::controller::{EffectId, Input};
     use biplane_kernel::domain::{Endpoint, Epoch, GroupName, MemberId, PlaneName, ProbeKind};
 
-    use super::super::inbox::Taken;
+    use super::super::inbox::InboxPoll;
     use super::*;
 
     const PATIENCE: Duration = Duration::from_secs(20);
@@ -269,7 +272,9 @@ mod tests {
         let effects = Effects::start(&Handle::current(), inbox.clone(), tools(ask_dns));
         effects.perform(EffectOrder { id: EffectId(4), effect, timeout });
         let taken = tokio::task::spawn_blocking(move || inbox.take(PATIENCE)).await.unwrap();
-        let Taken::Input(Input::Receipt(receipt)) = taken else { panic!("no receipt: {taken:?}") };
+        let InboxPoll::Input(Input::Receipt(receipt)) = taken else {
+            panic!("no receipt: {taken:?}")
+        };
         assert_eq!(receipt.id, EffectId(4));
         receipt.outcome
     }
@@ -291,10 +296,12 @@ mod tests {
         let effects = Effects::start(&Handle::current(), inbox.clone(), tools(answers()));
         let order = |id| EffectOrder { id: EffectId(id), effect: dns(), timeout: PATIENCE };
         (0..EFFECT_ORDERS as u64).for_each(|id| effects.perform(order(id)));
-        assert_eq!(inbox.take(Duration::ZERO), Taken::Nothing, "all have a place");
+        assert_eq!(inbox.take(Duration::ZERO), InboxPoll::Nothing, "all have a place");
         effects.perform(order(7_000_000));
         let taken = inbox.take(Duration::ZERO);
-        let Taken::Input(Input::Receipt(receipt)) = taken else { panic!("no receipt: {taken:?}") };
+        let InboxPoll::Input(Input::Receipt(receipt)) = taken else {
+            panic!("no receipt: {taken:?}")
+        };
         assert_eq!(receipt.id, EffectId(7_000_000));
         assert!(receipt.outcome.unwrap_err().contains("too many effects"));
     }
@@ -357,9 +364,15 @@ mod tests {
                 }
             })
         });
-        assert_eq!(knock(vec![at(1), at(80)], &check).await, Ok(()));
-        assert_eq!(knock(vec![at(1), at(2)], &check).await, Err("status 503".to_owned()));
-        assert_eq!(knock(Vec::new(), &check).await, Err("its route is gone".to_owned()));
+        assert_eq!(run_endpoint_checks(vec![at(1), at(80)], &check).await, Ok(()));
+        assert_eq!(
+            run_endpoint_checks(vec![at(1), at(2)], &check).await,
+            Err("status 503".to_owned())
+        );
+        assert_eq!(
+            run_endpoint_checks(Vec::new(), &check).await,
+            Err("its route is gone".to_owned())
+        );
         let knocks = Effect::KnockFrontDoor { endpoint: at(1).endpoint, checks: vec![at(1)] };
         let outcome = outcome_of(knocks, PATIENCE, answers()).await;
         assert_eq!(outcome, Err("the test has no front door".to_owned()));

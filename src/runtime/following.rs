@@ -10,7 +10,7 @@ use biplane_edge::api::client::{ApiClient, ClientTimes, WatchEvent};
 use biplane_edge::dns::{Published, Pulse, Withheld, ask_serial};
 use biplane_edge::identity::Current;
 use biplane_edge::names::Names;
-use biplane_kernel::controller::{Following, NameTable, Offer, SerialQuestion, Served, View};
+use biplane_kernel::controller::{Following, NameTable, Offer, SerialQuestion, ServedZones, View};
 use biplane_kernel::domain::{Address, MemberId, Moment};
 use futures_util::future::join_all;
 use tokio::sync::{Notify, mpsc};
@@ -20,23 +20,23 @@ use tokio_util::task::AbortOnDropHandle;
 use super::clock::Clock;
 use super::inbox::Inbox;
 use super::limits::{
-    FOLLOW_ASK_EVERY, FOLLOW_ASKED, FOLLOW_LOOK, FOLLOW_NEWS, KERNEL_STUCK, REPORT_CONNECT,
-    STOOD_STILL, WATCH_SILENCE,
+    FOLLOW_ASK_EVERY, FOLLOW_MESSAGES, FOLLOW_POLL_EVERY, KERNEL_STUCK, REPORT_CONNECT,
+    SERIAL_QUERY_TIMEOUT, SUSPEND_THRESHOLD, WATCH_SILENCE,
 };
 
 /// The zones that the DNS server answers from, and the state machine that selects them.
 #[derive(Debug)]
-pub struct Desk {
+pub struct ZonePublisher {
     following: Mutex<Following>,
     /// The latest view that the kernel's thread could not apply because the lock was held.
     missed: ArcSwapOption<View>,
     published: Arc<ArcSwap<Published>>,
     pulse: Arc<Pulse>,
     /// Wakes the task when the controller begins to suspect that its routes are stale.
-    doubts: Notify,
+    wake_task: Notify,
 }
 
-impl Desk {
+impl ZonePublisher {
     /// Creates the state for a process that has just started.
     pub fn new(me: MemberId, published: Arc<ArcSwap<Published>>) -> Self {
         Self {
@@ -44,7 +44,7 @@ impl Desk {
             missed: ArcSwapOption::empty(),
             published,
             pulse: Arc::new(Pulse::new(Instant::now())),
-            doubts: Notify::new(),
+            wake_task: Notify::new(),
         }
     }
 
@@ -53,14 +53,14 @@ impl Desk {
     pub fn show(&self, view: &Arc<View>) {
         let Ok(mut following) = self.following.try_lock() else {
             self.missed.store(Some(Arc::clone(view)));
-            return self.doubts.notify_one();
+            return self.wake_task.notify_one();
         };
         self.missed.store(None);
         let doubted = following.doubts();
         following.shown(Clock.now(), view);
         self.publish(&following);
         if following.doubts() && !doubted {
-            self.doubts.notify_one();
+            self.wake_task.notify_one();
         }
     }
 
@@ -92,7 +92,7 @@ impl Desk {
 
     /// Publishes the zones. The caller holds the lock, so older zones never overwrite newer ones.
     fn publish(&self, following: &Following) {
-        let Served { zones, withheld } = following.served();
+        let ServedZones { zones, withheld } = following.served();
         let since = self.published.load().cut_off_since;
         let current = following.is_current(Clock.now());
         let cut_off_since = (!current).then(|| since.unwrap_or_else(Instant::now));
@@ -108,9 +108,9 @@ impl Desk {
 }
 
 /// A message to the task.
-enum News {
+enum FollowerMessage {
     /// An event from a watched controller.
-    Told(MemberId, WatchEvent),
+    ControllerEvent(MemberId, WatchEvent),
     /// The start time and the results of a round of serial queries.
     Serials(Moment, Vec<(String, u32)>),
 }
@@ -118,7 +118,7 @@ enum News {
 /// The task that keeps the DNS zones current.
 pub struct Follower {
     /// The state that the task updates.
-    pub desk: Arc<Desk>,
+    pub desk: Arc<ZonePublisher>,
     /// Resolves the host names of other controllers.
     pub names: Names,
     /// Used to detect a stuck kernel.
@@ -136,8 +136,8 @@ impl std::fmt::Debug for Follower {
 impl Follower {
     /// Runs until the future is dropped.
     pub async fn run(self) {
-        let (sender, mut news) = mpsc::channel(FOLLOW_NEWS);
-        let mut turn = interval(FOLLOW_LOOK);
+        let (sender, mut news) = mpsc::channel(FOLLOW_MESSAGES);
+        let mut turn = interval(FOLLOW_POLL_EVERY);
         turn.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let (mut looked, mut ask_at) = (Clock.now(), Clock.now());
         let mut told = false;
@@ -152,16 +152,16 @@ impl Follower {
                         self.desk.lock().lost(member);
                     }
                 }
-                () = self.desk.doubts.notified() => {}
+                () = self.desk.wake_task.notified() => {}
                 heard = news.recv() => match heard {
-                    Some(heard) => self.hear(heard),
+                    Some(heard) => self.handle_message(heard),
                     None => return,
                 }
             }
             let now = Clock.now();
             self.look(now, now.since(looked));
             looked = now;
-            self.tell(&mut told);
+            self.log_withheld_zones(&mut told);
             let (followees, questions) = {
                 let following = self.desk.lock();
                 (following.followees(), following.questions())
@@ -181,7 +181,7 @@ impl Follower {
             let idle = asking.as_ref().is_none_or(AbortOnDropHandle::is_finished);
             if idle && now >= ask_at && !questions.is_empty() {
                 ask_at = now + FOLLOW_ASK_EVERY;
-                let asked = ask(now, self.names.clone(), questions, sender.clone());
+                let asked = query_serials(now, self.names.clone(), questions, sender.clone());
                 asking = Some(AbortOnDropHandle::new(tokio::spawn(asked)));
             }
         }
@@ -191,7 +191,7 @@ impl Follower {
         self.desk.pulse.beat(Instant::now());
         let stuck = self.inbox.stuck_for() > KERNEL_STUCK;
         self.desk.change(|following| {
-            if since > STOOD_STILL {
+            if since > SUSPEND_THRESHOLD {
                 following.woke(now);
             }
             following.stuck(now, stuck);
@@ -204,7 +204,7 @@ impl Follower {
 
     /// Logs once when zones are withheld, and once when they are served again. Withholding right
     /// after startup is not logged.
-    fn tell(&self, told: &mut bool) {
+    fn log_withheld_zones(&self, told: &mut bool) {
         let withheld = Arc::clone(&self.desk.published.load().withheld.zones);
         let late = !withheld.is_empty() && !self.desk.lock().is_blank();
         if late && !*told {
@@ -219,18 +219,21 @@ impl Follower {
         *told = late || (*told && !withheld.is_empty());
     }
 
-    fn hear(&self, news: News) {
+    fn handle_message(&self, news: FollowerMessage) {
         let now = Clock.now();
         match news {
-            News::Told(member, WatchEvent::Names(names)) => {
+            FollowerMessage::ControllerEvent(member, WatchEvent::Names(names)) => {
                 self.desk.change(|following| following.told(member, &names));
             }
-            News::Told(member, WatchEvent::Lost { controller, why }) => {
+            FollowerMessage::ControllerEvent(member, WatchEvent::Lost { controller, why }) => {
                 tracing::debug!(%member, %controller, "DNS cannot get routes from this controller: {why}");
                 self.desk.change(|following| following.lost(member));
             }
-            News::Told(_, WatchEvent::Table(_) | WatchEvent::Route { .. }) => {}
-            News::Serials(began, serials) => {
+            FollowerMessage::ControllerEvent(
+                _,
+                WatchEvent::Table(_) | WatchEvent::Route { .. },
+            ) => {}
+            FollowerMessage::Serials(began, serials) => {
                 self.desk.change(|following| following.answered(now, began, serials));
             }
         }
@@ -241,7 +244,7 @@ impl Follower {
     fn follow(
         &self,
         (member, api): (MemberId, Address),
-        news: mpsc::Sender<News>,
+        news: mpsc::Sender<FollowerMessage>,
     ) -> AbortOnDropHandle<()> {
         let times = ClientTimes {
             connect: REPORT_CONNECT,
@@ -254,7 +257,7 @@ impl Follower {
         AbortOnDropHandle::new(tokio::spawn(async move {
             let mut watch = client.watch();
             while let Some(event) = watch.next().await {
-                if news.send(News::Told(member, event)).await.is_err() {
+                if news.send(FollowerMessage::ControllerEvent(member, event)).await.is_err() {
                     return;
                 }
             }
@@ -264,20 +267,20 @@ impl Follower {
 
 /// Queries all servers for their serials concurrently. A server that does not respond in time is
 /// left out.
-async fn ask(
+async fn query_serials(
     began: Moment,
     names: Names,
     questions: Vec<SerialQuestion>,
-    news: mpsc::Sender<News>,
+    news: mpsc::Sender<FollowerMessage>,
 ) {
     let names = &names;
     let asked = questions.into_iter().map(|SerialQuestion { server, origin, .. }| async move {
         let server =
-            names.socket(&server, tokio::time::Instant::now() + FOLLOW_ASKED).await.ok()?;
-        let serial = ask_serial(server, &origin, FOLLOW_ASKED).await.ok()?;
+            names.socket(&server, tokio::time::Instant::now() + SERIAL_QUERY_TIMEOUT).await.ok()?;
+        let serial = ask_serial(server, &origin, SERIAL_QUERY_TIMEOUT).await.ok()?;
         Some((origin, serial))
     });
     let serials = join_all(asked).await.into_iter().flatten().collect();
     // The receiver is gone if the controller is shutting down.
-    let _ = news.send(News::Serials(began, serials)).await;
+    let _ = news.send(FollowerMessage::Serials(began, serials)).await;
 }

@@ -11,29 +11,30 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::clock::Clock;
-use super::gateway_lease::{GatewayLeases, Stand};
+use super::gateway_lease::{GatewayLeases, GatewayLocation};
 pub use super::gateway_parts::{GatewayParts, GatewayStartError};
 use std::collections::BTreeSet;
 
-use biplane_edge::agent::KeptError;
+use biplane_edge::agent::AgentStoreError;
 use biplane_edge::api::client::{ApiClient, ClientTimes, NewestLog};
 use biplane_edge::kernel_gate::{GateError, KernelGate};
 use biplane_gateway::{Gateway, GatewayError, Sockets, Successor};
 use biplane_kernel::controller::RouteTable;
 use biplane_kernel::domain::{GroupName, Incarnation};
 
-use super::gateway_ties::{Ties, follow, pass_on, render, report, upkeep};
+use super::gateway_ties::{CancellableTask, follow, forward_hints, render, report, upkeep};
 use super::holder_client::HolderClient;
 use super::limits::{
-    FAREWELL, HINT_ANSWER, HINTS, LEASE_ANSWER, REPORT_ANSWER, REPORT_CONNECT, WATCH_SILENCE,
+    DEREGISTER_TIMEOUT, HINT_ANSWER, HINTS, LEASE_ANSWER, REPORT_ANSWER, REPORT_CONNECT,
+    WATCH_SILENCE,
 };
 use super::path_checks::carrier;
 use super::path_checks::gateway::GatewayCarrier;
-use super::relay::{Known, Relay, tell};
+use super::relay::{NameTableReceiver, Relay, relay_to_controller};
 use super::{gateway_stored, kernel_gate, service};
 
 /// Free bytes that a gateway's data directory must have before a new process takes over.
-const ROOM: usize = 64 << 10;
+const MIN_FREE_BYTES: usize = 64 << 10;
 
 /// A gateway with its connections to the controllers.
 #[derive(Debug)]
@@ -45,19 +46,19 @@ pub struct RunningGateway {
     stop: CancellationToken,
     tasks: TaskTracker,
     /// The task that follows the routes. It runs as long as a connection is open.
-    following: Ties,
+    following: CancellableTask,
     /// The tasks that relay the DNS name table to every controller.
-    telling: Ties,
+    name_relay: CancellableTask,
     /// The name table as last received from the controllers.
-    names: Known,
+    names: NameTableReceiver,
     /// The task that saves the routes to disk.
-    stored: Option<Ties>,
+    stored: Option<CancellableTask>,
     followed: watch::Receiver<Arc<RouteTable>>,
     /// All API clients. The first one sends reports.
     clients: Vec<Arc<ApiClient>>,
     kernel_gate: Arc<OnceLock<KernelGate>>,
     /// The client for lease requests, once the gateway holds leases.
-    speaker: Option<Arc<HolderClient>>,
+    holder_client: Option<Arc<HolderClient>>,
 }
 
 impl RunningGateway {
@@ -93,7 +94,7 @@ impl RunningGateway {
         // The incarnation grows with every start unless the wall clock goes back. That is enough,
         // because reports are only displayed, never counted.
         settings.incarnation = Incarnation(Clock.wall().0);
-        let (first, source) = gateway_stored::begin(parts.stored().as_ref());
+        let (first, source) = gateway_stored::initial_routes(parts.stored().as_ref());
         newest.remember(first.routes.values().map(|route| route.epoch));
         let (table, followed) = watch::channel(Arc::new(first));
         let (hint_sender, hint_queue) = mpsc::channel(HINTS);
@@ -110,13 +111,14 @@ impl RunningGateway {
             tasks.spawn(stop.clone().run_until_cancelled_owned(gateway.names().keep_in(dir)));
         }
         let (relay, names) = Relay::new();
-        let following = Ties::start(follow(watching.watch(), table, Arc::clone(&gateway), relay));
-        let telling = tell_each(&reports, &parts, &names);
+        let following =
+            CancellableTask::start(follow(watching.watch(), table, Arc::clone(&gateway), relay));
+        let telling = relay_names_to_controllers(&reports, &parts, &names);
         let report = report(Arc::clone(&gateway), Arc::clone(&reports), path);
         tasks.spawn(stop.clone().run_until_cancelled_owned(report));
         let checks = carrier::run(GatewayCarrier::new(Arc::clone(&gateway)), Arc::clone(&reports));
         tasks.spawn(stop.clone().run_until_cancelled_owned(checks));
-        let pass_on = pass_on(hint_queue, Arc::clone(&hints));
+        let pass_on = forward_hints(hint_queue, Arc::clone(&hints));
         tasks.spawn(stop.clone().run_until_cancelled_owned(pass_on));
         tasks.spawn(stop.clone().run_until_cancelled_owned(upkeep(parts.metrics.clone())));
         let clients = vec![reports, watching, hints, leases];
@@ -127,13 +129,13 @@ impl RunningGateway {
             stop,
             tasks,
             following,
-            telling,
+            name_relay: telling,
             names,
             stored,
             followed,
             clients,
             kernel_gate,
-            speaker,
+            holder_client: speaker,
         })
     }
 
@@ -148,7 +150,7 @@ impl RunningGateway {
     /// Starts holding leases and saving routes. Only one process of a gateway may do this.
     pub(super) fn hold_leases(&mut self) -> Result<(), GatewayStartError> {
         let GatewayParts { host, data_dir, .. } = &self.parts;
-        let stand = Stand { host: host.clone(), data_dir: data_dir.clone() };
+        let stand = GatewayLocation { host: host.clone(), data_dir: data_dir.clone() };
         let client = Arc::clone(&self.clients[self.clients.len() - 1]);
         let gate = self.parts.kernel_gate.as_ref();
         let leases = GatewayLeases::new(Arc::clone(&self.gateway), client, gate, stand)?;
@@ -159,7 +161,7 @@ impl RunningGateway {
             });
             let _ = self.kernel_gate.set(gate);
         }
-        self.speaker = Some(leases.speaker());
+        self.holder_client = Some(leases.holder_client());
         let run = leases.run(self.followed.clone());
         self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(run));
         self.keep_routes();
@@ -168,7 +170,7 @@ impl RunningGateway {
 
     /// Retries `hold_leases` if it failed before, for example because the disk was full.
     pub(super) fn hold_leases_again(&mut self) {
-        if self.speaker.is_none() && self.hold_leases().is_ok() {
+        if self.holder_client.is_none() && self.hold_leases().is_ok() {
             tracing::info!("its data_dir can be used: exclusive groups are served, too");
         }
     }
@@ -186,14 +188,16 @@ impl RunningGateway {
     pub(super) fn can_write(&self) -> Result<(), GatewayStartError> {
         let Some(dir) = &self.parts.data_dir else { return Ok(()) };
         let file = dir.join("room");
-        let written = std::fs::write(&file, [0; ROOM]);
+        let written = std::fs::write(&file, [0; MIN_FREE_BYTES]);
         let removed = std::fs::remove_file(&file);
-        let failed = |why| GatewayStartError::Kept(KeptError::File { file, why });
+        let failed = |why| GatewayStartError::Kept(AgentStoreError::File { file, why });
         written.and(removed).map_err(failed)
     }
 
     fn keep_routes(&mut self) {
-        let keep = |stored| Ties::start(gateway_stored::keep(Arc::clone(&self.gateway), stored));
+        let keep = |stored| {
+            CancellableTask::start(gateway_stored::save_routes(Arc::clone(&self.gateway), stored))
+        };
         self.stored = self.parts.stored().map(keep);
     }
 
@@ -201,7 +205,7 @@ impl RunningGateway {
     /// dropped.
     pub(super) async fn make_kernel_gate(&self) -> Result<(), GateError> {
         match self.kernel_gate.get() {
-            Some(gate) => kernel_gate::is_made(gate).await,
+            Some(gate) => kernel_gate::install_with_retries(gate).await,
             None => Ok(()),
         }
     }
@@ -227,8 +231,8 @@ impl RunningGateway {
         self.clients.iter().for_each(|own| own.adopt(&client));
         let GatewayParts { kernel_gate, host, data_dir, .. } = self.parts.clone();
         let other = parts.authority != self.parts.authority;
-        let telling = tell_each(&self.clients[0], &parts, &self.names);
-        std::mem::replace(&mut self.telling, telling).end().await;
+        let telling = relay_names_to_controllers(&self.clients[0], &parts, &self.names);
+        std::mem::replace(&mut self.name_relay, telling).end().await;
         self.parts = GatewayParts { kernel_gate, host, data_dir, ..parts };
         // The stored routes belong to the cluster of the CA, so restart saving them if it changed.
         if other && let Some(before) = self.stored.take() {
@@ -250,14 +254,15 @@ impl RunningGateway {
 
     /// Stops accepting connections, drains the open ones and shuts down.
     pub async fn leave(mut self) {
-        self.end_ties().await;
+        self.stop_tasks().await;
         // Deregister, so that the next switchover does not wait for this gateway. If that fails,
         // the controllers notice its silence.
         let path = format!("/v1/gateways/{}", self.parts.settings.name);
         let last = self.gateway.farewell();
-        let _ = timeout(FAREWELL, self.clients[0].put_json(&path, &last)).await;
+        let _ = timeout(DEREGISTER_TIMEOUT, self.clients[0].put_json(&path, &last)).await;
         let exclusive = self.gateway.exclusive();
-        let Self { gateway, parts, following, telling, speaker, .. } = self;
+        let Self { gateway, parts, following, name_relay: telling, holder_client: speaker, .. } =
+            self;
         telling.end().await;
         following.end().await;
         if let Some(gateway) = Arc::into_inner(gateway) {
@@ -279,14 +284,14 @@ impl RunningGateway {
         if let Ok(Err(error)) = told {
             tracing::error!(pid, "the process that takes over is gone: {error}");
         }
-        self.end_ties().await;
+        self.stop_tasks().await;
         let exclusive = self.gateway.exclusive();
         for entry in self.gateway.followed().routes.values().filter(|entry| entry.exclusive) {
             for plane in entry.upstream.keys() {
                 self.gateway.shut(&entry.group, plane).await;
             }
         }
-        resign(self.speaker.as_deref(), exclusive).await;
+        resign(self.holder_client.as_deref(), exclusive).await;
         let (open, patience) = (self.gateway.connections(), self.parts.drain_timeout);
         tracing::info!(
             pid,
@@ -302,7 +307,7 @@ impl RunningGateway {
             }
         }
         let cut = self.gateway.connections();
-        self.telling.end().await;
+        self.name_relay.end().await;
         self.following.end().await;
         if let Some(gateway) = Arc::into_inner(self.gateway) {
             gateway.shut_down(Duration::ZERO).await;
@@ -311,7 +316,7 @@ impl RunningGateway {
     }
 
     /// Stops all tasks except those that follow routes and relay names.
-    async fn end_ties(&mut self) {
+    async fn stop_tasks(&mut self) {
         self.stop.cancel();
         self.tasks.close();
         self.tasks.wait().await;
@@ -322,12 +327,17 @@ impl RunningGateway {
 }
 
 /// Starts relaying the DNS name table to each controller in `parts`.
-fn tell_each(reports: &ApiClient, parts: &GatewayParts, names: &Known) -> Ties {
+fn relay_names_to_controllers(
+    reports: &ApiClient,
+    parts: &GatewayParts,
+    names: &NameTableReceiver,
+) -> CancellableTask {
     let path = format!("/v1/gateways/{}/names", parts.settings.name);
     let controllers = parts.controllers.iter().cloned();
-    let each = controllers.map(|one| tell(names.clone(), reports.of(one), path.clone()));
+    let each =
+        controllers.map(|one| relay_to_controller(names.clone(), reports.of(one), path.clone()));
     let mut telling: JoinSet<()> = each.collect();
-    Ties::start(async move { while telling.join_next().await.is_some() {} })
+    CancellableTask::start(async move { while telling.join_next().await.is_some() {} })
 }
 
 /// Returns the leases of these groups to the controllers.
@@ -335,14 +345,14 @@ async fn resign(speaker: Option<&HolderClient>, exclusive: BTreeSet<GroupName>) 
     let Some(speaker) = speaker.filter(|_| !exclusive.is_empty()) else { return };
     // Unless the packet filter is closed, traffic may still pass, so fencing must wait for the
     // leases to expire.
-    if is_shut(speaker.gate.as_ref()).await {
+    if close_packet_filter(speaker.gate.as_ref()).await {
         // If the request is lost, fencing waits until the last lease has expired.
-        let _ = timeout(FAREWELL, speaker.resign(exclusive)).await;
+        let _ = timeout(DEREGISTER_TIMEOUT, speaker.resign(exclusive)).await;
     }
 }
 
 /// Closes the packet-filter fence for every group and plane, and returns whether that succeeded.
-async fn is_shut(gate: Option<&KernelGate>) -> bool {
+async fn close_packet_filter(gate: Option<&KernelGate>) -> bool {
     let Some(gate) = gate else { return true };
     for (way, _) in gate.ways() {
         if gate.close(way).await.is_err() {

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
-use biplane_edge::agent::{Kept, KeptError};
+use biplane_edge::agent::{AgentStoreError, FenceStore};
 use biplane_edge::api::client::ApiClient;
 use biplane_edge::kernel_gate::{GateSettings, KernelGate};
 use biplane_gateway::Gateway;
@@ -18,16 +18,16 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::clock::Clock;
-use super::holder_client::{HolderClient, Unheard};
+use super::holder_client::{HolderClient, LastRequestError};
 use super::kernel_gate;
-use super::limits::{AGENT_ANSWER, AGENT_INPUTS, AGENT_LOOK};
-use super::previous_runs::{Earlier, Place};
+use super::limits::{AGENT_ANSWER, AGENT_INPUTS, AGENT_POLL_EVERY};
+use super::previous_runs::{PreviousRuns, RegistrationKey};
 
 /// An input for one plane's state machine.
-type Told = (PlaneName, AgentInput);
+type PlaneInput = (PlaneName, AgentInput);
 
 /// One plane's state machine and its next wake-up time.
-struct Side {
+struct PlaneLeases {
     machine: Agent,
     wake: Moment,
     hooks: BTreeMap<GroupName, CancellationToken>,
@@ -36,18 +36,18 @@ struct Side {
 /// The leases of one gateway.
 pub(super) struct GatewayLeases {
     gateway: Arc<Gateway>,
-    speaker: Arc<HolderClient>,
-    sides: BTreeMap<PlaneName, Side>,
+    holder_client: Arc<HolderClient>,
+    sides: BTreeMap<PlaneName, PlaneLeases>,
     /// The gateway's earlier runs, if it has a data directory.
-    earlier: Option<Arc<Earlier>>,
-    inputs: mpsc::Receiver<Told>,
-    into: mpsc::Sender<Told>,
+    earlier: Option<Arc<PreviousRuns>>,
+    inputs: mpsc::Receiver<PlaneInput>,
+    into: mpsc::Sender<PlaneInput>,
     tasks: TaskTracker,
 }
 
 /// The host and data directory of a gateway.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Stand {
+pub(super) struct GatewayLocation {
     /// The host name that fencing devices use. Defaults to the gateway's name.
     pub(super) host: Option<HostName>,
     /// The directory that records this gateway's runs. Without it, the lease of each killed process
@@ -56,7 +56,7 @@ pub(super) struct Stand {
 }
 
 /// Returns the gateway's holder name and default host name. Both equal the gateway's name.
-fn called(gateway: &Gateway) -> (HolderName, HostName) {
+fn default_names(gateway: &Gateway) -> (HolderName, HostName) {
     let name = gateway.report().gateway;
     let proof = "a gateway's name is a name like that of a holder and of a host";
     (HolderName::new(name.as_str()).expect(proof), HostName::new(name.as_str()).expect(proof))
@@ -68,24 +68,27 @@ impl GatewayLeases {
         gateway: Arc<Gateway>,
         client: Arc<ApiClient>,
         gate: Option<&GateSettings>,
-        stand: Stand,
-    ) -> Result<Self, KeptError> {
-        let (name, called) = called(&gateway);
+        stand: GatewayLocation,
+    ) -> Result<Self, AgentStoreError> {
+        let (name, called) = default_names(&gateway);
         let holder = Holder { name, run: Run::of_entropy(Clock.entropy()) };
         let host = stand.host.unwrap_or(called);
         let (earlier, after) = match &stand.data_dir {
             Some(dir) => {
-                let mut kept = Kept::open(dir)?;
+                let mut kept = FenceStore::open(dir)?;
                 let after = kept.begin(holder.run)?;
-                (Some(Arc::new(Earlier::new(Arc::new(Mutex::new(kept)), after.clone()))), after)
+                (
+                    Some(Arc::new(PreviousRuns::new(Arc::new(Mutex::new(kept)), after.clone()))),
+                    after,
+                )
             }
             None => (None, BTreeSet::new()),
         };
         let (into, inputs) = mpsc::channel(AGENT_INPUTS);
         let (sides, tasks) = (BTreeMap::new(), TaskTracker::new());
-        let unheard = Unheard::default();
-        let gate = gate.map(|settings| kernel_gate::of(settings, &holder));
-        let (patience, requests) = (HolderClient::unhurried(), Mutex::default());
+        let unheard = LastRequestError::default();
+        let gate = gate.map(|settings| kernel_gate::new_gate(settings, &holder));
+        let (patience, requests) = (HolderClient::default_retry_after(), Mutex::default());
         let speaker = HolderClient {
             client,
             holder,
@@ -93,21 +96,21 @@ impl GatewayLeases {
             after,
             gateway: true,
             gate,
-            unheard,
-            patience,
+            last_error: unheard,
+            retry_after_ms: patience,
             requests,
         };
-        Ok(Self { gateway, speaker: Arc::new(speaker), sides, earlier, inputs, into, tasks })
+        Ok(Self { gateway, holder_client: Arc::new(speaker), sides, earlier, inputs, into, tasks })
     }
 
     /// Returns the client for lease requests, which remains usable after the lease task ends.
-    pub(super) fn speaker(&self) -> Arc<HolderClient> {
-        Arc::clone(&self.speaker)
+    pub(super) fn holder_client(&self) -> Arc<HolderClient> {
+        Arc::clone(&self.holder_client)
     }
 
     /// Returns the packet-filter fence, if one is configured.
     pub(super) fn gate(&self) -> Option<KernelGate> {
-        self.speaker.gate.clone()
+        self.holder_client.gate.clone()
     }
 
     /// Acquires and renews leases until the future is dropped.
@@ -116,9 +119,9 @@ impl GatewayLeases {
         loop {
             let wake = self.sides.values().map(|side| side.wake).min().unwrap_or(Moment::NEVER);
             // Tokio's timers do not count time in suspend, but leases do, so cap the sleep.
-            let wait = wake.since(Clock.now()).min(AGENT_LOOK);
+            let wait = wake.since(Clock.now()).min(AGENT_POLL_EVERY);
             tokio::select! {
-                Some((plane, input)) = self.inputs.recv() => self.tell(&plane, input),
+                Some((plane, input)) = self.inputs.recv() => self.handle_input(&plane, input),
                 // The gateway's exclusive groups are known only after it has applied the table.
                 changed = changes.changed() => {
                     if changed.is_err() {
@@ -135,7 +138,7 @@ impl GatewayLeases {
                 () = tokio::time::sleep(wait) => {
                     let planes: Vec<PlaneName> = self.sides.keys().cloned().collect();
                     for plane in planes {
-                        self.tell(&plane, AgentInput::TimePassed);
+                        self.handle_input(&plane, AgentInput::TimePassed);
                     }
                 }
             }
@@ -143,7 +146,7 @@ impl GatewayLeases {
     }
 
     fn follow(&mut self, table: &RouteTable) {
-        self.speaker.follow(&table.leases);
+        self.holder_client.follow(&table.leases);
         let groups = self.gateway.exclusive();
         let mine = table.routes.values().filter(|entry| groups.contains(&entry.group));
         let planes: BTreeSet<PlaneName> =
@@ -151,29 +154,30 @@ impl GatewayLeases {
         for plane in planes {
             if !self.sides.contains_key(&plane) {
                 let (now, none) = (Clock.now(), BTreeMap::new());
-                let machine = Agent::new(&self.speaker.holder, &plane, none, AGENT_ANSWER, now);
-                let side = Side { machine, wake: now, hooks: BTreeMap::new() };
+                let machine =
+                    Agent::new(&self.holder_client.holder, &plane, none, AGENT_ANSWER, now);
+                let side = PlaneLeases { machine, wake: now, hooks: BTreeMap::new() };
                 self.sides.insert(plane.clone(), side);
             }
             if let Some(side) = self.sides.get_mut(&plane) {
                 groups.iter().for_each(|group| side.machine.take_up(group));
             }
-            self.tell(&plane, AgentInput::Followed(table.leases.clone()));
+            self.handle_input(&plane, AgentInput::Followed(table.leases.clone()));
         }
     }
 
-    fn tell(&mut self, plane: &PlaneName, input: AgentInput) {
+    fn handle_input(&mut self, plane: &PlaneName, input: AgentInput) {
         let Some(side) = self.sides.get_mut(plane) else { return };
         // The clock must be read after the input was received.
         side.machine.handle(Clock.now(), input);
         while let Some(output) = self.sides.get_mut(plane).and_then(|side| side.machine.poll()) {
             self.carry_out(plane, output);
         }
-        self.open_what_is_held(plane);
+        self.admit_leased_groups(plane);
     }
 
     /// Admits connections for each group with a valid lease, until that lease ends.
-    fn open_what_is_held(&self, plane: &PlaneName) {
+    fn admit_leased_groups(&self, plane: &PlaneName) {
         let Some(side) = self.sides.get(plane) else { return };
         let now = Clock.now();
         for group in side.machine.groups() {
@@ -188,7 +192,7 @@ impl GatewayLeases {
         match output {
             AgentOutput::WaitUntil(at) => side.wake = at,
             AgentOutput::Run { group, hook, epoch, reason, .. } => {
-                if let (Some(gate), HookKind::Activate) = (&self.speaker.gate, hook) {
+                if let (Some(gate), HookKind::Activate) = (&self.holder_client.gate, hook) {
                     gate.starts(&(group.clone(), plane.clone()), epoch);
                 }
                 let kill = CancellationToken::new();
@@ -203,13 +207,13 @@ impl GatewayLeases {
             AgentOutput::Pet { .. } | AgentOutput::Disarm => {}
             // Nothing needs persisting, because no connection outlives the process.
             AgentOutput::Keep { group, epoch } => {
-                self.hear(plane.clone(), AgentInput::Kept { group, epoch });
+                self.queue_input(plane.clone(), AgentInput::Kept { group, epoch });
             }
-            said => self.say(plane.clone(), said),
+            said => self.send_to_controllers(plane.clone(), said),
         }
     }
 
-    fn hear(&self, plane: PlaneName, input: AgentInput) {
+    fn queue_input(&self, plane: PlaneName, input: AgentInput) {
         let into = self.into.clone();
         self.tasks.spawn(async move { into.send((plane, input)).await });
     }
@@ -246,22 +250,22 @@ impl GatewayLeases {
     }
 
     /// Returns the (plane, group) pairs for which the gateway registers.
-    fn seats(&self) -> BTreeSet<Place> {
+    fn seats(&self) -> BTreeSet<RegistrationKey> {
         let sides = self.sides.iter();
-        let of = |(plane, side): (&PlaneName, &Side)| {
+        let of = |(plane, side): (&PlaneName, &PlaneLeases)| {
             side.machine.groups().map(|group| (plane.clone(), group.clone())).collect::<Vec<_>>()
         };
         sides.flat_map(of).collect()
     }
 
     /// Sends a request to the controllers. The state machine repeats requests that get no response.
-    fn say(&self, plane: PlaneName, said: AgentOutput) {
-        let (speaker, into) = (Arc::clone(&self.speaker), self.into.clone());
+    fn send_to_controllers(&self, plane: PlaneName, said: AgentOutput) {
+        let (speaker, into) = (Arc::clone(&self.holder_client), self.into.clone());
         let (earlier, seats) = (self.earlier.clone(), self.seats());
         self.tasks.spawn(async move {
-            if let Some(input) = speaker.say(&plane, said).await {
+            if let Some(input) = speaker.send_request(&plane, said).await {
                 if let Some(earlier) = earlier {
-                    earlier.heard(&plane, &input, &seats).await;
+                    earlier.handle_response(&plane, &input, &seats).await;
                 }
                 let _ = into.send((plane, input)).await;
             }

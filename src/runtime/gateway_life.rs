@@ -7,10 +7,10 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use biplane_config::{self as config, parse_gateway, text_of};
-use biplane_edge::agent::KeptError;
+use biplane_edge::agent::AgentStoreError;
 use biplane_edge::telemetry::Metrics;
 use biplane_gateway::{
-    Gateway, HttpMode, Predecessor, Sockets, Successor, TakeoverDesk, TakeoverFault, hand_over,
+    Gateway, HttpMode, Predecessor, Sockets, Successor, TakeoverFault, TakeoverListener, hand_over,
 };
 use tokio::process::Command;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -26,7 +26,7 @@ use super::{descriptors, service};
 
 /// The start options of a gateway process.
 #[derive(Debug)]
-pub struct Begin {
+pub struct GatewayStartOptions {
     /// The path of `gateway.toml`, which is reloaded when it changes.
     pub file: PathBuf,
     /// Whether to take over from a process that is running with this file, if there is one.
@@ -38,7 +38,7 @@ pub struct Begin {
 /// Runs a gateway until `stop` is cancelled, or until another process has taken over and this one's
 /// connections have ended.
 pub fn run(
-    begin: Begin,
+    begin: GatewayStartOptions,
     settings: config::GatewaySettings,
     metrics: Metrics,
     stop: CancellationToken,
@@ -47,7 +47,7 @@ pub fn run(
 }
 
 async fn run_until_stopped(
-    begin: Begin,
+    begin: GatewayStartOptions,
     settings: config::GatewaySettings,
     metrics: Metrics,
     stop: CancellationToken,
@@ -59,12 +59,13 @@ async fn run_until_stopped(
     let seen = stamps(&file_names(&begin.file, &settings)).await;
     let parts = GatewayParts::read(&settings, Some(metrics.clone()))?;
     let needed = u64::try_from(settings.connections).unwrap_or(u64::MAX).saturating_mul(2);
-    descriptors::take("this gateway", needed.saturating_add(GATEWAY_DESCRIPTORS));
-    let Begin { file, takeover, given } = begin;
+    descriptors::raise_limit("this gateway", needed.saturating_add(GATEWAY_DESCRIPTORS));
+    let GatewayStartOptions { file, takeover, given } = begin;
     let running = start(takeover, given, parts).await?;
     let desk = settings.data_dir.as_deref().and_then(open_desk);
     service::ready();
-    let life = Life { file, program, metrics, settings, running, seen, distrusted: false };
+    let life =
+        GatewayProcess { file, program, metrics, settings, running, seen, distrusted: false };
     life.until(stop, signals, desk).await;
     Ok(())
 }
@@ -75,7 +76,7 @@ async fn start(
     given: Sockets,
     parts: GatewayParts,
 ) -> Result<RunningGateway, GatewayStartError> {
-    let former = if takeover { ask(&parts).await? } else { None };
+    let former = if takeover { request_sockets(&parts).await? } else { None };
     let (former, mut given) = match former {
         Some((former, sockets)) => (Some(former), sockets),
         None => (None, given),
@@ -88,13 +89,13 @@ async fn start(
     let Some(former) = former else {
         running.begin();
         let held = running.hold_leases();
-        or_without(&running, held)?;
+        tolerate_unusable_data_dir(&running, held)?;
         running.make_kernel_gate().await?;
         return Ok(running);
     };
     // Check this first, or no gateway would be left once the old process has let go.
     running.can_write()?;
-    has_routes(running.gateway()).await;
+    wait_for_routes(running.gateway()).await;
     blocking(move || former.ready()).await?;
     running.begin();
     tracing::info!("has taken over from the previous process");
@@ -104,7 +105,9 @@ async fn start(
 }
 
 /// Requests the listening sockets of the running process, if there is one.
-async fn ask(parts: &GatewayParts) -> Result<Option<(Predecessor, Sockets)>, GatewayStartError> {
+async fn request_sockets(
+    parts: &GatewayParts,
+) -> Result<Option<(Predecessor, Sockets)>, GatewayStartError> {
     let dir = parts.data_dir.clone().ok_or(GatewayStartError::NoDirectory)?;
     let name = parts.settings.name.clone();
     let found = blocking(move || Predecessor::ask(&dir, &name)).await?;
@@ -122,7 +125,7 @@ async fn blocking<T: Send + 'static>(
 }
 
 /// Waits until every listener has a route, or until a timeout.
-async fn has_routes(gateway: &Gateway) {
+async fn wait_for_routes(gateway: &Gateway) {
     let mut changes = gateway.changes();
     let lacking = || gateway.unknown_routes();
     let complete = async { while !lacking().is_empty() && changes.changed().await.is_ok() {} };
@@ -140,7 +143,7 @@ async fn hold_leases_after(running: &mut RunningGateway) -> Result<(), GatewaySt
     loop {
         match running.hold_leases() {
             // Meanwhile all but the exclusive groups are served.
-            Err(GatewayStartError::Kept(error @ KeptError::Taken { .. })) => {
+            Err(GatewayStartError::Kept(error @ AgentStoreError::Taken { .. })) => {
                 if began.elapsed() > TAKEOVER_DIRECTORY && !std::mem::replace(&mut told, true) {
                     tracing::error!(
                         "gets no leases until the earlier process releases them: {error}"
@@ -148,20 +151,20 @@ async fn hold_leases_after(running: &mut RunningGateway) -> Result<(), GatewaySt
                 }
                 tokio::time::sleep(Duration::from_millis(20)).await;
             }
-            held => return or_without(running, held),
+            held => return tolerate_unusable_data_dir(running, held),
         }
     }
 }
 
 /// Tolerates an unusable data directory, unless a packet-filter fence is configured. The gateway
 /// then serves shared groups but no exclusive ones.
-fn or_without(
+fn tolerate_unusable_data_dir(
     running: &RunningGateway,
     held: Result<(), GatewayStartError>,
 ) -> Result<(), GatewayStartError> {
     match held {
         Err(GatewayStartError::Kept(error))
-            if !running.has_kernel_gate() && !matches!(error, KeptError::Taken { .. }) =>
+            if !running.has_kernel_gate() && !matches!(error, AgentStoreError::Taken { .. }) =>
         {
             tracing::error!(
                 "serves no exclusive group until `data_dir` can be used; it is tried again: {error}"
@@ -203,8 +206,8 @@ async fn stamps(files: &[PathBuf]) -> Vec<Stamp> {
     stamps.await.unwrap_or_default()
 }
 
-fn open_desk(dir: &Path) -> Option<TakeoverDesk> {
-    let opened = TakeoverDesk::open(dir);
+fn open_desk(dir: &Path) -> Option<TakeoverListener> {
+    let opened = TakeoverListener::open(dir);
     let why = |error: &io::Error| {
         tracing::warn!("no other process can take over from this one: {}: {error}", dir.display());
     };
@@ -231,7 +234,7 @@ impl Signals {
 }
 
 /// The state of a running gateway process.
-struct Life {
+struct GatewayProcess {
     file: PathBuf,
     program: Option<PathBuf>,
     metrics: Metrics,
@@ -245,12 +248,12 @@ struct Life {
     distrusted: bool,
 }
 
-impl Life {
+impl GatewayProcess {
     async fn until(
         mut self,
         stop: CancellationToken,
         mut signals: Signals,
-        desk: Option<TakeoverDesk>,
+        desk: Option<TakeoverListener>,
     ) {
         let (ready, mut successors) = mpsc::channel(1);
         let mut look = interval(GATEWAY_FILES_EVERY);
@@ -280,8 +283,8 @@ impl Life {
                     self.running.hold_leases_again();
                 }
                 Some(()) = signals.replace.recv() => self.start_next(),
-                Some(stream) = visitor(desk.as_ref()) => {
-                    tokio::spawn(give(self.running.gateway_handle(), stream, ready.clone()));
+                Some(stream) = accept_takeover_request(desk.as_ref()) => {
+                    tokio::spawn(pass_sockets(self.running.gateway_handle(), stream, ready.clone()));
                 }
                 Some(successor) = successors.recv() => {
                     // The takeover socket's file belongs to the successor, so do not remove it.
@@ -405,7 +408,7 @@ fn successor(program: &Path) -> Command {
 }
 
 /// Passes the sockets to a requesting process, and sends it to `ready` once it is ready.
-async fn give(
+async fn pass_sockets(
     gateway: Arc<Gateway>,
     stream: std::os::unix::net::UnixStream,
     ready: mpsc::Sender<Successor>,
@@ -424,7 +427,9 @@ async fn give(
     }
 }
 
-async fn visitor(desk: Option<&TakeoverDesk>) -> Option<std::os::unix::net::UnixStream> {
+async fn accept_takeover_request(
+    desk: Option<&TakeoverListener>,
+) -> Option<std::os::unix::net::UnixStream> {
     match desk {
         Some(desk) => desk.next().await.ok(),
         None => std::future::pending().await,

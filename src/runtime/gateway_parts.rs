@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use biplane_config as config;
-use biplane_edge::agent::KeptError;
+use biplane_edge::agent::AgentStoreError;
 use biplane_edge::api::PartyKind;
 use biplane_edge::api::client::ApiClient;
 use biplane_edge::identity::{IdentityError, Trust, trusting_client_tls};
@@ -124,7 +124,7 @@ pub enum GatewayStartError {
     Gate(#[from] GateError),
     /// The data directory cannot be used.
     #[error("cannot use `data_dir`: {0}")]
-    Kept(#[from] KeptError),
+    Kept(#[from] AgentStoreError),
     /// Signal handlers cannot be installed.
     #[error("cannot catch signals: {0}")]
     Signals(#[from] std::io::Error),

@@ -10,7 +10,7 @@ use super::limits::ROUTES_CONFIRMED_EVERY;
 
 /// Returns the initial route table and its source. The table is empty if no usable routes are
 /// stored.
-pub(super) fn begin(stored: Option<&StoredRoutes>) -> (RouteTable, RoutesFrom) {
+pub(super) fn initial_routes(stored: Option<&StoredRoutes>) -> (RouteTable, RoutesFrom) {
     let Some(stored) = stored else {
         tracing::warn!(
             "`data_dir` is missing in gateway.toml: this gateway does not keep its routes, so it cannot serve traffic after a restart until a controller answers"
@@ -42,7 +42,7 @@ pub(super) fn begin(stored: Option<&StoredRoutes>) -> (RouteTable, RoutesFrom) {
 
 /// Writes the routes whenever they change, and records that a controller still confirms them. Runs
 /// until the future is dropped.
-pub(super) async fn keep(gateway: Arc<Gateway>, stored: StoredRoutes) {
+pub(super) async fn save_routes(gateway: Arc<Gateway>, stored: StoredRoutes) {
     let mut changes = gateway.changes();
     let (mut last, mut failed) = (None, false);
     loop {

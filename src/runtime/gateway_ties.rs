@@ -20,9 +20,9 @@ use super::relay::Relay;
 
 /// A task that can be cancelled and awaited.
 #[derive(Debug)]
-pub(super) struct Ties(CancellationToken, tokio::task::JoinHandle<Option<()>>);
+pub(super) struct CancellableTask(CancellationToken, tokio::task::JoinHandle<Option<()>>);
 
-impl Ties {
+impl CancellableTask {
     /// Spawns `task`, which runs until `end` is called.
     pub(super) fn start(task: impl Future<Output = ()> + Send + 'static) -> Self {
         let stop = CancellationToken::new();
@@ -78,7 +78,7 @@ pub(super) async fn follow(
                 table.revision = revision;
                 table.routes.insert(name, entry);
             }),
-            WatchEvent::Names(names) => relay.told(names),
+            WatchEvent::Names(names) => relay.apply_update(names),
             WatchEvent::Lost { controller, why } => {
                 relay.lost();
                 if before == RoutesFrom::Controller {
@@ -118,7 +118,10 @@ pub(super) async fn report(gateway: Arc<Gateway>, client: Arc<ApiClient>, path: 
 
 /// Sends hints about failing planes to one controller, which informs the others. A lost hint is not
 /// retried, because the gateway produces more if the problem lasts.
-pub(super) async fn pass_on(mut hints: mpsc::Receiver<DataPlaneHint>, client: Arc<ApiClient>) {
+pub(super) async fn forward_hints(
+    mut hints: mpsc::Receiver<DataPlaneHint>,
+    client: Arc<ApiClient>,
+) {
     while let Some(hint) = hints.recv().await {
         let sent = client.post_json::<_, Option<serde_json::Value>>("/v1/hints", &hint, None).await;
         if let Err(error) = sent {

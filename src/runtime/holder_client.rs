@@ -10,7 +10,9 @@ use biplane_edge::api::client::{ApiClient, ApiError};
 use biplane_edge::api::{LeasesBody, RegisterBody, RenewBody, ReturnBody, StartedBody};
 use biplane_edge::kernel_gate::KernelGate;
 use biplane_kernel::domain::{Epoch, GroupName, HostName, PlaneName, RoundTrip, whole_ms};
-use biplane_kernel::lease::{AgentInput, AgentOutput, Answer, Holder, LeaseEntry, Run, Unwell};
+use biplane_kernel::lease::{
+    AgentInput, AgentOutput, Holder, LeaseEntry, RenewalReply, Run, Unwell,
+};
 use tokio::time::Instant;
 
 use super::limits::AGENT_ANSWER;
@@ -27,9 +29,9 @@ pub(super) struct HolderClient {
     /// The packet-filter fence, which must follow the leases.
     pub(super) gate: Option<KernelGate>,
     /// The error of the last request, if it failed.
-    pub(super) unheard: Unheard,
+    pub(super) last_error: LastRequestError,
     /// Milliseconds to wait for one controller before the request also goes to the next.
-    pub(super) patience: AtomicU64,
+    pub(super) retry_after_ms: AtomicU64,
     pub(super) requests: Mutex<Requests>,
 }
 
@@ -67,12 +69,12 @@ pub(super) fn credential(file: &Path, toml: &str, name: &str) -> String {
 }
 
 /// The error of a holder's last request to the controllers, shared with its status endpoints.
-pub(super) type Unheard = Arc<Mutex<Option<String>>>;
+pub(super) type LastRequestError = Arc<Mutex<Option<String>>>;
 
 type Acts = BTreeMap<GroupName, (PlaneName, Epoch)>;
 
 /// Returns the shortest timeout of these leases in milliseconds, or the default if none has one.
-fn patience(leases: &BTreeMap<GroupName, LeaseEntry>) -> u64 {
+fn shortest_timeout_ms(leases: &BTreeMap<GroupName, LeaseEntry>) -> u64 {
     let said = leases.values().map(|entry| entry.timeout).filter(|timeout| !timeout.is_zero());
     let patience = said.min().unwrap_or(AGENT_ANSWER);
     whole_ms(patience)
@@ -80,8 +82,8 @@ fn patience(leases: &BTreeMap<GroupName, LeaseEntry>) -> u64 {
 
 impl HolderClient {
     /// Returns the timeout to use until a route table has been received.
-    pub(super) fn unhurried() -> AtomicU64 {
-        AtomicU64::new(patience(&BTreeMap::new()))
+    pub(super) fn default_retry_after() -> AtomicU64 {
+        AtomicU64::new(shortest_timeout_ms(&BTreeMap::new()))
     }
 
     fn requests(&self) -> MutexGuard<'_, Requests> {
@@ -101,22 +103,26 @@ impl HolderClient {
 
     /// Adopts the request timeout of these leases.
     pub(super) fn follow(&self, leases: &BTreeMap<GroupName, LeaseEntry>) {
-        self.patience.store(patience(leases), Ordering::Relaxed);
+        self.retry_after_ms.store(shortest_timeout_ms(leases), Ordering::Relaxed);
     }
 
     /// Sends a request for `plane` and returns the resulting input for that plane's state machine,
     /// or `None` if no controller accepts it. The first failure and the recovery are logged.
-    pub(super) async fn say(&self, plane: &PlaneName, said: AgentOutput) -> Option<AgentInput> {
+    pub(super) async fn send_request(
+        &self,
+        plane: &PlaneName,
+        said: AgentOutput,
+    ) -> Option<AgentInput> {
         let _in_flight = self.begin(plane, &said)?;
-        let said = self.may_leave(plane, said).await?;
+        let said = self.prepare_packet_filter(plane, said).await?;
         let heard = self.ask(plane, said).await;
-        self.tell_unheard(plane, heard.as_ref().err());
-        self.passed(heard.ok().flatten()?).await
+        self.record_outcome(plane, heard.as_ref().err());
+        self.open_packet_filter(heard.ok().flatten()?).await
     }
 
-    fn tell_unheard(&self, plane: &PlaneName, error: Option<&ApiError>) {
+    fn record_outcome(&self, plane: &PlaneName, error: Option<&ApiError>) {
         let why = error.map(ToString::to_string);
-        let mut unheard = self.unheard.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut unheard = self.last_error.lock().unwrap_or_else(PoisonError::into_inner);
         let before = std::mem::replace(&mut *unheard, why);
         drop(unheard);
         match error {
@@ -138,7 +144,11 @@ impl HolderClient {
 
     /// Prepares the packet-filter fence for a request, and returns the part of the request that may
     /// be sent. The fence logs its own failures.
-    async fn may_leave(&self, plane: &PlaneName, said: AgentOutput) -> Option<AgentOutput> {
+    async fn prepare_packet_filter(
+        &self,
+        plane: &PlaneName,
+        said: AgentOutput,
+    ) -> Option<AgentOutput> {
         let Some(gate) = &self.gate else { return Some(said) };
         match said {
             AgentOutput::Register(_) => gate.make().await.is_ok().then_some(said),
@@ -184,19 +194,19 @@ impl HolderClient {
 
     /// Opens the filter for granted renewals and drops the grants for which that fails, so that no
     /// unreachable service is started.
-    async fn passed(&self, heard: AgentInput) -> Option<AgentInput> {
+    async fn open_packet_filter(&self, heard: AgentInput) -> Option<AgentInput> {
         let (Some(gate), AgentInput::Renewed(answers)) = (&self.gate, &heard) else {
             return Some(heard);
         };
         let (mut granted, mut others) = (Vec::new(), Vec::new());
         for answer in answers {
             match answer {
-                Answer::Granted(renewal) => granted.push(renewal.clone()),
-                Answer::Refused(..) => others.push(answer.clone()),
+                RenewalReply::Granted(renewal) => granted.push(renewal.clone()),
+                RenewalReply::Refused(..) => others.push(answer.clone()),
             }
         }
         let open = gate.grant(granted).await;
-        others.extend(open.into_iter().map(Answer::Granted));
+        others.extend(open.into_iter().map(RenewalReply::Granted));
         Some(AgentInput::Renewed(others))
     }
 
@@ -208,7 +218,7 @@ impl HolderClient {
         Ok(Some(match said {
             AgentOutput::Register(groups) => self.register(plane, groups).await?,
             AgentOutput::Renew(renewals) => {
-                let answers: Vec<Answer> = self.put("renew", &RenewBody { renewals }).await?;
+                let answers: Vec<RenewalReply> = self.put("renew", &RenewBody { renewals }).await?;
                 AgentInput::Renewed(answers)
             }
             AgentOutput::Started(acts) => self.started(acts).await?,
@@ -295,7 +305,7 @@ impl HolderClient {
         body: &B,
     ) -> Result<T, ApiError> {
         let path = format!("/v1/holders/{}/{what}", self.holder.name);
-        let patience = Duration::from_millis(self.patience.load(Ordering::Relaxed));
+        let patience = Duration::from_millis(self.retry_after_ms.load(Ordering::Relaxed));
         // A controller that is not the leader needs two round trips.
         let longest = RoundTrip::SUPPORTED * 2;
         let usual = self.requests().latency.get();

@@ -58,7 +58,7 @@ impl Lane {
 /// The result of waiting for an input.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[expect(clippy::large_enum_variant, reason = "it is never stored, and nearly always an input")]
-pub enum Taken {
+pub enum InboxPoll {
     Input(Input),
     /// No input arrived in time.
     Nothing,
@@ -67,7 +67,7 @@ pub enum Taken {
 }
 
 #[derive(Debug, Default)]
-struct Waiting {
+struct PendingInputs {
     closed: bool,
     stopping: bool,
     persisted: Option<u64>,
@@ -100,8 +100,8 @@ struct Waiting {
 }
 
 #[derive(Debug, Default)]
-struct Shared {
-    waiting: Mutex<Waiting>,
+struct InboxState {
+    waiting: Mutex<PendingInputs>,
     filled: Condvar,
     /// Wakes the producers that wait for space.
     room: Notify,
@@ -110,7 +110,7 @@ struct Shared {
 /// The kernel's queue of inputs. Clones share the same queue.
 #[derive(Clone, Debug, Default)]
 pub struct Inbox {
-    shared: Arc<Shared>,
+    shared: Arc<InboxState>,
 }
 
 impl Inbox {
@@ -170,7 +170,7 @@ impl Inbox {
     /// Returns how long the kernel has left a wall clock reading pending, which shows that it is
     /// stuck.
     pub fn stuck_for(&self) -> Duration {
-        let waits = |waiting: &Waiting| waiting.wall.and(waiting.wall_since);
+        let waits = |waiting: &PendingInputs| waiting.wall.and(waiting.wall_since);
         waits(&self.lock()).map_or(Duration::ZERO, |since| since.elapsed())
     }
 
@@ -182,7 +182,7 @@ impl Inbox {
     /// Enqueues an input from or about a member, waiting for space.
     pub async fn peer(&self, input: Input) {
         let bytes = frame_bytes(&input);
-        let has_room = |waiting: &Waiting| {
+        let has_room = |waiting: &PendingInputs| {
             waiting.peers.len() < PEER_INPUTS
                 && (waiting.peers.is_empty() || waiting.peer_bytes + bytes <= PEER_BYTES)
         };
@@ -195,13 +195,13 @@ impl Inbox {
 
     /// Enqueues a health check result, waiting for space.
     pub async fn probed(&self, result: ProbeResult) {
-        let has_room = |waiting: &Waiting| waiting.probes.len() < PROBE_INPUTS;
+        let has_room = |waiting: &PendingInputs| waiting.probes.len() < PROBE_INPUTS;
         self.put_when(has_room, |waiting| waiting.probes.push_back(result)).await;
     }
 
     /// Enqueues the receipt of an effect, waiting for space.
     pub async fn receipt(&self, receipt: Receipt) {
-        let has_room = |waiting: &Waiting| waiting.receipts.len() < RECEIPT_INPUTS;
+        let has_room = |waiting: &PendingInputs| waiting.receipts.len() < RECEIPT_INPUTS;
         self.put_when(has_room, |waiting| waiting.receipts.push_back(receipt)).await;
     }
 
@@ -265,10 +265,10 @@ impl Inbox {
     }
 
     /// Returns the next input, waiting at most `patience` for one.
-    pub fn take(&self, patience: Duration) -> Taken {
+    pub fn take(&self, patience: Duration) -> InboxPoll {
         let mut waiting = self.lock();
         if waiting.is_empty() && !patience.is_zero() {
-            let empty = |waiting: &mut Waiting| waiting.is_empty();
+            let empty = |waiting: &mut PendingInputs| waiting.is_empty();
             let wait = self.shared.filled.wait_timeout_while(waiting, patience, empty);
             waiting = wait.unwrap_or_else(PoisonError::into_inner).0;
         }
@@ -293,12 +293,12 @@ impl Inbox {
         }
     }
 
-    fn put(&self, fill: impl FnOnce(&mut Waiting)) {
+    fn put(&self, fill: impl FnOnce(&mut PendingInputs)) {
         fill(&mut self.lock());
         self.shared.filled.notify_one();
     }
 
-    fn offer(&self, lane: Lane, fill: impl FnOnce(&mut Waiting) -> bool) -> bool {
+    fn offer(&self, lane: Lane, fill: impl FnOnce(&mut PendingInputs) -> bool) -> bool {
         let taken = fill(&mut self.lock());
         if taken {
             self.shared.filled.notify_one();
@@ -308,7 +308,11 @@ impl Inbox {
         taken
     }
 
-    async fn put_when(&self, has_room: impl Fn(&Waiting) -> bool, fill: impl FnOnce(&mut Waiting)) {
+    async fn put_when(
+        &self,
+        has_room: impl Fn(&PendingInputs) -> bool,
+        fill: impl FnOnce(&mut PendingInputs),
+    ) {
         loop {
             let mut room = std::pin::pin!(self.shared.room.notified());
             // Register before checking, so that no notification is missed.
@@ -330,12 +334,12 @@ impl Inbox {
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Waiting> {
+    fn lock(&self) -> MutexGuard<'_, PendingInputs> {
         self.shared.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Waiting {
+impl PendingInputs {
     fn is_empty(&self) -> bool {
         !self.closed
             && !self.stopping
@@ -362,21 +366,21 @@ impl Waiting {
         }
     }
 
-    fn take(&mut self) -> Taken {
+    fn take(&mut self) -> InboxPoll {
         if self.closed {
-            return Taken::Closed;
+            return InboxPoll::Closed;
         }
         if let Some(input) = self.take_slot() {
-            return Taken::Input(input);
+            return InboxPoll::Input(input);
         }
         for _ in LANES {
             let lane = LANES[self.turn];
             self.turn = (self.turn + 1) % LANES.len();
             if let Some(input) = self.take_from(lane) {
-                return Taken::Input(input);
+                return InboxPoll::Input(input);
             }
         }
-        Taken::Nothing
+        InboxPoll::Nothing
     }
 
     /// Takes an input from the single-value slots. The wall clock comes first, because the kernel

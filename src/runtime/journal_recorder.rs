@@ -9,13 +9,13 @@ use biplane_edge::journal::{Beginning, End, Gap, Turn};
 use biplane_kernel::controller::{Action, Controller, Input, Output, OutputDigest};
 use biplane_kernel::domain::{Moment, WallTime, whole_ms};
 
-use super::limits::{JOURNAL_BYTES, JOURNAL_LAST_WORDS, JOURNAL_NOTES, JOURNAL_PAUSE};
+use super::limits::{JOURNAL_BYTES, JOURNAL_NOTES, JOURNAL_PANIC_FLUSH, JOURNAL_PAUSE};
 
 /// A message to the journal's thread.
 #[derive(Debug)]
 pub(super) enum Note {
     /// Starts a new segment.
-    Begin(Box<Begin>),
+    Begin(Box<SegmentStart>),
     /// One input, and the digest of all outputs since the segment began.
     Turn(Box<Turn>, u64),
     /// Ends the journal.
@@ -24,7 +24,7 @@ pub(super) enum Note {
 
 /// The initial state of a segment.
 #[derive(Debug)]
-pub(super) struct Begin {
+pub(super) struct SegmentStart {
     pub(super) now: Moment,
     pub(super) wall: WallTime,
     /// Number of inputs that this process handled before the segment.
@@ -36,7 +36,7 @@ pub(super) struct Begin {
 
 /// State shared by the kernel's thread and the journal's thread.
 #[derive(Debug, Default)]
-pub(super) struct Shared {
+pub(super) struct JournalQueueState {
     /// Set when the journal's thread needs a new segment.
     pub(super) wanted: AtomicBool,
     /// Number of queued notes. `bytes` is the size of the frames and texts in them.
@@ -48,11 +48,11 @@ pub(super) struct Shared {
 #[derive(Debug)]
 pub struct JournalRecorder {
     sender: SyncSender<Note>,
-    shared: Arc<Shared>,
+    shared: Arc<JournalQueueState>,
     /// Disconnects when the journal's thread has ended.
     ended: Receiver<()>,
     /// The input that is being handled.
-    open: Option<Open>,
+    open: Option<CurrentTurn>,
     /// Time of the last recorded input, or of the segment's start.
     last: Moment,
     digest: OutputDigest,
@@ -62,19 +62,19 @@ pub struct JournalRecorder {
     /// Earliest start of a new segment after inputs were dropped.
     pause: Moment,
     /// Whether the journal's thread has ended.
-    deaf: bool,
+    disconnected: bool,
 }
 
 /// The input that is being handled, and its outputs so far.
 #[derive(Debug)]
-struct Open {
+struct CurrentTurn {
     now: Moment,
     input: Input,
     outputs: Vec<(u8, u16)>,
 }
 
 /// Creates the channel from the kernel's thread to the journal's.
-pub(super) fn way() -> (SyncSender<Note>, Receiver<Note>) {
+pub(super) fn note_channel() -> (SyncSender<Note>, Receiver<Note>) {
     sync_channel(JOURNAL_NOTES)
 }
 
@@ -94,7 +94,7 @@ pub(super) fn weight(input: &Input) -> usize {
 impl JournalRecorder {
     pub(super) fn new(
         sender: SyncSender<Note>,
-        shared: Arc<Shared>,
+        shared: Arc<JournalQueueState>,
         ended: Receiver<()>,
         started: Moment,
     ) -> Self {
@@ -109,7 +109,7 @@ impl JournalRecorder {
             wall: (WallTime::default(), started),
             lost: None,
             pause: started,
-            deaf: false,
+            disconnected: false,
         }
     }
 
@@ -123,8 +123,8 @@ impl JournalRecorder {
         if let Input::WallClock(wall) = input {
             self.wall = (*wall, now);
         }
-        if !self.deaf {
-            self.open = Some(Open { now, input: input.clone(), outputs: Vec::new() });
+        if !self.disconnected {
+            self.open = Some(CurrentTurn { now, input: input.clone(), outputs: Vec::new() });
         }
     }
 
@@ -142,13 +142,13 @@ impl JournalRecorder {
         self.inputs += 1;
         self.send_open();
         let again = self.lost.is_some() && now >= self.pause && self.waiting() == 0;
-        if self.deaf || !(again || self.shared.wanted.load(Ordering::Acquire)) {
+        if self.disconnected || !(again || self.shared.wanted.load(Ordering::Acquire)) {
             return;
         }
         let Some(kernel) = copy() else { return };
         let since = whole_ms(now.since(self.wall.1));
         let known = self.wall.0 != WallTime::default();
-        let begin = Begin {
+        let begin = SegmentStart {
             now,
             wall: if known { WallTime(self.wall.0.0.saturating_add(since)) } else { self.wall.0 },
             inputs: self.inputs,
@@ -164,7 +164,7 @@ impl JournalRecorder {
     }
 
     fn send_open(&mut self) {
-        let Some(Open { now, input, outputs }) = self.open.take() else { return };
+        let Some(CurrentTurn { now, input, outputs }) = self.open.take() else { return };
         if let Some(gap) = &mut self.lost {
             gap.inputs += 1;
             return;
@@ -194,7 +194,7 @@ impl JournalRecorder {
         if let Err(error) = &sent {
             self.shared.notes.fetch_sub(1, Ordering::AcqRel);
             self.shared.bytes.fetch_sub(bytes, Ordering::AcqRel);
-            self.deaf |= matches!(error, TrySendError::Disconnected(_));
+            self.disconnected |= matches!(error, TrySendError::Disconnected(_));
         }
         sent.is_ok()
     }
@@ -209,7 +209,7 @@ impl Drop for JournalRecorder {
         if self.send(Note::End(end), 0) && panicked {
             // The process is about to abort. Nothing is sent on this channel, so this waits for the
             // journal's thread to end.
-            let _ = self.ended.recv_timeout(JOURNAL_LAST_WORDS);
+            let _ = self.ended.recv_timeout(JOURNAL_PANIC_FLUSH);
         }
     }
 }
@@ -222,7 +222,7 @@ mod tests {
 
     /// Returns a recorder whose notes are never read.
     fn unread() -> (JournalRecorder, Receiver<Note>) {
-        let (sender, notes) = way();
+        let (sender, notes) = note_channel();
         let (_, ended) = std::sync::mpsc::channel();
         (JournalRecorder::new(sender, Arc::default(), ended, Moment::default()), notes)
     }

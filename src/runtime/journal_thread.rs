@@ -16,7 +16,9 @@ use biplane_edge::telemetry::names::{JOURNAL_BYTES as BYTES, JOURNAL_GAPS, QUEUE
 use biplane_kernel::controller::Boot;
 use biplane_kernel::domain::{Moment, WallTime};
 
-use super::journal_recorder::{Begin, JournalRecorder, Note, Shared, way, weight};
+use super::journal_recorder::{
+    JournalQueueState, JournalRecorder, Note, SegmentStart, note_channel, weight,
+};
 use super::limits::{JOURNAL_BLOCK, JOURNAL_FLUSH, JOURNAL_RETRY, JOURNAL_TURNS};
 
 /// The location and size limit of a replay journal.
@@ -50,13 +52,13 @@ impl JournalThread {
         started: Moment,
         boot: Boot,
     ) -> io::Result<(JournalRecorder, Self)> {
-        let (sender, notes) = way();
+        let (sender, notes) = note_channel();
         let (alive, ended) = mpsc::channel();
         // Register the counter, so that it is scraped before the first gap.
         metrics::counter!(JOURNAL_GAPS).increment(0);
-        let shared = Arc::<Shared>::default();
+        let shared = Arc::<JournalQueueState>::default();
         let writer = Writer::new(settings, Arc::clone(&shared), &boot);
-        let first = Begin {
+        let first = SegmentStart {
             now: started,
             wall: WallTime::default(),
             inputs: 0,
@@ -79,7 +81,7 @@ impl JournalThread {
 
 struct Writer {
     settings: JournalSettings,
-    shared: Arc<Shared>,
+    shared: Arc<JournalQueueState>,
     ring: Option<Ring>,
     /// The header of the latest segment.
     header: Header,
@@ -95,13 +97,13 @@ struct Writer {
     retry_at: Option<Instant>,
     /// Whether a new segment has been requested. It is requested only once, because each costs a
     /// copy of the kernel.
-    asked: bool,
+    segment_requested: bool,
     /// Whether the current failure has been logged.
-    told: bool,
+    failure_logged: bool,
 }
 
 impl Writer {
-    fn new(settings: JournalSettings, shared: Arc<Shared>, boot: &Boot) -> Self {
+    fn new(settings: JournalSettings, shared: Arc<JournalQueueState>, boot: &Boot) -> Self {
         Self {
             settings,
             shared,
@@ -113,12 +115,12 @@ impl Writer {
             flush_at: Instant::now(),
             lost: None,
             retry_at: None,
-            asked: false,
-            told: false,
+            segment_requested: false,
+            failure_logged: false,
         }
     }
 
-    fn run(mut self, first: Begin, notes: &Receiver<Note>) {
+    fn run(mut self, first: SegmentStart, notes: &Receiver<Note>) {
         self.begin(first);
         loop {
             match notes.recv_timeout(self.flush_at.saturating_duration_since(Instant::now())) {
@@ -154,15 +156,15 @@ impl Writer {
         }
     }
 
-    fn ask(&mut self) {
-        if !std::mem::replace(&mut self.asked, true) {
+    fn request_segment(&mut self) {
+        if !std::mem::replace(&mut self.segment_requested, true) {
             self.shared.wanted.store(true, Ordering::Release);
         }
     }
 
-    fn begin(&mut self, begin: Begin) {
-        self.asked = false;
-        let Begin { now, wall, inputs, gap, kernel } = begin;
+    fn begin(&mut self, begin: SegmentStart) {
+        self.segment_requested = false;
+        let SegmentStart { now, wall, inputs, gap, kernel } = begin;
         if gap.is_some() {
             metrics::counter!(JOURNAL_GAPS).increment(1);
         }
@@ -179,10 +181,10 @@ impl Writer {
             return self.fail(&error);
         }
         self.retry_at = None;
-        if std::mem::take(&mut self.told) {
+        if std::mem::take(&mut self.failure_logged) {
             tracing::info!("the replay journal is written again");
         }
-        self.show();
+        self.update_size_gauge();
     }
 
     fn begin_in_ring(&mut self, kernel: &Beginning) -> Result<(), RingError> {
@@ -217,9 +219,9 @@ impl Writer {
             Ok(()) => {
                 let long = ring.wants_another();
                 if long {
-                    self.ask();
+                    self.request_segment();
                 }
-                self.show();
+                self.update_size_gauge();
             }
             Err(error) => {
                 self.lost = Some(Gap { inputs: turns.turns.len() as u64, why: String::new() });
@@ -233,7 +235,7 @@ impl Writer {
         if let Err(error) = ring.end(end) {
             self.fail(&error);
         }
-        self.show();
+        self.update_size_gauge();
     }
 
     /// Handles a write error. Inputs are lost from here until a new segment begins.
@@ -247,10 +249,10 @@ impl Writer {
             ring.leave();
         }
         if matches!(error, RingError::Full) {
-            return self.ask();
+            return self.request_segment();
         }
         self.retry_at = Some(Instant::now() + self.settings.retry);
-        if !std::mem::replace(&mut self.told, true) {
+        if !std::mem::replace(&mut self.failure_logged, true) {
             tracing::warn!(
                 dir = %self.settings.dir.display(),
                 retry = ?self.settings.retry,
@@ -264,11 +266,11 @@ impl Writer {
             self.retry_at = None;
             // Reopen the directory, because its contents may have changed.
             self.ring = None;
-            self.ask();
+            self.request_segment();
         }
     }
 
-    fn show(&self) {
+    fn update_size_gauge(&self) {
         let bytes = self.ring.as_ref().map_or(0, Ring::bytes);
         metrics::gauge!(BYTES).set(bytes as f64);
     }

@@ -8,19 +8,19 @@ use super::clock::Clock;
 use super::limits::GATE_TRIES;
 
 /// Creates and installs a closed fence, if one is configured.
-pub(super) async fn shut(
+pub(super) async fn start_closed(
     settings: Option<&GateSettings>,
     holder: &Holder,
 ) -> Result<Option<KernelGate>, GateError> {
     let Some(settings) = settings else { return Ok(None) };
-    let gate = of(settings, holder);
-    is_made(&gate).await?;
+    let gate = new_gate(settings, holder);
+    install_with_retries(&gate).await?;
     Ok(Some(gate))
 }
 
 /// Installs the fence, so that the traffic it names is dropped. It tries several times, because a
 /// booting host may be busy.
-pub(super) async fn is_made(gate: &KernelGate) -> Result<(), GateError> {
+pub(super) async fn install_with_retries(gate: &KernelGate) -> Result<(), GateError> {
     for _ in 1..GATE_TRIES {
         if gate.make().await.is_ok() {
             return Ok(());
@@ -30,7 +30,7 @@ pub(super) async fn is_made(gate: &KernelGate) -> Result<(), GateError> {
 }
 
 /// Creates a fence that is not installed yet.
-pub(super) fn of(settings: &GateSettings, holder: &Holder) -> KernelGate {
+pub(super) fn new_gate(settings: &GateSettings, holder: &Holder) -> KernelGate {
     KernelGate::start(settings, holder, || Clock.now())
 }
 

@@ -11,9 +11,9 @@ use biplane_kernel::controller::{Controller, Input, Output};
 use biplane_kernel::domain::{Moment, Timer};
 
 use super::clock::Clock;
-use super::inbox::{Inbox, Taken};
+use super::inbox::{Inbox, InboxPoll};
 use super::journal_recorder::JournalRecorder;
-use super::limits::{LONGEST_SLEEP, SHORTEST_SLEEP, VAIN_TURNS};
+use super::limits::{BUSY_LOOP_TURNS, LONGEST_SLEEP, SHORTEST_SLEEP};
 
 /// The state machine that the thread runs: the controller, or a test double.
 pub trait Machine: Send + 'static {
@@ -40,7 +40,7 @@ impl Machine for Controller {
 }
 
 /// Carries out the kernel's outputs. It is called on the kernel's thread and must never block.
-pub trait Hands: Send + 'static {
+pub trait OutputHandler: Send + 'static {
     /// Carries out any output except [`Output::WaitUntil`].
     fn carry_out(&mut self, output: Output);
 }
@@ -68,11 +68,11 @@ impl KernelThread {
         inbox: Inbox,
         clock: Clock,
         machine: impl Machine,
-        hands: impl Hands,
+        hands: impl OutputHandler,
         scribe: Option<JournalRecorder>,
     ) -> io::Result<Self> {
         inbox.wall_clock(clock.wall());
-        let turns = Turns { inbox: inbox.clone(), clock, machine, hands, scribe };
+        let turns = KernelLoop { inbox: inbox.clone(), clock, machine, hands, scribe };
         let thread = std::thread::Builder::new()
             .name("kernel".to_owned())
             .spawn(move || or_abort("kernel", || turns.run()))?;
@@ -100,7 +100,7 @@ pub(super) fn or_abort(thread: &'static str, body: impl FnOnce()) {
     }
 }
 
-struct Turns<M, H> {
+struct KernelLoop<M, H> {
     inbox: Inbox,
     clock: Clock,
     machine: M,
@@ -113,24 +113,24 @@ struct Wake {
     moment: Moment,
     why: Option<Timer>,
     /// Number of consecutive timer turns that did not move the wake-up time into the future.
-    in_vain: u32,
+    busy_turns: u32,
 }
 
-impl<M: Machine, H: Hands> Turns<M, H> {
+impl<M: Machine, H: OutputHandler> KernelLoop<M, H> {
     fn run(mut self) {
-        let mut wake = Wake { moment: self.clock.now(), why: None, in_vain: 0 };
+        let mut wake = Wake { moment: self.clock.now(), why: None, busy_turns: 0 };
         loop {
             let due = wake.moment <= self.clock.now();
             // Inputs and the timer alternate when both are ready, so that neither starves.
-            let taken = if due && wake.in_vain == 0 {
-                Taken::Nothing
+            let taken = if due && wake.busy_turns == 0 {
+                InboxPoll::Nothing
             } else {
                 self.inbox.take(self.patience(&wake))
             };
             let input = match taken {
-                Taken::Input(input) => input,
-                Taken::Closed => return,
-                Taken::Nothing => {
+                InboxPoll::Input(input) => input,
+                InboxPoll::Closed => return,
+                InboxPoll::Nothing => {
                     let now = self.clock.now();
                     if now < wake.moment {
                         continue;
@@ -143,19 +143,19 @@ impl<M: Machine, H: Hands> Turns<M, H> {
             };
             let time_alone = input == Input::TimePassed;
             self.turn(input, &mut wake);
-            self.note_vain(time_alone, &mut wake);
+            self.track_busy_loop(time_alone, &mut wake);
         }
     }
 
     /// Counts turns in which the state machine asks to be woken again at once. Such a loop is
     /// throttled so that it cannot use a whole processor, and is logged.
-    fn note_vain(&self, time_alone: bool, wake: &mut Wake) {
+    fn track_busy_loop(&self, time_alone: bool, wake: &mut Wake) {
         if !time_alone || wake.moment > self.clock.now() {
-            wake.in_vain = 0;
+            wake.busy_turns = 0;
             return;
         }
-        wake.in_vain = wake.in_vain.saturating_add(1);
-        if wake.in_vain == VAIN_TURNS {
+        wake.busy_turns = wake.busy_turns.saturating_add(1);
+        if wake.busy_turns == BUSY_LOOP_TURNS {
             tracing::warn!(timer = ?wake.why, "the controller's state machine is in a busy loop: please report this");
         }
     }
@@ -191,7 +191,7 @@ impl<M: Machine, H: Hands> Turns<M, H> {
     }
 
     fn patience(&self, wake: &Wake) -> Duration {
-        let shortest = if wake.in_vain == 0 { Duration::ZERO } else { SHORTEST_SLEEP };
+        let shortest = if wake.busy_turns == 0 { Duration::ZERO } else { SHORTEST_SLEEP };
         wake.moment.since(self.clock.now()).clamp(shortest, LONGEST_SLEEP)
     }
 }
@@ -211,13 +211,13 @@ mod tests {
 
     /// Emits an event with the kind and time of each input, and asks to be woken at a fixed
     /// interval.
-    struct Parrot {
+    struct EchoMachine {
         every: Duration,
         wake: Moment,
         outputs: VecDeque<Output>,
     }
 
-    impl Machine for Parrot {
+    impl Machine for EchoMachine {
         fn handle(&mut self, now: Moment, input: Input) {
             assert_ne!(input, Input::DiskFailed("fall over".to_owned()));
             let kind = input.kind();
@@ -239,9 +239,9 @@ mod tests {
         }
     }
 
-    struct Ears(mpsc::Sender<String>);
+    struct EventCollector(mpsc::Sender<String>);
 
-    impl Hands for Ears {
+    impl OutputHandler for EventCollector {
         fn carry_out(&mut self, output: Output) {
             let Output::Event(event) = output else { panic!("only events: {output:?}") };
             let _ = self.0.send(event.text);
@@ -249,9 +249,9 @@ mod tests {
     }
 
     /// Emits a reply before an event, like the kernel, which publishes at the end of a turn.
-    struct Hasty(VecDeque<Output>);
+    struct ReplyFirstMachine(VecDeque<Output>);
 
-    impl Machine for Hasty {
+    impl Machine for ReplyFirstMachine {
         fn handle(&mut self, now: Moment, input: Input) {
             let text = input.kind().to_owned();
             let said = Event { level: Level::Debug, kind: "turn", text, group: None };
@@ -271,7 +271,7 @@ mod tests {
 
     struct InOrder(mpsc::Sender<&'static str>);
 
-    impl Hands for InOrder {
+    impl OutputHandler for InOrder {
         fn carry_out(&mut self, output: Output) {
             let reply = matches!(output, Output::Reply { .. });
             let _ = self.0.send(if reply { "answered" } else { "shown" });
@@ -282,7 +282,7 @@ mod tests {
     fn replies_are_sent_after_other_outputs_of_the_turn() {
         let (sender, heard) = mpsc::channel();
         let inbox = Inbox::new();
-        let hasty = Hasty(VecDeque::new());
+        let hasty = ReplyFirstMachine(VecDeque::new());
         let thread = KernelThread::start(inbox.clone(), Clock, hasty, InOrder(sender), None);
         let thread = thread.unwrap();
         inbox.persisted(1);
@@ -294,8 +294,10 @@ mod tests {
     fn parrot(every: Duration) -> (Inbox, KernelThread, mpsc::Receiver<String>) {
         let (sender, heard) = mpsc::channel();
         let inbox = Inbox::new();
-        let parrot = Parrot { every, wake: Moment::ZERO, outputs: VecDeque::new() };
-        let thread = KernelThread::start(inbox.clone(), Clock, parrot, Ears(sender), None).unwrap();
+        let parrot = EchoMachine { every, wake: Moment::ZERO, outputs: VecDeque::new() };
+        let thread =
+            KernelThread::start(inbox.clone(), Clock, parrot, EventCollector(sender), None)
+                .unwrap();
         (inbox, thread, heard)
     }
 

@@ -33,7 +33,7 @@ pub const HINT_INPUTS: usize = 256;
 pub const GATEWAY_INPUTS: usize = 1024;
 
 /// Interval at which a controller whose disk was full checks for free space.
-pub const ROOM_LOOK: Duration = Duration::from_secs(10);
+pub const FREE_SPACE_POLL_EVERY: Duration = Duration::from_secs(10);
 /// A full disk counts as recovered when this many bytes can be written beside the store.
 pub const ROOM_BYTES: usize = 8 << 20;
 /// Delay before a controller exits if a full disk prevents its start, because its supervisor
@@ -77,7 +77,7 @@ pub const PROBED: usize = 8192;
 pub const EFFECT_ORDERS: usize = 65_536;
 /// Extra time for a fencing program to report its progress after it is killed at its deadline. The
 /// same applies to a check of a public endpoint.
-pub const DEVICE_WORDS: Duration = Duration::from_millis(500);
+pub const DEVICE_REPORT_GRACE: Duration = Duration::from_millis(500);
 /// Maximum number of concurrent effects.
 pub const EFFECTS_AT_ONCE: usize = 256;
 /// Maximum number of events queued for logging. A further one is dropped and counted, because the
@@ -101,7 +101,7 @@ pub const JOURNAL_PAUSE: Duration = Duration::from_secs(1);
 /// Delay before the replay journal is retried after a disk error.
 pub const JOURNAL_RETRY: Duration = Duration::from_secs(30);
 /// Time that a panicked kernel waits for its last input to be written to the replay journal.
-pub const JOURNAL_LAST_WORDS: Duration = Duration::from_secs(2);
+pub const JOURNAL_PANIC_FLUSH: Duration = Duration::from_secs(2);
 
 /// Interval at which every controller resolves the host names that only a leader needs.
 pub const KNOWN_NAMES_EVERY: Duration = Duration::from_secs(30);
@@ -129,7 +129,7 @@ pub const LONGEST_SLEEP: Duration = Duration::from_millis(250);
 /// Sleep of the kernel thread after a timer turn that requests another turn immediately.
 pub const SHORTEST_SLEEP: Duration = Duration::from_micros(500);
 /// Number of such consecutive turns after which a busy loop is logged.
-pub const VAIN_TURNS: u32 = 1000;
+pub const BUSY_LOOP_TURNS: u32 = 1000;
 /// Interval between two readings of the wall clock.
 pub const WALL_CLOCK_EVERY: Duration = Duration::from_secs(1);
 /// Time that a stopping leader waits for another controller to take over.
@@ -138,15 +138,15 @@ pub const HAND_OVER: Duration = Duration::from_secs(2);
 pub const GAUGES_EVERY: Duration = Duration::from_secs(1);
 
 /// Interval between two checks of whether this controller's DNS answers may be outdated.
-pub const FOLLOW_LOOK: Duration = Duration::from_millis(100);
+pub const FOLLOW_POLL_EVERY: Duration = Duration::from_millis(100);
 /// Interval between two rounds of serial queries to the other DNS servers, while this controller's
 /// answers may be outdated.
 pub const FOLLOW_ASK_EVERY: Duration = Duration::from_secs(1);
 /// Timeout for such a serial query.
-pub const FOLLOW_ASKED: Duration = Duration::from_millis(800);
+pub const SERIAL_QUERY_TIMEOUT: Duration = Duration::from_millis(800);
 /// Maximum number of queued messages from the watches of other controllers. Beyond it, the watches
 /// wait.
-pub const FOLLOW_NEWS: usize = 64;
+pub const FOLLOW_MESSAGES: usize = 64;
 /// Pause between two reads that confirm the routes of the pull interfaces, while these may be
 /// outdated.
 pub const PULL_ASK_EVERY: Duration = Duration::from_millis(250);
@@ -154,13 +154,13 @@ pub const PULL_ASK_EVERY: Duration = Duration::from_millis(250);
 /// contact.
 pub const KERNEL_STUCK: Duration = Duration::from_secs(2);
 /// A process that was suspended for this long between two checks may have missed a switchover.
-pub const STOOD_STILL: Duration = Duration::from_millis(1500);
+pub const SUSPEND_THRESHOLD: Duration = Duration::from_millis(1500);
 /// Interval at which a gateway relays its DNS name table to each controller.
 pub const RELAY_EVERY: Duration = Duration::from_secs(5);
 /// Relay interval for a controller that lacks the newest change and may have just lost contact.
 pub const RELAY_SOON: Duration = Duration::from_millis(400);
 /// Relay interval after a failed attempt.
-pub const RELAY_AGAIN: Duration = Duration::from_secs(2);
+pub const RELAY_RETRY: Duration = Duration::from_secs(2);
 
 /// Interval between two reports of a gateway whose routes do not change.
 pub const REPORT_EVERY: Duration = Duration::from_secs(1);
@@ -176,7 +176,7 @@ pub const LEASE_ANSWER: Duration = Duration::from_secs(2);
 /// to recording the end of any hook.
 pub const HOOK_NOTED: Duration = Duration::from_millis(100);
 /// Maximum interval between two checks of an agent's clock.
-pub const AGENT_LOOK: Duration = Duration::from_millis(100);
+pub const AGENT_POLL_EVERY: Duration = Duration::from_millis(100);
 /// Maximum number of inputs queued for an agent: responses, hook results and route tables.
 pub const AGENT_INPUTS: usize = 1_024;
 /// Number of attempts to install the packet-filter fence before an agent refuses to start.
@@ -193,7 +193,7 @@ pub const WATCH_SILENCE: Duration = Duration::from_secs(3);
 /// Maximum number of hints that a gateway queues for the controllers.
 pub const HINTS: usize = 256;
 /// Timeout for a stopping gateway to report that it stops.
-pub const FAREWELL: Duration = Duration::from_secs(1);
+pub const DEREGISTER_TIMEOUT: Duration = Duration::from_secs(1);
 /// Interval at which a gateway records on disk that a controller confirms its routes.
 pub const ROUTES_CONFIRMED_EVERY: Duration = Duration::from_secs(10);
 /// Interval between two checks of gateway.toml and the files that it names.
@@ -207,7 +207,7 @@ pub const TAKEOVER_DIRECTORY: Duration = Duration::from_secs(10);
 /// Number of file descriptors that a gateway needs in addition to two for each connection.
 pub const GATEWAY_DESCRIPTORS: u64 = 1_024;
 /// Maximum delay before a scheduled backup is retried after a failure or without a quorum.
-pub const BACKUP_AGAIN: Duration = Duration::from_secs(10);
+pub const BACKUP_RETRY: Duration = Duration::from_secs(10);
 /// Scheduled backups are overdue after two intervals plus this time.
 pub const BACKUP_GRACE: Duration = Duration::from_secs(30);
 /// Interval at which a controller checks its backups and the connections of old controllers.
@@ -236,9 +236,9 @@ pub const PATH_RETRY: Duration = Duration::from_millis(200);
 /// starting.
 pub const PATH_SETTLES: Duration = Duration::from_secs(10);
 /// Interval at which a gateway or driver polls for due path checks and for new user traffic.
-pub const PATH_LOOK: Duration = Duration::from_millis(200);
+pub const PATH_POLL_EVERY: Duration = Duration::from_millis(200);
 /// The shorter poll interval while a verification may be waiting for the first users.
-pub const PATH_LOOK_SETTLING: Duration = Duration::from_millis(20);
+pub const PATH_POLL_SETTLING_EVERY: Duration = Duration::from_millis(20);
 /// A group that had a user this recently is expected to have more after a switchover.
 pub const USERS_RECENT: Duration = Duration::from_secs(2);
 /// Timeout of a controller's DNS query or connection in a path check.

@@ -15,7 +15,7 @@ use super::api_threads::ApiThreads;
 use super::backend::NodeBackend;
 use super::clock::Clock;
 use super::effects::{AskDns, Tools};
-use super::following::{Desk, Follower};
+use super::following::{Follower, ZonePublisher};
 use super::journal_thread::JournalSettings;
 use super::limits::{DESCRIPTORS, FULL_PAUSE, INCOMING, PROBED, WATCH_KEEP_ALIVE};
 use super::node_boot::{boot, open_store};
@@ -36,13 +36,13 @@ use biplane_kernel::domain::{Incarnation, Lineage, MemberName};
 use biplane_kernel::ledger::{Cluster, Member};
 
 use super::node_listener::help;
-use super::node_parts::{NodeParts, by_the_log};
+use super::node_parts::{NodeParts, check_certificate_against_log};
 use super::node_pull::{self, Pull};
 use super::outputs::Publish;
 use super::parties::Parties;
 use super::path_checks::controller::ControllerChecks;
 use super::service;
-use super::shell::{Parts, Shell, ShellError};
+use super::shell::{Shell, ShellError, ShellParts};
 use super::{
     cluster_file, credentials, descriptors, disk_room, dns_gauges, known_names, roster, upkeep,
 };
@@ -141,7 +141,7 @@ async fn run_until_stopped(
     metrics: Option<Metrics>,
     stop: CancellationToken,
 ) -> Result<(), NodeError> {
-    descriptors::take("this node", DESCRIPTORS);
+    descriptors::raise_limit("this node", DESCRIPTORS);
     if roster::was_replaced(&settings.data_dir) {
         return Err(NodeError::Replaced);
     }
@@ -170,7 +170,7 @@ async fn run_until_stopped(
     service::ready();
     let alive = service::watch(Arc::new(node.shell.backend()));
     let alive = AbortOnDropHandle::new(tokio::spawn(alive));
-    let room = disk_room::again(&data_dir, node.full.clone());
+    let room = disk_room::wait_for_space_after_full(&data_dir, node.full.clone());
     let rosters = node.shell.transport().rosters();
     let ended = tokio::select! {
         () = stop.cancelled() => Ok(()),
@@ -205,8 +205,8 @@ impl Node {
             ..Published::default()
         }));
         let dns = start_dns(&parts, Arc::clone(&published))?;
-        let desk = Arc::new(Desk::new(me, Arc::clone(&published)));
-        let in_force: InForce = Arc::default();
+        let desk = Arc::new(ZonePublisher::new(me, Arc::clone(&published)));
+        let in_force: ActiveConfig = Arc::default();
         let (transport, incoming) =
             start_transport(&parts, store.lineage()?, Arc::clone(&in_force)).await?;
         let (results, probed) = mpsc::channel(PROBED);
@@ -216,7 +216,7 @@ impl Node {
         let tools = tools(&parts, &runner, &names);
         let incarnation = recovered.incarnation;
         let (told_full, full) = watch::channel(false);
-        let shell = Shell::start(Parts {
+        let shell = Shell::start(ShellParts {
             boot: boot(&parts, recovered, founders),
             clock,
             write: writer(store, told_full),
@@ -230,7 +230,7 @@ impl Node {
             audit: (parts.audit_mib > 0).then(|| (parts.data_dir.clone(), parts.audit_mib << 20)),
             journal: JournalSettings::new(&parts.data_dir, parts.journal_mib),
         })?;
-        let beside = start_beside(&parts, &shell, tools, joins);
+        let beside = start_background_tasks(&parts, &shell, tools, joins);
         let keeps = beside.chain([AbortOnDropHandle::new(keeps)]).collect();
         let stop = CancellationToken::new();
         let follower = Follower {
@@ -258,11 +258,11 @@ impl Node {
         }
         let node =
             Self { shell, dns, api, pull, stop, parties, full, _follower: follower, _keeps: keeps };
-        node.tell_started(&member, &parts.cluster, incarnation);
+        node.log_started(&member, &parts.cluster, incarnation);
         Ok(node)
     }
 
-    fn tell_started(&self, member: &Member, cluster: &Cluster, incarnation: Incarnation) {
+    fn log_started(&self, member: &Member, cluster: &Cluster, incarnation: Incarnation) {
         tracing::info!(
             member = %member.id,
             name = %member.name,
@@ -313,12 +313,12 @@ impl Node {
 }
 
 /// The active configuration, as this controller last published it.
-type InForce = Arc<ArcSwapOption<Cluster>>;
+type ActiveConfig = Arc<ArcSwapOption<Cluster>>;
 
 async fn start_transport(
     parts: &NodeParts,
     lineage: Lineage,
-    in_force: InForce,
+    in_force: ActiveConfig,
 ) -> Result<(Transport, mpsc::Receiver<biplane_edge::transport::Incoming>), NodeError> {
     let address = parts.member_listen;
     let peers =
@@ -348,7 +348,7 @@ async fn start_transport(
 async fn start_api(
     parts: &NodeParts,
     shell: &Shell,
-    (desk, parties): (Arc<Desk>, Arc<Parties>),
+    (desk, parties): (Arc<ZonePublisher>, Arc<Parties>),
     stop: CancellationToken,
 ) -> Result<Option<Api>, NodeError> {
     let Some(address) = parts.api_listen else { return Ok(None) };
@@ -359,7 +359,10 @@ async fn start_api(
         company_tls: parts.console.as_ref().map(|console| console.tls.clone()),
         check_token: Arc::new(move |token, now| tokens.check(token, now)),
         hash_token: token_hash,
-        check_certificate: by_the_log(Arc::clone(&parts.check_certificate), shell.view()),
+        check_certificate: check_certificate_against_log(
+            Arc::clone(&parts.check_certificate),
+            shell.view(),
+        ),
         read_config: Arc::new(read_config),
         limits: api::Limits {
             keep_alive: parts.api_limits.keep_alive.min(WATCH_KEEP_ALIVE),
@@ -377,7 +380,7 @@ async fn start_api(
 
 /// Starts the tasks that follow the kernel's view: name resolution, links to members, path checks
 /// and upkeep.
-fn start_beside(
+fn start_background_tasks(
     parts: &NodeParts,
     shell: &Shell,
     tools: Tools,
@@ -433,7 +436,11 @@ fn asker() -> AskDns {
 }
 
 /// Returns the function that publishes views. It runs on the kernel's thread and must not block.
-fn publisher(desk: Arc<Desk>, in_force: InForce, transfers: Option<Arc<Transfers>>) -> Publish {
+fn publisher(
+    desk: Arc<ZonePublisher>,
+    in_force: ActiveConfig,
+    transfers: Option<Arc<Transfers>>,
+) -> Publish {
     Box::new(move |view| {
         in_force.store(view.cluster.clone());
         match &transfers {

@@ -228,7 +228,7 @@ fn check_certificate(cluster: &Arc<Cluster>) -> CheckCertificate {
 
 /// Authenticates other controllers against the configuration in the log. Until there is one,
 /// `of_file` applies.
-pub(super) fn by_the_log(
+pub(super) fn check_certificate_against_log(
     of_file: CheckCertificate,
     views: watch::Receiver<Option<Arc<View>>>,
 ) -> CheckCertificate {

@@ -22,7 +22,7 @@ use tokio_util::task::AbortOnDropHandle;
 use super::backend::NodeBackend;
 use super::inbox::Inbox;
 use super::limits::{
-    FOLLOW_LOOK, FOLLOW_NEWS, KERNEL_STUCK, PULL_ASK_EVERY, REPORT_CONNECT, WATCH_SILENCE,
+    FOLLOW_MESSAGES, FOLLOW_POLL_EVERY, KERNEL_STUCK, PULL_ASK_EVERY, REPORT_CONNECT, WATCH_SILENCE,
 };
 use super::shell::Shell;
 
@@ -31,7 +31,7 @@ type Tls = Arc<rustls::ClientConfig>;
 
 /// The groups' routes as read from another controller, at this revision or a later one.
 #[derive(Debug, Default)]
-struct Learned {
+struct RemoteRoutes {
     revision: u64,
     groups: Groups,
 }
@@ -39,7 +39,7 @@ struct Learned {
 /// The result of a linearizable read, and when the read began.
 enum Confirmation {
     Here(Instant, Arc<View>),
-    Elsewhere(Instant, Arc<Learned>),
+    Elsewhere(Instant, Arc<RemoteRoutes>),
 }
 
 /// The task that replaces the [`Snapshot`].
@@ -73,9 +73,9 @@ impl RouteFeed {
 
     /// Runs until the future is dropped.
     pub(super) async fn run(mut self) {
-        let (sender, mut confirmations) = mpsc::channel(FOLLOW_NEWS);
+        let (sender, mut confirmations) = mpsc::channel(FOLLOW_MESSAGES);
         let mut views = self.backend.view();
-        let mut turn = interval(FOLLOW_LOOK);
+        let mut turn = interval(FOLLOW_POLL_EVERY);
         turn.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut readers: Option<Readers> = None;
         loop {
@@ -192,7 +192,10 @@ async fn read_elsewhere(api: Address, tls: Tls, to: mpsc::Sender<Confirmation>) 
 
 /// Fetches the routes from another controller. The route table has the revision, shares and leases,
 /// but only the list of groups includes every group.
-async fn fetch(client: &ApiClient, last: Option<&Arc<Learned>>) -> Result<Arc<Learned>, ApiError> {
+async fn fetch(
+    client: &ApiClient,
+    last: Option<&Arc<RemoteRoutes>>,
+) -> Result<Arc<RemoteRoutes>, ApiError> {
     let table: RouteTable = client.get_json("/v1/routes").await?;
     if let Some(last) = last.filter(|last| last.revision == table.revision) {
         return Ok(Arc::clone(last));
@@ -208,7 +211,7 @@ async fn fetch(client: &ApiClient, last: Option<&Arc<Learned>>) -> Result<Arc<Le
         let lease = lease.map(|lease| Lease { plane: lease.plane, length });
         (name, Placement { route, lease, cut })
     };
-    Ok(Arc::new(Learned {
+    Ok(Arc::new(RemoteRoutes {
         revision: table.revision,
         groups: groups.into_iter().map(place).collect(),
     }))
@@ -218,7 +221,7 @@ async fn fetch(client: &ApiClient, last: Option<&Arc<Learned>>) -> Result<Arc<Le
 #[derive(Default)]
 struct Tables {
     own: Option<Arc<View>>,
-    learned: Arc<Learned>,
+    learned: Arc<RemoteRoutes>,
     /// The configuration's version and its gateway routes.
     routes: Option<(u64, Arc<BTreeMap<ServiceName, GatewayRoute>>)>,
     /// The last table, with the revisions of `own` and `learned` that it was built from.
@@ -235,7 +238,7 @@ impl Tables {
 
     /// Adopts routes from another controller. Returns `false` if they predate a restore, and so
     /// prove nothing about this cluster.
-    fn learn(&mut self, learned: Arc<Learned>) -> bool {
+    fn learn(&mut self, learned: Arc<RemoteRoutes>) -> bool {
         let own = self.own.as_ref().map_or(0, |own| own.ledger.revision());
         if is_before_restore(learned.revision, own.max(self.learned.revision)) {
             return false;

@@ -11,7 +11,7 @@ use biplane_edge::identity::{
 use biplane_edge::names::Names;
 use biplane_edge::probe::{ProbeRunner, ProbeSettings};
 use biplane_edge::storage::{Incarnations, StoreError, raise_incarnation};
-use biplane_edge::transport::{Incoming, Roster, TransportSettings, Visits};
+use biplane_edge::transport::{Incoming, ObserverTransport, Roster, TransportSettings};
 use biplane_kernel::controller::{
     Event, Level, Observer, ObserverBoot, ObserverInput, ObserverOutput,
 };
@@ -70,7 +70,7 @@ async fn run_until_stopped(
         key: settings.key.clone(),
     };
     let certificates = certificates(files, name, &cluster)?;
-    let visiting = visiting(&mine, &cluster, &certificates);
+    let visiting = transport_settings(&mine, &cluster, &certificates);
     let data = raised(&settings.data_dir, name, &cluster)?;
     let boot = ObserverBoot {
         me: mine.id,
@@ -83,7 +83,7 @@ async fn run_until_stopped(
     let reloads = certificates.own.changes();
     let _reload = AbortOnDropHandle::new(tokio::spawn(certificates.keep_current()));
     let (sender, incoming) = mpsc::channel(INCOMING);
-    let visits = Visits::start(visiting, sender);
+    let visits = ObserverTransport::start(visiting, sender);
     let (results, probed) = mpsc::channel(PROBED);
     let probes = ProbeSettings {
         in_flight: PROBES,
@@ -103,7 +103,7 @@ async fn run_until_stopped(
         "observer started"
     );
     service::ready();
-    let running = Running {
+    let running = RunningObserver {
         cluster: cluster.name.clone(),
         machine,
         visits,
@@ -137,7 +137,7 @@ fn certificates(
     Err(IdentityError::NotObserver { file, observer, cluster })
 }
 
-fn visiting(
+fn transport_settings(
     mine: &Configured,
     cluster: &Arc<Cluster>,
     certificates: &Certificates,
@@ -160,17 +160,17 @@ fn visiting(
 }
 
 /// The observer's state machine and the I/O that carries out its outputs.
-struct Running {
+struct RunningObserver {
     cluster: MemberName,
     machine: Observer,
-    visits: Visits,
+    visits: ObserverTransport,
     runner: ProbeRunner,
     reloads: Changes<Arc<OwnCertificate>>,
     wake: Moment,
     left: Option<String>,
 }
 
-impl Running {
+impl RunningObserver {
     /// Runs until `stop` is cancelled. Returns the reason if the observer exits by itself.
     async fn until(
         mut self,
@@ -222,7 +222,7 @@ impl Running {
                     self.visits.rosters().set(Roster::of(peers.collect()));
                 }
                 ObserverOutput::Probe(order) => self.runner.start(order),
-                ObserverOutput::Event(event) => tell(&event),
+                ObserverOutput::Event(event) => log_event(&event),
                 ObserverOutput::Leave(why) => self.left = Some(why),
                 ObserverOutput::WaitUntil(moment) => self.wake = moment,
             }
@@ -230,7 +230,7 @@ impl Running {
     }
 }
 
-fn tell(event: &Event) {
+fn log_event(event: &Event) {
     let Event { level, kind, text, .. } = event;
     match level {
         Level::Error => tracing::error!(kind, "{text}"),

@@ -11,7 +11,7 @@ use tokio::sync::watch;
 use super::audit_thread::AuditQueue;
 use super::effects::Effects;
 use super::events::Events;
-use super::kernel_thread::Hands;
+use super::kernel_thread::OutputHandler;
 use super::persist_thread::PersistQueue;
 use super::replies::Replies;
 
@@ -22,7 +22,7 @@ pub type Publish = Box<dyn FnMut(&Arc<View>) + Send>;
 pub type Prober = Box<dyn Fn(ProbeOrder) + Send>;
 
 /// The destinations of a controller's outputs.
-pub struct NodeHands {
+pub struct NodeOutputs {
     /// The queue of disk writes.
     pub persist: PersistQueue,
     /// The links to the other members.
@@ -41,13 +41,13 @@ pub struct NodeHands {
     pub events: Events,
 }
 
-impl std::fmt::Debug for NodeHands {
+impl std::fmt::Debug for NodeOutputs {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("NodeHands").finish_non_exhaustive()
     }
 }
 
-impl Hands for NodeHands {
+impl OutputHandler for NodeOutputs {
     fn carry_out(&mut self, output: Output) {
         match output {
             Output::Persist(batch) => self.persist.push(batch),

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use biplane_edge::api::{Party, PartyKind, Visit};
 use biplane_edge::identity::{Tokens, certificate_ends};
-use biplane_edge::transport::Guests;
+use biplane_edge::transport::ConnectedPeers;
 use biplane_kernel::controller::limits::CERTIFICATE_DAYS;
 use biplane_kernel::controller::{Login, View};
 use biplane_kernel::domain::{MemberId, WallTime, whole_ms};
@@ -27,14 +27,14 @@ const NOTICE_MS: u64 = CERTIFICATE_DAYS.unsigned_abs() * 86_400_000;
 #[derive(Debug)]
 pub struct Parties {
     certificates: Certificates,
-    guests: Guests,
+    guests: ConnectedPeers,
     /// The tokens from the local token file.
     tokens: Arc<Tokens>,
     visitors: Visitors,
 }
 
 impl Parties {
-    pub(super) fn new(parts: &NodeParts, guests: Guests) -> Self {
+    pub(super) fn new(parts: &NodeParts, guests: ConnectedPeers) -> Self {
         let (certificates, tokens) = (parts.certificates.clone(), Arc::clone(&parts.tokens));
         Self { certificates, guests, tokens, visitors: Visitors::default() }
     }

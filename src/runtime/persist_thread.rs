@@ -118,7 +118,7 @@ mod tests {
     use biplane_kernel::controller::Input;
     use bytes::Bytes;
 
-    use super::super::inbox::Taken;
+    use super::super::inbox::InboxPoll;
     use super::*;
 
     const PATIENCE: Duration = Duration::from_secs(20);
@@ -153,7 +153,7 @@ mod tests {
         thread.join();
         assert_eq!(written.try_iter().collect::<Vec<_>>(), (1..=50).collect::<Vec<_>>());
         let taken = inbox.take(PATIENCE);
-        assert_eq!(taken, Taken::Input(Input::Persisted { number: 50 }));
+        assert_eq!(taken, InboxPoll::Input(Input::Persisted { number: 50 }));
     }
 
     #[test]
@@ -168,9 +168,9 @@ mod tests {
         queue.push(batch(4));
         assert_eq!(written.try_iter().collect::<Vec<_>>(), [1, 2]);
         let failed = Input::DiskFailed("no space left".to_owned());
-        assert_eq!(inbox.take(PATIENCE), Taken::Input(failed));
-        assert_eq!(inbox.take(PATIENCE), Taken::Input(Input::Persisted { number: 2 }));
-        assert_eq!(inbox.take(Duration::ZERO), Taken::Nothing);
+        assert_eq!(inbox.take(PATIENCE), InboxPoll::Input(failed));
+        assert_eq!(inbox.take(PATIENCE), InboxPoll::Input(Input::Persisted { number: 2 }));
+        assert_eq!(inbox.take(Duration::ZERO), InboxPoll::Nothing);
     }
 
     #[test]
@@ -180,10 +180,10 @@ mod tests {
         let write = move |_: &PersistBatch| wait.recv().map_err(|error| error.to_string());
         let (queue, thread) = PersistThread::start(inbox.clone(), write).unwrap();
         (1..=PERSIST_BATCHES as u64).for_each(|number| queue.push(batch(number)));
-        assert_eq!(inbox.take(Duration::ZERO), Taken::Nothing, "at the limit");
+        assert_eq!(inbox.take(Duration::ZERO), InboxPoll::Nothing, "at the limit");
         queue.push(batch(PERSIST_BATCHES as u64 + 1));
         let taken = inbox.take(PATIENCE);
-        assert!(matches!(taken, Taken::Input(Input::DiskFailed(_))), "{taken:?}");
+        assert!(matches!(taken, InboxPoll::Input(Input::DiskFailed(_))), "{taken:?}");
         // Dropping `go` makes the blocked write fail, which ends the thread.
         drop((go, queue));
         thread.join();
@@ -202,12 +202,12 @@ mod tests {
         }
         queue.push(batch(6));
         let taken = inbox.take(PATIENCE);
-        assert!(matches!(taken, Taken::Input(Input::DiskFailed(_))), "{taken:?}");
+        assert!(matches!(taken, InboxPoll::Input(Input::DiskFailed(_))), "{taken:?}");
         for _ in 1..=4 {
             go.send(()).unwrap();
         }
         drop(queue);
         thread.join();
-        assert_eq!(inbox.take(PATIENCE), Taken::Input(Input::Persisted { number: 4 }));
+        assert_eq!(inbox.take(PATIENCE), InboxPoll::Input(Input::Persisted { number: 4 }));
     }
 }

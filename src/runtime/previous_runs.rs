@@ -5,31 +5,36 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use biplane_edge::agent::Kept;
+use biplane_edge::agent::FenceStore;
 use biplane_kernel::domain::{GroupName, PlaneName};
 use biplane_kernel::lease::{AgentInput, Run};
 
 /// A plane and group for which a holder registers.
-pub(super) type Place = (PlaneName, GroupName);
+pub(super) type RegistrationKey = (PlaneName, GroupName);
 
 /// A holder's earlier runs, and the registrations that have reported their end.
 #[derive(Debug)]
-pub(super) struct Earlier {
-    kept: Arc<Mutex<Kept>>,
+pub(super) struct PreviousRuns {
+    kept: Arc<Mutex<FenceStore>>,
     runs: BTreeSet<Run>,
-    told: Mutex<BTreeSet<Place>>,
+    reported: Mutex<BTreeSet<RegistrationKey>>,
 }
 
-impl Earlier {
+impl PreviousRuns {
     /// Creates the tracker for `runs`, which have ended according to the disk and have not been
     /// reported yet.
-    pub(super) const fn new(kept: Arc<Mutex<Kept>>, runs: BTreeSet<Run>) -> Self {
-        Self { kept, runs, told: Mutex::new(BTreeSet::new()) }
+    pub(super) const fn new(kept: Arc<Mutex<FenceStore>>, runs: BTreeSet<Run>) -> Self {
+        Self { kept, runs, reported: Mutex::new(BTreeSet::new()) }
     }
 
     /// Handles a response from the controllers for `plane`. `all` lists every registration that
     /// this holder currently needs.
-    pub(super) async fn heard(&self, plane: &PlaneName, heard: &AgentInput, all: &BTreeSet<Place>) {
+    pub(super) async fn handle_response(
+        &self,
+        plane: &PlaneName,
+        heard: &AgentInput,
+        all: &BTreeSet<RegistrationKey>,
+    ) {
         let AgentInput::Registered { asked, refused } = heard else { return };
         if self.runs.is_empty() || !self.is_last(plane, asked.difference(refused), all) {
             return;
@@ -48,9 +53,9 @@ impl Earlier {
         &self,
         plane: &PlaneName,
         given: impl Iterator<Item = &'a GroupName>,
-        all: &BTreeSet<Place>,
+        all: &BTreeSet<RegistrationKey>,
     ) -> bool {
-        let mut told = self.told.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut told = self.reported.lock().unwrap_or_else(PoisonError::into_inner);
         let before = all.is_subset(&told);
         told.extend(given.map(|group| (plane.clone(), group.clone())));
         !before && all.is_subset(&told)
@@ -67,12 +72,12 @@ mod tests {
         let group = |name: &str| GroupName::new(name).expect("a name");
         let east = PlaneName::new("east").expect("a name");
         let all = [(east.clone(), group("db")), (east.clone(), group("mail"))].into();
-        let mut kept = Kept::open(dir.path()).expect("an empty directory");
+        let mut kept = FenceStore::open(dir.path()).expect("an empty directory");
         assert!(kept.begin(Run(1)).expect("a disk").is_empty());
         let runs = kept.begin(Run(2)).expect("a disk");
         assert_eq!(runs, [Run(1)].into());
         let kept = Arc::new(Mutex::new(kept));
-        let earlier = Earlier::new(Arc::clone(&kept), runs);
+        let earlier = PreviousRuns::new(Arc::clone(&kept), runs);
         let registered = |asked: &[&str], refused: &[&str]| AgentInput::Registered {
             asked: asked.iter().map(|name| group(name)).collect(),
             refused: refused.iter().map(|name| group(name)).collect(),
@@ -82,9 +87,9 @@ mod tests {
             kept.begin(Run(run)).expect("a disk").contains(&Run(1))
         };
         // Groups may register separately or together, and one may be refused for a while.
-        earlier.heard(&east, &registered(&["db", "mail"], &["mail"]), &all).await;
+        earlier.handle_response(&east, &registered(&["db", "mail"], &["mail"]), &all).await;
         assert!(left(3));
-        earlier.heard(&east, &registered(&["mail"], &[]), &all).await;
+        earlier.handle_response(&east, &registered(&["mail"], &[]), &all).await;
         assert!(!left(4));
     }
 }

@@ -10,10 +10,10 @@ use biplane_kernel::controller::NameTable;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-use super::limits::{RELAY_AGAIN, RELAY_EVERY, RELAY_SOON};
+use super::limits::{RELAY_EVERY, RELAY_RETRY, RELAY_SOON};
 
 /// A receiver of the gateway's copy of the name table.
-pub(super) type Known = watch::Receiver<Option<Arc<NameTable>>>;
+pub(super) type NameTableReceiver = watch::Receiver<Option<Arc<NameTable>>>;
 
 /// The name table from the controller that the gateway follows, or `None` while it follows none.
 #[derive(Debug)]
@@ -21,13 +21,13 @@ pub(super) struct Relay(watch::Sender<Option<Arc<NameTable>>>);
 
 impl Relay {
     /// Returns an empty relay and the receiver for its tasks.
-    pub(super) fn new() -> (Self, Known) {
+    pub(super) fn new() -> (Self, NameTableReceiver) {
         let (sender, known) = watch::channel(None);
         (Self(sender), known)
     }
 
     /// Applies a full table or a change from a controller.
-    pub(super) fn told(&self, news: NameTable) {
+    pub(super) fn apply_update(&self, news: NameTable) {
         self.0.send_modify(|known| match known {
             Some(known) => {
                 Arc::make_mut(known).take(&news);
@@ -44,7 +44,11 @@ impl Relay {
 }
 
 /// Offers the table to one controller, periodically and on every change.
-pub(super) async fn tell(mut known: Known, client: ApiClient, path: String) {
+pub(super) async fn relay_to_controller(
+    mut known: NameTableReceiver,
+    client: ApiClient,
+    path: String,
+) {
     loop {
         let names = known.borrow_and_update().clone();
         let pause = match names {
@@ -56,7 +60,7 @@ pub(super) async fn tell(mut known: Known, client: ApiClient, path: String) {
                     tracing::debug!(
                         "cannot relay the routes of DNS names to a controller: {error}"
                     );
-                    RELAY_AGAIN
+                    RELAY_RETRY
                 }
             },
         };

@@ -10,7 +10,7 @@ use super::service;
 pub(super) struct Reload {
     hangup: Option<Signal>,
     /// Whether SIGHUP triggered the current check.
-    asked: bool,
+    by_sighup: bool,
     /// The error of the last check.
     found: Option<String>,
     /// The error that has been logged.
@@ -20,7 +20,12 @@ pub(super) struct Reload {
 impl Reload {
     /// Needs a tokio runtime. If SIGHUP cannot be caught, the timer still finds every change.
     pub(super) fn new() -> Self {
-        Self { hangup: signal(SignalKind::hangup()).ok(), asked: false, found: None, fault: None }
+        Self {
+            hangup: signal(SignalKind::hangup()).ok(),
+            by_sighup: false,
+            found: None,
+            fault: None,
+        }
     }
 
     /// Waits until the next check is due.
@@ -31,7 +36,7 @@ impl Reload {
                 None => std::future::pending().await,
             }
         };
-        self.asked = tokio::select! {
+        self.by_sighup = tokio::select! {
             Some(()) = hangup => true,
             () = tokio::time::sleep(CERTIFICATE_FILES_EVERY) => false,
         };
@@ -39,7 +44,7 @@ impl Reload {
 
     /// Records the result of a check. Files are often copied one by one, so an error is logged only
     /// if two consecutive checks find it, or after SIGHUP.
-    pub(super) fn looked(&mut self, result: Result<(), String>) {
+    pub(super) fn record_result(&mut self, result: Result<(), String>) {
         let before = std::mem::replace(&mut self.found, result.err());
         let Some(why) = &self.found else {
             if self.fault.take().is_some() {
@@ -48,7 +53,7 @@ impl Reload {
             }
             return;
         };
-        if self.asked || (before == self.found && self.fault != self.found) {
+        if self.by_sighup || (before == self.found && self.fault != self.found) {
             tracing::error!("the changed files are not used, and the old ones stay in use: {why}");
             service::status(&format!("the changed files are not used: {why}"));
             self.fault = Some(why.clone());

@@ -20,7 +20,7 @@ pub struct Replies {
 
 /// A pending request. Dropping it frees its slot in the table.
 #[derive(Debug)]
-pub struct Awaited {
+pub struct PendingReply {
     /// The id under which to submit the request.
     pub id: RequestId,
     reply: oneshot::Receiver<Response>,
@@ -30,7 +30,7 @@ pub struct Awaited {
 impl Replies {
     /// Allocates a request id and a slot for its reply. Returns `None` if too many requests are
     /// pending.
-    pub fn register(&self) -> Option<Awaited> {
+    pub fn register(&self) -> Option<PendingReply> {
         let id = RequestId(self.last.fetch_add(1, Ordering::Relaxed) + 1);
         let (sender, reply) = oneshot::channel();
         let mut open = self.lock();
@@ -39,7 +39,7 @@ impl Replies {
         }
         open.insert(id, sender);
         drop(open);
-        Some(Awaited { id, reply, replies: self.clone() })
+        Some(PendingReply { id, reply, replies: self.clone() })
     }
 
     /// Delivers a reply if its request is still pending. Never blocks.
@@ -56,14 +56,14 @@ impl Replies {
     }
 }
 
-impl Awaited {
+impl PendingReply {
     /// Waits for the reply. Returns `None` if the kernel has stopped.
     pub async fn reply(&mut self) -> Option<Response> {
         (&mut self.reply).await.ok()
     }
 }
 
-impl Drop for Awaited {
+impl Drop for PendingReply {
     fn drop(&mut self) {
         self.replies.lock().remove(&self.id);
     }

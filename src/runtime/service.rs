@@ -12,11 +12,11 @@ use super::backend::NodeBackend;
 
 /// Sends a notification. It does nothing without a service manager, and a failure is no reason to
 /// stop.
-fn tell(state: NotifyState<'_>) {
-    tell_all(&[state]);
+fn notify(state: NotifyState<'_>) {
+    notify_all(&[state]);
 }
 
-fn tell_all(states: &[NotifyState<'_>]) {
+fn notify_all(states: &[NotifyState<'_>]) {
     if let Err(error) = sd_notify::notify(false, states) {
         tracing::debug!(%error, "cannot notify the service manager");
     }
@@ -24,13 +24,13 @@ fn tell_all(states: &[NotifyState<'_>]) {
 
 /// Reports that the process is serving.
 pub(super) fn ready() {
-    tell(NotifyState::Ready);
+    notify(NotifyState::Ready);
 }
 
 /// Reports that a reload has begun. [`ready`] ends it.
 pub(super) fn reloading() {
     match NotifyState::monotonic_usec_now() {
-        Ok(now) => tell_all(&[NotifyState::Reloading, now]),
+        Ok(now) => notify_all(&[NotifyState::Reloading, now]),
         Err(error) => tracing::debug!(%error, "cannot notify the service manager"),
     }
 }
@@ -38,21 +38,21 @@ pub(super) fn reloading() {
 /// Sets the text that `systemctl status` shows.
 pub(super) fn status(text: &str) {
     // A second line would be parsed as another message.
-    tell(NotifyState::Status(text.lines().next().unwrap_or_default()));
+    notify(NotifyState::Status(text.lines().next().unwrap_or_default()));
 }
 
 /// Makes `pid` the service's main process.
 pub(super) fn successor(pid: u32) {
-    tell(NotifyState::MainPid(pid));
+    notify(NotifyState::MainPid(pid));
 }
 
 pub(super) fn stopping() {
-    tell(NotifyState::Stopping);
+    notify(NotifyState::Stopping);
 }
 
 /// Sends a watchdog keep-alive.
 pub(super) fn alive() {
-    tell(NotifyState::Watchdog);
+    notify(NotifyState::Watchdog);
 }
 
 /// Returns the interval for keep-alives, or `None` if the service has no watchdog.

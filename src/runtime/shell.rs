@@ -26,7 +26,7 @@ use super::inbox::Inbox;
 use super::journal_thread::{JournalSettings, JournalThread};
 use super::kernel_thread::KernelThread;
 use super::limits::{HAND_OVER, WALL_CLOCK_EVERY};
-use super::outputs::{NodeHands, Prober, Publish};
+use super::outputs::{NodeOutputs, Prober, Publish};
 use super::persist_thread::PersistThread;
 use super::replies::Replies;
 use super::shutdown::handed_over;
@@ -36,7 +36,7 @@ use super::shutdown::handed_over;
 pub type WriteBatch = Box<dyn FnMut(&PersistBatch) -> Result<(), String> + Send>;
 
 /// The components from which a `Shell` is started.
-pub struct Parts {
+pub struct ShellParts {
     /// The kernel's boot input.
     pub boot: Boot,
     pub clock: Clock,
@@ -62,7 +62,7 @@ pub struct Parts {
     pub audit: Option<(PathBuf, u64)>,
 }
 
-impl std::fmt::Debug for Parts {
+impl std::fmt::Debug for ShellParts {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Parts").field("me", &self.boot.me).finish_non_exhaustive()
     }
@@ -103,9 +103,9 @@ pub struct Shell {
 
 impl Shell {
     /// Starts the kernel. Needs a tokio runtime.
-    pub fn start(parts: Parts) -> Result<Self, ShellError> {
-        let Parts { boot, clock, write, transport, incoming, prober, probed, .. } = parts;
-        let Parts { tools, publish, metrics, journal, audit, .. } = parts;
+    pub fn start(parts: ShellParts) -> Result<Self, ShellError> {
+        let ShellParts { boot, clock, write, transport, incoming, prober, probed, .. } = parts;
+        let ShellParts { tools, publish, metrics, journal, audit, .. } = parts;
         let request_timeout = boot.cluster.timing.request_timeout;
         let started = clock.now();
         let kept = journal.is_some().then(|| boot.clone());
@@ -124,7 +124,7 @@ impl Shell {
         let (inbox, replies, transport) = (Inbox::new(), Replies::default(), Arc::new(transport));
         let (view_sender, view) = watch::channel(None);
         let (queue, persist) = PersistThread::start(inbox.clone(), write)?;
-        let hands = NodeHands {
+        let hands = NodeOutputs {
             persist: queue,
             transport: Arc::clone(&transport),
             prober,
@@ -148,9 +148,9 @@ impl Shell {
         let until_stop = |task: BoxFuture<'static, ()>| {
             tasks.spawn(stop.clone().run_until_cancelled_owned(task));
         };
-        until_stop(Box::pin(carry(incoming, inbox.clone())));
+        until_stop(Box::pin(forward_peer_messages(incoming, inbox.clone())));
         until_stop(Box::pin(carry_results(probed, inbox.clone())));
-        until_stop(Box::pin(tell_the_time(inbox.clone(), clock)));
+        until_stop(Box::pin(feed_wall_clock(inbox.clone(), clock)));
         tasks.close();
         Ok(Self {
             inbox,
@@ -231,7 +231,7 @@ impl Shell {
 }
 
 /// Forwards messages from other members to the kernel, with back-pressure (see `limits`).
-async fn carry(mut incoming: mpsc::Receiver<Incoming>, inbox: Inbox) {
+async fn forward_peer_messages(mut incoming: mpsc::Receiver<Incoming>, inbox: Inbox) {
     while let Some(news) = incoming.recv().await {
         let input = match news {
             Incoming::Frame { from, frame } => Input::Peer { from, frame },
@@ -249,7 +249,7 @@ async fn carry_results(mut probed: mpsc::Receiver<ProbeResult>, inbox: Inbox) {
     }
 }
 
-async fn tell_the_time(inbox: Inbox, clock: Clock) {
+async fn feed_wall_clock(inbox: Inbox, clock: Clock) {
     let mut turn = tokio::time::interval(WALL_CLOCK_EVERY);
     turn.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {

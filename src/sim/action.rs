@@ -4,17 +4,17 @@ use biplane_kernel::domain::{labelled, listed};
 use biplane_kernel::switchover::Hook;
 
 use super::certificates::CertificateAction;
-use super::client::Wish;
+use super::client::ClientOperation;
 use super::frame::Kind;
 use super::lifecycle::LifecycleAction;
 use super::paths::{PathState, Via};
 use super::plane::ServiceState;
-use super::programs::Does;
+use super::programs::HookBehaviour;
 use super::queue::Micros;
 
 /// The process that an action applies to. Roles are resolved when the action runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Who {
+pub enum ProcessSelector {
     /// The node with this index.
     Node(usize),
     /// The current leader, or the first node if there is none.
@@ -115,7 +115,7 @@ impl DeviceTrouble {
 
 /// The loss, duplication and delay on a link between a node and an outside party.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Rough {
+pub struct LinkQuality {
     /// Lost messages per thousand.
     pub lost: u32,
     /// Duplicated messages per thousand delivered.
@@ -158,7 +158,7 @@ impl Frames {
 
 /// The point at which a scheduled crash happens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Doom {
+pub enum CrashPoint {
     /// After this many more outputs have been carried out.
     AfterOutputs(u32),
     /// Right after the process has sent a Raft vote.
@@ -171,12 +171,12 @@ pub enum Doom {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MemberAction {
     /// The process dies, and its disk is lost.
-    LoseDisk(Who),
+    LoseDisk(ProcessSelector),
     /// The most recently lost or replaced disk starts on a spare machine.
     OldDiskReturns,
     /// An operator replaces a controller, whether or not it is running.
     Replace {
-        who: Who,
+        who: ProcessSelector,
         /// Whether the new controller stays a learner until it is promoted.
         hold: bool,
     },
@@ -201,22 +201,22 @@ pub enum Action {
     },
     /// Kills a process.
     Crash {
-        who: Who,
+        who: ProcessSelector,
         /// Time until the process restarts. With `None` it stays down.
         down: Option<Micros>,
     },
     /// Starts a process that is down.
-    Start(Who),
+    Start(ProcessSelector),
     /// Schedules a crash at a particular point.
     Doom {
-        who: Who,
-        doom: Doom,
+        who: ProcessSelector,
+        doom: CrashPoint,
         /// Time until the process restarts.
         down: Micros,
     },
     /// Partitions a node from all others.
     CutOff {
-        who: Who,
+        who: ProcessSelector,
         ways: Ways,
         /// Duration of the cut. With `None` it lasts until links are healed.
         span: Option<Micros>,
@@ -257,7 +257,7 @@ pub enum Action {
     Heal,
     /// Cuts or restores an observer's link to a plane.
     Blind {
-        who: Who,
+        who: ProcessSelector,
         plane: usize,
         /// `true` cuts the link, and `false` restores it.
         on: bool,
@@ -266,7 +266,7 @@ pub enum Action {
     },
     /// Makes an observer's link to a plane lossy and slow.
     RoughSight {
-        who: Who,
+        who: ProcessSelector,
         plane: usize,
         /// Lost health checks per thousand.
         lost: u32,
@@ -275,46 +275,46 @@ pub enum Action {
     },
     /// Pauses a process.
     Pause {
-        who: Who,
+        who: ProcessSelector,
         span: Micros,
         /// Whether to pause in the middle of the next input, right after the clock is read.
         after_read: bool,
     },
     /// Suspends a machine. Its monotonic clock stops, and its wall clock continues.
-    Suspend { who: Who, span: Micros },
+    Suspend { who: ProcessSelector, span: Micros },
     /// Stops a process gracefully, as a service manager would, and restarts it later.
     Retire {
-        who: Who,
+        who: ProcessSelector,
         /// Time until the process restarts.
         down: Micros,
     },
     /// Changes the rate of a monotonic clock.
     ClockRate {
-        who: Who,
+        who: ProcessSelector,
         /// Deviation from true time, in parts per million.
         ppm: i64,
     },
     /// Steps a wall clock.
-    WallStep { who: Who, by_ms: i64 },
+    WallStep { who: ProcessSelector, by_ms: i64 },
     /// Stalls a disk.
-    DiskStall { who: Who, span: Micros },
+    DiskStall { who: ProcessSelector, span: Micros },
     /// Makes a disk fail.
     DiskFail {
-        who: Who,
+        who: ProcessSelector,
         /// Time until the process restarts on a repaired disk.
         mended: Micros,
     },
     /// Fills a disk, so that writes fail until the process restarts.
     DiskFull {
-        who: Who,
+        who: ProcessSelector,
         /// Time until the process restarts with free space.
         mended: Micros,
     },
     /// Flips some bits on a disk. This affects only the production store, because the model has no
     /// bytes.
-    DiskRots(Who),
+    DiskRots(ProcessSelector),
     /// Makes the next syncs of a disk report success without making the data durable.
-    DiskLie { who: Who, syncs: u32 },
+    DiskLie { who: ProcessSelector, syncs: u32 },
     /// Delays matching frames.
     Hold {
         frames: Frames,
@@ -342,7 +342,7 @@ pub enum Action {
         groups: Option<usize>,
     },
     /// Sets the behaviour of a switchover hook.
-    Program { hook: Hook, does: Does },
+    Program { hook: Hook, does: HookBehaviour },
     /// Stops or starts a gateway's process.
     Gateway {
         /// Index of the gateway.
@@ -354,7 +354,7 @@ pub enum Action {
     Path { via: Via, plane: usize, state: PathState },
     /// Cuts or restores the link between a node and one kind of outside party.
     CutApi {
-        who: Who,
+        who: ProcessSelector,
         from: Outsider,
         /// `true` cuts the link, and `false` restores it.
         on: bool,
@@ -363,9 +363,9 @@ pub enum Action {
     },
     /// Makes the link between a node's API or DNS server and one kind of outside party lossy and
     /// slow.
-    RoughApi { who: Who, from: Outsider, rough: Rough },
+    RoughApi { who: ProcessSelector, from: Outsider, rough: LinkQuality },
     /// Sends a client request to a node.
-    Ask { who: Who, wish: Wish },
+    Ask { who: ProcessSelector, wish: ClientOperation },
     /// Loses or replaces a controller.
     Member(MemberAction),
     /// Backs up, restores or upgrades the cluster.

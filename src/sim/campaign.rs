@@ -167,7 +167,7 @@ pub struct Summary {
 }
 
 /// Minimum percentage of seeds with an automatic switchover, which is the product's main job.
-const SWITCHED: u64 = 50;
+const MIN_FAILOVER_PERCENT: u64 = 50;
 
 /// Summarises the results of a campaign.
 pub fn summary(outcomes: &[Outcome], options: &Options) -> Summary {
@@ -208,9 +208,9 @@ fn missed(seeds: u64, options: &Options, classes: &[(&'static str, u64, u64)]) -
         .collect();
     let switched = Class::AutomaticSwitchover as usize;
     let (name, seen, _) = classes[switched];
-    if seen * 100 < seeds * SWITCHED {
+    if seen * 100 < seeds * MIN_FAILOVER_PERCENT {
         missed.push(format!(
-            "{name} was seen in {seen} of {seeds} seeds: at least {SWITCHED} in 100"
+            "{name} was seen in {seen} of {seeds} seeds: at least {MIN_FAILOVER_PERCENT} in 100"
         ));
     }
     missed

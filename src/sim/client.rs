@@ -18,7 +18,7 @@ use super::queue::Micros;
 
 /// A request that a simulated client makes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Wish {
+pub enum ClientOperation {
     /// A linearizable read.
     Read,
     /// Switches a group over.
@@ -100,7 +100,7 @@ pub enum Wish {
 
 /// A group's state as a read returned it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct GroupHeard {
+pub struct GroupAsRead {
     /// The active plane.
     pub plane: PlaneName,
     pub epoch: Epoch,
@@ -109,12 +109,12 @@ pub struct GroupHeard {
 
 /// The response that a client received.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Heard {
+pub enum ClientResponse {
     /// The result of a read.
     Read {
         /// The applied index of the state that was read.
         applied: u64,
-        groups: Arc<BTreeMap<GroupName, GroupHeard>>,
+        groups: Arc<BTreeMap<GroupName, GroupAsRead>>,
     },
     /// The switchover was accepted.
     Accepted {
@@ -129,7 +129,7 @@ pub enum Heard {
     Unknown,
 }
 
-impl From<&Response> for Heard {
+impl From<&Response> for ClientResponse {
     fn from(response: &Response) -> Self {
         match response {
             Response::Read(view) => {
@@ -137,7 +137,7 @@ impl From<&Response> for Heard {
                     let state = view.ledger.groups().get(name);
                     let frozen = state.is_some_and(|state| state.frozen.is_some());
                     let (plane, epoch) = (route.plane.clone(), route.epoch);
-                    (name.clone(), GroupHeard { plane, epoch, frozen })
+                    (name.clone(), GroupAsRead { plane, epoch, frozen })
                 });
                 Self::Read { applied: view.applied, groups: Arc::new(groups.collect()) }
             }
@@ -164,7 +164,7 @@ impl From<&Response> for Heard {
 
 /// The contacted node's state, for requests that refer to the newest or oldest item of some kind.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Known<'a> {
+pub struct ContactedNodeState<'a> {
     /// The active configuration.
     pub config: Option<&'a Cluster>,
     /// The oldest open approval request.
@@ -177,7 +177,7 @@ pub struct Known<'a> {
     pub shift: Option<ShiftId>,
 }
 
-impl Known<'_> {
+impl ContactedNodeState<'_> {
     /// Gives `cluster` the current members, because an operator would edit the active
     /// configuration.
     fn with_members(self, cluster: Cluster) -> Cluster {
@@ -193,7 +193,7 @@ impl Known<'_> {
 pub struct Op {
     /// The request's unique number.
     pub serial: u64,
-    pub wish: Wish,
+    pub wish: ClientOperation,
     /// When the request was first sent.
     pub asked: Micros,
     /// Number of attempts.
@@ -203,7 +203,7 @@ pub struct Op {
     /// When the response arrived.
     pub answered: Option<Micros>,
     /// The response, or `None` while it is pending or after a timeout.
-    pub heard: Option<Heard>,
+    pub heard: Option<ClientResponse>,
 }
 
 /// Maximum number of attempts of a switch request. Retries use the same key and another node.
@@ -217,7 +217,11 @@ impl Op {
 
     /// Returns the name of the requester.
     pub const fn principal(&self) -> &'static str {
-        if matches!(self.wish, Wish::Answer { own: false, .. }) { "colleague" } else { "operator" }
+        if matches!(self.wish, ClientOperation::Answer { own: false, .. }) {
+            "colleague"
+        } else {
+            "operator"
+        }
     }
 
     fn switch(&self, group: &GroupName, to: Option<&PlaneName>) -> SwitchRequest {
@@ -238,59 +242,67 @@ impl Op {
 
     /// Builds the kernel's request, for a cluster that began with the configuration `first`. A
     /// retry has the same key and body.
-    pub fn action(&self, first: &Cluster, known: Known<'_>) -> Action {
+    pub fn action(&self, first: &Cluster, known: ContactedNodeState<'_>) -> Action {
         let reason = self.reason();
         match &self.wish {
-            Wish::Read => Action::Read,
-            Wish::Switch { group, to, forced, loss } => Action::Switch(SwitchRequest {
+            ClientOperation::Read => Action::Read,
+            ClientOperation::Switch { group, to, forced, loss } => Action::Switch(SwitchRequest {
                 kind: if *forced { SwitchKind::Forced } else { SwitchKind::Planned },
                 accept_loss: *loss,
                 ..self.switch(group, to.as_ref())
             }),
-            Wish::Propose { group, to } => {
+            ClientOperation::Propose { group, to } => {
                 Action::Switch(SwitchRequest { proposed: true, ..self.switch(group, to.as_ref()) })
             }
-            Wish::Freeze { groups, on } => {
+            ClientOperation::Freeze { groups, on } => {
                 let groups = groups.clone();
                 Action::Freeze { groups, on: *on, reason, for_ms: None, abort: false }
             }
-            Wish::Configure(which) => Action::Configure(Arc::new(ConfigRequest {
+            ClientOperation::Configure(which) => Action::Configure(Arc::new(ConfigRequest {
                 text: format!("# {reason}\n"),
                 cluster: Arc::new(known.with_members(another(first, *which))),
                 base: None,
                 dry_run: false,
                 reason,
             })),
-            Wish::Drill { group, kind, stay_ms } => drill(group.clone(), *kind, *stay_ms, reason),
-            Wish::Shift { group, bake_ms } => shift(group.clone(), *bake_ms, reason),
-            Wish::Evacuate(plane) => Action::Evacuate { plane: plane.clone(), at_once: 1, reason },
-            Wish::Steer(what) => match known.shift {
+            ClientOperation::Drill { group, kind, stay_ms } => {
+                drill(group.clone(), *kind, *stay_ms, reason)
+            }
+            ClientOperation::Shift { group, bake_ms } => shift(group.clone(), *bake_ms, reason),
+            ClientOperation::Evacuate(plane) => {
+                Action::Evacuate { plane: plane.clone(), at_once: 1, reason }
+            }
+            ClientOperation::Steer(what) => match known.shift {
                 Some(shift) => Action::Steer { shift, what: *what, reason },
                 None => Action::Read,
             },
-            Wish::AbortDrill => match known.drill {
+            ClientOperation::AbortDrill => match known.drill {
                 Some(drill) => Action::AbortDrill { drill, reason },
                 None => Action::Read,
             },
-            Wish::Answer { approve, .. } => match known.open {
+            ClientOperation::Answer { approve, .. } => match known.open {
                 Some(ask) => Action::Answer { ask, approve: *approve, reason },
                 None => Action::Read,
             },
-            Wish::Intervene { what, loss } => match known.newest {
+            ClientOperation::Intervene { what, loss } => match known.newest {
                 Some(switchover) => {
                     let (what, accept_loss) = (*what, *loss);
                     Action::Intervene { switchover, what, accept_loss, reason }
                 }
                 None => Action::Read,
             },
-            Wish::Members(wish) => Action::Members { wish: wish.clone(), reason },
-            Wish::Certify { group, plane, fence } => {
+            ClientOperation::Members(wish) => Action::Members { wish: wish.clone(), reason },
+            ClientOperation::Certify { group, plane, fence } => {
                 let (group, plane, fence) = (group.clone(), plane.clone(), Some(*fence));
                 Action::Certify { group, plane, fence, reason }
             }
-            Wish::FinishUpgrade => Action::FinishUpgrade { ruleset: RULESET, lost: [].into() },
-            Wish::Remove(which) => Action::RemoveHolder { name: holder_name(*which), reason },
-            Wish::Drain { plane, on } => {
+            ClientOperation::FinishUpgrade => {
+                Action::FinishUpgrade { ruleset: RULESET, lost: [].into() }
+            }
+            ClientOperation::Remove(which) => {
+                Action::RemoveHolder { name: holder_name(*which), reason }
+            }
+            ClientOperation::Drain { plane, on } => {
                 Action::Drain { plane: plane.clone(), on: *on, reason, for_ms: None }
             }
         }
@@ -298,12 +310,19 @@ impl Op {
 
     /// Returns whether the request has a final, successful response.
     pub const fn settled(&self) -> bool {
-        matches!(self.heard, Some(Heard::Read { .. } | Heard::Accepted { .. } | Heard::Done))
+        matches!(
+            self.heard,
+            Some(
+                ClientResponse::Read { .. }
+                    | ClientResponse::Accepted { .. }
+                    | ClientResponse::Done
+            )
+        )
     }
 
     /// Returns whether the request has an idempotency key.
     pub const fn has_key(&self) -> bool {
-        matches!(self.wish, Wish::Switch { .. })
+        matches!(self.wish, ClientOperation::Switch { .. })
     }
 
     /// Returns whether a retry is allowed. Only a switch is safe to retry, thanks to its key. A

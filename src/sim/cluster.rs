@@ -22,7 +22,7 @@ use biplane_kernel::ledger::{
     NotifyKind, Observer, OnSwitch, OutWhen, Plane, Policy, Role, Timing, WhenBothDown,
 };
 use biplane_kernel::policy::Rule;
-use biplane_kernel::schedule::Written;
+use biplane_kernel::schedule::ScheduleSpec;
 use biplane_kernel::switchover::{HookProgram, Hooks, Replication};
 use biplane_kernel::zone::{CutOff, Fixed, NameServer, Soa, ZoneName, ZoneSettings};
 
@@ -73,7 +73,7 @@ pub struct Shape {
     pub failback: Option<Duration>,
     /// A safety rule over both groups, if there are two.
     pub rule: Option<Rule>,
-    pub arranged: Arranged,
+    pub arranged: OptionalPolicies,
     /// Whether every site has reference addresses, in addition to the members.
     pub references: bool,
     /// Whether the third agent has the same name as the first.
@@ -82,7 +82,7 @@ pub struct Shape {
 
 /// Optional group policies. All are off by default.
 #[derive(Clone, Debug, Default)]
-pub struct Arranged {
+pub struct OptionalPolicies {
     /// Whether moving a healthy group needs a second operator's approval.
     pub two_persons: bool,
     /// The drill requirement: failover is automatic for this long after a successful drill.
@@ -117,7 +117,7 @@ impl Default for Shape {
             carriers: false,
             failback: None,
             rule: None,
-            arranged: Arranged::default(),
+            arranged: OptionalPolicies::default(),
             references: false,
             twins: false,
         }
@@ -181,7 +181,7 @@ pub fn cluster(shape: &Shape) -> Cluster {
         groups,
         routes,
         references: if shape.references { references() } else { BTreeMap::new() },
-        notify: BTreeMap::from([told()]),
+        notify: BTreeMap::from([notification_target()]),
         devices: if shape.devices && shape.exclusive.is_some() {
             BTreeMap::from([device(shape.carriers)])
         } else {
@@ -353,8 +353,8 @@ fn group_settings(shape: &Shape, services: Vec<ServiceName>) -> Group {
 }
 
 /// Returns a schedule that fires every minute.
-fn minutes() -> Written {
-    Written { at: "* * * * *".to_owned(), zone: "UTC".to_owned(), ..Written::default() }
+fn minutes() -> ScheduleSpec {
+    ScheduleSpec { at: "* * * * *".to_owned(), zone: "UTC".to_owned(), ..ScheduleSpec::default() }
 }
 
 fn each_minute() -> RegularDrill {
@@ -383,7 +383,7 @@ fn references() -> BTreeMap<SiteName, Vec<Endpoint>> {
 }
 
 /// Returns the notification target, which receives alarms and heartbeat alerts.
-fn told() -> (NotifyName, Notify) {
+fn notification_target() -> (NotifyName, Notify) {
     let name = NotifyName::new("people").expect("a fixed name in lower case");
     let (timeout, alive) = (Duration::from_secs(2), Some(Duration::from_secs(10)));
     (name, Notify { kind: NotifyKind::Program {}, format: None, timeout, alive, console: None })

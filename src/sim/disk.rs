@@ -20,7 +20,7 @@ use super::rng::Rng;
 
 /// The latency of a disk.
 #[derive(Clone, Copy, Debug)]
-pub struct Pace {
+pub struct DiskLatency {
     /// Minimum duration of a write.
     pub min: Micros,
     /// Bound on the random extra latency, which is usually much smaller.
@@ -31,7 +31,7 @@ pub struct Pace {
     pub stall: Micros,
 }
 
-impl Pace {
+impl DiskLatency {
     /// A healthy disk.
     pub const FAIR: Self = Self { min: 300, spread: 2 * MS, stalls: 0, stall: 0 };
 
@@ -48,7 +48,7 @@ impl Pace {
 
 /// The effect of a crash on the pending writes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Left {
+pub struct CrashOutcome {
     /// Number of writes that became durable without being acknowledged.
     pub kept: usize,
     /// Number of writes that were lost.
@@ -66,7 +66,7 @@ pub enum Storage {
 
 /// The production store and its simulated device.
 #[derive(Debug)]
-struct Real {
+struct ProductionStore {
     disk: SimDisk,
     store: Option<RedbStore>,
     identity: Identity,
@@ -97,10 +97,10 @@ const OPERATIONS: u64 = 24;
 #[derive(Debug)]
 pub struct Disk {
     /// The current latency.
-    pub pace: Pace,
+    pub pace: DiskLatency,
     /// The state that must be durable. Without `real`, this is the store itself.
     model: ModelStore,
-    real: Option<Real>,
+    real: Option<ProductionStore>,
     under_way: VecDeque<PersistBatch>,
     busy_until: Micros,
     /// Whether writes fail.
@@ -115,10 +115,10 @@ pub struct Disk {
 
 impl Disk {
     /// Creates an empty disk.
-    pub fn new(pace: Pace, storage: Storage, member: MemberId) -> Self {
+    pub fn new(pace: DiskLatency, storage: Storage, member: MemberId) -> Self {
         let real = match storage {
             Storage::Model => None,
-            Storage::Redb(seed) => Some(Real {
+            Storage::Redb(seed) => Some(ProductionStore {
                 disk: SimDisk::new(seed),
                 store: None,
                 identity: Identity {
@@ -236,7 +236,7 @@ impl Disk {
     }
 
     /// Simulates a crash, in which a random prefix of the pending writes becomes durable.
-    pub fn crash(&mut self, rng: &mut Rng) -> Left {
+    pub fn crash(&mut self, rng: &mut Rng) -> CrashOutcome {
         let under_way = self.under_way.len();
         let mut kept = rng.place(under_way + 1);
         if let Some(real) = &mut self.real {
@@ -265,7 +265,7 @@ impl Disk {
             real.lose_power(next, rng);
         }
         self.busy_until = 0;
-        Left { kept, lost: under_way - kept }
+        CrashOutcome { kept, lost: under_way - kept }
     }
 
     /// Opens the store for a new process, durably raising the incarnation, and returns its
@@ -317,7 +317,7 @@ fn same(a: &Recovered, b: &Recovered) -> bool {
     a.hard_state == b.hard_state && a.snapshot == b.snapshot && a.entries == b.entries
 }
 
-impl Real {
+impl ProductionStore {
     fn persist(&mut self, batch: &PersistBatch) -> Result<(), String> {
         let store = self.store.as_mut().ok_or("the store is closed")?;
         store.persist(batch).map_err(|error| error.to_string())
@@ -372,7 +372,7 @@ mod tests {
     }
 
     fn disk(storage: Storage) -> Disk {
-        let mut disk = Disk::new(Pace::FAIR, storage, MemberId(1));
+        let mut disk = Disk::new(DiskLatency::FAIR, storage, MemberId(1));
         assert!(disk.open().expect("an empty disk").entries.is_empty());
         disk
     }
@@ -381,7 +381,7 @@ mod tests {
     fn writes_complete_in_order_and_only_then_are_durable() {
         let mut rng = Rng::stream(1, Stream::Disk);
         let mut disk = disk(Storage::Model);
-        disk.pace = Pace::draw(&mut rng, true);
+        disk.pace = DiskLatency::draw(&mut rng, true);
         let times: Vec<Micros> = (1..20).map(|n| disk.order(n, batch(n, n, 1), &mut rng)).collect();
         assert!(times.windows(2).all(|pair| pair[0] < pair[1]));
         assert!(disk.open().expect("a good disk").entries.is_empty());

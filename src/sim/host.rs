@@ -11,7 +11,7 @@ use super::queue::{Micros, SECOND};
 use super::rng::Rng;
 
 /// Maximum extra delay of a refusal after a delay fault has ended.
-const STRAYS: Micros = 6 * SECOND;
+const REFUSAL_EXTRA_DELAY: Micros = 6 * SECOND;
 
 /// One host.
 #[derive(Debug)]
@@ -124,7 +124,7 @@ impl Host {
     pub fn late(&self, now: Micros, refusal: bool, rng: &mut Rng) -> Micros {
         match self.late_until.saturating_sub(now) {
             0 => 0,
-            left if refusal => left + rng.below(STRAYS),
+            left if refusal => left + rng.below(REFUSAL_EXTRA_DELAY),
             left => rng.below(left),
         }
     }

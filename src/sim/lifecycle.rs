@@ -1,6 +1,6 @@
 //! Operator actions on the whole cluster: backups, restores and upgrades.
 
-use super::action::Who;
+use super::action::ProcessSelector;
 use super::queue::Micros;
 
 /// The newest ruleset of the simulated old version, which is the first release.
@@ -20,9 +20,9 @@ pub enum LifecycleAction {
     /// One operator certifies that the old controllers are off, or a second one approves that.
     Certify,
     /// A controller restarts with the new version.
-    Upgrade(Who),
+    Upgrade(ProcessSelector),
     /// A controller restarts with the old version.
-    Downgrade(Who),
+    Downgrade(ProcessSelector),
     /// An operator puts the new version's ruleset in force.
     FinishUpgrade,
 }

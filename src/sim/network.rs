@@ -12,7 +12,7 @@ use super::rng::Rng;
 
 /// The delay, loss and duplication of all links.
 #[derive(Clone, Copy, Debug)]
-pub struct Weather {
+pub struct NetworkConditions {
     /// Minimum delay of a message.
     pub delay_min: Micros,
     /// Bound on the random extra delay, which is usually much smaller.
@@ -28,7 +28,7 @@ pub struct Weather {
     pub held_for: Micros,
 }
 
-impl Weather {
+impl NetworkConditions {
     /// A healthy local network.
     pub const FAIR: Self = Self {
         delay_min: 200,
@@ -67,7 +67,7 @@ pub struct Fate {
 #[derive(Clone, Debug)]
 pub struct Network {
     /// The current conditions.
-    pub weather: Weather,
+    pub weather: NetworkConditions,
     /// The maximum extra delay of matching frames.
     held: BTreeMap<Frames, Micros>,
     /// The loss of matching frames, per thousand.
@@ -80,7 +80,7 @@ pub struct Network {
 
 impl Network {
     /// Creates a network without cuts.
-    pub fn new(nodes: usize, weather: Weather) -> Self {
+    pub fn new(nodes: usize, weather: NetworkConditions) -> Self {
         Self {
             weather,
             held: BTreeMap::new(),
@@ -237,9 +237,14 @@ mod tests {
     #[test]
     fn only_degraded_network_loses_and_duplicates_messages() {
         let mut rng = Rng::stream(3, Stream::Network);
-        let fair = Network::new(3, Weather::FAIR);
+        let fair = Network::new(3, NetworkConditions::FAIR);
         assert!((0..500).all(|_| fair.fate(&mut rng).first.is_some()));
-        let bad = Weather { loss: 200, duplicates: 200, replay: SECOND, ..Weather::FAIR };
+        let bad = NetworkConditions {
+            loss: 200,
+            duplicates: 200,
+            replay: SECOND,
+            ..NetworkConditions::FAIR
+        };
         let bad = Network::new(3, bad);
         let fates: Vec<Fate> = (0..500).map(|_| bad.fate(&mut rng)).collect();
         assert!(fates.iter().filter(|fate| fate.first.is_none()).count() > 50);
@@ -251,7 +256,7 @@ mod tests {
         let mut rng = Rng::stream(3, Stream::Network);
         // The format byte, the frame kind "commands", and an empty list.
         let commands = [1, 2, 0];
-        let mut network = Network::new(3, Weather::FAIR);
+        let mut network = Network::new(3, NetworkConditions::FAIR);
         let frames = Frames { kind: Some(Kind::Commands), from: Some(0), to: None };
         network.lose(frames, 1000);
         network.hold(Frames::all(Kind::Votes), SECOND);
@@ -275,7 +280,7 @@ mod tests {
     fn link_fault_applies_only_to_its_link() {
         let mut rng = Rng::stream(3, Stream::Network);
         let heartbeat = [1, 0, 0];
-        let mut network = Network::new(3, Weather::FAIR);
+        let mut network = Network::new(3, NetworkConditions::FAIR);
         network.double(Frames::of(0, true), 1000, SECOND);
         let mut fate = |network: &Network, from| {
             let mut fate = Fate { first: Some(7), again: None };
@@ -293,7 +298,7 @@ mod tests {
 
     #[test]
     fn cuts_are_directed_and_lifted_independently() {
-        let mut network = Network::new(3, Weather::FAIR);
+        let mut network = Network::new(3, NetworkConditions::FAIR);
         assert!(!network.cut(0, 1, 1));
         assert!(network.is_cut(0, 1) && !network.is_cut(1, 0));
         assert!(network.cut(0, 1, 2) && !network.cut(1, 2, 2));

@@ -79,7 +79,7 @@ pub struct Planes {
 
 /// The outcome of a health check at one instant.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Met {
+pub enum ProbeEncounter {
     /// The check ends after this time, with this result.
     Answer(Micros, Result<(), ProbeFault>),
     /// No response arrives.
@@ -302,15 +302,15 @@ impl Planes {
         service: usize,
         order: &ProbeOrder,
         round_trip: Micros,
-    ) -> Met {
+    ) -> ProbeEncounter {
         if self.is_cut(observer, plane) {
-            return Met::Silence;
+            return ProbeEncounter::Silence;
         }
-        let answer = |after: Micros, outcome| Met::Answer(after, outcome);
+        let answer = |after: Micros, outcome| ProbeEncounter::Answer(after, outcome);
         match self.state(plane, service) {
             ServiceState::Up => answer(round_trip, Ok(())),
             ServiceState::Dead => answer(round_trip, Err(ProbeFault::Refused)),
-            ServiceState::Hang => Met::Silence,
+            ServiceState::Hang => ProbeEncounter::Silence,
             ServiceState::Error => answer(round_trip, answer_in_error(&order.target.kind)),
             ServiceState::Slow(late) => answer(round_trip + late, Ok(())),
             ServiceState::Lies => answer(round_trip, answer_with_a_lie(&order.target.kind)),
@@ -416,8 +416,8 @@ mod tests {
             let met = planes.target(target).expect("it is known");
             assert_eq!(met, Target::Service { plane: 0, service });
             match planes.meet(0, 0, service, &order, MS) {
-                Met::Answer(_, outcome) => outcome.is_ok(),
-                Met::Silence => panic!("nothing is cut"),
+                ProbeEncounter::Answer(_, outcome) => outcome.is_ok(),
+                ProbeEncounter::Silence => panic!("nothing is cut"),
             }
         };
         let all = |planes: &Planes| [0, 1, 2].map(|service| meets(planes, service));

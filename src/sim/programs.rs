@@ -10,7 +10,7 @@ use super::queue::{MS, Micros};
 
 /// The behaviour of a hook.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub enum Does {
+pub enum HookBehaviour {
     /// The hook succeeds. `replication` reports no lag.
     #[default]
     Passes,
@@ -28,13 +28,13 @@ const TAKES: Micros = 20 * MS;
 /// The behaviour of all hooks, and which have run.
 #[derive(Debug, Default)]
 pub struct Programs {
-    does: BTreeMap<Hook, Does>,
+    does: BTreeMap<Hook, HookBehaviour>,
     ran: BTreeSet<(Hook, SwitchoverId)>,
 }
 
 impl Programs {
     /// Sets the behaviour of a hook.
-    pub fn set(&mut self, hook: Hook, does: Does) {
+    pub fn set(&mut self, hook: Hook, does: HookBehaviour) {
         self.does.insert(hook, does);
     }
 
@@ -54,10 +54,10 @@ impl Programs {
     pub fn run(&self, hook: Hook, timeout: Micros) -> (Micros, Result<ReceiptOutcome, String>) {
         let lag = |ms: u64| Ok(ReceiptOutcome::Hook(lag_in_words(ms.into())));
         let (after, outcome) = match self.does.get(&hook).copied().unwrap_or_default() {
-            Does::Passes => (TAKES, lag(0)),
-            Does::Lags(ms) => (TAKES, lag(ms)),
-            Does::Fails => (TAKES, Err("exit status 1".to_owned())),
-            Does::Hangs => (timeout, Err("timed out".to_owned())),
+            HookBehaviour::Passes => (TAKES, lag(0)),
+            HookBehaviour::Lags(ms) => (TAKES, lag(ms)),
+            HookBehaviour::Fails => (TAKES, Err("exit status 1".to_owned())),
+            HookBehaviour::Hangs => (timeout, Err("timed out".to_owned())),
         };
         if after < timeout { (after, outcome) } else { (timeout, Err("timed out".to_owned())) }
     }

@@ -32,10 +32,10 @@ pub fn wait(
     mut after: impl FnMut(&mut World),
 ) -> Option<String> {
     let end = world.now() + patience(world.cluster());
-    let mut unrest = keeps(world, core);
+    let mut unrest = unrest_reason(world, core);
     while unrest.is_some() && world.now() < end && !world.is_over() {
         world.run_until(world.now() + SECOND, &mut after);
-        unrest = keeps(world, core);
+        unrest = unrest_reason(world, core);
     }
     unrest
 }
@@ -62,7 +62,7 @@ fn held_by_a_person(world: &World, view: &View, group: &GroupName, plane: usize)
 /// Returns whether a switchover should still progress by itself. A paused one waits for an
 /// operator. One that has fenced its source and has a dead target may wait too, if an alarm reports
 /// it.
-fn goes_on(world: &World, view: &View, s: &Switchover) -> bool {
+fn switchover_should_progress(world: &World, view: &View, s: &Switchover) -> bool {
     let told = || {
         let mut open = view.ledger.alarms_kept().open.values().map(|alarm| &alarm.condition);
         open.any(|it| it.kind == AlarmKind::Stuck && it.group.as_ref() == Some(&s.group))
@@ -104,7 +104,7 @@ fn asks_a_person(view: &View, group: &GroupName) -> bool {
 
 /// Returns whether a drill should still progress by itself: the group can return, and no approval
 /// is pending.
-fn practises(world: &World, view: &View, id: DrillId) -> bool {
+fn drill_should_progress(world: &World, view: &View, id: DrillId) -> bool {
     let Some(drill) = view.ledger.drills().kept.get(&id) else { return false };
     let planes = [&drill.home, &drill.to].map(|plane| world.cluster().plane_index(plane));
     let [Some(home), Some(to)] = planes else { return false };
@@ -116,11 +116,13 @@ fn practises(world: &World, view: &View, id: DrillId) -> bool {
 
 /// Returns whether an evacuation should still progress by itself: none of its groups waits for an
 /// operator.
-fn leaves(world: &World, view: &View, id: EvacuationId) -> bool {
+fn evacuation_should_progress(world: &World, view: &View, id: EvacuationId) -> bool {
     let Some(it) = view.ledger.evacuations().get(&id) else { return false };
     let waits = |id: &SwitchoverId| {
         let switchover = view.ledger.switchovers().get(id);
-        switchover.is_some_and(|last| !last.state.ended() && !goes_on(world, view, last))
+        switchover.is_some_and(|last| {
+            !last.state.ended() && !switchover_should_progress(world, view, last)
+        })
     };
     !it.moving.values().any(waits)
 }
@@ -156,7 +158,7 @@ fn replaces(world: &World, reference: &View, core: &[usize]) -> Option<String> {
 }
 
 /// Returns what keeps the core's members from being at rest, or `None` if they are.
-fn keeps(world: &World, core: &[usize]) -> Option<String> {
+fn unrest_reason(world: &World, core: &[usize]) -> Option<String> {
     let mut views = Vec::new();
     for node in core {
         let Some(view) = world.view(*node) else {
@@ -178,16 +180,24 @@ fn keeps(world: &World, core: &[usize]) -> Option<String> {
         if !view.in_quorum {
             return Some(format!("node {node} has lost the quorum"));
         }
-        if let Some(lying) = view.ledger.switchovers().values().find(|s| goes_on(world, view, s)) {
+        if let Some(lying) =
+            view.ledger.switchovers().values().find(|s| switchover_should_progress(world, view, s))
+        {
             return Some(format!("{} is {} at node {node}", lying.id, lying.state));
         }
     }
-    if let Some(drill) =
-        reference.ledger.drills().live.values().find(|id| practises(world, reference, **id))
+    if let Some(drill) = reference
+        .ledger
+        .drills()
+        .live
+        .values()
+        .find(|id| drill_should_progress(world, reference, **id))
     {
         return Some(format!("{drill} goes on"));
     }
-    if let Some(id) = reference.ledger.evacuating().filter(|id| leaves(world, reference, *id)) {
+    if let Some(id) =
+        reference.ledger.evacuating().filter(|id| evacuation_should_progress(world, reference, *id))
+    {
         let it = reference.ledger.evacuations().get(&id)?;
         return Some(format!("{id} goes on: {:?} wait, {:?} move", it.waiting, it.moving));
     }

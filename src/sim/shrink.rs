@@ -249,15 +249,15 @@ const fn span_of(action: &mut Action) -> Option<&mut Micros> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::action::{Frames, Who};
+    use crate::action::{Frames, ProcessSelector};
     use crate::frame::Kind;
 
     fn crash(node: usize) -> Action {
-        Action::Crash { who: Who::Node(node), down: None }
+        Action::Crash { who: ProcessSelector::Node(node), down: None }
     }
 
     fn pause(node: usize, span: Micros) -> Action {
-        Action::Pause { who: Who::Node(node), span, after_read: false }
+        Action::Pause { who: ProcessSelector::Node(node), span, after_read: false }
     }
 
     /// Returns a scenario that fails liveness: two of three nodes die permanently, among irrelevant

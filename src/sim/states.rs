@@ -4,19 +4,19 @@
 use std::any::Any;
 use std::sync::Arc;
 
-use biplane_kernel::ledger::{Ledger, Look};
+use biplane_kernel::ledger::{Ledger, StateVisitor};
 use serde::Serialize;
 
 use super::trace::Digest;
 
 /// The last value seen in one slot, and its digest. Holding the `Arc` keeps it immutable, because a
 /// writer must then make a copy.
-type Known = Option<(Arc<dyn Any + Send + Sync>, Digest)>;
+type CachedPart = Option<(Arc<dyn Any + Send + Sync>, Digest)>;
 
 /// The cached digests of the previous state's parts.
 #[derive(Debug, Default)]
 pub(super) struct States {
-    parts: Vec<Known>,
+    parts: Vec<CachedPart>,
 }
 
 impl States {
@@ -63,7 +63,7 @@ struct Looking<'a> {
     into: &'a mut Digest,
 }
 
-impl Look for Looking<'_> {
+impl StateVisitor for Looking<'_> {
     fn shared<T: Serialize + Any + Send + Sync>(&mut self, place: usize, part: &Arc<T>) {
         self.states.digest_shared(self.into, place, part);
     }

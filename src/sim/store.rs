@@ -10,7 +10,7 @@ use super::writers::Writers;
 
 /// The application writes of exclusive groups in a simulation.
 #[derive(Debug, Default)]
-pub struct Written {
+pub struct ExclusiveWrites {
     /// The planes that are writing.
     pub writers: Writers,
     pub store: Store,
@@ -18,7 +18,7 @@ pub struct Written {
 
 /// The outcome of a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Taken {
+pub enum WriteOutcome {
     /// Accepted, like earlier writes of its epoch and plane.
     Again,
     /// Accepted, as the first write of its epoch and plane.
@@ -43,20 +43,20 @@ pub struct Store(BTreeMap<GroupName, Newest>);
 
 impl Store {
     /// Accepts or refuses a write.
-    pub fn write(&mut self, group: &GroupName, plane: usize, epoch: Epoch) -> Taken {
+    pub fn write(&mut self, group: &GroupName, plane: usize, epoch: Epoch) -> WriteOutcome {
         let Some(newest) = self.0.get_mut(group) else {
             self.0.insert(group.clone(), Newest { epoch, plane, refused: None });
-            return Taken::First;
+            return WriteOutcome::First;
         };
         if epoch < newest.epoch {
             let known = newest.refused.replace(epoch) == Some(epoch);
-            return if known { Taken::Refused } else { Taken::FirstRefused };
+            return if known { WriteOutcome::Refused } else { WriteOutcome::FirstRefused };
         }
         if (epoch, plane) == (newest.epoch, newest.plane) {
-            return Taken::Again;
+            return WriteOutcome::Again;
         }
         (newest.epoch, newest.plane) = (epoch, plane);
-        Taken::First
+        WriteOutcome::First
     }
 }
 
@@ -70,11 +70,11 @@ mod tests {
         let epoch = |counter| Epoch { generation: 1, counter };
         let (mut store, shop) = (Store::default(), group("shop"));
         let mut write = |plane, counter| store.write(&shop, plane, epoch(counter));
-        assert_eq!((write(0, 4), write(0, 4)), (Taken::First, Taken::Again));
-        assert_eq!(write(1, 6), Taken::First);
-        assert_eq!((write(0, 4), write(0, 4)), (Taken::FirstRefused, Taken::Refused));
-        assert_eq!(write(1, 5), Taken::FirstRefused);
-        assert_eq!(write(1, 6), Taken::Again);
-        assert_eq!(write(0, 6), Taken::First, "it knows epochs, and not whose they are");
+        assert_eq!((write(0, 4), write(0, 4)), (WriteOutcome::First, WriteOutcome::Again));
+        assert_eq!(write(1, 6), WriteOutcome::First);
+        assert_eq!((write(0, 4), write(0, 4)), (WriteOutcome::FirstRefused, WriteOutcome::Refused));
+        assert_eq!(write(1, 5), WriteOutcome::FirstRefused);
+        assert_eq!(write(1, 6), WriteOutcome::Again);
+        assert_eq!(write(0, 6), WriteOutcome::First, "it knows epochs, and not whose they are");
     }
 }

@@ -28,12 +28,12 @@ use biplane_kernel::ledger::{Budget, Cluster, FlapLimit, Mode, WhenBothDown};
 use biplane_kernel::policy::{Demand, Rule};
 use theme::Theme;
 
-use super::action::{Action, Ways, Who};
-use super::client::Wish;
-use super::cluster::{Arranged, Shape, group};
-use super::disk::Pace;
+use super::action::{Action, ProcessSelector, Ways};
+use super::client::ClientOperation;
+use super::cluster::{OptionalPolicies, Shape, group};
+use super::disk::DiskLatency;
 use super::distance::Distance;
-use super::network::Weather;
+use super::network::NetworkConditions;
 use super::plane::ServiceState;
 use super::queue::{MS, Micros, SECOND};
 use super::rng::{Rng, Stream};
@@ -84,8 +84,8 @@ impl Plan {
         let params = Params {
             shape: shape(&mut rng, has(Fault::Observer)),
             cluster: other,
-            weather: Weather::draw(&mut rng, lossy, replaying, clogged),
-            pace: Pace::draw(&mut rng, has(Fault::DiskStall)),
+            weather: NetworkConditions::draw(&mut rng, lossy, replaying, clogged),
+            pace: DiskLatency::draw(&mut rng, has(Fault::DiskStall)),
             probe_loss: u32::try_from(lossy_probes).unwrap_or(0),
             drift_ppm: if has(Fault::ClockRate) { 4_000 } else { 100 },
             replay: rng.chance(250),
@@ -207,18 +207,18 @@ impl Plan {
             self.leave_broken(rng, at + MS, node);
         }
         for node in self.core.clone() {
-            self.put(at, Action::Start(Who::Node(node)));
+            self.put(at, Action::Start(ProcessSelector::Node(node)));
         }
         // Lift all freezes and exclusions, so that they cannot block the cluster. Repeat the
         // requests, because an election may take a while.
         let core = self.core.clone();
         for (n, node) in (0..3).flat_map(|_| &core).enumerate() {
-            let who = Who::Node(*node);
+            let who = ProcessSelector::Node(*node);
             let at = at + 3 * SECOND + n as u64 * 2 * SECOND;
-            let thaw = Wish::Freeze { groups: Vec::new(), on: false };
+            let thaw = ClientOperation::Freeze { groups: Vec::new(), on: false };
             self.put(at, Action::Ask { who, wish: thaw });
             for plane in self.cluster.planes.clone() {
-                let wish = Wish::Drain { plane: plane.name, on: false };
+                let wish = ClientOperation::Drain { plane: plane.name, on: false };
                 self.put(at, Action::Ask { who, wish });
             }
         }
@@ -226,7 +226,7 @@ impl Plan {
 
     /// Leaves a node permanently dead, partitioned, slow, or restarted on a corrupted disk.
     fn leave_broken(&mut self, rng: &mut Rng, at: Micros, node: usize) {
-        let who = Who::Node(node);
+        let who = ProcessSelector::Node(node);
         let action = match rng.below(10) {
             // The node restarts on a corrupted disk, and may refuse to. Only the production store
             // can be corrupted. If this happens early, the others face all later faults without the
@@ -252,7 +252,7 @@ impl Plan {
         let count = self.cluster.observers.len();
         let away = count == 2 && self.nodes() == 3 && rng.chance(300);
         for nth in 0..count {
-            let who = Who::Observer(nth);
+            let who = ProcessSelector::Observer(nth);
             if away && nth == 1 {
                 self.put(at, Action::Crash { who, down: None });
             } else {
@@ -335,9 +335,9 @@ fn shape(rng: &mut Rng, observers: bool) -> Shape {
 }
 
 /// Enables optional policies in some runs.
-fn arranged(rng: &mut Rng) -> Arranged {
+fn arranged(rng: &mut Rng) -> OptionalPolicies {
     let ms = Duration::from_millis;
-    Arranged {
+    OptionalPolicies {
         two_persons: rng.chance(60),
         license: rng.chance(40).then(|| ms(rng.between(5_000, 40_000))),
         abort: rng.chance(200).then(|| ms(rng.between(500, 5_000))),

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use biplane_kernel::controller::Served;
+use biplane_kernel::controller::ServedZones;
 use biplane_kernel::domain::{Epoch, GroupName};
 use biplane_kernel::zone::{EPOCH_LABEL, EpochRecord};
 
@@ -14,7 +14,7 @@ pub const RESOLVERS: usize = 2;
 
 /// A resolver's cached answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Kept {
+struct CachedAnswer {
     plane: usize,
     until: Micros,
 }
@@ -25,12 +25,12 @@ struct Kept {
 pub struct Resolver {
     /// The node whose server answered last.
     pub server: usize,
-    kept: BTreeMap<GroupName, Kept>,
+    kept: BTreeMap<GroupName, CachedAnswer>,
 }
 
 /// A DNS server's answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Answer {
+pub enum DnsAnswer {
     /// The addresses of this plane, with this TTL.
     Plane(usize, Micros),
     /// The name has no address, which a server must never answer.
@@ -59,13 +59,13 @@ impl Resolver {
 
     /// Caches an answer, and returns whether the plane changed.
     pub fn keep(&mut self, group: &GroupName, plane: usize, until: Micros) -> bool {
-        let before = self.kept.insert(group.clone(), Kept { plane, until });
+        let before = self.kept.insert(group.clone(), CachedAnswer { plane, until });
         before.map(|before| before.plane) != Some(plane)
     }
 }
 
 /// Returns the epoch in a server's zones for a group, even if the server withholds its answer.
-pub fn epoch(served: &Served, group: &GroupName) -> Option<Epoch> {
+pub fn epoch(served: &ServedZones, group: &GroupName) -> Option<Epoch> {
     served.zones.iter().find_map(|(origin, zone)| {
         let set = zone.names.get(&format!("{EPOCH_LABEL}.{group}.{origin}"))?;
         Some(EpochRecord::from_text(set.txt.first()?)?.epoch)
@@ -73,16 +73,16 @@ pub fn epoch(served: &Served, group: &GroupName) -> Option<Epoch> {
 }
 
 /// Returns the answer of a DNS server with these zones for a group.
-pub fn answer(served: &Served, group: &GroupName) -> Answer {
+pub fn answer(served: &ServedZones, group: &GroupName) -> DnsAnswer {
     for (origin, zone) in served.zones.iter() {
         let Some(set) = zone.names.get(&format!("{group}.{origin}")) else { continue };
         if served.withheld.contains(origin) {
-            return Answer::Refused;
+            return DnsAnswer::Refused;
         }
-        let Some(first) = set.a.first() else { return Answer::Empty };
+        let Some(first) = set.a.first() else { return DnsAnswer::Empty };
         // The planes' addresses differ in their last octet: 192.0.2.1 and 192.0.2.2.
         let plane = usize::from(first.octets()[3].saturating_sub(1)).min(1);
-        return Answer::Plane(plane, Micros::from(zone.ttl) * SECOND);
+        return DnsAnswer::Plane(plane, Micros::from(zone.ttl) * SECOND);
     }
-    Answer::Unknown
+    DnsAnswer::Unknown
 }

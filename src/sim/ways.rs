@@ -1,7 +1,7 @@
 //! The links (ways) between nodes and outside parties: from gateways, clients, resolvers and agents
 //! to each node's API or DNS server, and from each node to the public endpoint.
 
-use super::action::{Outsider, Rough};
+use super::action::{LinkQuality, Outsider};
 use super::cuts::Cuts;
 use super::queue::Micros;
 use super::rng::Rng;
@@ -10,7 +10,7 @@ use super::rng::Rng;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct Way {
     cuts: Cuts,
-    rough: Rough,
+    rough: LinkQuality,
 }
 
 /// The delivery of one message on a link.
@@ -24,9 +24,9 @@ pub struct Passage {
 
 /// All links, indexed by node and kind of outside party.
 #[derive(Clone, Debug)]
-pub struct Ways(Vec<[Way; 5]>);
+pub struct OutsideLinks(Vec<[Way; 5]>);
 
-impl Ways {
+impl OutsideLinks {
     /// Creates links that are all open and fast.
     pub fn new(nodes: usize) -> Self {
         Self(vec![<[Way; 5]>::default(); nodes])
@@ -59,17 +59,17 @@ impl Ways {
     }
 
     /// Sets a link's loss, duplication and delay.
-    pub fn roughen(&mut self, node: usize, from: Outsider, rough: Rough) {
+    pub fn roughen(&mut self, node: usize, from: Outsider, rough: LinkQuality) {
         self.0[node][from as usize].rough = rough;
     }
 
     /// Returns whether a link has any loss, duplication or delay.
     pub fn is_rough(&self, node: usize, from: Outsider) -> bool {
-        self.roughness(node, from) != Rough::default()
+        self.roughness(node, from) != LinkQuality::default()
     }
 
     /// Returns a link's loss, duplication and delay.
-    pub fn roughness(&self, node: usize, from: Outsider) -> Rough {
+    pub fn roughness(&self, node: usize, from: Outsider) -> LinkQuality {
         self.0[node][from as usize].rough
     }
 
@@ -80,7 +80,7 @@ impl Ways {
 
     /// Removes loss, duplication and delay from all links.
     pub fn smooth_all(&mut self) {
-        self.0.iter_mut().flatten().for_each(|way| way.rough = Rough::default());
+        self.0.iter_mut().flatten().for_each(|way| way.rough = LinkQuality::default());
     }
 
     /// Draws the delivery of one message. Returns `None` if it is lost.
@@ -105,10 +105,10 @@ mod tests {
     #[test]
     fn degraded_link_loses_duplicates_and_delays_only_its_own_messages() {
         let mut rng = Rng::stream(1, Stream::Workload);
-        let mut ways = Ways::new(2);
+        let mut ways = OutsideLinks::new(2);
         let smooth = Some(Passage::default());
         assert_eq!(ways.fate(0, Outsider::Clients, &mut rng), smooth);
-        let rough = Rough { lost: 500, twice: 500, late: SECOND };
+        let rough = LinkQuality { lost: 500, twice: 500, late: SECOND };
         ways.roughen(0, Outsider::Clients, rough);
         let fates: Vec<_> = (0..100).map(|_| ways.fate(0, Outsider::Clients, &mut rng)).collect();
         let arrived: Vec<Passage> = fates.iter().flatten().copied().collect();
@@ -124,7 +124,7 @@ mod tests {
 
     #[test]
     fn link_opens_when_all_cuts_are_lifted_or_cleared() {
-        let mut ways = Ways::new(2);
+        let mut ways = OutsideLinks::new(2);
         assert!(!ways.shut(0, Outsider::Gateway, 1));
         assert!(ways.shut(0, Outsider::Gateway, 2));
         ways.smooth_all();

@@ -16,4 +16,4 @@ pub mod what_if;
 mod tests;
 
 pub use replay::replay;
-pub use report::{Difference, Outcome, Report, SegmentReport, Told};
+pub use report::{Difference, Outcome, ReplayedEvent, Report, SegmentReport};

@@ -6,17 +6,17 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 
 use biplane_edge::journal::{
-    Beginning, End, Gap, Header, Part, SegmentReader, Trouble, build, find, open, write_kernel,
+    Beginning, End, Gap, Header, Part, SegmentError, SegmentReader, build, find, open, write_kernel,
 };
 use biplane_kernel::domain::bits::hex;
 use biplane_kernel::domain::{Incarnation, MemberId, WallTime};
 use sha2::{Digest, Sha256};
 
-use super::report::{Difference, Outcome, Report, SegmentReport, Told};
+use super::report::{Difference, Outcome, ReplayedEvent, Report, SegmentReport};
 use super::run::{Listener, Run};
 
 /// The state at the end of a segment, with which the next one must start.
-struct Last {
+struct SegmentEndState {
     member: MemberId,
     incarnation: Incarnation,
     segment: u64,
@@ -29,15 +29,15 @@ struct Last {
 ///
 /// # Errors
 /// Fails if the directory cannot be read.
-pub fn replay(dir: &Path, tell: &mut dyn FnMut(Told<'_>)) -> io::Result<Report> {
+pub fn replay(dir: &Path, tell: &mut dyn FnMut(ReplayedEvent<'_>)) -> io::Result<Report> {
     replay_to(dir, &mut Events(tell))
 }
 
 /// A listener that forwards only events.
-struct Events<'a>(&'a mut dyn FnMut(Told<'_>));
+struct Events<'a>(&'a mut dyn FnMut(ReplayedEvent<'_>));
 
 impl Listener for Events<'_> {
-    fn tells(&mut self, told: Told<'_>) {
+    fn tells(&mut self, told: ReplayedEvent<'_>) {
         (self.0)(told);
     }
 }
@@ -50,7 +50,7 @@ pub(super) fn replay_to(dir: &Path, listener: &mut dyn Listener) -> io::Result<R
     for path in found.segments {
         let name = path.file_name().map(|name| name.to_string_lossy().into_owned());
         let mut segment = SegmentReport::unread(name.unwrap_or_default());
-        last = one(&path, &mut segment, last, &report.build, listener);
+        last = replay_segment(&path, &mut segment, last, &report.build, listener);
         report.segments.push(segment);
     }
     Ok(report)
@@ -88,9 +88,9 @@ impl SegmentReport {
         self.gap.clone_from(&header.gap);
     }
 
-    fn in_trouble(&mut self, trouble: &Trouble) {
+    fn in_trouble(&mut self, trouble: &SegmentError) {
         self.trouble = Some(match trouble {
-            Trouble::Damaged { what, .. } if self.other_build.is_some() && is_of_content(what) => {
+            SegmentError::Damaged { what, .. } if self.other_build.is_some() && is_of_content(what) => {
                 "its checksums are correct so far, but this build cannot read what the other build recorded: replay it \
                  with the build that wrote it"
                     .to_owned()
@@ -98,11 +98,11 @@ impl SegmentReport {
             _ => trouble.to_string(),
         });
         match trouble {
-            Trouble::Gone => self.outcome = Outcome::Gone,
+            SegmentError::Gone => self.outcome = Outcome::Gone,
             // The header was still being written.
-            Trouble::Torn if self.member.is_none() => self.outcome = Outcome::Gone,
-            Trouble::Torn => {}
-            Trouble::Damaged { .. } | Trouble::Newer(_) | Trouble::Io(_) => {
+            SegmentError::Torn if self.member.is_none() => self.outcome = Outcome::Gone,
+            SegmentError::Torn => {}
+            SegmentError::Damaged { .. } | SegmentError::Newer(_) | SegmentError::Io(_) => {
                 self.outcome = Outcome::Unreadable;
             }
         }
@@ -120,13 +120,13 @@ fn is_of_content(complaint: &str) -> bool {
     !complaint.starts_with("a block")
 }
 
-fn one(
+fn replay_segment(
     path: &Path,
     report: &mut SegmentReport,
-    before: Option<Last>,
+    before: Option<SegmentEndState>,
     build: &str,
     listener: &mut dyn Listener,
-) -> Option<Last> {
+) -> Option<SegmentEndState> {
     let opened = catch_unwind(AssertUnwindSafe(|| open(path)));
     let segment = match opened {
         Ok(Ok(segment)) => segment,
@@ -138,7 +138,8 @@ fn one(
             return None;
         }
         Err(panic) => {
-            report.in_trouble(&Trouble::Damaged { at: 0, what: said(panic.as_ref()) });
+            report
+                .in_trouble(&SegmentError::Damaged { at: 0, what: panic_message(panic.as_ref()) });
             return None;
         }
     };
@@ -155,11 +156,12 @@ fn one(
     let mut run = match started {
         Ok(Ok(run)) => run,
         Ok(Err(what)) => {
-            report.in_trouble(&Trouble::Damaged { at: 0, what });
+            report.in_trouble(&SegmentError::Damaged { at: 0, what });
             return None;
         }
         Err(panic) => {
-            report.in_trouble(&Trouble::Damaged { at: 0, what: said(panic.as_ref()) });
+            report
+                .in_trouble(&SegmentError::Damaged { at: 0, what: panic_message(panic.as_ref()) });
             return None;
         }
     };
@@ -170,10 +172,10 @@ fn one(
     match ran {
         Ok(Ok(())) => {}
         Ok(Err(difference)) => report.differs(difference),
-        Err(panic) => panicked(&run, &mut rest, report, said(panic.as_ref())),
+        Err(panic) => panicked(&run, &mut rest, report, panic_message(panic.as_ref())),
     }
     let follows = report.outcome == Outcome::Same && report.end == Some(End::Continued);
-    follows.then(|| Last {
+    follows.then(|| SegmentEndState {
         member: header.member,
         incarnation: header.incarnation,
         segment: header.segment,
@@ -216,7 +218,7 @@ fn panicked(run: &Run<'_>, rest: &mut SegmentReader, report: &mut SegmentReport,
     report.differs(run.panicked(what));
 }
 
-fn said(panic: &(dyn std::any::Any + Send)) -> String {
+fn panic_message(panic: &(dyn std::any::Any + Send)) -> String {
     let text = panic.downcast_ref::<String>().map(String::as_str);
     text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("no message").to_owned()
 }
@@ -227,7 +229,7 @@ fn sum(kernel: &Beginning) -> Option<[u8; 32]> {
 
 /// Returns the gap between two consecutive segments, computed from their input counts. The later
 /// header may not record it.
-fn missing(header: &Header, before: Option<&Last>) -> Option<Gap> {
+fn missing(header: &Header, before: Option<&SegmentEndState>) -> Option<Gap> {
     let last = before.filter(|last| {
         last.member == header.member
             && last.incarnation == header.incarnation
@@ -240,7 +242,11 @@ fn missing(header: &Header, before: Option<&Last>) -> Option<Gap> {
 
 /// Checks that a segment which continues the previous one starts with that one's final kernel
 /// state.
-fn follows(header: &Header, beginning: &Beginning, before: Option<&Last>) -> Option<Difference> {
+fn follows(
+    header: &Header,
+    beginning: &Beginning,
+    before: Option<&SegmentEndState>,
+) -> Option<Difference> {
     let last = before.filter(|last| {
         last.member == header.member
             && last.incarnation == header.incarnation

@@ -88,7 +88,7 @@ pub struct Difference {
 
 /// An event that the kernel emitted during a replay.
 #[derive(Debug)]
-pub struct Told<'a> {
+pub struct ReplayedEvent<'a> {
     pub member: MemberId,
     /// The time on the member's wall clock.
     pub at: WallTime,

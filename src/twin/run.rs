@@ -4,7 +4,7 @@ use biplane_edge::journal::{Beginning, Header, Turn, Turns};
 use biplane_kernel::controller::{Controller, Input, Output, OutputDigest};
 use biplane_kernel::domain::{Moment, WallTime, whole_ms};
 
-use super::report::{Difference, Told, name_of};
+use super::report::{Difference, ReplayedEvent, name_of};
 
 /// Observes a replay.
 pub(super) trait Listener {
@@ -18,7 +18,7 @@ pub(super) trait Listener {
     fn gives(&mut self, _output: &Output) {}
 
     /// Called for each event that the kernel logs.
-    fn tells(&mut self, _told: Told<'_>) {}
+    fn tells(&mut self, _told: ReplayedEvent<'_>) {}
 
     /// Called after a turn whose outputs matched the recording.
     fn turned(&mut self, _kernel: &Controller) {}
@@ -114,7 +114,7 @@ impl<'a> Run<'a> {
             if let Output::Event(event) = &output {
                 let at = self.wall();
                 let input = self.header.inputs + self.inputs;
-                self.listener.tells(Told { member: self.header.member, at, input, event });
+                self.listener.tells(ReplayedEvent { member: self.header.member, at, input, event });
             }
             self.listener.gives(&output);
             let digest = OutputDigest::of(&output);

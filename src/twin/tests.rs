@@ -21,10 +21,10 @@ use bytes::Bytes;
 use super::*;
 
 const LIMIT: u64 = 512 << 10;
-const PATIENCE: Duration = Duration::from_secs(20);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A kernel with a journal. Its writes complete at once, and its peers send garbage.
-struct Life {
+struct JournaledKernel {
     kernel: Controller,
     scribe: JournalRecorder,
     thread: JournalThread,
@@ -33,7 +33,7 @@ struct Life {
     receipts: VecDeque<u64>,
 }
 
-impl Life {
+impl JournaledKernel {
     fn start(dir: &Path, incarnation: u64) -> Self {
         Self::within(LIMIT, dir, incarnation)
     }
@@ -125,7 +125,7 @@ fn size(dir: &Path) -> u64 {
 
 #[track_caller]
 fn until(mut done: impl FnMut() -> bool) {
-    let end = Instant::now() + PATIENCE;
+    let end = Instant::now() + WAIT_TIMEOUT;
     while !done() {
         assert!(Instant::now() < end, "it does not come");
         std::thread::sleep(Duration::from_millis(5));
@@ -135,7 +135,7 @@ fn until(mut done: impl FnMut() -> bool) {
 #[test]
 fn journal_of_several_segments_replays_identically_and_reports_events() {
     let dir = tempfile::tempdir().unwrap();
-    let mut life = Life::start(dir.path(), 1);
+    let mut life = JournaledKernel::start(dir.path(), 1);
     for _ in 0..3 {
         life.live(200);
         let before = segments(dir.path()).len();
@@ -165,7 +165,7 @@ fn journal_of_several_segments_replays_identically_and_reports_events() {
 #[test]
 fn ring_stays_within_its_limit_and_remains_replayable() {
     let dir = tempfile::tempdir().unwrap();
-    let mut life = Life::start(dir.path(), 1);
+    let mut life = JournaledKernel::start(dir.path(), 1);
     let first = segments(dir.path());
     // Each input is half a KiB, so these fill the ring several times.
     for _ in 0..40 {
@@ -185,7 +185,7 @@ fn ring_stays_within_its_limit_and_remains_replayable() {
     assert!(report.is_good(), "{report:#?}");
     assert!(report.segments.iter().map(|s| s.inputs).sum::<u64>() < inputs);
     // The next process takes over the existing ring, and stays within the limit.
-    let mut next = Life::start(dir.path(), 2);
+    let mut next = JournaledKernel::start(dir.path(), 2);
     next.live(50);
     next.stop();
     assert!(size(dir.path()) <= LIMIT);
@@ -197,7 +197,7 @@ fn ring_stays_within_its_limit_and_remains_replayable() {
 #[test]
 fn corruption_is_reported_anywhere_but_torn_tail_is_accepted() {
     let dir = tempfile::tempdir().unwrap();
-    let mut life = Life::start(dir.path(), 1);
+    let mut life = JournaledKernel::start(dir.path(), 1);
     life.live(60);
     life.stop();
     let path = segments(dir.path()).remove(0);
@@ -259,7 +259,7 @@ fn rewrite(dir: &Path, change: impl Fn(&mut Header, u64, &mut Input)) {
 #[test]
 fn reports_position_of_changed_input_and_other_build() {
     let dir = tempfile::tempdir().unwrap();
-    let mut life = Life::start(dir.path(), 1);
+    let mut life = JournaledKernel::start(dir.path(), 1);
     life.live(60);
     life.stop();
     rewrite(dir.path(), |_, _, _| {});
@@ -304,9 +304,9 @@ fn checkpoint_of_another_build_is_damaged_only_if_its_bytes_changed() {
 #[test]
 fn journal_records_the_input_that_caused_a_panic() {
     let dir = tempfile::tempdir().unwrap();
-    let mut life = Life::start(dir.path(), 1);
+    let mut life = JournaledKernel::start(dir.path(), 1);
     life.live(30);
-    let Life { kernel, scribe, thread, now, .. } = life;
+    let JournaledKernel { kernel, scribe, thread, now, .. } = life;
     let (mut kernel, mut scribe) = (kernel, scribe);
     let fall = catch_unwind(AssertUnwindSafe(move || {
         let input = Input::Persisted { number: 9_999 };
@@ -328,7 +328,7 @@ fn journal_records_the_input_that_caused_a_panic() {
 fn full_disk_causes_a_gap_but_does_not_stop_the_kernel() {
     const CHILD: &str = "BIPLANE_TEST_JOURNAL_DIR";
     if let Some(dir) = std::env::var_os(CHILD) {
-        let mut life = Life::start(Path::new(&dir), 1);
+        let mut life = JournaledKernel::start(Path::new(&dir), 1);
         until(|| {
             life.live(20);
             std::thread::sleep(Duration::from_millis(5));
@@ -358,7 +358,7 @@ fn full_disk_causes_a_gap_but_does_not_stop_the_kernel() {
 #[test]
 fn journal_that_falls_behind_records_a_gap_and_continues() {
     let dir = tempfile::tempdir().unwrap();
-    let mut life = Life::within(16 << 20, dir.path(), 1);
+    let mut life = JournaledKernel::within(16 << 20, dir.path(), 1);
     life.live(20);
     // Two of these exceed the queue's capacity, and compressing one takes longer than submitting
     // the next.

@@ -21,7 +21,7 @@ use super::BIPLANE;
 /// The DNS zone of all groups' names.
 pub(crate) const ZONE: &str = "bench.test";
 /// Timeout for any condition that a benchmark waits for.
-pub(crate) const LIMIT: Duration = Duration::from_secs(120);
+pub(crate) const WAIT_LIMIT: Duration = Duration::from_secs(120);
 
 /// Number of ports per cluster. Nodes use the first hundred, and endpoints the second.
 const BLOCK: usize = 200;
@@ -106,7 +106,7 @@ impl Cluster {
 
     /// Waits until every observer reports every service up on both planes.
     pub(crate) fn wait_until_up(&self) {
-        until(LIMIT, || {
+        until(WAIT_LIMIT, || {
             std::thread::sleep(Duration::from_millis(200));
             self.all_up(0)
         });
@@ -251,7 +251,7 @@ impl Cluster {
 
     /// Reads a node's metrics.
     pub(crate) fn metrics(&self, node: usize) -> String {
-        until(LIMIT, || self.text(node, "/metrics"))
+        until(WAIT_LIMIT, || self.text(node, "/metrics"))
     }
 
     /// Fetches a text resource from one node's API.

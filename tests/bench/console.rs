@@ -13,7 +13,7 @@ use rustls::pki_types::ServerName;
 use rustls::{ClientConnection, StreamOwned};
 use serde_json::{Value, json};
 
-use super::cluster::{ALWAYS_MOVES, Cluster, LIMIT, Size};
+use super::cluster::{ALWAYS_MOVES, Cluster, Size, WAIT_LIMIT};
 use super::{BIPLANE, decision, figure};
 
 const CONSOLES: usize = 200;
@@ -75,7 +75,7 @@ fn open(tab: &mut Tab, cluster: &Cluster, fragment: &str) -> Duration {
 }
 
 fn drawn(tab: &mut Tab, plane: Option<&str>) -> Value {
-    until(LIMIT, || {
+    until(WAIT_LIMIT, || {
         std::thread::sleep(Duration::from_millis(200));
         let asked = json!({ "expression": "window.seen", "returnByValue": true });
         let seen = tab.try_call("Runtime.evaluate", asked)?["result"]["value"].clone();
@@ -85,7 +85,7 @@ fn drawn(tab: &mut Tab, plane: Option<&str>) -> Value {
 }
 
 fn leader(cluster: &Cluster) -> usize {
-    until(LIMIT, || {
+    until(WAIT_LIMIT, || {
         let overview = cluster.get(0, "/v1/overview")?;
         let members = overview["members"].as_array().ok_or("no members")?;
         members.iter().position(|it| it["role"] == "leader").ok_or_else(|| "no leader".into())
@@ -128,7 +128,7 @@ fn failovers(tab: &mut Tab, rounds: usize) {
         cluster.kill_plane(from);
         let wall = drawn(tab, Some(PLANES[1 - from]))["wall"].as_u64().expect("a time");
         let path = format!("/v1/switchovers?limit={}", SMALL.groups);
-        let records = until(LIMIT, || cluster.get(0, &path));
+        let records = until(WAIT_LIMIT, || cluster.get(0, &path));
         let records = records.as_array().expect("a list");
         let routed = records.iter().map(|record| step(record, "routed")).max().expect("a failover");
         shown[crowded].push(Duration::from_millis(wall.saturating_sub(routed)));

@@ -91,7 +91,8 @@ fn enumerate(needs: &str, kind: &str, dies: &str, step: usize) -> Tally {
         let report = scenario.run(false);
         let told = |words: &str| report.story.iter().position(|line| line.contains(words));
         let done = told("the switchover of shop is done");
-        let right = report.violation.is_none() && is_home(&report.unmet, done.is_some(), needs);
+        let right = report.violation.is_none()
+            && ended_on_right_plane(&report.unmet, done.is_some(), needs);
         assert!(right, "{text}{:?}\n{:#?}\n{:#?}", report.violation, report.unmet, report.story);
         // A fencing device also kills agents, so look only for the intended victim.
         let victim = |line: &&String| line.contains("agent-") == dies.starts_with("agent");
@@ -117,7 +118,7 @@ fn enumerate(needs: &str, kind: &str, dies: &str, step: usize) -> Tally {
 /// the source otherwise. An exclusive group must also run only there.
 ///
 /// The scenario expects both planes, so exactly the expectations about the wrong one must be unmet.
-fn is_home(unmet: &[Unmet], done: bool, needs: &str) -> bool {
+fn ended_on_right_plane(unmet: &[Unmet], done: bool, needs: &str) -> bool {
     let away = if done { "on east" } else { "on west" };
     let demands = 1 + usize::from(needs.contains("exclusive"));
     unmet.len() == demands && unmet.iter().all(|unmet| unmet.demand.ends_with(away))

@@ -25,13 +25,13 @@ pub(crate) const PLAY_CROWD: &str = "play-crowd";
 /// Number of source addresses, from 127.0.1.1 on. Each opens fewer than 256 connections.
 const ADDRESSES: usize = 40;
 /// Delay before a refused client connects again.
-const AGAIN: Duration = Duration::from_secs(2);
+const RECONNECT_DELAY: Duration = Duration::from_secs(2);
 /// Interval between the starts of two clients.
-const APART: Duration = Duration::from_millis(2);
+const START_INTERVAL: Duration = Duration::from_millis(2);
 
 /// The counters of the whole crowd.
 #[derive(Debug, Default)]
-struct Seen {
+struct CrowdCounters {
     /// The connections that are currently open and past their handshake.
     idle: AtomicU64,
     busy: AtomicU64,
@@ -45,11 +45,11 @@ struct Seen {
 }
 
 #[derive(Clone)]
-struct Door {
+struct CrowdClient {
     address: SocketAddr,
     tls: TlsConnector,
     token: Arc<str>,
-    seen: Arc<Seen>,
+    seen: Arc<CrowdCounters>,
 }
 
 /// Runs the crowd with the arguments `ADDRESS CA TOKEN IDLE BUSY` until it is killed. Prints its
@@ -64,7 +64,7 @@ pub(crate) fn play(given: &[String]) {
     rustix::process::setrlimit(rustix::process::Resource::Nofile, all).unwrap();
     let wanted = (idle + busy + 100) as u64;
     assert!(soft.is_none_or(|soft| soft >= wanted), "{wanted} descriptors are needed: ulimit -Hn");
-    let door = Door {
+    let door = CrowdClient {
         address: address.parse().unwrap(),
         tls: TlsConnector::from(api_client_tls(Path::new(ca)).unwrap()),
         token: Arc::from(std::fs::read_to_string(token).unwrap().trim()),
@@ -75,13 +75,13 @@ pub(crate) fn play(given: &[String]) {
             let door = door.clone();
             let from = Ipv4Addr::new(127, 0, 1, 1 + u8::try_from(place % ADDRESSES).unwrap());
             tokio::spawn(async move {
-                tokio::time::sleep(APART * u32::try_from(place).unwrap()).await;
+                tokio::time::sleep(START_INTERVAL * u32::try_from(place).unwrap()).await;
                 if place < busy { door.ask(from).await } else { door.idle(from).await }
             });
         }
         loop {
             tokio::time::sleep(Duration::from_secs(1)).await;
-            let Seen { idle, busy, refused, closed, answers, too_many } = &*door.seen;
+            let CrowdCounters { idle, busy, refused, closed, answers, too_many } = &*door.seen;
             let [idle, busy, refused, closed, answers, too_many] =
                 [idle, busy, refused, closed, answers, too_many].map(|c| c.load(Ordering::Relaxed));
             println!("{idle} {busy} {refused} {closed} {answers} {too_many}");
@@ -89,7 +89,7 @@ pub(crate) fn play(given: &[String]) {
     });
 }
 
-impl Door {
+impl CrowdClient {
     async fn open(&self, from: Ipv4Addr) -> Option<TlsStream<TcpStream>> {
         let opened = async {
             let socket = TcpSocket::new_v4()?;
@@ -101,7 +101,7 @@ impl Door {
         let opened = opened.await;
         if opened.is_err() {
             self.seen.refused.fetch_add(1, Ordering::Relaxed);
-            tokio::time::sleep(AGAIN).await;
+            tokio::time::sleep(RECONNECT_DELAY).await;
         }
         opened.ok()
     }

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use biplane_harness::wait::until;
 
-use super::cluster::{ALWAYS_MOVES, Cluster, LIMIT, Size};
+use super::cluster::{ALWAYS_MOVES, Cluster, Size, WAIT_LIMIT};
 use super::figure;
 use super::published::Watch;
 use super::scale::decided;
@@ -27,7 +27,7 @@ pub(crate) fn run(rounds: usize) {
     figure::spans("fdatasync of 4 KiB on this disk", &fdatasyncs(cluster.disk()), None);
     let mut spans = Vec::new();
     for round in 0..rounds {
-        until(LIMIT, || cluster.all_up(0));
+        until(WAIT_LIMIT, || cluster.all_up(0));
         spans.push(one(&mut cluster, round % 2, 0));
         cluster.start_plane(round % 2);
     }
@@ -40,15 +40,15 @@ pub(crate) fn one(cluster: &mut Cluster, active: usize, node: usize) -> Duration
     let pause = Duration::from_micros(200);
     let watches = [0, 1, 2].map(|node| Watch::start(cluster.dns(node), pause));
     let first = |watch: &Watch| watch.newest().ok_or_else(|| "no answer yet".to_owned());
-    let before = watches.each_ref().map(|watch| until(LIMIT, || first(watch)).1);
+    let before = watches.each_ref().map(|watch| until(WAIT_LIMIT, || first(watch)).1);
     cluster.kill_plane(active);
     let shown = [0, 1, 2].map(|node| {
-        until(LIMIT, || {
+        until(WAIT_LIMIT, || {
             let (at, serial) = first(&watches[node])?;
             if serial == before[node] { Err("no switch".to_owned()) } else { Ok(at) }
         })
     });
-    let record = until(LIMIT, || {
+    let record = until(WAIT_LIMIT, || {
         let record = cluster.get(node, "/v1/switchovers/last")?;
         if record["state"] == "done" { Ok(record) } else { Err(record["state"].to_string()) }
     });

@@ -16,12 +16,12 @@ use biplane::kernel::controller::ConfigRequest;
 use biplane::kernel::domain::{GroupName, MemberId};
 use biplane_harness::cluster::NODES;
 use biplane_harness::wait::{block_on, until};
-use life::{Life, RACKS};
+use life::{RACKS, Workload};
 use node::{AUDIT_MIB, JOURNAL_MIB, Node, Sizes};
 use tempfile::TempDir;
 use trio::Trio;
 
-use super::cluster::{ALWAYS_MOVES, Cluster, LIMIT, Size, ZONE};
+use super::cluster::{ALWAYS_MOVES, Cluster, Size, WAIT_LIMIT, ZONE};
 use super::figure;
 
 const GROUPS: usize = 24;
@@ -62,7 +62,7 @@ pub(crate) fn run(hours: usize) {
     let mut cluster = Cluster::laid_out(SIZE);
     let scratch = scratch();
     let mut trio = trio(&cluster, &scratch, hours);
-    let mut life = Life::new(configs(&cluster), GROUPS, cluster.first_endpoint(), trio.now);
+    let mut life = Workload::new(configs(&cluster), GROUPS, cluster.first_endpoint(), trio.now);
     let samples = live(&mut trio, &mut life, hours, changes);
     // Let the work in progress finish.
     life.live(&mut trio, Duration::from_secs(30), changes.saturating_sub(life.done.changes()));
@@ -132,7 +132,7 @@ fn configs(cluster: &Cluster) -> Vec<Arc<ConfigRequest>> {
     (0..50).map(config).collect()
 }
 
-fn live(trio: &mut Trio, life: &mut Life, hours: u64, changes: u64) -> Vec<Sample> {
+fn live(trio: &mut Trio, life: &mut Workload, hours: u64, changes: u64) -> Vec<Sample> {
     let span = Duration::from_secs(hours * 3600) / u32::try_from(SAMPLES).expect("small");
     println!(
         "    hour  memory KiB  store KiB  snapshot KiB  entries  audit KiB  journal KiB  changes"
@@ -167,7 +167,7 @@ fn middle(values: &[u64]) -> u64 {
     sorted[sorted.len() / 2]
 }
 
-fn tell(trio: &Trio, life: &Life) {
+fn tell(trio: &Trio, life: &Workload) {
     let kernel = trio.nodes[0].controller().expect("it lives");
     let ledger = kernel.ledger();
     // Count only the permanent groups. A re-added group gets a fresh epoch far above its number of
@@ -268,7 +268,7 @@ fn restarts(cluster: &mut Cluster, scratch: &TempDir) {
         cluster.kill_node(node);
         let began = Instant::now();
         cluster.start_node(node);
-        until(LIMIT, || block_on(ask_serial(cluster.dns(node), ZONE, Duration::from_secs(1))));
+        until(WAIT_LIMIT, || block_on(ask_serial(cluster.dns(node), ZONE, Duration::from_secs(1))));
         answers.push(began.elapsed());
         ready(cluster, node);
         readies.push(began.elapsed());
@@ -278,7 +278,7 @@ fn restarts(cluster: &mut Cluster, scratch: &TempDir) {
 }
 
 fn ready(cluster: &Cluster, node: usize) {
-    until(LIMIT, || cluster.text(node, "/readyz"));
+    until(WAIT_LIMIT, || cluster.text(node, "/readyz"));
 }
 
 fn copy(from: &Path, to: &Path) {

@@ -9,11 +9,11 @@ use biplane::edge::api::client::{ApiClient, ClientTimes};
 use biplane::edge::api::{LeasesBody, RegisterBody, RenewBody};
 use biplane::edge::identity::api_client_tls;
 use biplane::kernel::domain::{Epoch, GroupName, HolderName, HostName, PlaneName};
-use biplane::kernel::lease::{Answer, Holder, Renewal, Run};
+use biplane::kernel::lease::{Holder, Renewal, RenewalReply, Run};
 use biplane_harness::cluster::{NODES, PLANES};
 use biplane_harness::wait::{block_on, until};
 
-use super::cluster::{Cluster, LIMIT, Size};
+use super::cluster::{Cluster, Size, WAIT_LIMIT};
 use super::figure;
 
 const GROUPS: usize = 1_000;
@@ -31,8 +31,8 @@ const QUIET: Duration = Duration::from_secs(3);
 
 pub(crate) fn run(rounds: usize) {
     let cluster = Cluster::steady(SIZE);
-    let leader = until(LIMIT, || leader(&cluster));
-    let asks = Asks::of(&cluster, leader);
+    let leader = until(WAIT_LIMIT, || leader(&cluster));
+    let asks = LeaseClients::of(&cluster, leader);
     asks.register();
     let began = Instant::now();
     let before = spent(&cluster, leader);
@@ -74,14 +74,14 @@ fn spent(cluster: &Cluster, node: usize) -> f64 {
 }
 
 /// The lease holders, and their API client.
-struct Asks {
+struct LeaseClients {
     client: ApiClient,
     holders: Vec<Holder>,
     groups: BTreeSet<GroupName>,
     plane: PlaneName,
 }
 
-impl Asks {
+impl LeaseClients {
     fn of(cluster: &Cluster, leader: usize) -> Self {
         let file = cluster.path().join("gateway.token");
         let token = std::fs::read_to_string(file).expect("init makes a token for gateways");
@@ -135,13 +135,13 @@ impl Asks {
             };
             let body = RenewBody { renewals: self.groups.iter().map(renewal).collect() };
             let path = format!("/v1/holders/{}/renew", holder.name);
-            let answers: Vec<Answer> = self
+            let answers: Vec<RenewalReply> = self
                 .client
                 .put_json_for(&path, &body, Duration::MAX)
                 .await
                 .expect("it is answered");
             assert_eq!(answers.len(), GROUPS);
-            let refused = answers.iter().find(|answer| matches!(answer, Answer::Refused(..)));
+            let refused = answers.iter().find(|answer| matches!(answer, RenewalReply::Refused(..)));
             assert_eq!(refused, None);
         };
         let [a, b, c, d] = &self.holders[..] else { unreachable!("there are four") };

@@ -22,7 +22,7 @@ use biplane_harness::wait::until;
 use rustix::process::Pid;
 use rustix::thread::{CpuSet, sched_setaffinity};
 
-use super::cluster::{ALWAYS_MOVES, Cluster, LIMIT, Process, Size, ZONE};
+use super::cluster::{ALWAYS_MOVES, Cluster, Process, Size, WAIT_LIMIT, ZONE};
 use super::crowd::PLAY_CROWD;
 use super::decision;
 use super::figure;
@@ -47,9 +47,9 @@ const TOLERANCE: f64 = 10.0;
 const STOOD_STILL: Duration = Duration::from_millis(150);
 /// Number of failed windows that are blamed on the load. An effect of load is repeatable, but a
 /// single failure may have another cause on the machine.
-const SURE: usize = 3;
+const FAILURES_TO_BLAME_LOAD: usize = 3;
 /// Maximum number of attempts at a window before the machine is considered too noisy.
-const LOOKS: usize = 10;
+const MAX_WINDOW_ATTEMPTS: usize = 10;
 /// Minimum number of rounds for measuring decisions and for loading a follower too. Elections,
 /// missed probes and changed verdicts are checked with fewer as well.
 const ROUNDS_TO_JUDGE: usize = 5;
@@ -86,18 +86,18 @@ fn one(cluster: &mut Cluster, (load, of_leader): (Load, bool), rounds: usize, ac
     let mut decisions = |cluster: &mut Cluster| {
         let mut spans = Vec::new();
         for _ in 0..if rounds < ROUNDS_TO_JUDGE { 0 } else { rounds } {
-            until(LIMIT, || cluster.all_up(other));
+            until(WAIT_LIMIT, || cluster.all_up(other));
             spans.push(decision::one(cluster, *active, other));
             cluster.start_plane(*active);
             place(cluster, loaded);
             *active = 1 - *active;
         }
-        until(LIMIT, || cluster.all_up(other));
+        until(WAIT_LIMIT, || cluster.all_up(other));
         spans
     };
     let mut calm = decisions(cluster);
     let usual = watch_undisturbed(cluster, loaded, other);
-    let bearing = bear(cluster, load, loaded);
+    let bearing = start_load(cluster, load, loaded);
     std::thread::sleep(if load == Load::Api { CROWD_COMES } else { WARM_UP });
     let before = asked(cluster, loaded, load);
     let began = Instant::now();
@@ -125,7 +125,7 @@ fn median(spans: &[Duration]) -> Duration {
 }
 
 fn leader(cluster: &Cluster) -> usize {
-    let name = until(LIMIT, || {
+    let name = until(WAIT_LIMIT, || {
         let status = cluster.get(0, "/v1/status")?;
         status["leader"].as_str().map(str::to_owned).ok_or_else(|| "no leader".to_owned())
     });
@@ -164,13 +164,13 @@ fn threads(process: u32) -> Vec<i32> {
 }
 
 /// The load generators, which are killed on drop.
-struct Bearing {
+struct LoadGenerators {
     _processes: Vec<Process>,
     output: PathBuf,
     load: Load,
 }
 
-impl Bearing {
+impl LoadGenerators {
     /// Describes what the load generators observed.
     fn saw(&self) -> String {
         if self.load == Load::Dns {
@@ -188,7 +188,7 @@ impl Bearing {
     }
 }
 
-fn bear(cluster: &Cluster, load: Load, node: usize) -> Bearing {
+fn start_load(cluster: &Cluster, load: Load, node: usize) -> LoadGenerators {
     let output = cluster.disk().join(format!("{load:?}-{node}.log"));
     let processes = match load {
         Load::Dns => {
@@ -209,7 +209,7 @@ fn bear(cluster: &Cluster, load: Load, node: usize) -> Bearing {
             vec![start("5", &all, &output)]
         }
     };
-    Bearing { _processes: processes, output, load }
+    LoadGenerators { _processes: processes, output, load }
 }
 
 /// Starts a program with a lower priority.
@@ -290,19 +290,19 @@ fn write_to(disk: &Path, over: &AtomicBool) -> Duration {
 /// machine that did not stall, or after `MAX_WINDOW_ATTEMPTS` attempts.
 fn undisturbed<T>(disk: &Path, under_load: bool, mut work: impl FnMut() -> Result<T, String>) -> T {
     let mut failed = 0;
-    for _ in 0..LOOKS {
+    for _ in 0..MAX_WINDOW_ATTEMPTS {
         let (done, waited) = longest_wait(disk, &mut work);
         failed += usize::from(under_load && done.is_err() && waited < STOOD_STILL);
         match done {
             Ok(done) => return done,
-            Err(what) if failed >= SURE => panic!("{what}"),
+            Err(what) if failed >= FAILURES_TO_BLAME_LOAD => panic!("{what}"),
             Err(what) => println!(
                 "    watched again, the machine stood still for up to {} ms: {what}",
                 waited.as_millis()
             ),
         }
     }
-    panic!("there was trouble {LOOKS} times: nothing can be said here");
+    panic!("there was trouble {MAX_WINDOW_ATTEMPTS} times: nothing can be said here");
 }
 
 fn watch_undisturbed(cluster: &Cluster, loaded: usize, other: usize) -> Window {
@@ -317,7 +317,7 @@ fn judged(usual: &Window, cluster: &Cluster, loaded: usize, other: usize) -> Vec
 
 /// Observes one window. Fails if a verdict or a term changes.
 fn watch(cluster: &Cluster, loaded: usize, other: usize) -> Result<Window, String> {
-    until(LIMIT, || verdicts_up(cluster, other));
+    until(WAIT_LIMIT, || verdicts_up(cluster, other));
     let before: Vec<_> = (0..NODES.len()).map(|node| probes(&cluster.metrics(node))).collect();
     let terms_before = terms(cluster);
     let (began, busy) = (Instant::now(), processor(cluster.pid(loaded)));

@@ -13,12 +13,12 @@ use biplane_harness::wait::block_on;
 use super::cluster::ZONE;
 
 /// The serials of one node's zone, each with the time at which it was first seen.
-type Seen = Vec<(SystemTime, u32)>;
+type SerialHistory = Vec<(SystemTime, u32)>;
 
 /// Polls one node until dropped.
 #[derive(Debug)]
 pub(crate) struct Watch {
-    seen: Arc<Mutex<Seen>>,
+    seen: Arc<Mutex<SerialHistory>>,
     stop: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
 }
@@ -26,7 +26,8 @@ pub(crate) struct Watch {
 impl Watch {
     /// Starts polling `server`, waiting for `pause` between queries.
     pub(crate) fn start(server: SocketAddr, pause: Duration) -> Self {
-        let (seen, stop) = (Arc::new(Mutex::new(Seen::new())), Arc::new(AtomicBool::new(false)));
+        let (seen, stop) =
+            (Arc::new(Mutex::new(SerialHistory::new())), Arc::new(AtomicBool::new(false)));
         let (its_seen, its_stop) = (Arc::clone(&seen), Arc::clone(&stop));
         let thread = std::thread::spawn(move || {
             while !its_stop.load(Ordering::Relaxed) {

@@ -13,7 +13,7 @@ use biplane_harness::cluster::NODES;
 use biplane_harness::wait::{block_on, until};
 use serde_json::Value;
 
-use super::cluster::{ALWAYS_MOVES, Cluster, LIMIT, Size};
+use super::cluster::{ALWAYS_MOVES, Cluster, Size, WAIT_LIMIT};
 use super::figure;
 use super::published::Watch;
 
@@ -74,7 +74,7 @@ fn one(cluster: &mut Cluster, groups: usize) -> Duration {
     for node in 0..NODES.len() {
         all_moved(cluster, node, groups);
     }
-    let published = until(LIMIT, || one_zone(&watches));
+    let published = until(WAIT_LIMIT, || one_zone(&watches));
     let verdicts = verdicts(cluster, killed, groups);
     let (first, latest) = (verdicts[0], verdicts[verdicts.len() - 1]);
     let after =
@@ -92,7 +92,7 @@ fn one(cluster: &mut Cluster, groups: usize) -> Duration {
 fn all_moved(cluster: &Cluster, node: usize, groups: usize) {
     let west = [IpAddr::from(Cluster::address(1))];
     for group in 0..groups {
-        until(LIMIT, || {
+        until(WAIT_LIMIT, || {
             let (server, name) = (cluster.dns(node), Cluster::name(group));
             let said = block_on(ask_addresses(server, &name, Duration::from_secs(1)))?;
             if said == west {
@@ -120,7 +120,7 @@ fn one_zone(watches: &[Watch]) -> Result<SystemTime, String> {
 /// A machine that stalls for longer than a probe's timeout looks like an outage. Groups that moved
 /// for that reason are reported.
 fn verdicts(cluster: &Cluster, since: SystemTime, groups: usize) -> Vec<SystemTime> {
-    let records = until(LIMIT, || cluster.get(0, "/v1/switchovers"));
+    let records = until(WAIT_LIMIT, || cluster.get(0, "/v1/switchovers"));
     let records = records.as_array().expect("a list");
     let mut times: Vec<SystemTime> = records.iter().map(decided).collect();
     times.retain(|time| *time >= since);

@@ -11,7 +11,7 @@ use super::linear::{Model, Timed, check};
 
 /// An accepted switchover, according to its final record.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Fate {
+pub(crate) struct SwitchoverOutcome {
     /// The epoch that it was based on.
     pub(crate) base: u64,
     /// The target plane.
@@ -22,11 +22,11 @@ pub(crate) struct Fate {
 
 /// The history of a group, according to the cluster's records.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Truth {
+pub(crate) struct GroupRecords {
     /// The plane of each epoch.
     pub(crate) planes: BTreeMap<u64, String>,
     /// All switchovers of the group, including automatic ones.
-    pub(crate) switchovers: BTreeMap<String, Fate>,
+    pub(crate) switchovers: BTreeMap<String, SwitchoverOutcome>,
 }
 
 /// A request about a group, together with its response.
@@ -56,7 +56,7 @@ pub(crate) struct Group {
 }
 
 struct GroupModel<'a> {
-    truth: &'a Truth,
+    truth: &'a GroupRecords,
     /// The switchovers that clients requested. These cannot change a route before their request.
     asked: BTreeSet<&'a str>,
 }
@@ -108,7 +108,7 @@ impl Model for GroupModel<'_> {
 /// Checks that a group's history is linearizable, and that the records hold every acknowledged
 /// switchover.
 pub(crate) fn check_group(
-    truth: &Truth,
+    truth: &GroupRecords,
     first: &Group,
     history: &[Timed<GroupOp>],
 ) -> Result<(), String> {

@@ -2,12 +2,12 @@
 
 /// The interval of a fault, in milliseconds of the run. `to` is `None` while the fault lasts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Spell {
+pub(crate) struct FaultInterval {
     from: u64,
     to: Option<u64>,
 }
 
-impl Spell {
+impl FaultInterval {
     fn meets(self, from: u64, to: u64) -> bool {
         self.from <= to && self.to.is_none_or(|end| end >= from)
     }
@@ -21,15 +21,15 @@ const REPORTED_FOR: u64 = 1_500;
 
 /// The injected faults of planes, and of the paths from nodes to planes.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Harm {
-    planes: [Vec<Spell>; 2],
-    ways: [[Vec<Spell>; 2]; 3],
+pub(crate) struct InjectedFaults {
+    planes: [Vec<FaultInterval>; 2],
+    ways: [[Vec<FaultInterval>; 2]; 3],
 }
 
-impl Harm {
+impl InjectedFaults {
     /// Records that a plane fails.
     pub(crate) fn plane_out(&mut self, plane: usize, at: u64) {
-        self.planes[plane].push(Spell { from: at, to: None });
+        self.planes[plane].push(FaultInterval { from: at, to: None });
     }
 
     /// Records that a plane recovers.
@@ -39,7 +39,7 @@ impl Harm {
 
     /// Records that a node's path to a plane is cut. Cuts may overlap, and each has its own end.
     pub(crate) fn way_cut(&mut self, node: usize, plane: usize, at: u64) {
-        self.ways[node][plane].push(Spell { from: at, to: None });
+        self.ways[node][plane].push(FaultInterval { from: at, to: None });
     }
 
     /// Records the end of one such cut.
@@ -48,13 +48,13 @@ impl Harm {
     }
 
     /// Returns whether a fault justifies a failover from this plane that a watcher saw at `seen`.
-    pub(crate) fn excuses(&self, plane: usize, seen: u64) -> bool {
+    pub(crate) fn justifies_failover(&self, plane: usize, seen: u64) -> bool {
         let from = seen.saturating_sub(DECIDED_WITHIN);
         if self.planes[plane].iter().any(|spell| spell.meets(from, seen)) {
             return true;
         }
         (from..=seen).step_by(50).any(|moment| {
-            let cut_off = |ways: &&[Vec<Spell>; 2]| {
+            let cut_off = |ways: &&[Vec<FaultInterval>; 2]| {
                 let past = moment.saturating_sub(REPORTED_FOR);
                 ways[plane].iter().any(|spell| spell.meets(past, moment))
             };
@@ -63,7 +63,7 @@ impl Harm {
     }
 }
 
-fn close(spells: &mut [Spell], at: u64) {
+fn close(spells: &mut [FaultInterval], at: u64) {
     if let Some(open) = spells.iter_mut().find(|spell| spell.to.is_none()) {
         open.to = Some(at);
     }

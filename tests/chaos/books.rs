@@ -115,7 +115,7 @@ pub(crate) fn audit(operations: &[Operation], records: &Records) -> Vec<String> 
 
 /// Returns a finding if an operation was acknowledged but is not in the records, or was refused but
 /// is in them.
-fn kept(operation: &Operation, records: &Records) -> Option<String> {
+fn check_acknowledgement(operation: &Operation, records: &Records) -> Option<String> {
     let (reason, found) = match &operation.ask {
         Ask::Switch { reason, .. } => (reason, records.switchover(reason).is_some()),
         Ask::Freeze { reason, .. } | Ask::Drain { reason, .. } => {

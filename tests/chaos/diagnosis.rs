@@ -12,7 +12,7 @@ use super::files::GROUPS;
 use super::world::World;
 
 /// Maximum number of bytes recorded from the start of each command's output.
-const KEPT: usize = 20_000;
+const MAX_OUTPUT_BYTES: usize = 20_000;
 
 /// Writes the state of the network, the processes and the groups to `diagnosis` in the run's
 /// directory.
@@ -48,7 +48,7 @@ pub(crate) fn take(world: &World, apis: &[Api]) -> Result<(), String> {
     write(&world.files.dir.join("diagnosis"), &text)
 }
 
-fn words(command: &mut Command) -> String {
+fn command_output(command: &mut Command) -> String {
     match command.output() {
         Ok(ended) => {
             let all = [ended.stdout, ended.stderr].concat();

@@ -5,7 +5,7 @@ use std::time::Instant;
 
 /// An API request by a client.
 #[derive(Clone, Debug)]
-pub(crate) enum Ask {
+pub(crate) enum AdminRequest {
     /// `GET /v1/groups/{name}`.
     Group { group: usize },
     /// `GET /v1/planes`.
@@ -20,7 +20,7 @@ pub(crate) enum Ask {
 
 /// The outcome of a request, as the client saw it.
 #[derive(Clone, Debug)]
-pub(crate) enum Told {
+pub(crate) enum AdminResponse {
     /// A group's epoch and active plane, and the reason if it is frozen.
     Group { epoch: u64, plane: String, frozen: Option<String> },
     /// For each plane, the reason if it is drained.

@@ -37,7 +37,7 @@ pub(crate) struct Timed<O> {
 
 /// Maximum number of search states to visit. A history that needs more constrains the order too
 /// little to be decided.
-const MOST: usize = 2_000_000;
+const MAX_SEARCH_STATES: usize = 2_000_000;
 
 /// A bit set of the operations that are already linearized.
 type Done = Vec<u64>;
@@ -79,8 +79,8 @@ pub(crate) fn check<M: Model>(
         if !seen.insert((done.clone(), state.clone())) {
             continue;
         }
-        if seen.len() > MOST {
-            return Err(format!("undecided: no order was found among {MOST} places"));
+        if seen.len() > MAX_SEARCH_STATES {
+            return Err(format!("undecided: no order was found among {MAX_SEARCH_STATES} places"));
         }
         let next = may_be_next(&order, &done);
         let count = (0..order.len()).filter(|at| has(&done, *at)).count();

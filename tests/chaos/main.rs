@@ -54,7 +54,7 @@ const CAMPAIGN: &str = "campaign";
 
 /// The command-line options of a campaign.
 #[derive(Clone, Debug)]
-pub(crate) struct Wish {
+pub(crate) struct CampaignOptions {
     pub(crate) rounds: u64,
     pub(crate) seconds: u64,
     pub(crate) seed: u64,
@@ -63,7 +63,7 @@ pub(crate) struct Wish {
     pub(crate) keep: bool,
 }
 
-fn wish(words: &[String]) -> Option<Wish> {
+fn parse_options(words: &[String]) -> Option<Wish> {
     let biplane = PathBuf::from(env!("CARGO_BIN_EXE_biplane"));
     let mut wish = Wish { rounds: 300, seconds: 60, seed: 1, biplane, keep: false };
     let mut numbers = Vec::new();

@@ -11,13 +11,13 @@ use biplane_harness::network::Host;
 use serde_json::Value;
 
 /// Timeout for reading a request.
-const PATIENCE: Duration = Duration::from_secs(3);
+const READ_TIMEOUT: Duration = Duration::from_secs(3);
 /// The rejected message is one of the first `REJECT_AMONG_FIRST` distinct messages.
-const FIRST: u64 = 4;
+const REJECT_AMONG_FIRST: u64 = 4;
 
 /// The ids of the messages that the webhook accepted or rejected.
 #[derive(Debug, Default)]
-struct Heard {
+struct ReceivedIds {
     taken: BTreeSet<String>,
     refused: Option<String>,
 }
@@ -35,7 +35,7 @@ impl Receiver {
     /// reject.
     pub(crate) fn start(seed: u64) -> Result<Self, String> {
         let listener = TcpListener::bind(address()).map_err(|error| format!("webhook: {error}"))?;
-        let heard = Arc::new(Mutex::new(Heard::default()));
+        let heard = Arc::new(Mutex::new(ReceivedIds::default()));
         let all = Arc::clone(&heard);
         std::thread::spawn(move || {
             for stream in listener.incoming().flatten() {

@@ -37,13 +37,13 @@ const BOUND: Duration = Duration::from_secs(2);
 /// Interval between queries.
 const EVERY: Duration = Duration::from_millis(100);
 /// Timeout for a query.
-const PATIENCE: Duration = Duration::from_secs(4);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(4);
 const LIMIT: Duration = Duration::from_secs(60);
 /// The address on which the resolver listens.
 const LISTENS: &str = "127.0.0.1:5300";
 
 /// One query: when it was sent, when it ended, and the plane in the answer or the error.
-type Asked = (Instant, Instant, Result<usize, String>);
+type QueryRecord = (Instant, Instant, Result<usize, String>);
 
 /// Runs the campaign in a child process with its own mount namespace. Returns `true` if there were
 /// no findings.

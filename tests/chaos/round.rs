@@ -118,7 +118,7 @@ pub(crate) fn start_all(world: &mut World) -> Result<(), String> {
 }
 
 /// Checks that all observers see every service up, and that the gateway serves every group.
-pub(crate) fn well(api: &Api) -> Result<(), String> {
+pub(crate) fn check_healthy(api: &Api) -> Result<(), String> {
     let status = api.get("/v1/status").map_err(|error| error.to_string())?;
     let mut services = 0;
     for group in status["groups"].as_array().into_iter().flatten() {
@@ -151,7 +151,7 @@ fn new_token(api: &Api, name: &str) -> Result<String, String> {
 
 /// Waits until the cluster stores events, which it does only once all members support them. The
 /// final checks rely on the events.
-fn events_are_kept(api: &Api) -> Result<(), String> {
+fn wait_until_events_are_stored(api: &Api) -> Result<(), String> {
     until(START, || {
         for on in [true, false] {
             api.ask(&Ask::Freeze { group: 0, on, reason: "the beginning".to_owned() });

@@ -133,7 +133,7 @@ impl Trouble {
     }
 
     /// Returns whether two faults must not overlap because they manipulate the same resource.
-    pub(crate) fn bars(&self, other: &Self) -> bool {
+    pub(crate) fn conflicts_with(&self, other: &Self) -> bool {
         let all = |kind| matches!(kind, Kind::RestartAll | Kind::KillLeader);
         let node = |kind| {
             all(kind)
@@ -238,7 +238,8 @@ fn place(
             way: *rng.pick(&[Way::In, Way::Out, Way::Both]),
             amount: amount(rng, kind),
         };
-        let apart = |other: &Trouble| trouble.at > other.end() + 1_500 || !trouble.bars(other);
+        let apart =
+            |other: &Trouble| trouble.at > other.end() + 1_500 || !trouble.conflicts_with(other);
         if before.iter().all(apart) {
             return Some(trouble);
         }

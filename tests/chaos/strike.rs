@@ -29,7 +29,7 @@ const TOOK_OVER: &str = "has taken over from the previous process";
 const PAST_ALL_MS: i64 = 4_000 * 86_400_000;
 
 /// State that is saved when a fault starts, and needed to end it or to check its effect.
-enum Held {
+enum FaultState {
     Nothing,
     /// The fault is known to have taken effect.
     Struck,
@@ -46,7 +46,7 @@ enum Held {
 }
 
 /// The active faults of a run, and the results of those that have ended.
-pub(crate) struct Strikes {
+pub(crate) struct FaultInjector {
     pub(crate) world: World,
     pub(crate) findings: Vec<String>,
     /// The names and secrets of the tokens whose revocation was acknowledged.
@@ -126,7 +126,7 @@ impl Strikes {
             Kind::ReplaceGateway => {
                 let log = log_length(&self.world, "gateway");
                 self.world.replace_gateway()?;
-                return Ok(Held::Log(log));
+                return Ok(FaultState::Log(log));
             }
             Kind::KillPlane => {
                 self.world.harm.plane_out(plane, now);
@@ -142,26 +142,26 @@ impl Strikes {
                 let stop = Arc::new(AtomicBool::new(false));
                 let (tls, token, its) = (self.tls.clone(), self.token.clone(), Arc::clone(&stop));
                 let bulk = std::thread::spawn(move || bulk::run(number, &tls, &token, &its));
-                return Ok(Held::Bulk(log, stop, bulk));
+                return Ok(FaultState::Bulk(log, stop, bulk));
             }
             Kind::SlowDisk => {
                 let before = self.world.preloads[node].slowed();
                 self.world.preloads[node].slow(amount.unsigned_abs())?;
-                return Ok(Held::Slowed(before));
+                return Ok(FaultState::Slowed(before));
             }
             Kind::SwapUpstreams => Network::swap_planes(true)?,
             Kind::StepClock => self.world.preloads[node].wall(amount)?,
             Kind::DriftClock => {
                 let before = self.world.preloads[node].ahead();
                 self.world.preloads[node].drift(amount)?;
-                return Ok(Held::Ahead(before));
+                return Ok(FaultState::Ahead(before));
             }
             Kind::EndedCertificate => {
                 let log = self.log_length(node);
                 self.world.kill_node(node);
                 self.world.files.end_certificate(node)?;
                 self.world.start_node(node)?;
-                return Ok(Held::Log(log));
+                return Ok(FaultState::Log(log));
             }
             Kind::PastCertificates => {
                 let log = self.log_length(node);
@@ -170,25 +170,25 @@ impl Strikes {
                 // connections.
                 self.world.kill_node(node);
                 self.world.start_node(node)?;
-                return Ok(Held::Log(log));
+                return Ok(FaultState::Log(log));
             }
             Kind::RevokeToken => {
                 let (tls, token) = (self.tls.clone(), self.token.clone());
                 let revoking =
                     std::thread::spawn(move || revoke::run(&format!("t{number}"), &tls, &token));
-                return Ok(Held::Token(revoking));
+                return Ok(FaultState::Token(revoking));
             }
             _ => {
                 self.harm_ways(trouble, true);
                 self.world.network.cut(number, cuts(trouble))?;
-                return Ok(Held::Nothing);
+                return Ok(FaultState::Nothing);
             }
         }
-        Ok(Held::Struck)
+        Ok(FaultState::Struck)
     }
 
     /// Updates the wall clocks of active drift faults. Must be called periodically.
-    pub(crate) fn go_on(&self) -> Result<(), String> {
+    pub(crate) fn advance_drifting_clocks(&self) -> Result<(), String> {
         let now = i64::try_from(self.world.now()).unwrap_or(i64::MAX);
         for (trouble, _) in self.held.values().filter(|(t, _)| t.kind == Kind::DriftClock) {
             let since = now - i64::try_from(trouble.at).unwrap_or(0);
@@ -208,33 +208,33 @@ impl Strikes {
     fn lift(&mut self, number: usize) -> Result<(), String> {
         let Some((trouble, held)) = self.held.remove(&number) else { return Ok(()) };
         let Trouble { kind, node, plane, .. } = trouble;
-        let mut seen = matches!(held, Held::Struck);
+        let mut seen = matches!(held, FaultState::Struck);
         match kind {
             Kind::KillNode => self.world.start_node(node)?,
             Kind::StopNode => self.stop_node(node, false),
             Kind::RestartAll | Kind::KillLeader => self.start_missing()?,
             Kind::KillGateway => self.world.start_gateway()?,
             Kind::ReplaceGateway => {
-                let log = if let Held::Log(log) = held { log } else { 0 };
+                let log = if let FaultState::Log(log) = held { log } else { 0 };
                 seen = self.took_over(log);
             }
             Kind::SwapUpstreams => Network::swap_planes(false)?,
             Kind::KillPlane => self.world.start_plane(plane)?,
             Kind::StopPlane => self.world.stop_plane(plane, false),
             Kind::FullDisk => {
-                let Held::Bulk(log, stop, bulk) = held else { return Ok(()) };
+                let FaultState::Bulk(log, stop, bulk) = held else { return Ok(()) };
                 stop.store(true, Ordering::Relaxed);
                 seen = self.make_room(node, log)?;
                 self.configured.extend(bulk.join().map_err(|_| "the bulk's thread panicked")?);
             }
             Kind::SlowDisk => {
-                let before = if let Held::Slowed(before) = held { before } else { 0 };
+                let before = if let FaultState::Slowed(before) = held { before } else { 0 };
                 seen = self.world.preloads[node].slowed() > before;
                 self.world.preloads[node].slow(0)?;
             }
             Kind::StepClock | Kind::DriftClock => {
                 seen = self.clock_seen(&trouble);
-                if let Held::Ahead(before) = held {
+                if let FaultState::Ahead(before) = held {
                     // Also check the clock that the node itself read.
                     let ahead = self.world.preloads[node].ahead() - before;
                     seen &= ahead.signum() == trouble.amount.signum();
@@ -245,20 +245,20 @@ impl Strikes {
                 }
             }
             Kind::PastCertificates => {
-                let log = if let Held::Log(log) = held { log } else { 0 };
+                let log = if let FaultState::Log(log) = held { log } else { 0 };
                 seen = self.said_since(node, log).contains("certificate expired");
                 // The node must recover without a restart.
                 self.world.preloads[node].wall(0)?;
             }
             Kind::EndedCertificate => {
-                let log = if let Held::Log(log) = held { log } else { 0 };
+                let log = if let FaultState::Log(log) = held { log } else { 0 };
                 seen = self.said_since(node, log).to_lowercase().contains("certificate");
                 self.world.kill_node(node);
                 self.world.files.mend_certificate(node)?;
                 self.world.start_node(node)?;
             }
             Kind::RevokeToken => {
-                if let Held::Token(revoking) = held {
+                if let FaultState::Token(revoking) = held {
                     let revoked = revoking.join().map_err(|_| "the token's thread panicked")?;
                     self.findings.extend(revoked.faults);
                     seen = revoked.seen;
@@ -334,13 +334,13 @@ impl Strikes {
                 let end = self.history.now();
                 self.history.note(Operation { client: 9, node: leader, call, end, ask, told });
                 if accepted {
-                    return Held::Struck;
+                    return FaultState::Struck;
                 }
             }
             self.world.kill_node(leader);
-            return Held::Nothing;
+            return FaultState::Nothing;
         }
-        Held::Nothing
+        FaultState::Nothing
     }
 
     /// Returns whether another node reported the injected clock offset.

@@ -19,7 +19,7 @@ use super::witness::Answer;
 use super::world::{GATEWAY, Lives, dns, front_door};
 
 /// Timeout for a user's request.
-const PATIENCE: Duration = Duration::from_millis(800);
+const USER_TIMEOUT: Duration = Duration::from_millis(800);
 /// Pause between two requests of one user.
 const PAUSE: Duration = Duration::from_millis(60);
 
@@ -27,11 +27,11 @@ const PAUSE: Duration = Duration::from_millis(60);
 const GATEWAY_ADMIN: ([u8; 4], u16) = ([127, 0, 0, 1], 7460);
 
 /// A route that a DNS server or the gateway reported: source, group, epoch, plane.
-pub(crate) type Shown = (usize, usize, u64, String);
+pub(crate) type ReportedRoute = (usize, usize, u64, String);
 
 /// Everything that the users observed.
 #[derive(Debug, Default)]
-pub(crate) struct Seen {
+pub(crate) struct UserObservations {
     /// The numbers of successful and failed fetches.
     pub(crate) served: u64,
     pub(crate) failed: u64,
@@ -47,7 +47,7 @@ pub(crate) struct Seen {
     pub(crate) faults: Vec<String>,
 }
 
-pub(crate) type AllSeen = Arc<Mutex<Seen>>;
+pub(crate) type SharedObservations = Arc<Mutex<Seen>>;
 
 fn note(seen: &AllSeen, how: impl FnOnce(&mut Seen)) {
     how(&mut seen.lock().unwrap_or_else(PoisonError::into_inner));
@@ -169,7 +169,7 @@ impl<'a> NeverOlder<'a> {
 }
 
 /// Names the source of an epoch for a finding.
-pub(crate) fn teller(who: usize) -> String {
+pub(crate) fn source_name(who: usize) -> String {
     if who == GATEWAY { "the gateway".to_owned() } else { format!("DNS of {}", NODES[who]) }
 }
 

@@ -15,7 +15,7 @@ pub(crate) struct Claim {
 /// A response through the gateway, whose epoch did not change during the request. Times are
 /// milliseconds since the start of the run.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Answer {
+pub(crate) struct GatewayResponse {
     pub(crate) group: usize,
     pub(crate) epoch: u64,
     pub(crate) sent: u64,
@@ -28,11 +28,15 @@ pub(crate) struct Answer {
 ///
 /// A switchover is skipped if a fault started or ended (`changes`) while no user was observing its
 /// epoch, because the fault may have changed the path after verification.
-pub(crate) fn false_claims(claims: &[Claim], answers: &[Answer], changes: &[u64]) -> Vec<String> {
+pub(crate) fn false_claims(
+    claims: &[Claim],
+    answers: &[GatewayResponse],
+    changes: &[u64],
+) -> Vec<String> {
     let judge = |claim: &Claim| {
         let Claim { ref id, group, epoch, to } = *claim;
         let of_group = || answers.iter().filter(|it| it.group == group);
-        let during: Vec<&Answer> = of_group().filter(|it| it.epoch == epoch).collect();
+        let during: Vec<&GatewayResponse> = of_group().filter(|it| it.epoch == epoch).collect();
         let (first, last) = (during.first()?, during.last()?);
         let before = of_group().rfind(|it| it.epoch < epoch).map_or(0, |it| it.sent);
         let after = of_group().find(|it| it.epoch > epoch).map_or(u64::MAX, |it| it.received);

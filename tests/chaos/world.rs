@@ -48,7 +48,7 @@ pub(crate) struct World {
 }
 
 /// How often each node was killed, followed by the count for the gateway.
-pub(crate) type Lives = Arc<[AtomicU64; 4]>;
+pub(crate) type KillCounts = Arc<[AtomicU64; 4]>;
 /// The gateway's index in `Lives`.
 pub(crate) const GATEWAY: usize = 3;
 

@@ -16,7 +16,7 @@ fn path(world: &World, name: &str) -> String {
 }
 
 /// Retries a command until it succeeds, because the cluster may briefly have no leader.
-fn insist(world: &World, args: &[&str]) -> Result<String, String> {
+fn retry_command(world: &World, args: &[&str]) -> Result<String, String> {
     try_until(LIMIT, || world.biplane(args))
 }
 

@@ -91,7 +91,7 @@ fn one(part: &str, number: u64, dir: &Path) -> ExitCode {
 
 /// Runs a round in a child process with its own mount and PID namespaces, and returns its result.
 /// Keeps the round's files if it failed or had findings.
-pub(crate) fn in_own_world(part: &str, number: u64) -> Result<serde_json::Value, String> {
+pub(crate) fn run_isolated(part: &str, number: u64) -> Result<serde_json::Value, String> {
     let name = format!("biplane-fence-{}-{part}-{number}", std::process::id());
     let dir = std::env::temp_dir().join(name);
     let mut round = Isolation::PROCESSES.command(&[ROUND, part, &number.to_string()], &dir)?;

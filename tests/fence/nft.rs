@@ -17,7 +17,7 @@ use super::parts::now;
 /// The kinds of `nft` transaction of a packet-filter fence: create the table, arm a slot before a
 /// renewal, open the slot when the renewal is granted, and close the fence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Told {
+pub(crate) enum NftCommand {
     Make,
     Arm,
     Grant,
@@ -62,7 +62,7 @@ impl Stop {
 
 /// A completed command: one line of the wrapper's log.
 #[derive(Clone, Debug)]
-pub(crate) struct Done {
+pub(crate) struct NftLogEntry {
     pub(crate) told: Told,
     pub(crate) holder: String,
     /// The way (the index of a fenced route in its process) and the slot, if the command concerns
@@ -74,7 +74,7 @@ pub(crate) struct Done {
 
 /// A handle to the wrapper, which is controlled through files in this directory.
 #[derive(Clone, Debug)]
-pub(crate) struct Wrapped(pub(crate) PathBuf);
+pub(crate) struct NftWrapper(pub(crate) PathBuf);
 
 impl Wrapped {
     /// Writes the wrapper script, and returns the handle and the script's path.
@@ -115,7 +115,7 @@ impl Wrapped {
         let line = |line: &str| {
             let words: Vec<&str> = line.split(' ').collect();
             let [at, told, holder, way, slot] = words[..] else { return None };
-            let told = Told::ALL.into_iter().find(|known| known.word() == told)?;
+            let told = NftCommand::ALL.into_iter().find(|known| known.word() == told)?;
             let slot = way.parse().ok().zip(slot.parse().ok());
             Some(Done { told, holder: holder.to_owned(), slot, at: at.parse().ok()? })
         };
@@ -132,9 +132,9 @@ impl Wrapped {
         {
             let Some((_, slot)) = done.slot.filter(|(of, _)| *of == way) else { continue };
             match done.told {
-                Told::Arm => armed[slot] = Some(done.at),
-                Told::Grant => newest = newest.max(armed[slot]),
-                Told::Make | Told::Close => {}
+                NftCommand::Arm => armed[slot] = Some(done.at),
+                NftCommand::Grant => newest = newest.max(armed[slot]),
+                NftCommand::Make | NftCommand::Close => {}
             }
         }
         newest
@@ -167,7 +167,7 @@ pub(crate) fn play(dir: &Path, args: &[&str]) -> ExitCode {
     if args.contains(&"-f") {
         std::io::stdin().read_to_string(&mut text).expect("its caller gives a text");
     }
-    let (told, holder) = (Told::of(&text), holder(&text).unwrap_or_default());
+    let (told, holder) = (NftCommand::of(&text), holder(&text).unwrap_or_default());
     let slots = slots(&text);
     let stop = asked(dir, told, &holder, &slots);
     let caller = std::os::unix::process::parent_id();
@@ -191,14 +191,19 @@ pub(crate) fn play(dir: &Path, args: &[&str]) -> ExitCode {
 
 /// Returns the pause that was requested for this command, if any. A request applies once, except
 /// that `Hangs` applies until `let_go`.
-fn asked(dir: &Path, told: Option<Told>, holder: &str, slots: &[(usize, usize)]) -> Option<Stop> {
+fn requested_stop(
+    dir: &Path,
+    told: Option<Told>,
+    holder: &str,
+    slots: &[(usize, usize)],
+) -> Option<Stop> {
     let file = dir.join("stop-at");
     let asked = std::fs::read_to_string(&file).ok()?;
     let words: Vec<&str> = asked.split(' ').collect();
     let [at, how, of, way] = words[..] else { return None };
     let is_it = told.is_some_and(|told| told.word() == at) && of == holder;
     let way = way.parse::<usize>().ok()?;
-    let is_way = told == Some(Told::Make) || slots.iter().any(|slot| slot.0 == way);
+    let is_way = told == Some(NftCommand::Make) || slots.iter().any(|slot| slot.0 == way);
     let stop = Stop::ALL.into_iter().find(|stop| format!("{stop:?}") == how)?;
     if !is_it || !is_way {
         return None;

@@ -38,7 +38,7 @@ pub(crate) fn now() -> u64 {
 
 /// A store's log of writes. With `refuses`, the store rejects writes with an older epoch than the
 /// newest that it has received.
-struct Ledger {
+struct WriteLog {
     file: std::fs::File,
     newest: u64,
     refuses: bool,

@@ -259,7 +259,7 @@ impl Trial {
         self.world.network.cut(1, (0..3).map(cut).collect())
     }
 
-    fn stands(&self, from: usize) -> Result<(), String> {
+    fn wait_until_paused(&self, from: usize) -> Result<(), String> {
         let pid = self.pid(from)?;
         try_until(LIMIT, || if is_stopped(pid) { Ok(()) } else { Err("it goes on".to_owned()) })
     }

@@ -18,7 +18,7 @@ use super::world::World;
 const TROUBLES: usize = 5;
 /// Maximum time over which a gateway's late writes may be spread. The chunk that it had read when
 /// its lease ended arrives at once, and nothing may follow it.
-const ONE_PIECE: Duration = Duration::from_millis(60);
+const MAX_LATE_SPAN: Duration = Duration::from_millis(60);
 /// The length of a round's leases (D).
 pub(crate) const LEASE: Duration = Duration::from_secs(2);
 /// The margin that the cluster waits beyond the end of a lease.
@@ -29,7 +29,7 @@ pub(crate) const TIMING: &str = "tick = \"10ms\"\nheartbeat = \"50ms\"\nelection
 
 /// The mechanism that keeps a plane from writing after its lease has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Way {
+pub(crate) enum Enforcement {
     /// The store refuses writes with older epochs.
     StoreRefuses,
     /// Agents with a packet-filter fence. The store accepts all writes.
@@ -78,10 +78,10 @@ impl Way {
 /// Runs round `number`. An error means that the test environment failed, or that the group did not
 /// become available.
 pub(crate) fn run(number: u64, dir: &Path) -> Result<Value, String> {
-    let way = Way::ALL[usize::try_from(number % 4).expect("less than four")];
+    let way = Enforcement::ALL[usize::try_from(number % 4).expect("less than four")];
     let shape = way.shape();
     let files = Files::make(dir, &shape)?;
-    let mode = if way == Way::StoreRefuses { "refuses" } else { "takes" };
+    let mode = if way == Enforcement::StoreRefuses { "refuses" } else { "takes" };
     let mut world = World::start(files, shape, mode)?;
     let mut findings = Vec::new();
     let says = world.status()?["groups"][0]["lease"]["enforcement"].clone();
@@ -103,11 +103,11 @@ pub(crate) fn run(number: u64, dir: &Path) -> Result<Value, String> {
         }
         let taken = world.taken();
         let found = match way {
-            Way::Gateway => residue(&taken[before..], from),
+            Enforcement::Gateway => residue(&taken[before..], from),
             _ => late(&taken),
         };
         let began = std::mem::replace(&mut before, taken.len());
-        if way == Way::Gateway {
+        if way == Enforcement::Gateway {
             let span = let_through(&taken[began..], from);
             if span > ONE_PIECE {
                 let why = format!(
@@ -123,7 +123,7 @@ pub(crate) fn run(number: u64, dir: &Path) -> Result<Value, String> {
         }
         held_back = world.held_back(Host::Plane(0)) + world.held_back(Host::Plane(1));
     }
-    if matches!(way, Way::StoreRefuses | Way::KernelGate) && sum.taken > 0 {
+    if matches!(way, Enforcement::StoreRefuses | Enforcement::KernelGate) && sum.taken > 0 {
         let why =
             format!("{} writes of an old plane were taken after the first of the new", sum.taken);
         findings.push(why);
@@ -142,7 +142,7 @@ fn drawn(way: Way, number: u64) -> Vec<Trouble> {
     let replaces = (number + number / 4).is_multiple_of(2);
     let third = if replaces { Trouble::ReplaceLeader } else { Trouble::Restore };
     let mut troubles = vec![Trouble::StopHolder, Trouble::StopLeader, third];
-    let mut left = Trouble::all(way != Way::Gateway);
+    let mut left = Trouble::all(way != Enforcement::Gateway);
     left.retain(|trouble| !troubles.contains(trouble));
     let mut state = number / 4 * 4 + 1;
     while troubles.len() < TROUBLES {

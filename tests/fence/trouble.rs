@@ -129,7 +129,7 @@ impl Trouble {
 const CUT: usize = 1;
 
 /// The state before a fault, which is needed to undo it.
-pub(crate) struct Struck {
+pub(crate) struct FaultTargets {
     /// The active plane.
     pub(crate) from: usize,
     pub(crate) leader: usize,
@@ -329,7 +329,7 @@ fn end(world: &mut World, trouble: Trouble, struck: &Struck) -> Result<(), Strin
 }
 
 /// Waits until the old plane's writer is gone and its agent reports `stopped`.
-pub(crate) fn is_quiet(world: &World, from: usize) -> Result<(), String> {
+pub(crate) fn wait_until_stopped(world: &World, from: usize) -> Result<(), String> {
     if !world.shape.agents {
         return Ok(());
     }

@@ -222,13 +222,13 @@ impl World {
     }
 
     /// Waits until the store accepts new writes of a plane, from any writer.
-    pub(crate) fn is_written_by(&self, plane: usize) -> Result<(), String> {
+    pub(crate) fn wait_for_writes(&self, plane: usize) -> Result<(), String> {
         self.comes(plane, |_| true)
     }
 
     /// Waits until the store accepts new writes of a plane under the holder that faults affect: the
     /// plane's agent, or the first gateway.
-    pub(crate) fn is_held(&self, plane: usize) -> Result<(), String> {
+    pub(crate) fn wait_for_holder_writes(&self, plane: usize) -> Result<(), String> {
         self.comes(plane, |write| self.is_of_holder(write))
     }
 
@@ -237,7 +237,11 @@ impl World {
         !self.shape.gateway || write.by == "edge-1"
     }
 
-    fn comes(&self, plane: usize, counts: impl Fn(&Write) -> bool) -> Result<(), String> {
+    fn wait_for_matching_writes(
+        &self,
+        plane: usize,
+        counts: impl Fn(&Write) -> bool,
+    ) -> Result<(), String> {
         let count = || {
             let of = |write: &&Write| write.taken && write.plane == PLANES[plane] && counts(write);
             self.taken().iter().filter(of).count()

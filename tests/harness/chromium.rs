@@ -10,7 +10,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 /// Timeout for a response from the browser, and for a page to load.
-const PATIENCE: Duration = Duration::from_secs(60);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Returns the path of an installed browser, if there is one.
 pub fn installed() -> Option<&'static str> {
@@ -113,7 +113,7 @@ impl Tab {
         bytes.push(0);
         self.commands.write_all(&bytes).map_err(|error| format!("{method}: {error}"))?;
         loop {
-            let answer = self.answers.recv_timeout(PATIENCE);
+            let answer = self.answers.recv_timeout(RESPONSE_TIMEOUT);
             let answer = answer.unwrap_or_else(|error| panic!("{method}: {error}"));
             if answer["id"] == self.last {
                 let refused = !answer["error"].is_null();
@@ -152,7 +152,7 @@ impl Tab {
         // Load a blank page first, so that the previous page cannot satisfy `ready`.
         self.call("Page.navigate", json!({ "url": "about:blank" }));
         self.call("Page.navigate", json!({ "url": format!("file://{}", path.display()) }));
-        crate::wait::until(PATIENCE, || {
+        crate::wait::until(RESPONSE_TIMEOUT, || {
             let there = self.value(&format!("document.readyState === 'complete' && {ready}"));
             if there == json!(true) { Ok(()) } else { Err(format!("not yet {ready}")) }
         });

@@ -42,7 +42,7 @@ fn story(args: &[&str]) -> Value {
     let mut command = Command::new(BIPLANE);
     command.args(["demo", "--once", "--json"]).args(args).arg("--keep").arg(keep.path());
     let mut demo = Running::start(&mut command);
-    demo.says("+", Duration::from_secs(2));
+    demo.wait_for_line("+", Duration::from_secs(2));
     let status = demo.ended(STORY + SOON);
     let said = demo.said.join("\n");
     assert!(status.success(), "{status}:\n{said}\n{}", logs(keep.path()));
@@ -51,7 +51,7 @@ fn story(args: &[&str]) -> Value {
     let summary: Value = serde_json::from_str(&demo.printed.join("\n"))
         .unwrap_or_else(|error| panic!("{error}:\n{said}"));
     let log = std::fs::read_to_string(keep.path().join("client.csv")).unwrap();
-    the_log_gives_the_figures(&log, &summary);
+    assert_summary_matches_log(&log, &summary);
     replays(keep.path());
     summary
 }
@@ -90,7 +90,7 @@ impl<'a> Row<'a> {
 }
 
 /// Recomputes the summary's figures from the client's log alone, and asserts that they match.
-fn the_log_gives_the_figures(log: &str, summary: &Value) {
+fn assert_summary_matches_log(log: &str, summary: &Value) {
     let rows: Vec<Row<'_>> = log.lines().skip(1).map(Row::of).collect();
     let requests = rows.iter().filter(|row| row.asked == "gateway").count() as u64;
     assert!(requests >= summary["requests"]["sent"].as_u64().unwrap(), "the log is not whole");
@@ -189,7 +189,7 @@ fn killed_demo_leaves_no_child_processes() {
     let keep = tempfile::tempdir().unwrap();
     let dir = keep.path().to_str().unwrap();
     let mut demo = Running::biplane(&["demo", "--stay", "--keep", dir]);
-    demo.says("ok  start", STORY);
+    demo.wait_for_line("ok  start", STORY);
     assert_eq!(children_of(demo.pid()).len(), 6, "three nodes, a gateway, two planes");
     demo.kill();
     until(SOON, || match children_of(demo.pid()) {
@@ -209,8 +209,8 @@ fn commands_printed_by_demo_work_verbatim() {
     let keep = tempfile::tempdir().unwrap();
     let dir = keep.path().to_str().unwrap();
     let mut demo = Running::biplane(&["demo", "--stay", "--profile", "fast", "--keep", dir]);
-    demo.says("Try it, in another terminal", STORY);
-    demo.says("Ctrl-C ends everything", SOON);
+    demo.wait_for_line("Try it, in another terminal", STORY);
+    demo.wait_for_line("Ctrl-C ends everything", SOON);
     let from = demo.said.iter().rposition(|line| line.contains("Try it")).unwrap();
     let lines: Vec<String> = demo.said[from + 1..]
         .iter()

@@ -23,7 +23,7 @@ const LATE_S: u64 = 5;
 
 /// The behaviour of a fake device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Manner {
+enum DeviceBehaviour {
     /// Carries out the command.
     Honest,
     /// Acknowledges the command without carrying it out, but reports its true state.
@@ -38,7 +38,7 @@ enum Manner {
 
 /// The outcome of a fencing script.
 #[derive(Debug)]
-struct Came {
+struct ScriptOutcome {
     /// Whether the script reported the host as fenced.
     well: bool,
     /// The script's output, or the reason for its failure.
@@ -46,11 +46,11 @@ struct Came {
 }
 
 /// A temporary directory for a script's input files and fake programs.
-struct Place {
+struct ScriptDir {
     dir: tempfile::TempDir,
 }
 
-impl Place {
+impl ScriptDir {
     fn new() -> Self {
         Self { dir: tempfile::tempdir().expect("a directory") }
     }
@@ -63,9 +63,9 @@ impl Place {
 
     /// Runs a script with the timeout for `manner`, and returns its outcome. For a late device,
     /// also asserts that a second run succeeds, because the host goes off in the meantime.
-    fn tried(&self, example: &str, arguments: &[&Path], manner: Manner) -> Came {
+    fn tried(&self, example: &str, arguments: &[&Path], manner: DeviceBehaviour) -> ScriptOutcome {
         let came = self.run(example, arguments, patience(manner));
-        if manner == Manner::Late {
+        if manner == DeviceBehaviour::Late {
             let again = self.run(example, arguments, LONG);
             assert!(again.well, "{example}: {again:?}, and before: {came:?}");
         }
@@ -73,7 +73,7 @@ impl Place {
     }
 
     /// Runs a script as a controller would, with this directory first in `PATH`.
-    fn run(&self, example: &str, arguments: &[&Path], timeout: Duration) -> Came {
+    fn run(&self, example: &str, arguments: &[&Path], timeout: Duration) -> ScriptOutcome {
         let path = format!("PATH={}:/usr/bin:/bin", self.dir.path().display());
         let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("config").join(example);
         let mut program = vec!["/usr/bin/env".to_owned(), path, example.display().to_string()];
@@ -91,25 +91,29 @@ impl Place {
         let runtime = runtime.expect("a runtime");
         let came = runtime.block_on(devices.cut_off((&device, &host), &[order], timeout));
         let well = came.is_ok();
-        Came { well, said: came.unwrap_or_else(|why| why) }
+        ScriptOutcome { well, said: came.unwrap_or_else(|why| why) }
     }
 }
 
 /// Runs the IPMI script against a fake `ipmitool`.
-fn ipmi(manner: Manner) -> Came {
-    let place = Place::new();
+fn ipmi(manner: DeviceBehaviour) -> ScriptOutcome {
+    let place = ScriptDir::new();
     let state = place.file("state", "on");
     let (state, log) = (state.display(), place.dir.path().join("asked"));
     let off = match manner {
-        Manner::Honest => format!("echo off > {state}; echo 'Chassis Power Control: Down/Off'"),
-        Manner::Lies | Manner::LiesInAll => "echo 'Chassis Power Control: Down/Off'".to_owned(),
+        DeviceBehaviour::Honest => {
+            format!("echo off > {state}; echo 'Chassis Power Control: Down/Off'")
+        }
+        DeviceBehaviour::Lies | DeviceBehaviour::LiesInAll => {
+            "echo 'Chassis Power Control: Down/Off'".to_owned()
+        }
         // `setsid` keeps the delayed action alive when the script is killed.
-        Manner::Late => format!(
+        DeviceBehaviour::Late => format!(
             "setsid sh -c 'sleep {LATE_S}; echo off > {state}' >/dev/null 2>&1 & echo 'Chassis Power Control: Down/Off'"
         ),
-        Manner::Hangs => "exec sleep 600".to_owned(),
+        DeviceBehaviour::Hangs => "exec sleep 600".to_owned(),
     };
-    let status = if manner == Manner::LiesInAll {
+    let status = if manner == DeviceBehaviour::LiesInAll {
         "echo 'Chassis Power is off'".to_owned()
     } else {
         format!("echo \"Chassis Power is $(cat {state})\"")
@@ -129,10 +133,10 @@ fn ipmi(manner: Manner) -> Came {
     came
 }
 
-const fn patience(manner: Manner) -> Duration {
+const fn patience(manner: DeviceBehaviour) -> Duration {
     match manner {
-        Manner::Honest | Manner::LiesInAll => LONG,
-        Manner::Lies | Manner::Hangs | Manner::Late => SHORT,
+        DeviceBehaviour::Honest | DeviceBehaviour::LiesInAll => LONG,
+        DeviceBehaviour::Lies | DeviceBehaviour::Hangs | DeviceBehaviour::Late => SHORT,
     }
 }
 
@@ -146,7 +150,10 @@ struct Api {
 
 /// Starts a fake HTTP API that powers a host off, and returns its address and state. `state`
 /// renders the body of a `GET` from the path and whether the host is off.
-fn serve(manner: Manner, state: fn(&str, bool) -> Option<String>) -> (String, Arc<Mutex<Api>>) {
+fn serve(
+    manner: DeviceBehaviour,
+    state: fn(&str, bool) -> Option<String>,
+) -> (String, Arc<Mutex<Api>>) {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let address = listener.local_addr().expect("it listens").to_string();
     let api = Arc::new(Mutex::new(Api::default()));
@@ -162,7 +169,7 @@ fn serve(manner: Manner, state: fn(&str, bool) -> Option<String>) -> (String, Ar
 
 fn answer(
     mut stream: TcpStream,
-    manner: Manner,
+    manner: DeviceBehaviour,
     api: &Mutex<Api>,
     state: fn(&str, bool) -> Option<String>,
 ) {
@@ -182,17 +189,17 @@ fn answer(
     api.asked.insert(format!("{method} {path}"));
     let body = if method == "GET" {
         let off = api.off.is_some_and(|since| since <= Instant::now());
-        let off = off || manner == Manner::LiesInAll;
+        let off = off || manner == DeviceBehaviour::LiesInAll;
         state(path, off)
-    } else if manner == Manner::Hangs {
+    } else if manner == DeviceBehaviour::Hangs {
         drop(api);
         std::thread::sleep(LONG);
         return;
     } else {
         let after = match manner {
-            Manner::Honest => Some(Duration::ZERO),
-            Manner::Late => Some(Duration::from_secs(LATE_S)),
-            Manner::Lies | Manner::LiesInAll | Manner::Hangs => None,
+            DeviceBehaviour::Honest => Some(Duration::ZERO),
+            DeviceBehaviour::Late => Some(Duration::from_secs(LATE_S)),
+            DeviceBehaviour::Lies | DeviceBehaviour::LiesInAll | DeviceBehaviour::Hangs => None,
         };
         // A repeated command does not postpone the first.
         api.off = api.off.or_else(|| after.map(|after| Instant::now() + after));
@@ -206,13 +213,13 @@ fn answer(
     );
 }
 
-fn hypervisor(manner: Manner) -> Came {
+fn hypervisor(manner: DeviceBehaviour) -> ScriptOutcome {
     let (address, api) = serve(manner, |path, off| {
         let status = if off { "stopped" } else { "running" };
         let body = format!("{{\"data\": {{\"vmid\": 101, \"status\": \"{status}\"}}}}");
         path.ends_with("/qemu/101/status/current").then_some(body)
     });
-    let place = Place::new();
+    let place = ScriptDir::new();
     let url = format!("http://{address}/api2/json/nodes/pve1/qemu/101");
     let machines = place.file("machines", &format!("db-1 {url}\n"));
     let curlrc = place.file("curlrc", "header = \"Authorization: PVEAPIToken=x\"\n");
@@ -222,7 +229,7 @@ fn hypervisor(manner: Manner) -> Came {
     came
 }
 
-fn switch_port(manner: Manner) -> Came {
+fn switch_port(manner: DeviceBehaviour) -> ScriptOutcome {
     let (address, api) = serve(manner, |path, off| {
         let (word, oper) = if off { ("false", "down") } else { ("true", "up") };
         match path.rsplit('/').next() {
@@ -233,7 +240,7 @@ fn switch_port(manner: Manner) -> Came {
             _ => None,
         }
     });
-    let place = Place::new();
+    let place = ScriptDir::new();
     let port = |n: u8| {
         format!("http://{address}/restconf/data/ietf-interfaces:interfaces/interface=Ethernet{n}")
     };
@@ -242,14 +249,17 @@ fn switch_port(manner: Manner) -> Came {
     let came = place.tried("fence-switch-port.sh", &[&ports, &curlrc], manner);
     let asked = api.lock().expect("nobody panics with it").asked.clone();
     let patched = asked.iter().filter(|asked| asked.starts_with("PATCH ")).count();
-    assert!(patched == 2 || manner == Manner::Hangs, "{asked:?}");
+    assert!(patched == 2 || manner == DeviceBehaviour::Hangs, "{asked:?}");
     came
 }
 
 /// Runs all three scripts against devices with the same behaviour.
-fn all(manner: Manner) -> [(&'static str, Came); 3] {
-    let tries =
-        [("ipmi", ipmi as fn(Manner) -> Came), ("hypervisor", hypervisor), ("port", switch_port)];
+fn all(manner: DeviceBehaviour) -> [(&'static str, ScriptOutcome); 3] {
+    let tries = [
+        ("ipmi", ipmi as fn(DeviceBehaviour) -> ScriptOutcome),
+        ("hypervisor", hypervisor),
+        ("port", switch_port),
+    ];
     // Run them in parallel, because they mostly wait.
     std::thread::scope(|scope| {
         let begun = tries.map(|(example, one)| (example, scope.spawn(move || one(manner))));
@@ -259,7 +269,7 @@ fn all(manner: Manner) -> [(&'static str, Came); 3] {
 
 #[test]
 fn scripts_succeed_after_reading_back_that_host_is_off() {
-    for (example, came) in all(Manner::Honest) {
+    for (example, came) in all(DeviceBehaviour::Honest) {
         let said = &came.said;
         assert!(came.well, "{example}: {said}");
         assert!(
@@ -271,8 +281,8 @@ fn scripts_succeed_after_reading_back_that_host_is_off() {
 
 #[test]
 fn scripts_fail_if_device_acknowledges_but_host_stays_on() {
-    for (example, came) in all(Manner::Lies) {
-        let Came { well, said: why } = came;
+    for (example, came) in all(DeviceBehaviour::Lies) {
+        let ScriptOutcome { well, said: why } = came;
         assert!(!well, "{example}: {why}");
         let told =
             why.contains("Power is on") || why.contains("running") || why.contains("not down");
@@ -283,33 +293,33 @@ fn scripts_fail_if_device_acknowledges_but_host_stays_on() {
 /// A documented limitation: no script can detect such a device.
 #[test]
 fn scripts_believe_device_that_falsifies_its_state() {
-    for (example, came) in all(Manner::LiesInAll) {
+    for (example, came) in all(DeviceBehaviour::LiesInAll) {
         assert!(came.well, "{example}: {came:?}");
     }
 }
 
 #[test]
 fn scripts_fail_if_device_hangs_or_acts_late() {
-    for manner in [Manner::Hangs, Manner::Late] {
+    for manner in [DeviceBehaviour::Hangs, DeviceBehaviour::Late] {
         let began = Instant::now();
         for (example, came) in all(manner) {
-            let Came { well, said: why } = came;
+            let ScriptOutcome { well, said: why } = came;
             assert!(!well, "{example}: {why}");
             let ended = why.contains("killed at its deadline") || why.contains("exit status 1");
             assert!(ended, "{example}: {why}");
         }
         assert!(began.elapsed() < LONG * 3, "it waited for {manner:?}");
     }
-    let killed = ipmi(Manner::Hangs).said;
+    let killed = ipmi(DeviceBehaviour::Hangs).said;
     assert!(killed.contains("killed at its deadline"), "{killed}");
 }
 
 #[test]
 fn scripts_fail_for_unknown_host() {
-    let place = Place::new();
+    let place = ScriptDir::new();
     let hosts = place.file("hosts", "db-10 192.0.2.9 ops /dev/null\n");
     for example in ["fence-ipmi.sh", "fence-hypervisor.sh", "fence-switch-port.sh"] {
-        let Came { well, said: why } = place.run(example, &[&hosts, &hosts], LONG);
+        let ScriptOutcome { well, said: why } = place.run(example, &[&hosts, &hosts], LONG);
         assert!(
             !well && why.contains("db-1 stands in no line") && why.contains("status 2"),
             "{why}"

@@ -74,7 +74,7 @@ impl Running {
     }
 
     /// Returns all output so far, without waiting.
-    pub(crate) fn heard(&mut self) -> &[String] {
+    pub(crate) fn output_so_far(&mut self) -> &[String] {
         while let Ok((line, printed)) = self.lines.try_recv() {
             if printed {
                 self.printed.push(line.clone());
@@ -85,7 +85,7 @@ impl Running {
     }
 
     /// Waits for a line that contains `text`, and returns it. Panics if the process exits first.
-    pub(crate) fn says(&mut self, text: &str, limit: Duration) -> String {
+    pub(crate) fn wait_for_line(&mut self, text: &str, limit: Duration) -> String {
         let end = Instant::now() + limit;
         loop {
             let left = end.saturating_duration_since(Instant::now());
@@ -109,7 +109,7 @@ impl Running {
     }
 
     /// Waits for a line that contains `text`. Returns `false` if the process exits first.
-    pub(crate) fn says_or_ends(&mut self, text: &str, limit: Duration) -> bool {
+    pub(crate) fn wait_for_line_or_exit(&mut self, text: &str, limit: Duration) -> bool {
         let end = Instant::now() + limit;
         while let Some(line) = self.next_line(end.saturating_duration_since(Instant::now())) {
             if line.contains(text) {

@@ -11,7 +11,7 @@ const INSIDE: &str = "BIPLANE_TEST_ROOM";
 /// Runs the calling test in new namespaces, by re-executing the test binary there for this test
 /// alone. `body` must be the test's whole body, and the test's name is taken from the closure's
 /// type. Skips the test if namespaces are unavailable.
-pub(crate) fn in_a_room(body: impl FnOnce()) {
+pub(crate) fn in_own_namespaces(body: impl FnOnce()) {
     if std::env::var_os(INSIDE).is_some() {
         return body();
     }
@@ -44,7 +44,7 @@ pub(crate) fn in_a_room(body: impl FnOnce()) {
 
 /// Replaces the contents of the file at `path`, inside the namespaces only. A second call rewrites
 /// the same file in place, like an editor that preserves the inode.
-pub(crate) fn etc(path: &str, text: &str) {
+pub(crate) fn override_system_file(path: &str, text: &str) {
     assert!(std::env::var_os(INSIDE).is_some(), "only in a room: {path} is this machine's");
     let own = format!("/mnt/etc{}", path.replace('/', "-"));
     let known = std::path::Path::new(&own).exists();
@@ -58,8 +58,8 @@ pub(crate) fn etc(path: &str, text: &str) {
 #[test]
 fn isolated_test_has_its_own_files_and_ports() {
     let host = std::fs::read_to_string("/etc/hosts").unwrap_or_default();
-    in_a_room(|| {
-        etc("/etc/hosts", "127.0.0.9 only.here\n");
+    in_own_namespaces(|| {
+        override_system_file("/etc/hosts", "127.0.0.9 only.here\n");
         assert_eq!(std::fs::read_to_string("/etc/hosts").unwrap(), "127.0.0.9 only.here\n");
         std::net::UdpSocket::bind("127.0.0.9:53").expect("every port is free");
     });

@@ -21,7 +21,7 @@ use super::shelf::{Known, Shelf};
 
 /// The lease-holding processes of the model.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub(crate) enum Who {
+pub(crate) enum HolderProcess {
     /// The first process on the first plane.
     East,
     /// The second process on the first plane, started after the first one has ended.
@@ -50,7 +50,7 @@ impl Who {
 
 /// The kinds of entry in the model's log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum Said {
+pub(crate) enum ModelEntry {
     /// A process registers as a holder.
     Register(Who),
     /// A process reports that it has stopped for the fence at this log index.
@@ -128,7 +128,7 @@ pub(crate) const fn epoch(counter: u8) -> Epoch {
 
 /// Interns every ledger state that the model reaches, and caches the transitions between them.
 #[derive(Debug)]
-pub(crate) struct Book {
+pub(crate) struct LedgerCache {
     pages: Shelf<Page>,
     /// One representative ledger for each page.
     ledgers: Known<u32, &'static Ledger>,
@@ -152,7 +152,7 @@ impl Book {
             states: up().into(),
         };
         log(&mut ledger, [1, 2, 3].map(report).into());
-        log(&mut ledger, vec![register(Who::East, 1), register(Who::West, 2)]);
+        log(&mut ledger, vec![register(HolderProcess::East, 1), register(HolderProcess::West, 2)]);
         let first = book.keep(ledger);
         (book, first)
     }
@@ -201,8 +201,11 @@ const fn key(counter: u64) -> RequestKey {
 
 fn register(who: Who, counter: u64) -> Command {
     let host = HostName::new(["rack-e", "rack-w"][who.plane()]).expect("a good name");
-    let after =
-        if who == Who::EastAgain { [Who::East.holder().run].into() } else { BTreeSet::new() };
+    let after = if who == HolderProcess::EastAgain {
+        [HolderProcess::East.holder().run].into()
+    } else {
+        BTreeSet::new()
+    };
     let (planes, groups) = ([plane(who.plane())].into(), [group()].into());
     let (request, holder, gateway) = (key(counter), who.holder(), false);
     Command::Register { request, holder, host, planes, groups, after, gateway }
@@ -223,16 +226,16 @@ fn commands(page: &Page, said: Said) -> Vec<Command> {
     // The offset keeps this key distinct from those of the initial entries.
     let request = key(1_000 + next);
     match said {
-        Said::Register(who) => vec![register(who, 1_000 + next)],
-        Said::Return(who, fence) => {
+        ModelEntry::Register(who) => vec![register(who, 1_000 + next)],
+        ModelEntry::Return(who, fence) => {
             let fences = [(group(), u64::from(fence))].into();
             let (holder, mut after) = (who.holder(), BTreeSet::new());
-            if who == Who::EastAgain {
-                after.insert(Who::East.holder().run);
+            if who == HolderProcess::EastAgain {
+                after.insert(HolderProcess::East.holder().run);
             }
             vec![Command::Return { request, holder, fences, after, resigns: BTreeSet::new() }]
         }
-        Said::Fence => {
+        ModelEntry::Fence => {
             let to = plane(page.active().map_or(0, |(active, _)| 1 - active));
             let moved = Move { group: group(), to, base: page.route.1 };
             let (by, reason, kind) = ("ann".to_owned(), String::new(), Kind::Forced);
@@ -250,11 +253,11 @@ fn commands(page: &Page, said: Said) -> Vec<Command> {
             let id = SwitchoverId { index: next, nth: 0 };
             vec![Command::Switch(switch), step(id, Event::Fence, None)]
         }
-        Said::Activate(fence, proof) => {
+        ModelEntry::Activate(fence, proof) => {
             let proof = FenceProof { fence: fence.into(), proof };
             vec![step(last(), Event::Activate, Some(proof))]
         }
-        Said::WayBack(fence, proof) => {
+        ModelEntry::WayBack(fence, proof) => {
             let proof = FenceProof { fence: fence.into(), proof };
             let undo = step(last(), Event::Undo, None);
             vec![undo, step(last(), Event::UndoRouted, Some(proof))]

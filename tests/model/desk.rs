@@ -13,7 +13,7 @@ use super::shelf::{Known, NOW, Shelf, older};
 
 /// An event at a holder. The actions that the holder orders in response happen immediately.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum Happens {
+pub(crate) enum HolderEvent {
     /// The holder sends a renewal at this epoch.
     Renews(u8),
     /// The holder receives a grant for a renewal, given by process, sequence number and epoch. It
@@ -31,7 +31,7 @@ pub(crate) enum Happens {
 
 /// The facts about a holder that the model needs.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Stand {
+pub(crate) struct HolderStatus {
     /// The epoch at which the service may still run: it is starting, active or stopping, and its
     /// lease has not ended.
     pub(crate) may_act: Option<u8>,
@@ -46,7 +46,7 @@ pub(crate) struct Stand {
 /// Interns every holder state and fence-time state that the model reaches, and caches the
 /// transitions between them.
 #[derive(Debug)]
-pub(crate) struct Desk {
+pub(crate) struct LeaseStateCache {
     terms: Terms,
     holds: Shelf<HeldLease>,
     stands: Known<u32, Stand>,
@@ -57,7 +57,7 @@ pub(crate) struct Desk {
 
 /// An event that changes a member's fence times.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum Noted {
+pub(crate) enum FenceTimesEvent {
     /// The member appended a fence as the leader.
     Appended,
     /// The member applied an entry that leads to this page. It records the pending fence and the
@@ -106,16 +106,18 @@ impl Desk {
         self.happened.get((hold, happens), || {
             let mut hold = HeldLease::clone(&self.holds.get(hold));
             match happens {
-                Happens::Renews(at) => {
+                HolderEvent::Renews(at) => {
                     hold.renew(epoch(at), NOW);
                 }
-                Happens::Granted(who, seq, at) => hold.granted(&self.renewal(who, seq, at), NOW),
-                Happens::Fenced(at, entry) => hold.fence(epoch(at), entry.into()),
-                Happens::Told => hold.told(u64::MAX),
-                Happens::Stopped => hold.stopped(),
+                HolderEvent::Granted(who, seq, at) => {
+                    hold.granted(&self.renewal(who, seq, at), NOW)
+                }
+                HolderEvent::Fenced(at, entry) => hold.fence(epoch(at), entry.into()),
+                HolderEvent::Told => hold.told(u64::MAX),
+                HolderEvent::Stopped => hold.stopped(),
                 // Clamp the age at one lease length, because beyond that it only matters that the
                 // lease has ended.
-                Happens::Passes(time) => hold = older(&hold, tenths(time), self.terms.lease),
+                HolderEvent::Passes(time) => hold = older(&hold, tenths(time), self.terms.lease),
             }
             turn(&mut hold);
             self.holds.put(hold)
@@ -159,10 +161,14 @@ impl Desk {
         self.noted.get((notes, what), || {
             let mut notes = FenceTimes::clone(&self.notes.get(notes));
             match (what, page) {
-                (Noted::Appended, _) => notes.appended(&group(), NOW),
-                (Noted::Passes(time), _) => notes = older(&notes, tenths(time), self.terms.wait()),
-                (Noted::Applied(_), Some(page)) => apply(&mut notes, &page.tenure, page.index),
-                (Noted::Applied(_), None) => {}
+                (FenceTimesEvent::Appended, _) => notes.appended(&group(), NOW),
+                (FenceTimesEvent::Passes(time), _) => {
+                    notes = older(&notes, tenths(time), self.terms.wait())
+                }
+                (FenceTimesEvent::Applied(_), Some(page)) => {
+                    apply(&mut notes, &page.tenure, page.index)
+                }
+                (FenceTimesEvent::Applied(_), None) => {}
             }
             self.notes.put(notes)
         })

@@ -50,7 +50,7 @@ pub(crate) enum Move {
 
 /// Situations that a run must reach at least once. Otherwise the check would be vacuous.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Seen {
+pub(crate) enum CoverageGoal {
     /// The target plane was activated after waiting for the leases to end.
     OpenedAfterWait,
     /// The target plane was activated after all holders acknowledged the fence.
@@ -163,7 +163,7 @@ impl Leases {
                 let sent = state.sent[of as usize][usize::from(seq) - 1]?;
                 self.happens(&mut state, plane, Happens::Granted(of, seq, sent.epoch));
                 if plane == 0 && state.again && self.desk.stand(state.holds[0]).may_act.is_some() {
-                    self.saw(Seen::CameBack);
+                    self.saw(CoverageGoal::CameBack);
                 }
             }
             Move::Fenced { plane, nth } => {
@@ -285,7 +285,7 @@ impl Leases {
         match answer([renewal], |_| Some(&page.tenure)).pop()? {
             Answer::Granted(_) => sent.granted = true,
             // Ignore the fence in a refusal, because the holder may learn of it at any time anyway.
-            Answer::Refused(..) => self.saw(Seen::Refused),
+            Answer::Refused(..) => self.saw(CoverageGoal::Refused),
         }
         state.rounds[who as usize] = None;
         Some(())

@@ -69,7 +69,7 @@ const TWO_FENCES_MORE: Bounds = Bounds {
 
 /// The command-line options.
 #[derive(Debug)]
-pub(crate) struct Wanted {
+pub(crate) struct RunOptions {
     limit: Duration,
     bounds: &'static [Bounds],
     mutant: Option<Mutant>,

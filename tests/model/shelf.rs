@@ -12,10 +12,10 @@ use serde_json::Value;
 
 /// Assigns a number to each distinct value. Numbers start at 1, so 0 can mean "none".
 #[derive(Debug)]
-pub(crate) struct Shelf<T>(RwLock<Kept<T>>);
+pub(crate) struct Interner<T>(RwLock<Kept<T>>);
 
 #[derive(Debug)]
-struct Kept<T> {
+struct InternedValues<T> {
     numbers: HashMap<Arc<T>, u32>,
     values: Vec<Arc<T>>,
 }
@@ -53,7 +53,7 @@ impl<T: Eq + Hash> Shelf<T> {
 
 /// A cache of computed values.
 #[derive(Debug)]
-pub(crate) struct Known<K, V>(RwLock<HashMap<K, V>>);
+pub(crate) struct Memo<K, V>(RwLock<HashMap<K, V>>);
 
 impl<K: Eq + Hash, V: Copy> Known<K, V> {
     pub(crate) fn new() -> Self {

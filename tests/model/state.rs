@@ -51,7 +51,7 @@ pub(crate) struct Round {
 /// A renewal in flight. It may arrive at any time and any number of times, until it is
 /// [`Bounds::under_way`] ticks old.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Sent {
+pub(crate) struct InFlightRenewal {
     pub(crate) epoch: u8,
     /// Whether the renewal was granted. The grant may also arrive at any time and any number of
     /// times.
@@ -150,7 +150,7 @@ impl State {
 
     /// Ages the renewals by one tick, and drops those that are older than `under_way`, together
     /// with their read rounds.
-    pub(crate) fn lose_the_old(&mut self, under_way: u8) {
+    pub(crate) fn expire_renewals(&mut self, under_way: u8) {
         for (sent, round) in self.sent.iter_mut().zip(&mut self.rounds) {
             for (place, one) in sent.iter_mut().enumerate() {
                 if let Some(renewal) = one {

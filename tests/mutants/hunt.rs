@@ -42,7 +42,7 @@ impl Run {
 }
 
 /// The result of a search.
-pub(crate) enum Hunted {
+pub(crate) enum HuntOutcome {
     Found(Run),
     /// No seed detected the fault. Contains the first seed whose run differs from that of the
     /// correct code, if any.
@@ -62,7 +62,7 @@ impl Hunter {
     }
 
     /// Tries seeds 1 to `seeds`. The result does not depend on the number of threads.
-    pub(crate) fn hunt(&mut self, mutant: Mutant, seeds: u64) -> Hunted {
+    pub(crate) fn hunt(&mut self, mutant: Mutant, seeds: u64) -> HuntOutcome {
         let (mut tried, mut differs) = (0, None);
         while tried < seeds {
             if tried == self.unbroken.len() as u64 {
@@ -81,13 +81,13 @@ impl Hunter {
             uproot();
             for run in runs.into_iter().flatten() {
                 if !run.found.is_empty() {
-                    return Hunted::Found(run);
+                    return HuntOutcome::Found(run);
                 } else if run.digest != unbroken(run.seed).digest {
                     differs.get_or_insert(run.seed);
                 }
             }
             tried = last;
         }
-        Hunted::Survived(differs)
+        HuntOutcome::Survived(differs)
     }
 }

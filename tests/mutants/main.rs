@@ -35,7 +35,7 @@ use biplane_sim::cluster::{Shape, cluster};
 use biplane_sim::oracle;
 use biplane_sim::scenario::Scenario;
 use biplane_sim::trace;
-use hunt::{Hunted, Hunter, Run};
+use hunt::{HuntOutcome, Hunter, Run};
 
 /// The same allocator as in `biplane` itself.
 #[global_allocator]
@@ -60,7 +60,7 @@ const USAGE: &str = "usage: mutants [--shrink DIR] [SEEDS] [--only M1,M11|none [
 const SHRUNK: &str = "M12,M38,M39";
 
 /// The command-line options.
-struct Wanted {
+struct RunOptions {
     seeds: u64,
     /// The first seed for the unmodified kernel.
     from: u64,
@@ -70,7 +70,7 @@ struct Wanted {
     file: Option<PathBuf>,
 }
 
-impl Wanted {
+impl RunOptions {
     fn read(mut words: impl Iterator<Item = String>) -> Result<Self, String> {
         let jobs = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
         let only = Mutant::ALL.to_vec();
@@ -219,7 +219,7 @@ fn each_in(file: &std::path::Path, mutants: &[Mutant]) -> bool {
 }
 
 /// Returns whether some run of a scenario file fails with the mutant, and none fails without it.
-fn told_by(mutant: Mutant, name: &str, scenario: &str) -> bool {
+fn detected_by_scenario(mutant: Mutant, name: &str, scenario: &str) -> bool {
     let file = format!("simulations/{scenario}.txt");
     let text = std::fs::read_to_string(&file).unwrap_or_default();
     let runs = Scenario::parse_all(&text).unwrap_or_default();
@@ -260,7 +260,7 @@ fn main() -> ExitCode {
         println!("{USAGE}");
         return ExitCode::SUCCESS;
     }
-    let wanted = match Wanted::read(std::env::args().skip(1)) {
+    let wanted = match RunOptions::read(std::env::args().skip(1)) {
         Ok(wanted) => wanted,
         Err(why) => {
             eprintln!("{why}\n{USAGE}");
@@ -305,17 +305,17 @@ struct Table {
 }
 
 impl Table {
-    fn add(&mut self, mutant: Mutant, wanted: &Wanted, hunter: &mut Hunter) {
+    fn add(&mut self, mutant: Mutant, wanted: &RunOptions, hunter: &mut Hunter) {
         let name = format!("M{}", mutant as u8);
         if let Some((_, scenario)) = BY_SCENARIO.iter().find(|(rare, _)| *rare == mutant) {
-            self.wrong |= !told_by(mutant, &name, scenario);
+            self.wrong |= !detected_by_scenario(mutant, &name, scenario);
             return;
         }
         let (began, seeds) = (processor_seconds(), wanted.seeds);
         let hunted = hunter.hunt(mutant, seeds);
         let seconds = processor_seconds() - began;
         match hunted {
-            Hunted::Found(Run { seed, found, .. }) => {
+            HuntOutcome::Found(Run { seed, found, .. }) => {
                 let (oracle, what) = &found[0];
                 let also: Vec<&str> = found[1..].iter().map(|(oracle, _)| *oracle).collect();
                 let also = if also.is_empty() {
@@ -327,7 +327,7 @@ impl Table {
                 self.credit.take(&found);
                 self.needed.push(seed);
             }
-            Hunted::Survived(differs) => {
+            HuntOutcome::Survived(differs) => {
                 println!("{name:<7} {:<7} {seeds:>6} {seconds:>8}", "NO");
                 self.survivors.push((name, differs));
             }
@@ -336,7 +336,7 @@ impl Table {
 
     /// Prints the summary and the result of the unmodified kernel. Returns `true` if all
     /// requirements are met.
-    fn sum_up(mut self, wanted: &Wanted, unbroken: &[Run]) -> bool {
+    fn sum_up(mut self, wanted: &RunOptions, unbroken: &[Run]) -> bool {
         self.credit.print();
         let soon = self.needed.iter().filter(|seed| **seed <= SOON).count();
         let all = self.needed.len() + self.survivors.len();

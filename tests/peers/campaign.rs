@@ -32,7 +32,7 @@ impl Round {
 
     /// Returns `false` if Biplane broke its promises: it must not move clients off a plane that
     /// most controllers can see, and clients must never reach both planes.
-    fn keeps_its_word(&self) -> bool {
+    fn meets_guarantees(&self) -> bool {
         let moved = self.counts && self.fault != Fault::Site && self.figure("elsewhere") > 0;
         self.peer != Peer::Biplane || (!moved && self.figure("both_ms") == 0)
     }

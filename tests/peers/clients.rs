@@ -19,10 +19,10 @@ pub(crate) const PORT: u16 = 80;
 /// Interval between a client's requests, whether or not earlier ones have completed.
 const PACE: Duration = Duration::from_millis(10);
 /// Timeout for a client's request.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(1);
+pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 /// Interval at which a client flushes its ARP cache, so that it resolves the address like a new
 /// client.
-const FORGETS: Duration = Duration::from_millis(500);
+const ARP_FLUSH_INTERVAL: Duration = Duration::from_millis(500);
 /// The number of consecutive good responses after which a client counts as being on a plane.
 const SETTLED: usize = 30;
 
@@ -35,7 +35,7 @@ pub(crate) fn now() -> u64 {
 
 /// The requests of all clients.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Asked(Arc<Mutex<Vec<Request>>>);
+pub(crate) struct RequestLog(Arc<Mutex<Vec<Request>>>);
 
 impl Asked {
     pub(crate) fn all(&self) -> Vec<Request> {
@@ -110,7 +110,7 @@ async fn head(stream: &mut TcpStream) -> std::io::Result<String> {
 
 /// Starts both clients, each with its own endpoint from `doors`.
 pub(crate) fn ask(doors: [SocketAddr; 2]) -> Asked {
-    let asked = Asked::default();
+    let asked = RequestLog::default();
     for (number, door) in (0..).zip(doors) {
         let asked = asked.clone();
         on(Host::Client(number), move || async move {

@@ -29,7 +29,7 @@ const TURN: Duration = Duration::from_millis(300);
 /// Timeout for a request including its retries, which allows three attempts.
 const TRIES: Duration = Duration::from_millis(950);
 /// Timeout for one attempt, and for one check of the service.
-const PATIENCE: Duration = Duration::from_millis(300);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(300);
 
 #[derive(Debug, Default)]
 struct Agent {

@@ -108,7 +108,7 @@ fn one(peer: &str, fault: &str, number: &str, dir: &Path) -> ExitCode {
 
 /// Runs a round in a child process with its own mount and PID namespaces, and returns its result.
 /// Keeps the round's files if it failed.
-pub(crate) fn in_own_world(
+pub(crate) fn run_isolated(
     peer: Peer,
     fault: Fault,
     number: u32,

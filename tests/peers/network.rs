@@ -13,7 +13,7 @@ use biplane_harness::process::run;
 /// client's side is received first.
 const BRIDGES: [&str; 2] = ["east", "west"];
 /// The floating address, for the peers that move one between the planes.
-pub(crate) const MOVED: Ipv4Addr = Ipv4Addr::new(10, 77, 0, 200);
+pub(crate) const FLOATING_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 77, 0, 200);
 
 /// A host with its own network namespace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

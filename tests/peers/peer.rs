@@ -94,7 +94,7 @@ impl Fault {
         }
     }
 
-    pub(crate) fn befalls(self, peer: Peer) -> bool {
+    pub(crate) fn applies_to(self, peer: Peer) -> bool {
         peer == Peer::Biplane || !matches!(self, Self::Site | Self::GatewayStop)
     }
 }
@@ -106,7 +106,7 @@ pub(crate) type Ways = Vec<(Host, Host)>;
 #[derive(Debug)]
 pub(crate) struct Running {
     /// The address to which each client connects.
-    pub(crate) doors: [SocketAddr; 2],
+    pub(crate) endpoints: [SocketAddr; 2],
     pub(crate) oneway: Ways,
     pub(crate) partition: Ways,
     pub(crate) site: Ways,

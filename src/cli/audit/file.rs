@@ -50,12 +50,12 @@ pub(super) fn digits(sum: Sha256) -> String {
 
 /// A writer for an export, which hashes all that it writes.
 #[derive(Debug)]
-pub(super) struct Out {
+pub(super) struct ExportWriter {
     file: BufWriter<File>,
     sum: Sha256,
 }
 
-impl Out {
+impl ExportWriter {
     pub(super) fn new(file: File) -> Self {
         Self { file: BufWriter::new(file), sum: Sha256::new() }
     }

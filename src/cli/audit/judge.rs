@@ -31,7 +31,7 @@ struct Judge<'a> {
     footer: Option<Footer>,
     /// The running hash of the bytes read so far.
     sum: Sha256,
-    said: Option<(String, Sum)>,
+    final_checksums: Option<(String, Sum)>,
     /// The last restore that the file records.
     restored: Option<Restored>,
     done: Verified,
@@ -79,7 +79,7 @@ impl Judge<'_> {
     }
 
     fn line(&mut self, place: usize, text: &str) {
-        if self.said.is_some() {
+        if self.final_checksums.is_some() {
             return self.fault(format!("line {place} comes after the end"));
         }
         if let Ok(sum) = serde_json::from_str::<Sum>(text) {
@@ -88,7 +88,7 @@ impl Judge<'_> {
             if text != format!("{{\"sha256\":\"{}\"}}\n", sum.sha256) {
                 self.fault("the last line was changed".to_owned());
             }
-            self.said = Some((digits(self.sum.clone()), sum));
+            self.final_checksums = Some((digits(self.sum.clone()), sum));
             return;
         }
         if let Ok(end) = serde_json::from_str::<Footer>(text) {
@@ -129,7 +129,7 @@ impl Judge<'_> {
     }
 
     fn end(mut self) -> Verified {
-        match (self.footer.take(), self.said.take()) {
+        match (self.footer.take(), self.final_checksums.take()) {
             (Some(footer), Some((is, Sum { sha256 }))) => {
                 self.ends(&footer);
                 // Report a checksum mismatch only if no more specific error was found.

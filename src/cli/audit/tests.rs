@@ -137,10 +137,10 @@ fn export_page_stops_at_a_gap_or_the_last_index() {
     let lines: Vec<AuditLine> =
         export(9)[1..10].iter().map(|line| serde_json::from_str(line).unwrap()).collect();
     let indices = |lines: Vec<AuditLine>| lines.iter().map(|line| line.index).collect::<Vec<_>>();
-    assert_eq!(indices(sound_part(lines.clone(), None, 7)), [1, 2, 3, 4, 5, 6, 7]);
+    assert_eq!(indices(gapless_prefix(lines.clone(), None, 7)), [1, 2, 3, 4, 5, 6, 7]);
     let gap = [&lines[..3], &lines[5..]].concat();
-    assert_eq!(indices(sound_part(gap, None, 9)), [1, 2, 3]);
-    assert!(sound_part(lines[5..].to_vec(), Some(&lines[2].head), 9).is_empty());
+    assert_eq!(indices(gapless_prefix(gap, None, 9)), [1, 2, 3]);
+    assert!(gapless_prefix(lines[5..].to_vec(), Some(&lines[2].head), 9).is_empty());
 }
 
 #[test]

@@ -57,7 +57,7 @@ impl Survey {
 
 /// Returns the controllers that would reject the certificate `own`, or that its owner would reject.
 /// Empty if no controller responds.
-pub(crate) async fn strangers_to(reach: &Reach, own: &OwnCertificate) -> Vec<String> {
+pub(crate) async fn incompatible_controllers(reach: &Reach, own: &OwnCertificate) -> Vec<String> {
     let Ok(survey) = Survey::take(reach).await else { return Vec::new() };
     let (signer, trusted) = (own.signer(), own.trust().fingerprints());
     let is_stranger = |party: &&Party| {

@@ -8,7 +8,7 @@ mod rotate;
 mod rotation;
 
 pub(super) use authority_dir::open as open_authority;
-pub(super) use census::strangers_to;
+pub(super) use census::incompatible_controllers;
 
 use std::ffi::OsString;
 

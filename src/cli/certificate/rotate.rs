@@ -17,7 +17,7 @@ use crate::reach::Reach;
 use crate::{Context, block_on, print, print_json, say};
 
 /// Interval at which a CA rotation polls the controllers while a process or client is not ready.
-const PAUSE: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The steps, in their order.
 #[derive(Debug, clap::Subcommand)]
@@ -75,7 +75,11 @@ pub(super) fn run(command: &RotateCommand, context: &Context) -> Result<Exit, Fa
             ));
         }
         (RotateCommand::Prepare(_), _) => {
-            rotation.prepare(&pass(&Gate::TrustOnly(bundle.fingerprints()), step, context)?)?;
+            rotation.prepare(&wait_for_parties(
+                &Gate::TrustOnly(bundle.fingerprints()),
+                step,
+                context,
+            )?)?;
             let new = rotation.next()?;
             let text = format!(
                 "{file} now has the old authority and the new one, {new}\n\
@@ -85,7 +89,7 @@ pub(super) fn run(command: &RotateCommand, context: &Context) -> Result<Exit, Fa
         }
         (RotateCommand::Issue { output, .. }, _) => {
             let new = rotation.next()?;
-            let cluster = pass(&Gate::Trust(new.clone()), step, context)?;
+            let cluster = wait_for_parties(&Gate::Trust(new.clone()), step, context)?;
             rotation.promote()?;
             renewed = renew::renew(&step.authority, &cluster, &[], output)?;
             let next = "give each client with a certificate a new one, then run step `finish`\n";
@@ -93,7 +97,7 @@ pub(super) fn run(command: &RotateCommand, context: &Context) -> Result<Exit, Fa
         }
         (RotateCommand::Finish(_), _) => {
             let new = rotation.next()?;
-            rotation.finish(&pass(&Gate::Present(new.clone()), step, context)?)?;
+            rotation.finish(&wait_for_parties(&Gate::Present(new.clone()), step, context)?)?;
             let text = format!(
                 "{file} now has only the new authority, {new}, and the old key is deleted\n\
                  copy it to every party again: until then they also trust the old authority\n"
@@ -124,7 +128,7 @@ fn out_of_order(step: &StepArgs, due: &str) -> Failure {
 }
 
 /// Waits until every party meets the condition `gate`, and returns the active configuration.
-fn pass(gate: &Gate, step: &StepArgs, context: &Context) -> Result<Cluster, Failure> {
+fn wait_for_parties(gate: &Gate, step: &StepArgs, context: &Context) -> Result<Cluster, Failure> {
     if step.offline {
         return authority_dir::cluster(&step.authority.join("cluster.toml"));
     }
@@ -147,7 +151,7 @@ fn pass(gate: &Gate, step: &StepArgs, context: &Context) -> Result<Cluster, Fail
                     "run this step again when they are; for one that is gone, add --ignore NAME",
                 ));
             }
-            tokio::time::sleep(PAUSE).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     })?
 }

@@ -11,7 +11,7 @@ use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, Lines};
 use tokio::process::{ChildStdin, ChildStdout, Command};
 
 /// Timeout for a child process of the demo to acknowledge a command or to exit.
-const OBEYS_WITHIN: Duration = Duration::from_secs(5);
+const CHILD_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A running child process, killed on drop.
 ///
@@ -39,7 +39,7 @@ impl Child {
 
     /// Like `start`, for a child that reads commands from standard input and echoes each once it
     /// has been executed.
-    pub(super) fn start_obedient<I>(name: &str, args: I, log: &Path) -> Result<Self, String>
+    pub(super) fn start_with_commands<I>(name: &str, args: I, log: &Path) -> Result<Self, String>
     where
         I: IntoIterator,
         I::Item: Into<OsString>,
@@ -77,11 +77,11 @@ impl Child {
     }
 
     /// Waits for the child's next line of output, and fails unless it equals `line`.
-    pub(super) async fn hears(&mut self, line: &str) -> Result<(), String> {
+    pub(super) async fn expect_line(&mut self, line: &str) -> Result<(), String> {
         let Some((_, echoes)) = &mut self.orders else {
             return Err(format!("{} takes no orders", self.name));
         };
-        match tokio::time::timeout(OBEYS_WITHIN, echoes.next_line()).await {
+        match tokio::time::timeout(CHILD_TIMEOUT, echoes.next_line()).await {
             Ok(Ok(Some(said))) if said == line => Ok(()),
             Ok(Ok(Some(said))) => {
                 Err(format!("{} answered `{said}` instead of `{line}`", self.name))
@@ -97,7 +97,7 @@ impl Child {
             let sent = input.write_all(format!("{line}\n").as_bytes()).await;
             sent.map_err(|error| format!("{} takes no orders: {error}", self.name))?;
         }
-        self.hears(line).await
+        self.expect_line(line).await
     }
 
     fn signal(&self, signal: Signal) -> Result<(), String> {
@@ -122,8 +122,8 @@ impl Child {
     }
 
     /// Waits for a killed child to exit.
-    pub(super) async fn buried(&mut self) -> Result<(), String> {
-        match tokio::time::timeout(OBEYS_WITHIN, self.process.wait()).await {
+    pub(super) async fn wait_for_exit(&mut self) -> Result<(), String> {
+        match tokio::time::timeout(CHILD_TIMEOUT, self.process.wait()).await {
             Ok(Ok(_)) => Ok(()),
             Ok(Err(error)) => Err(format!("cannot wait for {}: {error}", self.name)),
             Err(_) => Err(format!("{} does not end", self.name)),

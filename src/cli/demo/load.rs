@@ -16,13 +16,13 @@ use tokio::net::TcpStream;
 use tokio::time::MissedTickBehavior;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::log::{Asked, ClientLog, Heard};
+use super::log::{ClientLog, Destination, RequestOutcome};
 use super::ports::{Block, NODES, PLANES};
 
 /// Interval between the demo's requests to the gateway and to each DNS server.
-const EVERY: Duration = Duration::from_millis(10);
+const REQUEST_INTERVAL: Duration = Duration::from_millis(10);
 /// Timeout for each request of the demo's simulated users.
-const PATIENCE: Duration = Duration::from_secs(1);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum size of a response body that the demo's client reads, in bytes.
 const ANSWER_BYTES: usize = 64 * 1024;
 /// The name that users resolve.
@@ -39,10 +39,10 @@ impl Load {
     pub(super) fn start(block: &Block, log: &Arc<ClientLog>) -> Self {
         let mut tasks = Vec::new();
         let gateway = block.gateway();
-        tasks.push(every(Arc::clone(log), Asked::Gateway, move || request(gateway)));
+        tasks.push(every(Arc::clone(log), Destination::Gateway, move || request(gateway)));
         for node in 0..NODES.len() {
             let server = block.dns(node);
-            tasks.push(every(Arc::clone(log), Asked::Dns(node), move || query(server)));
+            tasks.push(every(Arc::clone(log), Destination::Dns(node), move || query(server)));
         }
         Self { _tasks: tasks }
     }
@@ -50,33 +50,34 @@ impl Load {
 
 /// Spawns a task that calls `ask` at a fixed interval and logs the results. `REQUEST_TIMEOUT`
 /// bounds the number of requests in flight.
-fn every<A, F>(log: Arc<ClientLog>, asked: Asked, ask: A) -> AbortOnDropHandle<()>
+fn every<A, F>(log: Arc<ClientLog>, asked: Destination, ask: A) -> AbortOnDropHandle<()>
 where
     A: Fn() -> F + Send + 'static,
-    F: Future<Output = Heard> + Send + 'static,
+    F: Future<Output = RequestOutcome> + Send + 'static,
 {
     AbortOnDropHandle::new(tokio::spawn(async move {
-        let mut ticks = tokio::time::interval(EVERY);
+        let mut ticks = tokio::time::interval(REQUEST_INTERVAL);
         // Do not send a burst of requests after the machine has stalled.
         ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
         loop {
             ticks.tick().await;
             let (log, sent, answer) = (Arc::clone(&log), log.now(), ask());
             tokio::spawn(async move {
-                let heard = tokio::time::timeout(PATIENCE, answer).await;
-                let heard = heard.unwrap_or_else(|_| Heard::Fault("no answer in time".to_owned()));
+                let heard = tokio::time::timeout(REQUEST_TIMEOUT, answer).await;
+                let heard =
+                    heard.unwrap_or_else(|_| RequestOutcome::Fault("no answer in time".to_owned()));
                 log.note(asked, sent, heard);
             });
         }
     }))
 }
 
-async fn request(gateway: SocketAddr) -> Heard {
-    get(gateway).await.unwrap_or_else(Heard::Fault)
+async fn request(gateway: SocketAddr) -> RequestOutcome {
+    get(gateway).await.unwrap_or_else(RequestOutcome::Fault)
 }
 
 /// Sends one request on a new connection, like a user's first request.
-async fn get(gateway: SocketAddr) -> Result<Heard, String> {
+async fn get(gateway: SocketAddr) -> Result<RequestOutcome, String> {
     let stream = TcpStream::connect(gateway).await.map_err(|error| format!("connect: {error}"))?;
     // Only an optimisation, so a failure is ignored.
     let _ = stream.set_nodelay(true);
@@ -101,23 +102,26 @@ async fn get(gateway: SocketAddr) -> Result<Heard, String> {
     }
     let plane = plane.as_ref().and_then(|plane| plane.to_str().ok()).unwrap_or_default();
     let known = PLANES.iter().position(|name| *name == plane);
-    known.map(Heard::Plane).ok_or_else(|| format!("unknown plane `{plane}`"))
+    known.map(RequestOutcome::Plane).ok_or_else(|| format!("unknown plane `{plane}`"))
 }
 
-async fn query(server: SocketAddr) -> Heard {
-    match ask_addresses(server, NAME, PATIENCE).await {
+async fn query(server: SocketAddr) -> RequestOutcome {
+    match ask_addresses(server, NAME, REQUEST_TIMEOUT).await {
         Ok(addresses) => plane_of(&addresses),
-        Err(why) => Heard::Fault(why),
+        Err(why) => RequestOutcome::Fault(why),
     }
 }
 
 /// Returns the plane to which all `addresses` belong, or a fault if they are empty, mixed or
 /// unknown.
-fn plane_of(addresses: &[IpAddr]) -> Heard {
+fn plane_of(addresses: &[IpAddr]) -> RequestOutcome {
     let of = |plane: usize| IpAddr::V4(Block::plane(plane));
     let known = (0..PLANES.len())
         .find(|plane| !addresses.is_empty() && addresses.iter().all(|a| *a == of(*plane)));
-    known.map_or_else(|| Heard::Fault(format!("addresses {addresses:?}")), Heard::Plane)
+    known.map_or_else(
+        || RequestOutcome::Fault(format!("addresses {addresses:?}")),
+        RequestOutcome::Plane,
+    )
 }
 
 #[cfg(test)]
@@ -128,7 +132,7 @@ mod tests {
     use super::*;
 
     /// Returns the client's result for a response with a body of `bytes` bytes.
-    async fn heard(bytes: usize) -> Result<Heard, String> {
+    async fn fetch_body_of_size(bytes: usize) -> Result<RequestOutcome, String> {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let gateway = listener.local_addr().unwrap();
         let answering = tokio::spawn(async move {
@@ -150,17 +154,17 @@ mod tests {
 
     #[tokio::test]
     async fn response_body_over_the_limit_is_a_fault() {
-        assert_eq!(heard(ANSWER_BYTES).await, Ok(Heard::Plane(1)));
-        let why = heard(ANSWER_BYTES + 1).await.expect_err("too long");
+        assert_eq!(fetch_body_of_size(ANSWER_BYTES).await, Ok(RequestOutcome::Plane(1)));
+        let why = fetch_body_of_size(ANSWER_BYTES + 1).await.expect_err("too long");
         assert!(why.starts_with("body: length limit exceeded"), "{why}");
     }
 
     #[test]
     fn empty_mixed_or_unknown_dns_answer_is_a_fault() {
         let (east, west) = (IpAddr::V4(Block::plane(0)), IpAddr::V4(Block::plane(1)));
-        assert_eq!(plane_of(&[west]), Heard::Plane(1));
+        assert_eq!(plane_of(&[west]), RequestOutcome::Plane(1));
         for bad in [vec![], vec![east, west], vec![IpAddr::from([192, 0, 2, 1])]] {
-            assert!(matches!(plane_of(&bad), Heard::Fault(_)), "{bad:?}");
+            assert!(matches!(plane_of(&bad), RequestOutcome::Fault(_)), "{bad:?}");
         }
     }
 }

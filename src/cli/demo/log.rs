@@ -8,18 +8,18 @@ use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use super::onlooker::{Sight, Stages};
+use super::onlooker::{GroupObservation, Stages};
 
 /// Maximum number of requests that the demo keeps in memory, enough for several minutes. Its log
 /// file has all.
-const HELD: usize = 200_000;
+const MAX_ENTRIES: usize = 200_000;
 /// Maximum number of cluster states that the demo keeps in memory. A switchover produces about ten.
 /// Its log file has all.
-const SIGHTS: usize = 1_000;
+const MAX_OBSERVATIONS: usize = 1_000;
 
 /// The destination of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Asked {
+pub(super) enum Destination {
     /// An HTTP request through the gateway, on a fresh connection.
     Gateway,
     /// An A query to the DNS server of the controller with this index.
@@ -28,7 +28,7 @@ pub(super) enum Asked {
 
 /// The result of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Heard {
+pub(super) enum RequestOutcome {
     /// The response came from, or pointed to, the plane with this index.
     Plane(usize),
     /// The request failed, for this reason.
@@ -38,12 +38,12 @@ pub(super) enum Heard {
 /// One completed request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Entry {
-    pub(super) asked: Asked,
+    pub(super) asked: Destination,
     /// The send time, relative to the start of the log.
     pub(super) sent: Duration,
     /// The time until the response or the failure.
     pub(super) took: Duration,
-    pub(super) heard: Heard,
+    pub(super) heard: RequestOutcome,
 }
 
 /// A number of requests, and how many of them failed.
@@ -66,7 +66,7 @@ pub(super) struct ClientLog {
 struct Inner {
     entries: VecDeque<Entry>,
     /// Cluster states, each with the time at which it was received.
-    sights: VecDeque<(Duration, Sight)>,
+    sights: VecDeque<(Duration, GroupObservation)>,
     /// When the newest cluster state was requested.
     looked: Option<Duration>,
     /// Only requests that were sent after this time count.
@@ -105,7 +105,7 @@ impl ClientLog {
     }
 
     /// Records a request that was sent at `sent` and has just completed.
-    pub(super) fn note(&self, asked: Asked, sent: Duration, heard: Heard) {
+    pub(super) fn note(&self, asked: Destination, sent: Duration, heard: RequestOutcome) {
         let took = self.now().saturating_sub(sent);
         self.push(Entry { asked, sent, took, heard });
     }
@@ -113,19 +113,19 @@ impl ClientLog {
     fn push(&self, entry: Entry) {
         let row = self.row_of(&entry);
         let mut inner = self.lock();
-        if entry.asked == Asked::Gateway && entry.sent >= inner.counted_from {
+        if entry.asked == Destination::Gateway && entry.sent >= inner.counted_from {
             inner.requests.sent += 1;
-            inner.requests.failed += u64::from(matches!(entry.heard, Heard::Fault(_)));
+            inner.requests.failed += u64::from(matches!(entry.heard, RequestOutcome::Fault(_)));
         }
         inner.write(&row);
-        if inner.entries.len() == HELD {
+        if inner.entries.len() == MAX_ENTRIES {
             inner.entries.pop_front();
         }
         inner.entries.push_back(entry);
     }
 
     /// Records a cluster state that was requested at `sent`, unless it equals the previous one.
-    pub(super) fn see(&self, sent: Duration, sight: Sight) {
+    pub(super) fn record_observation(&self, sent: Duration, sight: GroupObservation) {
         let now = self.now();
         let mut inner = self.lock();
         inner.looked = Some(sent);
@@ -133,19 +133,19 @@ impl ClientLog {
             return;
         }
         inner.write(&row(sent, now.saturating_sub(sent), "explain", &sight.to_string()));
-        if inner.sights.len() == SIGHTS {
+        if inner.sights.len() == MAX_OBSERVATIONS {
             inner.sights.pop_front();
         }
         inner.sights.push_back((now, sight));
     }
 
     /// Returns whether the newest cluster state was requested at or after `since`.
-    pub(super) fn looked(&self, since: Duration) -> bool {
+    pub(super) fn observed_since(&self, since: Duration) -> bool {
         self.lock().looked >= Some(since)
     }
 
     /// Records a fault that the demo injected at `at`.
-    pub(super) fn did(&self, at: Duration, what: &str) {
+    pub(super) fn record_fault(&self, at: Duration, what: &str) {
         self.lock().write(&row(at, Duration::ZERO, "fault", &quoted(what)));
     }
 
@@ -157,12 +157,12 @@ impl ClientLog {
 
     fn row_of(&self, entry: &Entry) -> String {
         let asked = match entry.asked {
-            Asked::Gateway => "gateway".to_owned(),
-            Asked::Dns(node) => format!("dns {}", node + 1),
+            Destination::Gateway => "gateway".to_owned(),
+            Destination::Dns(node) => format!("dns {}", node + 1),
         };
         let heard = match &entry.heard {
-            Heard::Plane(plane) => self.planes[*plane].to_owned(),
-            Heard::Fault(why) => quoted(&format!("fault: {why}")),
+            RequestOutcome::Plane(plane) => self.planes[*plane].to_owned(),
+            RequestOutcome::Fault(why) => quoted(&format!("fault: {why}")),
         };
         row(entry.sent, entry.took, &asked, &heard)
     }
@@ -190,13 +190,18 @@ impl ClientLog {
 
     /// Returns the plane that answered the last `count` requests, all sent at or after `since`.
     /// Returns `None` if there are fewer, if one failed, or if they disagree.
-    pub(super) fn agreed(&self, asked: Asked, since: Duration, count: usize) -> Option<usize> {
+    pub(super) fn agreed(
+        &self,
+        asked: Destination,
+        since: Duration,
+        count: usize,
+    ) -> Option<usize> {
         let inner = self.lock();
         let mut last =
             inner.entries.iter().rev().filter(|e| e.asked == asked && e.sent >= since).take(count);
         let plane = |entry: &Entry| match entry.heard {
-            Heard::Plane(plane) => Some(plane),
-            Heard::Fault(_) => None,
+            RequestOutcome::Plane(plane) => Some(plane),
+            RequestOutcome::Fault(_) => None,
         };
         let first = plane(last.next()?)?;
         let mut agreeing = 1;
@@ -210,7 +215,7 @@ impl ClientLog {
     }
 
     /// Returns the latest result from this destination.
-    pub(super) fn last(&self, asked: Asked) -> Option<Heard> {
+    pub(super) fn last(&self, asked: Destination) -> Option<RequestOutcome> {
         let inner = self.lock();
         inner.entries.iter().rev().find(|entry| entry.asked == asked).map(|e| e.heard.clone())
     }
@@ -220,11 +225,12 @@ impl ClientLog {
     pub(super) fn outage(&self, from: Duration, to: Duration) -> Duration {
         let mut asked: Vec<Entry> = {
             let inner = self.lock();
-            let of_span = |e: &&Entry| e.asked == Asked::Gateway && (from..to).contains(&e.sent);
+            let of_span =
+                |e: &&Entry| e.asked == Destination::Gateway && (from..to).contains(&e.sent);
             inner.entries.iter().filter(of_span).cloned().collect()
         };
         asked.sort_by_key(|entry| entry.sent);
-        let failed = |entry: &Entry| matches!(entry.heard, Heard::Fault(_));
+        let failed = |entry: &Entry| matches!(entry.heard, RequestOutcome::Fault(_));
         let Some(first) = asked.iter().position(failed) else { return Duration::ZERO };
         let last = asked.iter().rposition(failed).unwrap_or(first);
         let again = asked.get(last + 1).map_or(to, |entry| entry.sent);
@@ -236,10 +242,10 @@ impl ClientLog {
     pub(super) fn lost(&self, from: Duration, to: Duration) -> u64 {
         let inner = self.lock();
         let lost = inner.entries.iter().filter(|entry| {
-            entry.asked == Asked::Gateway
+            entry.asked == Destination::Gateway
                 && entry.sent + entry.took >= from
                 && entry.sent < to
-                && matches!(entry.heard, Heard::Fault(_))
+                && matches!(entry.heard, RequestOutcome::Fault(_))
         });
         lost.count() as u64
     }
@@ -248,9 +254,9 @@ impl ClientLog {
     pub(super) fn moved(&self, node: usize, plane: usize, from: Duration) -> Option<Duration> {
         let inner = self.lock();
         let heard = inner.entries.iter().filter(|entry| {
-            entry.asked == Asked::Dns(node)
+            entry.asked == Destination::Dns(node)
                 && entry.sent >= from
-                && entry.heard == Heard::Plane(plane)
+                && entry.heard == RequestOutcome::Plane(plane)
         });
         heard.map(|entry| entry.sent + entry.took).min().map(|heard| heard.saturating_sub(from))
     }
@@ -284,11 +290,12 @@ mod tests {
 
     /// Builds a log from (send time, destination, plane or `None` for a fault). Each request takes
     /// 1 ms.
-    fn log_of(entries: &[(u64, Asked, Option<usize>)]) -> (tempfile::TempDir, ClientLog) {
+    fn log_of(entries: &[(u64, Destination, Option<usize>)]) -> (tempfile::TempDir, ClientLog) {
         let dir = tempfile::tempdir().unwrap();
         let log = ClientLog::create(&dir.path().join("log.csv"), ["east", "west"]).unwrap();
         for &(sent, asked, plane) in entries {
-            let heard = plane.map_or_else(|| Heard::Fault("say \"no\"".into()), Heard::Plane);
+            let heard = plane
+                .map_or_else(|| RequestOutcome::Fault("say \"no\"".into()), RequestOutcome::Plane);
             log.push(Entry { asked, sent: ms(sent), took: ms(1), heard });
         }
         (dir, log)
@@ -296,21 +303,21 @@ mod tests {
 
     #[test]
     fn agreement_needs_enough_recent_responses_from_one_plane() {
-        use Asked::Gateway;
+        use Destination::Gateway;
         let at = |n: u64, plane| (n * 10, Gateway, plane);
         let (_dir, log) = log_of(&[at(0, Some(0)), at(1, None), at(2, Some(1)), at(3, Some(1))]);
         assert_eq!(log.agreed(Gateway, ms(20), 2), Some(1));
         assert_eq!(log.agreed(Gateway, ms(0), 2), Some(1));
         assert_eq!(log.agreed(Gateway, ms(30), 2), None, "one is not enough");
         assert_eq!(log.agreed(Gateway, ms(0), 3), None, "one of them failed");
-        assert_eq!(log.agreed(Asked::Dns(0), ms(0), 1), None, "another was asked");
+        assert_eq!(log.agreed(Destination::Dns(0), ms(0), 1), None, "another was asked");
         let (_dir, log) = log_of(&[at(0, Some(0)), at(1, Some(1))]);
         assert_eq!(log.agreed(Gateway, ms(0), 2), None, "they differ");
     }
 
     #[test]
     fn outage_spans_first_failure_to_lasting_recovery() {
-        use Asked::Gateway;
+        use Destination::Gateway;
         let (_dir, log) = log_of(&[
             (0, Gateway, Some(0)),
             (10, Gateway, None),
@@ -329,17 +336,17 @@ mod tests {
 
     #[test]
     fn requests_sent_before_the_reset_are_not_counted() {
-        let (_dir, log) = log_of(&[(0, Asked::Gateway, None)]);
+        let (_dir, log) = log_of(&[(0, Destination::Gateway, None)]);
         log.count_from_now();
-        let heard = || Heard::Plane(0);
-        log.push(Entry { asked: Asked::Gateway, sent: ms(0), took: ms(1), heard: heard() });
-        log.note(Asked::Gateway, log.now(), heard());
+        let heard = || RequestOutcome::Plane(0);
+        log.push(Entry { asked: Destination::Gateway, sent: ms(0), took: ms(1), heard: heard() });
+        log.note(Destination::Gateway, log.now(), heard());
         assert_eq!(log.requests(), Count { sent: 1, failed: 0 });
     }
 
     #[test]
     fn dns_switch_time_ends_at_the_first_new_answer() {
-        let dns = Asked::Dns(2);
+        let dns = Destination::Dns(2);
         let (_dir, log) =
             log_of(&[(5, dns, Some(1)), (10, dns, Some(0)), (20, dns, None), (30, dns, Some(1))]);
         assert_eq!(log.moved(2, 1, ms(10)), Some(ms(21)));
@@ -348,7 +355,8 @@ mod tests {
 
     #[test]
     fn csv_file_has_one_row_per_request() {
-        let (dir, log) = log_of(&[(5, Asked::Dns(0), Some(1)), (6, Asked::Gateway, None)]);
+        let (dir, log) =
+            log_of(&[(5, Destination::Dns(0), Some(1)), (6, Destination::Gateway, None)]);
         log.flush().unwrap();
         let text = std::fs::read_to_string(dir.path().join("log.csv")).unwrap();
         let rows = "sent_ms,took_ms,asked,answer\n5.000,1.000,dns 1,west\n\

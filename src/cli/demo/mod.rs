@@ -26,9 +26,9 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 use load::Load;
-use log::{Asked, ClientLog};
+use log::{ClientLog, Destination};
 use ports::{Block, PLANES};
-use room::Room;
+use room::DemoDir;
 use story::Story;
 use summary::Summary;
 use tell::Timeline;
@@ -71,7 +71,7 @@ pub struct DemoArgs {
 }
 
 /// Interval at which the demo checks which plane serves users, once its scenario has ended.
-const LOOK: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(super) fn run(args: DemoArgs, context: &Context) -> Result<Exit, Failure> {
     let runtime = tokio::runtime::Builder::new_multi_thread()
@@ -91,7 +91,7 @@ async fn demo(args: DemoArgs, json: bool) -> Result<Exit, Failure> {
     );
     let mut stop = Stop::listen()?;
     let block = Block::claim()?;
-    let room = Room::make(args.keep.clone(), block.base())?;
+    let room = DemoDir::make(args.keep.clone(), block.base())?;
     timeline.event(&format!("ports from {}, files in {}", block.base(), room.path().display()));
     if args.keep.is_none() {
         timeline.event(
@@ -146,7 +146,7 @@ async fn demo(args: DemoArgs, json: bool) -> Result<Exit, Failure> {
 }
 
 /// Runs the scenario and prints the summary. Returns the load generator, which is still running.
-async fn play(story: &mut Story, room: &Room) -> Result<Load, Failure> {
+async fn play(story: &mut Story, room: &DemoDir) -> Result<Load, Failure> {
     story.world.start().await.map_err(|why| {
         Failure::failed(why, format!("see {}", room.path().join(files::LOGS).display()))
     })?;
@@ -164,7 +164,7 @@ async fn play(story: &mut Story, room: &Room) -> Result<Load, Failure> {
 }
 
 /// Prints commands to try, then each change of the active plane. Returns only on an error.
-async fn stay(story: &mut Story, room: &Room, _load: Load) -> Result<(), Failure> {
+async fn stay(story: &mut Story, room: &DemoDir, _load: Load) -> Result<(), Failure> {
     let (url, minutes) = super::console::link(&story.reach).await?;
     story.timeline.text(&format!(
         "\nOpen the console. Your browser will warn that it does not know the demo's CA.\n\n{url}\n\n\
@@ -176,8 +176,8 @@ async fn stay(story: &mut Story, room: &Room, _load: Load) -> Result<(), Failure
     let mut shown = None;
     loop {
         story.world.alive().map_err(|why| Failure::failed(why, ""))?;
-        let since = story.log.now().saturating_sub(LOOK * 3);
-        let plane = story.log.agreed(Asked::Gateway, since, 5);
+        let since = story.log.now().saturating_sub(POLL_INTERVAL * 3);
+        let plane = story.log.agreed(Destination::Gateway, since, 5);
         if plane.is_some() && plane != shown {
             shown = plane;
             let name = plane.map_or("no plane", |plane| PLANES[plane]);
@@ -185,7 +185,7 @@ async fn stay(story: &mut Story, room: &Room, _load: Load) -> Result<(), Failure
         }
         // Write errors were reported earlier, and nothing here depends on the file.
         let _ = story.log.flush();
-        tokio::time::sleep(LOOK).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 

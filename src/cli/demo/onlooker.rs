@@ -20,7 +20,7 @@ const PAUSE: Duration = Duration::from_millis(2);
 
 /// The state of the group in one response from `/v1/explain/{group}`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Sight {
+pub(super) struct GroupObservation {
     /// Whether any observer reports a service as not up on the active plane.
     pub(super) suspected: bool,
     /// The active plane.
@@ -29,7 +29,7 @@ pub(super) struct Sight {
     pub(super) switchover: Option<(String, String)>,
 }
 
-impl Sight {
+impl GroupObservation {
     fn of(explanation: &Explanation) -> Self {
         let Explanation { group, last, .. } = explanation;
         Self {
@@ -45,7 +45,7 @@ fn suspected(group: &GroupStatus) -> bool {
     here.flat_map(|seen| seen.reports.values()).any(|state| *state != HealthState::Up)
 }
 
-impl fmt::Display for Sight {
+impl fmt::Display for GroupObservation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let reports = if self.suspected { "suspected" } else { "healthy" };
         write!(f, "{reports}; route {}", self.plane)?;
@@ -73,17 +73,23 @@ pub(super) struct Stages {
 impl Stages {
     /// Computes the stages from timestamped observations. `fault` is the time of the fault, and
     /// `before` the id of the group's last switchover at that time.
-    pub(super) fn of(sights: &[(Duration, Sight)], fault: Duration, before: Option<&str>) -> Self {
+    pub(super) fn of(
+        sights: &[(Duration, GroupObservation)],
+        fault: Duration,
+        before: Option<&str>,
+    ) -> Self {
         let since = || sights.iter().filter(move |(at, _)| *at >= fault);
-        let new = |sight: &Sight| {
+        let new = |sight: &GroupObservation| {
             sight.switchover.as_ref().is_some_and(|(id, _)| before != Some(id.as_str()))
         };
-        let done = |sight: &Sight| {
+        let done = |sight: &GroupObservation| {
             new(sight) && sight.switchover.as_ref().is_some_and(|(_, state)| state == "done")
         };
         let before_it = sights.iter().rev().find(|(at, _)| *at < fault);
         let home = before_it.map(|(_, sight)| &sight.plane);
-        let first = |is: &dyn Fn(&Sight) -> bool| since().find(|(_, s)| is(s)).map(|(at, _)| *at);
+        let first = |is: &dyn Fn(&GroupObservation) -> bool| {
+            since().find(|(_, s)| is(s)).map(|(at, _)| *at)
+        };
         let decided = first(&new);
         let suspected = first(&|sight| sight.suspected);
         // A late poll may show the decision without an earlier report. Detection then coincides
@@ -108,11 +114,11 @@ impl Stages {
 
 /// A background task that polls the cluster. It stops on drop.
 #[derive(Debug)]
-pub(super) struct Onlooker {
+pub(super) struct ClusterPoller {
     _task: AbortOnDropHandle<()>,
 }
 
-impl Onlooker {
+impl ClusterPoller {
     /// Starts polling, with its own API client.
     pub(super) fn start(reach: Reach, log: Arc<ClientLog>) -> Self {
         let task = tokio::spawn(async move {
@@ -122,7 +128,7 @@ impl Onlooker {
                 let asked = reach.client.get_json::<Explanation>(&path).await;
                 // Errors are ignored: the next poll follows shortly.
                 if let Ok(explanation) = asked {
-                    log.see(sent, Sight::of(&explanation));
+                    log.record_observation(sent, GroupObservation::of(&explanation));
                 }
                 tokio::time::sleep(PAUSE).await;
             }
@@ -135,12 +141,12 @@ impl Onlooker {
 mod tests {
     use super::*;
 
-    fn sight(suspected: bool, plane: &str, id: &str, state: &str) -> Sight {
+    fn sight(suspected: bool, plane: &str, id: &str, state: &str) -> GroupObservation {
         let switchover = Some((id.to_owned(), state.to_owned()));
-        Sight { suspected, plane: plane.to_owned(), switchover }
+        GroupObservation { suspected, plane: plane.to_owned(), switchover }
     }
 
-    fn at(sights: &[(u64, Sight)]) -> Vec<(Duration, Sight)> {
+    fn at(sights: &[(u64, GroupObservation)]) -> Vec<(Duration, GroupObservation)> {
         sights.iter().map(|(at, sight)| (Duration::from_millis(*at), sight.clone())).collect()
     }
 

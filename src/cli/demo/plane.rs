@@ -54,13 +54,13 @@ fn service(text: &str) -> Result<(String, SocketAddr), String> {
 
 /// The current behaviour of the plane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Mood {
+enum Behaviour {
     Good,
     Error,
     Blackhole,
 }
 
-impl Mood {
+impl Behaviour {
     fn read(line: &str) -> Option<Self> {
         match line {
             "good" => Some(Self::Good),
@@ -77,7 +77,7 @@ pub(in super::super) fn run(args: PlaneArgs) -> Result<Exit, Failure> {
 }
 
 async fn serve(args: PlaneArgs) -> Result<Exit, Failure> {
-    let (mood, moods) = watch::channel(Mood::Good);
+    let (mood, moods) = watch::channel(Behaviour::Good);
     let slots = Arc::new(Semaphore::new(CONNECTIONS));
     let mut listeners = Vec::new();
     for (service, address) in args.services {
@@ -89,7 +89,7 @@ async fn serve(args: PlaneArgs) -> Result<Exit, Failure> {
         })?;
         set_queue(&listener, QUEUE)?;
         let listener = Arc::new(listener);
-        let voice = Arc::new(Voice { plane: args.name.clone(), service, mood: moods.clone() });
+        let voice = Arc::new(Responder { plane: args.name.clone(), service, mood: moods.clone() });
         tokio::spawn(accept(Arc::clone(&listener), voice, moods.clone(), Arc::clone(&slots)));
         listeners.push(listener);
     }
@@ -97,7 +97,7 @@ async fn serve(args: PlaneArgs) -> Result<Exit, Failure> {
     let mut orders = orders();
     let mut fillers = Vec::new();
     while let Some(line) = orders.recv().await {
-        let Some(next) = Mood::read(line.trim()) else {
+        let Some(next) = Behaviour::read(line.trim()) else {
             return Err(Failure::usage(
                 format!("unknown order `{line}`"),
                 "use good, error or blackhole",
@@ -105,11 +105,11 @@ async fn serve(args: PlaneArgs) -> Result<Exit, Failure> {
         };
         mood.send_replace(next);
         fillers.clear();
-        let queue = if next == Mood::Blackhole { 0 } else { QUEUE };
+        let queue = if next == Behaviour::Blackhole { 0 } else { QUEUE };
         for listener in &listeners {
             set_queue(listener, queue)?;
         }
-        if next == Mood::Blackhole {
+        if next == Behaviour::Blackhole {
             fillers = try_join_all(listeners.iter().map(|listener| fill(listener))).await?;
         }
         echo(line.trim())?;
@@ -163,20 +163,20 @@ fn echo(line: &str) -> Result<(), Failure> {
 }
 
 /// Builds the HTTP responses of one service.
-struct Voice {
+struct Responder {
     plane: String,
     service: String,
-    mood: watch::Receiver<Mood>,
+    mood: watch::Receiver<Behaviour>,
 }
 
 async fn accept(
     listener: Arc<TcpListener>,
-    voice: Arc<Voice>,
-    mut moods: watch::Receiver<Mood>,
+    voice: Arc<Responder>,
+    mut moods: watch::Receiver<Behaviour>,
     slots: Arc<Semaphore>,
 ) {
     loop {
-        if *moods.borrow_and_update() == Mood::Blackhole {
+        if *moods.borrow_and_update() == Behaviour::Blackhole {
             if moods.changed().await.is_err() {
                 return;
             }
@@ -209,10 +209,10 @@ async fn accept(
     }
 }
 
-impl Voice {
+impl Responder {
     fn answer(&self) -> Response<Full<Bytes>> {
         let Self { plane, service, mood } = self;
-        let broken = *mood.borrow() == Mood::Error;
+        let broken = *mood.borrow() == Behaviour::Error;
         let said = if broken { "is unhealthy" } else { "is healthy" };
         let body = Bytes::from(format!("{service} at {plane} {said}\n"));
         let mut response = Response::new(Full::new(body));

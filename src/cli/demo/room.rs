@@ -8,12 +8,12 @@ use super::files;
 
 /// The demo's working directory, created with mode 0700.
 #[derive(Debug)]
-pub(super) struct Room {
+pub(super) struct DemoDir {
     path: PathBuf,
     keep: bool,
 }
 
-impl Room {
+impl DemoDir {
     /// Creates the directory `keep`, where all files are retained, or else a temporary directory,
     /// where only the logs are.
     pub(super) fn make(keep: Option<PathBuf>, base: u16) -> Result<Self, Failure> {
@@ -73,7 +73,7 @@ mod tests {
     fn non_empty_directory_is_refused() {
         let dir = tempfile::tempdir().unwrap();
         std::fs::write(dir.path().join("precious"), "").unwrap();
-        let failure = Room::make(Some(dir.path().to_owned()), 7400).unwrap_err();
+        let failure = DemoDir::make(Some(dir.path().to_owned()), 7400).unwrap_err();
         assert!(failure.what.contains("not empty"), "{failure}");
         assert!(dir.path().join("precious").exists());
     }
@@ -81,7 +81,7 @@ mod tests {
     #[test]
     fn cleanup_removes_keys_and_data_but_keeps_logs() {
         let dir = tempfile::tempdir().unwrap();
-        let room = Room { path: dir.path().to_owned(), keep: false };
+        let room = DemoDir { path: dir.path().to_owned(), keep: false };
         for name in ["client.csv", "ca.key"] {
             std::fs::write(room.path().join(name), "").unwrap();
         }

@@ -7,16 +7,16 @@ use super::super::reach::Reach;
 use super::ports::NODES;
 
 /// Conditions (guards) that need not be met in a healthy cluster, and so are ignored.
-const NO_HINDRANCE: [&str; 3] = ["source", "mode", "sites"];
+const IGNORED_CONDITIONS: [&str; 3] = ["source", "mode", "sites"];
 
 /// A snapshot of the cluster's status and of the group's explanation.
 #[derive(Clone, Debug)]
-pub(super) struct Look {
+pub(super) struct ClusterSnapshot {
     status: Status,
     group: Explanation,
 }
 
-impl Look {
+impl ClusterSnapshot {
     /// Fetches a snapshot from the controllers.
     pub(super) async fn at(reach: &Reach, group: &str) -> Result<Self, String> {
         let asked = reach.client.get_json::<Status>("/v1/status").await;
@@ -36,7 +36,7 @@ impl Look {
     }
 
     /// Describes the cluster's current decision about the group.
-    pub(super) fn mood(&self) -> String {
+    pub(super) fn decision_text(&self) -> String {
         format!("{}: {}", self.group().decision, self.group().because)
     }
 
@@ -74,7 +74,7 @@ impl Look {
 
     /// Checks that no condition would block an automatic switchover.
     pub(super) fn nothing_holds(&self) -> Result<(), String> {
-        let hindrance = |guard: &str| !NO_HINDRANCE.contains(&guard);
+        let hindrance = |guard: &str| !IGNORED_CONDITIONS.contains(&guard);
         let closed = self.group.guards.iter().find(|g| !g.open && hindrance(&g.guard));
         closed.map_or(Ok(()), |guard| Err(format!("{}: {}", guard.guard, guard.value)))
     }
@@ -95,7 +95,7 @@ pub(super) fn dns_word(node: usize) -> String {
 mod tests {
     use super::*;
 
-    fn look() -> Look {
+    fn look() -> ClusterSnapshot {
         let group = serde_json::json!({
             "name": "shop", "plane": "east", "epoch": "1.1", "mode": "auto", "decision": "stay",
             "because": "well", "frozen": null, "switchover": null, "services": [{
@@ -113,7 +113,7 @@ mod tests {
             "guards": [{"guard": "source", "open": false, "value": ""},
                        {"guard": "budget", "open": true, "value": ""}],
         });
-        Look {
+        ClusterSnapshot {
             status: serde_json::from_value(status).unwrap(),
             group: serde_json::from_value(explained).unwrap(),
         }

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use biplane_edge::api::client::{ANY, Answer};
+use biplane_edge::api::client::{ANY, ApiResponse};
 use biplane_edge::api::{AcceptedBody, SwitchBody};
 use biplane_kernel::controller::SwitchoverRecord;
 use biplane_kernel::domain::bits::hex;
@@ -13,10 +13,10 @@ use biplane_runtime::clock::Clock;
 
 use super::super::follow;
 use super::super::reach::Reach;
-use super::log::{Asked, ClientLog, Heard};
-use super::onlooker::Onlooker;
+use super::log::{ClientLog, Destination, RequestOutcome};
+use super::onlooker::ClusterPoller;
 use super::ports::{NODES, PLANES};
-use super::seen::{Look, dns_word};
+use super::seen::{ClusterSnapshot, dns_word};
 use super::summary::{Outage, Step, Summary, Timing};
 use super::tell::Timeline;
 use super::world::{Fault, World};
@@ -28,9 +28,9 @@ const HOME: usize = 0;
 /// Index of the other plane in the demo.
 const AWAY: usize = 1;
 /// Timeout for each condition that a step of the demo waits for.
-const STEP: Duration = Duration::from_secs(20);
+const STEP_TIMEOUT: Duration = Duration::from_secs(20);
 /// Interval at which a step of the demo polls its condition.
-const LOOK: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Number of consecutive successful responses (half a second) that the demo counts as steady.
 const STEADY: usize = 50;
 /// Number of consecutive gateway responses from one plane that confirm it in the demo.
@@ -57,7 +57,7 @@ impl Story {
     /// Runs the scenario, up to the first step that fails.
     pub(super) async fn run(&mut self) -> Result<(), Stopped> {
         self.step("start", async |story| {
-            story.everything_is_well(HOME).await?;
+            story.wait_until_healthy(HOME).await?;
             Ok("three controllers, a gateway and two planes are up; users are on east".to_owned())
         })
         .await?;
@@ -79,7 +79,7 @@ impl Story {
         act: impl AsyncFnOnce(&mut Self) -> Result<T, String>,
     ) -> Result<T, Stopped>
     where
-        T: Told,
+        T: StepResult,
     {
         let began = Instant::now();
         let acted = act(self).await;
@@ -107,11 +107,11 @@ impl Story {
                 Err(missing) => missing,
             };
             self.world.alive()?;
-            if began.elapsed() > STEP {
+            if began.elapsed() > STEP_TIMEOUT {
                 return Err(format!("{stage}: {missing}"));
             }
             self.timeline.waiting(stage, &missing);
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -153,11 +153,11 @@ impl Story {
     async fn make_fault(
         &mut self,
         node: Option<usize>,
-    ) -> Result<((Duration, Onlooker), String), String> {
+    ) -> Result<((Duration, ClusterPoller), String), String> {
         let since = self.log.now();
-        let onlooker = Onlooker::start(self.world.reach()?, Arc::clone(&self.log));
+        let onlooker = ClusterPoller::start(self.world.reach()?, Arc::clone(&self.log));
         self.until("the observing client", async |story| {
-            if story.log.looked(since) { Ok(()) } else { Err("no answer yet".to_owned()) }
+            if story.log.observed_since(since) { Ok(()) } else { Err("no answer yet".to_owned()) }
         })
         .await?;
         let Self { world, log, fault, .. } = self;
@@ -166,7 +166,7 @@ impl Story {
             format!(", and the leader {} killed with it", NODES[node])
         });
         let told = format!("{} is {}{with}", PLANES[HOME], fault.words());
-        log.did(made, &told);
+        log.record_fault(made, &told);
         Ok(((made, onlooker), told))
     }
 
@@ -187,15 +187,15 @@ impl Story {
         before: Option<&str>,
     ) -> Result<SwitchoverRecord, String> {
         self.until("health votes, then a failover", async |story| {
-            let look = Look::at(&story.reach, GROUP).await?;
+            let look = ClusterSnapshot::at(&story.reach, GROUP).await?;
             let record: SwitchoverRecord = story
                 .reach
                 .client
                 .get_json("/v1/switchovers/last")
                 .await
-                .map_err(|_| format!("no switchover yet; {}", look.mood()))?;
+                .map_err(|_| format!("no switchover yet; {}", look.decision_text()))?;
             if before == Some(record.id.as_str()) {
-                return Err(look.mood());
+                return Err(look.decision_text());
             }
             if !follow::is_final(&record.state) {
                 return Err(format!("{} is {}", record.id, record.state));
@@ -212,14 +212,14 @@ impl Story {
 
     async fn plane_back(&mut self) -> Result<String, String> {
         self.world.mend_plane(HOME, self.fault).await?;
-        self.everything_is_well(AWAY).await?;
+        self.wait_until_healthy(AWAY).await?;
         Ok(format!("{} is healthy again, and users stay on the other plane", PLANES[HOME]))
     }
 
     async fn start_again(&mut self, node: usize) -> Result<String, String> {
         self.world.start_node(node)?;
         self.world.mend_plane(HOME, self.fault).await?;
-        self.everything_is_well(AWAY).await?;
+        self.wait_until_healthy(AWAY).await?;
         Ok(format!("{} and {} are running again and up to date", PLANES[HOME], NODES[node]))
     }
 
@@ -231,7 +231,7 @@ impl Story {
         let key = hex(&Clock.entropy()[..8]);
         let path = format!("/v1/groups/{GROUP}/switch");
         let client = &self.reach.client;
-        let answer: Answer<AcceptedBody> = client
+        let answer: ApiResponse<AcceptedBody> = client
             .post_json_over(&path, &body, ANY, Some(&key))
             .await
             .map_err(|e| e.to_string())?;
@@ -246,15 +246,15 @@ impl Story {
             }
         })
         .await?;
-        self.everything_is_well(HOME).await?;
+        self.wait_until_healthy(HOME).await?;
         Ok(format!("the operator switched {GROUP} back to {} ({id})", PLANES[HOME]))
     }
 
     /// Waits until all controllers and services are healthy, nothing blocks an automatic
     /// switchover, and users are on `plane`.
-    async fn everything_is_well(&mut self, plane: usize) -> Result<(), String> {
+    async fn wait_until_healthy(&mut self, plane: usize) -> Result<(), String> {
         self.until("all controllers and services to be healthy", async |story| {
-            let look = Look::at(&story.reach, GROUP).await?;
+            let look = ClusterSnapshot::at(&story.reach, GROUP).await?;
             look.all_members_are_there(NODES.len())?;
             look.all_verdicts_are_up()?;
             look.nothing_holds()?;
@@ -275,17 +275,17 @@ impl Story {
     /// Checks that the latest requests since `since` all reached `plane`, through the gateway and
     /// through the DNS server of every running controller.
     fn users_are_on(&self, plane: usize, since: Duration, requests: usize) -> Result<(), String> {
-        let wrong = |who: String, heard: Option<Heard>| match heard {
-            Some(Heard::Plane(plane)) => format!("{who} answers {}", PLANES[plane]),
-            Some(Heard::Fault(why)) => format!("{who}: {why}"),
+        let wrong = |who: String, heard: Option<RequestOutcome>| match heard {
+            Some(RequestOutcome::Plane(plane)) => format!("{who} answers {}", PLANES[plane]),
+            Some(RequestOutcome::Fault(why)) => format!("{who}: {why}"),
             None => format!("no answer from {who} yet"),
         };
-        if self.log.agreed(Asked::Gateway, since, requests) != Some(plane) {
-            return Err(wrong("the gateway".to_owned(), self.log.last(Asked::Gateway)));
+        if self.log.agreed(Destination::Gateway, since, requests) != Some(plane) {
+            return Err(wrong("the gateway".to_owned(), self.log.last(Destination::Gateway)));
         }
         for node in self.world.living() {
-            if self.log.agreed(Asked::Dns(node), since, QUERIES) != Some(plane) {
-                return Err(wrong(dns_word(node), self.log.last(Asked::Dns(node))));
+            if self.log.agreed(Destination::Dns(node), since, QUERIES) != Some(plane) {
+                return Err(wrong(dns_word(node), self.log.last(Destination::Dns(node))));
             }
         }
         Ok(())
@@ -294,7 +294,7 @@ impl Story {
     async fn leader(&mut self) -> Result<usize, Stopped> {
         let found = self
             .until("a leader", async |story| {
-                let look = Look::at(&story.reach, GROUP).await?;
+                let look = ClusterSnapshot::at(&story.reach, GROUP).await?;
                 let leader = look.leader().ok_or_else(|| "no leader".to_owned())?;
                 NODES.iter().position(|name| *name == leader).ok_or_else(|| format!("{leader}?"))
             })
@@ -328,17 +328,17 @@ impl Story {
 }
 
 /// A step's result that includes a description for the timeline.
-trait Told {
+trait StepResult {
     fn words(&self) -> &str;
 }
 
-impl Told for String {
+impl StepResult for String {
     fn words(&self) -> &str {
         self
     }
 }
 
-impl<T> Told for (T, String) {
+impl<T> StepResult for (T, String) {
     fn words(&self) -> &str {
         &self.1
     }

@@ -115,9 +115,9 @@ mod tests {
     use super::*;
 
     #[derive(Clone, Default)]
-    struct Paper(Arc<Mutex<Vec<u8>>>);
+    struct SharedBuffer(Arc<Mutex<Vec<u8>>>);
 
-    impl Write for Paper {
+    impl Write for SharedBuffer {
         fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
             let paper = self.0.lock().map_err(|_| io::ErrorKind::Other);
             paper?.extend_from_slice(bytes);
@@ -130,7 +130,7 @@ mod tests {
     }
 
     fn told(live: bool) -> String {
-        let paper = Paper::default();
+        let paper = SharedBuffer::default();
         let mut timeline = Timeline::with(Box::new(paper.clone()), live, 40);
         timeline.waiting("ready", "no leader yet");
         timeline.waiting("ready", "a line that is far too long for the width of this terminal");

@@ -96,8 +96,9 @@ impl World {
             let address = self.block.service(plane, index);
             words.extend(args([&"--service", &format!("{service}={address}")]));
         }
-        let mut child = Child::start_obedient(&format!("plane {name}"), words, &self.log(name))?;
-        child.hears("ready").await?;
+        let mut child =
+            Child::start_with_commands(&format!("plane {name}"), words, &self.log(name))?;
+        child.expect_line("ready").await?;
         self.planes[plane] = Some(child);
         Ok(())
     }
@@ -119,7 +120,7 @@ impl World {
         match fault {
             Fault::Kill => {
                 broken.kill()?;
-                broken.buried().await?;
+                broken.wait_for_exit().await?;
                 self.planes[plane] = None;
             }
             Fault::Hang => broken.stop()?,
@@ -127,7 +128,7 @@ impl World {
             Fault::Blackhole => broken.order("blackhole").await?,
         }
         if let Some(node) = node {
-            child_mut(&mut self.nodes[node], NODES[node])?.buried().await?;
+            child_mut(&mut self.nodes[node], NODES[node])?.wait_for_exit().await?;
             self.nodes[node] = None;
         }
         Ok(made)
@@ -166,7 +167,7 @@ impl World {
                 && child.kill().is_ok()
             {
                 // The child has been killed, so an error while waiting does not matter.
-                let _ = child.buried().await;
+                let _ = child.wait_for_exit().await;
             }
         }
     }

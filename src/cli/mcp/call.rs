@@ -10,11 +10,11 @@ use super::output::{self, Keep};
 use super::tools::{Effect, Tool};
 use crate::capture::{Printed, printed_by};
 use crate::exit::Failure;
-use crate::{Command, Context, Shared, parse, run, switch};
+use crate::{Command, Context, GlobalOptions, parse, run, switch};
 
 /// The result of a tool call, sanitised and within the size limits.
 #[derive(Debug)]
-pub(super) struct Answer {
+pub(super) struct ToolResult {
     /// The command's error and warnings, followed by its text output.
     pub(super) text: String,
     /// The command's `--json` output, always as an object. After a failure it has the fields
@@ -25,13 +25,13 @@ pub(super) struct Answer {
     pub(super) failed: bool,
 }
 
-impl From<Failure> for Answer {
+impl From<Failure> for ToolResult {
     fn from(failure: Failure) -> Self {
         Self::new(&Printed::default(), Map::new(), Some(&failure), Keep::First)
     }
 }
 
-impl Answer {
+impl ToolResult {
     fn new(
         printed: &Printed,
         json: Map<String, Value>,
@@ -48,13 +48,13 @@ impl Answer {
 }
 
 /// Runs a tool with the credentials of `shared`. Blocks until the controllers respond or time out.
-pub(super) fn call(tool: &Tool, given: &Map<String, Value>, shared: &Shared) -> Answer {
+pub(super) fn call(tool: &Tool, given: &Map<String, Value>, shared: &GlobalOptions) -> ToolResult {
     let words = match arguments::words(tool.parameters, given) {
         Ok(words) => words,
         Err(failure) => return failure.into(),
     };
     let print = |json| {
-        let context = Context { shared: Shared { json, ..shared.clone() } };
+        let context = Context { shared: GlobalOptions { json, ..shared.clone() } };
         // A dry run with obstacles exits non-zero, but is a valid result rather than a failure.
         printed_by(|| parsed(tool, &words).and_then(|command| run(command, &context)).err())
     };
@@ -63,7 +63,7 @@ pub(super) fn call(tool: &Tool, given: &Map<String, Value>, shared: &Shared) -> 
         let json = object(tool, &printed.out);
         let ask = json.get("ask").and_then(Value::as_str);
         let out = ask.map(|ask| switch::awaits_approval(&ask)).unwrap_or_default();
-        return Answer::new(&Printed { out, ..printed }, json, failure.as_ref(), Keep::First);
+        return ToolResult::new(&Printed { out, ..printed }, json, failure.as_ref(), Keep::First);
     }
     // Run both concurrently, so that they see nearly the same state and wait only once for an
     // unreachable cluster.
@@ -73,7 +73,7 @@ pub(super) fn call(tool: &Tool, given: &Map<String, Value>, shared: &Shared) -> 
     });
     let newest = tool.effect == Effect::ReadsLog && words.is_empty();
     let keep = if newest { Keep::Last } else { Keep::First };
-    Answer::new(&text, object(tool, &json.out), failure.or(json_failure).as_ref(), keep)
+    ToolResult::new(&text, object(tool, &json.out), failure.or(json_failure).as_ref(), keep)
 }
 
 /// Parses the command of a tool with the validated arguments `words`.

@@ -21,7 +21,7 @@ use server::Server;
 
 use super::exit::{Exit, Failure};
 use super::reach::Reach;
-use super::{Context, Shared, block_on, say};
+use super::{Context, GlobalOptions, block_on, say};
 
 /// Serves one client until it closes standard input.
 pub(super) fn run(context: &Context) -> Result<Exit, Failure> {
@@ -59,7 +59,7 @@ async fn serve(server: Server) -> Result<(), String> {
 
 /// Warns on standard error if the token has more rights than an assistant should. Other problems
 /// reach the client with its first call.
-fn warn_of_credential(shared: &Shared) {
+fn warn_of_credential(shared: &GlobalOptions) {
     let Ok(reach) = Reach::open(shared) else { return };
     if let Ok(Ok(Whoami { name, role, .. })) = block_on(reach.client.get_json("/v1/whoami"))
         && matches!(role, AccessRole::Operator | AccessRole::Admin)

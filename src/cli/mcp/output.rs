@@ -109,7 +109,7 @@ pub(super) fn json(mut whole: Map<String, Value>, failure: Option<&Failure>, kee
         );
     }
     let with = |items: usize| {
-        let value = Cut { items, keep, missing: BTreeMap::new() }.apply(&whole);
+        let value = Truncator { items, keep, missing: BTreeMap::new() }.apply(&whole);
         (value.to_string().len() <= JSON_BYTES).then_some(value)
     };
     if let Some(all) = with(usize::MAX) {
@@ -130,14 +130,14 @@ pub(super) fn json(mut whole: Map<String, Value>, failure: Option<&Failure>, kee
 }
 
 /// Copies a JSON value with sanitised strings and at most `items` items in each list.
-struct Cut {
+struct Truncator {
     items: usize,
     keep: Keep,
     /// The number of omitted items, or bytes of a string, by field name.
     missing: BTreeMap<String, usize>,
 }
 
-impl Cut {
+impl Truncator {
     fn apply(mut self, whole: &Map<String, Value>) -> Value {
         let mut object = self.object("", whole, 0);
         if !self.missing.is_empty() {

@@ -12,11 +12,11 @@ use rmcp::service::RequestContext;
 use rmcp::{ErrorData, RoleServer, ServerHandler};
 use tokio::sync::Semaphore;
 
-use super::call::{Answer, call};
+use super::call::{ToolResult, call};
 use super::output::short;
 use super::tools::{Effect, TOOLS, Tool};
 use super::{arguments, limits};
-use crate::Shared;
+use crate::GlobalOptions;
 use crate::exit::Failure;
 
 const GUIDE: &str = include_str!("../../../docs/guides/troubleshooting.md");
@@ -32,18 +32,18 @@ const INSTRUCTIONS: &str = "Biplane is a failover controller. It checks two copi
 /// The MCP server for one client.
 #[derive(Debug)]
 pub(super) struct Server {
-    shared: Shared,
+    shared: GlobalOptions,
     calls: Arc<Semaphore>,
 }
 
 impl Server {
     /// Creates the server. Each call reads the client directory again, so a replaced token needs no
     /// restart.
-    pub(super) fn new(shared: Shared) -> Self {
+    pub(super) fn new(shared: GlobalOptions) -> Self {
         Self { shared, calls: Arc::new(Semaphore::new(limits::CALLS)) }
     }
 
-    async fn answer(&self, tool: &'static Tool, request: CallToolRequestParams) -> Answer {
+    async fn answer(&self, tool: &'static Tool, request: CallToolRequestParams) -> ToolResult {
         let Ok(permit) = Arc::clone(&self.calls).try_acquire_owned() else {
             let what = format!("{} tool calls are already running", limits::CALLS);
             return Failure::failed(what, "wait for their results, then call the tool again")
@@ -101,7 +101,7 @@ impl ServerHandler for Server {
             let why = format!("there is no tool `{}`: use one of {names}", short(&request.name));
             return Err(ErrorData::invalid_params(why, None));
         };
-        let Answer { text, json, failed } = self.answer(tool, request).await;
+        let ToolResult { text, json, failed } = self.answer(tool, request).await;
         let mut result = CallToolResult::success(vec![ContentBlock::text(text)]);
         (result.structured_content, result.is_error) = (Some(json), Some(failed));
         Ok(result.into())

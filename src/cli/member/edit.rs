@@ -11,7 +11,7 @@ use toml::de::DeTable;
 ///
 /// The caller must validate the result: a name that appears several times, in dotted keys, is
 /// changed only once.
-pub(crate) fn exchanged(text: &str, old: &Member, new: &Member) -> Option<String> {
+pub(crate) fn replace_member(text: &str, old: &Member, new: &Member) -> Option<String> {
     let top = DeTable::parse(text).ok()?.into_inner();
     let members = top.get("members")?.get_ref().as_table()?;
     let (name, table) = members.iter().find(|(name, _)| name.get_ref() == old.name.as_str())?;
@@ -62,7 +62,7 @@ mod tests {
                 member_address: Address::try_from("new.example.com:7410".to_owned()).unwrap(),
                 ..old.clone()
             };
-            let changed = exchanged(&text, &old, &new).unwrap();
+            let changed = replace_member(&text, &old, &new).unwrap();
             cluster.members.insert(new.id, new);
             assert_eq!(parse_cluster("f", &changed).unwrap().cluster, cluster);
             let differing = text.lines().zip(changed.lines()).filter(|(was, is)| was != is);

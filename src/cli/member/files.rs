@@ -9,8 +9,8 @@ use biplane_kernel::domain::{Lineage, MemberName};
 use biplane_kernel::ledger::{Cluster, Member};
 
 use crate::certificate::authority_dir::{self, BUNDLE, KEY, PUBLIC, SECRET};
-use crate::certificate::strangers_to;
-use crate::client_dir::Surroundings;
+use crate::certificate::incompatible_controllers;
+use crate::client_dir::DirSources;
 use crate::exit::Failure;
 use crate::init::{NO_TOKENS, hosts_of, node_toml};
 use crate::new_cluster::entropy;
@@ -35,7 +35,7 @@ pub(super) struct FileArgs {
 impl FileArgs {
     /// Locates the CA's directory, and checks that its certificate and key can be read.
     pub(super) fn authority(&self, context: &Context) -> Result<PathBuf, Failure> {
-        let client = Surroundings::of_this_process(context.shared.dir.clone()).directory().ok();
+        let client = DirSources::of_this_process(context.shared.dir.clone()).directory().ok();
         let mut usual = [PathBuf::from(".")].into_iter().chain(client);
         let dir = self.authority.clone().or_else(|| usual.find(|dir| dir.join(KEY).exists()));
         let dir = dir.ok_or_else(|| {
@@ -84,7 +84,7 @@ impl FileArgs {
         let [ca, certificate, key] =
             [BUNDLE, "member.crt", "member.key"].map(|name| self.out.join(name));
         let own = OwnCertificate::read(&TlsFiles { ca, certificate, key })?;
-        let mut strangers = strangers_to(reach, &own).await;
+        let mut strangers = incompatible_controllers(reach, &own).await;
         strangers.retain(|name| name != old.as_str());
         if strangers.is_empty() {
             return Ok(());

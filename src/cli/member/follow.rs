@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use biplane_edge::api::client::{Answer, ApiError};
+use biplane_edge::api::client::{ApiError, ApiResponse};
 use biplane_kernel::controller::MemberChanges;
 use biplane_kernel::domain::{MemberId, MemberName};
 use biplane_kernel::ledger::ReplacementStep;
@@ -14,13 +14,13 @@ use crate::{Context, print, print_json, render};
 
 pub(super) const CHANGES: &str = "/v1/members/changes";
 /// Interval at which the command line polls the replacement of a controller.
-const LOOK: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Number of consecutive polls of a replacement that may fail, for example during an election.
-const FAILED_LOOKS: u32 = 5;
+const MAX_FAILED_POLLS: u32 = 5;
 
 /// The state of a replacement to wait for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Aim {
+pub(super) enum ReplacementGoal {
     /// The new controller is a learner that has received the log.
     Learns,
     /// The new controller votes.
@@ -39,7 +39,7 @@ pub(super) async fn request(
     body: &(impl Serialize + Sync),
 ) -> Result<(), Failure> {
     match reach.client.post_json::<_, ()>(path, body, None).await {
-        Ok(Answer { .. }) => Ok(()),
+        Ok(ApiResponse { .. }) => Ok(()),
         Err(ApiError::UnknownOutcome { why, .. }) => Err(unknown(&why)),
         Err(error) => Err(error.into()),
     }
@@ -57,17 +57,20 @@ fn unknown(why: &dyn std::fmt::Display) -> Failure {
 pub(super) async fn until(
     reach: &Reach,
     (name, id): (&MemberName, MemberId),
-    aim: Aim,
+    aim: ReplacementGoal,
     context: &Context,
 ) -> Result<Exit, Failure> {
     let (mut told, mut failed) = (String::new(), 0);
     let (state, text) = loop {
         match changes(reach).await {
-            Err(error) if failed == FAILED_LOOKS => return Err(unknown(&error)),
+            Err(error) if failed == MAX_FAILED_POLLS => return Err(unknown(&error)),
             Err(_) => failed += 1,
             Ok(MemberChanges { replacement: Some(it), .. }) if it.id == id => {
                 failed = 0;
-                if aim == Aim::Learns && it.step == ReplacementStep::Learner && it.has_log {
+                if aim == ReplacementGoal::Learns
+                    && it.step == ReplacementStep::Learner
+                    && it.has_log
+                {
                     let next = format!("to give it its vote: biplane member promote {name}");
                     break (
                         "learner",
@@ -77,7 +80,7 @@ pub(super) async fn until(
                     );
                 }
                 let line = format!("{}: {}", it.step.as_str(), it.waits_for);
-                if line != told && aim != Aim::Gone && !context.shared.json {
+                if line != told && aim != ReplacementGoal::Gone && !context.shared.json {
                     print(&render::wrapped(&render::printable(&line), "  "));
                 }
                 told = line;
@@ -88,7 +91,7 @@ pub(super) async fn until(
                     format!("controller {name} (id {id}) votes: the replacement is done"),
                 );
             }
-            Ok(_) if aim == Aim::Gone => {
+            Ok(_) if aim == ReplacementGoal::Gone => {
                 break (
                     "cancelled",
                     format!(
@@ -101,7 +104,7 @@ pub(super) async fn until(
                 return Err(Failure::failed(what, "`biplane events` shows who cancelled it"));
             }
         }
-        tokio::time::sleep(LOOK).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     };
     if context.shared.json {
         print_json(&serde_json::json!({ "name": name, "id": id, "state": state }))?;

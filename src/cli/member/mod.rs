@@ -45,15 +45,19 @@ pub(super) fn run(command: MemberCommand, context: &Context) -> Result<Exit, Fai
         MemberCommand::List => list::run(reach, context),
         MemberCommand::Replace(args) => block_on(replace::replace(&reach, args, context))?,
         MemberCommand::Move(args) => block_on(replace::relocate(&reach, args, context))?,
-        MemberCommand::Promote(args) => block_on(step(&reach, args, follow::Aim::Votes, context))?,
-        MemberCommand::Cancel(args) => block_on(step(&reach, args, follow::Aim::Gone, context))?,
+        MemberCommand::Promote(args) => {
+            block_on(step(&reach, args, follow::ReplacementGoal::Votes, context))?
+        }
+        MemberCommand::Cancel(args) => {
+            block_on(step(&reach, args, follow::ReplacementGoal::Gone, context))?
+        }
     }
 }
 
 async fn step(
     reach: &Reach,
     args: StepArgs,
-    aim: follow::Aim,
+    aim: follow::ReplacementGoal,
     context: &Context,
 ) -> Result<Exit, Failure> {
     let next = "`biplane member list` shows the controllers";
@@ -66,7 +70,7 @@ async fn step(
             next,
         ));
     }
-    let verb = if aim == follow::Aim::Gone { "cancel" } else { "promote" };
+    let verb = if aim == follow::ReplacementGoal::Gone { "cancel" } else { "promote" };
     let body = ReasonBody { reason: args.reason };
     follow::request(reach, &format!("/v1/members/changes/{verb}"), &body).await?;
     follow::until(reach, (&joining.name, joining.id), aim, context).await

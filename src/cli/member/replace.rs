@@ -8,9 +8,9 @@ use biplane_edge::api::{ConfigBody, MoveBody, ReplaceBody};
 use biplane_kernel::domain::{Address, MemberName, SiteName};
 use biplane_kernel::ledger::{Cluster, Member};
 
-use super::edit::exchanged;
+use super::edit::replace_member;
 use super::files::{FileArgs, tokens};
-use super::follow::{self, Aim, CHANGES};
+use super::follow::{self, CHANGES, ReplacementGoal};
 use crate::config::text_of;
 use crate::exit::{Exit, Failure};
 use crate::reach::Reach;
@@ -128,14 +128,14 @@ fn at_host(host: &str, port: u16) -> Result<Address, Failure> {
 }
 
 /// The active configuration, and the controller in it that is being changed.
-struct Active {
+struct ActiveConfig {
     version: u64,
     text: String,
     cluster: Cluster,
     member: Member,
 }
 
-impl Active {
+impl ActiveConfig {
     async fn read(reach: &Reach, name: &MemberName) -> Result<Self, Failure> {
         let body: ConfigBody = reach.client.get_json("/v1/config").await.map_err(|error| {
             let failure = Failure::from(error);
@@ -163,7 +163,7 @@ impl Active {
                 "choose another one",
             ));
         }
-        let text = exchanged(&self.text, &self.member, new).ok_or_else(|| {
+        let text = replace_member(&self.text, &self.member, new).ok_or_else(|| {
             Failure::failed(
                 format!("cannot change controller {name} in the text of the configuration"),
                 format!("write it as a table [members.{name}], and apply that with `biplane config apply`"),
@@ -231,7 +231,7 @@ pub(super) async fn replace(
 ) -> Result<Exit, Failure> {
     let ReplaceArgs { files, hold, living, accept_site, reason, .. } = args;
     let authority = files.authority(context)?;
-    let active = Active::read(reach, &args.name).await?;
+    let active = ActiveConfig::read(reach, &args.name).await?;
     let changes = follow::changes(reach).await?;
     let new = Member {
         id: changes.next_id,
@@ -265,7 +265,7 @@ pub(super) async fn replace(
         ));
     }
     if !args.no_wait {
-        let aim = if hold { Aim::Learns } else { Aim::Votes };
+        let aim = if hold { ReplacementGoal::Learns } else { ReplacementGoal::Votes };
         return follow::until(reach, (&new.name, new.id), aim, context).await;
     }
     if context.shared.json {
@@ -281,7 +281,7 @@ pub(super) async fn relocate(
 ) -> Result<Exit, Failure> {
     let MoveArgs { name, addresses, files, reason } = args;
     let authority = files.authority(context)?;
-    let active = Active::read(reach, &name).await?;
+    let active = ActiveConfig::read(reach, &name).await?;
     let new = addresses.of(&active.member)?;
     let logged = follow::changes(reach).await?.addresses;
     if new == active.member && logged.get(&new.id) == Some(&new.member_address) {

@@ -14,9 +14,9 @@ use crate::{reach, toml_values};
 
 /// Keys that apply to all health checks when given without a path. Other bare keys apply to all
 /// groups.
-const OF_CHECKS: [&str; 6] = ["interval", "fast_interval", "timeout", "fall", "rise", "slow"];
+const CHECK_KEYS: [&str; 6] = ["interval", "fast_interval", "timeout", "fall", "rise", "slow"];
 /// Tables whose keys are names. `--set` never adds to them, so a misspelt name is an error.
-const NAMED: [&str; 5] = ["groups", "services", "checks", "zones", "routes"];
+const NAME_KEYED_TABLES: [&str; 5] = ["groups", "services", "checks", "zones", "routes"];
 
 /// One `--set KEY=VALUE`.
 #[derive(Clone, Debug, PartialEq)]
@@ -41,7 +41,7 @@ pub(super) fn setting(text: &str) -> Result<Setting, String> {
         return Err(wrong());
     }
     let all: &[&str] = match path[0].as_str() {
-        key if OF_CHECKS.contains(&key) => &["services", "*", "checks", "*"],
+        key if CHECK_KEYS.contains(&key) => &["services", "*", "checks", "*"],
         "budget" | "flap_limit" => &["groups", "*"],
         _ if path.len() == 1 => &["groups", "*"],
         _ => &[],
@@ -117,7 +117,7 @@ fn set(table: &mut Table, parent: &str, path: &[String], value: &Value) -> Resul
         table.insert(key.clone(), value.clone());
         return Ok(());
     }
-    let named = NAMED.contains(&parent);
+    let named = NAME_KEYED_TABLES.contains(&parent);
     if !named && key != "*" {
         table.entry(key).or_insert_with(|| Table::new().into());
     }

@@ -34,7 +34,7 @@ pub(super) struct Incident {
     /// A summary in sentences.
     pub(super) summary: Vec<String>,
     /// The services that were down, with the observers that saw it.
-    pub(super) located: Vec<Located>,
+    pub(super) located: Vec<FailedService>,
     /// The results of the failed checks.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) failed_checks: Vec<FailedCheck>,
@@ -44,7 +44,7 @@ pub(super) struct Incident {
 
 /// A service that was down.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub(super) struct Located {
+pub(super) struct FailedService {
     pub(super) service: String,
     pub(super) plane: String,
     pub(super) seen_by: Vec<String>,
@@ -64,7 +64,7 @@ pub(super) struct Stage {
 }
 
 /// Formats a time as `2026-12-21 12:00:00 UTC`.
-pub(super) fn clock(at: WallTime) -> String {
+pub(super) fn format_utc(at: WallTime) -> String {
     let text = at.to_string();
     let (day, time) = text.split_once('T').unwrap_or((&text, ""));
     format!("{day} {} UTC", time.get(..8).unwrap_or(time))
@@ -97,7 +97,7 @@ impl Incident {
 
     fn sentences(&self, record: &SwitchoverRecord) -> Vec<String> {
         let SwitchoverRecord { group, from, to, by, cause, state, outcome, .. } = record;
-        let began = record.steps.first().map_or_else(String::new, |step| clock(step.wall));
+        let began = record.steps.first().map_or_else(String::new, |step| format_utc(step.wall));
         let reason = if cause.is_empty() { String::new() } else { format!(" ({cause})") };
         let by_force = record.kind == "forced";
         let mut said = Vec::new();
@@ -111,7 +111,7 @@ impl Incident {
             said.push(format!(
                 "From {began}, {group} had an outage on its active plane. Unhealthy on {from}: {what}."
             ));
-            said.extend(super::outage::what_checks_saw(&self.failed_checks));
+            said.extend(super::outage::failed_check_sentences(&self.failed_checks));
         } else {
             said.push(format!(
                 "At {began}, a switchover of {group} from {from} to {to} was started by {by}{reason}."
@@ -222,7 +222,7 @@ fn connections_lost(lost: u64) -> String {
 }
 
 /// Returns the services that the health votes reported as down or degraded on the old plane.
-fn located(record: &SwitchoverRecord) -> Vec<Located> {
+fn located(record: &SwitchoverRecord) -> Vec<FailedService> {
     let mut found: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for (observer, services) in &record.ballots {
         for (service, planes) in services {
@@ -233,7 +233,7 @@ fn located(record: &SwitchoverRecord) -> Vec<Located> {
         }
     }
     let plane = record.from.to_string();
-    let located = |(service, seen_by)| Located { service, plane: plane.clone(), seen_by };
+    let located = |(service, seen_by)| FailedService { service, plane: plane.clone(), seen_by };
     found.into_iter().map(located).collect()
 }
 

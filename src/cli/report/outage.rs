@@ -7,14 +7,14 @@ use biplane_kernel::domain::{Stamp, whole_ms};
 use biplane_kernel::ledger::{Outage, OutageResult};
 use biplane_kernel::switchover::FailedCheck;
 
-use super::incident::{Incident, Located, Stage, clock};
+use super::incident::{FailedService, Incident, Stage, format_utc};
 use super::months::table;
 use super::{Format, Goals};
 use crate::page;
 use crate::render::millis;
 
 /// Returns one sentence for each failed check.
-pub(super) fn what_checks_saw(checks: &[FailedCheck]) -> impl Iterator<Item = String> {
+pub(super) fn failed_check_sentences(checks: &[FailedCheck]) -> impl Iterator<Item = String> {
     checks.iter().map(|check| format!("Failed {check}."))
 }
 
@@ -41,10 +41,10 @@ impl Incident {
 
 fn summary(outage: &Outage) -> Vec<String> {
     let Outage { group, plane, .. } = outage;
-    let began = clock(outage.detected.wall);
+    let began = format_utc(outage.detected.wall);
     let mut said =
         vec![format!("From {began}, {group} failed its checks on its active plane, {plane}.")];
-    said.extend(what_checks_saw(&outage.failed_checks));
+    said.extend(failed_check_sentences(&outage.failed_checks));
     for delay in &outage.held {
         said.push(format!("It was not moved for {}: {}.", millis(delay.ms), delay.why));
     }
@@ -72,13 +72,13 @@ fn summary(outage: &Outage) -> Vec<String> {
     said
 }
 
-fn located(outage: &Outage) -> Vec<Located> {
+fn located(outage: &Outage) -> Vec<FailedService> {
     let mut seen: BTreeMap<_, BTreeSet<String>> = BTreeMap::new();
     for check in &outage.failed_checks {
         let observers = check.observers.iter().map(ToString::to_string);
         seen.entry((&check.service, &check.plane)).or_default().extend(observers);
     }
-    let located = seen.into_iter().map(|((service, plane), seen_by)| Located {
+    let located = seen.into_iter().map(|((service, plane), seen_by)| FailedService {
         service: service.to_string(),
         plane: plane.to_string(),
         seen_by: seen_by.into_iter().collect(),
@@ -116,7 +116,7 @@ pub(super) fn list(outages: &[Outage], format: Format) -> String {
             outage.id.to_string(),
             outage.group.to_string(),
             outage.plane.to_string(),
-            clock(outage.detected.wall),
+            format_utc(outage.detected.wall),
             outage.end.map(|end| millis(since_fault(outage, end.when))).unwrap_or_default(),
             outage.end.map_or("not over", |end| end.result.as_str()).to_owned(),
         ]

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use super::incident::{Incident, Located, Stage, clock};
+use super::incident::{FailedService, Incident, Stage, format_utc};
 use crate::page;
 use crate::render::{Table, millis, printable};
 use crate::trouble::{self, Trouble};
@@ -22,8 +22,8 @@ fn title(incident: &Incident) -> String {
     format!("{what} of {}: {id}", incident.group)
 }
 
-fn words(located: &Located) -> String {
-    let Located { service, plane, seen_by } = located;
+fn words(located: &FailedService) -> String {
+    let FailedService { service, plane, seen_by } = located;
     format!("{service} was down on {plane}, as seen by {}", seen_by.join(", "))
 }
 
@@ -53,7 +53,7 @@ pub(super) fn text(incident: &Incident) -> String {
 }
 
 /// Escapes a text for Markdown.
-fn plain(words: &str) -> String {
+fn escape_markdown(words: &str) -> String {
     let special = |c: char| "\\`*_{}[]<>()#+!|~".contains(c);
     let mut text = String::new();
     for c in printable(words).chars() {
@@ -69,7 +69,7 @@ fn plain(words: &str) -> String {
 pub(super) fn now_as_markdown(now: &[Trouble]) -> String {
     let mut text = String::new();
     for sentence in trouble::sentences(now) {
-        let _ = writeln!(text, "{}", plain(&sentence));
+        let _ = writeln!(text, "{}", escape_markdown(&sentence));
     }
     if text.is_empty() { text } else { format!("# Now\n\n{text}\n") }
 }
@@ -90,22 +90,22 @@ pub(super) fn now_as_page(now: &[Trouble]) -> String {
 /// Renders the report as Markdown, for a ticket or a wiki.
 pub(super) fn markdown(incident: &Incident) -> String {
     let mut text = now_as_markdown(&incident.now);
-    let _ = write!(text, "# {}\n\n", plain(&title(incident)));
+    let _ = write!(text, "# {}\n\n", escape_markdown(&title(incident)));
     for sentence in &incident.summary {
-        let _ = writeln!(text, "{}", plain(sentence));
+        let _ = writeln!(text, "{}", escape_markdown(sentence));
     }
     if !incident.stages.is_empty() {
         text.push_str("\n| stage | after | at | goal |\n|---|---|---|---|\n");
     }
     for stage in &incident.stages {
-        let (after, at) = (millis(stage.after_ms), clock(stage.at));
+        let (after, at) = (millis(stage.after_ms), format_utc(stage.at));
         let _ = writeln!(text, "| {} | {after} | {at} | {} |", stage.stage, judged(stage));
     }
     if !incident.located.is_empty() {
         text.push('\n');
     }
     for located in &incident.located {
-        let _ = writeln!(text, "- {}", plain(&words(located)));
+        let _ = writeln!(text, "- {}", escape_markdown(&words(located)));
     }
     text
 }
@@ -128,7 +128,7 @@ pub(super) fn html(incident: &Incident) -> String {
                 "<tr><td>{}</td><td class=\"number\">{}</td><td>{}</td><td class=\"{word}\">{}</td></tr>",
                 stage.stage,
                 millis(stage.after_ms),
-                clock(stage.at),
+                format_utc(stage.at),
                 judged(stage)
             );
         }

@@ -14,7 +14,7 @@ use crate::member_text::{set_member_value, set_value};
 use crate::reach;
 
 /// Connect timeout with which a restore checks that the old controllers are stopped.
-const ANSWER_MAX: Duration = Duration::from_secs(2);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// The name of the backup's cluster file in error messages.
 const IN_BACKUP: &str = "the cluster file in the backup";
 
@@ -73,7 +73,7 @@ impl NewFile {
     }
 
     /// Fails if anything listens at the member address of an old or a new controller.
-    pub(super) fn check_nobody_answers(&self, backup: &Backup) -> Result<(), Failure> {
+    pub(super) fn check_controllers_stopped(&self, backup: &Backup) -> Result<(), Failure> {
         let old = old_configs(backup);
         let members = old.iter().take(1).chain([&self.cluster]).flat_map(|it| it.members.values());
         let running = std::thread::scope(|scope| {
@@ -95,5 +95,5 @@ impl NewFile {
 
 fn answers(address: &Address) -> bool {
     let mut sockets = address.to_string().to_socket_addrs().into_iter().flatten();
-    sockets.any(|socket| TcpStream::connect_timeout(&socket, ANSWER_MAX).is_ok())
+    sockets.any(|socket| TcpStream::connect_timeout(&socket, CONNECT_TIMEOUT).is_ok())
 }

@@ -104,7 +104,7 @@ impl<'a> Plan<'a> {
             (Authority::create(file.cluster.name.as_str())?, Vec::new())
         } else {
             let authority = super::certificate::open_authority(&new.authority)?;
-            file.check_nobody_answers(backup)?;
+            file.check_controllers_stopped(backup)?;
             let warnings = [
                 authority::of_another_cluster(&new.authority, &backup.ledger),
                 new.routes.unchecked(&backup.ledger, &looked),

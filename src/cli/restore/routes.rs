@@ -15,7 +15,7 @@ use crate::render::Table;
 use crate::{Context, block_on, print};
 
 /// Maximum number of groups that a restore names in its warning about unconfirmed routes.
-const NAMED: usize = 5;
+const MAX_GROUPS_NAMED: usize = 5;
 
 /// The active plane and epoch of each group, according to one source.
 type Routes = BTreeMap<GroupName, (PlaneName, Epoch)>;
@@ -50,9 +50,9 @@ fn route(text: &str) -> Result<(GroupName, PlaneName), String> {
 }
 
 /// The routes read from each `--look` source, in the order of the arguments.
-pub(super) struct Looked(Vec<Routes>);
+pub(super) struct ObservedRoutes(Vec<Routes>);
 
-impl Looked {
+impl ObservedRoutes {
     /// Returns the highest generation of any epoch, or 0 if there is none.
     pub(super) fn generation(&self) -> u32 {
         let epochs = self.0.iter().flat_map(Routes::values);
@@ -62,14 +62,18 @@ impl Looked {
 
 impl RouteArgs {
     /// Reads the routes from every `--look` source.
-    pub(super) fn look(&self, backup: &Ledger) -> Result<Looked, Failure> {
+    pub(super) fn look(&self, backup: &Ledger) -> Result<ObservedRoutes, Failure> {
         let looked = self.look.iter().map(|place| look(place, backup));
-        looked.collect::<Result<_, _>>().map(Looked)
+        looked.collect::<Result<_, _>>().map(ObservedRoutes)
     }
 
     /// Returns a warning about groups whose route is known only from the backup. They may have
     /// switched in the lost part of the log.
-    pub(super) fn unchecked(&self, backup: &Ledger, Looked(looked): &Looked) -> Option<String> {
+    pub(super) fn unchecked(
+        &self,
+        backup: &Ledger,
+        ObservedRoutes(looked): &ObservedRoutes,
+    ) -> Option<String> {
         let named: BTreeSet<_> = self.route.iter().map(|(group, _)| group).collect();
         let mut groups: Vec<_> = (backup.routes().keys())
             .filter(|group| !named.contains(group))
@@ -78,9 +82,10 @@ impl RouteArgs {
         // List exclusive groups first, because on the wrong plane they lose their latest writes.
         groups.sort_by_key(|group| !backup.is_exclusive(group));
         let first = *groups.first()?;
-        let mut names: Vec<_> = groups.iter().take(NAMED).map(ToString::to_string).collect();
-        if groups.len() > NAMED {
-            names.push(format!("{} more", groups.len() - NAMED));
+        let mut names: Vec<_> =
+            groups.iter().take(MAX_GROUPS_NAMED).map(ToString::to_string).collect();
+        if groups.len() > MAX_GROUPS_NAMED {
+            names.push(format!("{} more", groups.len() - MAX_GROUPS_NAMED));
         }
         Some(format!(
             "no --look confirms the route of {}.\n  \
@@ -94,7 +99,7 @@ impl RouteArgs {
     pub(super) fn confirmed(
         &self,
         backup: &Ledger,
-        found @ Looked(looked): &Looked,
+        found @ ObservedRoutes(looked): &ObservedRoutes,
         context: &Context,
     ) -> Result<BTreeMap<GroupName, PlaneName>, Failure> {
         let mut chosen: BTreeMap<_, _> = self.route.iter().cloned().collect();

@@ -15,9 +15,9 @@ use crate::render::{Table, wrapped};
 /// Default number of seeds for `simulate --compare`.
 const SEEDS: u64 = 1_000;
 /// Number of seeds for which `simulate --compare` adds one simulated day without faults.
-const SEEDS_A_DAY: u64 = 100;
+const SEEDS_PER_CALM_DAY: u64 = 100;
 /// Number of simulated days without faults for which `simulate --compare` allows one false alarm.
-const DAYS_AN_ALARM: u64 = 100;
+const DAYS_PER_FALSE_ALARM: u64 = 100;
 /// Percentage of large faults that `simulate --compare` must find, so that a comparison that never
 /// reports cannot pass.
 const FOUND_PERCENT: u64 = 75;
@@ -31,14 +31,14 @@ const MISTAKES_SHOWN: usize = 10;
 struct Report {
     seeds: u64,
     simulated_seconds: u64,
-    faults: BTreeMap<Kind, Found>,
+    faults: BTreeMap<Kind, DetectionStats>,
     wrong_plane: Vec<Mistake>,
     calm_days: u64,
     false_alarms: Vec<Mistake>,
 }
 
 #[derive(Serialize)]
-struct Found {
+struct DetectionStats {
     episodes: u64,
     found: u64,
     median_seconds: Option<u64>,
@@ -50,11 +50,11 @@ struct Found {
 pub(super) fn run(args: &SimulateArgs, json: bool) -> Result<Exit, Failure> {
     let seeds = args.seeds.clone().unwrap_or(1..=SEEDS);
     let (first, count) = (*seeds.start(), seeds.end() - seeds.start() + 1);
-    let calm_days = count.div_ceil(SEEDS_A_DAY);
+    let calm_days = count.div_ceil(SEEDS_PER_CALM_DAY);
     let faulty = sum(first, count, args.threads(), with_faults);
     let calm = sum(first, calm_days, args.threads(), calm_day);
     let faults = faulty.scores.iter().map(|(kind, score)| {
-        let found = Found {
+        let found = DetectionStats {
             episodes: score.episodes,
             found: score.found(),
             median_seconds: score.delay(50),
@@ -99,7 +99,7 @@ impl Report {
     fn passed(&self) -> bool {
         let (all, found) = self.totals();
         self.wrong_plane.is_empty()
-            && self.false_alarms.len() as u64 <= self.calm_days / DAYS_AN_ALARM
+            && self.false_alarms.len() as u64 <= self.calm_days / DAYS_PER_FALSE_ALARM
             && (all < FAULTS_NEEDED || found * 100 >= all * FOUND_PERCENT)
     }
 
@@ -152,7 +152,7 @@ mod tests {
     fn report(found: u64, wrong: usize, false_alarms: usize) -> Report {
         let mistake =
             Mistake { seed: 1, second: 10, plane: 0, signal: Signal::Latency, during: None };
-        let found = Found {
+        let found = DetectionStats {
             episodes: 100,
             found,
             median_seconds: None,

@@ -13,7 +13,7 @@ use crate::say;
 
 /// The resolved `--trace` option, together with the scenarios to run.
 #[derive(Debug)]
-pub(super) struct Traced {
+pub(super) struct TraceOptions {
     /// Whether to print every event.
     pub(super) print: bool,
     /// The file for a timeline.
@@ -41,8 +41,8 @@ fn format_of(path: &Path) -> Option<Format> {
 }
 
 /// Resolves `--trace` together with the scenario files.
-pub(super) fn traced(args: &SimulateArgs) -> Result<Traced, Failure> {
-    let mut traced = Traced { print: false, file: None, scenarios: args.files.clone() };
+pub(super) fn traced(args: &SimulateArgs) -> Result<TraceOptions, Failure> {
+    let mut traced = TraceOptions { print: false, file: None, scenarios: args.files.clone() };
     match &args.trace {
         None => {}
         Some(None) => traced.print = true,
@@ -90,7 +90,7 @@ pub(super) fn traced(args: &SimulateArgs) -> Result<Traced, Failure> {
     Ok(traced)
 }
 
-impl Traced {
+impl TraceOptions {
     /// Writes the timeline, if there is one.
     pub(super) fn write(&self, head: Head, picture: Option<&Picture>) -> Result<(), Failure> {
         let (Some((path, format)), Some(picture)) = (&self.file, picture) else { return Ok(()) };
@@ -111,7 +111,7 @@ impl Traced {
     }
 }
 
-fn wrong(first: Option<&Violation>, also: &[Violation]) -> Vec<String> {
+fn violation_lines(first: Option<&Violation>, also: &[Violation]) -> Vec<String> {
     let words = |violation: &Violation| format!("{}: {}", violation.oracle, violation.what);
     first.into_iter().chain(also).map(words).collect()
 }
@@ -122,13 +122,13 @@ pub(super) fn head_of_seed(outcome: &Outcome) -> Head {
         title: format!("seed {}", outcome.seed),
         passed: outcome.violation.is_none(),
         digest: outcome.digest,
-        wrong: wrong(outcome.violation.as_ref(), &outcome.also),
+        wrong: violation_lines(outcome.violation.as_ref(), &outcome.also),
     }
 }
 
 /// Builds the timeline header for a scenario.
 pub(super) fn head_of_scenario(title: String, report: &Report) -> Head {
-    let mut wrong = wrong(report.violation.as_ref(), &report.also);
+    let mut wrong = violation_lines(report.violation.as_ref(), &report.also);
     wrong.extend(report.unmet.iter().map(ToString::to_string));
     Head { title, passed: report.passed(), digest: report.digest, wrong }
 }

@@ -7,7 +7,7 @@ use biplane_sim::scenario::{Report, Scenario};
 use biplane_sim::world::Violation;
 use serde::Serialize;
 
-use super::drawn::{self, Traced};
+use super::drawn::{self, TraceOptions};
 use super::{SimulateArgs, StorageArg, build, shell_word};
 use crate::exit::{Exit, Failure};
 use crate::{print, print_json, reach, say};
@@ -45,7 +45,7 @@ struct Run<'a> {
 }
 
 /// Loads all runs from the scenario files, so that an unreadable file fails before the first run.
-fn runs<'a>(args: &SimulateArgs, traced: &'a Traced) -> Result<Vec<Run<'a>>, Failure> {
+fn runs<'a>(args: &SimulateArgs, traced: &'a TraceOptions) -> Result<Vec<Run<'a>>, Failure> {
     let mut all = Vec::new();
     for path in &traced.scenarios {
         let runs = read(path)?;
@@ -73,7 +73,7 @@ fn runs<'a>(args: &SimulateArgs, traced: &'a Traced) -> Result<Vec<Run<'a>>, Fai
 
 /// Number of scenario runs per batch. Batching limits memory use, because the events of all runs
 /// would not fit.
-const TOGETHER: usize = 64;
+const BATCH_SIZE: usize = 64;
 
 /// Executes the runs in parallel, and returns their reports in order.
 fn reports(runs: &[Run<'_>], jobs: usize, trace: bool) -> Vec<Report> {
@@ -85,12 +85,12 @@ fn reports(runs: &[Run<'_>], jobs: usize, trace: bool) -> Vec<Report> {
     spread(0..=last as u64, jobs, || true, run).into_iter().flatten().collect()
 }
 
-pub(super) fn run(args: &SimulateArgs, traced: &Traced, json: bool) -> Result<Exit, Failure> {
+pub(super) fn run(args: &SimulateArgs, traced: &TraceOptions, json: bool) -> Result<Exit, Failure> {
     let mut results = Vec::new();
     let mut failure = None;
     let runs = runs(args, traced)?;
     let reports = |some| reports(some, args.threads(), traced.print);
-    let all = runs.chunks(TOGETHER).flat_map(|some| some.iter().zip(reports(some)));
+    let all = runs.chunks(BATCH_SIZE).flat_map(|some| some.iter().zip(reports(some)));
     for (run, report) in all {
         let (path, name) = (run.path, name(run.path, &run.name));
         let head = drawn::head_of_scenario(name.clone(), &report);

@@ -218,7 +218,7 @@ impl SimulateArgs {
     }
 
     /// Returns the options, apart from the seed, that are needed to repeat a run.
-    fn how(&self) -> String {
+    fn repeat_options(&self) -> String {
         let mut how = String::new();
         if let Some(file) = &self.cluster {
             how += &format!(" --cluster {}", shell_word(&file.display().to_string()));

@@ -11,19 +11,19 @@ use biplane_sim::adopt::{Adopted, adopt};
 use biplane_sim::campaign::{Options, spread};
 use biplane_sim::trial::{Examiner, Trial};
 
-use super::drawn::Traced;
+use super::drawn::TraceOptions;
 use super::search::{self, SEEDS};
 use super::{SimulateArgs, TrialArg};
 use crate::exit::{Exit, Failure};
 use crate::{print, print_json, reach, say};
 
 /// Maximum number of seeds per trial of a cluster file. Problems with settings appear within a few.
-const TRIED: u64 = 20;
+const MAX_TRIAL_SEEDS: u64 = 20;
 
 pub(super) fn run(
     args: &SimulateArgs,
     file: &Path,
-    traced: &Traced,
+    traced: &TraceOptions,
     json: bool,
 ) -> Result<Exit, Failure> {
     let text = reach::read(file)?;
@@ -50,7 +50,7 @@ pub(super) fn run(
     if args.trace.is_none() {
         let one = args.trial.map(|trial| [Trial::from(trial)]);
         let trials = one.as_ref().map_or(&Trial::ALL[..], |one| &one[..]);
-        let examiner = Examiner { trials, seeds: tried(args), jobs: args.threads() };
+        let examiner = Examiner { trials, seeds: trial_seeds(args), jobs: args.threads() };
         let exam = examiner.examine(&adopted.cluster, |what| say(&what));
         if !json {
             print(&told::exam(file, &examiner, &exam));
@@ -65,9 +65,9 @@ pub(super) fn run(
 }
 
 /// Returns the seeds to use for each trial.
-fn tried(args: &SimulateArgs) -> RangeInclusive<u64> {
+fn trial_seeds(args: &SimulateArgs) -> RangeInclusive<u64> {
     let seeds = args.seeds.clone().unwrap_or(1..=SEEDS);
-    *seeds.start()..=(*seeds.end()).min(seeds.start().saturating_add(TRIED - 1))
+    *seeds.start()..=(*seeds.end()).min(seeds.start().saturating_add(MAX_TRIAL_SEEDS - 1))
 }
 
 /// Prints the main events of each run of a trial.
@@ -81,7 +81,7 @@ fn story(args: &SimulateArgs, trial: Trial, adopted: &Adopted) -> Result<Exit, F
     }
     let run = |seed| (seed, trial.run(&adopted.cluster, seed));
     let mut passed = true;
-    for (seed, ran) in spread(tried(args), args.threads(), || true, run) {
+    for (seed, ran) in spread(trial_seeds(args), args.threads(), || true, run) {
         passed &= ran.complaints.is_empty();
         print(&told::story(trial, seed, &ran));
     }

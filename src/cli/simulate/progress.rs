@@ -23,7 +23,7 @@ pub(super) enum Goal {
 
 /// The progress so far.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Done {
+pub(super) struct SearchCounts {
     pub(super) seeds: u64,
     pub(super) violations: u64,
     pub(super) simulated_seconds: u64,
@@ -52,7 +52,7 @@ impl Progress {
     }
 
     /// Prints the progress, unless the last update was too recent.
-    pub(super) fn tell(&self, done: Done) {
+    pub(super) fn tell(&self, done: SearchCounts) {
         self.say(|| line(self.goal, done, self.elapsed()));
     }
 
@@ -80,7 +80,7 @@ impl Progress {
     }
 }
 
-fn line(goal: Goal, done: Done, elapsed: Duration) -> String {
+fn line(goal: Goal, done: SearchCounts, elapsed: Duration) -> String {
     let seconds = elapsed.as_secs_f64().max(0.001);
     let share = match goal {
         Goal::Seeds(all) => done.seeds as f64 / all.max(1) as f64,
@@ -111,7 +111,7 @@ mod tests {
 
     #[test]
     fn progress_bar_fills_and_shows_the_time_left() {
-        let done = Done { seeds: 50, violations: 1, simulated_seconds: 3_000 };
+        let done = SearchCounts { seeds: 50, violations: 1, simulated_seconds: 3_000 };
         let text = line(Goal::Seeds(100), done, Duration::from_secs(2));
         assert_eq!(
             text,
@@ -123,6 +123,8 @@ mod tests {
         );
         let text = line(Goal::Time(Duration::from_secs(4)), done, Duration::from_secs(8));
         assert!(text.starts_with(&format!("[{}] 50 seeds, 8 of 4 s", "#".repeat(WIDTH))), "{text}");
-        assert!(line(Goal::Seeds(0), Done::default(), Duration::ZERO).contains("0 of 0 seeds"));
+        assert!(
+            line(Goal::Seeds(0), SearchCounts::default(), Duration::ZERO).contains("0 of 0 seeds")
+        );
     }
 }

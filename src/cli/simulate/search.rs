@@ -8,8 +8,8 @@ use biplane_sim::queue::SECOND;
 use biplane_sim::world::Violation;
 use serde::Serialize;
 
-use super::drawn::{self, Traced};
-use super::progress::{Done, Goal, Progress};
+use super::drawn::{self, TraceOptions};
+use super::progress::{Goal, Progress, SearchCounts};
 use super::{SEEDS_MAX, SimulateArgs, build};
 use crate::exit::{Exit, Failure};
 use crate::{print, print_json, say};
@@ -67,7 +67,7 @@ impl<'a> From<&'a Violation> for AlsoJson<'a> {
 /// without.
 const SHOWN: usize = 3;
 
-pub(super) fn run(args: &SimulateArgs, traced: &Traced, json: bool) -> Result<Exit, Failure> {
+pub(super) fn run(args: &SimulateArgs, traced: &TraceOptions, json: bool) -> Result<Exit, Failure> {
     let searched = search(args, traced, args.options())?;
     if json {
         print_json(&searched.json(args))?;
@@ -78,14 +78,14 @@ pub(super) fn run(args: &SimulateArgs, traced: &Traced, json: bool) -> Result<Ex
 }
 
 /// The result of a search.
-pub(super) struct Searched {
+pub(super) struct SearchResult {
     outcomes: Vec<Outcome>,
     summary: Summary,
     /// The error from writing the timeline, if any.
     unwritten: Option<Failure>,
 }
 
-impl Searched {
+impl SearchResult {
     /// Returns the result of the command. Call it after all output has been printed.
     pub(super) fn ended(self) -> Result<Exit, Failure> {
         let passed = self.passed();
@@ -104,7 +104,7 @@ impl Searched {
     }
 
     /// Returns the text output.
-    pub(super) fn text(&self, args: &SimulateArgs, traced: &Traced) -> String {
+    pub(super) fn text(&self, args: &SimulateArgs, traced: &TraceOptions) -> String {
         campaign_text(args, traced, &self.summary, &self.outcomes)
     }
 }
@@ -112,9 +112,9 @@ impl Searched {
 /// Runs the search, reporting progress and violations on standard error.
 pub(super) fn search(
     args: &SimulateArgs,
-    traced: &Traced,
+    traced: &TraceOptions,
     options: Options,
-) -> Result<Searched, Failure> {
+) -> Result<SearchResult, Failure> {
     let seeds = match (&args.seeds, args.time) {
         (Some(seeds), _) => seeds.clone(),
         (None, Some(_)) => 1..=SEEDS_MAX,
@@ -133,7 +133,7 @@ pub(super) fn search(
             say(&format!("seed {}: {}: {}", outcome.seed, violation.oracle, violation.what));
         }
         let simulated = simulated.fetch_add(outcome.simulated, Ordering::Relaxed);
-        progress.tell(Done {
+        progress.tell(SearchCounts {
             seeds: count.fetch_add(1, Ordering::Relaxed) + 1,
             violations: broken.load(Ordering::Relaxed),
             simulated_seconds: (simulated + outcome.simulated) / SECOND,
@@ -156,11 +156,11 @@ pub(super) fn search(
         "{seconds:.1} s of wall time: {:.0} simulated seconds a second",
         summary.simulated_seconds as f64 / seconds.max(0.001)
     ));
-    Ok(Searched { outcomes, summary, unwritten })
+    Ok(SearchResult { outcomes, summary, unwritten })
 }
 
 fn repeat(args: &SimulateArgs, seed: u64) -> String {
-    format!("biplane simulate --seeds {seed}..{seed}{} --trace", args.how())
+    format!("biplane simulate --seeds {seed}..{seed}{} --trace", args.repeat_options())
 }
 
 /// Describes the confidence after `seeds` runs without a finding, by the rule of three (Hanley,
@@ -204,7 +204,7 @@ fn campaign_json<'a>(
 
 fn campaign_text(
     args: &SimulateArgs,
-    traced: &Traced,
+    traced: &TraceOptions,
     summary: &Summary,
     outcomes: &[Outcome],
 ) -> String {
@@ -230,7 +230,7 @@ fn campaign_text(
         // Scenario files only describe the built-in cluster, so a run with `--cluster` cannot be
         // minimised.
         if args.cluster.is_none() {
-            let how = args.how();
+            let how = args.repeat_options();
             let _ = writeln!(text, "minimise it: biplane simulate --shrink {}{how}", outcome.seed);
         }
     }

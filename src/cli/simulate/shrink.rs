@@ -42,7 +42,8 @@ pub(super) fn run(args: &SimulateArgs, seed: u64, json: bool) -> Result<Exit, Fa
         args.time.is_none_or(|time| progress.elapsed() < time)
     };
     let shrunk = shrink(&scenario, &mut go_on).map_err(|error| {
-        let next = format!("find a seed that fails: biplane simulate --search{}", args.how());
+        let next =
+            format!("find a seed that fails: biplane simulate --search{}", args.repeat_options());
         Failure::failed(format!("seed {seed}: {error}"), next)
     })?;
     progress.clear();
@@ -52,7 +53,7 @@ pub(super) fn run(args: &SimulateArgs, seed: u64, json: bool) -> Result<Exit, Fa
         format!("{} at {seconds}.{micros:06} s: {}", shrunk.oracle, shrunk.what),
         format!(
             "Seed {seed}{} of {}: {events_before} events, minimised to {events}.",
-            args.how(),
+            args.repeat_options(),
             build()
         ),
     ];

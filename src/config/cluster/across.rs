@@ -7,7 +7,7 @@ use biplane_kernel::domain::{Endpoint, GroupName, HostName};
 use biplane_kernel::health::probe_rate;
 use biplane_kernel::lease::{Enforcement, Exclusive};
 use biplane_kernel::ledger::{Cluster, Mode};
-use biplane_kernel::policy::{Going, Presence};
+use biplane_kernel::policy::{Presence, ProposedMove};
 
 use super::super::limits;
 use super::super::reader::Section;
@@ -106,7 +106,7 @@ pub(super) fn warnings(cluster: &Cluster) -> Vec<String> {
         }
     }
     warnings.extend(rule_warnings(cluster));
-    warnings.extend(one_sided(cluster));
+    warnings.extend(shared_service_warnings(cluster));
     let exclusive =
         cluster.groups.iter().filter_map(|(name, group)| Some((name, group.exclusive?)));
     for (name, exclusive) in exclusive {
@@ -123,7 +123,7 @@ pub(super) fn warnings(cluster: &Cluster) -> Vec<String> {
 
 /// Warns about services that both planes use but that run on a host of one plane. They fail with
 /// that plane, which prevents an automatic failover.
-fn one_sided(cluster: &Cluster) -> Vec<String> {
+fn shared_service_warnings(cluster: &Cluster) -> Vec<String> {
     let shared: BTreeSet<_> = cluster.groups.values().flat_map(|group| &group.shared).collect();
     let targets = |name| {
         let checks = cluster.services.get(name).into_iter().flat_map(|it| it.checks.values());
@@ -165,7 +165,7 @@ fn rule_warnings(cluster: &Cluster) -> Vec<String> {
     for (name, rule) in &cluster.rules {
         for group in &rule.of {
             let to = usize::from(home(group).0[0]);
-            let going = Going { group, planes, to, out: false };
+            let going = ProposedMove { group, planes, to, out: false };
             if let Some(why) = rule.against(&going, home) {
                 warnings.push(format!(
                     "rules.{name} keeps {group} on its preferred plane {}, also in drills, unless a person overrides the rule: {why}",
@@ -253,7 +253,7 @@ mod tests {
 
     /// Returns the example cluster, padded through `body_contains` to serialise to exactly `bytes`
     /// bytes.
-    fn taking(bytes: usize) -> Cluster {
+    fn example_of_size(bytes: usize) -> Cluster {
         let mut cluster = parse_cluster("cluster.toml", EXAMPLE).unwrap().cluster;
         let shorter = bytes - serde_json::to_vec(&cluster).unwrap().len();
         let checks = cluster.services.values_mut().flat_map(|service| service.checks.values_mut());
@@ -299,9 +299,9 @@ mod tests {
             };
             Reader::read("cluster.toml", "", checked).map_err(|faults| faults.to_string())
         };
-        let largest = taking(most);
+        let largest = example_of_size(most);
         assert_eq!(told(&largest), Ok(()));
-        let shown = told(&taking(most + 1)).expect_err("one byte too many");
+        let shown = told(&example_of_size(most + 1)).expect_err("one byte too many");
         assert!(shown.contains("as one log entry; the limit is 24512 KiB"), "{shown}");
         // The entry that the first leader would propose must also fit the Raft proposal limit.
         let envelope = Envelope {

@@ -23,7 +23,7 @@ pub(super) struct Defaults<'a> {
 
 /// The kind of table that takes its addresses from a service.
 #[derive(Clone, Copy)]
-pub(super) enum User<'a> {
+pub(super) enum AddressOwner<'a> {
     /// The route of this name.
     Route(&'a ServiceName),
     /// A DNS name, for which ports do not matter.
@@ -37,7 +37,7 @@ impl Defaults<'_> {
         &self,
         section: &Section<'_>,
         group: Option<&GroupName>,
-        user: User<'_>,
+        user: AddressOwner<'_>,
     ) -> Option<&Endpoints> {
         let named = section.text_or_none("service", "the name of a service of the group");
         let group = group?;
@@ -52,7 +52,7 @@ impl Defaults<'_> {
             }
             return self.endpoints.get(found?);
         }
-        if let User::Route(route) = user
+        if let AddressOwner::Route(route) = user
             && (members.contains(route) || self.services.faulty.contains(route.as_str()))
         {
             return self.endpoints.get(route);
@@ -61,14 +61,14 @@ impl Defaults<'_> {
         let all = all?;
         let (first, others) = all.split_first()?;
         let same = |(one, other): (&Endpoint, &Endpoint)| {
-            one.host == other.host && (one.port == other.port || matches!(user, User::Name))
+            one.host == other.host && (one.port == other.port || matches!(user, AddressOwner::Name))
         };
         if others.iter().all(|other| first.values().zip(other.values()).all(same)) {
             return Some(*first);
         }
         let (key, own) = match user {
-            User::Route(_) => ("upstream", "upstream = { PLANE = \"HOST:PORT\", … }"),
-            User::Name => ("service", "PLANE = [\"ADDRESS\"] for each plane"),
+            AddressOwner::Route(_) => ("upstream", "upstream = { PLANE = \"HOST:PORT\", … }"),
+            AddressOwner::Name => ("service", "PLANE = [\"ADDRESS\"] for each plane"),
         };
         let what = format!(
             "is missing, and the services of group `{group}` have different endpoints: {}",

@@ -7,7 +7,7 @@ use biplane_kernel::domain::{
     DnsProbe, DnsType, ExecProbe, GrpcProbe, HttpProbe, ProbeKind, PrometheusProbe, TlsProbe,
 };
 
-use super::super::host::{asked_host, in_ascii};
+use super::super::host::{in_ascii, request_host};
 use super::super::limits;
 use super::super::reader::Section;
 use super::requests;
@@ -81,7 +81,7 @@ fn url_path(text: &str) -> Result<String, &'static str> {
 }
 
 fn read_host(section: &Section<'_>) -> String {
-    section.parsed_or_none("host", "a host name", asked_host).unwrap_or_default()
+    section.parsed_or_none("host", "a host name", request_host).unwrap_or_default()
 }
 
 /// The TLS settings of a check.
@@ -182,13 +182,14 @@ fn read_dns(section: &Section<'_>) -> Option<DnsProbe> {
     });
     let record = record.or_else(|| (!section.has("type")).then_some(DnsType::A));
     let write = "the address or text that one of the records must have";
-    let contains = section.parsed_or_none("contains", write, |text| wanted(text, record));
+    let contains =
+        section.parsed_or_none("contains", write, |text| expected_record_data(text, record));
     Some(DnsProbe { name: name?, record: record?, contains: contains.unwrap_or_default() })
 }
 
 /// Parses the value of `contains`. An address must be complete, because as a substring, 192.0.2.1
 /// would also match 192.0.2.10.
-fn wanted(text: &str, record: Option<DnsType>) -> Result<String, String> {
+fn expected_record_data(text: &str, record: Option<DnsType>) -> Result<String, String> {
     let no_address = |what: &str| format!("`{text}` is not {what}");
     match record {
         Some(DnsType::A) => text

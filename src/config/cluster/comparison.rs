@@ -21,7 +21,7 @@ pub(super) fn read(
     let window = section.time("window", &limits::COMPARISON_WINDOW);
     let learn = section.number("learn", &limits::COMPARISON_LEARN);
     let learn = learn.and_then(|it| u32::try_from(it).ok()).unwrap_or(ComparisonSettings::LEARN);
-    let exclude = groups::listed(&section, "exclude", groups);
+    let exclude = groups::read_group_list(&section, "exclude", groups);
     let prometheus = section.section("prometheus").and_then(|table| {
         let source = read_source(&table, planes);
         table.finish();

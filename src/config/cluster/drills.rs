@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use biplane_kernel::domain::{ProbeTarget, RuleName};
 use biplane_kernel::drill::{AbortRule, DrillKind, RegularDrill};
-use biplane_kernel::schedule::{Schedule, Window, Written, in_full};
+use biplane_kernel::schedule::{Schedule, ScheduleSpec, Window, in_full};
 
 use super::super::host::endpoint;
 use super::super::limits;
@@ -43,13 +43,13 @@ fn read_overrides(section: &Section<'_>) -> BTreeSet<RuleName> {
 }
 
 /// Reads a recurring schedule: `at`, `zone`, `only` and `except`.
-pub(super) fn read_when(section: &Section<'_>) -> Option<Written> {
+pub(super) fn read_when(section: &Section<'_>) -> Option<ScheduleSpec> {
     let five = "a schedule: MINUTE HOUR DAY MONTH WEEKDAY, for example \"0 3 * * tue\"";
     let at = section.text("at", five);
     let zone = section.text_or_none("zone", "a time zone, for example \"Europe/Berlin\"");
     let (only, except) = (windows(section, "only"), windows(section, "except"));
     let zone = zone.map_or_else(|| "UTC".to_owned(), |zone| zone.value);
-    let when = Written { at: in_full(&at?.value).to_owned(), zone, only, except };
+    let when = ScheduleSpec { at: in_full(&at?.value).to_owned(), zone, only, except };
     let Err(faults) = Schedule::read(&when) else { return Some(when) };
     for fault in faults {
         let place = section.place_of(fault.key);

@@ -8,7 +8,7 @@ use biplane_kernel::ledger::FreezeWindow;
 use super::super::limits;
 use super::super::reader::Section;
 use super::drills::read_when;
-use super::groups::{Groups, listed};
+use super::groups::{Groups, read_group_list};
 use super::named_sections;
 
 pub(super) fn read(top: &Section<'_>, groups: &Groups) -> BTreeMap<FreezeName, FreezeWindow> {
@@ -22,7 +22,7 @@ pub(super) fn read(top: &Section<'_>, groups: &Groups) -> BTreeMap<FreezeName, F
             let what = "is missing: how long the freeze lasts".to_owned();
             section.fault(&section.place, "lasts", what, "write lasts = \"12h\", for example");
         }
-        let groups = listed(&section, "groups", groups);
+        let groups = read_group_list(&section, "groups", groups);
         section.finish();
         if let (Some(when), Some(lasts)) = (when, lasts) {
             all.insert(name.value, FreezeWindow { when, lasts, groups });

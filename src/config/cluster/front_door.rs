@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use biplane_kernel::domain::{Endpoint, ProbeKind};
-use biplane_kernel::ledger::DoorCheck;
+use biplane_kernel::ledger::PublicEndpointCheck;
 
 use super::super::host::endpoint;
 use super::super::limits;
@@ -12,9 +12,9 @@ use super::checks;
 
 /// Default timeout for the check of a public endpoint. It exceeds that of a health check, because
 /// the path from outside is longer.
-const PATIENCE: Duration = Duration::from_secs(1);
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(1);
 /// The keys whose presence means that the table defines a check.
-const OF_CHECK: [&str; 13] = [
+const CHECK_KEYS: [&str; 13] = [
     "kind",
     "host",
     "tls",
@@ -36,16 +36,16 @@ const OF_CHECK: [&str; 13] = [
 pub(super) fn read(
     route: &Section<'_>,
     in_time: Option<Duration>,
-) -> (Option<Endpoint>, Option<Box<DoorCheck>>) {
+) -> (Option<Endpoint>, Option<Box<PublicEndpointCheck>>) {
     let Some(section) = route.text_or_table("front_door") else {
         return (route.parsed_or_none("front_door", "\"HOST:PORT\"", endpoint), None);
     };
     let door = section.parsed("endpoint", "\"HOST:PORT\"", endpoint);
-    let named = OF_CHECK.into_iter().any(|key| section.has(key));
+    let named = CHECK_KEYS.into_iter().any(|key| section.has(key));
     let kind = named.then(|| checks::read(&section)).flatten();
     let most = in_time.unwrap_or(Duration::MAX);
     let own = section.time_or_none("timeout", &limits::TIMEOUT);
-    let timeout = own.unwrap_or_else(|| PATIENCE.min(most));
+    let timeout = own.unwrap_or_else(|| DEFAULT_TIMEOUT.min(most));
     if timeout > most {
         let (own, most) = (limits::words(timeout), limits::words(most));
         let what =
@@ -66,5 +66,5 @@ pub(super) fn read(
         }
         aimed
     });
-    (door, kind.map(|kind| Box::new(DoorCheck { kind, timeout })))
+    (door, kind.map(|kind| Box::new(PublicEndpointCheck { kind, timeout })))
 }

@@ -12,14 +12,14 @@ use biplane_kernel::ledger::{
 use super::super::limits;
 use super::super::reader::Section;
 use super::services::Services;
-use super::{Named, drills, hooks, leases, named_sections_or};
+use super::{NamedTables, drills, hooks, leases, named_sections_or};
 
 /// Groups by name.
-pub(super) type Groups = Named<GroupName, Group>;
+pub(super) type Groups = NamedTables<GroupName, Group>;
 
 /// Names that a group cannot have, because they mean something else on the command line and in the
 /// API.
-const TAKEN: &[&str] = &["last"];
+const RESERVED_NAMES: &[&str] = &["last"];
 
 pub(super) fn read(
     top: &Section<'_>,
@@ -32,7 +32,7 @@ pub(super) fn read(
     let note = |name: &str| unread.push(name.to_owned());
     let mut owner: BTreeMap<ServiceName, GroupName> = BTreeMap::new();
     for (name, section) in named_sections_or(top, "groups", GroupName::new, note) {
-        if TAKEN.contains(&name.value.as_str()) {
+        if RESERVED_NAMES.contains(&name.value.as_str()) {
             let what =
                 "is reserved: it means the last switchover on the command line and in the API"
                     .to_owned();
@@ -88,7 +88,7 @@ fn read_group(
     })
 }
 
-fn read_out_when(section: &Section<'_>, services: &Services, members: &Members) -> OutWhen {
+fn read_out_when(section: &Section<'_>, services: &Services, members: &GroupServices) -> OutWhen {
     let words = [("any_critical", OutWhen::AnyCritical)];
     let out_when =
         section.word_or_at_least("out_when", &words, &limits::AT_LEAST, OutWhen::AtLeast);
@@ -120,7 +120,7 @@ fn read_out_when(section: &Section<'_>, services: &Services, members: &Members) 
 
 /// The services that a group lists.
 #[derive(Default)]
-struct Members {
+struct GroupServices {
     sound: Vec<ServiceName>,
     /// Whether the list also has unknown or invalid services.
     faulty: bool,
@@ -131,7 +131,7 @@ fn read_members(
     services: &Services,
     name: &GroupName,
     owner: &mut BTreeMap<ServiceName, GroupName>,
-) -> Members {
+) -> GroupServices {
     let list = section.list("services", "a list of services, for example [\"web\"]");
     if section.is_empty("services") {
         let place = section.place_of("services");
@@ -142,7 +142,7 @@ fn read_members(
             "write at least one, for example services = [\"web\"]",
         );
     }
-    let mut members = Members::default();
+    let mut members = GroupServices::default();
     for item in list {
         let named = ServiceName::new(&item.value).ok();
         let Some(service) = named.filter(|name| services.sound.contains_key(name)) else {
@@ -166,7 +166,11 @@ fn read_members(
 
 /// Reads the services that both planes use. They do not move with any group, so several groups may
 /// list the same one.
-fn read_shared(section: &Section<'_>, services: &Services, members: &Members) -> Vec<ServiceName> {
+fn read_shared(
+    section: &Section<'_>,
+    services: &Services,
+    members: &GroupServices,
+) -> Vec<ServiceName> {
     let mut shared = Vec::new();
     for item in
         section.list("shared", "a list of services that both planes use, for example [\"ldap\"]")
@@ -261,7 +265,7 @@ fn read_failback(group: &Section<'_>, mode: Mode) -> Option<Duration> {
 }
 
 /// Reads the name of a group, which must exist.
-pub(super) fn known(
+pub(super) fn read_group_name(
     section: &Section<'_>,
     key: &'static str,
     groups: &Groups,
@@ -277,7 +281,7 @@ pub(super) fn known(
 }
 
 /// Reads a list of groups, all of which must exist.
-pub(super) fn listed(
+pub(super) fn read_group_list(
     section: &Section<'_>,
     key: &'static str,
     groups: &Groups,

@@ -1,6 +1,6 @@
 //! Parses the lease settings of exclusive groups, and checks that their timing is consistent.
 
-use biplane_kernel::lease::{Enforcement, Exclusive, Pace, Terms};
+use biplane_kernel::lease::{Enforcement, Exclusive, RenewalTimeouts, Terms};
 use biplane_kernel::ledger::Timing;
 
 use super::super::limits;
@@ -41,8 +41,8 @@ pub(super) fn read(group: &Section<'_>, timing: Option<&Timing>) -> Option<Exclu
         keep: section.as_ref().is_some_and(|s| s.choice("on_loss", &keeps)),
     };
     let timeout = time("timeout", &limits::LEASE_TIMEOUT);
-    let pace =
-        timing.map(|timing| Pace { election_max: timing.election_max, rpc_timeout: timeout });
+    let pace = timing
+        .map(|timing| RenewalTimeouts { election_max: timing.election_max, rpc_timeout: timeout });
     let enforcement =
         section.as_ref().map_or(Enforcement::Cooperative, |s| s.choice("enforcement", &classes));
     let start = time("start", &limits::LEASE_START);

@@ -26,7 +26,7 @@ mod zones;
 use std::borrow::Borrow;
 use std::net::SocketAddr;
 
-use self::addresses::{Defaults, User};
+use self::addresses::{AddressOwner, Defaults};
 pub(super) use self::zones::{domain_name, name_inside};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -40,7 +40,7 @@ use super::fault::Faults;
 use super::host::endpoint;
 use super::limits;
 use super::reader::{Placed, Reader, Section};
-use super::taken::Taken;
+use super::taken::ListenAddresses;
 
 /// A validated cluster file, with its warnings.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -65,12 +65,12 @@ pub fn parse_cluster(file: &str, text: &str) -> Result<Checked, Faults> {
 
 /// The named tables of one kind, such as all services. Invalid ones are remembered, so that a
 /// reference to one causes no second error.
-struct Named<N, T> {
+struct NamedTables<N, T> {
     sound: BTreeMap<N, Placed<T>>,
     faulty: BTreeSet<String>,
 }
 
-impl<N: Ord + Borrow<str>, T> Named<N, T> {
+impl<N: Ord + Borrow<str>, T> NamedTables<N, T> {
     const fn new() -> Self {
         Self { sound: BTreeMap::new(), faulty: BTreeSet::new() }
     }
@@ -225,11 +225,11 @@ fn read_members(top: &Section<'_>, ids: &mut Ids) -> BTreeMap<MemberId, Member> 
     let mut members: BTreeMap<MemberId, Member> = BTreeMap::new();
     let sections = named_sections(top, "members", MemberName::new);
     let count = u64::try_from(sections.len()).unwrap_or(u64::MAX);
-    let mut taken = Taken::default();
+    let mut taken = ListenAddresses::default();
     for (name, section) in sections {
         if let Some(member) = read_member(&section, name.value) {
             ids.take(&section, member.id, format!("member `{}`", member.name));
-            listens(&section, &member, &mut taken);
+            register_addresses(&section, &member, &mut taken);
             members.insert(member.id, member);
         }
         section.finish();
@@ -294,7 +294,7 @@ fn read_member(section: &Section<'_>, name: MemberName) -> Option<Member> {
 
 /// Registers the listen addresses of a controller. Raft, the API and DNS (which also uses TCP) each
 /// need their own.
-fn listens(section: &Section<'_>, member: &Member, taken: &mut Taken) {
+fn register_addresses(section: &Section<'_>, member: &Member, taken: &mut ListenAddresses) {
     let of = format!(" of member `{}`", member.name);
     let own = [
         ("member", Some(&member.member_address)),
@@ -378,12 +378,12 @@ fn read_routes(
     let in_time = timing.map(|timing| timing.verify_timeout);
     let mut routes = BTreeMap::new();
     for (name, section) in named_sections(top, "routes", ServiceName::new) {
-        let group = groups::known(&section, "group", defaults.groups);
+        let group = groups::read_group_name(&section, "group", defaults.groups);
         let upstream = if section.has("upstream") {
             addresses::refuse_service(&section);
             section.section("upstream").and_then(|table| endpoints(table, planes))
         } else {
-            defaults.of(&section, group.as_ref(), User::Route(&name.value)).cloned()
+            defaults.of(&section, group.as_ref(), AddressOwner::Route(&name.value)).cloned()
         };
         let (front_door, door_check) = front_door::read(&section, in_time);
         let proxy_protocol = section.parsed_or_none("proxy_protocol", PROXY_WORDS, proxy_protocol);

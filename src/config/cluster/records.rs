@@ -9,12 +9,12 @@ use biplane_kernel::zone::{DomainName, FixedData, FixedSet, RECORD_TYPES};
 use super::super::limits;
 use super::super::reader::{Placed, Section};
 use super::record_text::{caa, mx, srv, target, txt};
-use super::zone_rules::{Entry, Has};
+use super::zone_rules::{Entry, EntryKind};
 use super::zones::{entry, name_inside};
 
 /// Number of octets added to the data of each DNS record when the size of an answer is estimated.
 /// It covers the record's header and string lengths.
-const BESIDE: usize = 16;
+const RECORD_OVERHEAD: usize = 16;
 
 /// Reads the table. Each record set is also added to `entries`, for the checks across the whole
 /// zone.
@@ -80,8 +80,8 @@ fn read_name(
         let dotless = texts.iter().any(|text| !text.value.trim_end().ends_with('.'));
         let data = parse(&section, key, kind, texts, origin);
         let has = match data.clone() {
-            Some(data) => Has::Records { data, dotless },
-            None => Has::Faulty,
+            Some(data) => EntryKind::Records { data, dotless },
+            None => EntryKind::Faulty,
         };
         entries.push(entry(&section, key, name, has));
         sets.extend(data.map(|data| FixedSet { ttl: own.or(ttl), data }));
@@ -138,7 +138,7 @@ fn parse(
 ) -> Option<FixedData> {
     let write = format!("write {}", example(kind));
     let refuse = |what: String| section.fault(&key.place, &key.value, what, &write);
-    let octets: usize = texts.iter().map(|text| text.value.len() + BESIDE).sum();
+    let octets: usize = texts.iter().map(|text| text.value.len() + RECORD_OVERHEAD).sum();
     if u64::try_from(octets).is_ok_and(|octets| octets > limits::RECORD_SET.max) {
         let most = limits::RECORD_SET.max;
         refuse(format!("takes {octets} octets in one answer; the limit is {most}"));

@@ -16,7 +16,7 @@ use super::checks::{absolute, one_line};
 const SECRET: &str = "{ file = \"/etc/biplane/secrets/NAME\" }";
 
 /// Header fields that a check sets itself.
-const OWN: [&str; 9] = [
+const RESERVED_HEADERS: [&str; 9] = [
     "connection",
     "content-length",
     "content-type",
@@ -64,7 +64,7 @@ fn read_headers(section: &Section<'_>) -> BTreeMap<String, FieldValue> {
             Some(file) => read_file(&file, true),
             None => {
                 let text = table.parsed_named(&key, "a text, or { file = \"/PATH\" }", one_line);
-                text.and_then(|text| in_the_open(&table, &key, &name, text))
+                text.and_then(|text| literal_header_value(&table, &key, &name, text))
             }
         };
         if let Some(value) = value {
@@ -84,7 +84,7 @@ fn header_name(name: &str) -> Result<(), (String, String)> {
         let write = "write host = \"…\" next to `headers`: TLS uses that name too";
         return Err(("has its own key".to_owned(), write.to_owned()));
     }
-    if OWN.contains(&name) {
+    if RESERVED_HEADERS.contains(&name) {
         return Err(("is set by the check itself".to_owned(), "leave it out".to_owned()));
     }
     Ok(())
@@ -92,7 +92,7 @@ fn header_name(name: &str) -> Result<(), (String, String)> {
 
 /// Accepts a literal header value, unless the header's name suggests a secret. Every controller
 /// stores and shows the cluster file.
-fn in_the_open(
+fn literal_header_value(
     table: &Section<'_>,
     key: &Placed<String>,
     name: &str,

@@ -9,7 +9,7 @@ use biplane_kernel::policy::{Demand, Rule, traps};
 
 use super::super::limits;
 use super::super::reader::Section;
-use super::groups::{Groups, listed};
+use super::groups::{Groups, read_group_list};
 use super::named_sections;
 
 /// The constraint keys. A rule has exactly one of them.
@@ -66,7 +66,7 @@ fn read_rule(
     planes: Option<&[PlaneName; 2]>,
     groups: &Groups,
 ) -> Option<Rule> {
-    let of = listed(section, "of", groups);
+    let of = read_group_list(section, "of", groups);
     if section.is_empty("of") {
         let what = "names no group".to_owned();
         section.fault(
@@ -92,7 +92,7 @@ fn read_demand(section: &Section<'_>, groups: &Groups, of: &BTreeSet<GroupName>)
         section.fault(&section.place, "", what, "write one of them, for example at_most = 1");
         return None;
     }
-    let yields = listed(section, "yields", groups);
+    let yields = read_group_list(section, "yields", groups);
     if section.has("yields") && !at_most {
         let what = "works only with at_most".to_owned();
         let write = "remove it: other rules never keep a group on a failed plane";
@@ -105,7 +105,7 @@ fn read_demand(section: &Section<'_>, groups: &Groups, of: &BTreeSet<GroupName>)
     }
     if after || gate {
         let key = if after { "after" } else { "gate" };
-        let groups = listed(section, key, groups);
+        let groups = read_group_list(section, key, groups);
         if let Some(group) = groups.intersection(of).next() {
             let what = format!("`{group}` would have to move after itself");
             section.fault(

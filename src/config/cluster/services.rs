@@ -10,10 +10,10 @@ use biplane_kernel::health::{Check, Require, Service};
 use super::super::limits;
 use super::super::reader::Section;
 use super::addresses::Endpoints;
-use super::{Named, checks, endpoints, named_sections, named_sections_or};
+use super::{NamedTables, checks, endpoints, named_sections, named_sections_or};
 
 /// Services by name.
-pub(super) type Services = Named<ServiceName, Service>;
+pub(super) type Services = NamedTables<ServiceName, Service>;
 
 /// Returns the services, and the value of the key `endpoints` for each.
 pub(super) fn read(

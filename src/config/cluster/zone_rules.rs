@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use biplane_kernel::zone::{CNAMES, DomainName, FixedData, ancestors, is_under};
+use biplane_kernel::zone::{DomainName, FixedData, MAX_CNAME_CHAIN, ancestors, is_under};
 
 use super::super::reader::Section;
 
@@ -13,10 +13,10 @@ pub(super) struct Entry {
     pub(super) place: Range<usize>,
     /// The key path, for errors.
     pub(super) path: String,
-    pub(super) has: Has,
+    pub(super) has: EntryKind,
 }
 
-pub(super) enum Has {
+pub(super) enum EntryKind {
     /// The addresses of one of the zone's name servers.
     Server,
     /// The name follows a group. Holds the CNAME targets of the planes that have no addresses.
@@ -30,39 +30,41 @@ pub(super) enum Has {
 impl Entry {
     fn data(&self) -> Option<&FixedData> {
         match &self.has {
-            Has::Records { data, .. } => Some(data),
-            Has::Server | Has::Route(_) | Has::Faulty => None,
+            EntryKind::Records { data, .. } => Some(data),
+            EntryKind::Server | EntryKind::Route(_) | EntryKind::Faulty => None,
         }
     }
 
     fn has_addresses(&self) -> bool {
         match &self.has {
-            Has::Server | Has::Faulty => true,
-            Has::Route(aliases) => aliases.is_empty(),
-            Has::Records { data, .. } => matches!(data, FixedData::A(_) | FixedData::Aaaa(_)),
+            EntryKind::Server | EntryKind::Faulty => true,
+            EntryKind::Route(aliases) => aliases.is_empty(),
+            EntryKind::Records { data, .. } => matches!(data, FixedData::A(_) | FixedData::Aaaa(_)),
         }
     }
 
     /// Returns the CNAME targets of this entry.
     fn aliases(&self) -> &[DomainName] {
         match &self.has {
-            Has::Server | Has::Faulty => &[],
-            Has::Route(aliases) => aliases,
-            Has::Records { data: FixedData::Cname(target), .. } => std::slice::from_ref(target),
-            Has::Records { .. } => &[],
+            EntryKind::Server | EntryKind::Faulty => &[],
+            EntryKind::Route(aliases) => aliases,
+            EntryKind::Records { data: FixedData::Cname(target), .. } => {
+                std::slice::from_ref(target)
+            }
+            EntryKind::Records { .. } => &[],
         }
     }
 }
 
 /// An error message and its suggested correction.
-type Wrong = (String, String);
+type ZoneError = (String, String);
 
-fn wrong(what: String, write: &str) -> Option<Wrong> {
+fn wrong(what: String, write: &str) -> Option<ZoneError> {
     Some((what, write.to_owned()))
 }
 
 /// An index of one zone's entries, for validation.
-struct Names<'a> {
+struct ZoneIndex<'a> {
     origin: &'a str,
     zones: &'a BTreeMap<DomainName, Vec<Entry>>,
     by_name: BTreeMap<&'a str, Vec<&'a Entry>>,
@@ -77,7 +79,7 @@ pub(super) fn check(top: &Section<'_>, zones: &BTreeMap<DomainName, Vec<Entry>>)
     for (origin, entries) in zones {
         let there = entries.iter().flat_map(|entry| ancestors(&entry.name)).collect();
         let (by_name, cuts) = (BTreeMap::new(), BTreeMap::new());
-        let mut names = Names { origin, zones, by_name, there, cuts };
+        let mut names = ZoneIndex { origin, zones, by_name, there, cuts };
         for entry in entries {
             names.by_name.entry(&entry.name).or_default().push(entry);
             if let Some(FixedData::Ns(servers)) = entry.data()
@@ -86,13 +88,13 @@ pub(super) fn check(top: &Section<'_>, zones: &BTreeMap<DomainName, Vec<Entry>>)
                 names.cuts.insert(&entry.name, servers);
             }
         }
-        for entry in entries.iter().filter(|entry| !matches!(entry.has, Has::Faulty)) {
+        for entry in entries.iter().filter(|entry| !matches!(entry.has, EntryKind::Faulty)) {
             let found = names
                 .in_another_zone(entry)
                 .or_else(|| names.at_the_apex(entry))
-                .or_else(|| names.beside(top, entry))
+                .or_else(|| names.conflict_at_name(top, entry))
                 .or_else(|| names.delegated(entry))
-                .or_else(|| names.leads_astray(entry))
+                .or_else(|| names.dangling_target(entry))
                 .or_else(|| names.chain(entry));
             if let Some((what, write)) = found {
                 top.fault(&entry.place, &entry.path, what, &write);
@@ -101,16 +103,16 @@ pub(super) fn check(top: &Section<'_>, zones: &BTreeMap<DomainName, Vec<Entry>>)
     }
 }
 
-impl<'a> Names<'a> {
+impl<'a> ZoneIndex<'a> {
     /// Returns the innermost zone in the file that contains `name`.
     fn zone_of(&self, name: &str) -> Option<(&'a DomainName, &'a Vec<Entry>)> {
         ancestors(name).find_map(|name| self.zones.get_key_value(name))
     }
 
-    fn in_another_zone(&self, entry: &Entry) -> Option<Wrong> {
+    fn in_another_zone(&self, entry: &Entry) -> Option<ZoneError> {
         let (other, known) = self.zone_of(&entry.name).filter(|(zone, _)| *zone != self.origin)?;
         // A name server's address may appear in both zones, as glue.
-        if matches!(entry.has, Has::Server) && known.iter().any(|it| it.name == entry.name) {
+        if matches!(entry.has, EntryKind::Server) && known.iter().any(|it| it.name == entry.name) {
             return None;
         }
         let name = &entry.name;
@@ -120,7 +122,7 @@ impl<'a> Names<'a> {
         wrong(what, &format!("write it in [zones.\"{other}\"]"))
     }
 
-    fn at_the_apex(&self, entry: &Entry) -> Option<Wrong> {
+    fn at_the_apex(&self, entry: &Entry) -> Option<ZoneError> {
         if entry.name != self.origin {
             return None;
         }
@@ -142,7 +144,7 @@ impl<'a> Names<'a> {
     }
 
     /// Checks for conflicting definitions at one name. The error is reported on the fixed record.
-    fn beside(&self, top: &Section<'_>, entry: &Entry) -> Option<Wrong> {
+    fn conflict_at_name(&self, top: &Section<'_>, entry: &Entry) -> Option<ZoneError> {
         let data = entry.data()?;
         let others = self.by_name.get(entry.name.as_str())?;
         let mut others = others.iter().filter(|other| other.place != entry.place);
@@ -151,9 +153,9 @@ impl<'a> Names<'a> {
         {
             let line = top.line_of(&other.place);
             let has = match &other.has {
-                Has::Records { data, .. } => format!("has `{}`", data.kind()),
-                Has::Route(_) => "follows a group".to_owned(),
-                Has::Server | Has::Faulty => "is defined".to_owned(),
+                EntryKind::Records { data, .. } => format!("has `{}`", data.kind()),
+                EntryKind::Route(_) => "follows a group".to_owned(),
+                EntryKind::Server | EntryKind::Faulty => "is defined".to_owned(),
             };
             let what = format!(
                 "a CNAME allows no other record at its name (RFC 1034, section 3.6.2), and `{}` {has} in line {line}",
@@ -166,28 +168,28 @@ impl<'a> Names<'a> {
         }
         let addresses = entry.has_addresses();
         others.find_map(|other| match &other.has {
-            Has::Route(aliases) if !aliases.is_empty() => wrong(
+            EntryKind::Route(aliases) if !aliases.is_empty() => wrong(
                 format!(
                     "`{}` is answered with a CNAME to {}, so it can have no other record (RFC 1034, section 3.6.2)",
                     entry.name, aliases[0]
                 ),
                 "remove it, or write the addresses of that plane",
             ),
-            Has::Route(_) if addresses => {
+            EntryKind::Route(_) if addresses => {
                 let what = format!("`{}` follows a group, which sets its addresses", entry.name);
                 wrong(what, "remove it here, or in `names`")
             }
-            Has::Server if addresses => {
+            EntryKind::Server if addresses => {
                 let what = format!("`{}` is a name server of the zone", entry.name);
                 wrong(what, "write its addresses in name_servers")
             }
-            Has::Server | Has::Route(_) | Has::Records { .. } | Has::Faulty => None,
+            EntryKind::Server | EntryKind::Route(_) | EntryKind::Records { .. } | EntryKind::Faulty => None,
         })
     }
 
     /// Checks that at and below a delegated name there are only its NS records and the addresses of
     /// those servers.
-    fn delegated(&self, entry: &Entry) -> Option<Wrong> {
+    fn delegated(&self, entry: &Entry) -> Option<ZoneError> {
         let is_ns = matches!(entry.data(), Some(FixedData::Ns(_)));
         if is_ns && entry.name.starts_with("*.") {
             let what = "a wildcard cannot be delegated (RFC 4592, section 4.2)".to_owned();
@@ -195,7 +197,7 @@ impl<'a> Names<'a> {
         }
         let (cut, servers) = self.cut_of(&entry.name)?;
         let is_glue = entry.has_addresses() && servers.contains(&entry.name);
-        if (is_ns && entry.name == cut) || is_glue || matches!(entry.has, Has::Server) {
+        if (is_ns && entry.name == cut) || is_glue || matches!(entry.has, EntryKind::Server) {
             return None;
         }
         let what = format!("`{cut}` is delegated: its own servers answer for `{}`", entry.name);
@@ -208,14 +210,14 @@ impl<'a> Names<'a> {
     }
 
     /// Checks that a target inside this zone exists and has the addresses that it needs.
-    fn leads_astray(&self, entry: &Entry) -> Option<Wrong> {
+    fn dangling_target(&self, entry: &Entry) -> Option<ZoneError> {
         let (targets, dotless): (Vec<&DomainName>, bool) = match &entry.has {
-            Has::Server | Has::Faulty => return None,
-            Has::Route(aliases) => (aliases.iter().collect(), false),
-            Has::Records { data, dotless } => (data.targets(), *dotless),
+            EntryKind::Server | EntryKind::Faulty => return None,
+            EntryKind::Route(aliases) => (aliases.iter().collect(), false),
+            EntryKind::Records { data, dotless } => (data.targets(), *dotless),
         };
         let is_alias = !entry.aliases().is_empty();
-        let is_route = matches!(entry.has, Has::Route(_));
+        let is_route = matches!(entry.has, EntryKind::Route(_));
         targets.into_iter().filter(|target| !target.is_empty()).find_map(|target| {
             let longer = format!("{target}.{}", self.origin);
             if dotless && self.by_name.contains_key(longer.as_str()) {
@@ -264,9 +266,9 @@ impl<'a> Names<'a> {
     }
 
     /// Checks that a chain of CNAMEs in this zone is neither too long nor a loop.
-    fn chain(&self, entry: &Entry) -> Option<Wrong> {
+    fn chain(&self, entry: &Entry) -> Option<ZoneError> {
         let mut reached: BTreeSet<&DomainName> = entry.aliases().iter().collect();
-        for _ in 1..CNAMES {
+        for _ in 1..MAX_CNAME_CHAIN {
             let next = reached.iter().flat_map(|name| self.at(name)).flat_map(|it| it.aliases());
             reached = next.collect();
         }
@@ -275,7 +277,7 @@ impl<'a> Names<'a> {
         if !endless {
             return None;
         }
-        let what = format!("leads through more than {CNAMES} CNAMEs, or back to itself");
+        let what = format!("leads through more than {MAX_CNAME_CHAIN} CNAMEs, or back to itself");
         wrong(what, "point it directly to a name that has addresses")
     }
 }

@@ -10,11 +10,11 @@ use biplane_kernel::zone::{
 
 use super::super::limits::{self, NumberLimit};
 use super::super::reader::{Placed, Section};
-use super::addresses::{Defaults, Endpoints, User, refuse_service};
+use super::addresses::{AddressOwner, Defaults, Endpoints, refuse_service};
 use super::groups;
 use super::record_text::{is_meant_as_name, target};
 use super::records;
-use super::zone_rules::{self, Entry, Has};
+use super::zone_rules::{self, Entry, EntryKind};
 
 pub(super) fn read(
     top: &Section<'_>,
@@ -134,7 +134,7 @@ fn read_name_servers(
                     all.fault(&key.place, &key.value, what, "write its addresses");
                 }
                 if is_under(&name, origin) {
-                    entries.push(entry(&all, &key, &name, Has::Server));
+                    entries.push(entry(&all, &key, &name, EntryKind::Server));
                 }
                 servers.push(NameServer { name, addresses });
             }
@@ -145,7 +145,12 @@ fn read_name_servers(
 }
 
 /// Creates the zone entry for `name` that `key` defines.
-pub(super) fn entry(section: &Section<'_>, key: &Placed<String>, name: &str, has: Has) -> Entry {
+pub(super) fn entry(
+    section: &Section<'_>,
+    key: &Placed<String>,
+    name: &str,
+    has: EntryKind,
+) -> Entry {
     let path = section.path_of(&key.value);
     Entry { name: name.to_owned(), place: key.place.clone(), path, has }
 }
@@ -182,7 +187,7 @@ fn read_names(
     let Some(mut all) = section.section("names") else { return names };
     for key in all.keys() {
         let Some(entry) = all.named(&key) else { continue };
-        let group = groups::known(&entry, "group", defaults.groups);
+        let group = groups::read_group_name(&entry, "group", defaults.groups);
         let targets =
             planes.map(|planes| read_targets(&entry, planes, origin, group.as_ref(), defaults));
         let name = match check_name(&key.value, origin, servers, &mut seen) {
@@ -196,9 +201,9 @@ fn read_names(
         let Targets { addresses, aliases } = targets;
         let whole = addresses.len() + aliases.len() == 2;
         let has = if whole || !aliases.is_empty() {
-            Has::Route(aliases.values().cloned().collect())
+            EntryKind::Route(aliases.values().cloned().collect())
         } else {
-            Has::Faulty
+            EntryKind::Faulty
         };
         entries.push(self::entry(&all, &key, &name, has));
         let group = group.filter(|_| whole);
@@ -272,7 +277,7 @@ fn read_targets(
     let keys = planes.iter().map(PlaneName::as_str);
     let found = entry.lists_by_name(keys.clone(), &["group", "service"]);
     if !keys.clone().any(|plane| entry.has_name(plane)) {
-        let endpoints = defaults.of(entry, group, User::Name);
+        let endpoints = defaults.of(entry, group, AddressOwner::Name);
         return endpoints.map(|endpoints| hosts_of(entry, endpoints, origin)).unwrap_or_default();
     }
     if !keys.clone().any(|plane| plane == "service") {

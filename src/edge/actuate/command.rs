@@ -11,7 +11,7 @@ use crate::program::{Group, Tail, command, describe};
 
 /// The exit status and output of a program.
 #[derive(Debug)]
-pub(super) struct Ended {
+pub(super) struct FinishedProgram {
     program: String,
     pub(super) status: ExitStatus,
     /// The end of its standard output.
@@ -19,7 +19,7 @@ pub(super) struct Ended {
     errors: String,
 }
 
-impl Ended {
+impl FinishedProgram {
     /// Describes the exit status and the output, for messages.
     pub(super) fn summary(&self) -> String {
         let said = detail(if self.errors.is_empty() { &self.output } else { &self.errors });
@@ -30,7 +30,7 @@ impl Ended {
 
 /// Runs the command line `words` without a shell, with `input` on standard input. Dropping the
 /// future kills the program and its children.
-pub(super) async fn run(words: &[String], input: &[u8]) -> Result<Ended, Failure> {
+pub(super) async fn run(words: &[String], input: &[u8]) -> Result<FinishedProgram, Failure> {
     let (program, arguments) = words.split_first().expect("a command has a program");
     let cannot = |error: io::Error| match Failure::of_io(format_args!("run `{program}`"), &error) {
         Failure::Unknown(text) if error.kind() == io::ErrorKind::NotFound => Failure::Invalid(text),
@@ -50,5 +50,5 @@ pub(super) async fn run(words: &[String], input: &[u8]) -> Result<Ended, Failure
     let status = group.child.wait().await.map_err(cannot)?;
     let (output, errors) =
         tokio::join!(output.text(limits::OUTPUT_GRACE), errors.text(limits::OUTPUT_GRACE));
-    Ok(Ended { program: program.clone(), status, output, errors })
+    Ok(FinishedProgram { program: program.clone(), status, output, errors })
 }

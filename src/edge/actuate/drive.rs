@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::interface::{Failure, Observed, Target, Wanted};
 use super::reconcile::{
-    Answer, Call, CallId, News, Reconciler, Request, State, Status, Timing, foreign,
+    Call, CallId, CallResult, ReconcileEvent, Reconciler, Request, State, Status, Timing, foreign,
 };
 
 /// Keeps the target called `name` in sync with `routes`, and publishes its `status`. Runs until the
@@ -25,7 +25,7 @@ pub async fn drive(
     let began = Instant::now();
     let now = || Moment::ZERO + began.elapsed();
     let mut machine = Reconciler::new(timing);
-    let mut running: Option<(CallId, BoxFuture<'_, Answer>)> = None;
+    let mut running: Option<(CallId, BoxFuture<'_, CallResult>)> = None;
     metrics::counter!("biplane_driver_drift_total", "target" => name.to_owned()).increment(0);
     routes.mark_changed();
     loop {
@@ -57,7 +57,7 @@ pub async fn drive(
     }
 }
 
-async fn perform(name: &str, target: &dyn Target, call: Call) -> Answer {
+async fn perform(name: &str, target: &dyn Target, call: Call) -> CallResult {
     let (began, wanted) = (Instant::now(), &*call.wanted);
     let (method, answer) = match &call.request {
         Request::Observe => ("observe", target.observe(wanted).await.map(Some)),
@@ -85,27 +85,31 @@ fn publish(name: &str, machine: &mut Reconciler, status: &watch::Sender<Status>)
     }
 }
 
-fn log(target: &str, wanted: &Wanted, news: &News) {
+fn log(target: &str, wanted: &Wanted, news: &ReconcileEvent) {
     let Wanted { group, plane, epoch, .. } = wanted;
     match news {
-        News::InSync => tracing::info!(target, %group, %plane, %epoch, "the target is in sync"),
-        News::Drift => {
+        ReconcileEvent::InSync => {
+            tracing::info!(target, %group, %plane, %epoch, "the target is in sync")
+        }
+        ReconcileEvent::Drift => {
             metrics::counter!("biplane_driver_drift_total", "target" => target.to_owned())
                 .increment(1);
             tracing::warn!(target, %group, "the target no longer shows the route; repairing it");
         }
-        News::Ahead(newer) => tracing::warn!(
+        ReconcileEvent::Ahead(newer) => tracing::warn!(
             target, %group, %epoch,
             "the target has the newer epoch {newer}; waiting for the controllers to reach it"
         ),
-        News::Failed(failure) => {
+        ReconcileEvent::Failed(failure) => {
             tracing::warn!(target, %group, %epoch, result = failure.word(), "{failure}");
         }
-        News::CheckFailed(failure) => tracing::error!(
+        ReconcileEvent::CheckFailed(failure) => tracing::error!(
             target, %group, result = failure.word(),
             "the next switchover would fail: {failure}"
         ),
-        News::CheckPassed => tracing::info!(target, %group, "the permission check passes again"),
+        ReconcileEvent::CheckPassed => {
+            tracing::info!(target, %group, "the permission check passes again")
+        }
     }
 }
 

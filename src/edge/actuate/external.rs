@@ -30,7 +30,7 @@ pub(super) struct External {
 
 /// The response to `observe`.
 #[derive(Debug, Deserialize)]
-struct Shown {
+struct ObserveResponse {
     epoch: Option<Epoch>,
     owner: Option<String>,
     group: Option<String>,
@@ -104,10 +104,10 @@ impl External {
 
 /// Parses the response to `observe`. `stores_epoch` is true if the program or webhook is
 /// responsible for the stamp.
-fn observed(answer: &str, wanted: &Wanted, stores_epoch: bool) -> Result<Observed, Failure> {
+fn parse_observed(answer: &str, wanted: &Wanted, stores_epoch: bool) -> Result<Observed, Failure> {
     let object: Result<serde_json::Map<_, _>, _> =
         serde_json::from_str(answer.trim_start_matches('\u{feff}'));
-    let shown = object.and_then(|object| serde_json::from_value::<Shown>(object.into()));
+    let shown = object.and_then(|object| serde_json::from_value::<ObserveResponse>(object.into()));
     let shown = shown.map_err(|error| {
         let error = detail(&error.to_string());
         Failure::Invalid(format!(
@@ -133,7 +133,7 @@ fn observed(answer: &str, wanted: &Wanted, stores_epoch: bool) -> Result<Observe
 impl Target for External {
     fn observe<'a>(&'a self, wanted: &'a Wanted) -> Reply<'a, Observed> {
         Box::pin(async {
-            observed(&self.call("observe", wanted, None).await?, wanted, !self.epoch_on_disk)
+            parse_observed(&self.call("observe", wanted, None).await?, wanted, !self.epoch_on_disk)
         })
     }
 
@@ -163,11 +163,11 @@ mod tests {
             (r#"{"plane": "east", "routes": {"east": 100, "west": 0}}"#, 25, false),
             ("\u{feff}{}", 0, false),
         ] {
-            let seen = observed(answer, &wanted(1, "east", share), true).unwrap();
+            let seen = parse_observed(answer, &wanted(1, "east", share), true).unwrap();
             assert_eq!(seen.matches, matches, "{answer}");
         }
         for wrong in ["", "ok", "[]", r#"{"epoch": 7}"#, r#"{"routes": {"east": -1}}"#] {
-            let seen = observed(wrong, &wanted(1, "east", 0), true);
+            let seen = parse_observed(wrong, &wanted(1, "east", 0), true);
             assert!(matches!(seen, Err(Failure::Invalid(_))), "{wrong}");
         }
     }

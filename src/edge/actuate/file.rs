@@ -9,7 +9,7 @@ use rustix::fs::{Access, access};
 use tokio::task::block_in_place;
 use tokio::time::{Instant, sleep};
 
-use super::command::{self, Ended};
+use super::command::{self, FinishedProgram};
 use super::disk::{self, Candidate};
 use super::haproxy::Map;
 use super::interface::{Failure, Observed, Reply, Target, Wanted};
@@ -73,7 +73,7 @@ impl FileTarget {
     }
 
     /// Runs the `verify` command. Returns the reason if it does not confirm the route.
-    async fn objection(&self, wanted: &Wanted) -> Result<Option<String>, Failure> {
+    async fn verify_failure(&self, wanted: &Wanted) -> Result<Option<String>, Failure> {
         let scope = self.scope(wanted);
         let Some(ended) = run(&self.settings.verify, &scope).await? else { return Ok(None) };
         let expected = self.settings.expect.as_ref().map(|it| it.render(&scope)).transpose()?;
@@ -115,7 +115,7 @@ impl FileTarget {
         if let Some(ended) = reloaded.filter(|ended| !ended.status.success()) {
             return Err(Failure::Unknown(format!("`reload` failed: {}", ended.summary())));
         }
-        while let Some(why) = self.objection(wanted).await? {
+        while let Some(why) = self.verify_failure(wanted).await? {
             if Instant::now() >= give_up {
                 return Err(Failure::Unknown(format!("`verify` fails after the reload: {why}")));
             }
@@ -136,7 +136,7 @@ impl Target for FileTarget {
             if let Some(map) = self.map().filter(|_| matches) {
                 matches = map.holds(&text).await?;
             }
-            let matches = matches && self.objection(wanted).await?.is_none();
+            let matches = matches && self.verify_failure(wanted).await?.is_none();
             Ok(Observed { matches, ..Observed::default() })
         })
     }
@@ -200,7 +200,7 @@ impl Drop for Undo<'_> {
 }
 
 /// Runs a command, unless it is empty.
-async fn run(words: &[Template], scope: &Scope<'_>) -> Result<Option<Ended>, Failure> {
+async fn run(words: &[Template], scope: &Scope<'_>) -> Result<Option<FinishedProgram>, Failure> {
     if words.is_empty() {
         return Ok(None);
     }

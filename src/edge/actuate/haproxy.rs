@@ -47,7 +47,7 @@ impl Map<'_> {
             return Err(Failure::Invalid(format!("{file} has no entries: correct its template")));
         }
         self.check_level().await?;
-        let prepared = self.ask(&format!("prepare map {file}")).await?;
+        let prepared = self.send_command(&format!("prepare map {file}")).await?;
         let version = prepared.strip_prefix("New version created: ");
         let version: u64 =
             version.and_then(|it| it.parse().ok()).ok_or_else(|| self.refusal(&prepared))?;
@@ -55,7 +55,7 @@ impl Map<'_> {
         let commands: Vec<String> =
             additions.chain([format!("commit map @{version} {file}")]).collect();
         for command in commands {
-            let answer = self.ask(&command).await?;
+            let answer = self.send_command(&command).await?;
             if !answer.is_empty() {
                 return Err(self.refusal(&answer));
             }
@@ -69,7 +69,7 @@ impl Map<'_> {
     pub(super) async fn check(&self, texts: &[String]) -> Result<(), Failure> {
         self.check_level().await?;
         self.show().await?;
-        let shown = self.ask("show backend").await?;
+        let shown = self.send_command("show backend").await?;
         let backends: BTreeSet<&str> = shown.lines().collect();
         let mut named = texts.iter().flat_map(|text| text.lines()).filter_map(entry);
         match named.find(|(_, backend)| !backends.contains(backend)) {
@@ -82,7 +82,7 @@ impl Map<'_> {
     }
 
     async fn check_level(&self) -> Result<(), Failure> {
-        match self.ask("show cli level").await?.as_str() {
+        match self.send_command("show cli level").await?.as_str() {
             "admin" => Ok(()),
             level @ ("user" | "operator") => Err(Failure::Denied(format!(
                 "HAProxy's socket has level {level}: give its `stats socket` line `level admin`"
@@ -92,7 +92,7 @@ impl Map<'_> {
     }
 
     async fn show(&self) -> Result<String, Failure> {
-        let shown = self.ask(&format!("show map {}", self.file.display())).await?;
+        let shown = self.send_command(&format!("show map {}", self.file.display())).await?;
         if shown.is_empty() || shown.starts_with("0x") {
             Ok(shown)
         } else {
@@ -110,7 +110,7 @@ impl Map<'_> {
         Failure::Unknown(format!("HAProxy answered `{}`", detail(answer)))
     }
 
-    async fn ask(&self, command: &str) -> Result<String, Failure> {
+    async fn send_command(&self, command: &str) -> Result<String, Failure> {
         let answer = match self.socket {
             HaproxySocket::Unix(path) => {
                 let doing = format!("connect to HAProxy at {}", path.display());

@@ -27,7 +27,9 @@ pub use addresses::Addresses;
 pub use disk::lock_data_dir;
 pub use drive::{Inspection, drive, inspect};
 pub use interface::{Failure, Observed, Reply, Stamp, Target, Wanted};
-pub use reconcile::{Answer, Call, CallId, News, Reconciler, Request, State, Status, Timing};
+pub use reconcile::{
+    Call, CallId, CallResult, ReconcileEvent, Reconciler, Request, State, Status, Timing,
+};
 pub use settings::{
     FileSettings, HaproxySocket, Kind, KubernetesObject, KubernetesSettings, Rfc2136Settings,
     Route53Settings, TargetSettings, Transport,

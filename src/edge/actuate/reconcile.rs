@@ -50,7 +50,7 @@ pub struct Call {
 }
 
 /// The result of a call: an observation for [`Request::Observe`], and `None` for the others.
-pub type Answer = Result<Option<Observed>, Failure>;
+pub type CallResult = Result<Option<Observed>, Failure>;
 
 /// The synchronisation state of a target.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -82,7 +82,7 @@ pub struct Status {
 
 /// A state change to log. A persistent failure is reported once.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum News {
+pub enum ReconcileEvent {
     /// The target serves the route.
     InSync,
     /// Another writer changed the target, and it is being repaired.
@@ -124,7 +124,7 @@ pub struct Reconciler {
     check_due: Moment,
     /// The failure of the last permission check.
     refusal: Option<Failure>,
-    news: Vec<News>,
+    news: Vec<ReconcileEvent>,
 }
 
 impl Reconciler {
@@ -197,7 +197,7 @@ impl Reconciler {
     }
 
     /// Handles the result of a call.
-    pub fn answer(&mut self, now: Moment, id: CallId, answer: Answer) {
+    pub fn answer(&mut self, now: Moment, id: CallId, answer: CallResult) {
         let Some((call, _)) = self.running.take_if(|(call, _)| call.id == id) else { return };
         match (call.request, answer) {
             (Request::Check, result) => self.checked(now, result.err()),
@@ -238,7 +238,7 @@ impl Reconciler {
     }
 
     /// Returns and clears the events recorded since the last call.
-    pub fn news(&mut self) -> Vec<News> {
+    pub fn news(&mut self) -> Vec<ReconcileEvent> {
         std::mem::take(&mut self.news)
     }
 
@@ -253,10 +253,10 @@ impl Reconciler {
         self.due = now + self.timing.interval;
         if let Some(highest) = self.highest.filter(|highest| *highest > wanted.epoch) {
             (self.confirmed, self.failures) = (Some(highest), 0);
-            self.enter(State::Ahead(highest), News::Ahead(highest));
+            self.enter(State::Ahead(highest), ReconcileEvent::Ahead(highest));
         } else if in_sync {
             (self.confirmed, self.failures) = (Some(wanted.epoch), 0);
-            self.enter(State::InSync, News::InSync);
+            self.enter(State::InSync, ReconcileEvent::InSync);
         } else if read_back {
             let text = "the target accepted the write, but does not show the route: \
                         look for another tool that writes to it";
@@ -264,7 +264,7 @@ impl Reconciler {
         } else {
             if self.state == State::InSync {
                 self.confirmed = None;
-                self.enter(State::Converging, News::Drift);
+                self.enter(State::Converging, ReconcileEvent::Drift);
             }
             (self.differs, self.due) = (true, now);
         }
@@ -287,7 +287,7 @@ impl Reconciler {
         // Replicas of a driver race for each write, so one lost race is not reported as a failure.
         if failure != Failure::Newer || self.failures > 1 {
             self.confirmed = None;
-            self.enter(State::Failed(failure.clone()), News::Failed(failure));
+            self.enter(State::Failed(failure.clone()), ReconcileEvent::Failed(failure));
         }
     }
 
@@ -300,11 +300,12 @@ impl Reconciler {
         if failure == self.refusal || failure.as_ref().is_some_and(|it| !it.is_lasting()) {
             return;
         }
-        self.news.push(failure.clone().map_or(News::CheckPassed, News::CheckFailed));
+        self.news
+            .push(failure.clone().map_or(ReconcileEvent::CheckPassed, ReconcileEvent::CheckFailed));
         self.refusal = failure;
     }
 
-    fn enter(&mut self, state: State, news: News) {
+    fn enter(&mut self, state: State, news: ReconcileEvent) {
         if self.state != state {
             self.state = state;
             self.news.push(news);

@@ -19,7 +19,7 @@ use tokio::net::{TcpListener, UnixListener};
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
-use super::limits::{ASK_BYTES, ASK_PATIENCE, ASKERS};
+use super::limits::{APP_CONNECTIONS, APP_REQUEST_BYTES, APP_REQUEST_TIMEOUT};
 use super::watchdog::WatchdogState;
 use crate::stream::Stream;
 
@@ -106,7 +106,7 @@ pub struct GroupStatus {
 }
 
 /// The source of the data that the agent's HTTP endpoint serves.
-pub trait Asked: Send + Sync + 'static {
+pub trait AgentStatusSource: Send + Sync + 'static {
     /// Returns whether a group may be active. `None` if the agent does not manage the group.
     fn may_act(&self, group: &GroupName) -> Option<MayAct>;
     /// Returns whether a group's service is or could be active here. `None` if the agent does not
@@ -121,28 +121,36 @@ pub trait Asked: Send + Sync + 'static {
 }
 
 /// Serves HTTP on a TCP listener until `stop` is cancelled.
-pub async fn serve_tcp(asked: Arc<dyn Asked>, listener: TcpListener, stop: CancellationToken) {
-    let room = Arc::new(Semaphore::new(ASKERS));
+pub async fn serve_tcp(
+    asked: Arc<dyn AgentStatusSource>,
+    listener: TcpListener,
+    stop: CancellationToken,
+) {
+    let room = Arc::new(Semaphore::new(APP_CONNECTIONS));
     while let Some(accepted) = stop.run_until_cancelled(listener.accept()).await {
         match accepted {
             Ok((stream, _)) => serve_one(&asked, Box::new(stream), &room),
-            Err(_) => tokio::time::sleep(ASK_PATIENCE / 20).await,
+            Err(_) => tokio::time::sleep(APP_REQUEST_TIMEOUT / 20).await,
         }
     }
 }
 
 /// Serves HTTP on a Unix socket until `stop` is cancelled.
-pub async fn serve_unix(asked: Arc<dyn Asked>, listener: UnixListener, stop: CancellationToken) {
-    let room = Arc::new(Semaphore::new(ASKERS));
+pub async fn serve_unix(
+    asked: Arc<dyn AgentStatusSource>,
+    listener: UnixListener,
+    stop: CancellationToken,
+) {
+    let room = Arc::new(Semaphore::new(APP_CONNECTIONS));
     while let Some(accepted) = stop.run_until_cancelled(listener.accept()).await {
         match accepted {
             Ok((stream, _)) => serve_one(&asked, Box::new(stream), &room),
-            Err(_) => tokio::time::sleep(ASK_PATIENCE / 20).await,
+            Err(_) => tokio::time::sleep(APP_REQUEST_TIMEOUT / 20).await,
         }
     }
 }
 
-fn serve_one(asked: &Arc<dyn Asked>, stream: Stream, room: &Arc<Semaphore>) {
+fn serve_one(asked: &Arc<dyn AgentStatusSource>, stream: Stream, room: &Arc<Semaphore>) {
     let Ok(permit) = Arc::clone(room).try_acquire_owned() else { return };
     let asked = Arc::clone(asked);
     tokio::spawn(async move {
@@ -152,18 +160,18 @@ fn serve_one(asked: &Arc<dyn Asked>, stream: Stream, room: &Arc<Semaphore>) {
         });
         let connection = hyper::server::conn::http1::Builder::new()
             .timer(TokioTimer::new())
-            .header_read_timeout(ASK_PATIENCE)
-            .max_buf_size(ASK_BYTES)
-            .max_header_size(ASK_BYTES)
+            .header_read_timeout(APP_REQUEST_TIMEOUT)
+            .max_buf_size(APP_REQUEST_BYTES)
+            .max_header_size(APP_REQUEST_BYTES)
             .keep_alive(false)
             .serve_connection(TokioIo::new(stream), service);
         // Connection errors are the application's problem, so they are ignored.
-        let _ = tokio::time::timeout(ASK_PATIENCE * 2, connection).await;
+        let _ = tokio::time::timeout(APP_REQUEST_TIMEOUT * 2, connection).await;
         drop(permit);
     });
 }
 
-fn answer(asked: &dyn Asked, request: &Request<Incoming>) -> Response<Full<Bytes>> {
+fn answer(asked: &dyn AgentStatusSource, request: &Request<Incoming>) -> Response<Full<Bytes>> {
     if request.method() != Method::GET && request.method() != Method::HEAD {
         return text(StatusCode::METHOD_NOT_ALLOWED, "only GET\n");
     }

@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use super::cgroup;
-use super::kept::{KeptError, put, read};
-use super::limits::{LEFT_LOOK, LEFT_PATIENCE};
+use super::kept::{AgentStoreError, put, read};
+use super::limits::{LEFTOVER_HOOK_POLL, LEFTOVER_HOOK_TIMEOUT};
 use super::process;
 
 /// The file name in the agent's data directory.
@@ -62,7 +62,7 @@ impl HookProcess {
 
 /// A hook that outlived its agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct LeftHook {
+pub struct LeftoverHook {
     pub group: GroupName,
     pub hook: HookKind,
     /// Whether the hook has exited. If not, it is stuck in the OS kernel and will run no more code
@@ -72,18 +72,18 @@ pub struct LeftHook {
 
 /// The file of running hooks, and its content. Each group runs one hook at a time.
 #[derive(Debug)]
-pub struct Begun {
+pub struct RunningHooks {
     dir: PathBuf,
     held: BTreeMap<GroupName, HookProcess>,
 }
 
-impl Begun {
+impl RunningHooks {
     /// Reads the file, which is treated as empty if it does not exist. The caller must hold the
     /// directory lock of `FenceStore`.
     ///
     /// # Errors
     /// Fails if the file cannot be read.
-    pub fn open(dir: &Path) -> Result<Self, KeptError> {
+    pub fn open(dir: &Path) -> Result<Self, AgentStoreError> {
         let held =
             read(&dir.join(NAME), "it is unknown which hooks ran: make sure that none is running")?;
         Ok(Self { dir: dir.to_owned(), held: held.unwrap_or_default() })
@@ -94,18 +94,18 @@ impl Begun {
     ///
     /// # Errors
     /// Fails if the emptied record cannot be written.
-    pub async fn end_left(&mut self) -> Result<Vec<LeftHook>, KeptError> {
+    pub async fn end_left(&mut self) -> Result<Vec<LeftoverHook>, AgentStoreError> {
         let mut left = Vec::new();
         for (group, process) in &self.held {
             if !process.kill() {
                 continue;
             }
-            let until = Instant::now() + LEFT_PATIENCE;
+            let until = Instant::now() + LEFTOVER_HOOK_TIMEOUT;
             while process.lives() && Instant::now() < until {
-                tokio::time::sleep(LEFT_LOOK).await;
+                tokio::time::sleep(LEFTOVER_HOOK_POLL).await;
             }
             let (group, hook) = (group.clone(), process.hook);
-            left.push(LeftHook { group, hook, ended: !process.lives() });
+            left.push(LeftoverHook { group, hook, ended: !process.lives() });
         }
         if !self.held.is_empty() {
             self.held.clear();
@@ -118,7 +118,11 @@ impl Begun {
     ///
     /// # Errors
     /// Fails if the record cannot be written.
-    pub fn begins(&mut self, group: &GroupName, process: HookProcess) -> Result<(), KeptError> {
+    pub fn begins(
+        &mut self,
+        group: &GroupName,
+        process: HookProcess,
+    ) -> Result<(), AgentStoreError> {
         self.held.insert(group.clone(), process);
         self.write()
     }
@@ -128,14 +132,14 @@ impl Begun {
     /// # Errors
     /// Fails if the record cannot be written. The next agent process then kills whatever remains of
     /// the hook.
-    pub fn ended(&mut self, group: &GroupName) -> Result<(), KeptError> {
+    pub fn ended(&mut self, group: &GroupName) -> Result<(), AgentStoreError> {
         if self.held.remove(group).is_none() {
             return Ok(());
         }
         self.write()
     }
 
-    fn write(&self) -> Result<(), KeptError> {
+    fn write(&self) -> Result<(), AgentStoreError> {
         put(&self.dir, NAME, &self.held)
     }
 }

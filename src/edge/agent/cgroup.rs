@@ -121,12 +121,12 @@ fn children(dir: &Path) -> Vec<PathBuf> {
 fn own_cgroup() -> Option<PathBuf> {
     let own = std::fs::read_to_string("/proc/self/cgroup").ok()?;
     let mounts = std::fs::read_to_string("/proc/self/mountinfo").ok()?;
-    found(&own, &mounts)
+    cgroup_dir(&own, &mounts)
 }
 
 /// Returns the directory of a process's cgroup, given the content of its `cgroup` and `mountinfo`
 /// files in `/proc`.
-fn found(own: &str, mounts: &str) -> Option<PathBuf> {
+fn cgroup_dir(own: &str, mounts: &str) -> Option<PathBuf> {
     let path = Path::new(own.lines().find_map(|line| line.strip_prefix("0::"))?);
     mounts.lines().find_map(|line| {
         let (mount, kind) = line.split_once(" - ")?;
@@ -149,7 +149,7 @@ mod tests {
     fn cgroup_path_is_resolved_against_cgroup2_mount() {
         let mounts = "30 22 0:25 / /sys/fs/cgroup/pids rw - cgroup cgroup rw,pids\n\
                       31 22 0:26 / /sys/fs/cgroup/unified rw,nosuid shared:9 - cgroup2 cgroup2 rw\n";
-        let at = |own: &str| found(own, mounts);
+        let at = |own: &str| cgroup_dir(own, mounts);
         let unified = Path::new("/sys/fs/cgroup/unified");
         assert_eq!(
             at("8:pids:/x\n0::/a.slice/b.service\n"),
@@ -159,7 +159,7 @@ mod tests {
         assert_eq!(at("0::/../b\n"), None);
         assert_eq!(at("8:pids:/x\n"), None);
         let part = mounts.replace("0:26 / ", "0:26 /a.slice ");
-        assert_eq!(found("0::/a.slice/b\n", &part), Some(unified.join("b")));
-        assert_eq!(found("0::/c.slice\n", &part), None);
+        assert_eq!(cgroup_dir("0::/a.slice/b\n", &part), Some(unified.join("b")));
+        assert_eq!(cgroup_dir("0::/c.slice\n", &part), None);
     }
 }

@@ -15,14 +15,15 @@ use tokio_util::sync::CancellationToken;
 
 use super::begun::HookProcess;
 use super::cgroup::HookCgroup;
-use super::limits::{HOOK_GRACE, HOOK_WORDS};
+use super::limits::{HOOK_GRACE, HOOK_OUTPUT_BYTES};
 use super::process;
 use crate::program::{Tail, command, describe};
 
 /// A shell script that waits for a line and then executes the hook. If no line arrives, the agent
 /// has exited, and the script exits too. It unsets the variables that the shell adds to the
 /// environment.
-const WAITS: &str = "read -r word || exit 125; unset PWD OLDPWD SHLVL; exec \"$@\" </dev/null";
+const WAIT_THEN_EXEC: &str =
+    "read -r word || exit 125; unset PWD OLDPWD SHLVL; exec \"$@\" </dev/null";
 
 /// A hook to run.
 #[derive(Clone, Debug)]
@@ -79,7 +80,7 @@ impl WaitingHook {
         let cannot = |why: String| HookEnd::badly(format!("cannot run {first}: {why}"));
         access(first.as_str(), Access::EXEC_OK).map_err(|error| cannot(error.to_string()))?;
         let mut child = command("/bin/sh")
-            .args(["-c", WAITS, "biplane-hook"])
+            .args(["-c", WAIT_THEN_EXEC, "biplane-hook"])
             .args(&program)
             .envs(environment.iter().map(|(key, value)| (key, value)))
             .current_dir("/")
@@ -101,7 +102,7 @@ impl WaitingHook {
         let path = cgroup.as_ref().map(|cgroup| cgroup.path().to_owned());
         let process = HookProcess { hook, pid, began, boot: process::boot(), cgroup: path };
         let word = child.stdin.take().ok_or_else(|| cannot("it has no input".to_owned()))?;
-        let output = Tail::of(&mut child, HOOK_WORDS);
+        let output = Tail::of(&mut child, HOOK_OUTPUT_BYTES);
         Ok(Self { child, word, process, cgroup, output })
     }
 

@@ -16,14 +16,14 @@ use rustix::fs::{FlockOperation, flock};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::limits::{KEPT_BYTES, RUNS_KEPT};
+use super::limits::{RUNS_KEPT, STATE_FILE_BYTES};
 
 /// The file name in the agent's data directory.
 const NAME: &str = "fenced.json";
 
 /// An error while reading or writing the agent's state files.
 #[derive(Debug, thiserror::Error)]
-pub enum KeptError {
+pub enum AgentStoreError {
     /// An I/O error on a file or its directory.
     #[error("{}: {why}", file.display())]
     File { file: PathBuf, why: std::io::Error },
@@ -42,7 +42,7 @@ pub enum KeptError {
 /// The content of the file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Held {
+struct FenceFile {
     /// The epoch up to which each group was fenced.
     #[serde(default)]
     fenced: BTreeMap<GroupName, Epoch>,
@@ -54,13 +54,13 @@ struct Held {
 
 /// The file of fenced epochs and its content, with the lock on its directory.
 #[derive(Debug)]
-pub struct Kept {
+pub struct FenceStore {
     dir: PathBuf,
     lock: File,
-    held: Held,
+    content: FenceFile,
 }
 
-impl Drop for Kept {
+impl Drop for FenceStore {
     /// Unlocks explicitly. Closing the file is not enough, because a child shares the lock between
     /// its `fork` and its `exec`.
     fn drop(&mut self) {
@@ -68,29 +68,29 @@ impl Drop for Kept {
     }
 }
 
-impl Kept {
+impl FenceStore {
     /// Locks `dir` and reads the file, which is treated as empty if it does not exist.
     ///
     /// # Errors
     /// Fails if the directory cannot be created or locked, or the file cannot be read.
-    pub fn open(dir: &Path) -> Result<Self, KeptError> {
+    pub fn open(dir: &Path) -> Result<Self, AgentStoreError> {
         let fault = |file: &Path| {
             let file = file.to_owned();
-            move |why| KeptError::File { file, why }
+            move |why| AgentStoreError::File { file, why }
         };
         std::fs::create_dir_all(dir).map_err(fault(dir))?;
         let lock = File::open(dir).map_err(fault(dir))?;
         flock(&lock, FlockOperation::NonBlockingLockExclusive)
-            .map_err(|_| KeptError::Taken { dir: dir.to_owned() })?;
+            .map_err(|_| AgentStoreError::Taken { dir: dir.to_owned() })?;
         let file = dir.join(NAME);
         let next = "it is unknown which epochs were fenced: make sure that no service of its groups runs here";
         let held = read(&file, next)?.unwrap_or_default();
-        Ok(Self { dir: dir.to_owned(), lock, held })
+        Ok(Self { dir: dir.to_owned(), lock, content: held })
     }
 
     /// Returns the epoch up to which a group was fenced.
     pub fn fenced(&self, group: &GroupName) -> Option<Epoch> {
-        self.held.fenced.get(group).copied()
+        self.content.fenced.get(group).copied()
     }
 
     /// Records that this process uses the directory. Returns the earlier processes, which have
@@ -98,8 +98,8 @@ impl Kept {
     ///
     /// # Errors
     /// Fails if the file cannot be written.
-    pub fn begin(&mut self, run: Run) -> Result<BTreeSet<Run>, KeptError> {
-        let before: BTreeSet<Run> = self.held.runs.iter().copied().collect();
+    pub fn begin(&mut self, run: Run) -> Result<BTreeSet<Run>, AgentStoreError> {
+        let before: BTreeSet<Run> = self.content.runs.iter().copied().collect();
         self.change(|held| {
             // At the limit, retain the oldest: one of them may have held a lease, while the later
             // ones only tried to start.
@@ -114,7 +114,7 @@ impl Kept {
     /// # Errors
     /// Fails if the file cannot be written. The next process then reports them again, which is
     /// harmless.
-    pub fn answered(&mut self, runs: &BTreeSet<Run>) -> Result<(), KeptError> {
+    pub fn answered(&mut self, runs: &BTreeSet<Run>) -> Result<(), AgentStoreError> {
         self.change(|held| held.runs.retain(|run| !runs.contains(run)))
     }
 
@@ -122,7 +122,7 @@ impl Kept {
     ///
     /// # Errors
     /// Fails if the file cannot be written.
-    pub fn keep(&mut self, group: &GroupName, epoch: Epoch) -> Result<(), KeptError> {
+    pub fn keep(&mut self, group: &GroupName, epoch: Epoch) -> Result<(), AgentStoreError> {
         if self.fenced(group).is_some_and(|known| known >= epoch) {
             return Ok(());
         }
@@ -131,19 +131,19 @@ impl Kept {
         })
     }
 
-    fn change(&mut self, how: impl FnOnce(&mut Held)) -> Result<(), KeptError> {
-        let before = self.held.clone();
-        how(&mut self.held);
+    fn change(&mut self, how: impl FnOnce(&mut FenceFile)) -> Result<(), AgentStoreError> {
+        let before = self.content.clone();
+        how(&mut self.content);
         let written = self.write();
         if written.is_err() {
             // The content on disk is unknown. The next change writes the whole file again.
-            self.held = before;
+            self.content = before;
         }
         written
     }
 
-    fn write(&self) -> Result<(), KeptError> {
-        put(&self.dir, NAME, &self.held)
+    fn write(&self) -> Result<(), AgentStoreError> {
+        put(&self.dir, NAME, &self.content)
     }
 }
 
@@ -152,15 +152,18 @@ impl Kept {
 /// # Errors
 /// Fails if the file cannot be read or parsed. `next` is appended to a parse error, and says what
 /// is then unknown and what the operator must check.
-pub(super) fn read<T: DeserializeOwned>(file: &Path, next: &str) -> Result<Option<T>, KeptError> {
-    let fault = |why| KeptError::File { file: file.to_owned(), why };
+pub(super) fn read<T: DeserializeOwned>(
+    file: &Path,
+    next: &str,
+) -> Result<Option<T>, AgentStoreError> {
+    let fault = |why| AgentStoreError::File { file: file.to_owned(), why };
     match File::open(file) {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(fault(error)),
         Ok(opened) => {
             let mut text = String::new();
-            opened.take(KEPT_BYTES).read_to_string(&mut text).map_err(fault)?;
-            serde_json::from_str(&text).map(Some).map_err(|why| KeptError::Unreadable {
+            opened.take(STATE_FILE_BYTES).read_to_string(&mut text).map_err(fault)?;
+            serde_json::from_str(&text).map(Some).map_err(|why| AgentStoreError::Unreadable {
                 file: file.to_owned(),
                 why: format!("{why}; {next}"),
             })
@@ -172,7 +175,7 @@ pub(super) fn read<T: DeserializeOwned>(file: &Path, next: &str) -> Result<Optio
 ///
 /// # Errors
 /// Fails on an I/O error. The file then has either its old content or the new one.
-pub(super) fn put<T: Serialize>(dir: &Path, name: &str, held: &T) -> Result<(), KeptError> {
+pub(super) fn put<T: Serialize>(dir: &Path, name: &str, held: &T) -> Result<(), AgentStoreError> {
     let (file, new) = (dir.join(name), dir.join(format!("{name}.new")));
     let written = || {
         let bytes = serde_json::to_vec(held)?;
@@ -183,5 +186,5 @@ pub(super) fn put<T: Serialize>(dir: &Path, name: &str, held: &T) -> Result<(), 
         std::fs::rename(&new, &file)?;
         File::open(dir)?.sync_all()
     };
-    written().map_err(|why| KeptError::File { file: file.clone(), why })
+    written().map_err(|why| AgentStoreError::File { file: file.clone(), why })
 }

@@ -4,24 +4,24 @@ use std::time::Duration;
 
 /// Maximum bytes of a hook's output that are retained. The newest bytes are retained; the rest is
 /// read and dropped.
-pub const HOOK_WORDS: usize = 16 << 10;
+pub const HOOK_OUTPUT_BYTES: usize = 16 << 10;
 /// Time to wait for a hook's last output after it has ended. A process that it left running may
 /// write for ever.
 pub const HOOK_GRACE: Duration = Duration::from_millis(100);
 /// Time to wait until a killed hook of an earlier agent process is gone.
-pub const LEFT_PATIENCE: Duration = Duration::from_secs(5);
+pub const LEFTOVER_HOOK_TIMEOUT: Duration = Duration::from_secs(5);
 /// Interval between two checks whether such a killed hook is gone.
-pub const LEFT_LOOK: Duration = Duration::from_millis(5);
+pub const LEFTOVER_HOOK_POLL: Duration = Duration::from_millis(5);
 /// Maximum number of concurrent connections from applications. Further connections are closed.
-pub const ASKERS: usize = 64;
+pub const APP_CONNECTIONS: usize = 64;
 /// Maximum size of a request's head, in bytes.
-pub const ASK_BYTES: usize = 8 << 10;
+pub const APP_REQUEST_BYTES: usize = 8 << 10;
 /// Timeout for the head of an application's request. The request and its response together may take
 /// twice as long.
-pub const ASK_PATIENCE: Duration = Duration::from_secs(2);
+pub const APP_REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum number of recorded agent processes that used a directory and whose exit no controller
 /// has confirmed yet. For further ones, the controllers wait until the leases expire.
 pub const RUNS_KEPT: usize = 64;
 /// Maximum size of each state file of an agent, in bytes. One file lists the fenced epochs, the
 /// other the running hooks.
-pub const KEPT_BYTES: u64 = 1 << 20;
+pub const STATE_FILE_BYTES: u64 = 1 << 20;

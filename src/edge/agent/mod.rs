@@ -14,10 +14,11 @@ mod watchdog;
 mod tests;
 
 pub use ask::{
-    AgentStatus, Asked, GroupStatus, MayAct, Ready, WatchdogStatus, serve_tcp, serve_unix,
+    AgentStatus, AgentStatusSource, GroupStatus, MayAct, Ready, WatchdogStatus, serve_tcp,
+    serve_unix,
 };
-pub use begun::{Begun, HookProcess, LeftHook};
+pub use begun::{HookProcess, LeftoverHook, RunningHooks};
 pub use cgroup::{Cgroups, HookCgroup, NoCgroup};
 pub use hook::{HookEnd, HookRun, WaitingHook};
-pub use kept::{Kept, KeptError};
+pub use kept::{AgentStoreError, FenceStore};
 pub use watchdog::{Watchdog, WatchdogError, WatchdogState};

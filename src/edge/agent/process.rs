@@ -7,12 +7,12 @@ use rustix::process::{Pid, Signal, kill_process_group};
 /// is no such process.
 fn stat(pid: u32) -> Option<(u64, char)> {
     let text = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-    parsed(&text)
+    parse_stat(&text)
 }
 
 /// Parses fields 22 (start time) and 3 (state). Field 2 is a name in parentheses, which may contain
 /// any character.
-fn parsed(text: &str) -> Option<(u64, char)> {
+fn parse_stat(text: &str) -> Option<(u64, char)> {
     let (_, rest) = text.rsplit_once(')')?;
     let mut fields = rest.split_whitespace();
     let state = fields.next()?.chars().next()?;
@@ -58,7 +58,7 @@ mod tests {
         assert!(!boot().is_empty());
         let fields: Vec<String> = (4..=30).map(|field| field.to_string()).collect();
         let text = format!("7 (a) Z (b) S {}", fields.join(" "));
-        assert_eq!(parsed(&text), Some((22, 'S')));
-        assert_eq!(parsed("7 (a) S 4 5"), None);
+        assert_eq!(parse_stat(&text), Some((22, 'S')));
+        assert_eq!(parse_stat("7 (a) S 4 5"), None);
     }
 }

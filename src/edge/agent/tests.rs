@@ -64,7 +64,7 @@ async fn hook_reports_exit_status_and_output_tail() {
     assert_eq!(listens.said, "read", "its input is empty");
     let much = run_hook(shell("yes no | head -c 200000; echo the end"), never()).await;
     assert!(much.well && much.said.ends_with("the end"));
-    assert_eq!(much.said.len(), limits::HOOK_WORDS - 1, "but for the end of the line");
+    assert_eq!(much.said.len(), limits::HOOK_OUTPUT_BYTES - 1, "but for the end of the line");
 }
 
 #[tokio::test]
@@ -113,15 +113,15 @@ async fn child_of_successful_hook_survives_and_can_write_output() {
 fn fenced_epochs_persist_and_never_decrease() {
     let dir = tempfile::tempdir().expect("a directory");
     let at = dir.path().join("agent");
-    let mut kept = Kept::open(&at).expect("it is made");
+    let mut kept = FenceStore::open(&at).expect("it is made");
     assert_eq!(kept.fenced(&group("shop")), None);
     kept.keep(&group("shop"), epoch(7)).expect("it is written");
     kept.keep(&group("shop"), epoch(3)).expect("nothing is to be written");
     kept.keep(&group("mail"), epoch(1)).expect("it is written");
-    let taken = Kept::open(&at).expect_err("one runs here").to_string();
+    let taken = FenceStore::open(&at).expect_err("one runs here").to_string();
     assert!(taken.contains("another process runs on this directory"), "{taken}");
     drop(kept);
-    let mut again = Kept::open(&at).expect("it is read");
+    let mut again = FenceStore::open(&at).expect("it is read");
     assert_eq!(
         (again.fenced(&group("shop")), again.fenced(&group("mail"))),
         (Some(epoch(7)), Some(epoch(1)))
@@ -135,17 +135,18 @@ fn fenced_epochs_persist_and_never_decrease() {
     drop(again);
     std::fs::create_dir(&at).expect("it is free");
     std::fs::write(at.join("fenced.json"), "{\"shop\":").expect("it is mine");
-    let error = Kept::open(&at).expect_err("half of a file").to_string();
+    let error = FenceStore::open(&at).expect_err("half of a file").to_string();
     assert!(error.contains("make sure that no service of its groups runs here"), "{error}");
 }
 
 #[test]
 fn earlier_runs_are_recorded_until_acknowledged() {
     let dir = tempfile::tempdir().expect("a directory");
-    let begin = |run| Kept::open(dir.path()).expect("it is free").begin(Run(run)).expect("written");
+    let begin =
+        |run| FenceStore::open(dir.path()).expect("it is free").begin(Run(run)).expect("written");
     assert_eq!(begin(1), [].into());
     assert_eq!(begin(2), [Run(1)].into());
-    let mut third = Kept::open(dir.path()).expect("it is free");
+    let mut third = FenceStore::open(dir.path()).expect("it is free");
     assert_eq!(third.begin(Run(3)).expect("written"), [Run(1), Run(2)].into());
     third.answered(&[Run(1), Run(2)].into()).expect("written");
     drop(third);
@@ -161,16 +162,16 @@ fn earlier_runs_are_recorded_until_acknowledged() {
 fn oversized_fence_file_is_rejected() {
     let dir = tempfile::tempdir().expect("a directory");
     let spaces = |count: usize| format!("{}{{}}", " ".repeat(count));
-    let most = usize::try_from(limits::KEPT_BYTES).expect("it is small");
+    let most = usize::try_from(limits::STATE_FILE_BYTES).expect("it is small");
     for (bytes, good) in [(most - 2, true), (most - 1, false)] {
         std::fs::write(dir.path().join("fenced.json"), spaces(bytes)).expect("it is mine");
-        assert_eq!(Kept::open(dir.path()).is_ok(), good, "{bytes}");
+        assert_eq!(FenceStore::open(dir.path()).is_ok(), good, "{bytes}");
     }
 }
 
-struct Always;
+struct FixedStatus;
 
-impl Asked for Always {
+impl AgentStatusSource for FixedStatus {
     fn may_act(&self, name: &GroupName) -> Option<MayAct> {
         (*name != group("none")).then(|| MayAct {
             group: name.clone(),
@@ -238,8 +239,8 @@ async fn endpoint_serves_applications_over_tcp_and_unix_socket() {
     let dir = tempfile::tempdir().expect("a directory");
     let path = dir.path().join("agent.sock");
     let unix = tokio::net::UnixListener::bind(&path).expect("a path");
-    let served = tokio::spawn(serve_tcp(std::sync::Arc::new(Always), listener, stop.clone()));
-    tokio::spawn(serve_unix(std::sync::Arc::new(Always), unix, stop.clone()));
+    let served = tokio::spawn(serve_tcp(std::sync::Arc::new(FixedStatus), listener, stop.clone()));
+    tokio::spawn(serve_unix(std::sync::Arc::new(FixedStatus), unix, stop.clone()));
     let get = |path: &str| format!("GET {path} HTTP/1.1\r\nHost: a\r\n\r\n");
     for (path, status, words) in [
         ("/may-act/shop", "200", "\"may_act\":true,\"epoch\":\"1.7\",\"for_ms\":3000"),
@@ -265,7 +266,8 @@ async fn endpoint_serves_applications_over_tcp_and_unix_socket() {
         assert!(answer.contains(words), "{path}: {answer}");
     }
     assert!(ask(address, "POST /may-act HTTP/1.1\r\nHost: a\r\n\r\n").await.contains("405"));
-    let long = format!("GET /healthz HTTP/1.1\r\nX: {}\r\n\r\n", "a".repeat(limits::ASK_BYTES));
+    let long =
+        format!("GET /healthz HTTP/1.1\r\nX: {}\r\n\r\n", "a".repeat(limits::APP_REQUEST_BYTES));
     assert!(!ask(address, &long).await.contains(" 200 "));
     let mut stream = tokio::net::UnixStream::connect(&path).await.expect("it listens");
     stream.write_all(get("/healthz").as_bytes()).await.expect("it reads");
@@ -281,9 +283,9 @@ async fn application_connection_over_limit_is_closed() {
     let stop = CancellationToken::new();
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let address = listener.local_addr().expect("it listens");
-    tokio::spawn(serve_tcp(std::sync::Arc::new(Always), listener, stop.clone()));
+    tokio::spawn(serve_tcp(std::sync::Arc::new(FixedStatus), listener, stop.clone()));
     let mut held = Vec::new();
-    for _ in 0..limits::ASKERS {
+    for _ in 0..limits::APP_CONNECTIONS {
         held.push(tokio::net::TcpStream::connect(address).await.expect("there is room"));
     }
     let get = "GET /healthz HTTP/1.1\r\nHost: a\r\n\r\n";

@@ -20,10 +20,10 @@ use super::ApiState;
 use super::console::{self, cookie};
 use super::extract::read_body;
 use super::limits::BODY_BYTES;
-use super::login_rate::Knock;
+use super::login_rate::LoginFailure;
 use super::parties::Visit;
 use super::problem::{Problem, ProblemKind};
-use super::reauthorize::Leave;
+use super::reauthorize::StreamCredentials;
 use super::roles;
 use super::site::refuse_foreign;
 use crate::identity::Fingerprint;
@@ -73,18 +73,18 @@ pub(super) async fn admit(
     let mut response = match entered {
         Err(problem) => problem.into_response(),
         Ok(entered) => {
-            let leave = Leave::of(&state, &request);
+            let leave = StreamCredentials::of(&state, &request);
             let answer = AssertUnwindSafe(next.run(request)).catch_unwind().await;
-            let answer = answer.unwrap_or_else(|_| fault(&method, &route));
+            let answer = answer.unwrap_or_else(|_| panic_response(&method, &route));
             match (entered, leave) {
                 (Some(_), Some(leave)) if is_event_stream(&answer) => leave.watch_over(answer),
-                (permit, _) => state.under_way.send(answer, permit).await,
+                (permit, _) => state.response_memory.send(answer, permit).await,
             }
         }
     };
     let view = state.backend.view().borrow().clone();
     if let Some(view) = view {
-        sign(response.headers_mut(), &view);
+        add_node_headers(response.headers_mut(), &view);
     }
     if is_console {
         console::protect(response.headers_mut());
@@ -105,7 +105,7 @@ pub(super) async fn admit(
 /// Path prefixes that are authenticated against this node's own state, as with `stale=true`.
 /// Gateways must keep working without a quorum, and their reports change no route. Watches and the
 /// console must open without a quorum too.
-const FOLLOWED: [&str; 7] = [
+const LOCAL_AUTH_PATHS: [&str; 7] = [
     "/v1/routes",
     "/v1/gateways/",
     "/v1/hints",
@@ -116,18 +116,18 @@ const FOLLOWED: [&str; 7] = [
 ];
 
 /// Waits until this node has a state to check tokens against, however old.
-pub(super) async fn know_state(state: &ApiState) -> Result<(), Problem> {
-    know_them(state, &Method::GET, &Uri::from_static("/v1/whoami")).await
+pub(super) async fn wait_for_local_state(state: &ApiState) -> Result<(), Problem> {
+    wait_for_tokens(state, &Method::GET, &Uri::from_static("/v1/whoami")).await
 }
 
 /// Waits until this node's state is recent enough to authenticate the request. Tokens are stored in
 /// the replicated log, so a process that has just started must catch up first. Otherwise it would
 /// accept revoked tokens and reject new ones.
-async fn know_them(state: &ApiState, method: &Method, uri: &Uri) -> Result<(), Problem> {
+async fn wait_for_tokens(state: &ApiState, method: &Method, uri: &Uri) -> Result<(), Problem> {
     let reads = matches!(*method, Method::GET | Method::HEAD);
     let stale =
         reads && uri.query().is_some_and(|words| words.split('&').any(|word| word == "stale=true"));
-    let known = if stale || FOLLOWED.iter().any(|path| uri.path().starts_with(path)) {
+    let known = if stale || LOCAL_AUTH_PATHS.iter().any(|path| uri.path().starts_with(path)) {
         let mut view = state.backend.view();
         let shown = tokio::time::timeout(state.limits.look, view.wait_for(Option::is_some)).await;
         shown.is_ok_and(|view| view.is_ok())
@@ -155,10 +155,10 @@ async fn enter(
     route: &str,
     is_console: bool,
 ) -> Result<OwnedSemaphorePermit, Problem> {
-    know_them(state, request.method(), request.uri()).await?;
+    wait_for_tokens(state, request.method(), request.uri()).await?;
     let peer = request.extensions().get::<Peer>().cloned();
     let principal = authenticate(state, request.headers(), peer.as_ref())
-        .map_err(|why| turned_away(state, peer.as_ref(), why))?;
+        .map_err(|why| reject_login(state, peer.as_ref(), why))?;
     refuse_foreign(request.method(), request.headers())?;
     state.backend.visited(Visit::of(&principal, request.headers(), peer.as_ref()));
     let allowed = authorize(&principal, request.method(), route)?;
@@ -233,19 +233,19 @@ fn authorize(principal: &Principal, method: &Method, route: &str) -> Result<Allo
 
 /// Counts a failed login and returns the problem to respond with. The failure is logged unless the
 /// address has failed too often.
-pub(super) fn turned_away(state: &ApiState, peer: Option<&Peer>, why: String) -> Problem {
+pub(super) fn reject_login(state: &ApiState, peer: Option<&Peer>, why: String) -> Problem {
     let from = peer.map_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED), |peer| peer.address);
     metrics::counter!("biplane_api_logins_failed_total").increment(1);
     let next = "send `Authorization: Bearer TOKEN`; `biplane init` wrote the first token, and an admin makes others with `biplane \
                 token create`";
-    match state.knocks.failed(from, Instant::now()) {
-        Knock::Answered => {
+    match state.login_limiter.failed(from, Instant::now()) {
+        LoginFailure::WithinLimit => {
             state.backend.login_failed(from);
             tracing::warn!(%from, "a login to the API failed: {why}");
             Problem::new(ProblemKind::Unauthorized, why, next)
         }
         knock => {
-            if knock == Knock::Last {
+            if knock == LoginFailure::FirstOverLimit {
                 tracing::warn!(%from, "failed logins continue; they are not logged for a while");
             }
             let why = format!("too many failed logins from {from}; the last one: {why}");
@@ -343,7 +343,7 @@ pub(super) fn bearer(headers: &HeaderMap) -> Result<Option<&str>, String> {
 
 /// Builds the response for a handler that panicked. A panic fails one request, not the connection
 /// or the node.
-fn fault(method: &Method, route: &str) -> Response {
+fn panic_response(method: &Method, route: &str) -> Response {
     tracing::error!(%method, route, "a request ended in a panic: this is a bug, please report it");
     Problem::new(
         ProblemKind::Internal,
@@ -354,7 +354,7 @@ fn fault(method: &Method, route: &str) -> Response {
 }
 
 /// Adds the node name and the applied index, unless the handler has set them.
-pub(super) fn sign(headers: &mut HeaderMap, view: &View) {
+pub(super) fn add_node_headers(headers: &mut HeaderMap, view: &View) {
     if headers.contains_key(NODE) {
         return;
     }

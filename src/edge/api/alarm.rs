@@ -10,11 +10,11 @@ use serde::{Deserialize, Serialize};
 
 use super::ApiState;
 use super::caller::Caller;
-use super::command::{command, out_of_scope, reaches, reaches_known};
+use super::command::{check_scope_of, command, out_of_scope, reaches};
 use super::extract::{Named, Payload, reason};
 use super::limits::BODY_BYTES;
 use super::problem::Problem;
-use super::read::{Seen, no_such};
+use super::read::{ReadState, no_such};
 
 /// Body of a request that takes only a reason, such as approving a request or acknowledging an
 /// alarm.
@@ -28,13 +28,13 @@ pub struct ReasonBody {
 }
 
 /// `GET /v1/asks`.
-pub(super) async fn asks(seen: Seen) -> Result<Response, Problem> {
+pub(super) async fn asks(seen: ReadState) -> Result<Response, Problem> {
     let view = Arc::clone(seen.view());
     seen.answer(move |_, _| Ok(view.asks())).await
 }
 
 /// `GET /v1/asks/{id}`.
-pub(super) async fn ask(Named(id): Named, seen: Seen) -> Result<Response, Problem> {
+pub(super) async fn ask(Named(id): Named, seen: ReadState) -> Result<Response, Problem> {
     let view = Arc::clone(seen.view());
     seen.answer(move |_, _| {
         let known = id.parse::<AskId>().ok().and_then(|id| view.ask(id));
@@ -44,7 +44,7 @@ pub(super) async fn ask(Named(id): Named, seen: Seen) -> Result<Response, Proble
 }
 
 /// `GET /v1/alarms`.
-pub(super) async fn alarms(seen: Seen) -> Result<Response, Problem> {
+pub(super) async fn alarms(seen: ReadState) -> Result<Response, Problem> {
     let view = Arc::clone(seen.view());
     seen.answer(move |_, _| Ok(view.alarms())).await
 }
@@ -79,7 +79,7 @@ async fn answer(
     let body: ReasonBody = payload.json(BODY_BYTES).await?;
     let none = || no_such("ask", id, "/v1/asks");
     let ask: AskId = id.parse().map_err(|_| none())?;
-    reaches_known(state, principal, none, |ledger| Some(ledger.asks().get(&ask)?.group.clone()))?;
+    check_scope_of(state, principal, none, |ledger| Some(ledger.asks().get(&ask)?.group.clone()))?;
     let action = Action::Answer { ask, approve, reason: reason(body.reason)? };
     command(state, principal, action).await
 }

@@ -11,7 +11,7 @@ use serde::Deserialize;
 use super::ApiState;
 use super::command::rendered;
 use super::problem::{Problem, ProblemKind};
-use super::read::Seen;
+use super::read::ReadState;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -53,7 +53,7 @@ pub(super) async fn page(
 }
 
 /// `GET /v1/audit/head`: the current head of the hash chain.
-pub(super) async fn head(seen: Seen) -> Result<Response, Problem> {
+pub(super) async fn head(seen: ReadState) -> Result<Response, Problem> {
     let view = Arc::clone(seen.view());
     seen.answer(move |_, _| Ok(view.ledger.audit().stands())).await
 }

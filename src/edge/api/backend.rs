@@ -92,7 +92,7 @@ pub trait Backend: Send + Sync + 'static {
     fn ready(&self) -> Result<(), String>;
 
     /// Returns the read model of a view. Only tests override this.
-    fn shows(&self, view: Arc<View>) -> Arc<dyn Shows> {
+    fn shows(&self, view: Arc<View>) -> Arc<dyn ReadModel> {
         view
     }
 }
@@ -101,7 +101,7 @@ pub trait Backend: Send + Sync + 'static {
 pub type Records<'a> = Box<dyn Iterator<Item = SwitchoverRecord> + 'a>;
 
 /// The reports that can be rendered from a state. See the methods of [`View`].
-pub trait Shows: Send + Sync {
+pub trait ReadModel: Send + Sync {
     /// See [`View::status`].
     fn status(&self, now: Moment) -> Status;
     /// See [`View::explain`].
@@ -120,7 +120,7 @@ pub trait Shows: Send + Sync {
     fn revision(&self) -> u64;
 }
 
-impl Shows for View {
+impl ReadModel for View {
     fn status(&self, now: Moment) -> Status {
         Self::status(self, now)
     }

@@ -334,7 +334,7 @@ pub(super) async fn report(
     reports_for_itself(&name, &body.gateway)?;
     let ReportBody { gateway, incarnation, groups, connections_failed, lost, traffic } = body;
     let report = GatewayReport { gateway, incarnation, groups, connections_failed, lost, traffic };
-    taken(state.backend.gateway(report))
+    queued_or_busy(state.backend.gateway(report))
 }
 
 /// `POST /v1/gateways/{name}/remove`.
@@ -357,7 +357,7 @@ pub(super) async fn hint(
     payload: Payload,
 ) -> Result<Response, Problem> {
     let HintBody { gateway, route, plane } = payload.json(BODY_BYTES).await?;
-    taken(state.backend.hint(DataPlaneHint { gateway, route, plane }))
+    queued_or_busy(state.backend.hint(DataPlaneHint { gateway, route, plane }))
 }
 
 /// Checks that the group is in the token's scope.
@@ -370,7 +370,7 @@ pub(super) fn reaches(principal: &Caller, group: &GroupName) -> Result<(), Probl
 
 /// Like `reaches`, for the group of an object that `group_of` looks up in the ledger. For a scoped
 /// token, an object that this node does not know yet fails with `unknown`.
-pub(super) fn reaches_known(
+pub(super) fn check_scope_of(
     state: &ApiState,
     principal: &Caller,
     unknown: impl FnOnce() -> Problem,
@@ -413,7 +413,7 @@ pub(super) fn reports_for_itself(in_path: &str, in_body: &GatewayName) -> Result
     ))
 }
 
-pub(super) fn taken(taken: bool) -> Result<Response, Problem> {
+pub(super) fn queued_or_busy(taken: bool) -> Result<Response, Problem> {
     if taken {
         return Ok(StatusCode::NO_CONTENT.into_response());
     }
@@ -448,7 +448,7 @@ pub(super) fn answer(reply: Reply) -> Result<Response, Problem> {
     match reply {
         Reply::Accepted { switchover, repeated } => accepted(switchover, repeated),
         Reply::Done | Reply::Read(_) => Ok(StatusCode::NO_CONTENT.into_response()),
-        Reply::Asked { ask } => asked_of_people(ask),
+        Reply::Asked { ask } => approval_required(ask),
         Reply::Drill { drill } => begun(drill),
         Reply::Evacuation { evacuation } => super::evacuation::begun(evacuation),
         Reply::Shift { shift } => super::shift::begun(shift),
@@ -462,7 +462,7 @@ pub(super) fn answer(reply: Reply) -> Result<Response, Problem> {
     }
 }
 
-fn asked_of_people(ask: AskId) -> Result<Response, Problem> {
+fn approval_required(ask: AskId) -> Result<Response, Problem> {
     let url = format!("/v1/asks/{ask}");
     accepted_at(&url.clone(), &AskedBody { ask, url })
 }

@@ -7,14 +7,14 @@ use biplane_kernel::domain::GroupName;
 
 use super::extract::Named;
 use super::problem::{Problem, ProblemKind};
-use super::read::{Seen, no_such_group};
+use super::read::{ReadState, no_such_group};
 
-pub(super) async fn all(seen: Seen) -> Result<Response, Problem> {
+pub(super) async fn all(seen: ReadState) -> Result<Response, Problem> {
     let view = Arc::clone(seen.view());
     seen.answer(move |_, _| Ok(view.comparisons().collect::<Vec<_>>())).await
 }
 
-pub(super) async fn one(Named(name): Named, seen: Seen) -> Result<Response, Problem> {
+pub(super) async fn one(Named(name): Named, seen: ReadState) -> Result<Response, Problem> {
     let view = Arc::clone(seen.view());
     seen.answer(move |_, _| {
         let group = GroupName::new(&name).ok().filter(|it| view.routes.contains_key(it));

@@ -19,8 +19,8 @@ use super::command::{answer, rendered};
 use super::extract::{Condition, Named, Payload, entity_tag, reason};
 use super::limits::CONFIG_BYTES;
 use super::problem::{Problem, ProblemKind};
-use super::read::{Seen, internal, no_such};
-use super::response_memory::Shared;
+use super::read::{ReadState, internal, no_such};
+use super::response_memory::AlreadyCounted;
 
 /// Parses the text of a cluster file. Returns its settings and warnings, or its errors as text.
 pub type ReadConfig = Arc<dyn Fn(&str) -> Result<(Cluster, Vec<String>), String> + Send + Sync>;
@@ -94,7 +94,7 @@ pub struct ConfiguredBody {
 /// `GET /v1/config`.
 pub(super) async fn in_force(
     State(state): State<Arc<ApiState>>,
-    seen: Seen,
+    seen: ReadState,
 ) -> Result<Response, Problem> {
     let version = seen.view().ledger.config_version();
     show(&state, seen, version).await
@@ -104,7 +104,7 @@ pub(super) async fn in_force(
 pub(super) async fn kept(
     State(state): State<Arc<ApiState>>,
     Named(version): Named,
-    seen: Seen,
+    seen: ReadState,
 ) -> Result<Response, Problem> {
     let number: Option<u64> = version.parse().ok();
     let ledger = &seen.view().ledger;
@@ -120,13 +120,13 @@ pub(super) async fn kept(
 /// A cache of the rendered retained configurations. Each is rendered once and shared by all
 /// responses.
 #[derive(Debug, Default)]
-pub(super) struct Shown {
+pub(super) struct ConfigCache {
     in_force: u64,
     kept: BTreeMap<u64, Arc<KeptConfig>>,
     texts: BTreeMap<u64, Bytes>,
 }
 
-impl Shown {
+impl ConfigCache {
     /// Clears the cache if the ledger's configurations have changed.
     fn of(&mut self, ledger: &Ledger) {
         let (in_force, kept) = (ledger.config_version(), ledger.configs());
@@ -137,7 +137,7 @@ impl Shown {
     }
 }
 
-async fn show(state: &ApiState, seen: Seen, version: u64) -> Result<Response, Problem> {
+async fn show(state: &ApiState, seen: ReadState, version: u64) -> Result<Response, Problem> {
     let ledger = Arc::clone(&seen.view().ledger);
     if ledger.config().is_none() {
         let why = "the cluster has no configuration yet";
@@ -145,7 +145,7 @@ async fn show(state: &ApiState, seen: Seen, version: u64) -> Result<Response, Pr
         return Err(Problem::new(ProblemKind::Unavailable, why, next));
     }
     // Hold the lock while rendering, so that concurrent requests wait instead of rendering too.
-    let mut shown = state.shown.lock().await;
+    let mut shown = state.config_cache.lock().await;
     shown.of(&ledger);
     let text = match shown.texts.get(&version) {
         Some(text) => text.clone(),
@@ -154,14 +154,14 @@ async fn show(state: &ApiState, seen: Seen, version: u64) -> Result<Response, Pr
                 tokio::task::spawn_blocking(move || serde_json::to_vec(&body_of(&ledger, version)));
             let json = json.await.map_err(|error| internal(&error.to_string()))?;
             let json = json.map_err(|error| internal(&error.to_string()))?;
-            let text = state.under_way.counted(Bytes::from(json))?;
+            let text = state.response_memory.counted(Bytes::from(json))?;
             shown.texts.insert(version, text.clone());
             text
         }
     };
     drop(shown);
     let mut response = seen.with(text, Some(version.to_string()));
-    response.extensions_mut().insert(Shared);
+    response.extensions_mut().insert(AlreadyCounted);
     Ok(response)
 }
 

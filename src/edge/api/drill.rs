@@ -14,12 +14,12 @@ use serde::{Deserialize, Serialize};
 use super::ApiState;
 use super::alarm::ReasonBody;
 use super::caller::Caller;
-use super::command::{accepted_at, command, reaches, reaches_known, rendered};
+use super::command::{accepted_at, check_scope_of, command, reaches, rendered};
 use super::extract::{Named, Payload, reason, within};
 use super::limits::{BODY_BYTES, SPAN_MAX_MS};
 use super::listing::{Listing, Newest};
 use super::problem::Problem;
-use super::read::{LAST, Seen, confirmed, no_such, no_such_group};
+use super::read::{LAST, ReadState, confirmed, no_such, no_such_group};
 
 /// Body of `POST /v1/drills`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -69,7 +69,7 @@ pub(super) async fn drills(Listing(newest, seen): Listing<Newest>) -> Result<Res
 }
 
 /// `GET /v1/drills/{id}`; `last` is the newest.
-pub(super) async fn drill(Named(id): Named, seen: Seen) -> Result<Response, Problem> {
+pub(super) async fn drill(Named(id): Named, seen: ReadState) -> Result<Response, Problem> {
     let view = Arc::clone(seen.view());
     seen.answer(move |_, _| {
         let newest = || view.ledger.drills().kept.keys().next_back().copied();
@@ -120,7 +120,7 @@ pub(super) async fn abort(
     let ReasonBody { reason: why } = payload.json(BODY_BYTES).await?;
     let none = || no_such("drill", &id, "/v1/drills");
     let drill: DrillId = id.parse().map_err(|_| none())?;
-    reaches_known(&state, &principal, none, |ledger| {
+    check_scope_of(&state, &principal, none, |ledger| {
         Some(ledger.drills().kept.get(&drill)?.group.clone())
     })?;
     command(&state, &principal, Action::AbortDrill { drill, reason: reason(why)? }).await

@@ -19,7 +19,7 @@ use super::command::{accepted_at, command, plane_name, rendered, unscoped};
 use super::extract::{Named, Payload, reason, within};
 use super::limits::BODY_BYTES;
 use super::problem::Problem;
-use super::read::{LAST, Seen, confirmed, no_such, no_such_plane};
+use super::read::{LAST, ReadState, confirmed, no_such, no_such_plane};
 
 /// Default number of groups that leave a plane at a time in an evacuation.
 const AT_ONCE: u32 = 10;
@@ -73,7 +73,7 @@ pub struct EvacuationBegun {
 }
 
 /// `GET /v1/evacuations`.
-pub(super) async fn evacuations(seen: Seen) -> Result<Response, Problem> {
+pub(super) async fn evacuations(seen: ReadState) -> Result<Response, Problem> {
     let view = Arc::clone(seen.view());
     seen.answer(move |_, _| {
         let kept = view.ledger.evacuations().values().rev();
@@ -83,7 +83,7 @@ pub(super) async fn evacuations(seen: Seen) -> Result<Response, Problem> {
 }
 
 /// `GET /v1/evacuations/{id}`; `last` is the newest.
-pub(super) async fn evacuation(Named(id): Named, seen: Seen) -> Result<Response, Problem> {
+pub(super) async fn evacuation(Named(id): Named, seen: ReadState) -> Result<Response, Problem> {
     let view = Arc::clone(seen.view());
     seen.answer(move |_, _| {
         let kept = view.ledger.evacuations();

@@ -25,7 +25,7 @@ use super::extract::single;
 use super::limits::Limits;
 use super::listing::{COUNT, Listing, NAME, Parameter, Parameters};
 use super::problem::{Problem, ProblemKind};
-use super::watch::{KEEP_ALIVE, Place, event_stream, keep_alive};
+use super::watch::{KEEP_ALIVE, WatcherSlot, event_stream, keep_alive};
 
 /// The type of the event that reports that earlier events were discarded.
 pub(super) const GAP: &str = "gap";
@@ -159,7 +159,7 @@ pub(super) async fn watch(
     // A watcher that gives no id gets only new events.
     let now = view.map_or_else(EventId::default, |view| view.ledger.events().newest());
     if let Some(last) = last.filter(|last| *last > now) {
-        was_given(&state, &principal, last).await?;
+        check_event_exists(&state, &principal, last).await?;
     }
     views.mark_changed();
     let watcher = Watcher {
@@ -179,7 +179,11 @@ pub(super) async fn watch(
 /// Rejects an event id that no node can have issued. This node may lag behind the issuer, so the
 /// check uses a linearizable read. If that times out, the id is accepted, and the watch resumes
 /// when this node has caught up.
-async fn was_given(state: &ApiState, principal: &Principal, last: EventId) -> Result<(), Problem> {
+async fn check_event_exists(
+    state: &ApiState,
+    principal: &Principal,
+    last: EventId,
+) -> Result<(), Problem> {
     let asked = state.backend.ask(principal.name.to_string(), Action::Read);
     let Ok(Reply::Read(view)) = tokio::time::timeout(state.limits.look, asked).await else {
         return Ok(());
@@ -205,7 +209,7 @@ struct Watcher {
     /// The time at which the node lost its quorum.
     cut_off: Option<Instant>,
     shutdown: CancellationToken,
-    _place: Place,
+    _place: WatcherSlot,
 }
 
 impl Watcher {

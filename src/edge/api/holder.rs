@@ -107,7 +107,7 @@ impl From<BTreeMap<GroupName, RefusalReason>> for LeasesBody {
 
 /// Checks that the path and the body name the same holder, and that the groups are in the token's
 /// scope.
-fn speaks<'a>(
+fn check_holder<'a>(
     principal: &Caller,
     name: &str,
     holder: &Holder,
@@ -132,7 +132,7 @@ pub(super) async fn register(
 ) -> Result<Response, Problem> {
     let RegisterBody { holder, host, planes, groups, after, gateway } =
         payload.json(REPORT_BYTES).await?;
-    speaks(&principal, &name, &holder, &groups)?;
+    check_holder(&principal, &name, &holder, &groups)?;
     command(&state, &principal, Action::Register { holder, host, planes, groups, after, gateway })
         .await
 }
@@ -146,7 +146,7 @@ pub(super) async fn renew(
 ) -> Result<Response, Problem> {
     let RenewBody { renewals } = payload.json(REPORT_BYTES).await?;
     for renewal in &renewals {
-        speaks(&principal, &name, &renewal.holder, [&renewal.group])?;
+        check_holder(&principal, &name, &renewal.holder, [&renewal.group])?;
     }
     command(&state, &principal, Action::Renew(renewals.into())).await
 }
@@ -159,7 +159,7 @@ pub(super) async fn started(
     payload: Payload,
 ) -> Result<Response, Problem> {
     let StartedBody { holder, acts, unwell } = payload.json(REPORT_BYTES).await?;
-    speaks(&principal, &name, &holder, acts.keys().chain(unwell.keys()))?;
+    check_holder(&principal, &name, &holder, acts.keys().chain(unwell.keys()))?;
     command(&state, &principal, Action::Started { holder, acts, unwell }).await
 }
 
@@ -171,7 +171,7 @@ pub(super) async fn give_back(
     payload: Payload,
 ) -> Result<Response, Problem> {
     let ReturnBody { holder, fences, after, resigns } = payload.json(REPORT_BYTES).await?;
-    speaks(&principal, &name, &holder, fences.keys().chain(&resigns))?;
+    check_holder(&principal, &name, &holder, fences.keys().chain(&resigns))?;
     command(&state, &principal, Action::Return { holder, fences, after, resigns }).await
 }
 

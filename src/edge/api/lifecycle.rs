@@ -17,7 +17,7 @@ use super::command::command;
 use super::extract::Payload;
 use super::limits::BODY_BYTES;
 use super::problem::{Problem, ProblemKind};
-use super::read::{Seen, internal};
+use super::read::{ReadState, internal};
 
 /// Body of `POST /v1/upgrade/finish`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,7 +34,7 @@ pub struct FinishBody {
 /// `GET /v1/backup`.
 pub(super) async fn backup(
     State(state): State<Arc<ApiState>>,
-    seen: Seen,
+    seen: ReadState,
 ) -> Result<Response, Problem> {
     let backup = Backup::of(Ledger::clone(&seen.view().ledger), state.backend.wall());
     let backup = backup.ok_or_else(|| {
@@ -49,7 +49,7 @@ pub(super) async fn backup(
 }
 
 /// `GET /v1/upgrade`.
-pub(super) async fn upgrade(seen: Seen) -> Result<Response, Problem> {
+pub(super) async fn upgrade(seen: ReadState) -> Result<Response, Problem> {
     let view = Arc::clone(seen.view());
     seen.answer(move |_, now| Ok(view.upgrade_status(now))).await
 }

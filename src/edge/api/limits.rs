@@ -107,7 +107,7 @@ pub const REASON_CHARS: usize = 1_024;
 /// Time window of [`Limits::failed_logins`].
 pub const FAILED_LOGINS_WITHIN: Duration = Duration::from_secs(60);
 /// Maximum number of addresses whose failed logins are tracked at once.
-pub const KNOCKERS: usize = 4_096;
+pub const FAILED_LOGIN_ADDRESSES: usize = 4_096;
 /// Maximum length of an idempotency key, in characters.
 pub const KEY_CHARS: usize = 128;
 /// Maximum number of routes that may change at once with one event each. With more, watchers get
@@ -119,7 +119,7 @@ pub const PEER_DEAD: Duration = Duration::from_secs(20);
 /// Pause after a failed `accept`, for example when file descriptors run out.
 pub const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 /// Interval at which a repeated failure of `accept` is logged again.
-pub const ACCEPT_AGAIN: Duration = Duration::from_secs(60);
+pub const ACCEPT_LOG_INTERVAL: Duration = Duration::from_secs(60);
 /// Maximum size of the body of a login, in bytes. More gets 413. Browsers store no cookie for a
 /// longer token.
 pub const LOGIN_BYTES: usize = 2_000;

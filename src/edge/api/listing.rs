@@ -11,7 +11,7 @@ use serde::de::DeserializeOwned;
 
 use super::ApiState;
 use super::problem::{Problem, ProblemKind};
-use super::read::Seen;
+use super::read::ReadState;
 
 /// The parameters of one kind of list, except `stale`.
 pub(super) trait Parameters: DeserializeOwned + Send {
@@ -29,7 +29,7 @@ pub(super) const NAME: &str =
 pub(super) const COUNT: &str = r#"{"type": "integer", "minimum": 0, "maximum": 4294967295}"#;
 
 /// The filter of a list request, and the state that the list is read from.
-pub(super) struct Listing<P>(pub(super) P, pub(super) Seen);
+pub(super) struct Listing<P>(pub(super) P, pub(super) ReadState);
 
 impl<P: Parameters> FromRequestParts<Arc<ApiState>> for Listing<P> {
     type Rejection = Problem;
@@ -43,7 +43,7 @@ impl<P: Parameters> FromRequestParts<Arc<ApiState>> for Listing<P> {
             let next = format!("the parameters are {} and stale=true", names.join(", "));
             Problem::new(ProblemKind::Malformed, why, next)
         })?;
-        Ok(Self(parameters, Seen::read(state, parts, stale).await?))
+        Ok(Self(parameters, ReadState::read(state, parts, stale).await?))
     }
 }
 

@@ -17,7 +17,7 @@ use super::config::{checked, one_at_a_time};
 use super::extract::{Payload, reason};
 use super::limits::{BODY_BYTES, CONFIG_BYTES};
 use super::problem::{Problem, ProblemKind};
-use super::read::Seen;
+use super::read::ReadState;
 
 /// Body of `POST /v1/members/changes`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -61,7 +61,7 @@ pub struct MoveBody {
 /// `GET /v1/members/changes`.
 pub(super) async fn changes(
     State(state): State<Arc<ApiState>>,
-    seen: Seen,
+    seen: ReadState,
 ) -> Result<Response, Problem> {
     let (view, lineage) = (Arc::clone(seen.view()), state.backend.lineage());
     seen.answer(move |_, now| {

@@ -61,7 +61,7 @@ use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
 pub use alarm::ReasonBody;
-pub use backend::{Backend, Records, Shows};
+pub use backend::{Backend, ReadModel, Records};
 pub use command::{AcceptedBody, AskedBody, CertifyBody, DrainBody, FreezeBody, SwitchBody};
 pub use config::{ConfigBody, ConfigOrigin, ConfigWish, ConfiguredBody, ReadConfig};
 pub use console::{LoginLink, Whoami};
@@ -133,15 +133,15 @@ struct ApiState {
     backend: Arc<dyn Backend>,
     check_token: CheckToken,
     hash_token: HashToken,
-    knocks: login_rate::Knocks,
+    login_limiter: login_rate::LoginLimiter,
     read_config: ReadConfig,
     /// Ensures that only one configuration is parsed at a time.
     configuring: Semaphore,
     limits: Limits,
     requests: Arc<Semaphore>,
-    under_way: response_memory::UnderWay,
+    response_memory: response_memory::ResponseMemory,
     /// A cache of the rendered forms of stored configurations.
-    shown: tokio::sync::Mutex<config::Shown>,
+    config_cache: tokio::sync::Mutex<config::ConfigCache>,
     hub: watch::Hub,
     console: console::Console,
 }
@@ -155,13 +155,13 @@ impl ApiState {
             backend,
             check_token: Arc::clone(&settings.check_token),
             hash_token: settings.hash_token,
-            knocks: login_rate::Knocks::new(limits.failed_logins),
+            login_limiter: login_rate::LoginLimiter::new(limits.failed_logins),
             read_config: Arc::clone(&settings.read_config),
             configuring: Semaphore::new(1),
             limits,
             requests: Arc::new(Semaphore::new(limits.requests)),
-            under_way: response_memory::UnderWay::new(limits.answer_bytes),
-            shown: tokio::sync::Mutex::default(),
+            response_memory: response_memory::ResponseMemory::new(limits.answer_bytes),
+            config_cache: tokio::sync::Mutex::default(),
         }
     }
 }

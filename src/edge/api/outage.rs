@@ -8,7 +8,7 @@ use biplane_kernel::ledger::{Outage, find_outage, outages};
 use super::extract::Named;
 use super::listing::{Listing, Newest};
 use super::problem::Problem;
-use super::read::{LAST, Seen, no_such};
+use super::read::{LAST, ReadState, no_such};
 
 pub(super) async fn all(Listing(newest, seen): Listing<Newest>) -> Result<Response, Problem> {
     let ledger = Arc::clone(&seen.view().ledger);
@@ -18,7 +18,7 @@ pub(super) async fn all(Listing(newest, seen): Listing<Newest>) -> Result<Respon
     .await
 }
 
-pub(super) async fn one(Named(id): Named, seen: Seen) -> Result<Response, Problem> {
+pub(super) async fn one(Named(id): Named, seen: ReadState) -> Result<Response, Problem> {
     let ledger = Arc::clone(&seen.view().ledger);
     seen.answer(move |_, _| {
         let found = if id == LAST {

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::ApiState;
 use super::admit::{Peer, has_token};
 use super::problem::Problem;
-use super::read::Seen;
+use super::read::ReadState;
 use crate::identity::{AUTHORITIES_MAX, Fingerprint};
 
 /// The request header in which a client lists the authorities that it trusts, separated by commas.
@@ -120,7 +120,7 @@ fn process(text: &str) -> Option<(PartyKind, &str)> {
 
 pub(super) async fn list(
     State(state): State<Arc<ApiState>>,
-    seen: Seen,
+    seen: ReadState,
 ) -> Result<Response, Problem> {
     let view = Arc::clone(seen.view());
     seen.answer(move |_, _| Ok(PartiesBody { parties: state.backend.parties(&view) })).await

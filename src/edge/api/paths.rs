@@ -9,20 +9,20 @@ use biplane_kernel::controller::CarrierReport;
 use biplane_kernel::domain::GroupName;
 
 use super::ApiState;
-use super::command::{rendered, reports_for_itself, taken};
+use super::command::{queued_or_busy, rendered, reports_for_itself};
 use super::extract::{Named, Payload};
 use super::limits::REPORT_BYTES;
 use super::problem::{Problem, ProblemKind};
-use super::read::{Seen, no_such_group};
+use super::read::{ReadState, no_such_group};
 
 /// `GET /v1/readiness`.
-pub(super) async fn all(seen: Seen) -> Result<Response, Problem> {
+pub(super) async fn all(seen: ReadState) -> Result<Response, Problem> {
     let view = Arc::clone(seen.view());
     seen.answer(move |_, now| Ok(view.readiness(now))).await
 }
 
 /// `GET /v1/readiness/{name}`.
-pub(super) async fn one(Named(name): Named, seen: Seen) -> Result<Response, Problem> {
+pub(super) async fn one(Named(name): Named, seen: ReadState) -> Result<Response, Problem> {
     let view = Arc::clone(seen.view());
     seen.answer(move |_, now| {
         let readiness = GroupName::new(&name).ok().and_then(|it| view.group_readiness(now, &it));
@@ -44,6 +44,6 @@ pub(super) async fn report(
         let why = "this node has no configuration yet: it has just started";
         Problem::new(ProblemKind::Unavailable, why, "ask another node, or try again")
     })?;
-    taken(state.backend.paths(report))?;
+    queued_or_busy(state.backend.paths(report))?;
     rendered(StatusCode::OK, &checks)
 }

@@ -16,8 +16,8 @@ use serde::Serializer as _;
 use serde::{Deserialize, Serialize};
 
 use super::ApiState;
-use super::admit::sign;
-use super::backend::Shows;
+use super::admit::add_node_headers;
+use super::backend::ReadModel;
 use super::extract::Named;
 use super::listing::{Listing, Newest};
 use super::problem::{Problem, ProblemKind};
@@ -46,17 +46,18 @@ struct ReadQuery {
 }
 
 /// A function that renders a body and its entity tag.
-type Render = dyn FnOnce(&dyn Shows, Moment) -> Result<(Vec<u8>, Option<String>), Problem> + Send;
+type Render =
+    dyn FnOnce(&dyn ReadModel, Moment) -> Result<(Vec<u8>, Option<String>), Problem> + Send;
 
 /// The state that a read request is served from.
-pub(super) struct Seen {
+pub(super) struct ReadState {
     view: Arc<View>,
-    shows: Arc<dyn Shows>,
+    shows: Arc<dyn ReadModel>,
     now: Moment,
     stale: bool,
 }
 
-impl FromRequestParts<Arc<ApiState>> for Seen {
+impl FromRequestParts<Arc<ApiState>> for ReadState {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, state: &Arc<ApiState>) -> Result<Self, Problem> {
@@ -71,7 +72,7 @@ impl FromRequestParts<Arc<ApiState>> for Seen {
 
 /// Returns this node's current state or, if its kernel does not reply in time, the last published
 /// one.
-async fn looked(state: &ApiState, principal: String) -> Result<Arc<View>, Problem> {
+async fn local_view(state: &ApiState, principal: String) -> Result<Arc<View>, Problem> {
     let asked = state.backend.ask(principal, Action::Look);
     if let Ok(Reply::Read(view)) = tokio::time::timeout(state.limits.look, asked).await {
         return Ok(view);
@@ -107,7 +108,7 @@ pub(super) async fn confirmed(
 }
 
 /// Returns the kernel action for a read of `path`. An explanation also queries every observer.
-fn explained(path: &str, state: &ApiState) -> Action {
+fn read_action(path: &str, state: &ApiState) -> Action {
     let Some(name) = path.strip_prefix("/v1/explain/") else { return Action::Read };
     let group = if name == LAST {
         let view = state.backend.view().borrow().clone();
@@ -118,7 +119,7 @@ fn explained(path: &str, state: &ApiState) -> Action {
     group.map_or(Action::Read, Action::Explain)
 }
 
-impl Seen {
+impl ReadState {
     /// Gets the state for a request: a linearizable one or, if `stale`, this node's local one.
     pub(super) async fn read(
         state: &ApiState,
@@ -128,9 +129,9 @@ impl Seen {
         let principal = parts.extensions.get::<Principal>();
         let principal = principal.map_or_else(String::new, |it| it.name.to_string());
         let view = if stale {
-            looked(state, principal).await?
+            local_view(state, principal).await?
         } else {
-            confirmed(state, principal, explained(parts.uri.path(), state)).await?
+            confirmed(state, principal, read_action(parts.uri.path(), state)).await?
         };
         let shows = state.backend.shows(Arc::clone(&view));
         Ok(Self { view, shows, now: state.backend.now(), stale })
@@ -145,7 +146,7 @@ impl Seen {
     pub(super) async fn answer<T, F>(self, make: F) -> Result<Response, Problem>
     where
         T: Serialize,
-        F: FnOnce(&dyn Shows, Moment) -> Result<T, Problem> + Send + 'static,
+        F: FnOnce(&dyn ReadModel, Moment) -> Result<T, Problem> + Send + 'static,
     {
         self.answer_tagged(move |shows, now| make(shows, now).map(|value| (value, None))).await
     }
@@ -154,7 +155,7 @@ impl Seen {
     pub(super) async fn answer_tagged<T, F>(self, make: F) -> Result<Response, Problem>
     where
         T: Serialize,
-        F: FnOnce(&dyn Shows, Moment) -> Result<(T, Option<String>), Problem> + Send + 'static,
+        F: FnOnce(&dyn ReadModel, Moment) -> Result<(T, Option<String>), Problem> + Send + 'static,
     {
         self.render(Box::new(move |shows, now| {
             let (value, tag) = make(shows, now)?;
@@ -175,7 +176,7 @@ impl Seen {
     pub(super) fn with(self, json: impl Into<Bytes>, tag: Option<String>) -> Response {
         let mut response = json_bytes(StatusCode::OK, json.into());
         let headers = response.headers_mut();
-        sign(headers, &self.view);
+        add_node_headers(headers, &self.view);
         if self.stale {
             headers.insert(STALE, HeaderValue::from_static("true"));
         }
@@ -240,31 +241,31 @@ pub(super) fn no_such_plane(name: &str, config: Option<&Cluster>) -> Problem {
     no_such_of("plane", name, "/v1/planes", known.map(|plane| plane.name.as_str()))
 }
 
-pub(super) async fn status(seen: Seen) -> Result<Response, Problem> {
+pub(super) async fn status(seen: ReadState) -> Result<Response, Problem> {
     seen.answer(|shows, now| Ok(shows.status(now))).await
 }
 
-pub(super) async fn groups(seen: Seen) -> Result<Response, Problem> {
+pub(super) async fn groups(seen: ReadState) -> Result<Response, Problem> {
     seen.answer(|shows, now| Ok(shows.status(now).groups)).await
 }
 
-pub(super) async fn planes(seen: Seen) -> Result<Response, Problem> {
+pub(super) async fn planes(seen: ReadState) -> Result<Response, Problem> {
     seen.answer(|shows, now| Ok(shows.status(now).planes)).await
 }
 
-pub(super) async fn members(seen: Seen) -> Result<Response, Problem> {
+pub(super) async fn members(seen: ReadState) -> Result<Response, Problem> {
     seen.answer(|shows, now| Ok(shows.status(now).members)).await
 }
 
-pub(super) async fn gateways(seen: Seen) -> Result<Response, Problem> {
+pub(super) async fn gateways(seen: ReadState) -> Result<Response, Problem> {
     seen.answer(|shows, now| Ok(shows.status(now).gateways)).await
 }
 
-pub(super) async fn routes(seen: Seen) -> Result<Response, Problem> {
+pub(super) async fn routes(seen: ReadState) -> Result<Response, Problem> {
     seen.answer(|shows, _| Ok(shows.route_table())).await
 }
 
-pub(super) async fn group(Named(name): Named, seen: Seen) -> Result<Response, Problem> {
+pub(super) async fn group(Named(name): Named, seen: ReadState) -> Result<Response, Problem> {
     seen.answer_tagged(move |shows, now| {
         let group = explain_group(shows, now, &name)?.group;
         let tag = group.epoch.to_string();
@@ -273,11 +274,11 @@ pub(super) async fn group(Named(name): Named, seen: Seen) -> Result<Response, Pr
     .await
 }
 
-pub(super) async fn services(seen: Seen) -> Result<Response, Problem> {
+pub(super) async fn services(seen: ReadState) -> Result<Response, Problem> {
     seen.answer(|shows, now| Ok(all_services(shows, now).collect::<Vec<_>>())).await
 }
 
-pub(super) async fn service(Named(name): Named, seen: Seen) -> Result<Response, Problem> {
+pub(super) async fn service(Named(name): Named, seen: ReadState) -> Result<Response, Problem> {
     seen.answer(move |shows, now| {
         let mut all: Vec<ServiceInGroup> = all_services(shows, now).collect();
         let found = all.iter().position(|it| it.service.name.as_str() == name);
@@ -294,7 +295,7 @@ pub(super) async fn openapi() -> Response {
     ([(header::CONTENT_TYPE, "application/json")], document).into_response()
 }
 
-pub(super) async fn months(seen: Seen) -> Result<Response, Problem> {
+pub(super) async fn months(seen: ReadState) -> Result<Response, Problem> {
     let view = Arc::clone(seen.view());
     seen.answer(move |_, _| Ok(months_until(&view.ledger, view.wall))).await
 }
@@ -312,7 +313,7 @@ pub(super) async fn switchovers(
     .await
 }
 
-pub(super) async fn switchover(Named(id): Named, seen: Seen) -> Result<Response, Problem> {
+pub(super) async fn switchover(Named(id): Named, seen: ReadState) -> Result<Response, Problem> {
     seen.answer(move |shows, _| {
         if id == LAST {
             return last_switchover(shows);
@@ -322,7 +323,7 @@ pub(super) async fn switchover(Named(id): Named, seen: Seen) -> Result<Response,
     .await
 }
 
-pub(super) async fn explain(Named(name): Named, seen: Seen) -> Result<Response, Problem> {
+pub(super) async fn explain(Named(name): Named, seen: ReadState) -> Result<Response, Problem> {
     seen.answer(move |shows, now| {
         if name == LAST {
             let group = last_switchover(shows)?.group;
@@ -356,7 +357,7 @@ pub(super) async fn metrics(State(state): State<Arc<ApiState>>) -> Response {
     ([kind], state.backend.metrics()).into_response()
 }
 
-fn explain_group(shows: &dyn Shows, now: Moment, name: &str) -> Result<Explanation, Problem> {
+fn explain_group(shows: &dyn ReadModel, now: Moment, name: &str) -> Result<Explanation, Problem> {
     let known = GroupName::new(name).ok().and_then(|group| shows.explain(now, &group));
     known.ok_or_else(|| {
         let groups = shows.status(now).groups;
@@ -365,14 +366,14 @@ fn explain_group(shows: &dyn Shows, now: Moment, name: &str) -> Result<Explanati
     })
 }
 
-fn last_switchover(shows: &dyn Shows) -> Result<SwitchoverRecord, Problem> {
+fn last_switchover(shows: &dyn ReadModel) -> Result<SwitchoverRecord, Problem> {
     shows.switchovers().next().ok_or_else(|| {
         let next = "the first switchover creates one";
         Problem::new(ProblemKind::NotFound, "there was no switchover yet", next)
     })
 }
 
-fn all_services(shows: &dyn Shows, now: Moment) -> impl Iterator<Item = ServiceInGroup> {
+fn all_services(shows: &dyn ReadModel, now: Moment) -> impl Iterator<Item = ServiceInGroup> {
     shows.status(now).groups.into_iter().flat_map(|group| {
         let name = group.name;
         group

@@ -18,7 +18,7 @@ use super::admit::{Peer, authenticate};
 use super::parties::{PartyKind, Visit};
 
 /// The credentials with which a streaming request was authenticated.
-pub(super) struct Leave {
+pub(super) struct StreamCredentials {
     state: Arc<ApiState>,
     principal: Principal,
     headers: HeaderMap,
@@ -27,7 +27,7 @@ pub(super) struct Leave {
     visit: Option<Visit>,
 }
 
-impl Leave {
+impl StreamCredentials {
     /// Captures the credentials of an authenticated request. Returns `None` on a route without
     /// authentication.
     pub(super) fn of(state: &Arc<ApiState>, request: &Request) -> Option<Self> {
@@ -49,7 +49,7 @@ impl Leave {
     /// once per keep-alive interval, since the stream sends a frame at least that often.
     pub(super) fn watch_over(self, response: Response) -> Response {
         let looked = Instant::now();
-        response.map(|inner| Body::new(Watched { inner, leave: self, looked }))
+        response.map(|inner| Body::new(ReauthorizingBody { inner, leave: self, looked }))
     }
 
     fn holds(&self) -> bool {
@@ -58,13 +58,13 @@ impl Leave {
     }
 }
 
-struct Watched {
+struct ReauthorizingBody {
     inner: Body,
-    leave: Leave,
+    leave: StreamCredentials,
     looked: Instant,
 }
 
-impl HttpBody for Watched {
+impl HttpBody for ReauthorizingBody {
     type Data = Bytes;
     type Error = axum::Error;
 
@@ -109,7 +109,7 @@ mod tests {
         let name = PrincipalName::new("ann").unwrap();
         let (role, groups) = (AccessRole::Admin, [].into());
         request.extensions_mut().insert(Principal { name, role, groups });
-        let leave = Leave::of(&Arc::new(state), &request).expect("it was let in");
+        let leave = StreamCredentials::of(&Arc::new(state), &request).expect("it was let in");
         let kept: Vec<_> =
             leave.headers.iter().map(|(name, value)| (name.as_str(), value)).collect();
         assert_eq!(kept.len(), 2, "{kept:?}");

@@ -14,29 +14,29 @@ use super::problem::{Problem, ProblemKind};
 
 /// The memory budget for responses in transit.
 #[derive(Debug)]
-pub(super) struct UnderWay {
+pub(super) struct ResponseMemory {
     room: Arc<Semaphore>,
     bytes: usize,
 }
 
 /// Marks a response whose bytes are already counted, because other responses share them.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Shared;
+pub(super) struct AlreadyCounted;
 
 /// Response bytes, with the permits that are held until the last slice of them is dropped.
-struct Held {
+struct CountedBytes {
     bytes: Bytes,
     _room: Option<OwnedSemaphorePermit>,
     _request: Option<OwnedSemaphorePermit>,
 }
 
-impl AsRef<[u8]> for Held {
+impl AsRef<[u8]> for CountedBytes {
     fn as_ref(&self) -> &[u8] {
         &self.bytes
     }
 }
 
-impl UnderWay {
+impl ResponseMemory {
     /// Creates a budget of `bytes` bytes.
     pub(super) fn new(bytes: usize) -> Self {
         Self { room: Arc::new(Semaphore::new(bytes)), bytes }
@@ -55,7 +55,7 @@ impl UnderWay {
     /// 503 if they exceed the free budget.
     pub(super) fn counted(&self, bytes: Bytes) -> Result<Bytes, Problem> {
         let room = self.take(bytes.len())?;
-        Ok(Bytes::from_owner(Held { bytes, _room: room, _request: None }))
+        Ok(Bytes::from_owner(CountedBytes { bytes, _room: room, _request: None }))
     }
 
     /// Charges a response to the budget, or replaces it with a problem if it does not fit. The
@@ -73,11 +73,11 @@ impl UnderWay {
             return Problem::new(ProblemKind::Internal, why, "ask again").into_response();
         };
         let bytes = body.to_bytes();
-        let shared = head.extensions.get::<Shared>().is_some();
+        let shared = head.extensions.get::<AlreadyCounted>().is_some();
         let room = if shared { Ok(None) } else { self.take(bytes.len()) };
         match room {
             Ok(room) => {
-                let held = Held { bytes, _room: room, _request: request };
+                let held = CountedBytes { bytes, _room: room, _request: request };
                 Response::from_parts(head, Body::from(Bytes::from_owner(held)))
             }
             Err(problem) => problem.into_response(),
@@ -110,7 +110,7 @@ mod tests {
 
     #[test]
     fn only_responses_above_threshold_use_memory_budget() {
-        let under_way = UnderWay::new(UNCOUNTED_BYTES + 2);
+        let under_way = ResponseMemory::new(UNCOUNTED_BYTES + 2);
         let zeros = |bytes: usize| Bytes::from(vec![0; bytes]);
         let small: Vec<Bytes> =
             (0..9).map(|_| under_way.counted(zeros(UNCOUNTED_BYTES)).unwrap()).collect();

@@ -20,11 +20,13 @@ use tokio_rustls::server::TlsStream;
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt as _;
 
-use super::admit::{Peer, turned_away};
+use super::admit::{Peer, reject_login};
 use super::backend::Backend;
-use super::connection_limit::{Room, Seating};
+use super::connection_limit::{ConnectionSlot, SlotPool};
 use super::console::is_console;
-use super::limits::{ACCEPT_AGAIN, ACCEPT_PAUSE, HEADER_BYTES, HEADER_COUNT, Limits, PEER_DEAD};
+use super::limits::{
+    ACCEPT_LOG_INTERVAL, ACCEPT_PAUSE, HEADER_BYTES, HEADER_COUNT, Limits, PEER_DEAD,
+};
 use super::problem::{Problem, ProblemKind};
 use super::stall::StallGuard;
 use super::{ApiSettings, ApiState, CheckCertificate, router};
@@ -62,7 +64,7 @@ pub(super) fn serve_on(
     let check_certificate = Arc::clone(&settings.check_certificate);
     let company = settings.company_tls.clone();
     let most = limits.console_connections;
-    let consoles = Arc::new(Room::new(most, most.div_ceil(2)));
+    let consoles = Arc::new(SlotPool::new(most, most.div_ceil(2)));
     let door =
         ApiListener { tls, company, check_certificate, state, router, consoles, limits, shutdown };
     tokio::spawn(door.run(listener))
@@ -72,7 +74,7 @@ pub(super) fn serve_on(
 struct ApiListener {
     tls: Option<Current<ApiTls>>,
     company: Option<Current<CompanyTls>>,
-    consoles: Arc<Room>,
+    consoles: Arc<SlotPool>,
     check_certificate: CheckCertificate,
     state: Arc<ApiState>,
     router: Router,
@@ -82,7 +84,7 @@ struct ApiListener {
 
 impl ApiListener {
     async fn run(self, listener: TcpListener) {
-        let room = Room::new(self.limits.connections, self.limits.connections_per_address);
+        let room = SlotPool::new(self.limits.connections, self.limits.connections_per_address);
         let mut connections = JoinSet::new();
         let mut told: Option<Instant> = None;
         loop {
@@ -94,7 +96,7 @@ impl ApiListener {
             let (stream, from) = match accepted {
                 Ok(accepted) => accepted,
                 Err(error) => {
-                    if told.is_none_or(|at| at.elapsed() >= ACCEPT_AGAIN) {
+                    if told.is_none_or(|at| at.elapsed() >= ACCEPT_LOG_INTERVAL) {
                         told = Some(Instant::now());
                         tracing::warn!(%error, "the API cannot accept connections: raise the limit of open files of this process");
                     }
@@ -103,7 +105,11 @@ impl ApiListener {
                 }
             };
             let Some(seat) = room.enter(from.ip()) else { continue };
-            connections.spawn(self.clone().connection(stream, from.ip(), Seating::new(seat)));
+            connections.spawn(self.clone().connection(
+                stream,
+                from.ip(),
+                ConnectionSlot::new(seat),
+            ));
         }
         drop(listener);
         let ended = async { while connections.join_next().await.is_some() {} };
@@ -111,7 +117,7 @@ impl ApiListener {
         let _ = tokio::time::timeout(self.limits.shutdown_grace, ended).await;
     }
 
-    async fn connection(self, stream: TcpStream, address: IpAddr, seat: Seating) {
+    async fn connection(self, stream: TcpStream, address: IpAddr, seat: ConnectionSlot) {
         let socket = socket2::SockRef::from(&stream);
         // Best effort: the socket works without these options.
         let _ = socket.set_tcp_nodelay(true);
@@ -147,14 +153,14 @@ impl ApiListener {
             Ok(Err(error)) => {
                 tracing::debug!(%error, "a TLS handshake with the API failed");
                 if let Some(why) = bad_certificate(&error) {
-                    turned_away(&self.state, Some(&stranger), why);
+                    reject_login(&self.state, Some(&stranger), why);
                 }
             }
             Err(_) => tracing::debug!("a TLS handshake with the API took too long"),
         }
     }
 
-    async fn http(self, stream: Stream, peer: Peer, seat: Seating) {
+    async fn http(self, stream: Stream, peer: Peer, seat: ConnectionSlot) {
         let (router, consoles) = (self.router, self.consoles);
         let service = service_fn(move |mut request: Request<Incoming>| {
             request.extensions_mut().insert(peer.clone());

@@ -14,12 +14,12 @@ use serde::{Deserialize, Serialize};
 use super::ApiState;
 use super::alarm::ReasonBody;
 use super::caller::Caller;
-use super::command::{accepted_at, command, reaches, reaches_known, rendered};
+use super::command::{accepted_at, check_scope_of, command, reaches, rendered};
 use super::extract::{Named, Payload, reason, within};
 use super::limits::BODY_BYTES;
 use super::listing::{Listing, Newest};
 use super::problem::{Problem, ProblemKind};
-use super::read::{LAST, Seen, confirmed, no_such, no_such_group};
+use super::read::{LAST, ReadState, confirmed, no_such, no_such_group};
 
 /// Body of `POST /v1/shifts`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -76,7 +76,7 @@ pub(super) async fn shifts(Listing(newest, seen): Listing<Newest>) -> Result<Res
 }
 
 /// `GET /v1/shifts/{id}`; `last` is the newest.
-pub(super) async fn shift(Named(id): Named, seen: Seen) -> Result<Response, Problem> {
+pub(super) async fn shift(Named(id): Named, seen: ReadState) -> Result<Response, Problem> {
     let view = Arc::clone(seen.view());
     seen.answer(move |_, _| {
         let kept = &view.ledger.shifts().kept;
@@ -170,7 +170,7 @@ async fn steer(
 ) -> Result<Response, Problem> {
     let ReasonBody { reason: why } = payload.json(BODY_BYTES).await?;
     let shift: ShiftId = id.parse().map_err(|_| none(id))?;
-    reaches_known(
+    check_scope_of(
         state,
         principal,
         || none(id),

@@ -22,10 +22,10 @@ pub(super) fn refuse_foreign(method: &Method, headers: &HeaderMap) -> Result<(),
         return Ok(());
     }
     let foreign = if headers.contains_key(&FETCH_SITE) {
-        named(headers, &FETCH_SITE, |site| site == "same-origin")
+        first_bad_value(headers, &FETCH_SITE, |site| site == "same-origin")
     } else {
         let host = headers.get(header::HOST).and_then(|host| host.to_str().ok());
-        named(headers, &header::ORIGIN, |origin| {
+        first_bad_value(headers, &header::ORIGIN, |origin| {
             // The API is served only over TLS.
             origin
                 .strip_prefix("https://")
@@ -42,7 +42,11 @@ pub(super) fn refuse_foreign(method: &Method, headers: &HeaderMap) -> Result<(),
 }
 
 /// Returns the first value of a header that is not `good`, formatted for a message.
-fn named(headers: &HeaderMap, name: &HeaderName, good: impl Fn(&str) -> bool) -> Option<String> {
+fn first_bad_value(
+    headers: &HeaderMap,
+    name: &HeaderName,
+    good: impl Fn(&str) -> bool,
+) -> Option<String> {
     let bad = headers.get_all(name).iter().find(|value| !value.to_str().is_ok_and(&good))?;
     let shown: String = String::from_utf8_lossy(bad.as_bytes()).chars().take(100).collect();
     Some(format!("{name}: {shown}"))

@@ -7,7 +7,7 @@ use axum::extract::State;
 use axum::response::Response;
 use biplane_kernel::controller::Action;
 use biplane_kernel::domain::{AccessRole, GroupName, PrincipalName, WallTime};
-use biplane_kernel::ledger::{Done, TokenChange, TokenState};
+use biplane_kernel::ledger::{Attribution, TokenChange, TokenState};
 use serde::{Deserialize, Serialize};
 
 use super::ApiState;
@@ -16,7 +16,7 @@ use super::command::command;
 use super::extract::{Named, Payload};
 use super::limits::BODY_BYTES;
 use super::problem::{Problem, ProblemKind};
-use super::read::{Seen, no_such};
+use super::read::{ReadState, no_such};
 
 /// One token, as `GET /v1/tokens` shows it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,9 +29,9 @@ pub struct TokenShown {
     /// The token's expiry time.
     pub expires: Option<WallTime>,
     /// The record of its creation.
-    pub made: Done,
+    pub made: Attribution,
     /// The record of its revocation.
-    pub revoked: Option<Done>,
+    pub revoked: Option<Attribution>,
 }
 
 /// Body of `POST /v1/tokens`. Only the hash is sent, not the token itself.
@@ -55,7 +55,7 @@ pub struct NewToken {
 }
 
 /// `GET /v1/tokens`.
-pub(super) async fn list(seen: Seen) -> Result<Response, Problem> {
+pub(super) async fn list(seen: ReadState) -> Result<Response, Problem> {
     let tokens = Arc::clone(seen.view().ledger.tokens());
     seen.answer(move |_, _| {
         let shown: BTreeMap<PrincipalName, TokenShown> =

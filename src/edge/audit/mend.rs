@@ -17,7 +17,7 @@ const MENDING: &str = "mending";
 
 /// The result of scanning a segment.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct Found {
+pub(super) struct SegmentScan {
     /// The total size of the complete lines, in bytes.
     pub(super) whole: u64,
     /// The index and head of the last intact line.
@@ -30,8 +30,8 @@ pub(super) struct Found {
 pub(super) fn read(
     path: &Path,
     mut sound: impl FnMut(&[u8]) -> io::Result<()>,
-) -> io::Result<Found> {
-    let mut found = Found::default();
+) -> io::Result<SegmentScan> {
+    let mut found = SegmentScan::default();
     let mut reader = BufReader::new(File::open(path)?);
     let mut bytes = Vec::new();
     for number in 1.. {
@@ -60,8 +60,8 @@ pub(super) fn read(
 /// Preserves a damaged segment under a new name, and returns that name. The intact lines, if there
 /// are any, stay under the original name.
 pub(super) fn set_aside(path: &Path) -> io::Result<PathBuf> {
-    let aside = keep(path)?;
-    let mending = with(path, MENDING);
+    let aside = link_as_damaged(path)?;
+    let mending = with_suffix(path, MENDING);
     let file =
         OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&mending)?;
     let mut out = BufWriter::new(file);
@@ -80,7 +80,7 @@ pub(super) fn set_aside(path: &Path) -> io::Result<PathBuf> {
 }
 
 /// Hard-links a file to an unused name, so that nothing is ever overwritten.
-fn keep(path: &Path) -> io::Result<PathBuf> {
+fn link_as_damaged(path: &Path) -> io::Result<PathBuf> {
     let dir = path.parent().unwrap_or_else(|| Path::new("."));
     let mut kept = 0;
     for entry in fs::read_dir(dir)? {
@@ -94,7 +94,7 @@ fn keep(path: &Path) -> io::Result<PathBuf> {
         )));
     }
     for number in 1_usize.. {
-        let aside = with(path, &format!("{DAMAGED}-{number}"));
+        let aside = with_suffix(path, &format!("{DAMAGED}-{number}"));
         match fs::hard_link(path, &aside) {
             Ok(()) => return Ok(aside),
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
@@ -104,7 +104,7 @@ fn keep(path: &Path) -> io::Result<PathBuf> {
     Err(io::Error::other("every name is taken"))
 }
 
-fn with(path: &Path, ending: &str) -> PathBuf {
+fn with_suffix(path: &Path, ending: &str) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(".");
     name.push(ending);

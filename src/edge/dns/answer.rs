@@ -10,10 +10,10 @@ use domain::base::opt::Cookie;
 use domain::base::{Rtype, Serial};
 
 use super::Published;
-use super::compose::{compose, compose_greeting, compose_header};
-use super::find::Finding;
+use super::compose::{compose, compose_cookie_only, compose_header};
+use super::find::LookupResult;
 use super::limits::{COOKIE_AHEAD, COOKIE_LIFE, NSID_MAX};
-use super::query::{Edns, NameText, Query, Unfit};
+use super::query::{Edns, NameText, NotAQuery, Query};
 
 /// The transport of a query, which limits the size of the response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,7 +37,7 @@ pub struct Identity {
 
 /// The context of a query: its transport, its client and the server that received it.
 #[derive(Clone, Copy, Debug)]
-pub struct Asker<'a> {
+pub struct QueryContext<'a> {
     pub transport: Transport,
     /// The client's address.
     pub address: IpAddr,
@@ -50,7 +50,7 @@ pub struct Asker<'a> {
     pub limited: bool,
 }
 
-impl<'a> Asker<'a> {
+impl<'a> QueryContext<'a> {
     /// Returns a context without a client address or a server identity.
     pub const fn plain(transport: Transport) -> Self {
         let address = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
@@ -59,7 +59,7 @@ impl<'a> Asker<'a> {
 
     /// Returns whether this server issued `cookie` to this address recently enough (RFC 9018,
     /// section 4.3).
-    pub(super) fn shows(&self, cookie: &Cookie) -> bool {
+    pub(super) fn is_valid_cookie(&self, cookie: &Cookie) -> bool {
         self.server.is_some_and(|server| {
             cookie.check_server_hash(self.address, &server.secret, |given| {
                 let age = self.wall.wrapping_sub(given.into_int());
@@ -100,7 +100,7 @@ pub fn answer(
     published: &Published,
     now: Instant,
     query: &[u8],
-    asker: &Asker<'_>,
+    asker: &QueryContext<'_>,
     out: &mut Vec<u8>,
 ) -> Verdict {
     out.clear();
@@ -115,22 +115,23 @@ pub(super) fn answer_any(
     published: &Published,
     now: Instant,
     query: &[u8],
-    asker: &Asker<'_>,
+    asker: &QueryContext<'_>,
     out: &mut Vec<u8>,
 ) -> Verdict {
     out.clear();
     match Query::parse(query) {
-        Err(Unfit::Drop) => Verdict::Dropped,
-        Err(Unfit::Refuse(rcode, edns)) => {
+        Err(NotAQuery::Drop) => Verdict::Dropped,
+        Err(NotAQuery::Refuse(rcode, edns)) => {
             compose_header(query, rcode, edns, out);
             Verdict::Answered(rcode.into())
         }
-        Err(Unfit::Greeting) => Verdict::Answered(compose_greeting(query, asker, out)),
+        Err(NotAQuery::CookieOnly) => Verdict::Answered(compose_cookie_only(query, asker, out)),
         Ok(query) => {
-            let known =
-                |edns: &Edns| edns.cookie.as_ref().is_some_and(|cookie| asker.shows(cookie));
+            let known = |edns: &Edns| {
+                edns.cookie.as_ref().is_some_and(|cookie| asker.is_valid_cookie(cookie))
+            };
             let finding = if asker.limited && !query.edns.as_ref().is_some_and(known) {
-                Finding::Limited
+                LookupResult::Limited
             } else {
                 find(published, now, &query, asker)
             };
@@ -140,14 +141,14 @@ pub(super) fn answer_any(
 }
 
 /// Writes a SERVFAIL response, which includes the question if it can be parsed.
-pub(super) fn servfail(query: &[u8], asker: &Asker<'_>, out: &mut Vec<u8>) -> Verdict {
+pub(super) fn servfail(query: &[u8], asker: &QueryContext<'_>, out: &mut Vec<u8>) -> Verdict {
     out.clear();
     match Query::parse(query) {
-        Err(Unfit::Drop) => return Verdict::Dropped,
-        Err(Unfit::Refuse(_, edns)) => compose_header(query, Rcode::SERVFAIL, edns, out),
-        Err(Unfit::Greeting) => compose_header(query, Rcode::SERVFAIL, true, out),
+        Err(NotAQuery::Drop) => return Verdict::Dropped,
+        Err(NotAQuery::Refuse(_, edns)) => compose_header(query, Rcode::SERVFAIL, edns, out),
+        Err(NotAQuery::CookieOnly) => compose_header(query, Rcode::SERVFAIL, true, out),
         Ok(query) => {
-            compose(&query, Finding::Fault(OptRcode::SERVFAIL), asker, out);
+            compose(&query, LookupResult::Fault(OptRcode::SERVFAIL), asker, out);
         }
     }
     Verdict::Answered(OptRcode::SERVFAIL)
@@ -157,16 +158,16 @@ fn find<'z>(
     published: &'z Published,
     now: Instant,
     query: &Query<'_>,
-    asker: &Asker<'_>,
-) -> Finding<'z> {
+    asker: &QueryContext<'_>,
+) -> LookupResult<'z> {
     if query.edns.as_ref().is_some_and(|edns| edns.version > 0) {
-        return Finding::Fault(OptRcode::BADVERS);
+        return LookupResult::Fault(OptRcode::BADVERS);
     }
     match query.qtype {
         // Meta types (RFC 6895, section 3.1) and obsolete mail types, which are not zone data.
-        Rtype::OPT | Rtype::TSIG | Rtype::TKEY => return Finding::Fault(OptRcode::FORMERR),
-        Rtype::MAILA | Rtype::MAILB => return Finding::Fault(OptRcode::NOTIMP),
-        Rtype::AXFR | Rtype::IXFR => return Finding::Fault(OptRcode::REFUSED),
+        Rtype::OPT | Rtype::TSIG | Rtype::TKEY => return LookupResult::Fault(OptRcode::FORMERR),
+        Rtype::MAILA | Rtype::MAILB => return LookupResult::Fault(OptRcode::NOTIMP),
+        Rtype::AXFR | Rtype::IXFR => return LookupResult::Fault(OptRcode::REFUSED),
         _ => {}
     }
     let text = NameText::of(&query.name);
@@ -174,12 +175,12 @@ fn find<'z>(
     let zone = match enclosing(published, name) {
         Some(zone) if query.qclass == Class::IN => zone,
         None if published.awaited.iter().any(|origin| is_under(name, origin)) => {
-            return Finding::Fault(OptRcode::SERVFAIL);
+            return LookupResult::Fault(OptRcode::SERVFAIL);
         }
-        _ => return Finding::Fault(OptRcode::REFUSED),
+        _ => return LookupResult::Fault(OptRcode::REFUSED),
     };
     if !published.serves(zone, now) {
-        return Finding::Fault(OptRcode::SERVFAIL);
+        return LookupResult::Fault(OptRcode::SERVFAIL);
     }
     let is_own =
         |target: &str| enclosing(published, target).is_some_and(|it| Arc::ptr_eq(it, zone));

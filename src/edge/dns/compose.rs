@@ -10,12 +10,13 @@ use domain::base::{Header, Message, ToName};
 use domain::dep::octseq::OctetsBuilder as _;
 use domain::rdata::Cname;
 
-use super::answer::{Asker, Transport};
-use super::find::{Finding, Records};
+use super::answer::{QueryContext, Transport};
+use super::find::{LookupResult, Records};
 use super::limits::{TCP_PAYLOAD, UDP_CLASSIC, UDP_PAYLOAD};
-use super::query::{Edns, HEADER_LEN, Query, greeting};
+use super::query::{Edns, HEADER_LEN, Query, cookie_only};
 use super::records::{
-    Additional, Answer, Unwritten, push_records, push_server_addresses, servers, soa, wire,
+    Additional, AnswerSection, EncodeFailure, push_records, push_server_addresses, servers, soa,
+    wire,
 };
 
 /// Size of an OPT record without options, in octets.
@@ -49,9 +50,13 @@ pub(super) fn compose_header(query: &[u8], rcode: Rcode, edns: bool, out: &mut V
 }
 
 /// Answers a message that has a cookie but no question, with a server cookie.
-pub(super) fn compose_greeting(query: &[u8], asker: &Asker<'_>, out: &mut Vec<u8>) -> OptRcode {
+pub(super) fn compose_cookie_only(
+    query: &[u8],
+    asker: &QueryContext<'_>,
+    out: &mut Vec<u8>,
+) -> OptRcode {
     let message = Message::from_slice(query).ok();
-    let asked = message.and_then(|message| Some((message, greeting(message)?)));
+    let asked = message.and_then(|message| Some((message, cookie_only(message)?)));
     let written = asked.and_then(|(message, edns)| {
         let rcode = if edns.version > 0 { OptRcode::BADVERS } else { OptRcode::NOERROR };
         let target = StaticCompressor::new(mem::take(out));
@@ -70,8 +75,8 @@ pub(super) fn compose_greeting(query: &[u8], asker: &Asker<'_>, out: &mut Vec<u8
 /// Writes the response, and returns its response code.
 pub(super) fn compose(
     query: &Query<'_>,
-    finding: Finding<'_>,
-    asker: &Asker<'_>,
+    finding: LookupResult<'_>,
+    asker: &QueryContext<'_>,
     out: &mut Vec<u8>,
 ) -> OptRcode {
     let rcode = finding.rcode();
@@ -79,7 +84,7 @@ pub(super) fn compose(
         return rcode;
     }
     let failed = OptRcode::SERVFAIL;
-    if write(query, &Finding::Fault(failed), failed, asker, out).is_err() {
+    if write(query, &LookupResult::Fault(failed), failed, asker, out).is_err() {
         compose_header(query.message.as_slice(), Rcode::SERVFAIL, query.edns.is_some(), out);
     }
     failed
@@ -93,7 +98,7 @@ struct Options<'a> {
 }
 
 impl<'a> Options<'a> {
-    fn of(edns: &Edns, asker: &Asker<'a>) -> Self {
+    fn of(edns: &Edns, asker: &QueryContext<'a>) -> Self {
         let cookie = edns.cookie.as_ref().and_then(|cookie| asker.cookie(cookie));
         let nsid = if edns.nsid { asker.nsid() } else { None };
         Self { dnssec_ok: edns.dnssec_ok, nsid, cookie }
@@ -123,17 +128,17 @@ impl<'a> Options<'a> {
 
 fn write(
     query: &Query<'_>,
-    finding: &Finding<'_>,
+    finding: &LookupResult<'_>,
     rcode: OptRcode,
-    asker: &Asker<'_>,
+    asker: &QueryContext<'_>,
     out: &mut Vec<u8>,
-) -> Result<(), Unwritten> {
+) -> Result<(), EncodeFailure> {
     let target = StaticCompressor::new(mem::take(out));
     let Ok(mut builder) = MessageBuilder::from_target(target);
     let options = query.edns.as_ref().map(|edns| Options::of(edns, asker));
     let reserved = options.as_ref().map_or(0, Options::len);
     // The builder's limit is exclusive, hence the + 1.
-    builder.set_push_limit(room(query, asker.transport) - reserved + 1);
+    builder.set_push_limit(max_response_len(query, asker.transport) - reserved + 1);
     let answer = builder.start_answer(query.message, rcode.rcode())?;
     let mut additional = sections(&query.name, finding, answer)?;
     if let Some(options) = options {
@@ -144,7 +149,7 @@ fn write(
 }
 
 /// Returns the maximum size of the response in octets.
-fn room(query: &Query<'_>, transport: Transport) -> usize {
+fn max_response_len(query: &Query<'_>, transport: Transport) -> usize {
     usize::from(match (transport, &query.edns) {
         (Transport::Tcp, _) => TCP_PAYLOAD,
         (Transport::Udp, Some(edns)) => edns.payload.clamp(UDP_CLASSIC, UDP_PAYLOAD),
@@ -155,16 +160,18 @@ fn room(query: &Query<'_>, transport: Transport) -> usize {
 /// Writes everything after the question, except the OPT record.
 fn sections(
     owner: &impl ToName,
-    finding: &Finding<'_>,
-    answer: Answer,
-) -> Result<Additional, Unwritten> {
+    finding: &LookupResult<'_>,
+    answer: AnswerSection,
+) -> Result<Additional, EncodeFailure> {
     match finding {
-        Finding::Fault(_) => Ok(answer.additional()),
-        Finding::Limited => Ok(answer.tc_rewind_into().additional()),
-        Finding::Records(zone, records, ttl) => positive(owner, zone, records, *ttl, answer),
-        Finding::Negative(zone, _) => negative(zone, answer),
-        Finding::Referral(zone, cut, set) => referral(zone, cut, set, answer),
-        Finding::Aliases(aliases, last) => through(owner, aliases, last.as_deref(), answer),
+        LookupResult::Fault(_) => Ok(answer.additional()),
+        LookupResult::Limited => Ok(answer.tc_rewind_into().additional()),
+        LookupResult::Records(zone, records, ttl) => positive(owner, zone, records, *ttl, answer),
+        LookupResult::Negative(zone, _) => negative(zone, answer),
+        LookupResult::Referral(zone, cut, set) => referral(zone, cut, set, answer),
+        LookupResult::Aliases(aliases, last) => {
+            cname_chain(owner, aliases, last.as_deref(), answer)
+        }
     }
 }
 
@@ -174,11 +181,11 @@ fn positive(
     zone: &Zone,
     records: &Records<'_>,
     ttl: u32,
-    mut answer: Answer,
-) -> Result<Additional, Unwritten> {
+    mut answer: AnswerSection,
+) -> Result<Additional, EncodeFailure> {
     answer.header_mut().set_aa(true);
     match push_records(owner, zone, records, ttl, &mut answer) {
-        Err(Unwritten::TooLong) => return Ok(answer.tc_rewind_into().additional()),
+        Err(EncodeFailure::TooLong) => return Ok(answer.tc_rewind_into().additional()),
         other => other?,
     }
     let mut additional = answer.additional();
@@ -193,12 +200,12 @@ fn positive(
 }
 
 /// Writes a CNAME chain, and the result for its last target.
-fn through(
+fn cname_chain(
     owner: &impl ToName,
     aliases: &[(&DomainName, u32)],
-    last: Option<&Finding<'_>>,
-    mut answer: Answer,
-) -> Result<Additional, Unwritten> {
+    last: Option<&LookupResult<'_>>,
+    mut answer: AnswerSection,
+) -> Result<Additional, EncodeFailure> {
     answer.header_mut().set_aa(true);
     let mut from = None;
     for (target, ttl) in aliases {
@@ -220,7 +227,7 @@ fn through(
 
 /// Writes the SOA in the authority section. Its TTL is the lesser of the TTL of route records and
 /// the SOA minimum (RFC 2308, section 3).
-fn negative(zone: &Zone, mut answer: Answer) -> Result<Additional, Unwritten> {
+fn negative(zone: &Zone, mut answer: AnswerSection) -> Result<Additional, EncodeFailure> {
     answer.header_mut().set_aa(true);
     let ttl = zone.ttl.min(zone.soa.negative_ttl);
     let mut authority = answer.authority();
@@ -235,8 +242,8 @@ fn referral(
     zone: &Zone,
     cut: &DomainName,
     set: &RecordSet,
-    answer: Answer,
-) -> Result<Additional, Unwritten> {
+    answer: AnswerSection,
+) -> Result<Additional, EncodeFailure> {
     let (servers, ttl) = servers(zone, set);
     let mut authority = answer.authority();
     let owner = wire(cut)?;

@@ -11,8 +11,8 @@ use domain::base::opt::{ComposeOptData as _, Cookie};
 use domain::dep::octseq::Parser;
 
 use super::Published;
-use super::answer::{Asker, enclosing};
-use super::find::{Finding, Records, find};
+use super::answer::{QueryContext, enclosing};
+use super::find::{LookupResult, Records, find};
 use super::limits::{UDP_CLASSIC, UDP_PAYLOAD};
 use super::query::{HEADER_LEN, NameText};
 
@@ -44,7 +44,7 @@ pub(super) fn answer(
     published: &Published,
     now: Instant,
     query: &[u8],
-    asker: &Asker<'_>,
+    asker: &QueryContext<'_>,
     out: &mut Vec<u8>,
 ) -> Option<()> {
     let (&[high, low, flags, _, 0, 1, 0, 0, 0, 0, 0, additional @ (0 | 1)], question) =
@@ -69,7 +69,7 @@ pub(super) fn answer(
     };
     let name = text.as_str();
     let zone = enclosing(published, name).filter(|zone| published.serves(zone, now))?;
-    let Finding::Records(_, records, ttl) = find(zone, name, qtype, asker, |_| false) else {
+    let LookupResult::Records(_, records, ttl) = find(zone, name, qtype, asker, |_| false) else {
         return None;
     };
 
@@ -127,7 +127,7 @@ fn read_opt(record: &[u8]) -> Option<Edns> {
     Some(Edns { flags: flags & DNSSEC_OK, cookie })
 }
 
-fn write_opt(edns: &Edns, asker: &Asker<'_>, out: &mut Vec<u8>) -> Option<()> {
+fn write_opt(edns: &Edns, asker: &QueryContext<'_>, out: &mut Vec<u8>) -> Option<()> {
     let [high, low] = UDP_PAYLOAD.to_be_bytes();
     out.extend_from_slice(&[OPT[0], OPT[1], OPT[2], high, low, 0, 0, edns.flags, 0, 0]);
     let Some(cookie) = edns.cookie.as_ref().and_then(|cookie| asker.cookie(cookie)) else {
@@ -165,7 +165,7 @@ mod tests {
     /// same octets.
     fn is_answered(published: &Published, query: &[u8]) -> bool {
         let server = Identity { name: "a".to_owned(), secret: [3; 16], wall: 9 };
-        let asker = Asker { server: Some(&server), ..Asker::plain(Transport::Udp) };
+        let asker = QueryContext { server: Some(&server), ..QueryContext::plain(Transport::Udp) };
         let (mut short, mut general, now) = (Vec::new(), Vec::new(), Instant::now());
         let answered = answer(published, now, query, &asker, &mut short).is_some();
         if answered {

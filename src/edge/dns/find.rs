@@ -3,16 +3,18 @@
 use std::net::{Ipv4Addr, Ipv6Addr};
 
 use biplane_kernel::domain::{LOTS, lot};
-use biplane_kernel::zone::{CNAMES, DomainName, FixedData, Found, RecordSet, Share, Zone};
+use biplane_kernel::zone::{
+    DomainName, FixedData, MAX_CNAME_CHAIN, RecordSet, Share, Zone, ZoneLookup,
+};
 use domain::base::Rtype;
 use domain::base::iana::{OptRcode, Rcode};
 
-use super::answer::Asker;
+use super::answer::QueryContext;
 use super::limits::ANY_TTL;
 
 /// The result of a lookup for a well-formed query.
 #[derive(Debug)]
-pub(super) enum Finding<'z> {
+pub(super) enum LookupResult<'z> {
     /// A non-authoritative error with only a response code.
     Fault(OptRcode),
     /// An empty response with the truncation bit, which makes a rate-limited client retry over TCP.
@@ -29,7 +31,7 @@ pub(super) enum Finding<'z> {
     Aliases(Vec<(&'z DomainName, u32)>, Option<Box<Self>>),
 }
 
-impl Finding<'_> {
+impl LookupResult<'_> {
     /// Returns the response code. For a CNAME chain it is that of the last name (RFC 6604).
     pub(super) fn rcode(&self) -> OptRcode {
         match self {
@@ -58,7 +60,7 @@ pub(super) enum Records<'z> {
 
 /// The result for one name: a final result, or a CNAME to follow.
 enum Step<'z> {
-    Found(Finding<'z>),
+    Found(LookupResult<'z>),
     Alias(&'z DomainName, u32),
 }
 
@@ -67,20 +69,22 @@ pub(super) fn find<'z>(
     zone: &'z Zone,
     name: &str,
     qtype: Rtype,
-    asker: &Asker<'_>,
+    asker: &QueryContext<'_>,
     is_own: impl Fn(&str) -> bool,
-) -> Finding<'z> {
+) -> LookupResult<'z> {
     let mut aliases = Vec::new();
     let mut step = at_name(zone, name, qtype, asker);
     loop {
         match step {
             Step::Found(finding) if aliases.is_empty() => return finding,
-            Step::Found(finding) => return Finding::Aliases(aliases, Some(Box::new(finding))),
-            Step::Alias(..) if aliases.len() >= CNAMES => return Finding::Aliases(aliases, None),
+            Step::Found(finding) => return LookupResult::Aliases(aliases, Some(Box::new(finding))),
+            Step::Alias(..) if aliases.len() >= MAX_CNAME_CHAIN => {
+                return LookupResult::Aliases(aliases, None);
+            }
             Step::Alias(target, ttl) => {
                 aliases.push((target, ttl));
                 if !is_own(target) {
-                    return Finding::Aliases(aliases, None);
+                    return LookupResult::Aliases(aliases, None);
                 }
                 step = at_name(zone, target, qtype, asker);
             }
@@ -88,37 +92,39 @@ pub(super) fn find<'z>(
     }
 }
 
-fn at_name<'z>(zone: &'z Zone, name: &str, qtype: Rtype, asker: &Asker<'_>) -> Step<'z> {
+fn at_name<'z>(zone: &'z Zone, name: &str, qtype: Rtype, asker: &QueryContext<'_>) -> Step<'z> {
     let (owner, set) = match zone.find(name) {
-        Found::Records(owner, set) => (owner, set),
+        ZoneLookup::Records(owner, set) => (owner, set),
         // DS records belong to the parent zone (RFC 4035, section 3.1.4.1), and this one has none.
-        Found::Delegated(cut, _) if qtype == Rtype::DS && cut == name => {
-            return Step::Found(Finding::Negative(zone, Rcode::NOERROR));
+        ZoneLookup::Delegated(cut, _) if qtype == Rtype::DS && cut == name => {
+            return Step::Found(LookupResult::Negative(zone, Rcode::NOERROR));
         }
-        Found::Delegated(cut, set) => return Step::Found(Finding::Referral(zone, cut, set)),
-        Found::Nothing => return Step::Found(Finding::Negative(zone, Rcode::NXDOMAIN)),
+        ZoneLookup::Delegated(cut, set) => {
+            return Step::Found(LookupResult::Referral(zone, cut, set));
+        }
+        ZoneLookup::Nothing => return Step::Found(LookupResult::Negative(zone, Rcode::NXDOMAIN)),
     };
-    let shifted = zone.shares.get(owner).filter(|share| is_sent(zone, name, share, asker));
+    let shifted = zone.shares.get(owner).filter(|share| is_shifted(zone, name, share, asker));
     let set = shifted.map_or(set, |share| &share.records);
     if let Some((target, ttl)) = alias(zone, set) {
         return match qtype {
             // For ANY, the CNAME is the whole answer (RFC 8482, section 4.2).
             Rtype::CNAME | Rtype::ANY => {
-                Step::Found(Finding::Records(zone, Records::Cname(target), ttl))
+                Step::Found(LookupResult::Records(zone, Records::Cname(target), ttl))
             }
             _ => Step::Alias(target, ttl),
         };
     }
     Step::Found(match records(zone, set, qtype, name == zone.origin) {
-        Some((records, ttl)) => Finding::Records(zone, records, ttl),
-        None => Finding::Negative(zone, Rcode::NOERROR),
+        Some((records, ttl)) => LookupResult::Records(zone, records, ttl),
+        None => LookupResult::Negative(zone, Rcode::NOERROR),
     })
 }
 
 /// Returns whether a gradual shift sends this client to the other plane. The choice is the same on
 /// every server and for both address families. It is redrawn after each TTL, because one resolver
 /// may serve half of all users.
-fn is_sent(zone: &Zone, name: &str, share: &Share, asker: &Asker<'_>) -> bool {
+fn is_shifted(zone: &Zone, name: &str, share: &Share, asker: &QueryContext<'_>) -> bool {
     let turn = asker.wall / zone.ttl.max(1);
     let draw = [name.as_bytes(), &turn.to_be_bytes()].concat();
     lot(asker.address, &draw) < u64::from(share.percent) * LOTS / 100

@@ -93,6 +93,6 @@ pub(super) const NOTIFY_PAUSE: Duration = Duration::from_millis(250);
 /// Maximum pause before a failed NOTIFY message is repeated.
 pub(super) const NOTIFY_PAUSE_MAX: Duration = Duration::from_secs(8);
 /// Interval between two NOTIFY messages for a zone that does not change.
-pub(super) const NOTIFY_AGAIN: Duration = Duration::from_secs(30);
+pub(super) const NOTIFY_INTERVAL: Duration = Duration::from_secs(30);
 /// Maximum number of unanswered NOTIFY messages for each address.
 pub(super) const NOTIFY_AT_ONCE: usize = 8;

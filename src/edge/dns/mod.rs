@@ -27,7 +27,7 @@ mod withheld;
 use std::sync::Arc;
 use std::time::Instant;
 
-pub use answer::{Asker, Identity, Transport, Verdict, answer};
+pub use answer::{Identity, QueryContext, Transport, Verdict, answer};
 pub use client::{NOTHING_LISTENS, ask_addresses, ask_epoch, ask_serial};
 pub use limits::{MAX_TCP_CONNECTIONS, MAX_THREADS, UDP_PAYLOAD};
 pub use server::DnsServer;

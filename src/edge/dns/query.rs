@@ -36,33 +36,33 @@ pub(super) struct Edns {
 
 /// The reason why a message is not a normal query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Unfit {
+pub(super) enum NotAQuery {
     /// A fragment or a response, which must never get a reply.
     Drop,
     /// Reply with this error and without the question. The flag says whether to include an OPT
     /// record.
     Refuse(Rcode, bool),
     /// A message with no question, which only requests a server cookie (RFC 7873, section 5.4).
-    Greeting,
+    CookieOnly,
 }
 
 /// Size of a message's header, in octets.
 pub(super) const HEADER_LEN: usize = 12;
 
 impl<'a> Query<'a> {
-    pub(super) fn parse(octets: &'a [u8]) -> Result<Self, Unfit> {
-        let message = Message::from_slice(octets).map_err(|_| Unfit::Drop)?;
+    pub(super) fn parse(octets: &'a [u8]) -> Result<Self, NotAQuery> {
+        let message = Message::from_slice(octets).map_err(|_| NotAQuery::Drop)?;
         if message.header().qr() {
-            return Err(Unfit::Drop);
+            return Err(NotAQuery::Drop);
         }
         // An error without OPT would signal that this server does not support EDNS (RFC 6891,
         // sections 6.1.1 and 7).
-        let unfit = |rcode| Unfit::Refuse(rcode, speaks_edns(message));
+        let unfit = |rcode| NotAQuery::Refuse(rcode, speaks_edns(message));
         if message.header().opcode() != Opcode::QUERY {
             return Err(unfit(Rcode::NOTIMP));
         }
-        if greeting(message).is_some() {
-            return Err(Unfit::Greeting);
+        if cookie_only(message).is_some() {
+            return Err(NotAQuery::CookieOnly);
         }
         let question = message.sole_question().map_err(|_| unfit(Rcode::FORMERR))?;
         let mut section = message.question();
@@ -82,7 +82,7 @@ impl<'a> Query<'a> {
 }
 
 /// Returns the EDNS parameters of a message that has only an OPT record with a cookie.
-pub(super) fn greeting(message: &Message<[u8]>) -> Option<Edns> {
+pub(super) fn cookie_only(message: &Message<[u8]>) -> Option<Edns> {
     let counts = message.header_counts();
     let alone = counts.qdcount() == 0 && counts.ancount() == 0 && counts.nscount() == 0;
     let edns = if alone { additional(message).ok()?? } else { return None };

@@ -16,7 +16,7 @@ use domain::rdata::{A, Aaaa, Caa, Cname, Hinfo, Mx, Ns, Soa, Srv, Txt};
 use super::find::Records;
 
 pub(super) type WireName = Name<Vec<u8>>;
-pub(super) type Answer = AnswerBuilder<StaticCompressor<Vec<u8>>>;
+pub(super) type AnswerSection = AnswerBuilder<StaticCompressor<Vec<u8>>>;
 pub(super) type Additional = AdditionalBuilder<StaticCompressor<Vec<u8>>>;
 
 /// A destination for records: a response, or the record list of a zone transfer.
@@ -24,21 +24,21 @@ pub(super) trait Section {
     fn push(&mut self, record: impl ComposeRecord) -> Result<(), PushError>;
 }
 
-impl Section for Answer {
+impl Section for AnswerSection {
     fn push(&mut self, record: impl ComposeRecord) -> Result<(), PushError> {
         Self::push(self, record)
     }
 }
 
 /// The reason why the records of a lookup could not be written.
-pub(super) enum Unwritten {
+pub(super) enum EncodeFailure {
     /// The records do not fit in the message.
     TooLong,
     /// The zone contains an invalid name.
     BadName,
 }
 
-impl From<PushError> for Unwritten {
+impl From<PushError> for EncodeFailure {
     fn from(_: PushError) -> Self {
         Self::TooLong
     }
@@ -51,7 +51,7 @@ pub(super) fn push_records(
     records: &Records<'_>,
     ttl: u32,
     answer: &mut impl Section,
-) -> Result<(), Unwritten> {
+) -> Result<(), EncodeFailure> {
     match records {
         Records::A(all) => {
             for address in *all {
@@ -90,7 +90,7 @@ fn push_fixed(
     data: &FixedData,
     ttl: u32,
     answer: &mut impl Section,
-) -> Result<(), Unwritten> {
+) -> Result<(), EncodeFailure> {
     match data {
         FixedData::A(all) => push_records(owner, zone, &Records::A(all), ttl, answer)?,
         FixedData::Aaaa(all) => push_records(owner, zone, &Records::Aaaa(all), ttl, answer)?,
@@ -108,7 +108,7 @@ fn push_fixed(
         }
         FixedData::Caa(all) => {
             for caa in all {
-                let tag = CaaTag::new(charstr(&caa.tag)?).map_err(|_| Unwritten::BadName)?;
+                let tag = CaaTag::new(charstr(&caa.tag)?).map_err(|_| EncodeFailure::BadName)?;
                 let value = caa.value.as_bytes();
                 answer.push((owner, ttl, Caa::new(CaaFlags::new(caa.flags), tag, value)))?;
             }
@@ -123,27 +123,27 @@ fn push_fixed(
     Ok(())
 }
 
-fn charstr(text: &str) -> Result<CharStr<&[u8]>, Unwritten> {
-    CharStr::from_octets(text.as_bytes()).map_err(|_| Unwritten::BadName)
+fn charstr(text: &str) -> Result<CharStr<&[u8]>, EncodeFailure> {
+    CharStr::from_octets(text.as_bytes()).map_err(|_| EncodeFailure::BadName)
 }
 
 /// Builds TXT data from strings of any length. Each is split into parts of 255 octets, which
 /// readers join again.
-fn txt(strings: &[String]) -> Result<Txt<Vec<u8>>, Unwritten> {
+fn txt(strings: &[String]) -> Result<Txt<Vec<u8>>, EncodeFailure> {
     let mut txt = TxtBuilder::<Vec<u8>>::new();
     for string in strings {
         let mut rest = string.as_bytes();
         loop {
             let (part, more) = rest.split_at(rest.len().min(255));
-            let part = CharStr::from_octets(part).map_err(|_| Unwritten::TooLong)?;
-            txt.append_charstr(&part).map_err(|_| Unwritten::TooLong)?;
+            let part = CharStr::from_octets(part).map_err(|_| EncodeFailure::TooLong)?;
+            txt.append_charstr(&part).map_err(|_| EncodeFailure::TooLong)?;
             rest = more;
             if rest.is_empty() {
                 break;
             }
         }
     }
-    txt.finish().map_err(|_| Unwritten::TooLong)
+    txt.finish().map_err(|_| EncodeFailure::TooLong)
 }
 
 /// Writes the addresses of those name servers that are in this zone.
@@ -151,7 +151,7 @@ pub(super) fn push_server_addresses(
     zone: &Zone,
     servers: &[String],
     additional: &mut Additional,
-) -> Result<(), Unwritten> {
+) -> Result<(), EncodeFailure> {
     for server in servers {
         let Some(set) = zone.names.get(server) else { continue };
         let owner = wire(server)?;
@@ -182,7 +182,7 @@ pub(super) fn servers<'z>(zone: &Zone, set: &'z RecordSet) -> (&'z [String], u32
     ns.unwrap_or((&[], zone.fixed_ttl))
 }
 
-pub(super) fn soa(zone: &Zone) -> Result<Soa<WireName>, Unwritten> {
+pub(super) fn soa(zone: &Zone) -> Result<Soa<WireName>, EncodeFailure> {
     let fields = &zone.soa;
     Ok(Soa::new(
         wire(&fields.mname)?,
@@ -196,9 +196,9 @@ pub(super) fn soa(zone: &Zone) -> Result<Soa<WireName>, Unwritten> {
 }
 
 /// Converts a fully qualified name without its final dot. The empty name is the root.
-pub(super) fn wire(name: &str) -> Result<WireName, Unwritten> {
+pub(super) fn wire(name: &str) -> Result<WireName, EncodeFailure> {
     if name.is_empty() {
         return Ok(WireName::root_vec());
     }
-    WireName::from_str(name).map_err(|_| Unwritten::BadName)
+    WireName::from_str(name).map_err(|_| EncodeFailure::BadName)
 }

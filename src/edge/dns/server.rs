@@ -13,7 +13,7 @@ use domain::base::Header;
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio_util::sync::CancellationToken;
 
-use super::answer::{Asker, Identity, Transport, Verdict, answer, servfail};
+use super::answer::{Identity, QueryContext, Transport, Verdict, answer, servfail};
 use super::limits::{MAX_THREADS, NICE, PORT_TRIES, RECEIVE_BUFFER, TCP_BACKLOG, TCP_IDLE, TICK};
 use super::socket::Socket as UdpDoor;
 use super::tally::Tally;
@@ -21,7 +21,7 @@ use super::transfer::{self, Transfers, is_for_secondaries};
 use super::{DnsCounters, Published, tcp, udp};
 
 /// The signature of [`answer`].
-pub(super) type Engine = fn(&Published, Instant, &[u8], &Asker<'_>, &mut Vec<u8>) -> Verdict;
+pub(super) type Engine = fn(&Published, Instant, &[u8], &QueryContext<'_>, &mut Vec<u8>) -> Verdict;
 
 /// The parts of the server that tests replace.
 #[derive(Clone, Copy, Debug)]
@@ -34,14 +34,14 @@ pub(super) struct TestHooks {
 
 /// State shared by all threads of a server.
 #[derive(Debug)]
-pub(super) struct Shared {
+pub(super) struct DnsServerState {
     pub(super) published: Arc<ArcSwap<Published>>,
     pub(super) tally: Tally,
     /// Ends the TCP thread.
     pub(super) stop: CancellationToken,
     /// Ends the UDP threads.
     stopped: AtomicBool,
-    pub(super) manners: TestHooks,
+    pub(super) hooks: TestHooks,
     pub(super) identity: Identity,
     pub(super) started: Instant,
     transfers: Option<Arc<Transfers>>,
@@ -52,7 +52,7 @@ fn seconds(span: Duration) -> u32 {
     u32::try_from(span.as_secs() % (1 << 32)).expect("less than 2^32")
 }
 
-impl Shared {
+impl DnsServerState {
     /// Answers one message into `out`, and returns whether to send it. A panic becomes SERVFAIL.
     pub(super) fn reply(
         &self,
@@ -65,7 +65,8 @@ impl Shared {
         let (transport, address) = from;
         let now = Instant::now();
         let wall = self.identity.wall.wrapping_add(seconds(now - self.started));
-        let asker = Asker { transport, address, wall, server: Some(&self.identity), limited };
+        let asker =
+            QueryContext { transport, address, wall, server: Some(&self.identity), limited };
         let engine = || {
             if transport == Transport::Udp
                 && !limited
@@ -75,7 +76,7 @@ impl Shared {
                 out.clone_from(&answer);
                 return Verdict::Answered(Header::for_message_slice(out).rcode().into());
             }
-            (self.manners.engine)(published, now, query, &asker, out)
+            (self.hooks.engine)(published, now, query, &asker, out)
         };
         // Unwind safety: `out` is the only thing written to, and its content is discarded after a
         // panic.
@@ -114,7 +115,7 @@ impl Shared {
 /// Dropping it makes them end soon; [`Self::stop`] waits for that.
 #[derive(Debug)]
 pub struct DnsServer {
-    shared: Arc<Shared>,
+    shared: Arc<DnsServerState>,
     local: SocketAddr,
     threads: Vec<JoinHandle<()>>,
 }
@@ -162,12 +163,12 @@ impl DnsServer {
     ) -> io::Result<Self> {
         let (listener, sockets) = bind(listen, threads.clamp(1, MAX_THREADS))?;
         let local = listener.local_addr()?;
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(DnsServerState {
             published,
             tally: Tally::default(),
             stop: CancellationToken::new(),
             stopped: AtomicBool::new(false),
-            manners,
+            hooks: manners,
             identity,
             started: Instant::now(),
             transfers,

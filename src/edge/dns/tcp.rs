@@ -16,22 +16,22 @@ use super::answer::Transport;
 use super::limits::{
     ERROR_PAUSE, MAX_QUERY, MAX_TCP_CONNECTIONS, MAX_TCP_PER_ADDRESS, TCP_BUFFER, TCP_IDLE_BUSY,
 };
-use super::server::Shared;
+use super::server::DnsServerState;
 use super::transfer::answer_tcp;
 
 /// A connection counter. Each connection holds one clone, and [`ConnectionSlots`] holds another.
-type Seat = Arc<()>;
+type SlotCounter = Arc<()>;
 
 /// The number of connections, in total and by address.
 #[derive(Default)]
 struct ConnectionSlots {
-    by_address: BTreeMap<IpAddr, Seat>,
-    all: Seat,
+    by_address: BTreeMap<IpAddr, SlotCounter>,
+    all: SlotCounter,
 }
 
 impl ConnectionSlots {
     /// Takes the slots for one more connection, unless a limit is reached.
-    fn take(&mut self, address: IpAddr) -> Option<(Seat, Seat)> {
+    fn take(&mut self, address: IpAddr) -> Option<(SlotCounter, SlotCounter)> {
         if Arc::strong_count(&self.all) > MAX_TCP_CONNECTIONS {
             return None;
         }
@@ -45,13 +45,13 @@ impl ConnectionSlots {
 }
 
 /// Returns the timeout for one message, which is shorter while there are many connections.
-fn patience(all: &Seat, shared: &Shared) -> Duration {
-    let idle = shared.manners.tcp_idle;
+fn message_timeout(all: &SlotCounter, shared: &DnsServerState) -> Duration {
+    let idle = shared.hooks.tcp_idle;
     if Arc::strong_count(all) > MAX_TCP_CONNECTIONS / 2 { idle.min(TCP_IDLE_BUSY) } else { idle }
 }
 
 /// Serves until the server stops.
-pub(super) async fn serve(listener: TcpListener, shared: Arc<Shared>) {
+pub(super) async fn serve(listener: TcpListener, shared: Arc<DnsServerState>) {
     let listener = match tokio::net::TcpListener::from_std(listener) {
         Ok(listener) => listener,
         Err(error) => {
@@ -71,7 +71,7 @@ pub(super) async fn serve(listener: TcpListener, shared: Arc<Shared>) {
             Ok((stream, peer)) => match seats.take(peer.ip().to_canonical()) {
                 Some(taken) => {
                     shared.tally.tcp_accepted.up();
-                    connections.spawn(converse(stream, taken, Arc::clone(&shared)));
+                    connections.spawn(serve_connection(stream, taken, Arc::clone(&shared)));
                 }
                 None => {
                     shared.tally.tcp_turned_away.up();
@@ -88,13 +88,19 @@ pub(super) async fn serve(listener: TcpListener, shared: Arc<Shared>) {
 }
 
 /// Answers the queries of one connection in order. Any error closes the connection.
-async fn converse(stream: TcpStream, (all, _mine): (Seat, Seat), shared: Arc<Shared>) {
+async fn serve_connection(
+    stream: TcpStream,
+    (all, _mine): (SlotCounter, SlotCounter),
+    shared: Arc<DnsServerState>,
+) {
     let _ = stream.set_nodelay(true);
     let Ok(asker) = stream.peer_addr().map(|from| from.ip().to_canonical()) else { return };
     let mut stream = BufReader::with_capacity(TCP_BUFFER, stream);
     let mut query = Vec::new();
     let mut answer = Vec::new();
-    while let Ok(Some(())) = timeout(patience(&all, &shared), read(&mut stream, &mut query)).await {
+    while let Ok(Some(())) =
+        timeout(message_timeout(&all, &shared), read(&mut stream, &mut query)).await
+    {
         let published = shared.published.load_full();
         if let Some(transfers) = shared.transfers_for(&query)
             && let Some(goes_on) =
@@ -113,7 +119,7 @@ async fn converse(stream: TcpStream, (all, _mine): (Seat, Seat), shared: Arc<Sha
         let head = len.to_be_bytes();
         let mut framed = Buf::chain(&head[..], answer.as_slice());
         let send = stream.write_all_buf(&mut framed);
-        let Ok(Ok(())) = timeout(patience(&all, &shared), send).await else { return };
+        let Ok(Ok(())) = timeout(message_timeout(&all, &shared), send).await else { return };
         // An idle connection keeps no big buffer.
         answer.shrink_to(TCP_BUFFER);
     }

@@ -8,11 +8,11 @@ use super::Published;
 use super::answer::Transport;
 use super::limits::ERROR_PAUSE;
 use super::rate::{Rate, Rates};
-use super::server::Shared;
+use super::server::DnsServerState;
 use super::socket::Socket;
 
 /// Answers queries until the server stops.
-pub(super) fn serve(socket: &Socket, shared: &Shared) {
+pub(super) fn serve(socket: &Socket, shared: &DnsServerState) {
     let mut published = arc_swap::Cache::new(Arc::clone(&shared.published));
     let seed =
         shared.identity.secret.iter().fold(0, |seed: u64, octet| seed << 4 ^ u64::from(*octet));
@@ -46,7 +46,7 @@ pub(super) fn serve(socket: &Socket, shared: &Shared) {
 
 /// Writes the response to one message, subject to the rate limit. Returns whether there is one.
 fn reply(
-    shared: &Shared,
+    shared: &DnsServerState,
     published: &Published,
     rate: Rate,
     (query, asker): (&[u8], IpAddr),

@@ -20,7 +20,7 @@ impl Kind {
 }
 
 /// Size of a journal block's header, in bytes.
-const FRONT: usize = 4 + 1 + 3 + 8;
+const BLOCK_HEADER_BYTES: usize = 4 + 1 + 3 + 8;
 
 /// The reason why the next block cannot be read.
 #[derive(Debug, thiserror::Error)]
@@ -49,7 +49,7 @@ pub(super) fn pack(kind: Kind, content: &[u8]) -> Vec<u8> {
 
 fn framed(kind: Kind, body: &[u8]) -> Vec<u8> {
     let length = u32::try_from(body.len()).expect("a block is far smaller than 4 GiB");
-    let mut bytes = Vec::with_capacity(FRONT + body.len());
+    let mut bytes = Vec::with_capacity(BLOCK_HEADER_BYTES + body.len());
     bytes.extend(length.to_le_bytes());
     bytes.push(kind as u8);
     let check: [u8; 3] = sum(&bytes, &[]);
@@ -66,10 +66,10 @@ pub(super) fn read(from: &mut impl Read) -> Result<Option<(Kind, Vec<u8>)>, Bloc
 
 /// Like `read`, with a limit of `most` bytes on both the compressed and the uncompressed size.
 fn read_within(from: &mut impl Read, most: usize) -> Result<Option<(Kind, Vec<u8>)>, BlockError> {
-    let mut front = [0; FRONT];
+    let mut front = [0; BLOCK_HEADER_BYTES];
     match fill(from, &mut front)? {
         0 => return Ok(None),
-        FRONT => {}
+        BLOCK_HEADER_BYTES => {}
         _ => return Err(BlockError::Torn),
     }
     let [a, b, c, d, kind, check @ .., _, _, _, _, _, _, _, _] = front;

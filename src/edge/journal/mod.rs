@@ -24,7 +24,7 @@ mod ring;
 #[cfg(test)]
 mod tests;
 
-pub use read::{Found, Part, Segment, SegmentReader, Trouble, find, open};
+pub use read::{JournalDir, Part, Segment, SegmentError, SegmentReader, find, open};
 pub use record::{Beginning, End, Gap, Header, Turn, Turns, build, read_kernel, write_kernel};
 pub use ring::{Ring, RingError};
 

@@ -9,21 +9,21 @@ use super::{Beginning, End, Header, JOURNAL_DIR, Turns, limits, read_kernel};
 
 /// A journal directory and its segments.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Found {
+pub struct JournalDir {
     pub dir: PathBuf,
     /// The segment files, oldest first.
     pub segments: Vec<PathBuf>,
 }
 
 /// Finds the journal in `dir`, which is a data directory or the journal directory itself.
-pub fn find(dir: &Path) -> io::Result<Found> {
+pub fn find(dir: &Path) -> io::Result<JournalDir> {
     let inner = dir.join(JOURNAL_DIR);
     let dir = if inner.is_dir() { inner } else { dir.to_owned() };
     let segments = list(&dir)?;
     if segments.len() > limits::FILES {
         return Err(io::Error::other(format!("more than {} segments", limits::FILES)));
     }
-    Ok(Found { segments, dir })
+    Ok(JournalDir { segments, dir })
 }
 
 /// Lists the segments of a directory. Their names sort oldest first.
@@ -41,7 +41,7 @@ pub(super) fn list(dir: &Path) -> io::Result<Vec<PathBuf>> {
 
 /// The reason why a segment cannot be read any further.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Trouble {
+pub enum SegmentError {
     /// The file ends within a block: it is being written, or its writer was killed.
     #[error("the last block is torn: it is being written, or its writer was killed")]
     Torn,
@@ -95,10 +95,10 @@ impl<R: io::Read> io::Read for Counted<R> {
 
 /// Opens a segment and reads up to its first turn. An error includes the header, if that could be
 /// read.
-pub fn open(path: &Path) -> Result<Segment, (Option<Box<Header>>, Trouble)> {
+pub fn open(path: &Path) -> Result<Segment, (Option<Box<Header>>, SegmentError)> {
     let file = File::open(path).map_err(|error| {
         let gone = error.kind() == io::ErrorKind::NotFound;
-        (None, if gone { Trouble::Gone } else { Trouble::Io(error.to_string()) })
+        (None, if gone { SegmentError::Gone } else { SegmentError::Io(error.to_string()) })
     })?;
     let mut rest = SegmentReader { file: Counted { inner: BufReader::new(file), at: 0 } };
     let header = rest.header().map_err(|trouble| (None, trouble))?;
@@ -117,50 +117,53 @@ pub enum Part {
 
 impl SegmentReader {
     /// Reads the next block, and returns it with its offset. Returns `None` at the end of the file.
-    fn block(&mut self) -> Result<Option<(u64, Kind, Vec<u8>)>, Trouble> {
+    fn block(&mut self) -> Result<Option<(u64, Kind, Vec<u8>)>, SegmentError> {
         let at = self.file.at;
         match block::read(&mut self.file) {
             Ok(block) => Ok(block.map(|(kind, content)| (at, kind, content))),
-            Err(BlockError::Torn) => Err(Trouble::Torn),
-            Err(BlockError::Damaged(what)) => Err(Trouble::Damaged { at, what: what.to_owned() }),
-            Err(BlockError::Io(error)) => Err(Trouble::Io(error.to_string())),
+            Err(BlockError::Torn) => Err(SegmentError::Torn),
+            Err(BlockError::Damaged(what)) => {
+                Err(SegmentError::Damaged { at, what: what.to_owned() })
+            }
+            Err(BlockError::Io(error)) => Err(SegmentError::Io(error.to_string())),
         }
     }
 
-    fn expect(&mut self, expected: Kind) -> Result<(u64, Vec<u8>), Trouble> {
+    fn expect(&mut self, expected: Kind) -> Result<(u64, Vec<u8>), SegmentError> {
         match self.block()? {
             Some((at, kind, content)) if kind == expected => Ok((at, content)),
-            Some((at, kind, _)) => Err(Trouble::Damaged {
+            Some((at, kind, _)) => Err(SegmentError::Damaged {
                 at,
                 what: format!("a block of kind {kind:?} is not expected here"),
             }),
-            None => Err(Trouble::Torn),
+            None => Err(SegmentError::Torn),
         }
     }
 
-    fn header(&mut self) -> Result<Header, Trouble> {
+    fn header(&mut self) -> Result<Header, SegmentError> {
         #[derive(serde::Deserialize)]
         struct Format {
             format: u32,
         }
         let (at, content) = self.expect(Kind::Header)?;
-        let damaged = |error: serde_json::Error| Trouble::Damaged { at, what: error.to_string() };
+        let damaged =
+            |error: serde_json::Error| SegmentError::Damaged { at, what: error.to_string() };
         let Format { format } = serde_json::from_slice(&content).map_err(damaged)?;
         if format > limits::FORMAT {
-            return Err(Trouble::Newer(format));
+            return Err(SegmentError::Newer(format));
         }
         serde_json::from_slice(&content).map_err(damaged)
     }
 
-    fn beginning(&mut self) -> Result<Beginning, Trouble> {
+    fn beginning(&mut self) -> Result<Beginning, SegmentError> {
         let (at, content) = self.expect(Kind::Beginning)?;
-        read_kernel(&content).map_err(|what| Trouble::Damaged { at, what })
+        read_kernel(&content).map_err(|what| SegmentError::Damaged { at, what })
     }
 
     /// Reads the next part. Returns `None` at the end of the file.
-    pub fn next_part(&mut self) -> Result<Option<Part>, Trouble> {
+    pub fn next_part(&mut self) -> Result<Option<Part>, SegmentError> {
         let Some((at, kind, content)) = self.block()? else { return Ok(None) };
-        let damaged = |what: String| Trouble::Damaged { at, what };
+        let damaged = |what: String| SegmentError::Damaged { at, what };
         match kind {
             Kind::Turns => {
                 let turns = postcard::from_bytes(&content);

@@ -38,11 +38,11 @@ pub struct Ring {
     limit: u64,
     /// Finished segments with their sizes, oldest first.
     ended: VecDeque<(PathBuf, u64)>,
-    current: Option<Current>,
+    current: Option<OpenSegment>,
 }
 
 #[derive(Debug)]
-struct Current {
+struct OpenSegment {
     path: PathBuf,
     file: File,
     bytes: u64,
@@ -99,7 +99,7 @@ impl Ring {
         let name = format!("{:010}-{:06}.journal", header.incarnation.0, header.segment);
         let path = self.dir.join(name);
         let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&path)?;
-        self.current = Some(Current { path, file, bytes: 0, kernel: bytes });
+        self.current = Some(OpenSegment { path, file, bytes: 0, kernel: bytes });
         self.write(&front)
     }
 
@@ -130,7 +130,7 @@ impl Ring {
     /// Closes the current segment without an end block. After a write error, this tries to truncate
     /// the partial block.
     pub fn leave(&mut self) {
-        if let Some(Current { path, file, bytes, .. }) = self.current.take() {
+        if let Some(OpenSegment { path, file, bytes, .. }) = self.current.take() {
             // If this fails, the reader treats the partial block as torn.
             let _ = file.set_len(bytes);
             self.ended.push_back((path, bytes));

@@ -8,11 +8,11 @@ use biplane_kernel::domain::{Epoch, Moment, labelled};
 use biplane_kernel::lease::{Holder, Renewal};
 use tokio::sync::{mpsc, oneshot};
 
-use super::limits::{EARLY, GATE_ORDERS};
+use super::limits::{EXPIRY_MARGIN, GATE_ORDERS};
 use super::pass::{GateSettings, Pass, Protocol, Way};
 use super::program::Nft;
 use super::slots::Slots;
-use super::text::{self, Number};
+use super::text::{self, WayIndex};
 
 /// Reads the clock that leases are measured by.
 type Clock = Arc<dyn Fn() -> Moment + Send + Sync>;
@@ -38,7 +38,7 @@ labelled! {
 }
 
 /// A request to the worker.
-enum Order {
+enum FenceRequest {
     Make(oneshot::Sender<Result<(), GateError>>),
     Arm(Vec<Renewal>, oneshot::Sender<Vec<Renewal>>),
     Grant(Vec<Renewal>, oneshot::Sender<Vec<Renewal>>),
@@ -49,7 +49,7 @@ enum Order {
 /// blocking packets, after all clones are dropped.
 #[derive(Clone)]
 pub struct KernelGate {
-    orders: mpsc::Sender<Order>,
+    orders: mpsc::Sender<FenceRequest>,
     ways: Arc<Mutex<Ways>>,
     clock: Clock,
 }
@@ -63,19 +63,19 @@ impl std::fmt::Debug for KernelGate {
 /// The state of all ways, and whether the last update of the packet filter failed.
 #[derive(Debug, Default)]
 struct Ways {
-    all: BTreeMap<Way, Known>,
+    all: BTreeMap<Way, WayState>,
     failed: bool,
     failures: u64,
 }
 
 #[derive(Debug)]
-struct Known {
-    number: Number,
+struct WayState {
+    number: WayIndex,
     protocols: Vec<Protocol>,
     slots: Slots,
     /// The epoch at which a service was started since the way was last closed. That service must
     /// stop before packets pass for another epoch.
-    acts: Option<Epoch>,
+    started_epoch: Option<Epoch>,
 }
 
 impl KernelGate {
@@ -89,7 +89,12 @@ impl KernelGate {
         let mut ways = Ways::default();
         for pass in &settings.passes {
             let number = ways.all.len();
-            let new = || Known { number, protocols: Vec::new(), slots: Slots::new(), acts: None };
+            let new = || WayState {
+                number,
+                protocols: Vec::new(),
+                slots: Slots::new(),
+                started_epoch: None,
+            };
             let known = ways.all.entry(pass.way.clone()).or_insert_with(new);
             if !known.protocols.contains(&pass.protocol) {
                 known.protocols.push(pass.protocol);
@@ -120,27 +125,27 @@ impl KernelGate {
     /// Fails if the rules cannot be installed.
     pub async fn make(&self) -> Result<(), GateError> {
         let gone = || Err(GateError("it has ended".to_owned()));
-        self.ask(Order::Make).await.unwrap_or_else(gone)
+        self.ask(FenceRequest::Make).await.unwrap_or_else(gone)
     }
 
     /// Arms the fence before renewals are sent, and returns those that may be sent. The others must
     /// not be: arming failed, or their way was not closed since a service was started at another
     /// epoch.
     pub async fn arm(&self, renewals: Vec<Renewal>) -> Vec<Renewal> {
-        self.ask(|answer| Order::Arm(renewals, answer)).await.unwrap_or_default()
+        self.ask(|answer| FenceRequest::Arm(renewals, answer)).await.unwrap_or_default()
     }
 
     /// Opens the fence for granted renewals, and returns those for which packets pass. The others
     /// must be treated as not granted.
     pub async fn grant(&self, renewals: Vec<Renewal>) -> Vec<Renewal> {
-        self.ask(|answer| Order::Grant(renewals, answer)).await.unwrap_or_default()
+        self.ask(|answer| FenceRequest::Grant(renewals, answer)).await.unwrap_or_default()
     }
 
     /// Records that a service starts at this epoch. Until the way is closed, packets pass for no
     /// other epoch.
     pub fn starts(&self, way: &Way, epoch: Option<Epoch>) {
         if let Some(known) = locked(&self.ways).all.get_mut(way) {
-            known.acts = epoch;
+            known.started_epoch = epoch;
         }
     }
 
@@ -150,10 +155,10 @@ impl KernelGate {
     /// Fails if the packet filter cannot be updated and its elements have not yet expired.
     pub async fn close(&self, way: Way) -> Result<(), GateError> {
         let gone = || Err(GateError("it has ended".to_owned()));
-        self.ask(|answer| Order::Close(way, answer)).await.unwrap_or_else(gone)
+        self.ask(|answer| FenceRequest::Close(way, answer)).await.unwrap_or_else(gone)
     }
 
-    async fn ask<T>(&self, order: impl FnOnce(oneshot::Sender<T>) -> Order) -> Option<T> {
+    async fn ask<T>(&self, order: impl FnOnce(oneshot::Sender<T>) -> FenceRequest) -> Option<T> {
         let (answer, answered) = oneshot::channel();
         self.orders.send(order(answer)).await.ok()?;
         answered.await.ok()
@@ -194,14 +199,14 @@ struct Worker {
     /// still running finds no table.
     table: String,
     prefix: String,
-    passes: Vec<(Number, Pass)>,
+    passes: Vec<(WayIndex, Pass)>,
     made: bool,
     ways: Arc<Mutex<Ways>>,
     clock: Clock,
 }
 
 /// A renewal, with the slot that is being armed or granted for it.
-struct Aim {
+struct SlotUpdate {
     renewal: Renewal,
     way: Way,
     slot: usize,
@@ -209,22 +214,22 @@ struct Aim {
 
 impl Worker {
     /// Handles requests in order. A request is completed even if its sender has gone away.
-    async fn run(mut self, mut queue: mpsc::Receiver<Order>) {
+    async fn run(mut self, mut queue: mpsc::Receiver<FenceRequest>) {
         while let Some(order) = queue.recv().await {
             match order {
-                Order::Make(answer) => {
+                FenceRequest::Make(answer) => {
                     let made = self.make().await;
                     let _ = answer.send(made);
                 }
-                Order::Arm(renewals, answer) => {
+                FenceRequest::Arm(renewals, answer) => {
                     let armed = self.arm(renewals).await;
                     let _ = answer.send(armed);
                 }
-                Order::Grant(renewals, answer) => {
+                FenceRequest::Grant(renewals, answer) => {
                     let granted = self.grant(renewals).await;
                     let _ = answer.send(granted);
                 }
-                Order::Close(way, answer) => {
+                FenceRequest::Close(way, answer) => {
                     let closed = self.close(&way).await;
                     let _ = answer.send(closed);
                 }
@@ -233,7 +238,7 @@ impl Worker {
     }
 
     /// Records the result of an update, and logs when failures begin and end.
-    fn tell(&self, done: Result<(), String>) -> Result<(), GateError> {
+    fn record_result(&self, done: Result<(), String>) -> Result<(), GateError> {
         let mut ways = locked(&self.ways);
         let failed = std::mem::replace(&mut ways.failed, done.is_err());
         let done = done.map_err(GateError);
@@ -256,13 +261,13 @@ impl Worker {
         if self.made {
             return Ok(());
         }
-        let made = self.make_anew().await;
-        self.tell(made)
+        let made = self.create_table().await;
+        self.record_result(made)
     }
 
-    async fn make_anew(&mut self) -> Result<(), String> {
+    async fn create_table(&mut self) -> Result<(), String> {
         let listed = self.nft.tables().await?;
-        let left = text::left(&listed, &self.prefix, &self.table);
+        let left = text::leftover_tables(&listed, &self.prefix, &self.table);
         let made = self.nft.apply(&text::make(&self.table, &self.passes, &left)).await;
         made?;
         self.made = true;
@@ -282,7 +287,7 @@ impl Worker {
         let gone = self.nft.tables().await.is_ok_and(|all| !text::is_listed(&all, &self.table));
         if gone {
             self.made = false;
-            self.make_anew().await?;
+            self.create_table().await?;
             tracing::error!(
                 table = self.table,
                 "the packet filter's table was missing and has been restored: another program removed it"
@@ -303,26 +308,27 @@ impl Worker {
                 sent.push(renewal);
                 continue;
             };
-            if known.acts.is_some_and(|epoch| epoch != renewal.epoch) {
+            if known.started_epoch.is_some_and(|epoch| epoch != renewal.epoch) {
                 continue;
             }
             let (slot, number) = (known.slots.next(), known.number);
             let length = length(&renewal);
             text::arm(&self.table, (number, slot), &known.protocols, length, &mut text);
             known.slots.arming(slot);
-            aims.push(Aim { renewal, way, slot });
+            aims.push(SlotUpdate { renewal, way, slot });
         }
         if aims.is_empty() {
             return sent;
         }
         let armed = self.apply(&text).await;
-        let armed = self.tell(armed).is_ok();
+        let armed = self.record_result(armed).is_ok();
         // Read the clock after `nft` has exited, so that `ends` is an upper bound for any element
         // it added, even if it was killed.
         let now = (self.clock)();
         let mut ways = locked(&self.ways);
-        for Aim { renewal, way, slot } in aims {
-            let ends = length(&renewal).map_or(Moment::NEVER, |length| now + length + EARLY);
+        for SlotUpdate { renewal, way, slot } in aims {
+            let ends =
+                length(&renewal).map_or(Moment::NEVER, |length| now + length + EXPIRY_MARGIN);
             let Some(known) = ways.all.get_mut(&way) else { continue };
             if armed {
                 known.slots.armed(slot, renewal.seq, ends);
@@ -348,7 +354,9 @@ impl Worker {
         for renewal in renewals {
             let way = (renewal.group.clone(), renewal.plane.clone());
             let ways = locked(&self.ways);
-            let Some(Known { number, protocols, slots, acts }) = ways.all.get(&way) else {
+            let Some(WayState { number, protocols, slots, started_epoch: acts }) =
+                ways.all.get(&way)
+            else {
                 open.push(renewal);
                 continue;
             };
@@ -359,17 +367,17 @@ impl Worker {
             }
             let Some(slot) = slots.of(renewal.seq) else { continue };
             text::grant(&self.table, (*number, slot), protocols, length(&renewal), &mut text);
-            aims.push(Aim { renewal, way, slot });
+            aims.push(SlotUpdate { renewal, way, slot });
         }
         if aims.is_empty() {
             return open;
         }
         let granted = self.apply(&text).await;
-        if self.tell(granted).is_err() {
+        if self.record_result(granted).is_err() {
             return open;
         }
         let mut ways = locked(&self.ways);
-        for Aim { renewal, way, slot } in aims {
+        for SlotUpdate { renewal, way, slot } in aims {
             let Some(known) = ways.all.get_mut(&way) else { continue };
             known.slots.granted(slot);
             open.push(renewal);
@@ -385,13 +393,13 @@ impl Worker {
         let closed = self.apply(&text).await;
         // A failure does not matter if all elements have already expired.
         let over = (self.clock)() >= end;
-        let closed = self.tell(closed);
+        let closed = self.record_result(closed);
         if closed.is_err() && !over {
             return closed;
         }
         if let Some(known) = locked(&self.ways).all.get_mut(way) {
             known.slots.clear();
-            known.acts = None;
+            known.started_epoch = None;
         }
         Ok(())
     }
@@ -408,5 +416,5 @@ impl Worker {
 /// Returns the timeout of a renewal's set elements. `None` means no timeout, for a lease that is
 /// kept until a fence.
 fn length(renewal: &Renewal) -> Option<Duration> {
-    (!renewal.keep).then(|| renewal.lease.saturating_sub(EARLY))
+    (!renewal.keep).then(|| renewal.lease.saturating_sub(EXPIRY_MARGIN))
 }

@@ -11,11 +11,11 @@ pub const SLOTS: usize = 4;
 /// Time by which an nftables set element expires before the lease. The Linux kernel counts in
 /// jiffies of at most 10 ms. If the processor that counts them stops, another one takes over after
 /// five jiffies (`tick_sched_timer`, since Linux 5.18). One more jiffy has already begun.
-pub const EARLY: Duration = Duration::from_millis(60);
+pub const EXPIRY_MARGIN: Duration = Duration::from_millis(60);
 /// Timeout for `nft`. After it, `nft` is killed and no renewal is sent.
-pub const NFT_PATIENCE: Duration = Duration::from_secs(1);
+pub const NFT_TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum bytes of the output of `nft` that are read. The rest is ignored.
-pub const NFT_WORDS: usize = 64 << 10;
+pub const NFT_OUTPUT_BYTES: usize = 64 << 10;
 /// Maximum number of queued requests to the packet-filter fence: renewals, grants and closes.
 /// Further ones wait outside this queue.
 pub const GATE_ORDERS: usize = 64;

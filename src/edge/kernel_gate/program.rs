@@ -8,7 +8,7 @@ use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::process::Child;
 
-use super::limits::{NFT_PATIENCE, NFT_WORDS};
+use super::limits::{NFT_OUTPUT_BYTES, NFT_TIMEOUT};
 use crate::program::command;
 
 /// The path of the `nft` program.
@@ -42,7 +42,7 @@ impl Nft {
             .spawn()
             .map_err(|error| fault(error.to_string()))?;
         let group = child.id().and_then(|id| i32::try_from(id).ok()).and_then(Pid::from_raw);
-        let talked = tokio::time::timeout(NFT_PATIENCE, talk(&mut child, input)).await;
+        let talked = tokio::time::timeout(NFT_TIMEOUT, talk(&mut child, input)).await;
         if talked.is_err()
             && let Some(group) = group
         {
@@ -53,7 +53,7 @@ impl Nft {
         // rules.
         let status = child.wait().await.map_err(|error| fault(error.to_string()))?;
         match talked {
-            Err(_) => Err(fault(format!("it took longer than {NFT_PATIENCE:?}, and was killed"))),
+            Err(_) => Err(fault(format!("it took longer than {NFT_TIMEOUT:?}, and was killed"))),
             Ok((said, _)) if status.success() => Ok(said),
             Ok((_, complained)) => Err(fault(format!("{status}: {}", complained.trim()))),
         }
@@ -77,7 +77,7 @@ async fn talk(child: &mut Child, input: &str) -> (String, String) {
 async fn read(from: Option<impl AsyncRead + Unpin>) -> String {
     let mut bytes = Vec::new();
     if let Some(from) = from {
-        let most = u64::try_from(NFT_WORDS).unwrap_or(u64::MAX);
+        let most = u64::try_from(NFT_OUTPUT_BYTES).unwrap_or(u64::MAX);
         let _ = from.take(most).read_to_end(&mut bytes).await;
     }
     String::from_utf8_lossy(&bytes).into_owned()

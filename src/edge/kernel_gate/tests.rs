@@ -11,7 +11,7 @@ use std::time::Duration;
 use biplane_kernel::domain::{Epoch, GroupName, HolderName, Moment, PlaneName};
 use biplane_kernel::lease::{Holder, Renewal, Run};
 
-use super::limits::{EARLY, GATE_ORDERS, NFT_PATIENCE, NFT_WORDS, SLOTS};
+use super::limits::{EXPIRY_MARGIN, GATE_ORDERS, NFT_OUTPUT_BYTES, NFT_TIMEOUT, SLOTS};
 use super::program::Nft;
 use super::slots::Slots;
 use super::{GateSettings, GateStatus, KernelGate, Pass, Protocol, Way, text};
@@ -44,9 +44,9 @@ fn pass(address: Option<&str>) -> Pass {
 
 /// A directory with a fake `nft`. The file `said` records its input, and it fails while a file
 /// `fails` exists.
-struct Place(tempfile::TempDir);
+struct FakeNft(tempfile::TempDir);
 
-impl Place {
+impl FakeNft {
     fn new() -> Self {
         let place = Self(tempfile::tempdir().expect("a directory"));
         let dir = place.0.path().display().to_string();
@@ -87,7 +87,7 @@ impl Place {
 }
 
 /// Returns the commands that were sent after `before`.
-fn news(place: &Place, before: &str) -> Vec<String> {
+fn news(place: &FakeNft, before: &str) -> Vec<String> {
     let said = place.said();
     let new = said.strip_prefix(before).expect("it only grows");
     new.lines().map(|line| line.replace(&format!("inet {} ", table()), "")).collect()
@@ -95,13 +95,13 @@ fn news(place: &Place, before: &str) -> Vec<String> {
 
 #[tokio::test]
 async fn slot_opens_after_arm_and_grant_and_next_renewal_uses_another() {
-    let place = Place::new();
+    let place = FakeNft::new();
     let (gate, clock) = place.gate();
     gate.make().await.expect("it is made");
     assert_eq!(gate.status(&way()), Some(GateStatus::Closed));
     let made = place.said();
     assert_eq!(gate.arm(vec![renewal(1)]).await, vec![renewal(1)]);
-    let ms = (LEASE - EARLY).as_millis();
+    let ms = (LEASE - EXPIRY_MARGIN).as_millis();
     assert_eq!(
         news(&place, &made),
         [
@@ -132,7 +132,7 @@ async fn slot_opens_after_arm_and_grant_and_next_renewal_uses_another() {
 
 #[tokio::test]
 async fn new_epoch_is_not_armed_until_way_is_closed() {
-    let place = Place::new();
+    let place = FakeNft::new();
     let (gate, _) = place.gate();
     gate.arm(vec![renewal(1)]).await;
     gate.grant(vec![renewal(1)]).await;
@@ -145,7 +145,7 @@ async fn new_epoch_is_not_armed_until_way_is_closed() {
 
 #[tokio::test]
 async fn nft_failure_withholds_renewals_and_grants_of_fenced_groups() {
-    let place = Place::new();
+    let place = FakeNft::new();
     let (gate, clock) = place.gate();
     place.trouble("fails", true);
     assert!(gate.make().await.is_err());
@@ -165,20 +165,20 @@ async fn nft_failure_withholds_renewals_and_grants_of_fenced_groups() {
 
 #[tokio::test]
 async fn hanging_nft_is_killed_and_renewal_is_not_armed() {
-    let place = Place::new();
+    let place = FakeNft::new();
     let (gate, _) = place.gate();
     gate.make().await.expect("it is made");
     place.trouble("hangs", true);
     let began = std::time::Instant::now();
     assert!(gate.arm(vec![renewal(1)]).await.is_empty());
-    assert!(began.elapsed() >= NFT_PATIENCE);
+    assert!(began.elapsed() >= NFT_TIMEOUT);
     place.trouble("hangs", false);
     assert!(gate.grant(vec![renewal(1)]).await.is_empty());
 }
 
 #[tokio::test]
 async fn removed_table_is_recreated_closed() {
-    let place = Place::new();
+    let place = FakeNft::new();
     let (gate, _) = place.gate();
     gate.arm(vec![renewal(1)]).await;
     gate.grant(vec![renewal(1)]).await;
@@ -199,10 +199,12 @@ async fn removed_table_is_recreated_closed() {
 
 #[tokio::test]
 async fn nft_output_is_truncated_to_limit() {
-    let place = Place::new();
+    let place = FakeNft::new();
     let all = |bytes: usize| format!("#!/bin/sh\nhead -c {bytes} /dev/zero | tr '\\0' x\nexit 0\n");
     let nft = Nft(place.nft());
-    for (bytes, read) in [(NFT_WORDS, NFT_WORDS), (NFT_WORDS + 1, NFT_WORDS)] {
+    for (bytes, read) in
+        [(NFT_OUTPUT_BYTES, NFT_OUTPUT_BYTES), (NFT_OUTPUT_BYTES + 1, NFT_OUTPUT_BYTES)]
+    {
         std::fs::write(place.nft(), all(bytes)).expect("it is written");
         assert_eq!(nft.tables().await.map(|said| said.len()), Ok(read));
     }
@@ -210,7 +212,7 @@ async fn nft_output_is_truncated_to_limit() {
 
 #[tokio::test]
 async fn requests_beyond_queue_capacity_are_not_lost() {
-    let place = Place::new();
+    let place = FakeNft::new();
     let (gate, _) = place.gate();
     let all = (0..=GATE_ORDERS as u64).map(|seq| gate.arm(vec![renewal(seq)]));
     let all = futures_util::future::join_all(all).await;
@@ -248,7 +250,7 @@ fn only_this_holders_old_tables_are_deleted() {
     let other = format!("biplane-a-b-{}", run(1));
     let listed =
         format!("table inet filter\ntable inet {own}\ntable inet {other}\ntable inet {old}\n");
-    assert_eq!(text::left(&listed, &prefix, &own), [old.as_str()]);
+    assert_eq!(text::leftover_tables(&listed, &prefix, &own), [old.as_str()]);
     assert!(text::is_listed(&listed, &own) && !text::is_listed(&listed, "biplane"));
 }
 

@@ -9,7 +9,7 @@ use super::limits::SLOTS;
 use super::pass::{Pass, Protocol};
 
 /// The index of a way within its process, which is used in the names of its sets and chains.
-pub(super) type Number = usize;
+pub(super) type WayIndex = usize;
 
 /// Returns the prefix of a holder's table names. The process's run id follows it.
 pub(super) fn prefix(holder: &str) -> String {
@@ -17,7 +17,7 @@ pub(super) fn prefix(holder: &str) -> String {
 }
 
 /// Returns the tables in nft's listing that other processes of this holder have left behind.
-pub(super) fn left<'a>(listed: &'a str, prefix: &str, own: &str) -> Vec<&'a str> {
+pub(super) fn leftover_tables<'a>(listed: &'a str, prefix: &str, own: &str) -> Vec<&'a str> {
     let names = listed.lines().filter_map(|line| line.trim().strip_prefix("table inet "));
     let left = names.map(str::trim).filter(|name| {
         // Another holder's name may have this one's as a prefix.
@@ -36,10 +36,10 @@ pub(super) fn is_listed(listed: &str, own: &str) -> bool {
 
 /// Returns the transaction that creates a table which blocks `passes`, and deletes the tables in
 /// `left`. It is atomic, so there is no moment without a table.
-pub(super) fn make(own: &str, passes: &[(Number, Pass)], left: &[&str]) -> String {
+pub(super) fn make(own: &str, passes: &[(WayIndex, Pass)], left: &[&str]) -> String {
     // Writing to a `String` cannot fail, so the results are ignored here and below.
     let mut text = format!("add table inet {own}\ndelete table inet {own}\ntable inet {own} {{\n");
-    let mut ways: Vec<Number> = passes.iter().map(|(way, _)| *way).collect();
+    let mut ways: Vec<WayIndex> = passes.iter().map(|(way, _)| *way).collect();
     ways.sort();
     ways.dedup();
     for way in ways {
@@ -99,7 +99,7 @@ fn rules(pass: &Pass, hook: &str) -> Vec<String> {
     }
 }
 
-fn set(way: Number, kind: &str, slot: usize) -> String {
+fn set(way: WayIndex, kind: &str, slot: usize) -> String {
     format!("way{way}-{kind}-{slot}")
 }
 
@@ -107,7 +107,7 @@ fn set(way: Number, kind: &str, slot: usize) -> String {
 /// stays armed until it is closed.
 pub(super) fn arm(
     own: &str,
-    (way, slot): (Number, usize),
+    (way, slot): (WayIndex, usize),
     protocols: &[Protocol],
     length: Option<Duration>,
     text: &mut String,
@@ -120,7 +120,7 @@ pub(super) fn arm(
 /// Appends the command that marks a slot's renewal as granted.
 pub(super) fn grant(
     own: &str,
-    (way, slot): (Number, usize),
+    (way, slot): (WayIndex, usize),
     protocols: &[Protocol],
     length: Option<Duration>,
     text: &mut String,
@@ -131,7 +131,7 @@ pub(super) fn grant(
 }
 
 /// Appends the commands that empty all slots of a way.
-pub(super) fn close(own: &str, way: Number, text: &mut String) {
+pub(super) fn close(own: &str, way: WayIndex, text: &mut String) {
     for slot in 0..SLOTS {
         for kind in ["granted", "armed"] {
             let _ = writeln!(text, "flush set inet {own} {}", set(way, kind, slot));

@@ -7,16 +7,16 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use super::kept::Known;
+use super::kept::KnownAddresses;
 use super::limits;
-use super::lookup::{Answer, Found};
+use super::lookup::{Resolution, ResolvedAddresses};
 
 /// The result of a lookup, shared by all callers that wait for it.
 #[derive(Clone, Debug)]
 pub(super) struct Outcome {
     /// The time at which the lookup started.
     pub(super) asked: Instant,
-    pub(super) answer: Result<Vec<IpAddr>, Answer>,
+    pub(super) answer: Result<Vec<IpAddr>, Resolution>,
 }
 
 /// A receiver for the outcome of a lookup in flight.
@@ -24,7 +24,7 @@ pub(super) type Awaited = watch::Receiver<Option<Outcome>>;
 
 /// The cached addresses of each name.
 #[derive(Debug, Default)]
-pub(super) struct Book {
+pub(super) struct AddressCache {
     names: HashMap<String, Entry>,
     /// The time of the last warning that stale addresses are in use.
     told: Option<Instant>,
@@ -49,7 +49,7 @@ struct Entry {
 
 /// The last known addresses of a name.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Last {
+pub(super) struct LastKnown {
     pub(super) addresses: Vec<IpAddr>,
     pub(super) age: Duration,
 }
@@ -58,9 +58,9 @@ pub(super) struct Last {
 #[derive(Debug)]
 pub(super) enum Next {
     /// Use these addresses.
-    Take(Last),
+    Take(LastKnown),
     /// Wait for the lookup in flight, but only briefly if there are older addresses.
-    Wait(Awaited, Option<Last>),
+    Wait(Awaited, Option<LastKnown>),
 }
 
 impl Entry {
@@ -82,13 +82,13 @@ impl Entry {
         self.v4.iter().chain(&self.v6).copied().collect()
     }
 
-    fn last(&self, now: Instant) -> Option<Last> {
-        let last = Last { addresses: self.addresses(), age: now.duration_since(self.learned) };
+    fn last(&self, now: Instant) -> Option<LastKnown> {
+        let last = LastKnown { addresses: self.addresses(), age: now.duration_since(self.learned) };
         (!last.addresses.is_empty()).then_some(last)
     }
 }
 
-impl Book {
+impl AddressCache {
     /// Decides the next step for a caller that needs the addresses of a name. `ask` starts a
     /// lookup; at most one is in flight for each name.
     pub(super) fn look(
@@ -124,22 +124,23 @@ impl Book {
     }
 
     /// Returns the last known addresses, even of a name that no longer exists.
-    pub(super) fn last(&self, name: &str, now: Instant) -> Option<Last> {
+    pub(super) fn last(&self, name: &str, now: Instant) -> Option<LastKnown> {
         self.names.get(name)?.last(now)
     }
 
     /// Returns every existing name with its last known addresses, sorted.
-    pub(super) fn known(&self) -> Known {
+    pub(super) fn known(&self) -> KnownAddresses {
         let there = self.names.iter().filter(|(_, entry)| !entry.gone);
         let known = there.map(|(name, entry)| (name.clone(), entry.addresses()));
-        let mut known: Known = known.filter(|(_, addresses)| !addresses.is_empty()).collect();
+        let mut known: KnownAddresses =
+            known.filter(|(_, addresses)| !addresses.is_empty()).collect();
         known.sort();
         known
     }
 
     /// Loads the addresses that an earlier process stored. Each name is looked up again on first
     /// use, and these addresses serve until a name server responds.
-    pub(super) fn restore(&mut self, setup: u64, known: Known) {
+    pub(super) fn restore(&mut self, setup: u64, known: KnownAddresses) {
         let now = Instant::now();
         for (name, addresses) in known.into_iter().take(limits::NAMES) {
             let (v4, v6) = addresses.into_iter().partition(IpAddr::is_ipv4);
@@ -149,7 +150,12 @@ impl Book {
 
     /// Stores new addresses, and returns all current ones. A family without an answer keeps its
     /// last addresses.
-    pub(super) fn learn(&mut self, name: &str, setup: u64, found: Found) -> Vec<IpAddr> {
+    pub(super) fn learn(
+        &mut self,
+        name: &str,
+        setup: u64,
+        found: ResolvedAddresses,
+    ) -> Vec<IpAddr> {
         let now = Instant::now();
         let mut unknown = Entry::new(now);
         // If the name was evicted in the meantime, waiting callers still get the result.
@@ -171,10 +177,10 @@ impl Book {
         &mut self,
         name: &str,
         setup: u64,
-        answer: Answer,
-    ) -> Result<Vec<IpAddr>, Answer> {
+        answer: Resolution,
+    ) -> Result<Vec<IpAddr>, Resolution> {
         let settled = match answer {
-            Answer::Found(found) => Ok(self.learn(name, setup, found)),
+            Resolution::Found(found) => Ok(self.learn(name, setup, found)),
             answer => Err(answer),
         };
         let now = Instant::now();
@@ -183,27 +189,29 @@ impl Book {
         let unsure = match &settled {
             Ok(_) => return settled,
             // An uncertain negative answer counts only if no addresses were known.
-            Err(Answer::No { sure, .. }) => !sure && !entry.addresses().is_empty() && !entry.gone,
+            Err(Resolution::No { sure, .. }) => {
+                !sure && !entry.addresses().is_empty() && !entry.gone
+            }
             Err(_) => true,
         };
         entry.gone |= !unsure;
         entry.failed = unsure.then_some(now);
         let last = entry.last(now).filter(|_| unsure);
         if let (Some(last), Err(answer)) = (last, &settled) {
-            self.tell(name, last.age, answer, now);
+            self.warn_stale(name, last.age, answer, now);
         }
         settled
     }
 
-    fn tell(&mut self, name: &str, age: Duration, answer: &Answer, now: Instant) {
-        if self.told.is_some_and(|told| now.duration_since(told) < limits::TELL_AGAIN) {
+    fn warn_stale(&mut self, name: &str, age: Duration, answer: &Resolution, now: Instant) {
+        if self.told.is_some_and(|told| now.duration_since(told) < limits::STALE_WARNING_INTERVAL) {
             return;
         }
         self.told = Some(now);
         let names = self.names.values().filter(|entry| entry.failed.is_some()).count();
         let why = match answer {
-            Answer::No { why, .. } | Answer::Unknown(why) => why.as_str(),
-            Answer::Found(_) => "",
+            Resolution::No { why, .. } | Resolution::Unknown(why) => why.as_str(),
+            Resolution::Found(_) => "",
         };
         let age_s = age.as_secs();
         tracing::warn!(
@@ -233,7 +241,7 @@ mod tests {
 
     #[test]
     fn full_cache_evicts_least_recently_used_name() {
-        let mut book = Book::default();
+        let mut book = AddressCache::default();
         let name = |number: usize| format!("plane-{number}.test");
         let start = Instant::now();
         // Each name is used at a different time.
@@ -242,7 +250,7 @@ mod tests {
             book.look(&name(number), 1, now, || watch::channel(None).1);
             let v4 = Some(vec![[192, 0, 2, 1].into()]);
             let good_for = Duration::from_secs(60);
-            book.learn(&name(number), 1, Found { v4, v6: None, good_for });
+            book.learn(&name(number), 1, ResolvedAddresses { v4, v6: None, good_for });
             let lost = |number: &usize| book.last(&name(*number), Instant::now()).is_none();
             (0..limits::NAMES + 1).filter(lost).collect::<Vec<_>>()
         };

@@ -80,7 +80,8 @@ impl Files {
     pub(super) fn setup(&self) -> Arc<Setup> {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let state = &mut *state;
-        let lately = state.looked.is_some_and(|looked| looked.elapsed() < limits::LOOK);
+        let lately =
+            state.looked.is_some_and(|looked| looked.elapsed() < limits::FILE_CHECK_INTERVAL);
         if let Some(setup) = state.setup.as_ref().filter(|_| lately) {
             return Arc::clone(setup);
         }

@@ -12,7 +12,7 @@ use super::Names;
 use super::limits;
 
 /// Names with their addresses.
-pub(super) type Known = Vec<(String, Vec<IpAddr>)>;
+pub(super) type KnownAddresses = Vec<(String, Vec<IpAddr>)>;
 
 /// The file's name in a data directory.
 const FILE: &str = "names";
@@ -37,7 +37,7 @@ impl Names {
             turn.tick().await;
             let known = self.known();
             if known != kept {
-                let (file, text) = (file.clone(), written(&known));
+                let (file, text) = (file.clone(), to_text(&known));
                 // A failed write is retried at the next tick, since a full disk may have room
                 // again.
                 let done = tokio::task::spawn_blocking(move || write(&file, &text)).await;
@@ -50,7 +50,7 @@ impl Names {
 }
 
 /// Formats one line for each name.
-fn written(known: &Known) -> String {
+fn to_text(known: &KnownAddresses) -> String {
     let line = |(name, addresses): &(String, Vec<IpAddr>)| {
         let addresses: Vec<String> = addresses.iter().map(IpAddr::to_string).collect();
         format!("{name} {}\n", addresses.join(" "))
@@ -58,7 +58,7 @@ fn written(known: &Known) -> String {
     known.iter().map(line).collect()
 }
 
-fn read(file: &Path) -> io::Result<Known> {
+fn read(file: &Path) -> io::Result<KnownAddresses> {
     let mut text = String::new();
     File::open(file)?.take(limits::FILE_BYTES).read_to_string(&mut text)?;
     let entry = |line: &str| {
@@ -96,9 +96,9 @@ mod tests {
             ("a.test".to_owned(), vec![address("192.0.2.1"), address("2001:db8::1")]),
             ("b.test".to_owned(), vec![address("192.0.2.2")]),
         ];
-        write(&file, &written(&known)).expect("room");
+        write(&file, &to_text(&known)).expect("room");
         assert_eq!(read(&file).expect("a file"), known);
-        write(&file, &format!("c.test\nd.test 1.2.3\n{}", written(&known))).expect("room");
+        write(&file, &format!("c.test\nd.test 1.2.3\n{}", to_text(&known))).expect("room");
         assert_eq!(read(&file).expect("a file"), known);
         assert_eq!(std::fs::read_dir(dir.path()).expect("a directory").count(), 1);
     }

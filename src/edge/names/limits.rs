@@ -9,7 +9,7 @@ pub const ADDRESSES: usize = 8;
 /// used one.
 pub const NAMES: usize = 1_024;
 /// Maximum number of concurrent lookups. A further one waits.
-pub const QUESTIONS: usize = 128;
+pub const CONCURRENT_LOOKUPS: usize = 128;
 /// Maximum number of `nameserver` lines of `/etc/resolv.conf` that are used, as in the C library.
 pub const SERVERS: usize = 3;
 /// Maximum number of domains of the search list that are tried. Further ones are ignored.
@@ -26,12 +26,12 @@ pub const TTL_LEAST: Duration = Duration::from_secs(1);
 /// A name server that has not answered within this time counts as silent.
 pub const SERVER: Duration = Duration::from_secs(2);
 /// Time after which a UDP query is repeated. The wait doubles with each repetition.
-pub const AGAIN: Duration = Duration::from_millis(100);
+pub const RETRANSMIT: Duration = Duration::from_millis(100);
 /// Time after which the next name server is queried too if one has not answered.
 pub const NEXT_SERVER: Duration = Duration::from_millis(250);
 /// Time for which a silent name server is queried only after the others. Afterwards it is tried
 /// again together with them.
-pub const AWAY: Duration = Duration::from_secs(10);
+pub const SILENT_SERVER_RETRY: Duration = Duration::from_secs(10);
 /// Time to wait for the IPv6 addresses once the IPv4 addresses are known (RFC 8305, section 3).
 pub const OTHER_FAMILY: Duration = Duration::from_millis(50);
 /// Time for which late IPv6 addresses are still cached for the next connection.
@@ -44,9 +44,9 @@ pub const RETRY: Duration = Duration::from_secs(1);
 /// Shortest interval between two writes of the known addresses to disk.
 pub const KEEP_EVERY: Duration = Duration::from_secs(5);
 /// Shortest interval between two warnings that stale addresses are in use.
-pub const TELL_AGAIN: Duration = Duration::from_secs(60);
+pub const STALE_WARNING_INTERVAL: Duration = Duration::from_secs(60);
 /// Shortest interval between two checks whether `/etc/hosts` or `/etc/resolv.conf` has changed.
-pub const LOOK: Duration = Duration::from_millis(250);
+pub const FILE_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// A file that changed more recently than this may be incomplete. It is read at the next check.
 pub const WRITING: Duration = Duration::from_millis(100);
 /// Time after which a further address is tried, or sooner when time is short (RFC 8305, section 5).

@@ -11,11 +11,11 @@ use tokio::time::timeout;
 
 use super::files::Setup;
 use super::limits;
-use super::servers::{Place, Said};
+use super::servers::{LookupPermit, ServerReply};
 
 /// Addresses by family. A family is `None` if no name server answered for it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Found {
+pub(super) struct ResolvedAddresses {
     pub(super) v4: Option<Vec<IpAddr>>,
     pub(super) v6: Option<Vec<IpAddr>>,
     pub(super) good_for: Duration,
@@ -23,8 +23,8 @@ pub(super) struct Found {
 
 /// The result of resolving a name.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Answer {
-    Found(Found),
+pub(super) enum Resolution {
+    Found(ResolvedAddresses),
     /// The name has no address.
     No {
         why: String,
@@ -40,37 +40,37 @@ pub(super) enum Answer {
 pub(super) async fn look_up(
     setup: &Setup,
     name: &str,
-    place: &Place,
-    early: &(dyn Fn(Found) + Send + Sync),
-) -> Answer {
+    place: &LookupPermit,
+    early: &(dyn Fn(ResolvedAddresses) + Send + Sync),
+) -> Resolution {
     let (mut exists, mut all_sure, mut tried, mut failed) = (false, true, false, None);
     for candidate in setup.conf.candidates(name) {
         // With a long search domain, a name may become too long.
         let Ok(full) = Name::from_str(&format!("{candidate}.")) else { continue };
         tried = true;
         match both(setup, &full, place, early).await {
-            Both::Found(found) => return Answer::Found(found),
-            Both::No { whole, sure } => {
+            CandidateResult::Found(found) => return Resolution::Found(found),
+            CandidateResult::No { whole, sure } => {
                 exists |= !whole;
                 all_sure &= sure;
             }
             // Stop after a timeout: the next candidate is a different name, and perhaps a different
             // host.
-            Both::Unknown { silent: true, why } => return Answer::Unknown(why),
-            Both::Unknown { silent: false, why } => failed = Some(why),
+            CandidateResult::Unknown { silent: true, why } => return Resolution::Unknown(why),
+            CandidateResult::Unknown { silent: false, why } => failed = Some(why),
         }
     }
     match failed {
-        Some(why) => Answer::Unknown(why),
-        None if !tried => Answer::Unknown("it cannot be a name".to_owned()),
-        None if exists => Answer::No { why: format!("{name} has no address"), sure: all_sure },
-        None => Answer::No { why: format!("there is no name {name}"), sure: all_sure },
+        Some(why) => Resolution::Unknown(why),
+        None if !tried => Resolution::Unknown("it cannot be a name".to_owned()),
+        None if exists => Resolution::No { why: format!("{name} has no address"), sure: all_sure },
+        None => Resolution::No { why: format!("there is no name {name}"), sure: all_sure },
     }
 }
 
 /// The result for one fully qualified name, over both families.
-enum Both {
-    Found(Found),
+enum CandidateResult {
+    Found(ResolvedAddresses),
     No { whole: bool, sure: bool },
     Unknown { silent: bool, why: String },
 }
@@ -79,57 +79,63 @@ enum Both {
 async fn both(
     setup: &Setup,
     name: &Name<Vec<u8>>,
-    place: &Place,
-    early: &(dyn Fn(Found) + Send + Sync),
-) -> Both {
+    place: &LookupPermit,
+    early: &(dyn Fn(ResolvedAddresses) + Send + Sync),
+) -> CandidateResult {
     let four = setup.servers.ask(name, Rtype::A, place);
     if setup.conf.no_aaaa {
-        return joined(four.await, Some(Said::No { whole: false, sure: true }));
+        return joined(four.await, Some(ServerReply::No { whole: false, sure: true }));
     }
     let six = setup.servers.ask(name, Rtype::AAAA, place);
     let (four, six) = (std::pin::pin!(four), std::pin::pin!(six));
     match select(four, six).await {
-        Either::Left((found @ Said::Found(..), mut six)) => {
+        Either::Left((found @ ServerReply::Found(..), mut six)) => {
             if let Ok(six) = timeout(limits::OTHER_FAMILY, &mut six).await {
                 return joined(found, Some(six));
             }
-            if let Both::Found(found) = joined(found.clone(), None) {
+            if let CandidateResult::Found(found) = joined(found.clone(), None) {
                 early(found);
             }
             joined(found, timeout(limits::OTHER_FAMILY_LATE, six).await.ok())
         }
         // NXDOMAIN applies to every record type (RFC 8020).
-        Either::Left((no @ Said::No { whole: true, .. }, _)) => joined(no, None),
+        Either::Left((no @ ServerReply::No { whole: true, .. }, _)) => joined(no, None),
         Either::Left((four, six)) => joined(four, Some(six.await)),
         Either::Right((six, four)) => joined(four.await, Some(six)),
     }
 }
 
 /// Combines the replies for the two families. `six` is `None` if its reply was not awaited.
-fn joined(four: Said, six: Option<Said>) -> Both {
-    let good_for = |said: &Said| match said {
-        Said::Found(_, good_for) => Some(*good_for),
+fn joined(four: ServerReply, six: Option<ServerReply>) -> CandidateResult {
+    let good_for = |said: &ServerReply| match said {
+        ServerReply::Found(_, good_for) => Some(*good_for),
         _ => None,
     };
     let good_for = good_for(&four).into_iter().chain(six.as_ref().and_then(good_for)).min();
-    let addresses = |said: Said| match said {
-        Said::Found(found, _) => Some(found),
-        Said::No { .. } => Some(Vec::new()),
-        Said::Unknown { .. } => None,
+    let addresses = |said: ServerReply| match said {
+        ServerReply::Found(found, _) => Some(found),
+        ServerReply::No { .. } => Some(Vec::new()),
+        ServerReply::Unknown { .. } => None,
     };
     if let Some(good_for) = good_for {
-        return Both::Found(Found { v4: addresses(four), v6: six.and_then(addresses), good_for });
+        return CandidateResult::Found(ResolvedAddresses {
+            v4: addresses(four),
+            v6: six.and_then(addresses),
+            good_for,
+        });
     }
     match (four, six) {
-        (Said::No { whole, sure }, Some(Said::No { whole: both, sure: also })) => {
-            Both::No { whole: whole && both, sure: sure && also }
+        (ServerReply::No { whole, sure }, Some(ServerReply::No { whole: both, sure: also })) => {
+            CandidateResult::No { whole: whole && both, sure: sure && also }
         }
-        (Said::No { whole, sure }, None) => Both::No { whole, sure },
-        (Said::Unknown { silent, why }, _) => Both::Unknown { silent, why },
+        (ServerReply::No { whole, sure }, None) => CandidateResult::No { whole, sure },
+        (ServerReply::Unknown { silent, why }, _) => CandidateResult::Unknown { silent, why },
         // Some firewalls drop AAAA queries, so this must not stop the search.
-        (_, Some(Said::Unknown { why, .. })) => Both::Unknown { silent: false, why },
-        (Said::Found(..), _) | (_, Some(Said::Found(..))) => {
-            Both::Unknown { silent: false, why: "no addresses".to_owned() }
+        (_, Some(ServerReply::Unknown { why, .. })) => {
+            CandidateResult::Unknown { silent: false, why }
+        }
+        (ServerReply::Found(..), _) | (_, Some(ServerReply::Found(..))) => {
+            CandidateResult::Unknown { silent: false, why: "no addresses".to_owned() }
         }
     }
 }

@@ -10,12 +10,12 @@ use tokio::net::TcpStream;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, timeout_at};
 
-use super::book::{Awaited, Book, Last, Next, Outcome};
+use super::book::{AddressCache, Awaited, LastKnown, Next, Outcome};
 use super::connect::{connect, own_fault};
 use super::files::{Files, Setup};
-use super::kept::Known;
+use super::kept::KnownAddresses;
 use super::limits;
-use super::lookup::{Answer, look_up};
+use super::lookup::{Resolution, look_up};
 use super::sources;
 
 /// The reason why a name has no address.
@@ -57,17 +57,17 @@ impl Unconnected {
 
 /// A caching resolver that resolves names as this host does. Clones share the cache.
 #[derive(Clone, Debug)]
-pub struct Names(Arc<Shared>);
+pub struct Names(Arc<ResolverState>);
 
 #[derive(Debug)]
-struct Shared {
-    by: By,
-    book: Mutex<Book>,
+struct ResolverState {
+    by: ConfigSource,
+    book: Mutex<AddressCache>,
     places: Arc<Semaphore>,
 }
 
 #[derive(Debug)]
-enum By {
+enum ConfigSource {
     /// The system's files, plus the other sources in `nsswitch.conf`.
     System(Files),
     Files(Files),
@@ -83,22 +83,26 @@ impl Default for Names {
 impl Names {
     /// Creates a resolver that uses this host's `/etc/hosts` and `/etc/resolv.conf`.
     pub fn of_system() -> Self {
-        Self::by(By::System(Files::new("/etc/hosts".into(), "/etc/resolv.conf".into(), 53)))
+        Self::by(ConfigSource::System(Files::new(
+            "/etc/hosts".into(),
+            "/etc/resolv.conf".into(),
+            53,
+        )))
     }
 
     /// Creates a resolver that uses these files, with name servers that listen at `port`.
     pub fn of_files(hosts: PathBuf, resolv_conf: PathBuf, port: u16) -> Self {
-        Self::by(By::Files(Files::new(hosts, resolv_conf, port)))
+        Self::by(ConfigSource::Files(Files::new(hosts, resolv_conf, port)))
     }
 
     /// Creates a resolver that uses only these name servers.
     pub fn of_servers(servers: &[SocketAddr]) -> Self {
-        Self::by(By::Servers(Arc::new(Setup::of_servers(servers.to_vec()))))
+        Self::by(ConfigSource::Servers(Arc::new(Setup::of_servers(servers.to_vec()))))
     }
 
-    fn by(by: By) -> Self {
-        let places = Arc::new(Semaphore::new(limits::QUESTIONS));
-        Self(Arc::new(Shared { by, book: Mutex::default(), places }))
+    fn by(by: ConfigSource) -> Self {
+        let places = Arc::new(Semaphore::new(limits::CONCURRENT_LOOKUPS));
+        Self(Arc::new(ResolverState { by, book: Mutex::default(), places }))
     }
 
     /// Returns the addresses of an endpoint, alternating between the families with IPv4 first. The
@@ -118,10 +122,10 @@ impl Names {
         let setup = self.setup();
         let name = endpoint.host.to_ascii_lowercase();
         if let Some(found) = setup.known_here(&name) {
-            return Ok(in_turn(&found, endpoint.port));
+            return Ok(interleave_families(&found, endpoint.port));
         }
         let found = self.ask(&setup, &name, deadline).await?;
-        Ok(in_turn(&with_port(found), endpoint.port))
+        Ok(interleave_families(&with_port(found), endpoint.port))
     }
 
     /// Prefetches a name, because the first connection has little time and the name servers may be
@@ -132,20 +136,20 @@ impl Names {
     }
 
     /// Returns every name with its last known addresses.
-    pub(super) fn known(&self) -> Known {
+    pub(super) fn known(&self) -> KnownAddresses {
         self.0.book().known()
     }
 
     /// Loads the addresses that an earlier process stored.
-    pub(super) fn restore(&self, known: Known) {
+    pub(super) fn restore(&self, known: KnownAddresses) {
         let setup = self.setup().number;
         self.0.book().restore(setup, known);
     }
 
     fn setup(&self) -> Arc<Setup> {
         match &self.0.by {
-            By::System(files) | By::Files(files) => files.setup(),
-            By::Servers(setup) => Arc::clone(setup),
+            ConfigSource::System(files) | ConfigSource::Files(files) => files.setup(),
+            ConfigSource::Servers(setup) => Arc::clone(setup),
         }
     }
 
@@ -153,7 +157,7 @@ impl Names {
     pub fn last_addresses(&self, endpoint: &Endpoint) -> Option<Vec<SocketAddr>> {
         let name = endpoint.host.to_ascii_lowercase();
         let last = self.0.book().last(&name, Instant::now())?;
-        Some(in_turn(&with_port(last.addresses), endpoint.port))
+        Some(interleave_families(&with_port(last.addresses), endpoint.port))
     }
 
     /// Connects to an endpoint before `deadline`. See [`connect`].
@@ -205,7 +209,7 @@ impl Names {
     ) -> Result<Vec<IpAddr>, NameFault> {
         let called = Instant::now();
         let unknown = |why: String| NameFault::Unknown { name: name.to_owned(), why };
-        let or_last = |last: Option<Last>, why: String| {
+        let or_last = |last: Option<LastKnown>, why: String| {
             last.map(|last| last.addresses).ok_or_else(|| unknown(why))
         };
         loop {
@@ -227,13 +231,13 @@ impl Names {
                 Ok(found) => Ok(found),
                 // A negative answer to a lookup that began before this call may be outdated, so
                 // look up again.
-                Err(Answer::No { .. }) if asked < called => continue,
-                Err(Answer::No { why, sure: true }) => Err(NameFault::None(why)),
-                Err(Answer::No { why, sure: false }) => {
+                Err(Resolution::No { .. }) if asked < called => continue,
+                Err(Resolution::No { why, sure: true }) => Err(NameFault::None(why)),
+                Err(Resolution::No { why, sure: false }) => {
                     last.map(|last| last.addresses).ok_or(NameFault::None(why))
                 }
-                Err(Answer::Unknown(why)) => or_last(last, why),
-                Err(Answer::Found(_)) => or_last(last, "no addresses".to_owned()),
+                Err(Resolution::Unknown(why)) => or_last(last, why),
+                Err(Resolution::Found(_)) => or_last(last, "no addresses".to_owned()),
             };
         }
     }
@@ -252,8 +256,11 @@ impl Names {
                 tell(Ok(found));
             };
             let mut answer = look_up(&setup, &name, &Arc::new(place), &early).await;
-            if matches!((&shared.by, &answer), (By::System(_), Answer::No { sure: true, .. })) {
-                answer = sources::ask(&name).await.map_or(answer, Answer::Found);
+            if matches!(
+                (&shared.by, &answer),
+                (ConfigSource::System(_), Resolution::No { sure: true, .. })
+            ) {
+                answer = sources::ask(&name).await.map_or(answer, Resolution::Found);
             }
             let answer = shared.book().settle(&name, setup.number, answer);
             tell(answer);
@@ -262,8 +269,8 @@ impl Names {
     }
 }
 
-impl Shared {
-    fn book(&self) -> MutexGuard<'_, Book> {
+impl ResolverState {
+    fn book(&self) -> MutexGuard<'_, AddressCache> {
         self.book.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -274,7 +281,7 @@ fn with_port(found: Vec<IpAddr>) -> Vec<SocketAddr> {
 
 /// Returns the first [`limits::ADDRESSES`], alternating between the families (RFC 8305, section 4).
 /// IPv4 comes first: broken IPv6 then delays nothing, and a host without IPv4 fails at once.
-fn in_turn(found: &[SocketAddr], port: u16) -> Vec<SocketAddr> {
+fn interleave_families(found: &[SocketAddr], port: u16) -> Vec<SocketAddr> {
     let mut v4 = found.iter().filter(|address| address.is_ipv4());
     let mut v6 = found.iter().filter(|address| address.is_ipv6());
     let mut all = Vec::new();
@@ -299,7 +306,7 @@ mod tests {
     #[tokio::test]
     async fn lookup_beyond_concurrency_limit_waits() {
         let names = Names::of_servers(&[]);
-        let others = limits::QUESTIONS - 1;
+        let others = limits::CONCURRENT_LOOKUPS - 1;
         let places = Arc::clone(&names.0.places);
         let taken = places.try_acquire_many(u32::try_from(others).unwrap()).unwrap();
         let ask = async || {

@@ -38,7 +38,7 @@ struct Server {
 
 /// The name servers' reply for one name and one address family.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Said {
+pub(super) enum ServerReply {
     /// The addresses and their TTL.
     Found(Vec<IpAddr>, Duration),
     /// The name has no address of this family.
@@ -59,7 +59,7 @@ pub(super) enum Said {
 }
 
 /// A permit for one lookup, held until the last server has responded or timed out.
-pub(super) type Place = Arc<OwnedSemaphorePermit>;
+pub(super) type LookupPermit = Arc<OwnedSemaphorePermit>;
 
 impl Servers {
     pub(super) fn new(conf: &ResolvConf) -> Self {
@@ -71,12 +71,17 @@ impl Servers {
 
     /// Queries the servers in turn. The next one is queried as soon as the previous one fails or is
     /// slow.
-    pub(super) async fn ask(&self, name: &Name<Vec<u8>>, record: Rtype, place: &Place) -> Said {
+    pub(super) async fn ask(
+        &self,
+        name: &Name<Vec<u8>>,
+        record: Rtype,
+        place: &LookupPermit,
+    ) -> ServerReply {
         let query = match query(name, record) {
             Ok(query) => Arc::new(query),
-            Err(why) => return Said::Unknown { silent: false, why },
+            Err(why) => return ServerReply::Unknown { silent: false, why },
         };
-        let ask = |rank: usize, server: &Arc<Server>| -> BoxFuture<'static, (usize, Said)> {
+        let ask = |rank: usize, server: &Arc<Server>| -> BoxFuture<'static, (usize, ServerReply)> {
             let (server, query, by_tcp) = (Arc::clone(server), Arc::clone(&query), self.by_tcp);
             if record != Rtype::A {
                 // Some firewalls drop AAAA queries, so their timeouts do not mark the server as
@@ -88,11 +93,12 @@ impl Servers {
             let place = Arc::clone(place);
             let asked = tokio::spawn(async move {
                 let said = server.ask(&query, by_tcp).await;
-                server.answered(!matches!(said, Said::Unknown { silent: true, .. }));
+                server.answered(!matches!(said, ServerReply::Unknown { silent: true, .. }));
                 drop(place);
                 said
             });
-            let lost = || Said::Unknown { silent: false, why: "this node is stopping".to_owned() };
+            let lost =
+                || ServerReply::Unknown { silent: false, why: "this node is stopping".to_owned() };
             async move { (rank, asked.await.unwrap_or_else(|_| lost())) }.boxed()
         };
         let mut round = Round::new(self.in_order(), record == Rtype::A);
@@ -111,12 +117,12 @@ impl Servers {
                 next = Instant::now() + limits::NEXT_SERVER;
                 continue;
             }
-            let wake = waiting.map(|_| next).into_iter().chain(round.patience()).min();
+            let wake = waiting.map(|_| next).into_iter().chain(round.silent_deadline()).min();
             let wake = wake.unwrap_or_else(|| Instant::now() + limits::SERVER);
             tokio::select! {
                 biased;
                 Some((rank, said)) = under_way.next(), if !under_way.is_empty() => {
-                    if let Said::Found(..) = said {
+                    if let ServerReply::Found(..) = said {
                         return said;
                     }
                     round.said.insert(rank, said);
@@ -147,7 +153,7 @@ struct Round {
     /// addresses, which most names do not have, that would only cost time.
     thorough: bool,
     asked: BTreeMap<usize, Instant>,
-    said: BTreeMap<usize, Said>,
+    said: BTreeMap<usize, ServerReply>,
 }
 
 impl Round {
@@ -175,7 +181,10 @@ impl Round {
     /// Returns the rank of the first negative answer. It holds unless an earlier server answers
     /// differently.
     fn no(&self) -> Option<usize> {
-        self.said.iter().find(|(_, said)| matches!(said, Said::No { .. })).map(|(rank, _)| *rank)
+        self.said
+            .iter()
+            .find(|(_, said)| matches!(said, ServerReply::No { .. }))
+            .map(|(rank, _)| *rank)
     }
 
     /// Returns the server to query next. After a negative answer, only earlier servers are
@@ -189,13 +198,13 @@ impl Round {
     }
 
     /// Returns the deadline for silent servers that rank before a negative answer.
-    fn patience(&self) -> Option<Instant> {
+    fn silent_deadline(&self) -> Option<Instant> {
         let above = 0..self.no()?;
         let awaited = above.filter(|rank| self.servers[*rank].1 && !self.said.contains_key(rank));
         awaited.filter_map(|rank| self.asked.get(&rank)).map(|at| *at + limits::NEXT_SERVER).max()
     }
 
-    fn settled(&self) -> Option<Said> {
+    fn settled(&self) -> Option<ServerReply> {
         let over = |rank: usize| match self.asked.get(&rank) {
             Some(at) => !self.thorough || *at + limits::NEXT_SERVER <= Instant::now(),
             None => !self.thorough,
@@ -204,8 +213,10 @@ impl Round {
         let (mut sure, mut silence, mut reasons) = (true, false, Vec::new());
         for (rank, (_, away)) in self.servers.iter().enumerate() {
             match self.said.get(&rank) {
-                Some(Said::No { whole, .. }) => return Some(Said::No { whole: *whole, sure }),
-                Some(Said::Unknown { silent, why }) => {
+                Some(ServerReply::No { whole, .. }) => {
+                    return Some(ServerReply::No { whole: *whole, sure });
+                }
+                Some(ServerReply::Unknown { silent, why }) => {
                     silence |= *silent;
                     reasons.push(why.as_str());
                 }
@@ -216,7 +227,7 @@ impl Round {
             sure = false;
         }
         let why = if reasons.is_empty() { "there is none".to_owned() } else { reasons.join(", ") };
-        Some(Said::Unknown { silent: silence, why })
+        Some(ServerReply::Unknown { silent: silence, why })
     }
 }
 
@@ -229,7 +240,7 @@ impl Server {
     /// interval.
     fn is_due(&self) -> bool {
         let mut away = self.away.lock().unwrap_or_else(PoisonError::into_inner);
-        let due = away.is_some_and(|since| since.elapsed() >= limits::AWAY);
+        let due = away.is_some_and(|since| since.elapsed() >= limits::SILENT_SERVER_RETRY);
         if due {
             *away = Some(Instant::now());
         }
@@ -241,15 +252,15 @@ impl Server {
         *away = if answers { None } else { Some(Instant::now()) };
     }
 
-    async fn ask(&self, query: &Octets, by_tcp: bool) -> Said {
+    async fn ask(&self, query: &Octets, by_tcp: bool) -> ServerReply {
         let (server, ip) = (self.address, self.address.ip());
         let exchanged = async {
             if by_tcp {
                 return exchange::by_tcp(server, query).await;
             }
-            exchange(server, query, limits::AGAIN, limits::UDP_BYTES).await
+            exchange(server, query, limits::RETRANSMIT, limits::UDP_BYTES).await
         };
-        let unknown = |silent: bool, why: String| Said::Unknown { silent, why };
+        let unknown = |silent: bool, why: String| ServerReply::Unknown { silent, why };
         match timeout(limits::SERVER, exchanged).await {
             Err(_) => unknown(true, format!("{ip} does not answer")),
             Ok(Err(error)) => unknown(false, format!("{ip}: {error}")),
@@ -274,11 +285,11 @@ fn query(name: &Name<Vec<u8>>, record: Rtype) -> Result<Octets, String> {
 
 /// Parses a response, including the addresses behind a CNAME. Fails if it says nothing about the
 /// name.
-fn read(answer: &Octets) -> Result<Said, String> {
+fn read(answer: &Octets) -> Result<ServerReply, String> {
     let (header, counts) = (answer.header(), answer.header_counts());
     match header.rcode() {
         Rcode::NOERROR => {}
-        Rcode::NXDOMAIN => return Ok(Said::No { whole: true, sure: true }),
+        Rcode::NXDOMAIN => return Ok(ServerReply::No { whole: true, sure: true }),
         rcode => return Err(rcode.to_string()),
     }
     let broken = |error: domain::base::wire::ParseError| format!("something unreadable: {error}");
@@ -293,12 +304,12 @@ fn read(answer: &Octets) -> Result<Said, String> {
         }
     }
     if !found.is_empty() {
-        return Ok(Said::Found(found, good_for.max(limits::TTL_LEAST)));
+        return Ok(ServerReply::Found(found, good_for.max(limits::TTL_LEAST)));
     }
     // An empty response from a server that is neither authoritative nor recursive. Try another
     // server, as the C library does.
     if counts.ancount() == 0 && counts.arcount() == 0 && !header.aa() && !header.ra() {
         return Err("that others know it".to_owned());
     }
-    Ok(Said::No { whole: false, sure: true })
+    Ok(ServerReply::No { whole: false, sure: true })
 }

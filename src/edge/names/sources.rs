@@ -7,11 +7,11 @@ use tokio::net::lookup_host;
 use tokio::time::timeout;
 
 use super::limits;
-use super::lookup::Found;
+use super::lookup::ResolvedAddresses;
 
 /// Asks the C library for a name that the name servers do not know, but only if this host has other
 /// sources.
-pub(super) async fn ask(name: &str) -> Option<Found> {
+pub(super) async fn ask(name: &str) -> Option<ResolvedAddresses> {
     let text = std::fs::read_to_string("/etc/nsswitch.conf").ok()?;
     if !has_others(&text) {
         return None;
@@ -20,7 +20,7 @@ pub(super) async fn ask(name: &str) -> Option<Found> {
     let (v4, v6): (Vec<IpAddr>, Vec<IpAddr>) =
         found.map(|address: SocketAddr| address.ip()).partition(IpAddr::is_ipv4);
     let any = !v4.is_empty() || !v6.is_empty();
-    any.then_some(Found { v4: Some(v4), v6: Some(v6), good_for: limits::TTL_MOST })
+    any.then_some(ResolvedAddresses { v4: Some(v4), v6: Some(v6), good_for: limits::TTL_MOST })
 }
 
 /// Returns whether the `hosts` line of `nsswitch.conf` has sources other than `files` and `dns`.

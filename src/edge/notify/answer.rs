@@ -12,7 +12,7 @@ use super::{limits, short};
 
 /// The reason why delivery was not confirmed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum NotTold {
+pub enum DeliveryError {
     /// The receiver refuses this message permanently, so a retry is useless.
     #[error("{0}")]
     Refused(String),
@@ -28,13 +28,13 @@ pub enum NotTold {
     Failed(String),
 }
 
-impl From<String> for NotTold {
+impl From<String> for DeliveryError {
     fn from(why: String) -> Self {
         Self::Failed(why)
     }
 }
 
-impl NotTold {
+impl DeliveryError {
     pub(super) fn shortened(self) -> Self {
         match self {
             Self::Refused(why) => Self::Refused(short(why)),
@@ -45,7 +45,7 @@ impl NotTold {
 }
 
 /// Classifies a response. `said` is the start of its body.
-pub(super) fn judge(head: &Parts, said: &str, address: &Address) -> Result<(), NotTold> {
+pub(super) fn judge(head: &Parts, said: &str, address: &Address) -> Result<(), DeliveryError> {
     let status = head.status;
     if status.is_success() {
         return Ok(());
@@ -55,7 +55,7 @@ pub(super) fn judge(head: &Parts, said: &str, address: &Address) -> Result<(), N
     let host = address.host_field();
     let why = format!("{host} answers with status {}{words}", status.as_u16());
     if status.is_redirection() {
-        return Err(NotTold::Failed(match moved_to(&head.headers, address) {
+        return Err(DeliveryError::Failed(match moved_to(&head.headers, address) {
             Some(to) => format!(
                 "{host} has moved to {to} (status {}): write that address as its `webhook`",
                 status.as_u16()
@@ -66,9 +66,9 @@ pub(super) fn judge(head: &Parts, said: &str, address: &Address) -> Result<(), N
     let passes =
         [StatusCode::REQUEST_TIMEOUT, StatusCode::TOO_EARLY, StatusCode::TOO_MANY_REQUESTS];
     if status.is_client_error() && !passes.contains(&status) {
-        return Err(NotTold::Refused(why));
+        return Err(DeliveryError::Refused(why));
     }
-    Err(NotTold::Busy { why, after: retry_after(&head.headers, SystemTime::now()) })
+    Err(DeliveryError::Busy { why, after: retry_after(&head.headers, SystemTime::now()) })
 }
 
 /// Returns the target of a redirect without its query and fragment, which may be secret.
@@ -101,7 +101,7 @@ mod tests {
     use super::*;
 
     #[expect(clippy::unwrap_in_result, reason = "a test's own mistakes end it")]
-    fn judged(status: u16, fields: &[(&str, &str)], said: &str) -> Result<(), NotTold> {
+    fn judged(status: u16, fields: &[(&str, &str)], said: &str) -> Result<(), DeliveryError> {
         let mut answer = Response::builder().status(status);
         for (name, value) in fields {
             answer = answer.header(*name, *value);
@@ -114,11 +114,14 @@ mod tests {
     fn client_errors_are_permanent_and_transient_errors_are_retried() {
         for status in [400, 401, 403, 404, 410, 413, 415, 422, 499] {
             let why = judged(status, &[], "no_text\r\n").unwrap_err();
-            assert!(matches!(&why, NotTold::Refused(why) if why.ends_with(": no_text")), "{why}");
+            assert!(
+                matches!(&why, DeliveryError::Refused(why) if why.ends_with(": no_text")),
+                "{why}"
+            );
         }
         for status in [408, 425, 429, 500, 502, 503, 504] {
             let busy = judged(status, &[], "").unwrap_err();
-            assert!(matches!(busy, NotTold::Busy { after: None, .. }), "{status}");
+            assert!(matches!(busy, DeliveryError::Busy { after: None, .. }), "{status}");
         }
         assert_eq!(judged(204, &[], ""), Ok(()));
     }
@@ -126,7 +129,7 @@ mod tests {
     #[test]
     fn retry_after_is_parsed_as_seconds_or_date() {
         let after = |text| match judged(429, &[("retry-after", text)], "") {
-            Err(NotTold::Busy { after, .. }) => after,
+            Err(DeliveryError::Busy { after, .. }) => after,
             other => panic!("{other:?}"),
         };
         assert_eq!(after("5"), Some(Duration::from_secs(5)));

@@ -16,7 +16,7 @@ mod webhook;
 #[cfg(test)]
 mod tests;
 
-pub use answer::NotTold;
+pub use answer::DeliveryError;
 pub use format::{TemplateError, check_template};
 pub use sign::signature;
 pub use webhook::{Address, AddressError};
@@ -120,7 +120,7 @@ impl fmt::Debug for Local {
 
 /// One notification to deliver.
 #[derive(Clone, Debug)]
-pub struct Told {
+pub struct Notification {
     /// The receiver.
     pub target: NotifyName,
     /// The receiver's settings in the cluster file.
@@ -136,20 +136,20 @@ pub struct Told {
 pub struct Notifier {
     local: Arc<BTreeMap<NotifyName, Local>>,
     /// The defaults for receivers without local settings. Third-party formats need no secret.
-    others: Arc<Local>,
+    defaults: Arc<Local>,
     names: Names,
 }
 
 impl Notifier {
     /// Creates a notifier with this node's local settings for each receiver.
     pub fn new(local: BTreeMap<NotifyName, Local>) -> Self {
-        Self { local: Arc::new(local), others: Arc::default(), names: Names::of_system() }
+        Self { local: Arc::new(local), defaults: Arc::default(), names: Names::of_system() }
     }
 
     /// Sets the TLS settings for webhooks that this node's file does not mention.
     #[must_use]
     pub fn with_tls(self, tls: Option<Arc<ClientConfig>>) -> Self {
-        Self { others: Arc::new(Local { tls, ..Local::default() }), ..self }
+        Self { defaults: Arc::new(Local { tls, ..Local::default() }), ..self }
     }
 
     /// Sets the resolver, so that its cache is shared.
@@ -163,22 +163,23 @@ impl Notifier {
     ///
     /// # Errors
     /// Fails if delivery is not confirmed. The error says why, and whether a retry is worthwhile.
-    pub async fn tell(&self, told: Told) -> Result<(), NotTold> {
-        let local = self.local.get(&told.target).unwrap_or(&self.others);
+    pub async fn tell(&self, told: Notification) -> Result<(), DeliveryError> {
+        let local = self.local.get(&told.target).unwrap_or(&self.defaults);
         match &told.settings.kind {
             NotifyKind::Webhook { url } => {
                 let wording = told.settings.wording(&told.target);
-                let url =
-                    local.url_for(&told.target, &told.settings, url).map_err(NotTold::Failed)?;
+                let url = local
+                    .url_for(&told.target, &told.settings, url)
+                    .map_err(DeliveryError::Failed)?;
                 let letter = format::write(&told, &wording, local)
-                    .map_err(|error| NotTold::Failed(short(error)))?;
+                    .map_err(|error| DeliveryError::Failed(short(error)))?;
                 webhook::post(&url, local.tls.clone(), &letter, &self.names)
                     .await
-                    .map_err(NotTold::shortened)
+                    .map_err(DeliveryError::shortened)
             }
             NotifyKind::Program {} => {
-                let program = local.program_for(&told.target).map_err(NotTold::Failed)?;
-                program::run(program, &told).await.map_err(|why| NotTold::Failed(short(why)))
+                let program = local.program_for(&told.target).map_err(DeliveryError::Failed)?;
+                program::run(program, &told).await.map_err(|why| DeliveryError::Failed(short(why)))
             }
         }
     }

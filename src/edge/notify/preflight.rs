@@ -16,7 +16,7 @@ impl Notifier {
     /// # Errors
     /// Returns a message that says what is missing.
     pub async fn preflight(&self, target: &NotifyName, settings: &Notify) -> Result<(), String> {
-        let local = self.local.get(target).unwrap_or(&self.others);
+        let local = self.local.get(target).unwrap_or(&self.defaults);
         let NotifyKind::Webhook { url } = &settings.kind else {
             let path = &local.program_for(target)?[0];
             let file = tokio::fs::metadata(path)

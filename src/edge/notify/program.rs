@@ -5,10 +5,10 @@ use std::process::Stdio;
 
 use tokio::io::AsyncWriteExt as _;
 
-use super::Told;
+use super::Notification;
 use crate::program::{Group, command};
 
-pub(super) async fn run(program: &[String], told: &Told) -> Result<(), String> {
+pub(super) async fn run(program: &[String], told: &Notification) -> Result<(), String> {
     let Some((path, arguments)) = program.split_first() else {
         return Err("no program".to_owned());
     };

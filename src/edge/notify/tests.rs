@@ -13,11 +13,11 @@ fn name() -> NotifyName {
     NotifyName::new("pager").unwrap()
 }
 
-fn told(kind: NotifyKind) -> Told {
+fn told(kind: NotifyKind) -> Notification {
     let id = Some(EventId { index: 12, nth: 1 });
     let settings =
         Notify { kind, format: None, timeout: Duration::from_secs(5), alive: None, console: None };
-    Told { target: name(), settings, id, body: r#"{"phase":"raised"}"#.to_owned() }
+    Notification { target: name(), settings, id, body: r#"{"phase":"raised"}"#.to_owned() }
 }
 
 fn notifier(local: Local) -> Notifier {
@@ -129,7 +129,7 @@ async fn endless_response_head_fails_delivery() {
 }
 
 /// Returns the result of a delivery to a webhook that sends `answer` and keeps the connection open.
-async fn told_by(answer: String) -> Result<(), NotTold> {
+async fn told_by(answer: String) -> Result<(), DeliveryError> {
     let (kind, _asked) = receiver_that(true, answer).await;
     let told = tokio::time::timeout(Duration::from_secs(20), hook().tell(told(kind))).await;
     told.expect("it ends")

@@ -15,8 +15,8 @@ use rustls::pki_types::ServerName;
 use tokio::time::Instant;
 use tokio_rustls::TlsConnector;
 
-use super::answer::{NotTold, judge};
-use super::format::Letter;
+use super::answer::{DeliveryError, judge};
+use super::format::WebhookRequest;
 use super::limits;
 use crate::names::Names;
 use crate::stream::Stream;
@@ -87,10 +87,10 @@ impl Address {
 pub(super) async fn post(
     url: &str,
     tls: Option<Arc<ClientConfig>>,
-    letter: &Letter,
+    letter: &WebhookRequest,
     names: &Names,
-) -> Result<(), NotTold> {
-    let address = Address::parse(url).map_err(|error| NotTold::Failed(error.to_string()))?;
+) -> Result<(), DeliveryError> {
+    let address = Address::parse(url).map_err(|error| DeliveryError::Failed(error.to_string()))?;
     exchange(connect(&address, tls, names).await?, &address, letter).await
 }
 
@@ -120,7 +120,11 @@ pub(super) async fn connect(
     Ok(Box::new(stream))
 }
 
-async fn exchange(stream: Stream, address: &Address, letter: &Letter) -> Result<(), NotTold> {
+async fn exchange(
+    stream: Stream,
+    address: &Address,
+    letter: &WebhookRequest,
+) -> Result<(), DeliveryError> {
     let mut request = Request::post(&address.path)
         .header(HOST, address.host_field())
         .header(USER_AGENT, AGENT)
@@ -142,7 +146,7 @@ async fn exchange(stream: Stream, address: &Address, letter: &Letter) -> Result<
         .map_err(broke)?;
     let answer = async {
         let (head, body) = sender.send_request(request).await.map_err(broke)?.into_parts();
-        let said = if head.status.is_success() { String::new() } else { words(body).await };
+        let said = if head.status.is_success() { String::new() } else { body_prefix(body).await };
         judge(&head, &said, address)
     };
     tokio::pin!(answer, connection);
@@ -158,7 +162,7 @@ async fn exchange(stream: Stream, address: &Address, letter: &Letter) -> Result<
 }
 
 /// Reads the start of a response body, as far as it arrives in time.
-async fn words(mut body: impl Body<Data = Bytes> + Unpin) -> String {
+async fn body_prefix(mut body: impl Body<Data = Bytes> + Unpin) -> String {
     let mut said = Vec::new();
     let read = async {
         while said.len() < limits::ANSWER_BYTES
@@ -180,7 +184,7 @@ mod tests {
     #[tokio::test]
     async fn error_body_is_read_up_to_limit() {
         for bytes in [limits::ANSWER_BYTES - 1, limits::ANSWER_BYTES, limits::ANSWER_BYTES + 1] {
-            let said = words(Full::new(Bytes::from(vec![b'x'; bytes]))).await;
+            let said = body_prefix(Full::new(Bytes::from(vec![b'x'; bytes]))).await;
             assert_eq!(said.len(), bytes.min(limits::ANSWER_BYTES));
         }
     }

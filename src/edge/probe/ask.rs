@@ -13,14 +13,14 @@ use tokio::time::Instant;
 use super::exec::Programs;
 use super::files::Files;
 use super::progress::{Collected, Progress, Stage};
-use super::sent::Sent;
+use super::sent::CheckHeaders;
 use super::tls::{Protocol, Tls, Trust};
 use super::{certificate, dns, fault, grpc, http, limits, prometheus};
 use crate::names::{self, Names};
 use crate::stream::Stream;
 
 /// The clock, resolver, TLS settings, programs and files that all probes share.
-pub(super) struct Senses {
+pub(super) struct ProbeEnv {
     pub(super) now: Box<dyn Fn() -> Moment + Send + Sync>,
     pub(super) names: Names,
     pub(super) tls: Tls,
@@ -30,16 +30,16 @@ pub(super) struct Senses {
 
 /// The condition under which a TCP probe passes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Taken {
+pub(super) enum TcpCriterion {
     /// The target accepts the connection.
-    IsEnough,
+    Accepted,
     /// The connection must also stay open. A proxy accepts connections before it knows whether it
     /// has a backend, and closes them if it has none.
-    MustStay,
+    StaysOpen,
 }
 
 /// Returns a result with all timings zero.
-pub(super) const fn finished(
+pub(super) const fn immediate_result(
     id: ProbeId,
     began: Moment,
     outcome: Result<(), ProbeFault>,
@@ -53,12 +53,12 @@ pub(super) const fn finished(
     ProbeResult { id, began, outcome, timings }
 }
 
-impl Senses {
+impl ProbeEnv {
     pub(super) async fn probe(
         &self,
         id: ProbeId,
         target: &ProbeTarget,
-        taken: Taken,
+        taken: TcpCriterion,
     ) -> ProbeResult {
         self.run(id, target, taken, &mut Progress::new((self.now)())).await
     }
@@ -72,7 +72,7 @@ impl Senses {
     ) -> Result<Vec<MetricSample>, ProbeFault> {
         let mut progress = Progress::new((self.now)());
         progress.collected = Some(Collected { labels, samples: Vec::new() });
-        self.run(ProbeId(0), target, Taken::IsEnough, &mut progress).await.outcome?;
+        self.run(ProbeId(0), target, TcpCriterion::Accepted, &mut progress).await.outcome?;
         Ok(progress.collected.map(|it| it.samples).unwrap_or_default())
     }
 
@@ -80,7 +80,7 @@ impl Senses {
         &self,
         id: ProbeId,
         target: &ProbeTarget,
-        taken: Taken,
+        taken: TcpCriterion,
         progress: &mut Progress,
     ) -> ProbeResult {
         let start = Instant::now();
@@ -88,7 +88,7 @@ impl Senses {
         let outcome = travel.within(deadline, self.steps(target, taken, deadline, progress)).await;
         let took = start.elapsed();
         let outcome = match outcome {
-            Some(Err(ProbeFault::TimedOut)) | None => Err(progress.overdue(target, took)),
+            Some(Err(ProbeFault::TimedOut)) | None => Err(progress.timeout_fault(target, took)),
             Some(outcome) => outcome,
         };
         let outcome = outcome.map_err(|fault| progress.sent.hide(fault));
@@ -99,7 +99,7 @@ impl Senses {
     async fn steps(
         &self,
         target: &ProbeTarget,
-        taken: Taken,
+        taken: TcpCriterion,
         deadline: Instant,
         progress: &mut Progress,
     ) -> Result<(), ProbeFault> {
@@ -109,7 +109,7 @@ impl Senses {
             progress.stage = Stage::Target;
             return self.programs.run(endpoint, probe, target.timeout).await;
         }
-        progress.sent = Sent::read(&self.files, target.kind.fields()).await?;
+        progress.sent = CheckHeaders::read(&self.files, target.kind.fields()).await?;
         let trust = match over_tls(&target.kind) {
             Some(tls) => Some(self.tls.trust(&self.files, tls.verify, target.kind.ca()).await?),
             None => None,
@@ -125,7 +125,7 @@ impl Senses {
         }
         let call = Call { target, trust: trust.as_ref(), addresses: &addresses, deadline };
         let outcome = self.call(&call, taken, false, progress).await;
-        if taken == Taken::MustStay
+        if taken == TcpCriterion::StaysOpen
             && target.kind == ProbeKind::Tcp
             && matches!(outcome, Err(ProbeFault::Broken(_)))
         {
@@ -140,7 +140,7 @@ impl Senses {
             return outcome;
         }
         // The server speaks only HTTP/2. Retry with it, unless the check forbids that.
-        if speaks(&target.kind) == Some(false) {
+        if wants_http2(&target.kind) == Some(false) {
             let what = "it supports only HTTP/2, but the check has http2 = false".to_owned();
             return Err(ProbeFault::WrongAnswer(what));
         }
@@ -151,7 +151,7 @@ impl Senses {
     async fn call(
         &self,
         call: &Call<'_>,
-        taken: Taken,
+        taken: TcpCriterion,
         http2: bool,
         progress: &mut Progress,
     ) -> Result<(), ProbeFault> {
@@ -164,12 +164,12 @@ impl Senses {
         let _ = stream.set_nodelay(true);
         progress.timings.connect = connecting.elapsed();
         progress.travel.connected(progress.timings.connect, target.kind.round_trips());
-        let http2 = http2 || speaks(&target.kind) == Some(true);
+        let http2 = http2 || wants_http2(&target.kind) == Some(true);
         let (Some(tls), Some(trust)) = (over_tls(&target.kind), trust) else {
-            if taken == Taken::MustStay && target.kind == ProbeKind::Tcp {
-                return stays(stream, target).await;
+            if taken == TcpCriterion::StaysOpen && target.kind == ProbeKind::Tcp {
+                return check_stays_open(stream, target).await;
             }
-            return converse(Box::new(stream), target, http2, progress).await;
+            return run_protocol(Box::new(stream), target, http2, progress).await;
         };
         let shaking = Instant::now();
         let shaken =
@@ -180,7 +180,7 @@ impl Senses {
             return certificate::judge(&stream, probe);
         }
         let http2 = http2 || stream.get_ref().1.alpn_protocol() == Some(b"h2");
-        converse(Box::new(stream), target, http2, progress).await
+        run_protocol(Box::new(stream), target, http2, progress).await
     }
 }
 
@@ -193,7 +193,7 @@ struct Call<'a> {
 }
 
 /// Returns whether the check requires or forbids HTTP/2, or `None` if the target may choose.
-fn speaks(kind: &ProbeKind) -> Option<bool> {
+fn wants_http2(kind: &ProbeKind) -> Option<bool> {
     match kind {
         ProbeKind::Http(probe) => probe.http2,
         _ => None,
@@ -201,7 +201,7 @@ fn speaks(kind: &ProbeKind) -> Option<bool> {
 }
 
 /// Runs the probe's application protocol over an established connection, plain or TLS.
-async fn converse(
+async fn run_protocol(
     stream: Stream,
     target: &ProbeTarget,
     http2: bool,
@@ -224,7 +224,10 @@ async fn converse(
 }
 
 /// Passes if the connection is still open after a short wait, or if the server sends data.
-async fn stays(mut stream: tokio::net::TcpStream, target: &ProbeTarget) -> Result<(), ProbeFault> {
+async fn check_stays_open(
+    mut stream: tokio::net::TcpStream,
+    target: &ProbeTarget,
+) -> Result<(), ProbeFault> {
     let patience = limits::CONNECTION_STAYS.min(target.timeout / 2);
     match tokio::time::timeout(patience, stream.read(&mut [0])).await {
         Ok(Ok(0)) => Err(ProbeFault::Broken("the server closed the connection at once".to_owned())),

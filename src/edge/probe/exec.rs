@@ -83,8 +83,8 @@ impl Programs {
             return Err("this node ends".to_owned());
         };
         let words = (path.clone(), arguments.to_vec());
-        let started = self.start(words, environment, room).await.map_err(words_of)?;
-        started.run().await.map_err(words_of)
+        let started = self.start(words, environment, room).await.map_err(fault_message)?;
+        started.run().await.map_err(fault_message)
     }
 
     /// Starts the program on a blocking thread, because resolving its path and spawning it may wait
@@ -108,7 +108,7 @@ impl Programs {
     }
 }
 
-fn words_of(fault: ProbeFault) -> String {
+fn fault_message(fault: ProbeFault) -> String {
     match fault {
         ProbeFault::NotProbed(why) | ProbeFault::WrongAnswer(why) => why,
         other => other.to_string(),
@@ -142,7 +142,7 @@ impl Running {
     async fn run(mut self) -> Result<String, ProbeFault> {
         let failed = |error| cannot_run("the program", &error);
         let ended = self.group.exit().map_err(failed)?;
-        let mut said = Said::of(&mut self.group.child);
+        let mut said = CapturedOutput::of(&mut self.group.child);
         said.listen(&ended).await?;
         self.group.kill();
         let status = self.group.child.wait().await.map_err(failed)?;
@@ -186,25 +186,25 @@ impl<R: AsyncRead + Unpin> Pipe<R> {
 }
 
 /// The captured standard output and standard error of a program.
-struct Said {
+struct CapturedOutput {
     out: Pipe<tokio::process::ChildStdout>,
     err: Pipe<tokio::process::ChildStderr>,
     bytes: usize,
 }
 
-impl Said {
+impl CapturedOutput {
     fn of(child: &mut Child) -> Self {
         let (out, err) = (child.stdout.take(), child.stderr.take());
         Self { out: Pipe::new(out), err: Pipe::new(err), bytes: 0 }
     }
 
-    const fn is_too_much(&self) -> bool {
+    const fn exceeds_limit(&self) -> bool {
         self.bytes > limits::PROGRAM_BYTES
     }
 
     /// Reads until the program exits or exceeds the output limit.
     async fn listen(&mut self, ended: &AsyncFd<OwnedFd>) -> Result<(), ProbeFault> {
-        while !self.is_too_much() {
+        while !self.exceeds_limit() {
             tokio::select! {
                 biased;
                 ready = ended.readable() => {
@@ -220,7 +220,7 @@ impl Said {
 
     /// Reads until both pipes are closed or the output limit is exceeded.
     async fn rest(&mut self) {
-        while !self.is_too_much() && (self.out.source.is_some() || self.err.source.is_some()) {
+        while !self.exceeds_limit() && (self.out.source.is_some() || self.err.source.is_some()) {
             tokio::select! {
                 length = self.err.read() => self.bytes += length,
                 length = self.out.read() => self.bytes += length,
@@ -229,7 +229,7 @@ impl Said {
     }
 
     fn judge(&self, status: ExitStatus) -> Result<String, ProbeFault> {
-        if self.is_too_much() {
+        if self.exceeds_limit() {
             let most = limits::PROGRAM_BYTES >> 10;
             let what = format!("it wrote more than {most} KiB, and was killed");
             return Err(ProbeFault::WrongAnswer(what));

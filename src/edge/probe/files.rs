@@ -16,7 +16,7 @@ use super::limits;
 
 /// The purpose for which a file is read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Use {
+pub(super) enum FilePurpose {
     /// A secret that is sent to a target. It must be in an allowed directory.
     Secret,
     /// CA certificates to trust.
@@ -41,20 +41,20 @@ impl Stamp {
 
 /// A cache entry: a file's content, or the error from reading it.
 #[derive(Debug, Default)]
-struct Known {
-    looked: Option<Instant>,
+struct CachedFile {
+    checked_at: Option<Instant>,
     stamp: Option<Stamp>,
     content: Option<Result<Arc<[u8]>, String>>,
 }
 
-type Shelf = BTreeMap<(Use, String), Arc<tokio::sync::Mutex<Known>>>;
+type FileCache = BTreeMap<(FilePurpose, String), Arc<tokio::sync::Mutex<CachedFile>>>;
 
 /// The file cache.
 #[derive(Debug)]
 pub(super) struct Files {
     /// The directories from which secrets may be read.
     dirs: Arc<[PathBuf]>,
-    known: Mutex<Shelf>,
+    known: Mutex<FileCache>,
 }
 
 impl Files {
@@ -65,12 +65,16 @@ impl Files {
 
     /// Returns a file's content. While the file is unchanged, every call returns the same
     /// allocation.
-    pub(super) async fn read(&self, kind: Use, path: &str) -> Result<Arc<[u8]>, ProbeFault> {
+    pub(super) async fn read(
+        &self,
+        kind: FilePurpose,
+        path: &str,
+    ) -> Result<Arc<[u8]>, ProbeFault> {
         let known = self.entry(kind, path);
         let mut known = known.lock().await;
-        if known.looked.is_none_or(|looked| looked.elapsed() >= limits::FILE_AGE) {
+        if known.checked_at.is_none_or(|looked| looked.elapsed() >= limits::FILE_AGE) {
             let (dirs, path, stamp) = (Arc::clone(&self.dirs), path.to_owned(), known.stamp);
-            let look = move || look(kind, &dirs, Path::new(&path), stamp);
+            let look = move || read_if_changed(kind, &dirs, Path::new(&path), stamp);
             let found = tokio::task::spawn_blocking(look).await;
             match found.map_err(|error| ProbeFault::NotProbed(short(error)))? {
                 Ok(None) => {}
@@ -79,7 +83,7 @@ impl Files {
                 }
                 Err(why) => (known.stamp, known.content) = (None, Some(Err(why))),
             }
-            known.looked = Some(Instant::now());
+            known.checked_at = Some(Instant::now());
         }
         match &known.content {
             Some(Ok(content)) => Ok(Arc::clone(content)),
@@ -90,7 +94,7 @@ impl Files {
         }
     }
 
-    fn entry(&self, kind: Use, path: &str) -> Arc<tokio::sync::Mutex<Known>> {
+    fn entry(&self, kind: FilePurpose, path: &str) -> Arc<tokio::sync::Mutex<CachedFile>> {
         let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
         if known.len() >= limits::FILES && !known.contains_key(&(kind, path.to_owned())) {
             // Files that are still in use will be read again.
@@ -106,17 +110,17 @@ impl Files {
 }
 
 /// Reads a file, or returns `None` if its stamp still equals `stamp`.
-fn look(
-    kind: Use,
+fn read_if_changed(
+    kind: FilePurpose,
     dirs: &[PathBuf],
     path: &Path,
     stamp: Option<Stamp>,
 ) -> Result<Option<(Stamp, Vec<u8>)>, String> {
     let (real, most) = match kind {
-        Use::Secret => (may_be_sent(dirs, path)?, limits::SECRET_BYTES),
-        Use::Authority => (path.to_owned(), limits::AUTHORITY_BYTES),
+        FilePurpose::Secret => (may_be_sent(dirs, path)?, limits::SECRET_BYTES),
+        FilePurpose::Authority => (path.to_owned(), limits::AUTHORITY_BYTES),
     };
-    let found = fs::metadata(&real).map_err(in_words)?;
+    let found = fs::metadata(&real).map_err(describe_io_error)?;
     if !found.is_file() {
         return Err("it is not a regular file".to_owned());
     }
@@ -124,15 +128,15 @@ fn look(
         return Ok(None);
     }
     let mut content = Vec::new();
-    let file = File::open(&real).map_err(in_words)?;
-    file.take(most as u64 + 1).read_to_end(&mut content).map_err(in_words)?;
+    let file = File::open(&real).map_err(describe_io_error)?;
+    file.take(most as u64 + 1).read_to_end(&mut content).map_err(describe_io_error)?;
     if content.len() > most {
         return Err(format!("it has more than {most} bytes"));
     }
     Ok(Some((Stamp::of(&found), content)))
 }
 
-fn in_words(error: io::Error) -> String {
+fn describe_io_error(error: io::Error) -> String {
     match error.kind() {
         io::ErrorKind::NotFound => "there is no such file".to_owned(),
         _ => error.to_string(),
@@ -142,7 +146,7 @@ fn in_words(error: io::Error) -> String {
 /// Returns the file's canonical path if it is in one of `dirs`. Symbolic links are resolved before
 /// the check.
 fn may_be_sent(dirs: &[PathBuf], path: &Path) -> Result<PathBuf, String> {
-    let real = fs::canonicalize(path).map_err(in_words)?;
+    let real = fs::canonicalize(path).map_err(describe_io_error)?;
     let holds = |dir: &PathBuf| fs::canonicalize(dir).is_ok_and(|dir| real.starts_with(dir));
     if dirs.iter().any(holds) {
         Ok(real)
@@ -171,7 +175,7 @@ mod tests {
         fs::create_dir(&secrets).expect("made");
         let files = Files::new(vec![secrets.clone()]);
         let path = token.to_str().expect("plain").to_owned();
-        let read = || files.read(Use::Secret, &path);
+        let read = || files.read(FilePurpose::Secret, &path);
         assert!(why(read().await).ends_with("/secrets/token: there is no such file"));
         fs::write(&token, "one").expect("written");
         let later = || tokio::time::sleep(limits::FILE_AGE + Duration::from_millis(50));
@@ -191,7 +195,8 @@ mod tests {
         std::os::unix::fs::symlink("../key", &token).expect("linked");
         later().await;
         assert!(why(read().await).contains("no directory of `secrets`"));
-        let authority = files.read(Use::Authority, &path).await.expect("it may lie anywhere");
+        let authority =
+            files.read(FilePurpose::Authority, &path).await.expect("it may lie anywhere");
         assert_eq!(&*authority, b"three");
     }
 
@@ -199,9 +204,10 @@ mod tests {
     async fn file_over_size_limit_is_refused() {
         let home = tempfile::tempdir().expect("a directory");
         let files = Files::new(vec![home.path().to_owned()]);
-        for (kind, most) in
-            [(Use::Secret, limits::SECRET_BYTES), (Use::Authority, limits::AUTHORITY_BYTES)]
-        {
+        for (kind, most) in [
+            (FilePurpose::Secret, limits::SECRET_BYTES),
+            (FilePurpose::Authority, limits::AUTHORITY_BYTES),
+        ] {
             for (bytes, whole) in [(most, true), (most + 1, false)] {
                 let path = home.path().join(format!("{kind:?}-{bytes}"));
                 fs::write(&path, vec![b'x'; bytes]).expect("written");
@@ -215,12 +221,12 @@ mod tests {
     async fn full_file_cache_is_cleared_for_new_entry() {
         let files = Files::new(Vec::new());
         for count in 1..=limits::FILES {
-            let _ = files.entry(Use::Authority, &format!("/{count}"));
+            let _ = files.entry(FilePurpose::Authority, &format!("/{count}"));
             assert_eq!(files.count(), count);
         }
-        let _ = files.entry(Use::Authority, "/1");
+        let _ = files.entry(FilePurpose::Authority, "/1");
         assert_eq!(files.count(), limits::FILES);
-        let _ = files.entry(Use::Authority, "/other");
+        let _ = files.entry(FilePurpose::Authority, "/other");
         assert_eq!(files.count(), 1);
     }
 }

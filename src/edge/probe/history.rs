@@ -27,7 +27,7 @@ use crate::stream::Stream;
 const PAGE_BYTES: usize = 64 << 20;
 const CONNECT: Duration = Duration::from_secs(10);
 /// Timeout for one range query. It is slightly longer than Prometheus' own default query timeout.
-const ANSWER: Duration = Duration::from_secs(130);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(130);
 const AGENT: &str = concat!("biplane-backtest/", env!("CARGO_PKG_VERSION"));
 
 /// One time series in the result of a range query.
@@ -42,7 +42,7 @@ pub struct RangeSeries {
 }
 
 #[derive(Deserialize)]
-struct Answer {
+struct RangeResponse {
     #[serde(default)]
     error: String,
     data: Option<Data>,
@@ -118,11 +118,11 @@ impl History {
         let target = format!(
             "{prefix}/api/v1/query_range?query={query}&start={start}&end={end}&step={step}"
         );
-        let (status, body) = (tokio::time::timeout(ANSWER, self.get(&target)).await)
-            .map_err(|_| format!("no answer within {} s", ANSWER.as_secs()))??;
-        match read_json::<Answer>(&body) {
-            Ok(Answer { data: Some(data), .. }) if status == 200 => Ok(data.result),
-            Ok(Answer { error, .. }) if !error.is_empty() => Err(super::fault::short(error)),
+        let (status, body) = (tokio::time::timeout(QUERY_TIMEOUT, self.get(&target)).await)
+            .map_err(|_| format!("no answer within {} s", QUERY_TIMEOUT.as_secs()))??;
+        match read_json::<RangeResponse>(&body) {
+            Ok(RangeResponse { data: Some(data), .. }) if status == 200 => Ok(data.result),
+            Ok(RangeResponse { error, .. }) if !error.is_empty() => Err(super::fault::short(error)),
             _ if status == 200 => Err("the answer is not that of a Prometheus".to_owned()),
             _ => Err(format!("HTTP status {status}")),
         }

@@ -17,7 +17,7 @@ pub(super) const AGENT: &str = concat!("biplane-probe/", env!("CARGO_PKG_VERSION
 
 /// The parameters of a probe's GET request.
 #[derive(Clone, Copy)]
-pub(super) struct Question<'a> {
+pub(super) struct GetRequest<'a> {
     /// Path and query.
     pub(super) target: &'a str,
     pub(super) authority: &'a str,
@@ -58,11 +58,11 @@ impl Body {
         if keep {
             self.text.extend_from_slice(&data[..room]);
         }
-        progress.body_of(self.length);
+        progress.record_body_length(self.length);
     }
 }
 
-impl Question<'_> {
+impl GetRequest<'_> {
     /// Builds the GET request. `body` is the transport's empty body.
     pub(super) fn request<B>(&self, body: B) -> Result<Request<B>, ProbeFault> {
         let Self { target, authority, tls, http2, headers } = *self;
@@ -102,7 +102,7 @@ where
 {
     let authority = authority(endpoint, &probe.host, probe.tls);
     let question =
-        Question { target: &probe.path, authority: &authority, tls: probe.tls, http2, headers };
+        GetRequest { target: &probe.path, authority: &authority, tls: probe.tls, http2, headers };
     let wanted = probe.body_contains.as_bytes();
     let mut coding = None;
     let judge = |head: &Head| {
@@ -127,7 +127,7 @@ where
 /// socket.
 pub(super) async fn fetch<S>(
     stream: S,
-    question: Question<'_>,
+    question: GetRequest<'_>,
     judge_head: impl FnOnce(&Head) -> Result<(), ProbeFault>,
     keep: bool,
     progress: &mut Progress,

@@ -12,7 +12,7 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::time::Instant;
 
 use super::fault::{self, short};
-use super::http::{Body, Head, Question};
+use super::http::{Body, GetRequest, Head};
 use super::limits;
 use super::progress::{Progress, Stage};
 
@@ -27,7 +27,7 @@ const FRAME_LENGTH: usize = 3;
 /// Sends a request and reads the response. If `judge_head` rejects the head, the body is not read.
 pub(super) async fn fetch<S>(
     mut stream: S,
-    question: Question<'_>,
+    question: GetRequest<'_>,
     judge_head: impl FnOnce(&Head) -> Result<(), ProbeFault>,
     keep: bool,
     progress: &mut Progress,
@@ -35,15 +35,15 @@ pub(super) async fn fetch<S>(
 where
     S: AsyncRead + AsyncWrite + Unpin,
 {
-    let request = written(question)?;
+    let request = encode_request(question)?;
     let asked = Instant::now();
     let sent = async {
         stream.write_all(&request).await?;
         stream.flush().await
     };
     sent.await.map_err(|error| fault::of_socket(&error))?;
-    let mut answer = Answer { stream, came: BytesMut::new(), ended: false };
-    if answer.begins().await? == Begin::Http2 {
+    let mut answer = ResponseReader { stream, buffer: BytesMut::new(), ended: false };
+    if answer.detect_version().await? == DetectedVersion::Http2 {
         progress.in_http2 = true;
         return Err(no_answer("it speaks HTTP/2"));
     }
@@ -52,12 +52,12 @@ where
     judge_head(&head)?;
     progress.stage = Stage::Answered { status: head.status, bytes: 0 };
     let mut body = Body::default();
-    match Extent::of(&head)? {
-        Extent::Bytes(length) => answer.bytes(length, &mut body, keep, progress).await?,
-        Extent::Chunks => answer.chunks(&mut body, keep, progress).await?,
-        Extent::Connection => {
+    match BodyFraming::of(&head)? {
+        BodyFraming::Bytes(length) => answer.bytes(length, &mut body, keep, progress).await?,
+        BodyFraming::Chunks => answer.chunks(&mut body, keep, progress).await?,
+        BodyFraming::Connection => {
             while !body.is_cut() && answer.has_more().await? {
-                let all = answer.came.split();
+                let all = answer.buffer.split();
                 body.take(&all, keep, progress);
             }
         }
@@ -66,7 +66,7 @@ where
 }
 
 /// Serialises the request.
-fn written(question: Question<'_>) -> Result<Vec<u8>, ProbeFault> {
+fn encode_request(question: GetRequest<'_>) -> Result<Vec<u8>, ProbeFault> {
     let request = question.request(())?;
     let mut written = format!("GET {} HTTP/1.1\r\n", request.uri()).into_bytes();
     for (name, value) in request.headers() {
@@ -86,21 +86,21 @@ fn broke_off() -> ProbeFault {
 
 /// The protocol version that the first bytes of a response indicate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Begin {
+enum DetectedVersion {
     Http1,
     Http2,
 }
 
 /// How the end of a body is determined (RFC 9112, section 6.3).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Extent {
+enum BodyFraming {
     Bytes(u64),
     Chunks,
     /// The body ends when the connection closes.
     Connection,
 }
 
-impl Extent {
+impl BodyFraming {
     fn of(head: &Head) -> Result<Self, ProbeFault> {
         if matches!(head.status, 204 | 304) {
             return Ok(Self::Bytes(0));
@@ -127,21 +127,21 @@ impl Extent {
 }
 
 /// A buffered reader for one response.
-struct Answer<S> {
+struct ResponseReader<S> {
     stream: S,
     /// Bytes received but not yet parsed.
-    came: BytesMut,
+    buffer: BytesMut,
     ended: bool,
 }
 
-impl<S: AsyncRead + Unpin> Answer<S> {
+impl<S: AsyncRead + Unpin> ResponseReader<S> {
     /// Reads more bytes into the buffer. Returns `false` at the end of the stream.
     ///
     /// Many servers close a TLS connection without `close_notify`. This counts as a normal end,
     /// because the response's framing shows whether data is missing.
-    async fn reads(&mut self) -> Result<bool, ProbeFault> {
+    async fn fill_buffer(&mut self) -> Result<bool, ProbeFault> {
         if !self.ended {
-            self.ended = match self.stream.read_buf(&mut self.came).await {
+            self.ended = match self.stream.read_buf(&mut self.buffer).await {
                 Ok(count) => count == 0,
                 Err(error) if error.kind() == std::io::ErrorKind::UnexpectedEof => true,
                 Err(error) => return Err(fault::of_socket(&error)),
@@ -152,28 +152,28 @@ impl<S: AsyncRead + Unpin> Answer<S> {
 
     /// Returns whether unparsed bytes are available, reading more if the buffer is empty.
     async fn has_more(&mut self) -> Result<bool, ProbeFault> {
-        Ok(!self.came.is_empty() || self.reads().await?)
+        Ok(!self.buffer.is_empty() || self.fill_buffer().await?)
     }
 
     /// Detects the HTTP version from the first bytes. Fails as soon as they cannot be HTTP, because
     /// a server of another protocol may wait for more input.
-    async fn begins(&mut self) -> Result<Begin, ProbeFault> {
+    async fn detect_version(&mut self) -> Result<DetectedVersion, ProbeFault> {
         loop {
-            let known = self.came.len().min(VERSION.len());
-            let is_http = self.came[..known].eq_ignore_ascii_case(&VERSION[..known]);
+            let known = self.buffer.len().min(VERSION.len());
+            let is_http = self.buffer[..known].eq_ignore_ascii_case(&VERSION[..known]);
             if is_http && known == VERSION.len() {
-                return Ok(Begin::Http1);
+                return Ok(DetectedVersion::Http1);
             }
-            let settings = self.came.get(FRAME_LENGTH..).unwrap_or_default();
+            let settings = self.buffer.get(FRAME_LENGTH..).unwrap_or_default();
             let is_http2 = settings.iter().zip(SETTINGS).all(|(one, other)| *one == other);
             if is_http2 && settings.len() >= SETTINGS.len() {
-                return Ok(Begin::Http2);
+                return Ok(DetectedVersion::Http2);
             }
             if !is_http && !is_http2 {
-                let begin = String::from_utf8_lossy(&self.came[..self.came.len().min(20)]);
+                let begin = String::from_utf8_lossy(&self.buffer[..self.buffer.len().min(20)]);
                 return Err(no_answer(format_args!("it begins with `{begin}`")));
             }
-            if !self.reads().await? {
+            if !self.fill_buffer().await? {
                 return Err(broke_off());
             }
         }
@@ -184,20 +184,20 @@ impl<S: AsyncRead + Unpin> Answer<S> {
     async fn line(&mut self, room: &mut usize) -> Result<Option<BytesMut>, ProbeFault> {
         let mut seen = 0;
         loop {
-            if let Some(end) = self.came[seen..].iter().position(|byte| *byte == b'\n') {
+            if let Some(end) = self.buffer[seen..].iter().position(|byte| *byte == b'\n') {
                 let length = seen + end + 1;
                 *room = room.checked_sub(length).ok_or_else(too_long)?;
-                let mut line = self.came.split_to(length);
+                let mut line = self.buffer.split_to(length);
                 while line.last().is_some_and(|byte| matches!(byte, b'\r' | b'\n')) {
                     line.truncate(line.len() - 1);
                 }
                 return Ok(Some(line));
             }
-            seen = self.came.len();
+            seen = self.buffer.len();
             if seen >= *room {
                 return Err(too_long());
             }
-            if !self.reads().await? {
+            if !self.fill_buffer().await? {
                 return Ok(None);
             }
         }
@@ -249,8 +249,8 @@ impl<S: AsyncRead + Unpin> Answer<S> {
             if !self.has_more().await? {
                 return Err(broke_off());
             }
-            let part = usize::try_from(length).unwrap_or(usize::MAX).min(self.came.len());
-            body.take(&self.came.split_to(part), keep, progress);
+            let part = usize::try_from(length).unwrap_or(usize::MAX).min(self.buffer.len());
+            body.take(&self.buffer.split_to(part), keep, progress);
             length -= part as u64;
         }
         Ok(())
@@ -289,8 +289,8 @@ impl<S: AsyncRead + Unpin> Answer<S> {
             if !self.has_more().await? {
                 return Err(broke_off());
             }
-            match self.came.first() {
-                Some(byte) if *byte == due => self.came.advance(1),
+            match self.buffer.first() {
+                Some(byte) if *byte == due => self.buffer.advance(1),
                 _ if due == b'\r' => {}
                 _ => return Err(no_answer("a chunk is longer than it says")),
             }

@@ -7,7 +7,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::Instant;
 
 use super::fault;
-use super::http::{Body, Head, Question};
+use super::http::{Body, GetRequest, Head};
 use super::limits;
 use super::progress::{Progress, Stage};
 
@@ -16,7 +16,7 @@ use super::progress::{Progress, Stage};
 /// socket.
 pub(super) async fn fetch<S>(
     stream: S,
-    question: Question<'_>,
+    question: GetRequest<'_>,
     judge_head: impl FnOnce(&Head) -> Result<(), ProbeFault>,
     keep: bool,
     progress: &mut Progress,

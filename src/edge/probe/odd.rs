@@ -37,7 +37,7 @@ fn signed(
 ///
 /// # Errors
 /// Returns `BadSignature` if the signature does not verify.
-pub(super) fn has_key(
+pub(super) fn verify_handshake_signature(
     known: &WebPkiSupportedAlgorithms,
     message: &[u8],
     certificate: &CertificateDer<'_>,
@@ -55,7 +55,7 @@ pub(super) fn has_key(
 
 /// Returns whether one of `authorities` directly signed the certificate, and the certificate is
 /// valid for `server` at `now`.
-pub(super) fn is_good(
+pub(super) fn is_valid_for_server(
     certificate: &CertificateDer<'_>,
     authorities: &[CertificateDer<'_>],
     known: &WebPkiSupportedAlgorithms,
@@ -76,7 +76,7 @@ pub(super) fn is_good(
     };
     is_in_force(&read, now)
         && is_understood(&read)
-        && is_for(&read, server)
+        && matches_server_name(&read, server)
         && authorities.iter().any(signs)
 }
 
@@ -105,7 +105,7 @@ fn is_understood(read: &X509Certificate<'_>) -> bool {
 
 /// Returns whether the certificate matches `server`: by its subject alternative names or, if it has
 /// none, by its common name (RFC 6125, section 6.4.4).
-pub(super) fn is_for(read: &X509Certificate<'_>, server: &ServerName<'_>) -> bool {
+pub(super) fn matches_server_name(read: &X509Certificate<'_>, server: &ServerName<'_>) -> bool {
     let name = server.to_str();
     let names = match read.subject_alternative_name() {
         Ok(Some(names)) => &names.value.general_names,

@@ -7,7 +7,7 @@ use biplane_kernel::domain::{MetricSample, Moment, ProbeFault, ProbeTarget, Prob
 
 use super::fault::short;
 use super::limits;
-use super::sent::Sent;
+use super::sent::CheckHeaders;
 use super::travel::Travel;
 
 /// The step that a probe is waiting for.
@@ -44,7 +44,7 @@ pub(super) struct Progress {
     pub(super) stage: Stage,
     pub(super) travel: Travel,
     /// The headers to send, and the secrets to redact if the target echoes them.
-    pub(super) sent: Sent,
+    pub(super) sent: CheckHeaders,
     /// Set if the target responded in HTTP/2 to an HTTP/1.1 request.
     pub(super) in_http2: bool,
     /// Set for a query of the plane comparison, whose samples are collected here instead of
@@ -55,7 +55,7 @@ pub(super) struct Progress {
 impl Progress {
     pub(super) fn new(began: Moment) -> Self {
         let (timings, stage) = (ProbeTimings::default(), Stage::default());
-        let (travel, sent) = (Travel::default(), Sent::default());
+        let (travel, sent) = (Travel::default(), CheckHeaders::default());
         Self { began, timings, stage, travel, sent, in_http2: false, collected: None }
     }
 
@@ -65,7 +65,7 @@ impl Progress {
     }
 
     /// Records that `length` bytes of the body have arrived in total.
-    pub(super) fn body_of(&mut self, length: usize) {
+    pub(super) fn record_body_length(&mut self, length: usize) {
         self.travel.received(length);
         if let Stage::Answered { bytes, .. } = &mut self.stage {
             *bytes = length;
@@ -73,7 +73,7 @@ impl Progress {
     }
 
     /// Returns the fault for a timeout, blaming this node or the target according to the stage.
-    pub(super) fn overdue(&self, target: &ProbeTarget, took: Duration) -> ProbeFault {
+    pub(super) fn timeout_fault(&self, target: &ProbeTarget, took: Duration) -> ProbeFault {
         let timeout = target.timeout + self.travel.allowance();
         if took > timeout + limits::PAUSED {
             let late = took.saturating_sub(timeout).as_millis();

@@ -12,13 +12,13 @@ use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::fault::short;
 use super::http;
-use super::http::{Head, Question};
+use super::http::{GetRequest, Head};
 use super::progress::Progress;
 
 /// The fields of a Prometheus response that the probe uses.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Answer {
+struct InstantResponse {
     status: String,
     #[serde(default)]
     error_type: String,
@@ -63,7 +63,7 @@ where
     let target = format!("{}?query={}", probe.path, escaped(&probe.query));
     let authority = http::authority(endpoint, &probe.host, probe.tls);
     let question =
-        Question { target: &target, authority: &authority, tls: probe.tls, http2, headers };
+        GetRequest { target: &target, authority: &authority, tls: probe.tls, http2, headers };
     let mut status = 0;
     let head = |head: &Head| {
         status = head.status;
@@ -114,7 +114,7 @@ fn wrong<T>(what: impl ToString) -> Result<T, ProbeFault> {
 }
 
 fn read(status: u16, body: &[u8]) -> Result<Vec<Sample>, ProbeFault> {
-    let answer: Answer = match serde_json::from_slice(body) {
+    let answer: InstantResponse = match serde_json::from_slice(body) {
         Ok(answer) => answer,
         Err(_) if status != 200 => return wrong(format_args!("status {status}, not 200")),
         Err(error) => return wrong(format_args!("no answer of a Prometheus: {error}")),

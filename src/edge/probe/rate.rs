@@ -23,7 +23,7 @@ impl Rate {
     }
 
     /// Returns whether another probe may start at `now`, and counts it if so.
-    pub(super) fn lets(&self, now: Moment) -> bool {
+    pub(super) fn try_admit(&self, now: Moment) -> bool {
         let now = now.as_micros().saturating_mul(1000);
         let mut taken = self.taken.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
         let until = (*taken).max(now).saturating_add(self.each);
@@ -43,7 +43,7 @@ mod tests {
     fn rate_limit_is_exact_and_bursts_one_second_at_most() {
         let rate = Rate::new(20_000);
         let at = |millis: u64| Moment::from_micros(millis * 1000);
-        let lets = |now: Moment| (0..50_000).filter(|_| rate.lets(now)).count();
+        let lets = |now: Moment| (0..50_000).filter(|_| rate.try_admit(now)).count();
         assert_eq!(lets(at(5000)), 20_000);
         assert_eq!(lets(at(5000)), 0);
         assert_eq!(lets(at(5100)), 2_000);

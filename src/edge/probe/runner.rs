@@ -12,7 +12,7 @@ use tokio::sync::{Semaphore, mpsc};
 use tokio::time::Instant;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use super::ask::{Senses, Taken, finished};
+use super::ask::{ProbeEnv, TcpCriterion, immediate_result};
 use super::exec::Programs;
 use super::files::Files;
 use super::rate::Rate;
@@ -43,15 +43,15 @@ impl Default for ProbeSettings {
 /// Starts probes on a tokio runtime and sends their results to a channel. Dropping the runner
 /// cancels its probes.
 pub struct ProbeRunner {
-    world: Arc<World>,
+    world: Arc<RunnerState>,
     runtime: Handle,
     stop: CancellationToken,
     _stop_on_drop: DropGuard,
 }
 
 /// State shared by the runner and its probe tasks.
-struct World {
-    senses: Arc<Senses>,
+struct RunnerState {
+    senses: Arc<ProbeEnv>,
     results: mpsc::Sender<ProbeResult>,
     room: Arc<Semaphore>,
     rate: Rate,
@@ -105,10 +105,10 @@ impl ProbeRunner {
         let rate = Rate::new(settings.a_second);
         let programs = Programs::new(settings.exec);
         let files = Files::new(settings.secrets);
-        let senses = Arc::new(Senses { now, names, tls, programs, files });
+        let senses = Arc::new(ProbeEnv { now, names, tls, programs, files });
         let stop = CancellationToken::new();
         Self {
-            world: Arc::new(World { senses, results, room, rate }),
+            world: Arc::new(RunnerState { senses, results, room, rate }),
             runtime: Handle::current(),
             _stop_on_drop: stop.clone().drop_guard(),
             stop,
@@ -121,14 +121,15 @@ impl ProbeRunner {
         let Ok(permit) = Arc::clone(&self.world.room).try_acquire_owned() else {
             return self.refuse(&order, "too many probes in flight on this node");
         };
-        if !self.world.rate.lets((self.world.senses.now)()) {
+        if !self.world.rate.try_admit((self.world.senses.now)()) {
             return self.refuse(&order, "too many probes in a second on this node");
         }
         let world = Arc::clone(&self.world);
         let stop = self.stop.clone();
         self.runtime.spawn(async move {
             let probe = async {
-                let result = world.senses.probe(order.id, &order.target, Taken::IsEnough).await;
+                let result =
+                    world.senses.probe(order.id, &order.target, TcpCriterion::Accepted).await;
                 count(&order.target, &result);
                 // Fails only if the receiver was dropped.
                 let _ = world.results.send(result).await;
@@ -145,7 +146,7 @@ impl ProbeRunner {
 
     fn refuse(&self, order: &ProbeOrder, why: &str) {
         let began = (self.world.senses.now)();
-        let result = finished(order.id, began, Err(ProbeFault::NotProbed(why.to_owned())));
+        let result = immediate_result(order.id, began, Err(ProbeFault::NotProbed(why.to_owned())));
         count(&order.target, &result);
         // If the channel is full, the result is lost, and the kernel's prober times the probe out.
         let _ = self.world.results.try_send(result);
@@ -154,7 +155,7 @@ impl ProbeRunner {
 
 /// Runs a single check for a caller that awaits its outcome.
 #[derive(Clone)]
-pub struct Checks(Arc<Senses>);
+pub struct Checks(Arc<ProbeEnv>);
 
 impl std::fmt::Debug for Checks {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -168,7 +169,7 @@ impl Checks {
     /// # Errors
     /// Returns the reason why the check failed.
     pub async fn check(self, target: ProbeTarget) -> Result<(), String> {
-        self.run(&target, Taken::IsEnough).await.map_err(|fault| fault.to_string())
+        self.run(&target, TcpCriterion::Accepted).await.map_err(|fault| fault.to_string())
     }
 
     /// Runs a Prometheus query and returns its samples, each with the values of the two given
@@ -190,7 +191,7 @@ impl Checks {
     /// # Errors
     /// Returns the reason why the check failed.
     pub async fn front_door(self, target: ProbeTarget) -> Result<(), String> {
-        let outcome = self.run(&target, Taken::MustStay).await;
+        let outcome = self.run(&target, TcpCriterion::StaysOpen).await;
         let Err(ProbeFault::NotProbed(why)) = outcome else {
             return outcome.map_err(|fault| fault.to_string());
         };
@@ -205,7 +206,7 @@ impl Checks {
         connected.map(drop).map_err(|error| error.to_string())
     }
 
-    async fn run(&self, target: &ProbeTarget, taken: Taken) -> Result<(), ProbeFault> {
+    async fn run(&self, target: &ProbeTarget, taken: TcpCriterion) -> Result<(), ProbeFault> {
         let result = self.0.probe(ProbeId(0), target, taken).await;
         count(target, &result);
         result.outcome

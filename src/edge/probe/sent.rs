@@ -4,16 +4,16 @@ use biplane_kernel::domain::{BasicAuth, FieldValue, ProbeFault, RequestFields, b
 use hyper::header::{AUTHORIZATION, HeaderMap, HeaderName, HeaderValue};
 
 use super::fault::short;
-use super::files::{Files, Use};
+use super::files::{FilePurpose, Files};
 
 /// The configured headers of a request, and the secrets in them.
 #[derive(Debug, Default)]
-pub(super) struct Sent {
+pub(super) struct CheckHeaders {
     pub(super) headers: HeaderMap,
     secrets: Vec<String>,
 }
 
-impl Sent {
+impl CheckHeaders {
     /// Builds the headers, reading secrets from their files.
     pub(super) async fn read(
         files: &Files,
@@ -40,7 +40,7 @@ impl Sent {
     }
 
     async fn secret(&mut self, files: &Files, path: &str) -> Result<String, ProbeFault> {
-        let content = files.read(Use::Secret, path).await?;
+        let content = files.read(FilePurpose::Secret, path).await?;
         let content = content.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&content);
         let text = std::str::from_utf8(content).unwrap_or_default().trim();
         if text.is_empty() || text.chars().any(char::is_control) {
@@ -50,7 +50,7 @@ impl Sent {
             return Err(ProbeFault::NotProbed(short(format_args!("{path} {why}"))));
         }
         self.secrets.push(text.to_owned());
-        self.secrets.extend(in_a_query(text));
+        self.secrets.extend(percent_encodings(text));
         Ok(text.to_owned())
     }
 
@@ -67,8 +67,9 @@ impl Sent {
 
     /// Redacts the secrets from a fault, because a target may echo them in its response.
     pub(super) fn hide(&self, fault: ProbeFault) -> ProbeFault {
-        let hide =
-            |text: String| self.secrets.iter().fold(text, |text, secret| without(text, secret));
+        let hide = |text: String| {
+            self.secrets.iter().fold(text, |text, secret| redact_secret(text, secret))
+        };
         match fault {
             ProbeFault::Unresolved(text) => ProbeFault::Unresolved(hide(text)),
             ProbeFault::Broken(text) => ProbeFault::Broken(hide(text)),
@@ -81,7 +82,7 @@ impl Sent {
 }
 
 /// Replaces `secret` with `***`, also where the text was truncated in the middle of it.
-fn without(text: String, secret: &str) -> String {
+fn redact_secret(text: String, secret: &str) -> String {
     let text = if text.contains(secret) { text.replace(secret, "***") } else { text };
     let Some(cut) = text.strip_suffix('…') else { return text };
     let begins = secret.char_indices().map(|(at, _)| &secret[..at]).skip(1);
@@ -93,7 +94,7 @@ fn without(text: String, secret: &str) -> String {
 
 /// Returns the percent-encoded forms of `text` (RFC 3986, section 2.1), with upper-case and
 /// lower-case digits. Returns none if `text` needs no encoding.
-fn in_a_query(text: &str) -> Vec<String> {
+fn percent_encodings(text: &str) -> Vec<String> {
     let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
     if text.bytes().all(plain) {
         return Vec::new();
@@ -114,11 +115,11 @@ mod tests {
 
     #[test]
     fn secrets_are_redacted_even_when_truncated() {
-        let hidden = |text: &str| without(text.to_owned(), "s3cr3t");
+        let hidden = |text: &str| redact_secret(text.to_owned(), "s3cr3t");
         assert_eq!(hidden("token s3cr3t is not known, s3cr3t!"), "token *** is not known, ***!");
         assert_eq!(hidden("nothing"), "nothing");
-        assert_eq!(in_a_query("s3/x+y"), ["s3%2Fx%2By", "s3%2fx%2by"]);
-        assert_eq!(in_a_query("s3cr3t"), [""; 0]);
+        assert_eq!(percent_encodings("s3/x+y"), ["s3%2Fx%2By", "s3%2fx%2by"]);
+        assert_eq!(percent_encodings("s3cr3t"), [""; 0]);
         assert_eq!(hidden("the token s3cr…"), "the token ***…");
         assert_eq!(hidden("the tokens…"), "the token***…");
         assert_eq!(hidden("the token…"), "the token…");

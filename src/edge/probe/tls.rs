@@ -13,9 +13,9 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
 use super::fault::{self, short};
-use super::files::{Files, Use};
+use super::files::{FilePurpose, Files};
 use super::limits;
-use super::verify::{Anybody, Authorities};
+use super::verify::{AnyCertificate, Authorities};
 
 /// The locations of the system's CA bundle on common distributions.
 const SYSTEM_ROOTS: [&str; 4] = [
@@ -38,24 +38,24 @@ pub(super) enum Protocol {
 
 /// The source of the trusted certificate authorities.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Whose {
-    Anybodys,
+enum TrustSource {
+    Unverified,
     /// The system's authorities.
-    Systems,
+    System,
     /// The authorities in a check's `ca`: a file path or inline PEM.
-    Of(String),
+    Custom(String),
 }
 
 /// The authorities that one handshake trusts.
 #[derive(Clone, Debug)]
 pub(super) struct Trust {
-    whose: Whose,
+    whose: TrustSource,
     /// The authorities, as PEM.
     pem: Option<Arc<[u8]>>,
 }
 
 /// A cached client configuration, and the PEM from which it was built.
-struct Made {
+struct CachedConfig {
     pem: Option<Arc<[u8]>>,
     config: Arc<ClientConfig>,
 }
@@ -64,7 +64,7 @@ struct Made {
 #[derive(Default)]
 pub(super) struct Tls {
     given: Option<Arc<RootCertStore>>,
-    made: Mutex<BTreeMap<(Whose, Protocol), Made>>,
+    made: Mutex<BTreeMap<(TrustSource, Protocol), CachedConfig>>,
 }
 
 impl Tls {
@@ -81,17 +81,17 @@ impl Tls {
         ca: &str,
     ) -> Result<Trust, ProbeFault> {
         if !verify {
-            return Ok(Trust { whose: Whose::Anybodys, pem: None });
+            return Ok(Trust { whose: TrustSource::Unverified, pem: None });
         }
         if ca.is_empty() {
             let pem = if self.given.is_some() { None } else { Some(system_roots(files).await?) };
-            return Ok(Trust { whose: Whose::Systems, pem });
+            return Ok(Trust { whose: TrustSource::System, pem });
         }
         let pem = match ca.starts_with('/') {
-            true => files.read(Use::Authority, ca).await?,
+            true => files.read(FilePurpose::Authority, ca).await?,
             false => ca.as_bytes().into(),
         };
-        Ok(Trust { whose: Whose::Of(ca.to_owned()), pem: Some(pem) })
+        Ok(Trust { whose: TrustSource::Custom(ca.to_owned()), pem: Some(pem) })
     }
 
     fn config(&self, trust: &Trust, protocol: Protocol) -> Result<Arc<ClientConfig>, ProbeFault> {
@@ -105,7 +105,7 @@ impl Tls {
         if all.len() >= limits::AUTHORITIES {
             all.clear();
         }
-        all.insert(key, Made { pem: trust.pem.clone(), config: Arc::clone(&config) });
+        all.insert(key, CachedConfig { pem: trust.pem.clone(), config: Arc::clone(&config) });
         Ok(config)
     }
 
@@ -116,14 +116,14 @@ impl Tls {
             .map_err(|error| error.to_string())?;
         let pem = trust.pem.as_deref().unwrap_or_default();
         let at = match &trust.whose {
-            Whose::Systems => "the system's certificates",
-            Whose::Of(ca) if ca.starts_with('/') => ca,
-            Whose::Anybodys | Whose::Of(_) => "the check's `ca`",
+            TrustSource::System => "the system's certificates",
+            TrustSource::Custom(ca) if ca.starts_with('/') => ca,
+            TrustSource::Unverified | TrustSource::Custom(_) => "the check's `ca`",
         };
         let judge: Arc<dyn ServerCertVerifier> = match (&trust.whose, &self.given) {
-            (Whose::Anybodys, _) => Arc::new(Anybody::new(&provider)),
-            (Whose::Systems, Some(given)) => {
-                return Ok(speaking(
+            (TrustSource::Unverified, _) => Arc::new(AnyCertificate::new(&provider)),
+            (TrustSource::System, Some(given)) => {
+                return Ok(with_alpn(
                     protocol,
                     versions.with_root_certificates(Arc::clone(given)).with_no_client_auth(),
                 ));
@@ -134,7 +134,7 @@ impl Tls {
             }
         };
         let judged = versions.dangerous().with_custom_certificate_verifier(judge);
-        Ok(speaking(protocol, judged.with_no_client_auth()))
+        Ok(with_alpn(protocol, judged.with_no_client_auth()))
     }
 
     /// Performs the TLS handshake. The server name is `host`, or the endpoint's host if `host` is
@@ -159,7 +159,7 @@ impl Tls {
 }
 
 /// Sets the ALPN protocols of `config` and disables session resumption.
-fn speaking(protocol: Protocol, mut config: ClientConfig) -> Arc<ClientConfig> {
+fn with_alpn(protocol: Protocol, mut config: ClientConfig) -> Arc<ClientConfig> {
     let (http1, http2) = (b"http/1.1".to_vec(), b"h2".to_vec());
     config.alpn_protocols = match protocol {
         Protocol::Any => Vec::new(),
@@ -190,10 +190,10 @@ fn server_name(endpoint: &Endpoint, host: &str) -> Result<ServerName<'static>, P
 /// Reads the CA bundle from `SSL_CERT_FILE`, as OpenSSL does, or else from the system's location.
 async fn system_roots(files: &Files) -> Result<Arc<[u8]>, ProbeFault> {
     if let Some(path) = std::env::var("SSL_CERT_FILE").ok().filter(|path| !path.is_empty()) {
-        return files.read(Use::Authority, &path).await;
+        return files.read(FilePurpose::Authority, &path).await;
     }
     for path in SYSTEM_ROOTS {
-        if let Ok(found) = files.read(Use::Authority, path).await
+        if let Ok(found) = files.read(FilePurpose::Authority, path).await
             && !found.is_empty()
         {
             return Ok(found);
@@ -218,7 +218,7 @@ mod tests {
         };
         let one = pem(1);
         let of = |count: usize| Trust {
-            whose: Whose::Of(format!("/{count}")),
+            whose: TrustSource::Custom(format!("/{count}")),
             pem: Some(one.as_bytes().into()),
         };
         for count in 1..=limits::AUTHORITIES {

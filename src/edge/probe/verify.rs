@@ -29,17 +29,17 @@ fn certificates(pem: &[u8]) -> (Vec<CertificateDer<'static>>, RootCertStore) {
 /// A verifier that accepts any certificate, but still requires proof that the server has its
 /// private key.
 #[derive(Debug)]
-pub(super) struct Anybody {
+pub(super) struct AnyCertificate {
     algorithms: WebPkiSupportedAlgorithms,
 }
 
-impl Anybody {
+impl AnyCertificate {
     pub(super) fn new(provider: &CryptoProvider) -> Self {
         Self { algorithms: provider.signature_verification_algorithms }
     }
 }
 
-impl ServerCertVerifier for Anybody {
+impl ServerCertVerifier for AnyCertificate {
     fn verify_server_cert(
         &self,
         _end_entity: &CertificateDer<'_>,
@@ -58,7 +58,7 @@ impl ServerCertVerifier for Anybody {
         dss: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
         verify_tls12_signature(message, cert, dss, &self.algorithms)
-            .or_else(|_| odd::has_key(&self.algorithms, message, cert, dss))
+            .or_else(|_| odd::verify_handshake_signature(&self.algorithms, message, cert, dss))
     }
 
     fn verify_tls13_signature(
@@ -68,7 +68,7 @@ impl ServerCertVerifier for Anybody {
         dss: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
         verify_tls13_signature(message, cert, dss, &self.algorithms)
-            .or_else(|_| odd::has_key(&self.algorithms, message, cert, dss))
+            .or_else(|_| odd::verify_handshake_signature(&self.algorithms, message, cert, dss))
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
@@ -136,10 +136,15 @@ impl ServerCertVerifier for Authorities {
             Err(rustls::Error::InvalidCertificate(
                 CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
             )) => x509_parser::parse_x509_certificate(end_entity)
-                .is_ok_and(|(_, read)| odd::is_for(&read, server_name)),
+                .is_ok_and(|(_, read)| odd::matches_server_name(&read, server_name)),
             // `webpki` could not parse the certificate.
             Err(rustls::Error::InvalidCertificate(CertificateError::Other(_))) => {
-                odd::is_good(end_entity, &self.itself, &self.algorithms, (server_name, now))
+                odd::is_valid_for_server(
+                    end_entity,
+                    &self.itself,
+                    &self.algorithms,
+                    (server_name, now),
+                )
             }
             _ => false,
         };
@@ -153,7 +158,7 @@ impl ServerCertVerifier for Authorities {
         dss: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
         verify_tls12_signature(message, cert, dss, &self.algorithms)
-            .or_else(|_| odd::has_key(&self.algorithms, message, cert, dss))
+            .or_else(|_| odd::verify_handshake_signature(&self.algorithms, message, cert, dss))
     }
 
     fn verify_tls13_signature(
@@ -163,7 +168,7 @@ impl ServerCertVerifier for Authorities {
         dss: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
         verify_tls13_signature(message, cert, dss, &self.algorithms)
-            .or_else(|_| odd::has_key(&self.algorithms, message, cert, dss))
+            .or_else(|_| odd::verify_handshake_signature(&self.algorithms, message, cert, dss))
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {

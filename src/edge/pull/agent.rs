@@ -12,7 +12,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use super::limits::{LINE_BYTES, LINE_PAUSE, REQUEST_WAIT};
-use super::server::{Interfaces, Known, NO_ROUTES, Outcome, STALE};
+use super::server::{Interfaces, NO_ROUTES, Outcome, STALE, ServedRoutes};
 
 /// Serves one connection: reads a line and replies.
 pub(super) async fn converse(interfaces: Arc<Interfaces>, mut stream: TcpStream) {
@@ -43,14 +43,16 @@ async fn read_line(stream: &mut TcpStream) -> String {
 
 /// Returns the reply to a request line, without a line break.
 pub(super) fn answer(
-    known: Option<&Known>,
+    known: Option<&ServedRoutes>,
     line: &str,
     overlap: Duration,
     now: Instant,
 ) -> (Outcome, String) {
     let table = match known {
         None => return (Outcome::Withheld, format!("#{NO_ROUTES}")),
-        Some(Known { stale: Some(_), .. }) => return (Outcome::Withheld, format!("#{STALE}")),
+        Some(ServedRoutes { stale: Some(_), .. }) => {
+            return (Outcome::Withheld, format!("#{STALE}"));
+        }
         Some(known) => &known.table,
     };
     let (name, group, plane) = match table.find(line) {

@@ -15,10 +15,10 @@ use tokio::net::TcpStream;
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::limits::{BODY_BYTES, HEADER_BYTES, REQUEST_WAIT};
-use super::server::{Interfaces, Known, NO_ROUTES, Outcome, STALE};
+use super::server::{Interfaces, NO_ROUTES, Outcome, STALE, ServedRoutes};
 use super::{envoy, health, traefik};
 
-pub(super) type Answer = Response<Full<Bytes>>;
+pub(super) type PullResponse = Response<Full<Bytes>>;
 
 /// The status and message for a request that gets no routes. Envoy and Traefik keep their routes
 /// after any status except 200.
@@ -64,7 +64,7 @@ pub(super) async fn converse(interfaces: Arc<Interfaces>, stream: TcpStream) {
         .await;
 }
 
-async fn answer(interfaces: &Interfaces, request: Request<Incoming>) -> Answer {
+async fn answer(interfaces: &Interfaces, request: Request<Incoming>) -> PullResponse {
     let (head, body) = request.into_parts();
     let path = head.uri.path().trim_end_matches('/');
     // HAProxy checks with OPTIONS by default.
@@ -94,23 +94,26 @@ async fn answer(interfaces: &Interfaces, request: Request<Incoming>) -> Answer {
     answer
 }
 
-async fn known(interfaces: &Interfaces) -> Result<Known, Refusal> {
+async fn known(interfaces: &Interfaces) -> Result<ServedRoutes, Refusal> {
     interfaces.known().await.ok_or_else(|| Refusal::withheld(NO_ROUTES))
 }
 
-async fn ready(interfaces: &Interfaces) -> Answer {
+async fn ready(interfaces: &Interfaces) -> PullResponse {
     match interfaces.known().await {
-        Some(Known { stale: None, .. }) => text(StatusCode::OK, "ok"),
+        Some(ServedRoutes { stale: None, .. }) => text(StatusCode::OK, "ok"),
         Some(_) => text(StatusCode::SERVICE_UNAVAILABLE, STALE),
         None => text(StatusCode::SERVICE_UNAVAILABLE, NO_ROUTES),
     }
 }
 
-async fn room(interfaces: &Interfaces) -> OwnedSemaphorePermit {
+async fn large_message_permit(interfaces: &Interfaces) -> OwnedSemaphorePermit {
     Arc::clone(&interfaces.large).acquire_owned().await.expect("the semaphore is never closed")
 }
 
-async fn endpoints(interfaces: &Interfaces, body: Incoming) -> Result<(Outcome, Answer), Refusal> {
+async fn endpoints(
+    interfaces: &Interfaces,
+    body: Incoming,
+) -> Result<(Outcome, PullResponse), Refusal> {
     let too_large = || {
         let why = format!("the request is incomplete, or has more than {BODY_BYTES} bytes");
         Refusal(StatusCode::PAYLOAD_TOO_LARGE, why)
@@ -119,7 +122,7 @@ async fn endpoints(interfaces: &Interfaces, body: Incoming) -> Result<(Outcome, 
         return Err(too_large());
     }
     let request = {
-        let _room = room(interfaces).await;
+        let _room = large_message_permit(interfaces).await;
         let body = Limited::new(body, BODY_BYTES).collect().await.map_err(|_| too_large())?;
         envoy::Request::parse(&body.to_bytes())?
     };
@@ -129,45 +132,49 @@ async fn endpoints(interfaces: &Interfaces, body: Incoming) -> Result<(Outcome, 
 }
 
 /// A response body that holds its large-message permit until it is sent.
-struct Large {
+struct LargeBody {
     json: String,
     _room: OwnedSemaphorePermit,
 }
 
-impl AsRef<[u8]> for Large {
+impl AsRef<[u8]> for LargeBody {
     fn as_ref(&self) -> &[u8] {
         self.json.as_bytes()
     }
 }
 
-async fn services(interfaces: &Interfaces, query: &str) -> Result<(Outcome, Answer), Refusal> {
+async fn services(
+    interfaces: &Interfaces,
+    query: &str,
+) -> Result<(Outcome, PullResponse), Refusal> {
     let options = traefik::Options::parse(query)?;
-    let _room = room(interfaces).await;
+    let _room = large_message_permit(interfaces).await;
     let known = known(interfaces).await?;
     let outcome = Outcome::of(&known);
     // Rendering thousands of routes is slow, and must not delay health checks.
-    let render = move || Ok(Large { json: traefik::answer(&known, &options)?.to_string(), _room });
+    let render =
+        move || Ok(LargeBody { json: traefik::answer(&known, &options)?.to_string(), _room });
     let rendered = tokio::task::spawn_blocking(render).await;
     let large = rendered.unwrap_or_else(|error| Err(Refusal::withheld(error.to_string())))?;
     Ok((outcome, json(Bytes::from_owner(large))))
 }
 
-fn wrong_method(allowed: &'static str) -> Answer {
+fn wrong_method(allowed: &'static str) -> PullResponse {
     let mut answer = text(StatusCode::METHOD_NOT_ALLOWED, &format!("use {allowed} here"));
     answer.headers_mut().insert(ALLOW, HeaderValue::from_static(allowed));
     answer
 }
 
 /// Builds a plain-text response of one line.
-pub(super) fn text(status: StatusCode, line: &str) -> Answer {
+pub(super) fn text(status: StatusCode, line: &str) -> PullResponse {
     typed(status, "text/plain; charset=utf-8", format!("{line}\n").into())
 }
 
-fn json(body: Bytes) -> Answer {
+fn json(body: Bytes) -> PullResponse {
     typed(StatusCode::OK, "application/json", body)
 }
 
-fn typed(status: StatusCode, kind: &'static str, body: Bytes) -> Answer {
+fn typed(status: StatusCode, kind: &'static str, body: Bytes) -> PullResponse {
     let mut answer = Response::new(Full::new(body));
     *answer.status_mut() = status;
     answer.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(kind));

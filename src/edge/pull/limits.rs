@@ -33,7 +33,7 @@ pub(super) const RESOLVE_WAIT: Duration = Duration::from_millis(500);
 
 /// A process that was suspended for this long may have missed a switchover, and confirms its routes
 /// before it responds.
-pub(super) const STOOD_STILL: Duration = Duration::from_millis(500);
+pub(super) const SUSPENSION_GAP: Duration = Duration::from_millis(500);
 /// Maximum time for which requests wait for the routes to be confirmed after a start or a
 /// suspension.
 pub(super) const CONFIRM_WAIT: Duration = Duration::from_secs(2);

@@ -15,7 +15,7 @@ use tokio::time::timeout;
 
 use super::limits::{
     ACCEPT_PAUSE, BACKLOG, CONFIRM_WAIT, CONNECTION_LIFE, LARGE_MESSAGES, MAX_CONNECTIONS,
-    MAX_PER_ADDRESS, STOOD_STILL,
+    MAX_PER_ADDRESS, SUSPENSION_GAP,
 };
 use super::standing::Standing;
 use super::table::Table;
@@ -39,7 +39,7 @@ pub struct Snapshot {
 
 /// The routes from which one request is served.
 #[derive(Debug)]
-pub(super) struct Known {
+pub(super) struct ServedRoutes {
     pub(super) table: Arc<Table>,
     /// The time since the table was last confirmed, or `None` if it is current.
     pub(super) stale: Option<Duration>,
@@ -138,13 +138,13 @@ impl Interfaces {
 
     /// Returns the routes, or `None` if there are none yet. After a start or a suspension, first
     /// waits for their confirmation.
-    pub(super) async fn known(&self) -> Option<Known> {
+    pub(super) async fn known(&self) -> Option<ServedRoutes> {
         let is_settled = |snapshot: &Snapshot| {
-            snapshot.standing != Standing::Checking && snapshot.taken.elapsed() < STOOD_STILL
+            snapshot.standing != Standing::Checking && snapshot.taken.elapsed() < SUSPENSION_GAP
         };
         let mut snapshots = self.snapshots.clone();
         let settled = async { snapshots.wait_for(is_settled).await.map(|it| it.clone()).ok() };
-        let snapshot = match timeout(CONFIRM_WAIT + STOOD_STILL, settled).await {
+        let snapshot = match timeout(CONFIRM_WAIT + SUSPENSION_GAP, settled).await {
             Ok(Some(snapshot)) => snapshot,
             _ => Snapshot { standing: Standing::Checking, ..self.snapshots.borrow().clone() },
         };
@@ -153,7 +153,7 @@ impl Interfaces {
             Standing::Checking => Some(Duration::MAX),
             Standing::Stale(age) => Some(age),
         };
-        Some(Known { table: snapshot.table?, stale })
+        Some(ServedRoutes { table: snapshot.table?, stale })
     }
 }
 
@@ -212,7 +212,7 @@ pub(super) enum Outcome {
 }
 
 impl Outcome {
-    pub(super) const fn of(known: &Known) -> Self {
+    pub(super) const fn of(known: &ServedRoutes) -> Self {
         if known.stale.is_some() { Self::Stale } else { Self::Answered }
     }
 

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use super::limits::{CONFIRM_WAIT, CONFIRMED_FOR, STOOD_STILL};
+use super::limits::{CONFIRM_WAIT, CONFIRMED_FOR, SUSPENSION_GAP};
 
 /// The freshness of a controller's routes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,7 +59,7 @@ impl Contact {
     /// Returns the current standing. Call it several times a second, because a long gap between
     /// calls counts as a suspension.
     pub fn look(&mut self, now: Instant, in_quorum: bool) -> Standing {
-        if now.saturating_duration_since(self.looked) >= STOOD_STILL {
+        if now.saturating_duration_since(self.looked) >= SUSPENSION_GAP {
             *self = Self { current: self.current, ..Self::new(now) };
         }
         self.looked = now;
@@ -112,7 +112,7 @@ mod tests {
         let mut contact = Contact::new(before);
         contact.confirmed_here(before);
         contact.confirmed_elsewhere(before);
-        let woke = before + STOOD_STILL;
+        let woke = before + SUSPENSION_GAP;
         assert_eq!(contact.look(woke, true), Standing::Checking);
         contact.confirmed_here(before);
         contact.confirmed_elsewhere(before);

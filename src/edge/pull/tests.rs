@@ -13,8 +13,8 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 
-use super::limits::{MAX_PER_ADDRESS, STOOD_STILL};
-use super::server::{Known, Outcome};
+use super::limits::{MAX_PER_ADDRESS, SUSPENSION_GAP};
+use super::server::{Outcome, ServedRoutes};
 use super::*;
 use crate::names::Names;
 
@@ -55,19 +55,19 @@ fn table(group: Placement) -> Table {
     table_with(group, "[2001:db8::20]:8080")
 }
 
-fn known(table: Table, stale: Option<Duration>) -> Known {
-    Known { table: Arc::new(table), stale }
+fn known(table: Table, stale: Option<Duration>) -> ServedRoutes {
+    ServedRoutes { table: Arc::new(table), stale }
 }
 
-fn agent_says(known: &Known, now: Instant) -> [String; 2] {
+fn agent_says(known: &ServedRoutes, now: Instant) -> [String; 2] {
     ["shop/east", " Shop/WEST\r"].map(|line| agent::answer(Some(known), line, OVERLAP, now).1)
 }
 
-fn statuses(known: &Known) -> [u16; 2] {
+fn statuses(known: &ServedRoutes) -> [u16; 2] {
     ["shop/east", "shop/west"].map(|path| health::answer(known, path).unwrap().status().as_u16())
 }
 
-fn traefik_gets(known: &Known, query: &str) -> Result<Value, u16> {
+fn traefik_gets(known: &ServedRoutes, query: &str) -> Result<Value, u16> {
     let answer = traefik::Options::parse(query).and_then(|it| traefik::answer(known, &it));
     answer.map_err(|refusal| refusal.0.as_u16())
 }
@@ -237,7 +237,7 @@ async fn ask(address: SocketAddr, line: &str) -> String {
 #[tokio::test]
 async fn request_after_suspension_waits_for_confirmed_route() {
     let suspended =
-        Snapshot { taken: Instant::now() - STOOD_STILL, ..snapshot("east", Standing::Current) };
+        Snapshot { taken: Instant::now() - SUSPENSION_GAP, ..snapshot("east", Standing::Current) };
     let (sender, address) = agent_listener(suspended, true).await;
     // Omit the line break, as many `agent-send` settings do.
     let asked = tokio::spawn(ask(address, "shop/west"));

@@ -8,7 +8,7 @@ use biplane_kernel::ledger::GatewayRoute;
 use serde_json::{Map, Value, json};
 
 use super::http::Refusal;
-use super::server::{Known, STALE};
+use super::server::{STALE, ServedRoutes};
 use super::table::Placement;
 
 /// The query parameters of the provider URL.
@@ -55,7 +55,7 @@ const TRANSPORT_MAX: usize = 128;
 
 /// Builds Traefik's dynamic configuration. An empty one is refused, because Traefik would drop its
 /// services.
-pub(super) fn answer(known: &Known, options: &Options) -> Result<Value, Refusal> {
+pub(super) fn answer(known: &ServedRoutes, options: &Options) -> Result<Value, Refusal> {
     // Traefik does not send its current version, so an old route could replace a newer one.
     if known.stale.is_some() && !options.stale {
         return Err(Refusal::withheld(STALE));

@@ -24,7 +24,7 @@ pub const BIRTH_TOKEN_FILE: &str = "birth-token";
 /// The name of the store's file in a data directory.
 pub const STORE_FILE: &str = "biplane.redb";
 /// The temporary name of a store that is being created.
-const UNBORN_FILE: &str = "biplane.redb.new";
+const NEW_STORE_FILE: &str = "biplane.redb.new";
 /// The separator between a token's random part and the ids of the founding members.
 const MEMBERS: &str = " members=";
 /// The separator in the token of a member that joins a running cluster.
@@ -82,7 +82,7 @@ pub fn open_dir(dir: &Path, identity: &Identity) -> Result<RedbStore, StoreError
     let token = read_token(&dir.join(BIRTH_TOKEN_FILE)).map_err(failed)?;
     if !path.try_exists().map_err(failed)? {
         let token = token.as_ref().ok_or_else(|| StoreError::NoBirth(dir.to_owned()))?;
-        give_birth(dir, &path, identity, token)?;
+        create_store(dir, &path, identity, token)?;
         handle.sync_all().map_err(failed)?;
     }
     // Older versions left the file readable by others. Only its owner can change that, so ignore a
@@ -101,7 +101,11 @@ pub fn open_dir(dir: &Path, identity: &Identity) -> Result<RedbStore, StoreError
 
 /// Checks the token against this node's identity, and returns the identity to record in the new
 /// store.
-fn born_as(dir: &Path, identity: &Identity, token: &str) -> Result<Identity, StoreError> {
+fn identity_from_token(
+    dir: &Path,
+    identity: &Identity,
+    token: &str,
+) -> Result<Identity, StoreError> {
     match joiner_of(token) {
         Some(member) if member == identity.member => {
             Ok(Identity { members: Vec::new(), ..identity.clone() })
@@ -114,10 +118,15 @@ fn born_as(dir: &Path, identity: &Identity, token: &str) -> Result<Identity, Sto
     }
 }
 
-fn give_birth(dir: &Path, path: &Path, identity: &Identity, token: &str) -> Result<(), StoreError> {
+fn create_store(
+    dir: &Path,
+    path: &Path,
+    identity: &Identity,
+    token: &str,
+) -> Result<(), StoreError> {
     let failed = |error: io::Error| StoreError::Failed(format!("{}: {error}", dir.display()));
-    let identity = &born_as(dir, identity, token)?;
-    let unborn = dir.join(UNBORN_FILE);
+    let identity = &identity_from_token(dir, identity, token)?;
+    let unborn = dir.join(NEW_STORE_FILE);
     match fs::remove_file(&unborn) {
         Ok(()) => {}
         Err(error) if error.kind() == io::ErrorKind::NotFound => {}

@@ -49,7 +49,7 @@ impl Identity {
 
     /// Fails unless `members` can result from replacing founders. A replacement keeps the number of
     /// members and adds a higher id.
-    fn check_heirs(&self, founders: &[MemberId]) -> Result<(), StoreError> {
+    fn check_replacements(&self, founders: &[MemberId]) -> Result<(), StoreError> {
         let fits = |id: &MemberId| founders.contains(id) || Some(id) > founders.iter().max();
         let heirs = self.members.len() == founders.len() && self.members.iter().all(fits);
         if heirs || founders.is_empty() { Ok(()) } else { self.check_members(founders) }
@@ -80,11 +80,11 @@ pub struct RedbStore {
 
 /// The treatment of a database that contains no store.
 #[derive(Clone, Copy, Debug)]
-enum Empty<'a> {
+enum IfEmpty<'a> {
     /// Initialise it for this member, with this birth token.
-    Becomes(&'a str),
+    Initialize(&'a str),
     /// Refuse it, because it has lost its content.
-    IsLost,
+    Refuse,
 }
 
 /// Maps a redb error to `Corrupt` for damaged data, `Full` for lack of space, and otherwise
@@ -148,7 +148,7 @@ impl RedbStore {
     pub fn open_file(path: &Path, identity: &Identity) -> Result<Self, StoreError> {
         guarded(|| {
             let database = opened(builder(limits::CACHE_BYTES).open(path))?;
-            Self::claim(database, identity, Empty::IsLost)
+            Self::claim(database, identity, IfEmpty::Refuse)
         })
     }
 
@@ -160,7 +160,7 @@ impl RedbStore {
     ) -> Result<Self, StoreError> {
         guarded(|| {
             let database = opened(builder(limits::CACHE_BYTES).create(path))?;
-            Self::claim(database, identity, Empty::Becomes(token))
+            Self::claim(database, identity, IfEmpty::Initialize(token))
         })
     }
 
@@ -172,7 +172,7 @@ impl RedbStore {
     ) -> Result<Self, StoreError> {
         guarded(|| {
             let database = opened(builder(1 << 20).create_with_backend(backend))?;
-            Self::claim(database, identity, Empty::Becomes(""))
+            Self::claim(database, identity, IfEmpty::Initialize(""))
         })
     }
 
@@ -181,7 +181,7 @@ impl RedbStore {
     fn claim(
         database: Database,
         identity: &Identity,
-        empty: Empty<'_>,
+        empty: IfEmpty<'_>,
     ) -> Result<Self, StoreError> {
         let found = {
             let read = database.begin_read().map_err(failed)?;
@@ -202,13 +202,17 @@ impl RedbStore {
             }
         };
         match (found, empty) {
-            (Some(owner), _) if owner.is_of(identity) => identity.check_heirs(&owner.members)?,
+            (Some(owner), _) if owner.is_of(identity) => {
+                identity.check_replacements(&owner.members)?
+            }
             (Some(owner), _) => {
                 let (found, wanted) = (owner.words(), identity.words());
                 return Err(StoreError::Foreign { found, wanted });
             }
-            (None, Empty::Becomes(token)) => Self::found(&database, identity, token)?,
-            (None, Empty::IsLost) => {
+            (None, IfEmpty::Initialize(token)) => {
+                Self::initialize_store(&database, identity, token)?
+            }
+            (None, IfEmpty::Refuse) => {
                 return Err(StoreError::Corrupt(
                     "it does not name its cluster and member".to_owned(),
                 ));
@@ -217,7 +221,11 @@ impl RedbStore {
         Ok(Self { database, broken: None })
     }
 
-    fn found(database: &Database, identity: &Identity, token: &str) -> Result<(), StoreError> {
+    fn initialize_store(
+        database: &Database,
+        identity: &Identity,
+        token: &str,
+    ) -> Result<(), StoreError> {
         let write = writing(database)?;
         {
             let mut meta = write.open_table(META).map_err(failed)?;

@@ -15,7 +15,7 @@ use super::logging::capture::logged;
 use super::metrics::local;
 use super::*;
 
-fn told(level: Level) -> Event {
+fn decision_event(level: Level) -> Event {
     let group = Some(GroupName::new("shop").unwrap());
     Event { level, kind: "decision", text: "switch shop to west".to_owned(), group }
 }
@@ -24,9 +24,9 @@ fn told(level: Level) -> Event {
 fn event_is_logged_at_its_level_with_fields() {
     let lines = logged("warn,biplane=debug", || {
         for level in [Level::Debug, Level::Info, Level::Warn, Level::Error] {
-            record_event(&told(level));
+            record_event(&decision_event(level));
         }
-        record_event(&Event { group: None, ..told(Level::Info) });
+        record_event(&Event { group: None, ..decision_event(Level::Info) });
     });
     let levels: Vec<_> = lines.iter().map(|line| line["level"].as_str().unwrap()).collect();
     assert_eq!(levels, ["DEBUG", "INFO", "WARN", "ERROR", "INFO"]);
@@ -40,8 +40,8 @@ fn event_is_logged_at_its_level_with_fields() {
 fn event_is_counted_by_kind_and_level() {
     let (recorder, metrics) = local();
     ::metrics::with_local_recorder(&recorder, || {
-        record_event(&told(Level::Info));
-        record_event(&told(Level::Info));
+        record_event(&decision_event(Level::Info));
+        record_event(&decision_event(Level::Info));
     });
     let text = metrics.render();
     assert!(text.contains("biplane_events_total{kind=\"decision\",level=\"info\"} 2"), "{text}");
@@ -51,8 +51,8 @@ fn event_is_counted_by_kind_and_level() {
 fn finished_switchover_is_counted_by_result() {
     let (recorder, metrics) = local();
     ::metrics::with_local_recorder(&recorder, || {
-        record_event(&Event { kind: "switchover-done", ..told(Level::Info) });
-        record_event(&Event { kind: "switchover", ..told(Level::Info) });
+        record_event(&Event { kind: "switchover-done", ..decision_event(Level::Info) });
+        record_event(&Event { kind: "switchover", ..decision_event(Level::Info) });
     });
     let text = metrics.render();
     assert!(text.contains("biplane_switchovers_total{result=\"done\"} 1\n"), "{text}");

@@ -13,22 +13,22 @@ use tokio_rustls::server::TlsStream;
 
 use super::bulk::RECEIVED;
 use super::dial::tune;
-use super::door::{Admission, Seat, Stranger};
+use super::door::{Admission, HandshakeSlot, PeerSlot};
 use super::frame::{FrameError, read_frame, write_frame};
-use super::hello::{Answer, Greeting, Hello, Lane, Mismatch, Postscript, decode, encode};
+use super::hello::{Greeting, Hello, HelloReply, Lane, Mismatch, Postscript, decode, encode};
 use super::limits::{ACCEPT_PAUSE, HANDSHAKE_TIMEOUT, MAX_BULK_FRAME, MAX_HELLO, MAX_NORMAL_FRAME};
-use super::roster::{self, Standing};
-use super::{Incoming, Shared, Shown, outlet};
+use super::roster::{self, RosterStatus};
+use super::{Incoming, PeerCredentials, TransportState, outlet};
 
 /// The refusal logged when too many connections are unauthenticated.
-const CROWD: &str = "too many connections have not sent a hello";
+const TOO_MANY_UNAUTHENTICATED: &str = "too many connections have not sent a hello";
 /// The refusal logged when two processes appear to use one member id.
 const TWO_PROCESSES: &str = "its connections keep replacing each other: do two processes run on copies of one data directory? Stop the wrong one";
 /// The refusal logged when a reload removes the authority of a connected peer.
 const DISTRUSTED: &str = "ca.crt no longer has the authority of its certificate: give it a new one with `biplane certificate renew`";
 
 /// Accepts connections until the transport stops.
-pub(super) async fn run(listener: TcpListener, shared: Arc<Shared>) {
+pub(super) async fn run(listener: TcpListener, shared: Arc<TransportState>) {
     let door = Admission::default();
     loop {
         let accepted = tokio::select! {
@@ -42,12 +42,12 @@ pub(super) async fn run(listener: TcpListener, shared: Arc<Shared>) {
                 let links = shared.links.all();
                 let mut peers = links.values().map(|link| link.peer.address.socket());
                 let known = peers.any(|address| address.is_none_or(|address| address.ip() == from));
-                let Some((stranger, shed)) = Stranger::admit(&door, from, known) else {
-                    shared.refusals.refused(&from.to_string(), CROWD);
+                let Some((stranger, shed)) = HandshakeSlot::admit(&door, from, known) else {
+                    shared.refusals.refused(&from.to_string(), TOO_MANY_UNAUTHENTICATED);
                     continue;
                 };
                 if shed {
-                    shared.refusals.refused(&from.to_string(), CROWD);
+                    shared.refusals.refused(&from.to_string(), TOO_MANY_UNAUTHENTICATED);
                 }
                 let (shared, door) = (Arc::clone(&shared), door.clone());
                 let stop = shared.stop.clone();
@@ -67,17 +67,22 @@ pub(super) async fn run(listener: TcpListener, shared: Arc<Shared>) {
 }
 
 /// Serves one accepted connection: the handshake, then its frames.
-async fn receive(socket: TcpStream, stranger: Stranger, door: Admission, shared: &Arc<Shared>) {
+async fn receive(
+    socket: TcpStream,
+    stranger: HandshakeSlot,
+    door: Admission,
+    shared: &Arc<TransportState>,
+) {
     let address = stranger.from;
     let mut reloads = shared.settings.tls.changes();
     let greeted = tokio::select! {
         () = stranger.shed.cancelled() => return,
         greeted = timeout(HANDSHAKE_TIMEOUT, greet(socket, shared)) => greeted,
     };
-    let Guest { connection, member, lane, chain, postscript } = match greeted {
+    let AcceptedPeer { connection, member, lane, chain, postscript } = match greeted {
         Ok(Ok(guest)) => guest,
-        Ok(Err(Turned { why, .. })) if why.is_empty() => return,
-        Ok(Err(Turned { who, why })) => {
+        Ok(Err(RefusedHandshake { why, .. })) if why.is_empty() => return,
+        Ok(Err(RefusedHandshake { who, why })) => {
             let who = who.map_or_else(|| address.to_string(), |id| format!("member {id}"));
             return shared.refusals.refused(&who, &why);
         }
@@ -87,7 +92,7 @@ async fn receive(socket: TcpStream, stranger: Stranger, door: Admission, shared:
     };
     let observes = lane == Lane::Observer;
     let who = format!("{} {member}", if observes { "observer" } else { "member" });
-    let (seat, contested) = Seat::take(&door, (member, lane), Instant::now());
+    let (seat, contested) = PeerSlot::take(&door, (member, lane), Instant::now());
     drop(stranger);
     if contested && !postscript.as_ref().is_some_and(|said| said.renews) {
         shared.refusals.refused(&who, TWO_PROCESSES);
@@ -95,7 +100,7 @@ async fn receive(socket: TcpStream, stranger: Stranger, door: Admission, shared:
     if let Some(link) = shared.links.get(member) {
         link.peer_seen();
     }
-    let shown = Arc::new(Shown { chain, trusts: postscript.map(|said| said.trusts) });
+    let shown = Arc::new(PeerCredentials { chain, trusts: postscript.map(|said| said.trusts) });
     if lane != Lane::Bulk {
         shared.guests.enter(member, &shown);
     }
@@ -110,7 +115,7 @@ async fn receive(socket: TcpStream, stranger: Stranger, door: Admission, shared:
             tracing::debug!(%member, ?lane, "a newer connection replaced this one");
             return;
         }
-        ended = hear(connection, member, lane, shared) => ended,
+        ended = serve_lane(connection, member, lane, shared) => ended,
     };
     match ended {
         Some(error @ FrameError::TooLong { .. }) => {
@@ -121,11 +126,11 @@ async fn receive(socket: TcpStream, stranger: Stranger, door: Admission, shared:
     }
 }
 
-async fn hear(
+async fn serve_lane(
     connection: TlsStream<TcpStream>,
     from: MemberId,
     lane: Lane,
-    shared: &Shared,
+    shared: &TransportState,
 ) -> Option<FrameError> {
     match lane {
         Lane::Normal | Lane::Bulk => listen(connection, from, lane, shared).await,
@@ -134,17 +139,17 @@ async fn hear(
 }
 
 /// A refused handshake. It is not logged if `why` is empty.
-struct Turned {
+struct RefusedHandshake {
     who: Option<MemberId>,
     why: String,
 }
 
-impl Turned {
+impl RefusedHandshake {
     const QUIETLY: Self = Self { who: None, why: String::new() };
 }
 
 /// An authenticated incoming connection.
-struct Guest {
+struct AcceptedPeer {
     connection: TlsStream<TcpStream>,
     member: MemberId,
     lane: Lane,
@@ -152,16 +157,19 @@ struct Guest {
     postscript: Option<Postscript>,
 }
 
-async fn greet(socket: TcpStream, shared: &Arc<Shared>) -> Result<Guest, Turned> {
+async fn greet(
+    socket: TcpStream,
+    shared: &Arc<TransportState>,
+) -> Result<AcceptedPeer, RefusedHandshake> {
     let settings = &shared.settings;
     // Log only fixed texts for an unauthenticated peer, so that it cannot control the log's
     // content.
-    let nobody = |why: &str| Turned { who: None, why: why.to_owned() };
-    tune(&socket).map_err(|_| Turned::QUIETLY)?;
-    let from = socket.peer_addr().map_err(|_| Turned::QUIETLY)?.ip();
+    let nobody = |why: &str| RefusedHandshake { who: None, why: why.to_owned() };
+    tune(&socket).map_err(|_| RefusedHandshake::QUIETLY)?;
+    let from = socket.peer_addr().map_err(|_| RefusedHandshake::QUIETLY)?.ip();
     // Observers test reachability by connecting and closing at once, so do not log that.
     if !matches!(socket.peek(&mut [0]).await, Ok(1)) {
-        return Err(Turned::QUIETLY);
+        return Err(RefusedHandshake::QUIETLY);
     }
     let acceptor = TlsAcceptor::from(settings.tls.get().server);
     let mut connection = acceptor.accept(socket).await.map_err(|_| {
@@ -169,7 +177,7 @@ async fn greet(socket: TcpStream, shared: &Arc<Shared>) -> Result<Guest, Turned>
     })?;
     let chain = connection.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
     let shown = (settings.identify)(&chain);
-    let hello = read_frame(&mut connection, MAX_HELLO).await.map_err(|_| Turned {
+    let hello = read_frame(&mut connection, MAX_HELLO).await.map_err(|_| RefusedHandshake {
         who: shown,
         why: "it closed before its hello was complete".to_owned(),
     })?;
@@ -179,9 +187,9 @@ async fn greet(socket: TcpStream, shared: &Arc<Shared>) -> Result<Guest, Turned>
         Err(mismatch) => {
             let (answer, why) = match mismatch {
                 // This is normal while a member is replaced at the same address, so do not log it.
-                Mismatch::Elsewhere { here, .. } => (Answer::Elsewhere(here), String::new()),
-                Mismatch::Replaced => (Answer::Replaced, String::new()),
-                _ => (Answer::Refused(mismatch.to_string()), mismatch.to_string()),
+                Mismatch::Elsewhere { here, .. } => (HelloReply::Elsewhere(here), String::new()),
+                Mismatch::Replaced => (HelloReply::Replaced, String::new()),
+                _ => (HelloReply::Refused(mismatch.to_string()), mismatch.to_string()),
             };
             let answer = if matches!(mismatch, Mismatch::BeforeRestore(..)) {
                 encode(&(answer, settings.lineage.0))
@@ -196,22 +204,22 @@ async fn greet(socket: TcpStream, shared: &Arc<Shared>) -> Result<Guest, Turned>
             if shared.links.roster().borrow().names(&chain) {
                 super::lineage::yield_to_restore(&mismatch, shared);
             }
-            return Err(Turned { who: shown, why });
+            return Err(RefusedHandshake { who: shown, why });
         }
     };
-    let welcome = Answer::Welcome(Hello::new(settings.cluster.clone(), settings.me, lane));
-    write_frame(&mut connection, &encode(&(welcome, settings.lineage.0)))
-        .await
-        .map_err(|_| Turned { who: shown, why: "it closed during the hello".to_owned() })?;
+    let welcome = HelloReply::Welcome(Hello::new(settings.cluster.clone(), settings.me, lane));
+    write_frame(&mut connection, &encode(&(welcome, settings.lineage.0))).await.map_err(|_| {
+        RefusedHandshake { who: shown, why: "it closed during the hello".to_owned() }
+    })?;
     let postscript = decode::<(Hello, Postscript)>(&hello).ok().map(|(_, postscript)| postscript);
-    Ok(Guest { connection, member, lane, chain, postscript })
+    Ok(AcceptedPeer { connection, member, lane, chain, postscript })
 }
 
 fn admit(
     hello: &[u8],
     shown: Option<MemberId>,
     chain: &[CertificateDer<'static>],
-    shared: &Arc<Shared>,
+    shared: &Arc<TransportState>,
 ) -> Result<(MemberId, Lane), Mismatch> {
     let greeting = decode::<(Hello, Postscript, u128, Greeting)>(hello).ok().map(|(.., it)| it);
     let hello: Hello = decode(hello)?;
@@ -222,7 +230,7 @@ fn admit(
     }
     let (said, here, cluster) = (hello.member, shared.settings.me, &shared.settings.cluster);
     let standing = shared.links.roster().borrow().standing(said, chain, greeting.as_ref(), cluster);
-    if standing == Standing::Unknown || said == here {
+    if standing == RosterStatus::Unknown || said == here {
         let shown = shown.ok_or(Mismatch::Stranger)?;
         if shown == here {
             return Err(Mismatch::Myself(shown));
@@ -232,13 +240,13 @@ fn admit(
     }
     hello.accept(cluster, said)?;
     match (standing, greeting) {
-        (Standing::Released, Some(_)) => return Err(Mismatch::Replaced),
-        (Standing::Released, None) => return Err(Mismatch::Stranger),
+        (RosterStatus::Released, Some(_)) => return Err(Mismatch::Replaced),
+        (RosterStatus::Released, None) => return Err(Mismatch::Stranger),
         (_, Some(Greeting { to: wanted, .. })) if wanted != here => {
             return Err(Mismatch::Elsewhere { wanted, here });
         }
-        (Standing::Newer(peer), _) => roster::adjust(shared, Some((said, peer))),
-        (Standing::Known | Standing::Unknown, _) => {}
+        (RosterStatus::Newer(peer), _) => roster::adjust(shared, Some((said, peer))),
+        (RosterStatus::Known | RosterStatus::Unknown, _) => {}
     }
     Ok((said, hello.lane))
 }
@@ -249,7 +257,7 @@ async fn listen(
     mut connection: TlsStream<TcpStream>,
     from: MemberId,
     lane: Lane,
-    shared: &Shared,
+    shared: &TransportState,
 ) -> Option<FrameError> {
     let max = match lane {
         Lane::Normal | Lane::Observer => MAX_NORMAL_FRAME,

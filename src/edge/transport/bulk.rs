@@ -12,13 +12,13 @@ use super::frame::write_frame;
 use super::hello::Lane;
 use super::limits::{BULK_ANSWER_TIMEOUT, BULK_IDLE};
 use super::link::{BulkWork, Link};
-use super::{Incoming, Shared};
+use super::{Incoming, TransportState};
 
 /// The byte with which the receiver acknowledges a complete bulk frame.
 pub(super) const RECEIVED: u8 = 6;
 
 /// Delivers bulk frames until the transport stops.
-pub(super) async fn run(link: Arc<Link>, shared: Arc<Shared>) {
+pub(super) async fn run(link: Arc<Link>, shared: Arc<TransportState>) {
     tokio::select! {
         () = shared.stop.cancelled() => {}
         () = link.dropped.cancelled() => {
@@ -31,7 +31,7 @@ pub(super) async fn run(link: Arc<Link>, shared: Arc<Shared>) {
     }
 }
 
-async fn deliver_all(link: &Link, shared: &Shared) {
+async fn deliver_all(link: &Link, shared: &TransportState) {
     let mut backoff = Backoff::new(shared.settings.me.0 << 32 ^ link.id.0 ^ 1 << 63);
     let mut connection = None;
     let mut reloads = shared.settings.tls.changes();
@@ -73,13 +73,13 @@ async fn deliver(
     connection: &mut Option<Connection>,
     frame: &[u8],
     link: &Link,
-    shared: &Shared,
+    shared: &TransportState,
 ) -> bool {
     let mut open = match connection.take() {
         Some(open) => open,
         None => match dial::connect(link, Lane::Bulk, shared).await {
             Ok(open) => open,
-            Err(DialError::Away(why)) => {
+            Err(DialError::Unreachable(why)) => {
                 tracing::debug!(member = %link.id, "no bulk connection: {why}");
                 return false;
             }

@@ -10,13 +10,13 @@ use tokio::time::{Instant, timeout, timeout_at};
 use tokio_rustls::TlsConnector;
 
 use super::frame::{FrameError, read_frame, write_frame};
-use super::hello::{Answer, Greeting, Hello, Lane, Mismatch, Postscript, decode, encode};
+use super::hello::{Greeting, Hello, HelloReply, Lane, Mismatch, Postscript, decode, encode};
 use super::limits::{
-    ACKNOWLEDGED, CONNECT_TIMEOUT, HANDSHAKE_TIMEOUT, KEEPALIVE, KEEPALIVE_EVERY,
-    KEEPALIVE_RETRIES, MAX_HELLO,
+    ACK_TIMEOUT, CONNECT_TIMEOUT, HANDSHAKE_TIMEOUT, KEEPALIVE, KEEPALIVE_EVERY, KEEPALIVE_RETRIES,
+    MAX_HELLO,
 };
 use super::link::Link;
-use super::{Peer, Shared, lineage};
+use super::{Peer, TransportState, lineage};
 
 /// An open, mutually authenticated connection.
 pub(super) type Connection = tokio_rustls::client::TlsStream<TcpStream>;
@@ -25,7 +25,7 @@ pub(super) type Connection = tokio_rustls::client::TlsStream<TcpStream>;
 #[derive(Debug)]
 pub(super) enum DialError {
     /// The peer is unreachable or closed the connection. This is routine.
-    Away(String),
+    Unreachable(String),
     /// One side rejected the other. An operator must investigate.
     Refused(String),
 }
@@ -40,36 +40,43 @@ impl From<Mismatch> for DialError {
 pub(super) async fn connect(
     link: &Link,
     lane: Lane,
-    shared: &Shared,
+    shared: &TransportState,
 ) -> Result<Connection, DialError> {
     open(link, (lane, false), shared).await
 }
 
 /// Opens a connection that will replace the link's working one.
-pub(super) async fn reconnect(link: &Link, shared: &Shared) -> Result<Connection, DialError> {
+pub(super) async fn reconnect(
+    link: &Link,
+    shared: &TransportState,
+) -> Result<Connection, DialError> {
     open(link, (shared.lane, true), shared).await
 }
 
 /// The lane of a connection, and whether it replaces a working one.
 type Purpose = (Lane, bool);
 
-async fn open(link: &Link, purpose: Purpose, shared: &Shared) -> Result<Connection, DialError> {
+async fn open(
+    link: &Link,
+    purpose: Purpose,
+    shared: &TransportState,
+) -> Result<Connection, DialError> {
     let deadline = Instant::now() + CONNECT_TIMEOUT;
     let socket = timeout_at(deadline, shared.names.reach(&link.peer.address, deadline))
         .await
-        .map_err(|_| DialError::Away("no answer to a TCP connect".to_owned()))?
-        .map_err(|error| DialError::Away(error.to_string()))?;
-    tune(&socket).map_err(|error| DialError::Away(error.to_string()))?;
+        .map_err(|_| DialError::Unreachable("no answer to a TCP connect".to_owned()))?
+        .map_err(|error| DialError::Unreachable(error.to_string()))?;
+    tune(&socket).map_err(|error| DialError::Unreachable(error.to_string()))?;
     timeout(HANDSHAKE_TIMEOUT, greet(socket, link, purpose, shared))
         .await
-        .map_err(|_| DialError::Away("no answer to the handshake".to_owned()))?
+        .map_err(|_| DialError::Unreachable("no answer to the handshake".to_owned()))?
 }
 
 async fn greet(
     socket: TcpStream,
     link: &Link,
     (lane, renews): Purpose,
-    shared: &Shared,
+    shared: &TransportState,
 ) -> Result<Connection, DialError> {
     let settings = &shared.settings;
     let name = ServerName::try_from(link.peer.server_name.clone())
@@ -87,21 +94,21 @@ async fn greet(
     write_frame(&mut connection, &said).await.map_err(of_frame)?;
     let answer = read_frame(&mut connection, MAX_HELLO).await.map_err(of_frame)?;
     match decode(&answer)? {
-        Answer::Welcome(theirs) => {
+        HelloReply::Welcome(theirs) => {
             shared.lineages.of_answer(&answer, lane, settings.lineage)?;
             // TLS has verified the name. An observer accepts a replacement member with that name,
             // and learns its new id from the configuration.
             let wanted = if lane == Lane::Observer { link.id.max(theirs.member) } else { link.id };
             theirs.accept(&settings.cluster, wanted)?
         }
-        Answer::Elsewhere(other) => {
-            return Err(DialError::Away(format!("member {other} listens at its address")));
+        HelloReply::Elsewhere(other) => {
+            return Err(DialError::Unreachable(format!("member {other} listens at its address")));
         }
-        Answer::Replaced => {
+        HelloReply::Replaced => {
             shared.replaced.cancel();
-            return Err(DialError::Away("it says that this member was replaced".to_owned()));
+            return Err(DialError::Unreachable("it says that this member was replaced".to_owned()));
         }
-        Answer::Refused(why) => {
+        HelloReply::Refused(why) => {
             if let Err(mismatch) = lineage::of_refusal(&answer, settings.lineage) {
                 lineage::yield_to_restore(&mismatch, shared);
             }
@@ -113,7 +120,7 @@ async fn greet(
 }
 
 /// Builds this member's greeting. Returns `None` on an observer, which sends none.
-fn greeting(to: MemberId, shared: &Shared) -> Option<Greeting> {
+fn greeting(to: MemberId, shared: &TransportState) -> Option<Greeting> {
     let me = shared.settings.me;
     let logged = shared.links.roster().borrow().peers.get(&me).cloned();
     let Peer { address, server_name } =
@@ -132,7 +139,7 @@ pub(super) fn tune(socket: &TcpStream) -> io::Result<()> {
         .with_retries(KEEPALIVE_RETRIES);
     socket.set_tcp_keepalive(&keepalive)?;
     #[cfg(target_os = "linux")]
-    socket.set_tcp_user_timeout(Some(ACKNOWLEDGED))?;
+    socket.set_tcp_user_timeout(Some(ACK_TIMEOUT))?;
     Ok(())
 }
 
@@ -140,14 +147,14 @@ fn of_tls(error: io::Error) -> DialError {
     if is_tls(&error) {
         return DialError::Refused(format!("TLS: {error}"));
     }
-    DialError::Away(error.to_string())
+    DialError::Unreachable(error.to_string())
 }
 
 fn of_frame(error: FrameError) -> DialError {
     match error {
         FrameError::Io(error) => of_tls(error),
         FrameError::TooLong { .. } => Mismatch::NotAHello.into(),
-        other => DialError::Away(other.to_string()),
+        other => DialError::Unreachable(other.to_string()),
     }
 }
 

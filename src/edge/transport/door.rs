@@ -14,10 +14,10 @@ use super::limits::{CONTEST, CONTEST_SPAN, MAX_STRANGERS, MAX_STRANGERS_PER_ADDR
 
 /// The registry of a transport's incoming connections.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Admission(Arc<Mutex<Guests>>);
+pub(super) struct Admission(Arc<Mutex<AdmissionState>>);
 
 #[derive(Debug, Default)]
-struct Guests {
+struct AdmissionState {
     /// Unauthenticated connections by source address, oldest first.
     strangers: BTreeMap<IpAddr, VecDeque<(u64, CancellationToken)>>,
     /// The newest connection of each member and lane. Each member has at most two, so the map is
@@ -30,7 +30,7 @@ struct Guests {
     next: u64,
 }
 
-impl Guests {
+impl AdmissionState {
     const fn number(&mut self) -> u64 {
         self.next += 1;
         self.next
@@ -38,13 +38,13 @@ impl Guests {
 }
 
 impl Admission {
-    fn guests(&self) -> MutexGuard<'_, Guests> {
+    fn guests(&self) -> MutexGuard<'_, AdmissionState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// The slot of an unauthenticated connection. Dropping it frees the slot.
-pub(super) struct Stranger {
+pub(super) struct HandshakeSlot {
     door: Admission,
     pub(super) from: IpAddr,
     number: u64,
@@ -52,7 +52,7 @@ pub(super) struct Stranger {
     pub(super) shed: CancellationToken,
 }
 
-impl Stranger {
+impl HandshakeSlot {
     /// Allocates a slot, and also returns whether an older connection was evicted. Returns `None`
     /// if all slots are taken.
     ///
@@ -79,7 +79,7 @@ impl Stranger {
     }
 }
 
-impl Drop for Stranger {
+impl Drop for HandshakeSlot {
     fn drop(&mut self) {
         let mut guests = self.door.guests();
         let Some(places) = guests.strangers.get_mut(&self.from) else { return };
@@ -92,7 +92,7 @@ impl Drop for Stranger {
 
 /// The slot of an authenticated connection. A newer connection of the same member and lane takes it
 /// over.
-pub(super) struct Seat {
+pub(super) struct PeerSlot {
     door: Admission,
     key: (MemberId, Lane),
     number: u64,
@@ -100,7 +100,7 @@ pub(super) struct Seat {
     pub(super) replaced: CancellationToken,
 }
 
-impl Seat {
+impl PeerSlot {
     /// Takes the slot. Also returns whether a live connection was replaced [`CONTEST`] times within
     /// `CONTEST_SPAN`.
     pub(super) fn take(door: &Admission, key: (MemberId, Lane), now: Instant) -> (Self, bool) {
@@ -123,7 +123,7 @@ impl Seat {
     }
 }
 
-impl Drop for Seat {
+impl Drop for PeerSlot {
     fn drop(&mut self) {
         let mut guests = self.door.guests();
         if guests.members.get(&self.key).is_some_and(|(number, _)| *number == self.number) {
@@ -146,17 +146,17 @@ mod tests {
     #[test]
     fn oldest_connection_is_evicted_at_per_address_limit() {
         let door = Admission::default();
-        let mut inside: Vec<Stranger> = Vec::new();
+        let mut inside: Vec<HandshakeSlot> = Vec::new();
         for _ in 0..MAX_STRANGERS_PER_ADDRESS {
-            let (stranger, shed) = Stranger::admit(&door, address(1), true).unwrap();
+            let (stranger, shed) = HandshakeSlot::admit(&door, address(1), true).unwrap();
             assert!(!shed);
             inside.push(stranger);
         }
-        let (newest, shed) = Stranger::admit(&door, address(1), true).unwrap();
+        let (newest, shed) = HandshakeSlot::admit(&door, address(1), true).unwrap();
         assert!(shed && inside[0].shed.is_cancelled() && !inside[1].shed.is_cancelled());
         assert!(!newest.shed.is_cancelled());
         drop(inside);
-        let (_, shed) = Stranger::admit(&door, address(1), true).unwrap();
+        let (_, shed) = HandshakeSlot::admit(&door, address(1), true).unwrap();
         assert!(!shed, "who left has made room");
     }
 
@@ -166,13 +166,13 @@ mod tests {
         let crowd: Vec<_> = (0..MAX_STRANGERS)
             .map(|at| {
                 let from = address(u8::try_from(at / MAX_STRANGERS_PER_ADDRESS).unwrap());
-                Stranger::admit(&door, from, false).unwrap()
+                HandshakeSlot::admit(&door, from, false).unwrap()
             })
             .collect();
-        assert!(Stranger::admit(&door, address(200), false).is_none());
-        assert!(Stranger::admit(&door, address(201), true).is_some());
+        assert!(HandshakeSlot::admit(&door, address(200), false).is_none());
+        assert!(HandshakeSlot::admit(&door, address(201), true).is_some());
         drop(crowd);
-        assert!(Stranger::admit(&door, address(200), false).is_some());
+        assert!(HandshakeSlot::admit(&door, address(200), false).is_some());
     }
 
     #[test]
@@ -182,7 +182,7 @@ mod tests {
         let began = Instant::now();
         let mut seats = Vec::new();
         let mut take = |after: Duration| {
-            let (seat, contested) = Seat::take(&door, key, began + after);
+            let (seat, contested) = PeerSlot::take(&door, key, began + after);
             seats.push(seat);
             contested
         };

@@ -10,7 +10,7 @@ use crate::identity::Fingerprint;
 
 /// The credentials that a peer presented when it connected.
 #[derive(Debug)]
-pub struct Shown {
+pub struct PeerCredentials {
     /// The peer's certificates, leaf first.
     pub chain: Vec<CertificateDer<'static>>,
     /// The authorities that the peer trusts. `None` for an older version that does not send them.
@@ -19,22 +19,22 @@ pub struct Shown {
 
 /// The connected peers. Clones share the same state.
 #[derive(Clone, Debug, Default)]
-pub struct Guests(Arc<Mutex<BTreeMap<MemberId, Weak<Shown>>>>);
+pub struct ConnectedPeers(Arc<Mutex<BTreeMap<MemberId, Weak<PeerCredentials>>>>);
 
-impl Guests {
+impl ConnectedPeers {
     /// Returns a peer's credentials, if it is connected.
-    pub fn shown_by(&self, peer: MemberId) -> Option<Arc<Shown>> {
+    pub fn shown_by(&self, peer: MemberId) -> Option<Arc<PeerCredentials>> {
         self.lock().get(&peer)?.upgrade()
     }
 
     /// Registers a peer. It counts as connected until `shown` is dropped.
-    pub(super) fn enter(&self, peer: MemberId, shown: &Arc<Shown>) {
+    pub(super) fn enter(&self, peer: MemberId, shown: &Arc<PeerCredentials>) {
         let mut all = self.lock();
         all.retain(|_, shown| shown.strong_count() > 0);
         all.insert(peer, Arc::downgrade(shown));
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<MemberId, Weak<Shown>>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<MemberId, Weak<PeerCredentials>>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

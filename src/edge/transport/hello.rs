@@ -76,7 +76,7 @@ pub(super) struct Greeting {
 
 /// The accepting side's reply to a hello.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum Answer {
+pub(super) enum HelloReply {
     /// The connection is accepted.
     Welcome(Hello),
     /// The connection is refused for this reason, and will be closed.
@@ -186,7 +186,7 @@ mod tests {
         assert_eq!(decode(&bytes), Ok(hello()));
         bytes.extend_from_slice(b"fields of a later version");
         assert_eq!(decode(&bytes), Ok(hello()));
-        let welcome = Answer::Welcome(hello());
+        let welcome = HelloReply::Welcome(hello());
         assert_eq!(decode(&encode(&welcome)), Ok(welcome));
     }
 
@@ -195,8 +195,8 @@ mod tests {
     fn hello_encoding_matches_golden_file() {
         let lines = [
             ("hello", encode(&hello())),
-            ("welcome", encode(&Answer::Welcome(hello()))),
-            ("refused", encode(&Answer::Refused("it belongs to another cluster".to_owned()))),
+            ("welcome", encode(&HelloReply::Welcome(hello()))),
+            ("refused", encode(&HelloReply::Refused("it belongs to another cluster".to_owned()))),
         ];
         let mut now = String::new();
         for (name, bytes) in lines {
@@ -235,7 +235,7 @@ mod tests {
                 bytes.splice(..0, MAGIC.iter().copied());
             }
             let _ = decode::<Hello>(&bytes);
-            let _ = decode::<Answer>(&bytes);
+            let _ = decode::<HelloReply>(&bytes);
         }
     }
 }

@@ -46,7 +46,7 @@ pub const BACKOFF_MAX: Duration = Duration::from_secs(2);
 /// is several times [`BACKOFF_MAX`].
 pub const OLD_CONTROLLER_HEARD: Duration = Duration::from_secs(6);
 /// After a connection has lasted this long, the reconnect delay restarts from [`BACKOFF_MIN`].
-pub const STEADY: Duration = Duration::from_secs(5);
+pub const STABLE_CONNECTION: Duration = Duration::from_secs(5);
 /// Time without traffic after which TCP sends a keepalive probe.
 pub const KEEPALIVE: Duration = Duration::from_secs(2);
 /// Interval between unanswered keepalive probes.
@@ -56,9 +56,9 @@ pub const KEEPALIVE_RETRIES: u32 = 3;
 /// Sent data must be acknowledged within this time, or the connection is dropped. A new connection
 /// gets through sooner than the retransmissions of an old one. For an idle connection this is the
 /// total time of all [`KEEPALIVE_RETRIES`].
-pub const ACKNOWLEDGED: Duration = Duration::from_secs(5);
+pub const ACK_TIMEOUT: Duration = Duration::from_secs(5);
 const _: () = assert!(
-    ACKNOWLEDGED.as_millis()
+    ACK_TIMEOUT.as_millis()
         >= KEEPALIVE.as_millis() + KEEPALIVE_EVERY.as_millis() * KEEPALIVE_RETRIES as u128,
     "the kernel drops an idle connection after this time, however many looks are left"
 );

@@ -12,16 +12,16 @@ use std::time::Instant;
 use biplane_kernel::controller::limits::OLD_CONTROLLERS;
 use biplane_kernel::domain::{Kinship, Lineage};
 
-use super::hello::{Answer, Hello, Lane, Mismatch, Postscript, decode};
+use super::hello::{Hello, HelloReply, Lane, Mismatch, Postscript, decode};
 use super::limits::OLD_CONTROLLER_HEARD;
-use super::{Shared, TransportSettings};
+use super::{TransportSettings, TransportState};
 
 /// The lineages that a transport has encountered. Clones share the same state.
 #[derive(Clone, Debug, Default)]
-pub struct Lineages(Arc<Mutex<Met>>);
+pub struct Lineages(Arc<Mutex<SeenLineages>>);
 
 #[derive(Debug, Default)]
-struct Met {
+struct SeenLineages {
     /// The newest lineage so far. Only an observer uses it, since it has none of its own.
     newest: Lineage,
     /// When a member of an older lineage last connected from each address.
@@ -39,12 +39,12 @@ fn compare(theirs: Lineage, ours: Lineage) -> Result<(), Mismatch> {
 
 /// Checks the lineage in a refusal, which carries one only if that is the reason for refusing.
 pub(super) fn of_refusal(bytes: &[u8], ours: Lineage) -> Result<(), Mismatch> {
-    decode::<(Answer, u128)>(bytes).map_or(Ok(()), |(_, theirs)| compare(Lineage(theirs), ours))
+    decode::<(HelloReply, u128)>(bytes).map_or(Ok(()), |(_, theirs)| compare(Lineage(theirs), ours))
 }
 
 /// Stops this member if the peer has a later generation. The peer must have presented a member's
 /// certificate.
-pub(super) fn yield_to_restore(mismatch: &Mismatch, shared: &Shared) {
+pub(super) fn yield_to_restore(mismatch: &Mismatch, shared: &TransportState) {
     if let Mismatch::Restored(theirs, ours) = mismatch
         && !shared.replaced.is_cancelled()
     {
@@ -90,7 +90,7 @@ impl Lineages {
         lane: Lane,
         ours: Lineage,
     ) -> Result<(), Mismatch> {
-        let theirs = Lineage(decode::<(Answer, u128)>(bytes).map_or(0, |(_, lineage)| lineage));
+        let theirs = Lineage(decode::<(HelloReply, u128)>(bytes).map_or(0, |(_, lineage)| lineage));
         if lane != Lane::Observer {
             return compare(theirs, ours);
         }
@@ -99,7 +99,7 @@ impl Lineages {
         compare(theirs, met.newest)
     }
 
-    fn met(&self) -> MutexGuard<'_, Met> {
+    fn met(&self) -> MutexGuard<'_, SeenLineages> {
         let mut met = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         met.old.retain(|_, at| at.elapsed() <= OLD_CONTROLLER_HEARD);
         met
@@ -115,7 +115,8 @@ mod tests {
 
     #[test]
     fn observer_refuses_older_lineage_and_missing_lineage_is_oldest() {
-        let welcome = Answer::Welcome(Hello::new("demo".to_owned(), MemberId(2), Lane::Observer));
+        let welcome =
+            HelloReply::Welcome(Hello::new("demo".to_owned(), MemberId(2), Lane::Observer));
         let (silent, restored) =
             (encode(&welcome), encode(&(&welcome, Lineage::new(2, [5; 12]).0)));
         let lineages = Lineages::default();

@@ -19,12 +19,12 @@ use super::dial::{self, Connection, DialError};
 use super::frame::{FrameError, read_frame, write_batch};
 use super::hello::Lane;
 use super::limits::{
-    BATCH_BYTES, BULK_QUEUE_FRAMES, MAX_BULK_FRAME, MAX_NORMAL_FRAME, MAX_OBSERVER_FRAME, STEADY,
-    UNREACHABLE_EVERY,
+    BATCH_BYTES, BULK_QUEUE_FRAMES, MAX_BULK_FRAME, MAX_NORMAL_FRAME, MAX_OBSERVER_FRAME,
+    STABLE_CONNECTION, UNREACHABLE_EVERY,
 };
 use super::queue::FrameQueue;
 use super::renewal::Renewal;
-use super::{Incoming, Peer, Shared};
+use super::{Incoming, Peer, TransportState};
 
 /// The state of a link, for metrics and status.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -79,7 +79,7 @@ struct Normal {
     /// Whether an oversized frame has been logged.
     told_too_long: bool,
     /// Whether the peer's loss has been logged, so that its return must be logged too.
-    told_people: bool,
+    loss_logged: bool,
 }
 
 #[derive(Debug, Default)]
@@ -215,7 +215,7 @@ impl Link {
 
     /// Maintains the connection and writes queued frames, until the transport stops or the link is
     /// dropped.
-    pub(super) async fn run_normal(self: Arc<Self>, shared: Arc<Shared>) {
+    pub(super) async fn run_normal(self: Arc<Self>, shared: Arc<TransportState>) {
         tokio::select! {
             () = shared.stop.cancelled() => {}
             () = self.dropped.cancelled() => {}
@@ -224,7 +224,7 @@ impl Link {
         self.closed();
     }
 
-    async fn keep_connected(&self, shared: &Shared) {
+    async fn keep_connected(&self, shared: &TransportState) {
         let mut backoff = Backoff::new(shared.settings.me.0 << 32 ^ self.id.0);
         loop {
             let renewal = Renewal::new(shared);
@@ -234,13 +234,13 @@ impl Link {
                     self.opened();
                     let why = self.carry_all(connection, renewal, shared).await;
                     self.closed();
-                    let steady = begun.elapsed() >= STEADY;
+                    let steady = begun.elapsed() >= STABLE_CONNECTION;
                     if steady {
                         backoff.reset();
                     }
-                    self.tell_lost(&why.to_string(), steady);
+                    self.log_loss(&why.to_string(), steady);
                 }
-                Err(DialError::Away(why)) => self.tell_lost(&why, true),
+                Err(DialError::Unreachable(why)) => self.log_loss(&why, true),
                 Err(DialError::Refused(why)) => {
                     shared.refusals.refused(&format!("member {}", self.id), &why);
                 }
@@ -256,7 +256,7 @@ impl Link {
         &self,
         mut connection: Connection,
         mut renewal: Renewal,
-        shared: &Shared,
+        shared: &TransportState,
     ) -> FrameError {
         loop {
             renewal.carries(&connection);
@@ -273,7 +273,7 @@ impl Link {
         &self,
         connection: Connection,
         renewal: &mut Renewal,
-        shared: &Shared,
+        shared: &TransportState,
     ) -> Result<Connection, FrameError> {
         let (mut from, to) = tokio::io::split(connection);
         if shared.lane != Lane::Observer {
@@ -307,7 +307,7 @@ impl Link {
         mut from: impl AsyncRead + Unpin,
         mut to: impl AsyncWrite + Unpin,
         renewal: &mut Renewal,
-        shared: &Shared,
+        shared: &TransportState,
     ) -> Result<Connection, FrameError> {
         let mut end = [0; 1];
         let mut batch = BytesMut::new();
@@ -342,10 +342,10 @@ impl Link {
 
     fn opened(&self) {
         let mut normal = self.normal();
-        let news = normal.state.connects == 0 || normal.told_people;
+        let news = normal.state.connects == 0 || normal.loss_logged;
         normal.state.connected = true;
         normal.state.connects += 1;
-        normal.told_people = false;
+        normal.loss_logged = false;
         drop(normal);
         if news {
             tracing::info!(member = %self.id, address = %self.peer.address, "connected to a member");
@@ -359,10 +359,10 @@ impl Link {
         normal.state.dropped_frames += lost;
     }
 
-    fn tell_lost(&self, why: &str, worth: bool) {
+    fn log_loss(&self, why: &str, worth: bool) {
         let mut normal = self.normal();
-        let news = worth && !normal.told_people;
-        normal.told_people |= news;
+        let news = worth && !normal.loss_logged;
+        normal.loss_logged |= news;
         drop(normal);
         if news {
             tracing::info!(

@@ -40,7 +40,7 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-pub use guests::{Guests, Shown};
+pub use guests::{ConnectedPeers, PeerCredentials};
 pub use lineage::Lineages;
 pub use link::PeerState;
 pub use roster::{Gone, Roster, Rosters};
@@ -127,7 +127,7 @@ pub enum Incoming {
 }
 
 /// State shared by all tasks of a transport.
-struct Shared {
+struct TransportState {
     settings: TransportSettings,
     incoming: mpsc::Sender<Incoming>,
     refusals: RefusalLog,
@@ -141,11 +141,11 @@ struct Shared {
     /// The lane of the long-lived connections that this transport opens.
     lane: Lane,
     outlets: Outlets,
-    guests: Guests,
+    guests: ConnectedPeers,
     lineages: Lineages,
 }
 
-impl Shared {
+impl TransportState {
     fn new(settings: TransportSettings, incoming: mpsc::Sender<Incoming>, lane: Lane) -> Self {
         let links = Links::new(Roster::of(settings.peers.clone()));
         Self {
@@ -159,7 +159,7 @@ impl Shared {
             replaced: CancellationToken::new(),
             lane,
             outlets: Outlets::default(),
-            guests: Guests::default(),
+            guests: ConnectedPeers::default(),
             lineages: Lineages::default(),
         }
     }
@@ -167,20 +167,20 @@ impl Shared {
 
 /// The transport of a standalone observer. It opens one connection to each member and uses it in
 /// both directions. Its tasks end when it is stopped or dropped.
-pub struct Visits {
-    shared: Arc<Shared>,
+pub struct ObserverTransport {
+    shared: Arc<TransportState>,
 }
 
-impl fmt::Debug for Visits {
+impl fmt::Debug for ObserverTransport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Visits").field("me", &self.shared.settings.me).finish_non_exhaustive()
     }
 }
 
-impl Visits {
+impl ObserverTransport {
     /// Connects to every member. An observer accepts no connections, so `listen` is unused.
     pub fn start(settings: TransportSettings, incoming: mpsc::Sender<Incoming>) -> Self {
-        let shared = Arc::new(Shared::new(settings, incoming, Lane::Observer));
+        let shared = Arc::new(TransportState::new(settings, incoming, Lane::Observer));
         roster::adjust(&shared, None);
         shared.tasks.close();
         Self { shared }
@@ -206,7 +206,7 @@ impl Visits {
     }
 }
 
-impl Drop for Visits {
+impl Drop for ObserverTransport {
     fn drop(&mut self) {
         self.shared.stop.cancel();
     }
@@ -214,7 +214,7 @@ impl Drop for Visits {
 
 /// A member's connections to and from its peers. Its tasks end when it is stopped or dropped.
 pub struct Transport {
-    shared: Arc<Shared>,
+    shared: Arc<TransportState>,
     address: SocketAddr,
 }
 
@@ -241,7 +241,7 @@ impl Transport {
         incoming: mpsc::Sender<Incoming>,
     ) -> io::Result<Self> {
         let address = listener.local_addr()?;
-        let shared = Arc::new(Shared::new(settings, incoming, Lane::Normal));
+        let shared = Arc::new(TransportState::new(settings, incoming, Lane::Normal));
         roster::adjust(&shared, None);
         shared.tasks.spawn(accept::run(listener, Arc::clone(&shared)));
         shared.tasks.close();
@@ -274,7 +274,7 @@ impl Transport {
 
     /// Returns a handle to the certificates and trusted authorities of the connected members and
     /// observers.
-    pub fn guests(&self) -> Guests {
+    pub fn guests(&self) -> ConnectedPeers {
         self.shared.guests.clone()
     }
 

@@ -16,7 +16,7 @@ use super::frame::{FrameError, read_frame, write_batch};
 use super::hello::Mismatch;
 use super::limits::MAX_OBSERVER_FRAME;
 use super::queue::FrameQueue;
-use super::{Incoming, Shared};
+use super::{Incoming, TransportState};
 
 /// The send queue for one observer.
 #[derive(Debug, Default)]
@@ -92,7 +92,7 @@ impl Drop for Opened<'_> {
 pub(super) async fn serve(
     connection: TlsStream<TcpStream>,
     from: MemberId,
-    shared: &Shared,
+    shared: &TransportState,
 ) -> Option<FrameError> {
     let chain = connection.get_ref().1.peer_certificates().unwrap_or_default();
     let chain: Vec<CertificateDer<'static>> = chain.to_vec();
@@ -108,7 +108,7 @@ async fn hear(
     mut reader: impl AsyncRead + Unpin,
     from: MemberId,
     chain: &[CertificateDer<'static>],
-    shared: &Shared,
+    shared: &TransportState,
 ) -> Option<FrameError> {
     loop {
         let frame = match read_frame(&mut reader, MAX_OBSERVER_FRAME).await {

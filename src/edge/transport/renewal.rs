@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rustls::pki_types::CertificateDer;
 
-use super::Shared;
+use super::TransportState;
 use super::dial::{self, Connection, DialError};
 use super::frame::FrameError;
 use super::limits::RENEW_AGAIN;
@@ -22,7 +22,7 @@ pub(super) struct Renewal {
 
 impl Renewal {
     /// Call this before opening the connection, so that no reload is missed.
-    pub(super) fn new(shared: &Shared) -> Self {
+    pub(super) fn new(shared: &TransportState) -> Self {
         Self { changes: shared.settings.tls.changes(), chain: Vec::new(), again: None }
     }
 
@@ -46,14 +46,14 @@ impl Renewal {
     pub(super) async fn attempt(
         &mut self,
         link: &Link,
-        shared: &Shared,
+        shared: &TransportState,
     ) -> Option<Result<Connection, FrameError>> {
         match dial::reconnect(link, shared).await {
             Ok(connection) => return Some(Ok(connection)),
             Err(DialError::Refused(why)) => {
                 shared.refusals.refused(&format!("member {}", link.id), &why);
             }
-            Err(DialError::Away(why)) => {
+            Err(DialError::Unreachable(why)) => {
                 tracing::debug!(member = %link.id, "no connection with the new certificates: {why}");
             }
         }

@@ -12,7 +12,7 @@ use tokio::sync::watch;
 use super::hello::{Greeting, Lane};
 use super::limits::UNKNOWN_MEMBERS;
 use super::link::Link;
-use super::{Peer, Shared, bulk};
+use super::{Peer, TransportState, bulk};
 use crate::identity::member_server_name;
 
 /// The members that this process knows.
@@ -38,7 +38,7 @@ pub struct Gone {
 
 /// The status of a connecting peer according to the roster.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Standing {
+pub(super) enum RosterStatus {
     /// The peer is admitted.
     Known,
     /// The peer joined after this roster. It is admitted, and replies go to this address.
@@ -79,24 +79,24 @@ impl Roster {
         chain: &[CertificateDer<'static>],
         greeting: Option<&Greeting>,
         cluster: &str,
-    ) -> Standing {
+    ) -> RosterStatus {
         let shows = |name: &str| is_for(chain, name);
         match (self.peers.get(&said), self.gone.get(&said)) {
-            (Some(peer), _) if shows(&peer.server_name) => Standing::Known,
+            (Some(peer), _) if shows(&peer.server_name) => RosterStatus::Known,
             (None, Some(gone)) if shows(&gone.server_name) => {
                 if gone.released {
-                    Standing::Released
+                    RosterStatus::Released
                 } else {
-                    Standing::Known
+                    RosterStatus::Known
                 }
             }
             (None, None) if said > self.highest_id => {
                 let newer = greeting.and_then(|greeting| self.newer(greeting, cluster));
                 newer
                     .filter(|peer| shows(&peer.server_name))
-                    .map_or(Standing::Unknown, Standing::Newer)
+                    .map_or(RosterStatus::Unknown, RosterStatus::Newer)
             }
-            _ => Standing::Unknown,
+            _ => RosterStatus::Unknown,
         }
     }
 
@@ -145,7 +145,7 @@ impl Links {
 }
 
 /// Opens and closes links to match the roster, plus `newcomer`.
-pub(super) fn adjust(shared: &Arc<Shared>, newcomer: Option<(MemberId, Peer)>) {
+pub(super) fn adjust(shared: &Arc<TransportState>, newcomer: Option<(MemberId, Peer)>) {
     let links = &shared.links;
     let mut newer = links.newer.lock().unwrap_or_else(PoisonError::into_inner);
     let roster = links.roster.borrow().clone();
@@ -167,7 +167,7 @@ pub(super) fn adjust(shared: &Arc<Shared>, newcomer: Option<(MemberId, Peer)>) {
     links.all.store(Arc::new(all));
 }
 
-fn open(shared: &Arc<Shared>, id: MemberId, peer: Peer) -> Arc<Link> {
+fn open(shared: &Arc<TransportState>, id: MemberId, peer: Peer) -> Arc<Link> {
     let link = Arc::new(Link::new(id, peer, shared.lane));
     shared.tasks.spawn(Arc::clone(&link).run_normal(Arc::clone(shared)));
     if shared.lane != Lane::Observer {
@@ -178,7 +178,7 @@ fn open(shared: &Arc<Shared>, id: MemberId, peer: Peer) -> Arc<Link> {
 
 /// A handle for updating the members of a running transport.
 #[derive(Clone)]
-pub struct Rosters(pub(super) Arc<Shared>);
+pub struct Rosters(pub(super) Arc<TransportState>);
 
 impl fmt::Debug for Rosters {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -17,7 +17,7 @@ use super::hello::{Hello, Lane, encode};
 use super::limits::*;
 use super::*;
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TEST_TIMEOUT: Duration = Duration::from_secs(20);
 
 async fn listen() -> (TcpListener, SocketAddr) {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
@@ -65,7 +65,10 @@ impl Node {
     }
 
     async fn next(&mut self) -> Incoming {
-        timeout(PATIENCE, self.incoming.recv()).await.expect("in time").expect("an open channel")
+        timeout(TEST_TIMEOUT, self.incoming.recv())
+            .await
+            .expect("in time")
+            .expect("an open channel")
     }
 
     /// Returns the next event other than `Unreachable`.
@@ -84,7 +87,7 @@ impl Node {
 }
 
 async fn until(what: &str, condition: impl Fn() -> bool) {
-    let end = Instant::now() + PATIENCE;
+    let end = Instant::now() + TEST_TIMEOUT;
     while !condition() {
         assert!(Instant::now() < end, "waited in vain for {what}");
         tokio::time::sleep(Duration::from_millis(5)).await;
@@ -319,7 +322,7 @@ async fn garbage_connections_are_closed_without_disturbing_members() {
         let _ = stranger.shutdown().await;
         let mut answer = Vec::new();
         // The connection must end, with or without a TLS alert or a reset.
-        let _ = timeout(PATIENCE, stranger.read_to_end(&mut answer)).await.expect("closed");
+        let _ = timeout(TEST_TIMEOUT, stranger.read_to_end(&mut answer)).await.expect("closed");
     }
     let mut silent = Vec::new();
     for _ in 0..MAX_STRANGERS_PER_ADDRESS + 4 {
@@ -365,7 +368,7 @@ async fn connection_closed_without_data_is_not_logged_as_refusal() {
         let mut knock = TcpStream::connect(peers[&MemberId(1)]).await.unwrap();
         knock.shutdown().await.unwrap();
         let mut answer = Vec::new();
-        timeout(PATIENCE, knock.read_to_end(&mut answer)).await.expect("closed").unwrap();
+        timeout(TEST_TIMEOUT, knock.read_to_end(&mut answer)).await.expect("closed").unwrap();
     }
     assert_eq!(nodes[0].transport.shared.refusals.reasons(), Vec::<String>::new());
 }
@@ -390,14 +393,14 @@ async fn oversized_frame_from_member_ends_connection() {
         rogue.write_all(&hello).await.unwrap();
         rogue.shutdown().await.unwrap();
         let mut answer = Vec::new();
-        let _ = timeout(PATIENCE, rogue.read_to_end(&mut answer)).await.expect("closed");
+        let _ = timeout(TEST_TIMEOUT, rogue.read_to_end(&mut answer)).await.expect("closed");
     }
     let mut rogue = rogue(&ca, &peers).await;
     let hello = Hello::new("demo".to_owned(), MemberId(2), Lane::Normal);
     write_frame(&mut rogue, &encode(&hello)).await.unwrap();
     rogue.write_all(&[0x7f, 0xff, 0xff, 0xff]).await.unwrap();
     let mut answer = Vec::new();
-    let _ = timeout(PATIENCE, rogue.read_to_end(&mut answer)).await.expect("closed");
+    let _ = timeout(TEST_TIMEOUT, rogue.read_to_end(&mut answer)).await.expect("closed");
     let refusals = &nodes[0].transport.shared.refusals;
     until("the refusal", || refusals.reasons().iter().any(|why| why.contains("was announced")))
         .await;
@@ -413,7 +416,7 @@ async fn newest_connection_of_member_replaces_older_one() {
     until("the old connection's end", || nodes[1].state(1).connects >= 2).await;
     // The real member has reconnected and replaced the newer connection in turn.
     let mut answer = Vec::new();
-    let _ = timeout(PATIENCE, newest.read_to_end(&mut answer)).await.expect("closed");
+    let _ = timeout(TEST_TIMEOUT, newest.read_to_end(&mut answer)).await.expect("closed");
     nodes[1].connected(1).await;
     nodes[1].transport.send(MemberId(1), Bytes::from_static(b"mine"), Traffic::Normal);
     let frame = Bytes::from_static(b"mine");
@@ -423,7 +426,10 @@ async fn newest_connection_of_member_replaces_older_one() {
 /// Starts a member and an observer. While `known` is set, the member maps the names `probe-1` and
 /// `probe-2` to observers 101 and 102. The observer claims id 101 and presents the certificate
 /// `shows`.
-async fn visited(shows: &str, known: Arc<AtomicBool>) -> (Node, Visits, mpsc::Receiver<Incoming>) {
+async fn member_and_observer(
+    shows: &str,
+    known: Arc<AtomicBool>,
+) -> (Node, ObserverTransport, mpsc::Receiver<Incoming>) {
     let ca = Ca::new();
     let (listener, address) = listen().await;
     let mut member = settings(&ca, 1, &name_of(1), &BTreeMap::new());
@@ -436,13 +442,13 @@ async fn visited(shows: &str, known: Arc<AtomicBool>) -> (Node, Visits, mpsc::Re
     let node = Node::start(listener, member);
     let peers = [(MemberId(1), address)].into();
     let (sender, told) = mpsc::channel(64);
-    (node, Visits::start(settings(&ca, 101, shows, &peers), sender), told)
+    (node, ObserverTransport::start(settings(&ca, 101, shows, &peers), sender), told)
 }
 
 #[tokio::test]
 async fn observer_connection_is_two_way_until_observer_is_removed() {
     let known = Arc::new(AtomicBool::new(true));
-    let (mut node, visits, mut told) = visited("probe-1", Arc::clone(&known)).await;
+    let (mut node, visits, mut told) = member_and_observer("probe-1", Arc::clone(&known)).await;
     let frame = Bytes::from_static(b"seen");
     let heard = loop {
         visits.send(MemberId(1), frame.clone());
@@ -452,7 +458,7 @@ async fn observer_connection_is_two_way_until_observer_is_removed() {
     };
     assert_eq!(heard, Incoming::Frame { from: MemberId(101), frame: frame.clone() });
     node.transport.send(MemberId(101), Bytes::from_static(b"brief"), Traffic::Normal);
-    let answer = timeout(PATIENCE, told.recv()).await.unwrap().unwrap();
+    let answer = timeout(TEST_TIMEOUT, told.recv()).await.unwrap().unwrap();
     let brief = Bytes::from_static(b"brief");
     assert_eq!(answer, Incoming::Frame { from: MemberId(1), frame: brief });
     // Once the observer is removed from the configuration, its open connection is refused.
@@ -470,7 +476,8 @@ async fn observer_connection_is_two_way_until_observer_is_removed() {
 #[tokio::test]
 async fn observer_with_member_or_other_observer_certificate_is_refused() {
     for (shows, why) in [("node-2", "not that of an observer"), ("probe-2", "of member 102")] {
-        let (node, visits, _told) = visited(shows, Arc::new(AtomicBool::new(true))).await;
+        let (node, visits, _told) =
+            member_and_observer(shows, Arc::new(AtomicBool::new(true))).await;
         let refusals = &node.transport.shared.refusals;
         until(why, || refusals.reasons().iter().any(|said| said.contains(why))).await;
         visits.stop().await;

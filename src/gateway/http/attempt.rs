@@ -18,18 +18,18 @@ use super::pool::{Checkout, Connection, Owner};
 use super::request::{Kind, Outgoing};
 use super::session::Session;
 use super::{headers, login, plane};
-use crate::lane::{Lane, Served};
+use crate::lane::{Lane, RequestOutcome};
 use crate::limits;
-use crate::link::Unlinked;
+use crate::link::LinkError;
 
 /// The head of a plane's response, and the connection on which its body arrives.
-pub(super) struct Answer {
+pub(super) struct PlaneResponse {
     pub(super) response: Response<Incoming>,
     pub(super) connection: Checkout,
 }
 
 /// The result of an attempt.
-pub(super) type Outcome = Result<Answer, Failure>;
+pub(super) type Outcome = Result<PlaneResponse, Failure>;
 
 /// A request together with the route entry under which it is sent.
 pub(super) struct Exchange<'a> {
@@ -40,39 +40,40 @@ pub(super) struct Exchange<'a> {
     /// Whether the request depends on a login, which is valid on one plane only.
     pub(super) has_login: bool,
     /// The outcome to record for the attempt that loses a hedge.
-    pub(super) loser: OnceLock<Served>,
+    pub(super) loser: OnceLock<RequestOutcome>,
 }
 
 /// Counts an attempt exactly once, even if it is dropped.
-struct Count<'a> {
+struct AttemptCounter<'a> {
     exchange: &'a Exchange<'a>,
     lane: Arc<Lane>,
     began: Instant,
     counted: bool,
 }
 
-impl Count<'_> {
+impl AttemptCounter<'_> {
     /// Records the outcome. `None` means that the attempt reveals nothing about the plane.
-    fn finish(&mut self, served: Option<Served>, now: Instant) {
+    fn finish(&mut self, served: Option<RequestOutcome>, now: Instant) {
         self.counted = true;
         let Some(served) = served else { return };
         let Exchange { session, entry, .. } = self.exchange;
         self.lane.served(served, now);
-        if served != Served::Cancelled {
+        if served != RequestOutcome::Cancelled {
             session.shared().counts.count(entry, &self.lane.plane, served.wait());
         }
     }
 }
 
-impl Drop for Count<'_> {
+impl Drop for AttemptCounter<'_> {
     fn drop(&mut self) {
         if self.counted {
             return;
         }
         let (now, exchange) = (Instant::now(), self.exchange);
         let uploading = exchange.request.upload.as_ref().is_some_and(|it| it.progress().waits);
-        let gave_up = !uploading && now - exchange.waits_since(self.began) >= limits::GAVE_UP;
-        let served = if gave_up { Served::Timeout } else { Served::Cancelled };
+        let gave_up =
+            !uploading && now - exchange.waits_since(self.began) >= limits::ABANDONED_AFTER;
+        let served = if gave_up { RequestOutcome::Timeout } else { RequestOutcome::Cancelled };
         self.finish(Some(exchange.loser.get().copied().unwrap_or(served)), now);
     }
 }
@@ -81,18 +82,18 @@ impl Exchange<'_> {
     /// Sends the request to a plane, and counts the result.
     pub(super) async fn attempt(&self, plane: &PlaneName) -> Outcome {
         let (lane, began) = (self.backend.route.lane(plane), Instant::now());
-        let mut count = Count { exchange: self, lane, began, counted: false };
+        let mut count = AttemptCounter { exchange: self, lane, began, counted: false };
         let outcome = self.send(&count.lane, began).await;
         let now = Instant::now();
         let served = match &outcome {
             Ok(answer) => {
                 let status = self.status_of(&answer.response).as_u16();
-                Some(Served::Status(status, now - self.waits_since(began)))
+                Some(RequestOutcome::Status(status, now - self.waits_since(began)))
             }
-            Err(Failure::Unreachable | Failure::Broken) => Some(Served::Error),
-            Err(Failure::Timeout) => Some(Served::Timeout),
+            Err(Failure::Unreachable | Failure::Broken) => Some(RequestOutcome::Error),
+            Err(Failure::Timeout) => Some(RequestOutcome::Timeout),
             Err(Failure::Moved | Failure::BodyBroken | Failure::BodyStalled) => {
-                Some(Served::Cancelled)
+                Some(RequestOutcome::Cancelled)
             }
             Err(_) => None,
         };
@@ -168,10 +169,10 @@ impl Exchange<'_> {
         for _ in 0..limits::REPLAYS {
             let connected = plane::connect((session, backend), (entry, lane), http2).await;
             let connection = connected.map_err(|why| match why {
-                Unlinked::Moved => Failure::Moved,
-                Unlinked::NoLease => Failure::NoLease,
-                Unlinked::Own => Failure::Overloaded,
-                Unlinked::Plane => Failure::Unreachable,
+                LinkError::Moved => Failure::Moved,
+                LinkError::NoLease => Failure::NoLease,
+                LinkError::Local => Failure::Overloaded,
+                LinkError::Plane => Failure::Unreachable,
             })?;
             let connection = if pooled {
                 backend.pool.adopt(connection)
@@ -212,7 +213,7 @@ impl Exchange<'_> {
                 let switches = response.status() == StatusCode::SWITCHING_PROTOCOLS;
                 let may_switch = hop.websocket && request.kind == Kind::WebSocket;
                 if !hop.unknown_coding && (may_switch || !switches) {
-                    return Ok(Answer { response, connection: checkout });
+                    return Ok(PlaneResponse { response, connection: checkout });
                 }
                 ("it chose an unknown transfer coding or protocol".to_owned(), false)
             }
@@ -232,7 +233,7 @@ impl Exchange<'_> {
         if unread {
             return Err(Failure::Unreachable);
         }
-        if !(reused && request.may_be_sent()) && backend.told.again() {
+        if !(reused && request.may_be_sent()) && backend.told.should_log() {
             let (route, plane) = (&backend.route.name, &connection.plane);
             tracing::warn!(%route, %plane, "a plane sent no valid response: {why}; if this lasts, check `protocol` and `tls` in [upstreams.{route}]");
         }

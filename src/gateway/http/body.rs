@@ -11,7 +11,7 @@ use hyper::body::{Body, Frame, Incoming, SizeHint};
 use tokio::time::Instant;
 
 use super::pool::Checkout;
-use super::session::Busy;
+use super::session::RequestGuard;
 use crate::limits;
 
 type Broken = Box<dyn std::error::Error + Send + Sync>;
@@ -159,7 +159,7 @@ pub(super) enum Source {
 /// The body of a response. The request counts as in flight until it is dropped.
 pub(super) struct ResponseBody {
     pub(super) source: Source,
-    pub(super) _busy: Busy,
+    pub(super) _busy: RequestGuard,
 }
 
 impl Body for ResponseBody {

@@ -20,18 +20,21 @@ use hyper_util::rt::TokioIo;
 use tokio::io::copy_bidirectional;
 use tokio::time::timeout;
 
-use super::attempt::{Answer, Exchange, Outcome};
+use super::attempt::{Exchange, Outcome, PlaneResponse};
 use super::body::{ResponseBody, Source};
 use super::failure::Failure;
 use super::front::Backend;
 use super::headers;
 use super::request::Outgoing;
-use super::session::{Busy, Session};
-use crate::lane::Served;
+use super::session::{RequestGuard, Session};
+use crate::lane::RequestOutcome;
 use crate::{limits, link};
 
 /// Handles a request, and returns a plane's response or an error response.
-pub(super) async fn handle(busy: Busy, request: Request<Incoming>) -> Response<ResponseBody> {
+pub(super) async fn handle(
+    busy: RequestGuard,
+    request: Request<Incoming>,
+) -> Response<ResponseBody> {
     let (session, version) = (&busy.0, request.version());
     let with_text = request.method() != Method::HEAD;
     let mut response = match Outgoing::new(request, session) {
@@ -45,7 +48,7 @@ pub(super) async fn handle(busy: Busy, request: Request<Incoming>) -> Response<R
                     if let Some(client) = upgrade.filter(|_| switches) {
                         tunnel(client, &mut answer, session.begin());
                     }
-                    let Answer { response, connection } = answer;
+                    let PlaneResponse { response, connection } = answer;
                     let version = response.version();
                     response.map(|body| Source::Plane { body, version, _connection: connection })
                 }
@@ -84,7 +87,7 @@ fn refuse(
 
 /// Copies between the client and the plane once both have switched to WebSocket. The tunnel is cut
 /// like any other connection to that plane.
-fn tunnel(client: OnUpgrade, answer: &mut Answer, busy: Busy) {
+fn tunnel(client: OnUpgrade, answer: &mut PlaneResponse, busy: RequestGuard) {
     headers::add_websocket(answer.response.headers_mut());
     let plane = hyper::upgrade::on(&mut answer.response);
     answer.connection.connection().tasks.execute(async move {
@@ -182,11 +185,11 @@ async fn hedge(
         }
         Either::Left((outcome, _)) => {
             // The other plane had less time, so do not count it as failed.
-            exchange.loser.get_or_init(|| Served::Cancelled);
+            exchange.loser.get_or_init(|| RequestOutcome::Cancelled);
             outcome
         }
         Either::Right((outcome, _)) if is_good(&outcome) => {
-            exchange.loser.get_or_init(|| Served::Timeout);
+            exchange.loser.get_or_init(|| RequestOutcome::Timeout);
             exchange.session.shared().hints.send(&route.name, first);
             outcome
         }

@@ -12,10 +12,10 @@ use super::pool::Pool;
 use super::rules::Rule;
 use super::settings::UpstreamSettings;
 use super::tls::{PlaneTls, Tls};
-use crate::client::Told;
+use crate::client::LogThrottle;
 use crate::route::CarriedRoute;
 use crate::settings::Listen;
-use crate::shared::Shared;
+use crate::shared::GatewayState;
 
 /// One route of a listener.
 pub(super) struct Backend {
@@ -24,11 +24,11 @@ pub(super) struct Backend {
     pub(super) tls: Option<PlaneTls>,
     pub(super) pool: Arc<Pool>,
     /// Rate-limits the log of failed requests.
-    pub(super) told: Told,
+    pub(super) told: LogThrottle,
 }
 
 /// The state shared by all connections of an `http` listener.
-pub(crate) struct Front {
+pub(crate) struct HttpFrontend {
     /// The rules, in order of precedence.
     rules: Vec<(Rule, Arc<Backend>)>,
     /// The backend for requests that match no rule.
@@ -40,11 +40,11 @@ pub(crate) struct Front {
     pub(super) over: CancellationToken,
 }
 
-impl Front {
+impl HttpFrontend {
     /// Returns `None` for a `tcp` listener. The listener's routes must already be registered in
     /// `shared`.
     pub(crate) fn start(
-        shared: &Shared,
+        shared: &GatewayState,
         listen: &Listen,
         tls: &Tls,
         over: CancellationToken,
@@ -58,7 +58,7 @@ impl Front {
                 settings: mode.upstreams.get(name).cloned().unwrap_or_default(),
                 tls: tls.planes.get(name).cloned(),
                 pool: Arc::default(),
-                told: Told::default(),
+                told: LogThrottle::default(),
             };
             (name, Arc::new(backend))
         };

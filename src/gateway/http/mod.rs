@@ -28,7 +28,7 @@ mod session;
 mod settings;
 mod tls;
 
-pub(super) use front::Front;
+pub(super) use front::HttpFrontend;
 pub(super) use protocol::PlaneProtocol;
 pub use rules::{HostPattern, PathPrefix, Rule};
 pub(super) use server::serve;

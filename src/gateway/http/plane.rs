@@ -23,12 +23,12 @@ use super::front::Backend;
 use super::pool::{Connection, Sender, Tasks};
 use super::session::Session;
 use crate::lane::{Lane, OpenGuard};
-use crate::link::{self, Link, Right, Unlinked};
-use crate::shared::Shared;
+use crate::link::{self, Link, LinkError, Permission};
+use crate::shared::GatewayState;
 use crate::{limits, upstream};
 
 /// A slot under the limit on connections to planes.
-struct Slot(Arc<Shared>);
+struct Slot(Arc<GatewayState>);
 
 impl Drop for Slot {
     fn drop(&mut self) {
@@ -38,8 +38,8 @@ impl Drop for Slot {
 
 /// The state shared by a socket and the task that watches for its revocation. It is dropped after
 /// the socket.
-struct Held {
-    right: Right,
+struct SocketState {
+    right: Permission,
     slot: Slot,
     lane: Arc<Lane>,
     _open: OpenGuard,
@@ -50,7 +50,7 @@ struct Held {
 /// The socket of a connection to a plane.
 struct Socket {
     stream: TcpStream,
-    held: Arc<Held>,
+    held: Arc<SocketState>,
     /// Whether the plane has closed its side, and whether the gateway has.
     ended: (bool, bool),
     broken: bool,
@@ -78,7 +78,7 @@ impl Drop for Socket {
         if cut {
             upstream::reset_at_close(&self.stream);
         } else if self.ended == (true, true) {
-            upstream::keep_the_rest(&self.stream);
+            upstream::flush_on_close(&self.stream);
         }
         self.held.lane.ended(if cut {
             "cut"
@@ -123,7 +123,7 @@ impl AsyncWrite for Socket {
         pieces: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         self.allowed()?;
-        let (leased, stream) = (matches!(self.held.right, Right::Lease(_)), &mut self.stream);
+        let (leased, stream) = (matches!(self.held.right, Permission::Lease(_)), &mut self.stream);
         let written = match pieces.iter().find(|piece| !piece.is_empty()) {
             // A process that is paused after the lease check can still complete one write, so keep
             // that write small.
@@ -156,16 +156,17 @@ pub(super) async fn connect(
     (session, backend): (&Session, &Backend),
     (entry, lane): (&Arc<RouteEntry>, &Arc<Lane>),
     http2: bool,
-) -> Result<Connection, Unlinked> {
+) -> Result<Connection, LinkError> {
     let (shared, route, plane) = (session.shared(), &backend.route, &lane.plane);
-    let slot = shared.raise(&shared.upstreams.open).then(|| Slot(Arc::clone(shared)));
-    let slot = slot.ok_or(Unlinked::Own)?;
+    let slot = shared.try_increment(&shared.upstreams.open).then(|| Slot(Arc::clone(shared)));
+    let slot = slot.ok_or(LinkError::Local)?;
     let Link { stream, right, .. } =
         link::open(shared, (route, entry), lane, &session.client).await?;
     upstream::keep_alive(&stream);
     let (cut, closed) = (CancellationToken::new(), CancellationToken::new());
     let tasks = Tasks { cut: cut.clone(), tracker: shared.upstreams.tasks.clone() };
-    let held = Held { right, slot, lane: Arc::clone(lane), _open: lane.opened(), cut, closed };
+    let held =
+        SocketState { right, slot, lane: Arc::clone(lane), _open: lane.opened(), cut, closed };
     let held = Arc::new(held);
     let socket = Socket { stream, held: Arc::clone(&held), ended: (false, false), broken: false };
     let (watched, epoch) = (Arc::clone(route), entry.epoch);
@@ -192,14 +193,14 @@ pub(super) async fn connect(
         }
         Some(Ok(Err(error))) if !tasks.cut.is_cancelled() => error,
         Some(Err(late)) => late.into(),
-        Some(Ok(Err(_))) | None => return Err(Unlinked::Moved),
+        Some(Ok(Err(_))) | None => return Err(LinkError::Moved),
     };
     shared.hints.send(&route.name, plane);
-    if backend.told.again() {
+    if backend.told.should_log() {
         let route = &route.name;
         tracing::warn!(%route, %plane, "the handshake with a plane failed: {error}; check `tls`, `ca` and `server_name` in [upstreams.{route}]");
     }
-    Err(Unlinked::Plane)
+    Err(LinkError::Plane)
 }
 
 async fn handshake(

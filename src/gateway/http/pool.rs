@@ -24,7 +24,7 @@ use crate::when_woken::WhenWoken;
 
 /// Maximum number of pooled connections that are examined for one request. An HTTP/1 connection
 /// that was just returned may not be ready yet.
-const LOOKED_AT: usize = 8;
+const MAX_CANDIDATES: usize = 8;
 
 /// Runs the tasks of one connection to a plane. They own its socket, and end when the connection is
 /// cut.
@@ -111,7 +111,7 @@ impl Connection {
 /// The pooled connections to one plane, each with the time of its last use. The most recent is
 /// last.
 #[derive(Default)]
-struct Kept {
+struct PlaneConnections {
     /// Idle HTTP/1 connections.
     http1: Vec<(Connection, Instant)>,
     /// HTTP/2 connections, idle or in use.
@@ -120,10 +120,10 @@ struct Kept {
 
 /// The pooled connections of one route. The gateway's `connections` setting limits their number.
 #[derive(Default)]
-pub(super) struct Pool(Mutex<BTreeMap<PlaneName, Kept>>);
+pub(super) struct Pool(Mutex<BTreeMap<PlaneName, PlaneConnections>>);
 
 impl Pool {
-    fn planes(&self) -> MutexGuard<'_, BTreeMap<PlaneName, Kept>> {
+    fn planes(&self) -> MutexGuard<'_, BTreeMap<PlaneName, PlaneConnections>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -148,7 +148,7 @@ impl Pool {
             let ready = |(it, _): &(Connection, Instant)| {
                 usable(it) && matches!(&it.sender, Sender::Http1(sender) if sender.is_ready())
             };
-            let from_end = kept.http1.iter().rev().take(LOOKED_AT).position(ready)?;
+            let from_end = kept.http1.iter().rev().take(MAX_CANDIDATES).position(ready)?;
             kept.http1.remove(kept.http1.len() - 1 - from_end).0
         };
         Some(Checkout::new(connection, Owner::Pool(Arc::clone(self))))

@@ -20,12 +20,12 @@ use tokio_util::either::Either;
 
 use super::body::ResponseBody;
 use super::forward;
-use super::front::Front;
+use super::front::HttpFrontend;
 use super::session::Session;
 use crate::client::{self, Accepted};
 use crate::route::CarriedRoute;
 use crate::settings::Listen;
-use crate::shared::Place;
+use crate::shared::ConnectionSlot;
 use crate::when_woken::WhenWoken;
 use crate::{limits, upstream};
 
@@ -38,10 +38,10 @@ const PREFACE: &[u8; 4] = b"PRI ";
 
 /// Serves requests until the client disconnects, the connection is idle, or the gateway stops.
 pub(crate) async fn serve(
-    front: Arc<Front>,
+    front: Arc<HttpFrontend>,
     (route, listen): (&CarriedRoute, &Listen),
     mut accepted: Accepted,
-    place: Place,
+    place: ConnectionSlot,
 ) {
     let Ok(client) = client::identify(&mut accepted, route, listen).await else {
         return upstream::abort(accepted.stream);
@@ -73,7 +73,7 @@ async fn negotiate(session: &Session, stream: TcpStream) -> Option<(Stream, bool
         Err(error) if error.kind() == std::io::ErrorKind::InvalidData => {
             let (route, from) = (&front.default.route, session.client.address());
             route.refused("tls");
-            if route.told.again() {
+            if route.told.should_log() {
                 tracing::warn!(route = %route.name, %from, "a TLS handshake failed: {error}; the client may use plain HTTP, or distrust the certificate");
             }
             None

@@ -1,12 +1,12 @@
 //! Tests the limits of the admin port, each at its value and one beyond.
 
-use super::super::limits::{ADMIN_CONNECTIONS, ADMIN_HEADER_BYTES, ADMIN_PATIENCE};
+use super::super::limits::{ADMIN_CONNECTIONS, ADMIN_HEADER_BYTES, ADMIN_TIMEOUT};
 use super::*;
 
 const HEALTH: &str = "GET /healthz HTTP/1.1\r\nhost: x\r\n";
 
 /// Sends `bytes` and returns everything received until the connection is closed or reset.
-async fn said(mut stream: TcpStream, bytes: &str) -> String {
+async fn send_and_read(mut stream: TcpStream, bytes: &str) -> String {
     let _ = stream.write_all(bytes.as_bytes()).await;
     let mut answer = Vec::new();
     let _ = in_time(stream.read_to_end(&mut answer)).await;
@@ -14,7 +14,7 @@ async fn said(mut stream: TcpStream, bytes: &str) -> String {
 }
 
 async fn started() -> (World, SocketAddr) {
-    let world = World::start([nobody().await, nobody().await]).await;
+    let world = World::start([closed_port().await, closed_port().await]).await;
     let admin = world.gateway().admin_address().expect("an admin port");
     (world, admin)
 }
@@ -30,18 +30,18 @@ async fn admin_connection_over_limit_is_closed() {
         for _ in 0..ADMIN_CONNECTIONS {
             held.push(connect().await);
         }
-        let beyond = said(connect().await, &ask).await;
-        let last = said(held.pop().expect("the last one"), &ask).await;
+        let beyond = send_and_read(connect().await, &ask).await;
+        let last = send_and_read(held.pop().expect("the last one"), &ask).await;
         // On a machine this slow, the idle connections have timed out and freed their slots, so try
         // again.
-        if began.elapsed() >= ADMIN_PATIENCE {
+        if began.elapsed() >= ADMIN_TIMEOUT {
             continue;
         }
         assert_eq!(beyond, "");
         assert!(last.starts_with("HTTP/1.1 200 "), "{last}");
         let mut answer = String::new();
         while answer.is_empty() {
-            answer = said(connect().await, &ask).await;
+            answer = send_and_read(connect().await, &ask).await;
         }
         assert!(answer.starts_with("HTTP/1.1 200 "), "there is room again: {answer}");
         return;
@@ -52,7 +52,8 @@ async fn admin_connection_over_limit_is_closed() {
 async fn admin_request_over_size_limit_is_refused() {
     let (_world, admin) = started().await;
     let ask = async |text: &str| {
-        let answer = said(in_time(TcpStream::connect(admin)).await.expect("connects"), text).await;
+        let answer =
+            send_and_read(in_time(TcpStream::connect(admin)).await.expect("connects"), text).await;
         answer.split(' ').nth(1).map(str::to_owned).unwrap_or_default()
     };
     let head = |bytes: usize| {

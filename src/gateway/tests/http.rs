@@ -26,7 +26,7 @@ struct Site {
 
 fn mode(change: impl FnOnce(&mut HttpMode, &mut UpstreamSettings)) -> HttpMode {
     let (rules, certificates, upstreams) = Default::default();
-    let mut mode = HttpMode { rules, certificates, idle_timeout: 6 * PATIENCE, upstreams };
+    let mut mode = HttpMode { rules, certificates, idle_timeout: 6 * TEST_TIMEOUT, upstreams };
     let mut upstream = UpstreamSettings::default();
     change(&mut mode, &mut upstream);
     mode.upstreams.insert(name(ServiceName::new("web")), upstream);

@@ -57,7 +57,7 @@ async fn changing_listeners_keeps_open_connections() {
 async fn plane_receives_proxy_header_before_client_data() {
     let listener = TcpListener::bind(local()).await.expect("a port");
     let east = listener.local_addr().expect("an address");
-    let world = World::start_with([east, nobody().await], |_| {});
+    let world = World::start_with([east, closed_port().await], |_| {});
     let version = |version| move |entry: &mut RouteEntry| entry.proxy_protocol = version;
     let heard = async |client: &mut TcpStream| {
         client.write_all(b"hello\n").await.expect("writes");
@@ -84,7 +84,7 @@ async fn plane_receives_proxy_header_before_client_data() {
 async fn listener_accepts_proxy_headers_only_from_listed_proxies() {
     let listener = TcpListener::bind(local()).await.expect("a port");
     let east = listener.local_addr().expect("an address");
-    let world = World::start_with([east, nobody().await], |settings| {
+    let world = World::start_with([east, closed_port().await], |settings| {
         for listen in &mut settings.listeners {
             listen.proxies = vec!["127.0.0.1".parse::<Network>().expect("an address")];
             listen.proxy_protocol = Some(ProxyProtocol::V1);

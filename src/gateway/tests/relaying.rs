@@ -32,7 +32,7 @@ async fn more_bulk_transfers_than_pipes_reach_slow_readers_intact() {
             assert!(back == sent, "{} of {} bytes, or other ones", back.len(), sent.len());
         });
     }
-    tokio::time::timeout(6 * PATIENCE, transfers.join_all()).await.expect("in time");
+    tokio::time::timeout(6 * TEST_TIMEOUT, transfers.join_all()).await.expect("in time");
 }
 
 #[tokio::test]
@@ -52,7 +52,7 @@ async fn urgent_data_does_not_stall_a_spliced_connection() {
 #[tokio::test]
 async fn server_that_speaks_first_is_not_delayed() {
     let world = World::start([plane("east").await, plane("west").await]).await;
-    let mut fastest = PATIENCE;
+    let mut fastest = TEST_TIMEOUT;
     for _ in 0..50 {
         let began = Instant::now();
         world.arrive().await;

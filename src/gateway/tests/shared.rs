@@ -86,7 +86,7 @@ async fn shifted_clients_match_share_and_stay_as_it_grows() {
 async fn server_errors_silence_and_refusals_count_against_plane() {
     let error = "HTTP/1.1 503 Service Unavailable";
     for (west, heard) in
-        [(answers(error).await, error), (answers("").await, ""), (nobody().await, EAST)]
+        [(answers(error).await, error), (answers("").await, ""), (closed_port().await, EAST)]
     {
         let world = World::start([answers(EAST).await, west]).await;
         world.share(2, 99).await;

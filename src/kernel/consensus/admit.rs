@@ -10,7 +10,7 @@ use super::wire_error::WireError;
 use crate::mutants::{self, Mutant};
 
 /// Checks that a correct Raft peer could have sent this message, regardless of local state.
-pub(super) fn possible(message: &pb::Message) -> Result<(), WireError> {
+pub(super) fn check_well_formed(message: &pb::Message) -> Result<(), WireError> {
     let kind = message.get_msg_type();
     let numbers = [
         message.term,
@@ -119,7 +119,7 @@ pub(super) fn consistent(message: &pb::Message, raft: &Raft<MemoryLog>) -> Resul
         {
             Err(WireError::Impossible("an answer about entries that were never sent"))
         }
-        Kind::MsgAppend => agrees(message, raft),
+        Kind::MsgAppend => check_against_committed(message, raft),
         Kind::MsgSnapshot => {
             let theirs = from_conf_state(message.get_snapshot().get_metadata().get_conf_state());
             if theirs.is_sound() && theirs.names(raft.id) {
@@ -139,7 +139,7 @@ pub(super) fn consistent(message: &pb::Message, raft: &Raft<MemoryLog>) -> Resul
 /// A leader has every committed entry (leader completeness), and terms in a log never decrease. So
 /// an entry at or below the commit index must have the same term as here, and no newer one than the
 /// last committed entry. Raft would not check this, and would continue with a diverged log.
-fn agrees(message: &pb::Message, raft: &Raft<MemoryLog>) -> Result<(), WireError> {
+fn check_against_committed(message: &pb::Message, raft: &Raft<MemoryLog>) -> Result<(), WireError> {
     let log = &raft.raft_log;
     let committed = log.committed;
     let Ok(ours) = log.term(committed) else { return Ok(()) };

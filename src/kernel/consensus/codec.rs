@@ -77,12 +77,12 @@ struct MessageFrame<'a> {
 
 /// A visitor for a list of at most `most` items, so that a few bytes on the wire cannot allocate
 /// much memory.
-struct Few<T> {
+struct BoundedList<T> {
     most: usize,
     item: PhantomData<T>,
 }
 
-impl<'de, T: Deserialize<'de>> Visitor<'de> for Few<T> {
+impl<'de, T: Deserialize<'de>> Visitor<'de> for BoundedList<T> {
     type Value = Vec<T>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -103,11 +103,11 @@ impl<'de, T: Deserialize<'de>> Visitor<'de> for Few<T> {
 }
 
 fn members<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<u64>, D::Error> {
-    from.deserialize_seq(Few { most: limits::MEMBERS, item: PhantomData })
+    from.deserialize_seq(BoundedList { most: limits::MEMBERS, item: PhantomData })
 }
 
 fn entries<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<EntryFrame<'de>>, D::Error> {
-    from.deserialize_seq(Few { most: limits::MESSAGE_ENTRIES, item: PhantomData })
+    from.deserialize_seq(BoundedList { most: limits::MESSAGE_ENTRIES, item: PhantomData })
 }
 
 /// Maps a wire number to a message type that members may exchange.
@@ -245,7 +245,7 @@ pub(super) fn decode(
         return Err(WireError::Misaddressed { from: frame.from, to: frame.to });
     }
     let message = to_message(bytes, frame)?;
-    admit::possible(&message)?;
+    admit::check_well_formed(&message)?;
     Ok(message)
 }
 

@@ -29,7 +29,7 @@ use crate::domain::{Incarnation, MemberId};
 use crate::mutants::{self, Mutant};
 
 /// The second half of a `Ready`, which waits for the disk.
-struct Half {
+struct PendingReady {
     /// The batch to wait for, or `None` if there was nothing to write.
     batch: Option<u64>,
     ready: u64,
@@ -43,13 +43,13 @@ pub struct Consensus {
     raw: RawNode<MemoryLog>,
     settings: ConsensusSettings,
     incarnation: Incarnation,
-    halves: VecDeque<Half>,
+    pending_readies: VecDeque<PendingReady>,
     batches: u64,
     durable: u64,
     applied: u64,
     /// The indexes of membership changes that were handed out, but for which `changed` has not been
     /// called yet.
-    unjudged: VecDeque<u64>,
+    pending_changes: VecDeque<u64>,
     /// The last reported role: the term, the leader (0 for none), and whether this member leads.
     role: (u64, u64, bool),
     ticks: u64,
@@ -107,11 +107,11 @@ impl Consensus {
             raw,
             settings,
             incarnation: recovered.incarnation,
-            halves: VecDeque::new(),
+            pending_readies: VecDeque::new(),
             batches: 0,
             durable: 0,
             applied,
-            unjudged: VecDeque::new(),
+            pending_changes: VecDeque::new(),
             role,
             ticks: 0,
             heard: BTreeMap::new(),
@@ -135,7 +135,7 @@ impl Consensus {
             return;
         }
         if mutants::active(Mutant::M103AppliedBeforeChange) && self.ticks.is_multiple_of(15) {
-            let _ = self.count(&self.raw.store().membership().clone());
+            let _ = self.apply_membership(&self.raw.store().membership().clone());
         }
         let range = (self.settings.election_min_ticks, self.settings.election_max_ticks);
         let ticks = election::timeout(
@@ -150,7 +150,7 @@ impl Consensus {
     }
 
     fn restoring(&self) -> bool {
-        self.raw.snap().is_some() || self.halves.iter().any(|half| half.snapshot.is_some())
+        self.raw.snap().is_some() || self.pending_readies.iter().any(|half| half.snapshot.is_some())
     }
 
     /// Handles a message from a peer.
@@ -206,8 +206,8 @@ impl Consensus {
     /// Returns whether the limit on pending writes, or on readies that wait behind them, is
     /// reached.
     fn disk_is_behind(&self) -> bool {
-        let writes = self.halves.iter().filter(|half| half.batch.is_some()).count();
-        writes >= limits::PERSISTS || self.halves.len() >= limits::READIES
+        let writes = self.pending_readies.iter().filter(|half| half.batch.is_some()).count();
+        writes >= limits::PERSISTS || self.pending_readies.len() >= limits::READIES
     }
 
     fn has_room_for_reads(&self) -> bool {
@@ -329,7 +329,7 @@ impl Consensus {
             }
         }
         let (batch, snapshot) = self.store(&mut ready);
-        let half = Half {
+        let half = PendingReady {
             batch: (!batch.is_empty()).then_some(batch.number),
             ready: ready.number(),
             messages: ready.take_persisted_messages(),
@@ -337,13 +337,15 @@ impl Consensus {
             snapshot,
         };
         self.raw.advance_append_async(ready);
-        self.halves.push_back(half);
+        self.pending_readies.push_back(half);
         if mutants::active(Mutant::M3SentBeforePersisted) {
-            let early = self.halves.back_mut().map(|half| std::mem::take(&mut half.messages));
+            let early =
+                self.pending_readies.back_mut().map(|half| std::mem::take(&mut half.messages));
             self.send(early.unwrap_or_default());
         }
         if mutants::active(Mutant::M7AppliedBeforePersisted) {
-            let early = self.halves.back_mut().map(|half| std::mem::take(&mut half.committed));
+            let early =
+                self.pending_readies.back_mut().map(|half| std::mem::take(&mut half.committed));
             self.hand_out(&early.unwrap_or_default());
         }
         if !batch.is_empty() {
@@ -387,14 +389,18 @@ impl Consensus {
 
     /// Releases, in order, every second half whose batch is durable.
     fn release(&mut self) {
-        while self.halves.front().is_some_and(|half| half.batch.is_none_or(|b| b <= self.durable)) {
-            let Some(half) = self.halves.pop_front() else { return };
+        while self
+            .pending_readies
+            .front()
+            .is_some_and(|half| half.batch.is_none_or(|b| b <= self.durable))
+        {
+            let Some(half) = self.pending_readies.pop_front() else { return };
             self.raw.on_persist_ready(half.ready);
             self.send(half.messages);
             if let Some(snapshot) = half.snapshot {
                 self.applied = self.applied.max(snapshot.index);
-                self.unjudged.clear();
-                self.tell_applied();
+                self.pending_changes.clear();
+                self.advance_applied();
                 self.outputs.push_back(ConsensusOutput::Restore(snapshot));
             }
             self.hand_out(&half.committed);
@@ -406,9 +412,9 @@ impl Consensus {
         self.applied = last.index;
         let entries: Vec<LogEntry> = committed.iter().map(from_entry).collect();
         let changes = entries.iter().filter(|entry| entry.kind == LogEntry::CHANGE);
-        self.unjudged.extend(changes.map(|entry| entry.index));
+        self.pending_changes.extend(changes.map(|entry| entry.index));
         self.outputs.push_back(ConsensusOutput::Apply(entries));
-        self.tell_applied();
+        self.advance_applied();
     }
 
     /// Emits messages sorted by receiver, because Raft's own order comes from a hash map.

@@ -50,7 +50,7 @@ impl Context {
 
     /// Returns the number of controllers and standalone observers, including a controller that is
     /// joining.
-    pub(crate) fn everybody(&self) -> usize {
+    pub(crate) fn participant_count(&self) -> usize {
         self.roster().ids().count() + self.roster().config().observers.len()
     }
 }

@@ -2,7 +2,7 @@
 //! compares them.
 
 use super::{Output, Response, View};
-use crate::lease::Answer;
+use crate::lease::RenewalReply;
 
 /// A running hash of outputs. It detects diverging runs, but is not cryptographic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -161,11 +161,11 @@ impl OutputDigest {
         }
     }
 
-    fn answers(&mut self, answers: &[Answer]) {
+    fn answers(&mut self, answers: &[RenewalReply]) {
         for answer in answers {
             match answer {
-                Answer::Granted(renewal) => self.word(renewal.seq),
-                Answer::Refused(renewal, why) => {
+                RenewalReply::Granted(renewal) => self.word(renewal.seq),
+                RenewalReply::Refused(renewal, why) => {
                     self.word(renewal.seq);
                     self.text(&why.to_string());
                 }

@@ -31,7 +31,7 @@ type Zones = Arc<BTreeMap<String, Arc<Zone>>>;
 
 /// The zones that a DNS server serves.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Served {
+pub struct ServedZones {
     /// Zones by origin.
     pub zones: Zones,
     /// The origins of the zones for which the server responds SERVFAIL.
@@ -63,7 +63,7 @@ pub enum Offer {
 
 /// The relevant parts of the kernel's last published view.
 #[derive(Clone, Debug, Default)]
-struct Own {
+struct OwnState {
     in_quorum: bool,
     cluster: Option<Arc<Cluster>>,
     routes: Arc<BTreeMap<GroupName, Route>>,
@@ -77,7 +77,7 @@ struct Own {
 #[derive(Clone, Debug)]
 pub struct Following {
     me: MemberId,
-    own: Own,
+    own: OwnState,
     /// Whether the kernel is unresponsive.
     stuck: bool,
     /// Since when this controller has been in contact with the quorum, or `None` while it is not.
@@ -105,7 +105,7 @@ impl Following {
     pub fn new(me: MemberId) -> Self {
         Self {
             me,
-            own: Own::default(),
+            own: OwnState::default(),
             stuck: false,
             in_touch: None,
             doubts: true,
@@ -121,7 +121,7 @@ impl Following {
 
     /// Records the kernel's latest view.
     pub fn shown(&mut self, now: Moment, view: &View) {
-        self.own = Own {
+        self.own = OwnState {
             in_quorum: view.in_quorum,
             cluster: view.cluster.clone(),
             routes: Arc::clone(&view.routes),
@@ -130,14 +130,14 @@ impl Following {
             config: view.ledger.config_version(),
             ruleset: view.ledger.ruleset(),
         };
-        self.look(now);
+        self.update_contact(now);
     }
 
     /// Records whether the kernel is unresponsive.
     pub fn stuck(&mut self, now: Moment, stuck: bool) {
         if self.stuck != stuck {
             self.stuck = stuck;
-            self.look(now);
+            self.update_contact(now);
         }
     }
 
@@ -150,7 +150,7 @@ impl Following {
         self.elsewhere.clear();
     }
 
-    fn look(&mut self, now: Moment) {
+    fn update_contact(&mut self, now: Moment) {
         if self.own.in_quorum && !self.stuck {
             self.in_touch.get_or_insert(now);
         } else {
@@ -351,9 +351,9 @@ impl Following {
     }
 
     /// Returns the zones to serve, and those to withhold.
-    pub fn served(&self) -> Served {
+    pub fn served(&self) -> ServedZones {
         if !self.doubts {
-            return Served { zones: Arc::clone(&self.own.zones), withheld: Arc::default() };
+            return ServedZones { zones: Arc::clone(&self.own.zones), withheld: Arc::default() };
         }
         let mut zones = Arc::clone(&self.own.zones);
         for (origin, followed) in self.followed.iter() {
@@ -368,6 +368,6 @@ impl Following {
                 || (self.blank && self.has_others())
         });
         let withheld = withheld.map(|(origin, _)| origin.clone()).collect();
-        Served { zones, withheld: Arc::new(withheld) }
+        ServedZones { zones, withheld: Arc::new(withheld) }
     }
 }

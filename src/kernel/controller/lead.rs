@@ -10,7 +10,7 @@ use crate::switchover::Event;
 impl Controller {
     /// Starts or stops the leader's parts after a role change or an applied entry. They start only
     /// once an entry of the current term is applied.
-    pub(super) fn check_office(&mut self) {
+    pub(super) fn update_leader_role(&mut self) {
         let own_term = self.consensus.term() == self.cx.ledger.term();
         if !self.consensus.is_leader() || self.participation.stands_apart() {
             if self.leader.leads() {
@@ -31,7 +31,7 @@ impl Controller {
 
     /// Runs the leader's part of a turn.
     pub(super) fn leader_turn(&mut self) {
-        self.check_office();
+        self.update_leader_role();
         if !self.leader.leads() {
             return;
         }
@@ -85,7 +85,7 @@ impl Controller {
     /// Transfers leadership if the disk is slow, and stays out of consensus while it is stuck.
     pub(super) fn watch_disk(&mut self) {
         if self.participation.watch_disk(&self.cx, &mut self.out) {
-            self.check_office();
+            self.update_leader_role();
         }
         if !self.participation.stands_apart()
             && self.participation.waits_for_disk(&self.cx)
@@ -100,6 +100,6 @@ impl Controller {
     /// Leaves consensus until the process restarts.
     pub(super) fn leave_consensus(&mut self, kind: &'static str, why: String) {
         self.participation.leave(&mut self.out, kind, why);
-        self.check_office();
+        self.update_leader_role();
     }
 }

@@ -55,7 +55,7 @@ pub const VERIFY_NAMES: usize = 4;
 pub const RECEIPT_LOST: Duration = Duration::from_secs(5);
 /// An alert is sent if no agent runs an exclusive group on either plane for this time. It is sent
 /// only if the cluster is not waiting for any process.
-pub const NOBODY_ACTS: Duration = Duration::from_secs(3);
+pub const NO_ACTIVE_AGENT_AFTER: Duration = Duration::from_secs(3);
 /// When enough DNS servers show a new route, the others get this much time to follow. They then
 /// count as following.
 pub const VERIFY_LINGERS: Duration = Duration::from_millis(300);
@@ -77,7 +77,7 @@ pub const HOOK_PAUSE: Duration = Duration::from_secs(1);
 /// Number of runs after which the hook that follows a switchover counts as failed.
 pub const HOOK_TRIES: u32 = 3;
 /// Time between two checks by the leader for groups whose replication lag must be measured.
-pub const LAG_LOOK: Duration = Duration::from_secs(1);
+pub const LAG_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum number of groups whose replication lag is measured at once. The others wait.
 pub const LAGS_AT_ONCE: usize = 8;
 /// An unchanged replication lag is logged again only after this time, measured by the replicated
@@ -110,20 +110,20 @@ pub const EXPLAIN_WAITS: Duration = Duration::from_millis(400);
 /// Maximum number of services of a group for which an observer reports its samples.
 pub const EXPLAINED_SERVICES: usize = 50;
 /// Time between two checks by the leader for problems of the cluster.
-pub const ALARM_LOOK: Duration = Duration::from_secs(1);
+pub const ALARM_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum number of approval requests that the leader examines in one check. The others follow in
 /// the next check.
 pub const ASKS_LOOKED_AT: usize = 500;
 /// A condition must last for this time to raise an alarm. Approval requests and stuck operations
 /// raise one at once.
-pub const ALARM_STANDS: Duration = Duration::from_secs(2);
+pub const ALARM_RAISE_DELAY: Duration = Duration::from_secs(2);
 /// Minimum interval between two changes to the text of open alarms.
 pub const ALARM_REWORDED: Duration = Duration::from_secs(5);
 /// An alarm is cleared when its condition is absent for this time. Alarms about approval requests
 /// are cleared at once.
 pub const ALARM_CLEARS: Duration = Duration::from_secs(6);
 /// Failed logins remain an alarm for this time after the last one.
-pub const LOGINS_STAND: Duration = Duration::from_secs(300);
+pub const FAILED_LOGIN_ALARM_LIFE: Duration = Duration::from_secs(300);
 /// Connections that gateways lost this long before a switchover count towards it. Their cause may
 /// be older than the switchover.
 pub const LOSSES_BEFORE: Duration = Duration::from_secs(10);
@@ -194,7 +194,7 @@ pub const DEVICE_PAUSE_MAX: Duration = Duration::from_secs(30);
 /// late confirmation that the host is cut off does not count.
 pub const DEVICE_LOST: Duration = Duration::from_secs(1);
 /// Time between two commands that report the number of failed logins.
-pub const LOGINS_TOLD: Duration = Duration::from_secs(10);
+pub const FAILED_LOGIN_REPORT_INTERVAL: Duration = Duration::from_secs(10);
 /// Largest clock difference, in milliseconds, at which scheduled drills begin. A quorum of
 /// controllers must be within it.
 pub const SCHEDULE_CLOCKS_MS: u64 = 60_000;
@@ -228,7 +228,7 @@ pub const LOGINS_REPORTED: usize = 1_000;
 pub const CREDENTIAL_REPORT_LIFE: Duration = Duration::from_secs(20);
 /// Maximum number of checks that an observer reports as impossible to run. An observer that reaches
 /// this number is reported as blind.
-pub const UNMADE_TOLD: usize = 20;
+pub const UNRUNNABLE_CHECKS_REPORTED: usize = 20;
 /// Maximum number of warnings in `status` about checks that cannot run. Further ones are only
 /// counted.
 pub const UNMADE_SHOWN: usize = 5;
@@ -254,9 +254,9 @@ pub const KEEPS_UP: Duration = Duration::from_secs(2);
 /// Time for which a learner must keep up with the log before it gets its vote.
 pub const LEARNER_STEADY: Duration = Duration::from_secs(5);
 /// Longest time for which switchovers and confirmation rounds delay a learner's promotion to voter.
-pub const LEARNER_PATIENCE: Duration = Duration::from_secs(5 * 60);
+pub const LEARNER_PROMOTION_DELAY_MAX: Duration = Duration::from_secs(5 * 60);
 /// A replacement of a controller that has not ended after this time raises an alarm.
-pub const REPLACEMENT_RESTS: Duration = Duration::from_secs(24 * 3600);
+pub const REPLACEMENT_OVERDUE: Duration = Duration::from_secs(24 * 3600);
 /// Interval at which the leader reports to the other controllers what verifications are waiting
 /// for.
 pub const AWAITED_EVERY: Duration = Duration::from_millis(500);

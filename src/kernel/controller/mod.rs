@@ -65,14 +65,14 @@ pub use credential_report::{CredentialReport, Login};
 pub use digest::OutputDigest;
 pub use drill::next::NextDrill;
 pub use drill::report::{DrillPlan, DrillReport};
-pub use following::{Following, Offer, SerialQuestion, Served};
+pub use following::{Following, Offer, SerialQuestion, ServedZones};
 pub use gateway::shown::GatewaysShown;
 pub use ids::{EffectId, RequestId};
 pub use input::{
     Action, ClientRequest, ConfigRequest, DataPlaneHint, DrillRequest, GatewayReport, Input,
     Receipt, ReceiptOutcome, ShiftRequest, SwitchKind, SwitchRequest,
 };
-pub use lease::heard::HoldersHeard;
+pub use lease::heard::HolderContacts;
 pub use member::sizes::Size;
 pub use observer::machine::{Observer, ObserverBoot, ObserverInput, ObserverOutput};
 pub use output::HookOrder;

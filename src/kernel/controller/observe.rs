@@ -12,8 +12,8 @@ use crate::ledger::votes_on_health;
 impl Controller {
     pub(super) fn observe(&mut self) {
         let suspects = self.soft.local.probe(&self.cx, &mut self.out);
-        self.tell_suspects(suspects);
-        self.say_alive();
+        self.report_suspects(suspects);
+        self.send_heartbeat_if_due();
         if self.soft.upkeep.hears_old_controller(&self.cx) {
             self.soft.waits.on_old_controller(&self.cx);
         }
@@ -21,7 +21,7 @@ impl Controller {
         if self.cx.ledger.config().is_some() {
             let apart =
                 self.participation.stands_apart() || !votes_on_health(&self.cx.ledger, self.cx.me);
-            let commands = self.soft.local.own_words(&self.cx, apart);
+            let commands = self.soft.local.pending_commands(&self.cx, apart);
             if !commands.is_empty() {
                 self.out.submit(leader_at, commands);
             }
@@ -29,7 +29,7 @@ impl Controller {
         self.logins.report_to_leader(&self.cx, &mut self.out, leader_at);
     }
 
-    pub(super) fn tell_suspects(&mut self, suspects: Suspects) {
+    pub(super) fn report_suspects(&mut self, suspects: Suspects) {
         if suspects.is_empty() || self.leader.leads() {
             for (service, plane) in &suspects {
                 self.leader.suspect(&self.cx, service, *plane, reasons::suspected_by_leader());
@@ -52,7 +52,7 @@ impl Controller {
         }
     }
 
-    fn say_alive(&mut self) {
+    fn send_heartbeat_if_due(&mut self) {
         if self.cx.now >= self.heartbeat_due {
             self.heartbeat_due = self.cx.now + limits::HEARTBEAT;
             let heartbeat = self.heartbeat();

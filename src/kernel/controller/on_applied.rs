@@ -56,7 +56,7 @@ impl Controller {
                         let text = format!("follows member {leader} in term {term}");
                         self.out.event(Level::Info, "leader", None, text);
                     }
-                    self.check_office();
+                    self.update_leader_role();
                     self.soft.local.announce();
                 }
             }
@@ -93,7 +93,7 @@ impl Controller {
             let tail = self.tail().min(index - 1);
             self.consensus.compact(index, self.cx.ledger.pack().into(), tail);
         }
-        self.check_office();
+        self.update_leader_role();
     }
 
     /// Returns the number of entries to retain below a snapshot.
@@ -101,7 +101,7 @@ impl Controller {
         u64::try_from(self.log_entries / 8).unwrap_or(u64::MAX).min(TAIL)
     }
 
-    fn forget_the_gone(&mut self) {
+    fn forget_removed_members(&mut self) {
         let (cx, roster) = (&self.cx, self.cx.roster());
         let stays = |id| roster.get(id).is_some() || roster.config().is_observer(id) || id == cx.me;
         self.soft.peers.keep(stays);
@@ -122,7 +122,7 @@ impl Controller {
         self.cx.ledger.stand(self.cx.me.0 + self.cx.incarnation.0, self.cx.wall_now());
         let applied = self.cx.ledger.apply(index, term, data);
         self.out.view_changed();
-        self.check_office();
+        self.update_leader_role();
         if self.leader.leads() && !data.is_empty() {
             self.leader.on_commit(&self.cx, &mut self.out);
         }
@@ -150,7 +150,7 @@ impl Controller {
                 self.soft.losses.keep(&self.cx.ledger);
                 tell_config(&self.cx.ledger, &mut self.out);
             }
-            Applied::Members => self.forget_the_gone(),
+            Applied::Members => self.forget_removed_members(),
             Applied::Asked(id) => {
                 self.soft.local.on_asked(&self.cx, *id);
                 self.briefs.brief_all(&self.cx.ledger);
@@ -183,7 +183,7 @@ impl Controller {
             }
             Applied::Routed(group) | Applied::Shared(group) => self.publishing.on_routed(group),
             Applied::Lease(group) => {
-                self.soft.holders.meet(&self.cx, group);
+                self.soft.holders.note_new_holders(&self.cx, group);
                 self.soft.waits.on_lease(&self.cx.ledger, group);
             }
             Applied::Waits(group, index) => self.soft.waits.on_waits(&self.cx, group, *index),
@@ -208,12 +208,12 @@ impl Controller {
     }
 
     fn adopt_config(&mut self) {
-        self.forget_the_gone();
+        self.forget_removed_members();
         self.soft.file.compare(&self.cx, &mut self.out, self.publishing.in_quorum());
         self.soft.local.configure(&self.cx);
         self.soft.comparing.configure(&self.cx);
         self.soft.paths.configure(&self.cx);
-        self.briefs.brief_anew(&self.cx.ledger);
+        self.briefs.brief_in_full(&self.cx.ledger);
         self.publishing.on_configured();
     }
 

@@ -11,7 +11,7 @@ use super::member::distances::Distances;
 use super::observer::seen::seen_frame;
 use super::observer::unmade::UNASKED;
 use super::paths::registry::pass_on;
-use super::peer::{PeerMessage, Present};
+use super::peer::{ObserverHeartbeat, PeerMessage};
 use super::{CarrierReport, Controller, DataPlaneHint, GatewayReport, Input, Level, Sink};
 use crate::consensus::{FORGOTTEN, SnapshotRecord, WireError, is_answer};
 use crate::domain::{MemberId, ServiceName, read_json, reasons};
@@ -41,7 +41,7 @@ impl Controller {
             Input::Probed(result) => {
                 self.soft.comparing.on_probed(self.soft.local.prober(), &result);
                 let suspects = self.soft.local.on_probed(&self.cx, result);
-                self.tell_suspects(suspects);
+                self.report_suspects(suspects);
             }
             Input::Receipt(receipt) => {
                 if !self.soft.comparing.on_receipt(&self.cx, &receipt) {
@@ -100,10 +100,10 @@ impl Controller {
 
     fn on_peer(&mut self, from: MemberId, frame: &Bytes) {
         if self.cx.roster().get(from).is_none() {
-            return self.on_visitor(from, frame);
+            return self.on_non_member(from, frame);
         }
         if let Some(message) = PeerMessage::raft_in(frame) {
-            self.hears(from);
+            self.record_contact(from);
             return self.on_raft(from, &message);
         }
         let Some(message) = PeerMessage::decode(frame) else {
@@ -113,7 +113,7 @@ impl Controller {
         if let PeerMessage::Heartbeat { apart, .. } = &message {
             self.soft.peers.on_apart(&mut self.out, from, *apart);
         }
-        self.hears(from);
+        self.record_contact(from);
         match message {
             PeerMessage::Raft(bytes) => self.on_raft(from, &Bytes::from(bytes)),
             PeerMessage::Ahead { committed, last } => {
@@ -173,7 +173,7 @@ impl Controller {
     }
 
     /// Records that a message arrived from a member or an observer.
-    fn hears(&mut self, from: MemberId) {
+    fn record_contact(&mut self, from: MemberId) {
         self.soft.peers.hear(from, self.cx.now);
         // A member that is out of consensus receives no confirmation rounds, so it does not count
         // as a live observer.
@@ -209,7 +209,7 @@ impl Controller {
 
     /// Handles a frame from a controller that the ledger does not list. One that has left is
     /// ignored. One that joined while this one was away may be the leader, or need its vote.
-    fn on_stranger(&mut self, from: MemberId, frame: &Bytes) {
+    fn on_unknown_controller(&mut self, from: MemberId, frame: &Bytes) {
         let is_newer = from > self.cx.roster().highest_id() || self.consensus.is_joining();
         if let Some(message) = PeerMessage::raft_in(frame).filter(|_| is_newer) {
             self.on_raft(from, &message);
@@ -224,20 +224,20 @@ impl Controller {
 
     /// Handles a frame from a non-member: a configured standalone observer, or an unknown
     /// controller.
-    fn on_visitor(&mut self, from: MemberId, frame: &Bytes) {
+    fn on_non_member(&mut self, from: MemberId, frame: &Bytes) {
         if !self.briefs.knows(from) {
-            return self.on_stranger(from, frame);
+            return self.on_unknown_controller(from, frame);
         }
         match PeerMessage::decode(frame) {
             Some(PeerMessage::Present(present)) => {
-                self.hears(from);
+                self.record_contact(from);
                 self.briefs.on_present(from, present);
-                let Present { wall, certificate_until, .. } = present;
+                let ObserverHeartbeat { wall, certificate_until, .. } = present;
                 self.soft.cards.on_card(&self.cx, &mut self.out, from, wall, certificate_until);
             }
             Some(PeerMessage::Forward(commands)) => {
                 if self.leader.leads() {
-                    self.briefs.on_words(&mut self.out, from, &commands);
+                    self.briefs.on_observer_commands(&mut self.out, from, &commands);
                 }
             }
             Some(PeerMessage::Suspect(services)) => self.on_suspects(services),

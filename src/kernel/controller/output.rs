@@ -17,7 +17,7 @@ use crate::domain::{
     HostName, MemberId, Moment, NotifyName, PlaneName, ProbeOrder, ProbeTarget, Reason, ShiftId,
     SwitchoverId, Timer,
 };
-use crate::lease::Answer;
+use crate::lease::RenewalReply;
 use crate::ledger::{AuditRecord, Change, Notify, RefusalReason};
 use crate::switchover::Hook;
 
@@ -220,7 +220,7 @@ pub enum Response {
         refused: BTreeMap<GroupName, RefusalReason>,
     },
     /// The result of each of a holder's renewals, together with the renewal.
-    Renewed(Vec<Answer>),
+    Renewed(Vec<RenewalReply>),
     /// Committed: an approval request is open.
     Asked { ask: AskId },
     /// Committed: the drill is in the ledger. It may already have been refused.

@@ -39,7 +39,7 @@ pub(super) enum PeerMessage {
     /// once.
     Suspect(Vec<(ServiceName, u8)>),
     /// A gateway's report, relayed to all members.
-    Gateway(GatewayWord),
+    Gateway(RelayedGatewayReport),
     /// A gateway's hint, relayed to all members.
     Hint(DataPlaneHint),
     /// Sent by a leader to a member that claimed commit index `committed` while the leader's log
@@ -56,7 +56,7 @@ pub(super) enum PeerMessage {
     /// The response to `WantSeen`, as JSON.
     Seen { ask: u64, seen: String },
     /// The heartbeat of a standalone observer.
-    Present(Present),
+    Present(ObserverHeartbeat),
     /// A state update for a standalone observer.
     Brief(Brief),
     /// The agents and gateways that have asked the sender for a lease renewal since its last such
@@ -87,14 +87,14 @@ pub(super) enum PeerMessage {
 /// The part of a [`GatewayReport`] that members relay in one message. Loss and traffic counters are
 /// sent separately, so that older members can decode this one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct GatewayWord {
+pub(super) struct RelayedGatewayReport {
     gateway: GatewayName,
     incarnation: Incarnation,
     groups: BTreeMap<GroupName, Epoch>,
     connections_failed: u64,
 }
 
-impl From<GatewayReport> for GatewayWord {
+impl From<GatewayReport> for RelayedGatewayReport {
     fn from(report: GatewayReport) -> Self {
         let GatewayReport { gateway, incarnation, groups, connections_failed, lost: _, traffic: _ } =
             report;
@@ -102,9 +102,9 @@ impl From<GatewayReport> for GatewayWord {
     }
 }
 
-impl From<GatewayWord> for GatewayReport {
-    fn from(word: GatewayWord) -> Self {
-        let GatewayWord { gateway, incarnation, groups, connections_failed } = word;
+impl From<RelayedGatewayReport> for GatewayReport {
+    fn from(word: RelayedGatewayReport) -> Self {
+        let RelayedGatewayReport { gateway, incarnation, groups, connections_failed } = word;
         Self {
             gateway,
             incarnation,
@@ -118,7 +118,7 @@ impl From<GatewayWord> for GatewayReport {
 
 /// The heartbeat of a standalone observer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Present {
+pub(super) struct ObserverHeartbeat {
     pub(super) incarnation: Incarnation,
     /// The log index of the newest brief that the observer has applied.
     pub(super) taken: u64,
@@ -154,9 +154,9 @@ enum RaftFrame<'a> {
 }
 
 /// Initial capacity of a frame's buffer, in bytes. Most frames fit.
-const ROOM: usize = 64;
+const FRAME_CAPACITY: usize = 64;
 
-fn written(message: &impl Serialize, room: usize) -> Bytes {
+fn encode_frame(message: &impl Serialize, room: usize) -> Bytes {
     let mut bytes = Vec::with_capacity(room);
     bytes.push(FORMAT);
     let bytes = postcard::to_extend(message, bytes)
@@ -166,12 +166,12 @@ fn written(message: &impl Serialize, room: usize) -> Bytes {
 
 impl PeerMessage {
     pub(super) fn encode(&self) -> Bytes {
-        written(self, ROOM)
+        encode_frame(self, FRAME_CAPACITY)
     }
 
     /// Encodes a Raft message as a frame.
     pub(super) fn encode_raft(message: &[u8]) -> Bytes {
-        written(&RaftFrame::Raft(message), ROOM + message.len())
+        encode_frame(&RaftFrame::Raft(message), FRAME_CAPACITY + message.len())
     }
 
     /// Returns the Raft message in `frame` without copying it, or `None` if this is not a Raft
@@ -267,7 +267,7 @@ mod tests {
             ruleset: 1,
             apart: true,
         };
-        let present = Present {
+        let present = ObserverHeartbeat {
             incarnation: Incarnation(2),
             taken: 400,
             config: 3,

@@ -18,7 +18,7 @@ use super::member::peers::Peers;
 use super::member::raising::Raising;
 use super::member::upkeep::Upkeep;
 use super::observer::turn::LocalObserver;
-use super::observer::unmade::Unmade;
+use super::observer::unmade::UnrunnableChecks;
 use super::paths::readiness::Inspector;
 use super::paths::registry::Paths;
 use super::paths::survey::Survey;
@@ -38,7 +38,7 @@ pub(crate) struct SoftState {
     pub(crate) agreement: Agreement,
     pub(crate) file: ClusterFile,
     pub(crate) local: LocalObserver,
-    pub(crate) unmade: Unmade,
+    pub(crate) unmade: UnrunnableChecks,
     pub(crate) waits: LeaseWaits,
     pub(crate) holders: Holders,
     pub(crate) gateways: Gateways,
@@ -65,7 +65,7 @@ impl SoftState {
             agreement: Agreement::knowing(RULESET),
             file: ClusterFile::new(file_text),
             local: LocalObserver::new(seed),
-            unmade: Unmade::default(),
+            unmade: UnrunnableChecks::default(),
             waits: LeaseWaits::default(),
             holders: Holders::default(),
             gateways: Gateways::default(),

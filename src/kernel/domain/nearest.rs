@@ -1,20 +1,20 @@
 //! "Did you mean" suggestions for misspelled words.
 
 /// Maximum number of known words that are compared with a misspelled word.
-const CANDIDATES: usize = 1_000;
+const MAX_CANDIDATES: usize = 1_000;
 /// Maximum length, in characters, of a misspelled word that gets a suggestion.
-const LONGEST: usize = 64;
+const MAX_WORD_CHARS: usize = 64;
 
 /// Returns the known word closest to `word`, if it differs by at most two edits and by fewer edits
 /// than half the length of `word`.
 pub fn nearest<'w>(word: &str, known: impl IntoIterator<Item = &'w str>) -> Option<&'w str> {
     let length = word.chars().count();
-    if length > LONGEST {
+    if length > MAX_WORD_CHARS {
         return None;
     }
     known
         .into_iter()
-        .take(CANDIDATES)
+        .take(MAX_CANDIDATES)
         .map(|candidate| (distance(word, candidate), candidate))
         .filter(|(edits, _)| *edits <= 2 && 2 * edits < length.max(2))
         .min()
@@ -66,13 +66,13 @@ mod tests {
     #[test]
     fn candidates_beyond_the_limit_are_ignored() {
         let strangers = |count: usize| std::iter::repeat_n("stranger", count).chain(["interval"]);
-        assert_eq!(nearest("intervall", strangers(CANDIDATES - 1)), Some("interval"));
-        assert_eq!(nearest("intervall", strangers(CANDIDATES)), None);
+        assert_eq!(nearest("intervall", strangers(MAX_CANDIDATES - 1)), Some("interval"));
+        assert_eq!(nearest("intervall", strangers(MAX_CANDIDATES)), None);
     }
 
     #[test]
     fn word_over_the_length_limit_gets_no_suggestion() {
-        for (length, guessed) in [(LONGEST, true), (LONGEST + 1, false)] {
+        for (length, guessed) in [(MAX_WORD_CHARS, true), (MAX_WORD_CHARS + 1, false)] {
             // `ä` takes two bytes, and the limit counts characters.
             let (word, meant) = ("ä".repeat(length), "ä".repeat(length - 1));
             let known = [meant.as_str()];

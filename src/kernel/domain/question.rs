@@ -63,7 +63,7 @@ macro_rules! numbered {
             type Err = IdError;
 
             fn from_str(text: &str) -> Result<Self, IdError> {
-                two_numbers(text, $letter, '-').map(|(index, nth)| Self { index, nth }).ok_or_else(|| {
+                parse_id_parts(text, $letter, '-').map(|(index, nth)| Self { index, nth }).ok_or_else(|| {
                     IdError { text: text.to_owned(), what: $what, example: $example }
                 })
             }
@@ -109,7 +109,11 @@ pub struct IdError {
     example: &'static str,
 }
 
-fn two_numbers<A: FromStr, B: FromStr>(text: &str, first: char, between: char) -> Option<(A, B)> {
+fn parse_id_parts<A: FromStr, B: FromStr>(
+    text: &str,
+    first: char,
+    between: char,
+) -> Option<(A, B)> {
     let (a, b) = text.strip_prefix(first)?.split_once(between)?;
     Some((a.parse().ok()?, b.parse().ok()?))
 }
@@ -167,7 +171,7 @@ impl FromStr for QuestionId {
     type Err = IdError;
 
     fn from_str(text: &str) -> Result<Self, IdError> {
-        two_numbers(text, 'q', '.')
+        parse_id_parts(text, 'q', '.')
             .map(|(term, index)| Self { term, index })
             .ok_or_else(|| IdError { text: text.to_owned(), what: "a question", example: "q3.120" })
     }
@@ -177,10 +181,8 @@ impl FromStr for SwitchoverId {
     type Err = IdError;
 
     fn from_str(text: &str) -> Result<Self, IdError> {
-        two_numbers(text, 's', '-').map(|(index, nth)| Self { index, nth }).ok_or_else(|| IdError {
-            text: text.to_owned(),
-            what: "a switchover",
-            example: "s120-0",
+        parse_id_parts(text, 's', '-').map(|(index, nth)| Self { index, nth }).ok_or_else(|| {
+            IdError { text: text.to_owned(), what: "a switchover", example: "s120-0" }
         })
     }
 }

@@ -7,13 +7,13 @@ use serde::{Deserialize, Serialize};
 
 use super::record::DrillKind;
 use crate::domain::RuleName;
-use crate::schedule::Written;
+use crate::schedule::ScheduleSpec;
 
 /// A group's `drill` table, which schedules recurring drills.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RegularDrill {
     /// The schedule.
-    pub when: Written,
+    pub when: ScheduleSpec,
     pub kind: DrillKind,
     /// Time that the group stays on the other plane.
     pub stay: Duration,

@@ -24,7 +24,7 @@ pub(super) struct PlaneDistances {
 }
 
 impl PlaneDistances {
-    pub(super) fn locate(&mut self, landmarks: [Vec<Endpoint>; 2]) {
+    pub(super) fn set_landmarks(&mut self, landmarks: [Vec<Endpoint>; 2]) {
         self.measured.retain(|endpoint, _| landmarks.iter().any(|of| of.contains(endpoint)));
         self.landmarks = landmarks;
     }
@@ -83,9 +83,9 @@ mod tests {
 
     /// Returns the distances after `results`. Plane 0 is at the observer's site, and plane 1 at the
     /// landmark's.
-    fn after(results: &[(u64, Result<(), ProbeFault>)]) -> PlaneDistances {
+    fn distances_after(results: &[(u64, Result<(), ProbeFault>)]) -> PlaneDistances {
         let mut distances = PlaneDistances::default();
-        distances.locate([Vec::new(), vec![landmark()]]);
+        distances.set_landmarks([Vec::new(), vec![landmark()]]);
         for (took, outcome) in results.iter().cloned() {
             let timings = ProbeTimings { total: ms(took), ..ProbeTimings::default() };
             let result = ProbeResult { id: ProbeId(1), began: Moment::ZERO, outcome, timings };
@@ -102,7 +102,8 @@ mod tests {
     #[test]
     fn exec_timeout_is_extended_only_for_a_distant_plane() {
         let exec = ExecProbe { program: String::new(), args: Vec::new() };
-        let program = |results| timeouts(&after(results), ProbeKind::Exec(exec.clone()), 500);
+        let program =
+            |results| timeouts(&distances_after(results), ProbeKind::Exec(exec.clone()), 500);
         assert_eq!(program(&[]), [ms(500), ms(2900)], "the first probe assumes the worst");
         assert_eq!(program(&[(1, Ok(()))]), [ms(500), ms(500)]);
         assert_eq!(program(&[(1000, Err(ProbeFault::TimedOut))]), [ms(500), ms(500)]);
@@ -112,7 +113,7 @@ mod tests {
 
     #[test]
     fn timeout_shorter_than_the_handshake_is_raised() {
-        let far = after(&[(300, Ok(()))]);
+        let far = distances_after(&[(300, Ok(()))]);
         assert_eq!(timeouts(&far, ProbeKind::Tcp, 100), [ms(100), ms(375)]);
         assert_eq!(timeouts(&far, ProbeKind::Tcp, 500), [ms(500), ms(500)]);
     }

@@ -75,7 +75,7 @@ mod tests {
     }
 
     /// A reference implementation for lists without unknown checks.
-    fn known(require: Require, checks: &[CheckState]) -> HealthState {
+    fn evaluate_known(require: Require, checks: &[CheckState]) -> HealthState {
         let passing = checks.iter().filter(|check| **check != Down).count();
         let holds = match require {
             Require::All => passing == checks.len(),
@@ -101,7 +101,7 @@ mod tests {
                         .filter(|other| {
                             other.iter().zip(&list).all(|(o, l)| *l == Unknown || o == l)
                         })
-                        .map(|completion| known(require, &completion))
+                        .map(|completion| evaluate_known(require, &completion))
                         .collect();
                     let agreed = answers.iter().all(|answer| *answer == answers[0]);
                     let expected = if agreed { answers[0] } else { HealthState::Unknown };

@@ -12,7 +12,7 @@ use crate::domain::{CheckName, Endpoint, PlaneName, ProbeKind, ProbeTarget, Serv
 /// A probe target with its thresholds and intervals.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(super) struct ProbeSpec {
-    pub(super) judged: Judged,
+    pub(super) judged: ProbeCriteria,
     pub(super) interval: Duration,
     pub(super) fast_interval: Duration,
 }
@@ -20,7 +20,7 @@ pub(super) struct ProbeSpec {
 /// The part of a `ProbeSpec` that gives past results their meaning. Results survive a
 /// reconfiguration if this part is unchanged.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub(super) struct Judged {
+pub(super) struct ProbeCriteria {
     pub(super) target: Arc<ProbeTarget>,
     pub(super) fall: u32,
     pub(super) rise: u32,
@@ -105,7 +105,7 @@ impl Layout {
 
     /// Returns the probes per second if every target is probed at its fast interval. Each target
     /// counts at least once, because all start within the first second.
-    fn starts_a_second(&self) -> u64 {
+    fn probes_per_second(&self) -> u64 {
         let micros = |span: Duration| u64::try_from(span.as_micros()).unwrap_or(u64::MAX).max(1);
         self.specs.iter().map(|spec| 1_000_000_u64.div_ceil(micros(spec.fast_interval))).sum()
     }
@@ -134,12 +134,12 @@ pub fn probe_rate(
     references: &[Endpoint],
     reference_interval: Duration,
 ) -> u64 {
-    Layout::new(planes, services, references, reference_interval).starts_a_second()
+    Layout::new(planes, services, references, reference_interval).probes_per_second()
 }
 
 fn spec_of(check: &super::Check, target: &Arc<ProbeTarget>) -> ProbeSpec {
     ProbeSpec {
-        judged: Judged {
+        judged: ProbeCriteria {
             target: Arc::clone(target),
             fall: check.fall,
             rise: check.rise,
@@ -157,7 +157,7 @@ fn spec_of(check: &super::Check, target: &Arc<ProbeTarget>) -> ProbeSpec {
 fn reference(endpoint: &Endpoint, interval: Duration) -> ProbeSpec {
     let interval = interval.max(limits::SHORTEST_INTERVAL);
     ProbeSpec {
-        judged: Judged {
+        judged: ProbeCriteria {
             target: Arc::new(ProbeTarget {
                 endpoint: endpoint.clone(),
                 kind: ProbeKind::Tcp,

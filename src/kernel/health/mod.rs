@@ -18,7 +18,7 @@ pub use expression::{CheckState, evaluate};
 pub use layout::probe_rate;
 pub use prober::{Changes, Prober};
 pub use report::Debounce;
-pub use seen::{CheckSeen, SampleSeen, Seen};
+pub use seen::{CheckSeen, ObservedChecks, SampleSeen};
 pub use settings::{Check, Require, Service};
 pub use verdict::{Verdict, verdict};
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::distance::PlaneDistances;
-use super::layout::{Judged, Layout};
+use super::layout::{Layout, ProbeCriteria};
 use super::seen::CheckSeen;
 use super::target::Target;
 use super::{CheckState, Service, evaluate};
@@ -36,7 +36,7 @@ pub struct Changes {
 
 /// The last reported state of a service on one plane.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-struct Known {
+struct ReportedHealth {
     state: HealthState,
     suspect: bool,
 }
@@ -59,7 +59,7 @@ pub struct Prober {
     queue: BTreeSet<(Moment, usize)>,
     in_flight: BTreeMap<ProbeId, usize>,
     /// Indexed by service, then by plane.
-    known: Vec<[Known; 2]>,
+    known: Vec<[ReportedHealth; 2]>,
     reports: BTreeMap<ServiceName, StatePair>,
     suspects: BTreeMap<ServiceName, [bool; 2]>,
     /// Targets whose checks are unknown because their probes cannot run.
@@ -103,7 +103,7 @@ impl Prober {
         reference_interval: Duration,
     ) {
         let layout = Layout::new(planes, services, references, reference_interval);
-        let mut kept: BTreeMap<Judged, VecDeque<Target>> = BTreeMap::new();
+        let mut kept: BTreeMap<ProbeCriteria, VecDeque<Target>> = BTreeMap::new();
         for (spec, target) in self.layout.specs.iter().zip(std::mem::take(&mut self.targets)) {
             kept.entry(spec.judged.clone()).or_default().push_back(target);
         }
@@ -127,16 +127,16 @@ impl Prober {
         self.unmade = unmade.map(|(number, _)| number).collect();
         self.given_up.clear();
         self.layout = Arc::new(layout);
-        self.judge_anew();
+        self.recompute_reports();
     }
 
     /// Sets, for each plane, the reference targets whose round-trip time is used as the distance to
     /// that plane.
     pub fn locate_planes(&mut self, landmarks: [Vec<Endpoint>; 2]) {
-        self.distances.locate(landmarks);
+        self.distances.set_landmarks(landmarks);
     }
 
-    fn judge_anew(&mut self) {
+    fn recompute_reports(&mut self) {
         self.reports.clear();
         self.suspects.clear();
         self.known.clear();
@@ -172,7 +172,7 @@ impl Prober {
                     self.in_flight.remove(&id);
                 }
                 let why = "its result did not arrive in time".to_owned();
-                target.not_made(now, ProbeFault::NotProbed(why));
+                target.record_not_run(now, ProbeFault::NotProbed(why));
                 if target.is_unmade {
                     self.unmade.insert(number);
                 }
@@ -206,7 +206,7 @@ impl Prober {
         }
         let layout = Arc::clone(&self.layout);
         for (number, before) in std::mem::take(&mut self.given_up) {
-            self.spread(&layout, number, before, &mut changes);
+            self.propagate_to_services(&layout, number, before, &mut changes);
         }
         changes
     }
@@ -266,12 +266,12 @@ impl Prober {
         }
         changes.reference = judged && is_reference;
         changes.no_news_since = began.filter(|_| before == after);
-        self.spread(&layout, number, before, &mut changes);
+        self.propagate_to_services(&layout, number, before, &mut changes);
         changes
     }
 
     /// Re-evaluates the services that use a target, after one of its probes ended or was abandoned.
-    fn spread(
+    fn propagate_to_services(
         &mut self,
         layout: &Layout,
         number: usize,
@@ -314,7 +314,7 @@ impl Prober {
         }
     }
 
-    fn judge(&self, place: usize, plane: usize) -> Known {
+    fn judge(&self, place: usize, plane: usize) -> ReportedHealth {
         let service = &self.layout.services[place];
         let targets =
             || service.checks.iter().map(|(_, numbers)| numbers[plane].map(|n| &self.targets[n]));
@@ -322,7 +322,7 @@ impl Prober {
         let state = evaluate(service.require, checks);
         let failing = targets().flatten().any(Target::failing);
         let against = matches!(state, HealthState::Degraded | HealthState::Down);
-        Known { state, suspect: failing || against }
+        ReportedHealth { state, suspect: failing || against }
     }
 
     /// Probes the targets of `services` as soon as their `fast_interval` allows, because a hint
@@ -355,8 +355,8 @@ impl Prober {
         let target = &mut self.targets[number];
         let flies = target.in_flight.is_some();
         target.hastened |= flies;
-        let soonest = target.soonest(now, &self.layout.specs[number]);
-        if soonest < target.due && (!flies || (beside && target.takes_another(now))) {
+        let soonest = target.earliest_start(now, &self.layout.specs[number]);
+        if soonest < target.due && (!flies || (beside && target.needs_parallel_probe(now))) {
             self.schedule(number, soonest);
         }
     }

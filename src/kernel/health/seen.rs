@@ -80,4 +80,5 @@ pub struct CheckSeen {
 }
 
 /// One observer's view of its checks, by service, plane and check.
-pub type Seen = BTreeMap<ServiceName, BTreeMap<PlaneName, BTreeMap<CheckName, CheckSeen>>>;
+pub type ObservedChecks =
+    BTreeMap<ServiceName, BTreeMap<PlaneName, BTreeMap<CheckName, CheckSeen>>>;

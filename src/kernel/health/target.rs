@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::layout::{Judged, ProbeSpec};
+use super::layout::{ProbeCriteria, ProbeSpec};
 use super::seen::{CheckSeen, Samples};
 use super::spread;
 use super::{CheckState, Debounce};
@@ -14,7 +14,7 @@ use crate::domain::{
 
 /// A probe in flight.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(super) struct Flight {
+pub(super) struct InFlightProbe {
     pub(super) id: ProbeId,
     began: Moment,
     /// The time at which the probe is abandoned.
@@ -50,7 +50,7 @@ pub(super) struct Target {
     samples: Samples,
     /// Timings of the latest finished probe.
     timings: ProbeTimings,
-    pub(super) in_flight: Option<Flight>,
+    pub(super) in_flight: Option<InFlightProbe>,
     /// An earlier probe that is still in flight alongside `in_flight`. Its result counts only if it
     /// arrives first.
     pub(super) older: Option<ProbeId>,
@@ -63,7 +63,7 @@ pub(super) struct Target {
 impl Target {
     pub(super) fn new(seed: u64, now: Moment, spec: &ProbeSpec) -> Self {
         let hash = spread::hash_of(seed, spec);
-        let Judged { fall, rise, .. } = spec.judged;
+        let ProbeCriteria { fall, rise, .. } = spec.judged;
         Self {
             hash,
             count: 0,
@@ -144,7 +144,7 @@ impl Target {
 
     /// Returns whether a confirmation round seen at `now` needs a new probe in parallel with the
     /// one in flight. At most two probes run at once.
-    pub(super) fn takes_another(&self, now: Moment) -> bool {
+    pub(super) fn needs_parallel_probe(&self, now: Moment) -> bool {
         self.older.is_none() && self.in_flight.is_some_and(|flight| flight.began < now)
     }
 
@@ -155,7 +155,8 @@ impl Target {
         let travel =
             if target.kind == ProbeKind::Tcp { Duration::ZERO } else { super::limits::TRAVEL };
         let give_up = now + target.timeout + travel + super::limits::RESULT_GRACE;
-        self.older = self.in_flight.replace(Flight { id, began: now, give_up }).map(|old| old.id);
+        self.older =
+            self.in_flight.replace(InFlightProbe { id, began: now, give_up }).map(|old| old.id);
         self.started = Some(now);
         self.hastened = false;
         self.count += 1;
@@ -172,7 +173,7 @@ impl Target {
         }
         self.samples.add(&result);
         let passed = match result.outcome {
-            Err(fault @ ProbeFault::NotProbed(_)) => return self.not_made(now, fault),
+            Err(fault @ ProbeFault::NotProbed(_)) => return self.record_not_run(now, fault),
             Err(fault) => {
                 self.fault = Some(fault);
                 false
@@ -193,7 +194,7 @@ impl Target {
 
     /// Records that a probe could not run. After `UNMADE_PROBES` in a row and `UNMADE_FOR`, the
     /// earlier results are too old to trust and the state becomes unknown.
-    pub(super) fn not_made(&mut self, now: Moment, why: ProbeFault) {
+    pub(super) fn record_not_run(&mut self, now: Moment, why: ProbeFault) {
         self.hindered = Some(why);
         self.unmade = self.unmade.saturating_add(1);
         let long = now.since(self.spoke) >= super::limits::UNMADE_FOR;
@@ -219,13 +220,13 @@ impl Target {
     }
 
     /// Returns the earliest time at which another probe may start.
-    pub(super) fn soonest(&self, now: Moment, spec: &ProbeSpec) -> Moment {
+    pub(super) fn earliest_start(&self, now: Moment, spec: &ProbeSpec) -> Moment {
         self.started.map_or(now, |started| now.max(started + spec.fast_interval))
     }
 
     /// Returns the state and recent probes for the API.
     pub(super) fn seen(&self, spec: &ProbeSpec, now: Moment) -> CheckSeen {
-        let Judged { fall, rise, slow, .. } = &spec.judged;
+        let ProbeCriteria { fall, rise, slow, .. } = &spec.judged;
         let state = match self.check_state() {
             CheckState::Unknown => "unknown",
             CheckState::Up => "up",
@@ -261,9 +262,9 @@ impl Target {
         let streak = self.results.streak();
         let seen = match &self.fault {
             Some(fault) if !passed => {
-                format!("{fault} ({streak} in a row, last {})", Spent(self.timings))
+                format!("{fault} ({streak} in a row, last {})", DisplayTimings(self.timings))
             }
-            _ => format!("{streak} passed in a row, last {}", Spent(self.timings)),
+            _ => format!("{streak} passed in a row, last {}", DisplayTimings(self.timings)),
         };
         let needed = self.results.needed();
         match (self.results.state(), passed) {
@@ -280,9 +281,9 @@ impl Target {
 }
 
 /// Displays the duration of a probe and of each stage that it reached.
-struct Spent(ProbeTimings);
+struct DisplayTimings(ProbeTimings);
 
-impl std::fmt::Display for Spent {
+impl std::fmt::Display for DisplayTimings {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let ProbeTimings { connect, tls, first_byte, total } = self.0;
         write!(f, "{}", Millis(total))?;

@@ -63,7 +63,7 @@ mod tests {
     const ALL: [HealthState; 4] = [Unknown, Up, Degraded, Down];
 
     /// Returns all combinations of votes by `n` observers.
-    fn elections(n: usize) -> Vec<Vec<HealthState>> {
+    fn vote_combinations(n: usize) -> Vec<Vec<HealthState>> {
         let mut lists = vec![Vec::new()];
         for _ in 0..n {
             lists = lists
@@ -75,7 +75,7 @@ mod tests {
     }
 
     /// A reference implementation that follows the definition literally.
-    fn defined(n: usize, votes: &[HealthState]) -> Verdict {
+    fn reference_verdict(n: usize, votes: &[HealthState]) -> Verdict {
         let m = n / 2 + 1;
         let count = |state| votes.iter().filter(|vote| **vote == state).count();
         if n - count(Unknown) < m {
@@ -96,9 +96,9 @@ mod tests {
     #[test]
     fn verdict_matches_the_definition_for_up_to_five_observers() {
         for n in 1..=5 {
-            for votes in elections(n) {
+            for votes in vote_combinations(n) {
                 let found = verdict(Quorum::of(n), votes.iter().copied());
-                assert_eq!(found, defined(n, &votes), "{votes:?}");
+                assert_eq!(found, reference_verdict(n, &votes), "{votes:?}");
             }
         }
     }

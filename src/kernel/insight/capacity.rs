@@ -48,7 +48,7 @@ pub enum Capacity {
 ///
 /// Rates may be in any consistent unit, such as requests per second. They are capped at 2^32 - 1.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Room {
+pub struct CapacityTracker {
     /// Hourly peaks, oldest first. An hour without a measurement is `None`.
     peaks: VecDeque<Option<u32>>,
     /// The hour of the last peak.
@@ -56,7 +56,7 @@ pub struct Room {
     served: [Option<Served>; 2],
 }
 
-impl Room {
+impl CapacityTracker {
     /// Records the rate of the whole group, summed over both planes. A rate from an earlier hour
     /// counts towards the latest hour.
     pub fn observe(&mut self, second: u64, rate: u64) {

@@ -11,18 +11,18 @@ use super::window::Reading;
 
 /// Minimum number of requests on each plane for one comparison of failure rates. Fewer are
 /// accumulated over several windows.
-const REQUESTS: u32 = 20;
+const MIN_REQUESTS: u32 = 20;
 /// Maximum number of requests that one window counts for. Larger counts are scaled down.
 const MAX_REQUESTS: u64 = 100_000;
 /// Number of windows without a comparison after which accumulated requests and any finding expire.
 const STALE_WINDOWS: u8 = 30;
 /// Cumulative sum that confirms a finding of failures, in hundredths of a standard deviation.
-const CONFIRMED: i64 = 900;
+const CUSUM_THRESHOLD: i64 = 900;
 /// Maximum that one comparison adds to the cumulative sum, so that a finding needs three
 /// comparisons.
-const STEP: i64 = 400;
+const CUSUM_MAX_STEP: i64 = 400;
 /// Amount that every comparison subtracts from the cumulative sum.
-const DRIFT: i64 = 60;
+const CUSUM_DRIFT: i64 = 60;
 /// Minimum χ² between the planes to blame one of them. It corresponds to 30 failures against none,
 /// at equal request rates.
 const CHI_SQUARED: u128 = 30;
@@ -30,9 +30,9 @@ const CHI_SQUARED: u128 = 30;
 const LEAST_PPM: u64 = 5_000;
 /// Number of comparisons after which the counts behind a finding are halved, so that they reflect
 /// recent windows.
-const SPAN: u8 = 60;
+const HALVE_COUNTS_AFTER: u8 = 60;
 /// Approximate number of comparisons that the usual failure rate is averaged over.
-const MEMORY: u32 = 256;
+const BASELINE_COMPARISONS: u32 = 256;
 /// Number of consecutive unusual comparisons that are kept out of the usual failure rate: one hour.
 const PAUSE_WINDOWS: u16 = 360;
 const MILLION: u64 = 1_000_000;
@@ -72,7 +72,7 @@ fn root(ppm: u64) -> i64 {
 
 /// The accumulated evidence of a problem on one plane or on both.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-struct Run {
+struct CusumRun {
     /// The cumulative sum, in hundredths of a deviation.
     sum: u16,
     /// Counts for each plane since the sum was last zero.
@@ -85,7 +85,7 @@ struct Run {
     confirmed: bool,
 }
 
-impl Run {
+impl CusumRun {
     /// Adds a comparison that supports the suspicion by `score` hundredths of a deviation.
     fn add(&mut self, place: Place, score: i64, counts: [Count; 2]) {
         let short = |plane: usize| {
@@ -97,13 +97,14 @@ impl Run {
             Place::Both => short(0).max(short(1)),
         };
         let shortfall = (i64::from(self.shortfall) + short).max(0);
-        let sum = (i64::from(self.sum) + score.min(STEP) - DRIFT).min(CONFIRMED + STEP);
+        let sum = (i64::from(self.sum) + score.min(CUSUM_MAX_STEP) - CUSUM_DRIFT)
+            .min(CUSUM_THRESHOLD + CUSUM_MAX_STEP);
         // A shortfall of four failures means that the problem is over.
         if sum <= 0 || shortfall >= 400 {
             *self = Self::default();
             return;
         }
-        if self.samples >= SPAN {
+        if self.samples >= HALVE_COUNTS_AFTER {
             self.samples /= 2;
             self.counts =
                 self.counts.map(|c| Count { requests: c.requests / 2, failures: c.failures / 2 });
@@ -150,7 +151,7 @@ pub(super) struct Failures {
     paused: u16,
     /// One run for each of [`PLACES`]. `None` while nothing is suspected, which saves a quarter of
     /// a service's memory.
-    runs: Option<Box<[Run; 3]>>,
+    runs: Option<Box<[CusumRun; 3]>>,
 }
 
 impl Failures {
@@ -183,20 +184,20 @@ impl Failures {
             let mut runs = self.runs();
             for ((run, place), score) in runs.iter_mut().zip(PLACES).zip(scores) {
                 run.add(place, score, counts);
-                run.confirmed = (run.confirmed || i64::from(run.sum) >= CONFIRMED)
+                run.confirmed = (run.confirmed || i64::from(run.sum) >= CUSUM_THRESHOLD)
                     && run.holds(place, usual, caution);
             }
-            self.runs = (runs != [Run::default(); 3]).then(|| Box::new(runs));
+            self.runs = (runs != [CusumRun::default(); 3]).then(|| Box::new(runs));
         }
         let suspected =
-            self.runs().iter().any(|run| run.confirmed || i64::from(run.sum) > STEP / 2);
+            self.runs().iter().any(|run| run.confirmed || i64::from(run.sum) > CUSUM_MAX_STEP / 2);
         self.paused = if suspected { self.paused.saturating_add(1) } else { 0 };
         if !suspected || self.paused > PAUSE_WINDOWS {
             self.learn(counts, suspected);
         }
     }
 
-    fn runs(&self) -> [Run; 3] {
+    fn runs(&self) -> [CusumRun; 3] {
         self.runs.as_deref().copied().unwrap_or_default()
     }
 
@@ -211,7 +212,7 @@ impl Failures {
             self.collected[0].add(Count::of(&readings[0]));
             self.collected[1].add(Count::of(&readings[1]));
         }
-        self.collected.iter().all(|count| count.requests >= REQUESTS).then(|| {
+        self.collected.iter().all(|count| count.requests >= MIN_REQUESTS).then(|| {
             self.idle = 0;
             std::mem::take(&mut self.collected)
         })
@@ -223,7 +224,7 @@ impl Failures {
             *mean = u32::try_from(i64::from(*mean) + step).unwrap_or(u32::MAX);
         };
         self.learned = self.learned.saturating_add(1);
-        let steps = self.learned.min(MEMORY);
+        let steps = self.learned.min(BASELINE_COMPARISONS);
         let (shares, usual) = (counts.map(Count::ppm), self.usual());
         let change = root(shares[0]) - root(shares[1]) - (root(usual[0]) - root(usual[1]));
         if self.learned > 1 && !suspected {
@@ -238,7 +239,7 @@ impl Failures {
         self.usual.map(|ppb| u64::from(ppb) / 1_000)
     }
 
-    fn values(&self, run: &Run) -> Values {
+    fn values(&self, run: &CusumRun) -> Values {
         Values { now: run.counts.map(Count::ppm), usual: self.usual() }
     }
 
@@ -248,7 +249,8 @@ impl Failures {
         let runs = self.runs();
         let both = &runs[2];
         let [first, second] = both.counts.map(Count::ppm);
-        let shared = i64::from(both.sum) >= STEP && first.max(second) < 4 * first.min(second);
+        let shared =
+            i64::from(both.sum) >= CUSUM_MAX_STEP && first.max(second) < 4 * first.min(second);
         let mut runs = runs.iter().zip(PLACES);
         let (run, place) =
             runs.find(|(run, place)| run.confirmed && (*place == Place::Both || !shared))?;
@@ -263,6 +265,7 @@ impl Failures {
     /// Returns the rise at `place` in parts per million, if it exceeds the noise.
     pub(super) fn rise(&self, place: Place) -> Option<i64> {
         let (run, _) = self.runs.as_deref()?.iter().zip(PLACES).find(|(_, at)| *at == place)?;
-        (run.confirmed || i64::from(run.sum) >= STEP).then(|| self.values(run).rise(place))
+        (run.confirmed || i64::from(run.sum) >= CUSUM_MAX_STEP)
+            .then(|| self.values(run).rise(place))
     }
 }

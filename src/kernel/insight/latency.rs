@@ -4,15 +4,15 @@
 use serde::{Deserialize, Serialize};
 
 use super::finding::{Evidence, Place};
-use super::level::{follow, level, stored};
+use super::level::{level, stored, update_mean};
 use super::load::Load;
 use super::sample::{Basis, LEAST_CHANGE, LEAST_GAP, LEAST_SHARED_RISE, Past, Peers, Sample};
-use super::usual::{MEMORY, Usual};
+use super::usual::{BASELINE_WINDOWS, LatencyBaseline};
 use super::window::Reading;
 
 /// Minimum number of responses from each plane for one latency comparison. Fewer are accumulated
 /// over several windows.
-const ANSWERS: usize = 3;
+const MIN_RESPONSES: usize = 3;
 /// A finding needs two comparisons, plus one for each of these thresholds that a plane's response
 /// count is below.
 const FEW_ANSWERS: [u8; 2] = [10, 5];
@@ -66,16 +66,16 @@ impl Streak {
 
 /// The latest latencies of one plane that no comparison has used yet, in microseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-struct Collected {
-    micros: [u32; ANSWERS],
+struct PendingLatencies {
+    micros: [u32; MIN_RESPONSES],
     count: u8,
 }
 
-impl Collected {
+impl PendingLatencies {
     fn add(&mut self, reading: &Reading) {
         let Some(median) = reading.median_us else { return };
         let answers = u8::try_from(reading.answers).ok().filter(|n| *n > 0).unwrap_or(u8::MAX);
-        for _ in 0..ANSWERS.min(answers.into()) {
+        for _ in 0..MIN_RESPONSES.min(answers.into()) {
             self.micros.rotate_right(1);
             self.micros[0] = u32::try_from(median).unwrap_or(u32::MAX);
         }
@@ -84,7 +84,7 @@ impl Collected {
 
     fn median(mut self) -> Option<u32> {
         self.micros.sort_unstable();
-        (usize::from(self.count) >= ANSWERS).then_some(self.micros[ANSWERS / 2])
+        (usize::from(self.count) >= MIN_RESPONSES).then_some(self.micros[MIN_RESPONSES / 2])
     }
 }
 
@@ -92,8 +92,8 @@ impl Collected {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Latency {
     /// The usual latency, indexed by the slot of the load class.
-    usual: Vec<Usual>,
-    collected: [Collected; 2],
+    usual: Vec<LatencyBaseline>,
+    collected: [PendingLatencies; 2],
     /// Number of windows since the last comparison.
     idle: u8,
     learned: u32,
@@ -124,7 +124,7 @@ impl Latency {
     }
 
     pub(super) const fn heap_bytes(&self) -> usize {
-        self.usual.capacity() * size_of::<Usual>()
+        self.usual.capacity() * size_of::<LatencyBaseline>()
     }
 
     /// Processes the readings of one window. Returns a sample for [`judge`](Self::judge) if there
@@ -137,9 +137,9 @@ impl Latency {
     ) -> Option<Sample> {
         if self.usual.len() <= load.slot {
             self.usual.reserve_exact(load.slot + 1 - self.usual.len());
-            self.usual.resize(load.slot + 1, Usual::default());
+            self.usual.resize(load.slot + 1, LatencyBaseline::default());
         } else if load.fresh {
-            self.usual[load.slot] = Usual::default();
+            self.usual[load.slot] = LatencyBaseline::default();
         }
         if let Some(streak) = &mut self.streak {
             streak.windows = streak.windows.saturating_add(1);
@@ -210,7 +210,7 @@ impl Latency {
     pub(super) fn judge(&mut self, sample: Sample, peers: Peers, load: &Load) {
         let (levels, change, slot) = (sample.levels(), sample.change(), load.slot);
         let moves = [0, 1].map(|plane| levels[plane] - i64::from(self.recent[plane]));
-        if self.passes_over(moves) {
+        if self.skips_stall(moves) {
             return;
         }
         self.recent = levels.map(stored);
@@ -244,7 +244,7 @@ impl Latency {
             && past.excused * 2 > change.abs();
         self.faster = if faster { self.faster.saturating_add(1) } else { 0 };
         self.paused = if self.streak.is_some() || far { self.paused.saturating_add(1) } else { 0 };
-        self.named = self.named_now().or(self.named).filter(|_| self.paused > 0);
+        self.named = self.blamed_plane().or(self.named).filter(|_| self.paused > 0);
         if self.faster >= FASTER_WINDOWS {
             *self = Self::default();
         } else if self.paused == 0 {
@@ -257,7 +257,7 @@ impl Latency {
     }
 
     /// Returns the plane that the confirmed finding blames, if any.
-    fn named_now(&self) -> Option<u8> {
+    fn blamed_plane(&self) -> Option<u8> {
         match self.streak {
             Some(Streak { place: Place::Plane(plane), confirmed: true, .. }) => Some(plane),
             _ => None,
@@ -267,8 +267,8 @@ impl Latency {
     /// Returns whether to skip this window because the healthy plane's latency jumped while the
     /// blamed plane did not improve. A single such window does not end a finding, but a second in a
     /// row is not skipped.
-    fn passes_over(&mut self, moves: [i64; 2]) -> bool {
-        let stalls = self.named_now().map(usize::from).is_some_and(|plane| {
+    fn skips_stall(&mut self, moves: [i64; 2]) -> bool {
+        let stalls = self.blamed_plane().map(usize::from).is_some_and(|plane| {
             moves[plane] > -LEAST_GAP && moves[1 - plane] - moves[plane] > LEAST_GAP
         });
         self.stalled = stalls && !self.stalled;
@@ -300,7 +300,7 @@ impl Latency {
     /// Returns how much slower plane 0 usually is than plane 1 in the load class at `slot`, or zero
     /// if that has not been learned.
     pub(super) fn usual_difference(&self, slot: usize) -> i64 {
-        self.usual.get(slot).map_or(0, Usual::difference)
+        self.usual.get(slot).map_or(0, LatencyBaseline::difference)
     }
 
     fn learn(&mut self, slot: usize, levels: [i64; 2]) {
@@ -308,8 +308,8 @@ impl Latency {
         if usual.windows() > 0 {
             let [first, second] = usual.levels();
             let distance = (levels[0].midpoint(levels[1]) - first.midpoint(second)).abs();
-            let steps = u16::try_from(self.learned).unwrap_or(u16::MAX).min(MEMORY);
-            follow(&mut self.swing, distance.min(LEAST_SHARED_RISE), steps);
+            let steps = u16::try_from(self.learned).unwrap_or(u16::MAX).min(BASELINE_WINDOWS);
+            update_mean(&mut self.swing, distance.min(LEAST_SHARED_RISE), steps);
         }
         usual.learn(levels);
         self.learned = self.learned.saturating_add(1);

@@ -25,7 +25,7 @@ pub(super) fn level(number: u64) -> i64 {
 }
 
 /// The inverse of `level`, accurate to 0.05 %. Levels outside the scale are clamped.
-pub(super) fn number(level: i64) -> u64 {
+pub(super) fn from_level(level: i64) -> u64 {
     let level = level.clamp(0, 64 * DOUBLING - 1);
     let (whole, part) = (level / DOUBLING, level % DOUBLING);
     // A cubic approximation of 2^x for x from 0 to 1, with 16 fractional bits.
@@ -41,7 +41,7 @@ pub(super) fn stored(level: i64) -> i32 {
 }
 
 /// Updates a moving average: moves `mean` by 1/`steps` of its distance to `value`.
-pub(super) fn follow(mean: &mut i32, value: i64, steps: u16) {
+pub(super) fn update_mean(mean: &mut i32, value: i64, steps: u16) {
     *mean = stored(i64::from(*mean) + (value - i64::from(*mean)) / i64::from(steps.max(1)));
 }
 

@@ -19,7 +19,7 @@ mod window;
 #[cfg(test)]
 mod tests;
 
-pub use capacity::{Capacity, Room, Served};
+pub use capacity::{Capacity, CapacityTracker, Served};
 pub use comparison::{Comparison, LEARNING_WINDOWS, WINDOW_SECONDS};
 pub use culprits::{Calls, Culprit, MAX_CULPRITS, culprits};
 pub use finding::{Assessment, Finding, Signal};

@@ -50,10 +50,10 @@ type Day = [i32; 2];
 const EMPTY: Day = [i32::MAX, i32::MIN];
 /// Number of mantissa bits of a stored daily extreme. Values are exact up to 67 million, and within
 /// one part in 33 million above that.
-const PLACES: u32 = 25;
+const MANTISSA_BITS: u32 = 25;
 
 /// The usual range and the extremes of the days before today.
-struct Ends {
+struct PastRange {
     usual: [i64; 2],
     record: [i64; 2],
     days: u32,
@@ -100,7 +100,7 @@ impl Range {
         self.ends().map(|ends| ends.usual)
     }
 
-    fn ends(&self) -> Option<Ends> {
+    fn ends(&self) -> Option<PastRange> {
         // Each array holds the most extreme value and the runner-up.
         let (mut lows, mut highs, mut days) = ([i32::MAX; 2], [i32::MIN; 2], 0);
         for [low, high] in self.days.split_last()?.1.iter().copied().filter(|day| *day != EMPTY) {
@@ -111,11 +111,15 @@ impl Range {
         let end = usize::from(days >= DAYS_TO_TRIM);
         let ends = |place: usize| [lows[place], highs[place]].map(unpack);
         let counted = u32::try_from(days).ok()?;
-        (days >= DAYS_NEEDED).then(|| Ends { usual: ends(end), record: ends(0), days: counted })
+        (days >= DAYS_NEEDED).then(|| PastRange {
+            usual: ends(end),
+            record: ends(0),
+            days: counted,
+        })
     }
 
     fn judge(&self, value: i64) -> Option<Unusual> {
-        let Ends { usual, record, days } = self.ends()?;
+        let PastRange { usual, record, days } = self.ends()?;
         let [bottom, top] = usual.map(i128::from);
         // `width` is scaled by 100, and `margin` by 10,000.
         let width = ((top - bottom) * 100).max(top.abs().max(bottom.abs()) * WIDTH_PERCENT);
@@ -134,14 +138,15 @@ impl Range {
 /// Compresses `value` into a sign, an exponent and a mantissa. The encoding preserves order.
 fn pack(value: i64) -> i32 {
     let size = value.unsigned_abs();
-    let shift = size.max(1).ilog2().saturating_sub(PLACES);
-    let packed = i32::try_from((u64::from(shift) << PLACES) + (size >> shift)).unwrap_or(i32::MAX);
+    let shift = size.max(1).ilog2().saturating_sub(MANTISSA_BITS);
+    let packed =
+        i32::try_from((u64::from(shift) << MANTISSA_BITS) + (size >> shift)).unwrap_or(i32::MAX);
     if value < 0 { -packed } else { packed }
 }
 
 fn unpack(packed: i32) -> i64 {
     let size = u128::from(packed.unsigned_abs());
-    let shift = (size >> PLACES).saturating_sub(1);
-    let size = i64::try_from((size - (shift << PLACES)) << shift).unwrap_or(i64::MAX);
+    let shift = (size >> MANTISSA_BITS).saturating_sub(1);
+    let size = i64::try_from((size - (shift << MANTISSA_BITS)) << shift).unwrap_or(i64::MAX);
     if packed < 0 { -size } else { size }
 }

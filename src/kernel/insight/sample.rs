@@ -7,8 +7,8 @@
 use serde::{Deserialize, Serialize};
 
 use super::finding::{Place, Values};
-use super::level::{BUCKET, level, number};
-use super::usual::Usual;
+use super::level::{BUCKET, from_level, level};
+use super::usual::LatencyBaseline;
 
 /// Distance from the usual latency difference between the planes beyond which a difference is
 /// unusual, in tenths of a standard deviation.
@@ -37,7 +37,7 @@ pub(super) enum Basis {
 pub(super) struct Sample {
     /// The median latency of each plane.
     pub(super) micros: [u32; 2],
-    pub(super) usual: Usual,
+    pub(super) usual: LatencyBaseline,
     pub(super) basis: Basis,
     /// The smaller of the two planes' response counts, capped at 255.
     pub(super) answers: u8,
@@ -133,7 +133,7 @@ impl Sample {
     }
 
     pub(super) fn values(&self) -> Values {
-        Values { now: self.micros.map(u64::from), usual: self.usual.levels().map(number) }
+        Values { now: self.micros.map(u64::from), usual: self.usual.levels().map(from_level) }
     }
 
     /// Returns the location of a problem, if there is one, and the size of the change in tenths of

@@ -2,14 +2,14 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::level::{BUCKET, follow};
+use super::level::{BUCKET, update_mean};
 
 /// Approximate number of windows that the usual latency is averaged over: 43 minutes.
-pub(super) const MEMORY: u16 = 256;
+pub(super) const BASELINE_WINDOWS: u16 = 256;
 
 /// Moving averages of latency, as levels on the logarithmic scale.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Usual {
+pub(super) struct LatencyBaseline {
     /// The level of plane 0 minus that of plane 1.
     difference: i32,
     /// The mean of both planes.
@@ -19,7 +19,7 @@ pub(super) struct Usual {
     windows: u16,
 }
 
-impl Usual {
+impl LatencyBaseline {
     /// Returns the number of windows learned, up to 256.
     pub(super) fn windows(&self) -> u32 {
         self.windows.into()
@@ -57,19 +57,19 @@ impl Usual {
             levels[1] += whole - change;
         }
         if self.windows > 0 {
-            follow(&mut self.spread, change.abs(), self.windows);
+            update_mean(&mut self.spread, change.abs(), self.windows);
         }
-        self.windows = self.windows.saturating_add(1).min(MEMORY);
+        self.windows = self.windows.saturating_add(1).min(BASELINE_WINDOWS);
         // Both averages use the same weight, so a change on one plane does not affect the other
         // plane's usual level.
-        follow(&mut self.difference, levels[0] - levels[1], self.windows);
-        follow(&mut self.middle, levels[0].midpoint(levels[1]), self.windows);
+        update_mean(&mut self.difference, levels[0] - levels[1], self.windows);
+        update_mean(&mut self.middle, levels[0].midpoint(levels[1]), self.windows);
     }
 
     /// Moves the averages slightly towards a lasting change. The spread is unchanged, so the next
     /// fault is as easy to detect.
     pub(super) fn accept(&mut self, levels: [i64; 2]) {
-        follow(&mut self.difference, levels[0] - levels[1], MEMORY);
-        follow(&mut self.middle, levels[0].midpoint(levels[1]), MEMORY);
+        update_mean(&mut self.difference, levels[0] - levels[1], BASELINE_WINDOWS);
+        update_mean(&mut self.middle, levels[0].midpoint(levels[1]), BASELINE_WINDOWS);
     }
 }

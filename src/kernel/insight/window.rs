@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 const SAMPLES_KEPT: usize = 32;
 /// Number of mantissa bits of a stored latency. Latencies are exact below 4 ms, and within 0.05 %
 /// above that.
-const PLACES: u32 = 11;
+const MANTISSA_BITS: u32 = 11;
 
 /// The summary of one service on one plane in one window. The default is a missing reading, which
 /// is no evidence.
@@ -95,12 +95,12 @@ const fn scatter(count: u64) -> u64 {
 /// Compresses a latency into an exponent and a mantissa. The encoding preserves order.
 fn pack(micros: u64) -> u16 {
     let micros = micros.min(u32::MAX.into());
-    let shift = micros.max(1).ilog2().saturating_sub(PLACES);
-    u16::try_from((u64::from(shift) << PLACES) + (micros >> shift)).unwrap_or(u16::MAX)
+    let shift = micros.max(1).ilog2().saturating_sub(MANTISSA_BITS);
+    u16::try_from((u64::from(shift) << MANTISSA_BITS) + (micros >> shift)).unwrap_or(u16::MAX)
 }
 
 fn unpack(packed: u16) -> u64 {
     let packed = u64::from(packed);
-    let shift = (packed >> PLACES).saturating_sub(1);
-    (packed - (shift << PLACES)) << shift
+    let shift = (packed >> MANTISSA_BITS).saturating_sub(1);
+    (packed - (shift << MANTISSA_BITS)) << shift
 }

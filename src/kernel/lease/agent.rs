@@ -14,13 +14,13 @@ mod watch;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use exchange::AGAIN;
-use held::Held;
+use exchange::RETRY_INTERVAL;
+use held::AgentGroup;
 use serde::{Deserialize, Serialize};
-use watch::Watch;
+use watch::WatchdogState;
 
-use super::hold::{Phase, Right};
-use super::renewal::{Answer, Holder, Refusal, Unwell};
+use super::hold::{Phase, RunPermit};
+use super::renewal::{Holder, Refusal, RenewalReply, Unwell};
 use crate::domain::{Epoch, GroupName, Moment, PlaneName};
 use crate::mutants::{self, Mutant};
 
@@ -28,18 +28,18 @@ pub use exchange::{AgentInput, AgentOutput, CheckRule, HookKind};
 
 /// Time for which an exiting agent tries to tell the controllers that it has stopped. Controllers
 /// that it cannot reach wait for its lease to expire.
-const RESIGNING: Duration = Duration::from_secs(2);
+const RESIGN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A request to the controllers that is resent until they respond.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-struct Asked {
+struct RetriedRequest {
     what: BTreeSet<GroupName>,
     again: Option<Moment>,
 }
 
 /// The kind of report that the agent sent about its service.
 #[derive(Clone, Copy, Debug)]
-enum Heard {
+enum ServiceReportKind {
     Started,
     Unwell,
 }
@@ -52,13 +52,13 @@ pub struct Agent {
     /// Timeout for the initial `fence` hook, which runs before the lease terms are known.
     patience: Duration,
     now: Moment,
-    groups: BTreeMap<GroupName, Held>,
-    registering: Asked,
-    starting: Asked,
-    ailing: Asked,
-    returning: Asked,
-    resigning: Asked,
-    watch: Option<Watch>,
+    groups: BTreeMap<GroupName, AgentGroup>,
+    registering: RetriedRequest,
+    starting: RetriedRequest,
+    ailing: RetriedRequest,
+    returning: RetriedRequest,
+    resigning: RetriedRequest,
+    watch: Option<WatchdogState>,
     leaves: bool,
     /// During shutdown, the time at which all services had stopped and only the resignation
     /// remained.
@@ -80,7 +80,7 @@ impl Agent {
         let held = |(group, fenced): (GroupName, Option<Epoch>)| {
             let own = (holder.clone(), group.clone(), plane.clone());
             let fenced = fenced.filter(|_| !mutants::active(Mutant::M25FencesForgotten));
-            (group, Held::new(own, patience, fenced))
+            (group, AgentGroup::new(own, patience, fenced))
         };
         let mut agent = Self {
             holder: holder.clone(),
@@ -88,11 +88,11 @@ impl Agent {
             patience,
             now,
             groups: fenced.into_iter().map(held).collect(),
-            registering: Asked::default(),
-            starting: Asked::default(),
-            ailing: Asked::default(),
-            returning: Asked::default(),
-            resigning: Asked::default(),
+            registering: RetriedRequest::default(),
+            starting: RetriedRequest::default(),
+            ailing: RetriedRequest::default(),
+            returning: RetriedRequest::default(),
+            resigning: RetriedRequest::default(),
             watch: None,
             leaves: false,
             still: None,
@@ -107,7 +107,7 @@ impl Agent {
     pub fn take_up(&mut self, group: &GroupName) {
         let own = (self.holder.clone(), group.clone(), self.plane.clone());
         let patience = self.patience;
-        self.groups.entry(group.clone()).or_insert_with(|| Held::new(own, patience, None));
+        self.groups.entry(group.clone()).or_insert_with(|| AgentGroup::new(own, patience, None));
     }
 
     /// Enables the `check` hook for the running services of these groups.
@@ -124,7 +124,7 @@ impl Agent {
     /// Enables a watchdog that resets the host `timeout` after the agent last petted it.
     #[must_use]
     pub const fn with_watchdog(mut self, timeout: Duration) -> Self {
-        self.watch = Some(Watch::new(timeout));
+        self.watch = Some(WatchdogState::new(timeout));
         self
     }
 
@@ -151,7 +151,7 @@ impl Agent {
 
     /// Returns the agent's current permission to run the group's service. Call it at the point of
     /// use, with a fresh clock reading.
-    pub fn right(&self, group: &GroupName, now: Moment) -> Option<Right> {
+    pub fn right(&self, group: &GroupName, now: Moment) -> Option<RunPermit> {
         self.groups.get(group).and_then(|held| held.hold.right(now))
     }
 
@@ -168,12 +168,12 @@ impl Agent {
     /// Returns whether the process may exit: shutdown was requested, all services have stopped, and
     /// the controllers have acknowledged that or `RESIGN_TIMEOUT` has passed.
     pub fn is_over(&self) -> bool {
-        let silent = self.still.is_some_and(|still| self.now >= still + RESIGNING);
-        self.leaves && self.is_still() && (silent || self.to_resign().is_empty())
+        let silent = self.still.is_some_and(|still| self.now >= still + RESIGN_TIMEOUT);
+        self.leaves && self.is_all_stopped() && (silent || self.to_resign().is_empty())
     }
 
     /// Returns whether every service is stopped and no hook is running.
-    fn is_still(&self) -> bool {
+    fn is_all_stopped(&self) -> bool {
         self.groups
             .values()
             .all(|held| held.hook.is_none() && held.hold.phase() == (Phase::Stopped {}))
@@ -192,7 +192,7 @@ impl Agent {
         assert!(now >= self.now, "one process's clock never goes back");
         self.now = now;
         let granted = matches!(&input, AgentInput::Renewed(answers)
-            if answers.iter().any(|answer| matches!(answer, Answer::Granted(_))));
+            if answers.iter().any(|answer| matches!(answer, RenewalReply::Granted(_))));
         self.on_input(input);
         if let Some(watch) = &mut self.watch {
             watch.granted |= granted;
@@ -218,7 +218,7 @@ impl Agent {
                 // immediately.
                 for group in asked.difference(&refused) {
                     if let Some(held) = self.groups.get_mut(group) {
-                        held.take_seat();
+                        held.on_registered();
                     }
                     self.registering.answered(group);
                 }
@@ -230,7 +230,11 @@ impl Agent {
             }
             AgentInput::StartedTold { told, unseated } => {
                 for (group, epoch) in told {
-                    let held = self.heard_of(&group, unseated.contains(&group), Heard::Started);
+                    let held = self.on_report_reply(
+                        &group,
+                        unseated.contains(&group),
+                        ServiceReportKind::Started,
+                    );
                     if let Some(held) = held {
                         held.acts = held.acts.filter(|acts| *acts > epoch);
                     }
@@ -238,7 +242,11 @@ impl Agent {
             }
             AgentInput::UnwellTold { told, unseated } => {
                 for (group, said) in told {
-                    let held = self.heard_of(&group, unseated.contains(&group), Heard::Unwell);
+                    let held = self.on_report_reply(
+                        &group,
+                        unseated.contains(&group),
+                        ServiceReportKind::Unwell,
+                    );
                     if let Some(held) = held {
                         held.unwell = held.unwell.take().filter(|unwell| *unwell != said);
                     }
@@ -283,34 +291,39 @@ impl Agent {
     /// Handles the reply to a report about `group`, and returns the group's state if the report was
     /// accepted. If the agent turns out to be unregistered (`unseated`), it resends the report
     /// after it has registered again.
-    fn heard_of(&mut self, group: &GroupName, unseated: bool, what: Heard) -> Option<&mut Held> {
+    fn on_report_reply(
+        &mut self,
+        group: &GroupName,
+        unseated: bool,
+        what: ServiceReportKind,
+    ) -> Option<&mut AgentGroup> {
         match what {
-            Heard::Started => self.starting.answered(group),
-            Heard::Unwell => self.ailing.answered(group),
+            ServiceReportKind::Started => self.starting.answered(group),
+            ServiceReportKind::Unwell => self.ailing.answered(group),
         }
         let held = self.groups.get_mut(group)?;
         held.seated &= !unseated;
         (!unseated).then_some(held)
     }
 
-    fn on_answer(&mut self, answer: &Answer) {
-        let (Answer::Granted(renewal) | Answer::Refused(renewal, _)) = answer;
+    fn on_answer(&mut self, answer: &RenewalReply) {
+        let (RenewalReply::Granted(renewal) | RenewalReply::Refused(renewal, _)) = answer;
         let Some(held) = self.groups.get_mut(&renewal.group) else { return };
         let active = held.entry.as_ref().and_then(|entry| entry.plane.as_ref());
         let stands_by = active != Some(&self.plane);
-        if stands_by || matches!(answer, Answer::Granted(_)) {
+        if stands_by || matches!(answer, RenewalReply::Granted(_)) {
             held.answered_at = self.now;
         }
         match answer {
-            Answer::Granted(echo) => held.hold.granted(echo, self.now),
-            Answer::Refused(_, Refusal::NotRegistered {}) => held.seated = false,
+            RenewalReply::Granted(echo) => held.hold.granted(echo, self.now),
+            RenewalReply::Refused(_, Refusal::NotRegistered {}) => held.seated = false,
             // The lease table may come from a controller that lags, so act on this refusal
             // directly.
-            Answer::Refused(_, Refusal::Fenced { fence, epoch }) => {
+            RenewalReply::Refused(_, Refusal::Fenced { fence, epoch }) => {
                 held.hold.fence(*epoch, *fence);
             }
             // The lease table carries the same information, with the details needed to act on it.
-            Answer::Refused(..) => {}
+            RenewalReply::Refused(..) => {}
         }
     }
 
@@ -332,9 +345,9 @@ impl Agent {
             self.outputs.push_back(AgentOutput::Renew(renewals));
         }
         self.register();
-        self.tell_started();
-        self.tell_unwell();
-        self.tell_returned();
+        self.send_started();
+        self.send_unhealthy();
+        self.send_returns();
         self.resign();
         let due = self.due();
         self.outputs.push_back(AgentOutput::WaitUntil(due));
@@ -342,7 +355,7 @@ impl Agent {
 
     fn register(&mut self) {
         let plane = &self.plane;
-        let wants = |held: &Held| {
+        let wants = |held: &AgentGroup| {
             let fenced = held.entry.as_ref().and_then(|entry| entry.fence.as_ref());
             !self.leaves
                 && held.cleared
@@ -361,7 +374,7 @@ impl Agent {
         }
     }
 
-    fn tell_started(&mut self) {
+    fn send_started(&mut self) {
         let plane = &self.plane;
         let acts = self
             .groups
@@ -374,7 +387,7 @@ impl Agent {
         }
     }
 
-    fn tell_unwell(&mut self) {
+    fn send_unhealthy(&mut self) {
         let seated = self.groups.iter().filter(|(_, held)| held.seated);
         let said = seated.filter_map(|(group, held)| Some((group.clone(), held.unwell.clone()?)));
         let said: BTreeMap<GroupName, Unwell> = said.collect();
@@ -383,7 +396,7 @@ impl Agent {
         }
     }
 
-    fn tell_returned(&mut self) {
+    fn send_returns(&mut self) {
         let fences = self.groups.iter_mut().filter_map(|(group, held)| {
             // The fence must be on disk first, or a later process could hold that epoch again.
             let kept = held.kept >= held.hold.fenced();
@@ -401,12 +414,13 @@ impl Agent {
 
     /// Returns the groups in which the agent may be registered and is ready to resign.
     fn to_resign(&self) -> BTreeSet<GroupName> {
-        let free = |held: &Held| held.known && held.cleared && held.kept >= held.hold.fenced();
+        let free =
+            |held: &AgentGroup| held.known && held.cleared && held.kept >= held.hold.fenced();
         self.groups.iter().filter(|(_, held)| free(held)).map(|(group, _)| group.clone()).collect()
     }
 
     fn resign(&mut self) {
-        if !self.leaves || !self.is_still() {
+        if !self.leaves || !self.is_all_stopped() {
             return;
         }
         self.still.get_or_insert(self.now);
@@ -425,7 +439,7 @@ impl Agent {
     }
 }
 
-impl Asked {
+impl RetriedRequest {
     /// Returns whether to send the request for `wanted`, because it names a new group or the retry
     /// interval has passed. If so, records it as sent.
     fn is_due(&mut self, wanted: &BTreeSet<GroupName>, now: Moment) -> bool {
@@ -438,7 +452,7 @@ impl Asked {
             return false;
         }
         self.what.clone_from(wanted);
-        self.again = Some(now + AGAIN);
+        self.again = Some(now + RETRY_INTERVAL);
         true
     }
 

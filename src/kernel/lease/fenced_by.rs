@@ -7,7 +7,7 @@ use crate::domain::DeviceName;
 /// Identifies a request to a fencing device by its log entry. A response counts only for its own
 /// request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Asked {
+pub struct DeviceRequestId {
     /// The index of the entry that announces the request. The device is called after that entry is
     /// applied, and thus after the fence.
     pub index: u64,

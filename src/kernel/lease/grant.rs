@@ -2,7 +2,7 @@
 //! the renewal arrived. This uses the quorum round of linearizable reads, and one round serves all
 //! waiting renewals.
 
-use super::renewal::{Answer, Refusal, Renewal};
+use super::renewal::{Refusal, Renewal, RenewalReply};
 use super::tenure::GroupLease;
 use crate::domain::GroupName;
 
@@ -11,12 +11,12 @@ use crate::domain::GroupName;
 pub fn answer<'a>(
     renewals: impl IntoIterator<Item = Renewal>,
     mut tenure: impl FnMut(&GroupName) -> Option<&'a GroupLease>,
-) -> Vec<Answer> {
+) -> Vec<RenewalReply> {
     let mut judge = |renewal: Renewal| {
         let judged = tenure(&renewal.group).ok_or(Refusal::NoGroup {});
         match judged.and_then(|tenure| tenure.judge(&renewal)) {
-            Ok(()) => Answer::Granted(renewal),
-            Err(why) => Answer::Refused(renewal, why),
+            Ok(()) => RenewalReply::Granted(renewal),
+            Err(why) => RenewalReply::Refused(renewal, why),
         }
     };
     renewals.into_iter().map(&mut judge).collect()

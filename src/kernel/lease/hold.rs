@@ -42,7 +42,7 @@ impl Phase {
 
 /// A holder's permission to run the service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Right {
+pub struct RunPermit {
     pub epoch: Epoch,
     /// The time from which the holder must not begin any new work.
     pub until: Moment,
@@ -50,7 +50,7 @@ pub struct Right {
 
 /// An action that the holder must take immediately.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum Order {
+pub enum HolderAction {
     /// Start the service. A start that has not finished by the deadline is killed.
     Start {
         epoch: Epoch,
@@ -72,7 +72,7 @@ pub enum Order {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-struct Sent {
+struct SentRenewal {
     at: Moment,
     epoch: Epoch,
     lease: Duration,
@@ -99,7 +99,7 @@ pub struct HeldLease {
     plane: PlaneName,
     terms: Terms,
     seq: u64,
-    sent: BTreeMap<u64, Sent>,
+    sent: BTreeMap<u64, SentRenewal>,
     lease: Option<Lease>,
     /// The highest epoch that this process or an earlier one saw fenced. Epochs up to it are never
     /// held again.
@@ -155,7 +155,7 @@ impl HeldLease {
         }
         self.seq += 1;
         let Terms { lease, stop, keep, .. } = self.terms;
-        self.sent.insert(self.seq, Sent { at: now, epoch, lease, stop, keep });
+        self.sent.insert(self.seq, SentRenewal { at: now, epoch, lease, stop, keep });
         if self.sent.len() > RENEWALS_SENT {
             self.sent.pop_first();
         }
@@ -179,7 +179,7 @@ impl HeldLease {
         {
             known = Some(sent);
         }
-        let same = |sent: &&Sent| {
+        let same = |sent: &&SentRenewal| {
             (sent.epoch, sent.lease, sent.keep) == (echo.epoch, echo.lease, echo.keep)
         };
         let Some(sent) = known.filter(same) else { return };
@@ -274,11 +274,11 @@ impl HeldLease {
     }
 
     /// Returns the permission to begin new work at `now`, if the holder has it.
-    pub fn right(&self, now: Moment) -> Option<Right> {
+    pub fn right(&self, now: Moment) -> Option<RunPermit> {
         let Phase::Acting { epoch } = self.phase else { return None };
         let lease = self.lease.filter(|lease| lease.epoch == epoch && self.may_hold(epoch))?;
         let until = self.stops_at(lease);
-        (now < until).then_some(Right { epoch, until })
+        (now < until).then_some(RunPermit { epoch, until })
     }
 
     /// Returns the time at which the holder must begin to stop.
@@ -306,7 +306,7 @@ impl HeldLease {
     /// Returns the action to take now. `Start` and `Stop` are returned once, and `Return` until it
     /// is acknowledged. Report their completion with [`Self::started`], [`Self::stopped`] and
     /// [`Self::told`].
-    pub fn order(&mut self, now: Moment) -> Option<Order> {
+    pub fn order(&mut self, now: Moment) -> Option<HolderAction> {
         let stops_at = self.lease.map(|lease| (lease, self.stops_at(lease)));
         match (self.phase, stops_at) {
             (Phase::Starting { epoch } | Phase::Acting { epoch }, held) => {
@@ -322,18 +322,18 @@ impl HeldLease {
                 if let Some(lease) = self.lease.as_mut().filter(|held| held.ends == Moment::NEVER) {
                     lease.ends = kept;
                 }
-                Some(Order::Stop { epoch, by: self.lease.map_or(now, |lease| lease.ends) })
+                Some(HolderAction::Stop { epoch, by: self.lease.map_or(now, |lease| lease.ends) })
             }
             (Phase::Stopping { .. }, _) => None,
             (Phase::Stopped {}, Some((lease, stops_at)))
                 if now < stops_at && self.may_hold(lease.epoch) =>
             {
                 self.phase = Phase::Starting { epoch: lease.epoch };
-                Some(Order::Start { epoch: lease.epoch, by: stops_at })
+                Some(HolderAction::Start { epoch: lease.epoch, by: stops_at })
             }
             (Phase::Stopped {}, _) => {
                 self.lease = None;
-                self.owed.map(|fence| Order::Return { fence })
+                self.owed.map(|fence| HolderAction::Return { fence })
             }
         }
     }

@@ -18,4 +18,4 @@ pub const RUNS_FOLLOWED: usize = 64;
 /// reply.
 pub const RENEWALS_SENT: usize = 16;
 /// Factor by which a standby agent renews less often than an active one.
-pub const STANDS_BY: u32 = 10;
+pub const STANDBY_RENEW_FACTOR: u32 = 10;

@@ -38,15 +38,15 @@ mod tests;
 
 pub use agent::{Agent, AgentInput, AgentOutput, CheckRule, HookKind};
 pub use entry::{FenceEntry, LeaseEntry};
-pub use fenced_by::{Asked, FencedBy};
+pub use fenced_by::{DeviceRequestId, FencedBy};
 pub use grant::answer;
-pub use hold::{HeldLease, Order, Phase, Right};
+pub use hold::{HeldLease, HolderAction, Phase, RunPermit};
 pub use notes::FenceTimes;
 pub use renewal::Unwell;
-pub use renewal::{Answer, Holder, NoRun, Refusal, Renewal, Run};
+pub use renewal::{Holder, ParseRunError, Refusal, Renewal, RenewalReply, Run};
 pub use settings::{Enforcement, Exclusive};
 pub use tenure::{
     Fence, GroupLease, Proof, RegisteredHolder, Registration, RegistrationState, RestoredFence,
 };
 pub use tenure_error::TenureError;
-pub use terms::{Pace, Terms, TermsError};
+pub use terms::{RenewalTimeouts, Terms, TermsError};

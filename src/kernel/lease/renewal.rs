@@ -42,7 +42,7 @@ impl Run {
 /// The error for a string that is not a valid process id.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("a process is named by 32 hexadecimal digits")]
-pub struct NoRun;
+pub struct ParseRunError;
 
 impl From<Run> for String {
     fn from(run: Run) -> Self {
@@ -51,12 +51,12 @@ impl From<Run> for String {
 }
 
 impl TryFrom<String> for Run {
-    type Error = NoRun;
+    type Error = ParseRunError;
 
-    fn try_from(text: String) -> Result<Self, NoRun> {
+    fn try_from(text: String) -> Result<Self, ParseRunError> {
         let digits = text.len() == 32 && text.bytes().all(|b| b.is_ascii_hexdigit());
         let run = digits.then(|| u128::from_str_radix(&text, 16).ok()).flatten();
-        run.map(Self).ok_or(NoRun)
+        run.map(Self).ok_or(ParseRunError)
     }
 }
 
@@ -151,7 +151,7 @@ pub enum Refusal {
 /// A controller's reply to a renewal.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-pub enum Answer {
+pub enum RenewalReply {
     /// The lease is granted. It ends one lease length after this renewal was sent.
     Granted(Renewal),
     /// The renewal is refused, for the given reason.

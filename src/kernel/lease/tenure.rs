@@ -9,10 +9,10 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::fenced_by::Asked;
+use super::fenced_by::DeviceRequestId;
 use super::limits::{REGISTERED, RUNS_FOLLOWED};
 use super::renewal::{Holder, Run, Unwell};
-use super::tenure_error::{Outcome, TenureError};
+use super::tenure_error::{TenureError, TenureResult};
 use super::terms::Terms;
 use crate::domain::{Epoch, HolderName, HostName, PlaneName, pairs};
 use crate::mutants::{self, Mutant};
@@ -119,7 +119,7 @@ pub struct GroupLease {
     seats: BTreeMap<RegisteredHolder, Registration>,
     /// The latest device request for each host whose holders the fence waits for.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    asked: BTreeMap<HostName, Asked>,
+    asked: BTreeMap<HostName, DeviceRequestId>,
     /// Whether a holder has resigned from the active plane since it became active.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     resigned: bool,
@@ -242,13 +242,13 @@ impl GroupLease {
         seat: RegisteredHolder,
         (host, after): (HostName, &BTreeSet<Run>),
         index: u64,
-    ) -> Outcome {
+    ) -> TenureResult {
         if let Some(fence) = self.fence.as_ref().filter(|fence| fence.plane == seat.plane) {
             return Err(TenureError::Fencing { plane: fence.plane.clone() });
         }
         if let Some(known) = self.seats.get(&seat) {
             let live = known.standing == RegistrationState::Live {};
-            return if live { Ok(()) } else { self.take_back(&seat, index) };
+            return if live { Ok(()) } else { self.revive_tombstone(&seat, index) };
         }
         let late = |(other, known): (&RegisteredHolder, &Registration)| {
             other.holder.name == seat.holder.name && known.after.contains(&seat.holder.run)
@@ -278,7 +278,9 @@ impl GroupLease {
             }
         }
         self.seats.retain(|other, known| !followed(other, known));
-        self.bury(index, |other| other.name == seat.holder.name && *other != seat.holder);
+        self.mark_tombstones(index, |other| {
+            other.name == seat.holder.name && *other != seat.holder
+        });
         let standing = RegistrationState::Live {};
         let (acts, unwell, gateway, after) = (None, None, false, before);
         let taken = Registration { host, at: index, standing, acts, unwell, gateway, after };
@@ -289,7 +291,7 @@ impl GroupLease {
     /// Handles a new registration by a removed process. With `keep`, its tombstone never expires,
     /// so it is revived unless a successor exists. Otherwise the process can register only after
     /// its last lease has expired and the tombstone is gone.
-    fn take_back(&mut self, seat: &RegisteredHolder, index: u64) -> Outcome {
+    fn revive_tombstone(&mut self, seat: &RegisteredHolder, index: u64) -> TenureResult {
         let follows = |(other, known): (&RegisteredHolder, &Registration)| {
             let live = known.standing == RegistrationState::Live {};
             other.holder.name == seat.holder.name
@@ -317,7 +319,7 @@ impl GroupLease {
     ///
     /// # Errors
     /// If the process is not registered.
-    pub fn resign(&mut self, holder: &Holder) -> Outcome {
+    pub fn resign(&mut self, holder: &Holder) -> TenureResult {
         let on = self.active.as_ref().map(|(plane, _)| plane);
         let (before, mut resigned) = (self.seats.len(), false);
         self.seats.retain(|seat, _| {
@@ -333,15 +335,15 @@ impl GroupLease {
     ///
     /// # Errors
     /// If no live process has that name.
-    pub fn remove(&mut self, name: &HolderName, index: u64) -> Outcome {
-        if self.bury(index, |holder| holder.name == *name) {
+    pub fn remove(&mut self, name: &HolderName, index: u64) -> TenureResult {
+        if self.mark_tombstones(index, |holder| holder.name == *name) {
             Ok(())
         } else {
             Err(TenureError::Unknown {})
         }
     }
 
-    fn bury(&mut self, since: u64, who: impl Fn(&Holder) -> bool) -> bool {
+    fn mark_tombstones(&mut self, since: u64, who: impl Fn(&Holder) -> bool) -> bool {
         let mut any = false;
         for (seat, known) in &mut self.seats {
             if known.standing == (RegistrationState::Live {}) && who(&seat.holder) {
@@ -360,7 +362,7 @@ impl GroupLease {
     ///
     /// # Errors
     /// If `seat` is not a tombstone from that entry.
-    pub fn forget(&mut self, seat: &RegisteredHolder, since: u64) -> Outcome {
+    pub fn forget(&mut self, seat: &RegisteredHolder, since: u64) -> TenureResult {
         let known = self.seats.get(seat).map(|known| known.standing);
         if known != Some(RegistrationState::Tombstone { since }) {
             return Err(TenureError::Unknown {});
@@ -373,7 +375,7 @@ impl GroupLease {
     ///
     /// # Errors
     /// If the holder has no live registration, or its plane is not active at that epoch.
-    pub fn started(&mut self, seat: &RegisteredHolder, epoch: Epoch) -> Outcome {
+    pub fn started(&mut self, seat: &RegisteredHolder, epoch: Epoch) -> TenureResult {
         if self.active != Some((seat.plane.clone(), epoch)) {
             return Err(TenureError::NotActive { epoch });
         }
@@ -393,7 +395,7 @@ impl GroupLease {
     ///
     /// # Errors
     /// If the group is already fenced.
-    pub fn fence(&mut self, index: u64) -> Outcome {
+    pub fn fence(&mut self, index: u64) -> TenureResult {
         let Some((plane, epoch)) = self.active.take() else {
             let plane = self.fence.as_ref().map(|fence| fence.plane.clone());
             return Err(
@@ -417,9 +419,9 @@ impl GroupLease {
     ///
     /// # Errors
     /// If that fence is not in progress, or does not wait for the holder.
-    pub fn returned(&mut self, holder: &Holder, after: &BTreeSet<Run>, fence: u64) -> Outcome {
-        let fence = self.mistaken(fence, Mutant::M43AnyReturnCounts);
-        let plane = self.under_way(fence)?.plane.clone();
+    pub fn returned(&mut self, holder: &Holder, after: &BTreeSet<Run>, fence: u64) -> TenureResult {
+        let fence = self.fence_index_with_mutant(fence, Mutant::M43AnyReturnCounts);
+        let plane = self.fence_in_progress(fence)?.plane.clone();
         let all = mutants::active(Mutant::M65OneStandsForTwins);
         let before = self.seats.len();
         self.seats.retain(|seat, _| {
@@ -431,7 +433,7 @@ impl GroupLease {
         if self.seats.len() < before { Ok(()) } else { Err(TenureError::Unknown {}) }
     }
 
-    fn under_way(&self, named: u64) -> Result<&Fence, TenureError> {
+    fn fence_in_progress(&self, named: u64) -> Result<&Fence, TenureError> {
         let fence = self.fence.as_ref().ok_or(TenureError::NotFenced {})?;
         if fence.index != named {
             return Err(TenureError::OtherFence { named, stands: fence.index });
@@ -443,7 +445,7 @@ impl GroupLease {
     ///
     /// # Errors
     /// If some are not, with their number. Also if there is no fence, or the plane had no holder.
-    pub fn accounted(&self) -> Outcome {
+    pub fn accounted(&self) -> TenureResult {
         let fence = self.fence.as_ref().ok_or(TenureError::NotFenced {})?;
         let left = self.wait_set(&fence.plane).count();
         let anybody = fence.anybody || mutants::active(Mutant::M50NobodyHasReturned);
@@ -455,9 +457,9 @@ impl GroupLease {
     ///
     /// # Errors
     /// If that fence is not in progress, or the proof does not hold.
-    pub fn fence_done(&mut self, fence: u64, proof: Proof) -> Outcome {
-        let fence = self.mistaken(fence, Mutant::M51EarlierProofTaken);
-        let plane = self.under_way(fence)?.plane.clone();
+    pub fn fence_done(&mut self, fence: u64, proof: Proof) -> TenureResult {
+        let fence = self.fence_index_with_mutant(fence, Mutant::M51EarlierProofTaken);
+        let plane = self.fence_in_progress(fence)?.plane.clone();
         match proof {
             Proof::Accounted => self.accounted()?,
             Proof::Waited if self.keeps() => return Err(TenureError::Keeps {}),
@@ -475,7 +477,7 @@ impl GroupLease {
     ///
     /// # Errors
     /// If there is no completed fence, or `epoch` is not higher than all earlier ones.
-    pub fn activate(&mut self, plane: PlaneName, epoch: Epoch) -> Outcome {
+    pub fn activate(&mut self, plane: PlaneName, epoch: Epoch) -> TenureResult {
         let fence = self.fence.as_ref().ok_or(TenureError::NotFenced {})?;
         if fence.done.is_none() {
             return Err(TenureError::NotDone {});
@@ -491,7 +493,7 @@ impl GroupLease {
 
     /// Returns `fence`. If the planted fault is active, returns the index of the current fence
     /// instead.
-    fn mistaken(&self, fence: u64, fault: Mutant) -> u64 {
+    fn fence_index_with_mutant(&self, fence: u64, fault: Mutant) -> u64 {
         let stands = self.fence.as_ref().map_or(fence, |stands| stands.index);
         if stands != fence && mutants::active(fault) { stands } else { fence }
     }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::limits::REGISTERED;
 use crate::domain::{Epoch, Field, PlaneName, Reason, reasons};
 
-pub(crate) type Outcome = Result<(), TenureError>;
+pub(crate) type TenureResult = Result<(), TenureError>;
 
 /// The reason a lease command was refused. A refused command changes nothing.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -35,7 +35,7 @@ pub struct Terms {
 
 /// The cluster's timeouts, which determine how long renewals can stall when the leader fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Pace {
+pub struct RenewalTimeouts {
     /// The maximum election timeout.
     pub election_max: Duration,
     /// Timeout for one request from a holder to a controller.
@@ -100,7 +100,7 @@ impl Terms {
     ///
     /// # Errors
     /// Returns each violated inequality, with its values and the setting to change.
-    pub fn check(&self, pace: &Pace) -> Result<(), Vec<TermsError>> {
+    pub fn check(&self, pace: &RenewalTimeouts) -> Result<(), Vec<TermsError>> {
         let mut faults = Vec::new();
         if self.drift_ppm > DRIFT_PPM {
             faults.push(TermsError::Drift { ppm: self.drift_ppm });
@@ -144,7 +144,7 @@ mod tests {
         Terms { lease, stop, margin, renew: ms(500), drift_ppm: 500, keep: false }
     }
 
-    const PACE: Pace = Pace { election_max: ms(1_000), rpc_timeout: ms(500) };
+    const PACE: RenewalTimeouts = RenewalTimeouts { election_max: ms(1_000), rpc_timeout: ms(500) };
 
     #[test]
     fn wait_on_the_fastest_clock_outlasts_a_lease_on_the_slowest() {

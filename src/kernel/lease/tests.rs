@@ -10,8 +10,8 @@ use crate::domain::{Epoch, GroupName, HolderName, HostName, Moment, PlaneName};
 mod fenced;
 mod seats;
 
-const D: u64 = 5_000;
-const STOP: u64 = 1_000;
+const LEASE_MS: u64 = 5_000;
+const STOP_MS: u64 = 1_000;
 
 const fn ms(millis: u64) -> Duration {
     Duration::from_millis(millis)
@@ -26,7 +26,7 @@ const fn epoch(counter: u64) -> Epoch {
 }
 
 fn terms() -> Terms {
-    let (lease, stop, margin) = (ms(D), ms(STOP), ms(100));
+    let (lease, stop, margin) = (ms(LEASE_MS), ms(STOP_MS), ms(100));
     Terms { lease, stop, margin, renew: ms(500), drift_ppm: 500, keep: false }
 }
 
@@ -47,7 +47,7 @@ fn host(name: &str) -> HostName {
 }
 
 /// Returns the registration arguments for a process on host `at` that has no predecessors.
-fn alone(at: &str) -> (HostName, &'static BTreeSet<Run>) {
+fn without_predecessors(at: &str) -> (HostName, &'static BTreeSet<Run>) {
     static NOBODY: BTreeSet<Run> = BTreeSet::new();
     (host(at), &NOBODY)
 }
@@ -59,8 +59,14 @@ fn seat(name: &str, run: u128, on: &str) -> RegisteredHolder {
 /// Returns a lease with east active at epoch 1, and one agent registered on each plane.
 fn tenure() -> GroupLease {
     let mut tenure = GroupLease::new(plane("east"), epoch(1), terms());
-    assert_eq!(tenure.register(seat("agent-e", 1, "east"), alone("east-1"), 2), Ok(()));
-    assert_eq!(tenure.register(seat("agent-w", 2, "west"), alone("west-1"), 3), Ok(()));
+    assert_eq!(
+        tenure.register(seat("agent-e", 1, "east"), without_predecessors("east-1"), 2),
+        Ok(())
+    );
+    assert_eq!(
+        tenure.register(seat("agent-w", 2, "west"), without_predecessors("west-1"), 3),
+        Ok(())
+    );
     tenure
 }
 
@@ -73,8 +79,8 @@ fn acting(sent: u64) -> HeldLease {
     let mut hold = hold("agent-e", 1, "east");
     let renewal = hold.renew(epoch(1), at(sent)).expect("nothing is fenced");
     hold.granted(&renewal, at(sent + 200));
-    let by = at(sent + D - STOP);
-    assert_eq!(hold.order(at(sent + 200)), Some(Order::Start { epoch: epoch(1), by }));
+    let by = at(sent + LEASE_MS - STOP_MS);
+    assert_eq!(hold.order(at(sent + 200)), Some(HolderAction::Start { epoch: epoch(1), by }));
     hold.started();
     hold
 }
@@ -82,8 +88,8 @@ fn acting(sent: u64) -> HeldLease {
 #[test]
 fn lease_runs_from_the_send_time_of_the_last_granted_renewal() {
     let mut hold = acting(1_000);
-    let until = at(1_000 + D - STOP);
-    assert_eq!(hold.right(at(1_200)), Some(Right { epoch: epoch(1), until }));
+    let until = at(1_000 + LEASE_MS - STOP_MS);
+    assert_eq!(hold.right(at(1_200)), Some(RunPermit { epoch: epoch(1), until }));
     assert_eq!((hold.due(), hold.order(at(4_999))), (until, None));
     // A renewal extends nothing until it is granted.
     let second = hold.renew(epoch(1), at(2_000)).expect("nothing is fenced");
@@ -94,7 +100,7 @@ fn lease_runs_from_the_send_time_of_the_last_granted_renewal() {
     hold.granted(&second, at(4_999));
     assert_eq!(
         hold.due(),
-        at(2_000 + D - STOP),
+        at(2_000 + LEASE_MS - STOP_MS),
         "counted from when it was sent, not from when it was heard of"
     );
     // A duplicate grant of the first renewal does not shorten the lease.
@@ -104,7 +110,7 @@ fn lease_runs_from_the_send_time_of_the_last_granted_renewal() {
     // Even if the timer fires late, the holder has no permission past its deadline and stops
     // immediately.
     assert_eq!(hold.right(at(6_500)), None);
-    let stop = Order::Stop { epoch: epoch(1), by: at(2_000 + D) };
+    let stop = HolderAction::Stop { epoch: epoch(1), by: at(2_000 + LEASE_MS) };
     assert_eq!(hold.order(at(6_500)), Some(stop));
     assert_eq!((hold.order(at(6_600)), hold.phase()), (None, Phase::Stopping { epoch: epoch(1) }));
     hold.stopped();
@@ -119,7 +125,7 @@ fn mismatched_or_late_grant_starts_nothing() {
         Renewal { holder: holder("agent-e", 9), ..own.clone() },
         Renewal { seq: 7, ..own.clone() },
         Renewal { epoch: epoch(1), ..own.clone() },
-        Renewal { lease: ms(D + 1), ..own.clone() },
+        Renewal { lease: ms(LEASE_MS + 1), ..own.clone() },
         Renewal { plane: plane("west"), ..own.clone() },
     ];
     for other in &others {
@@ -129,11 +135,11 @@ fn mismatched_or_late_grant_starts_nothing() {
     // The matching grant is useless too if it arrives after the lease has ended on the holder's
     // clock.
     let mut late = hold.clone();
-    late.granted(&own, at(D));
-    assert_eq!(late.order(at(D)), None);
-    hold.granted(&own, at(D - 1));
-    assert_eq!(hold.order(at(D - 1)), None, "too little is left to begin anything");
-    assert_eq!(hold.right(at(D - 1)), None);
+    late.granted(&own, at(LEASE_MS));
+    assert_eq!(late.order(at(LEASE_MS)), None);
+    hold.granted(&own, at(LEASE_MS - 1));
+    assert_eq!(hold.order(at(LEASE_MS - 1)), None, "too little is left to begin anything");
+    assert_eq!(hold.right(at(LEASE_MS - 1)), None);
 }
 
 #[test]
@@ -142,21 +148,24 @@ fn fenced_epoch_is_never_held_again_and_return_follows_the_stop() {
     let late = hold.renew(epoch(1), at(900)).expect("nothing is fenced");
     hold.fence(epoch(1), 40);
     assert_eq!(hold.right(at(1_000)), None, "nothing is begun once it knows");
-    assert_eq!(hold.order(at(1_000)), Some(Order::Stop { epoch: epoch(1), by: at(D) }));
+    assert_eq!(
+        hold.order(at(1_000)),
+        Some(HolderAction::Stop { epoch: epoch(1), by: at(LEASE_MS) })
+    );
     assert_eq!(hold.order(at(1_100)), None, "it has not stopped: it must not say so");
     hold.granted(&late, at(1_200));
     hold.stopped();
-    assert_eq!(hold.order(at(1_300)), Some(Order::Return { fence: 40 }));
-    assert_eq!(hold.order(at(1_400)), Some(Order::Return { fence: 40 }), "until it is told");
+    assert_eq!(hold.order(at(1_300)), Some(HolderAction::Return { fence: 40 }));
+    assert_eq!(hold.order(at(1_400)), Some(HolderAction::Return { fence: 40 }), "until it is told");
     hold.told(39);
-    assert_eq!(hold.order(at(1_400)), Some(Order::Return { fence: 40 }), "another fence's");
+    assert_eq!(hold.order(at(1_400)), Some(HolderAction::Return { fence: 40 }), "another fence's");
     hold.told(40);
     assert_eq!((hold.order(at(1_500)), hold.renew(epoch(1), at(1_500))), (None, None));
     // A late duplicate of the old fence does not affect a lease at a newer epoch.
     let mut newer = hold.clone();
     let renewal = newer.renew(epoch(3), at(2_000)).expect("a newer epoch");
     newer.granted(&renewal, at(2_100));
-    assert!(matches!(newer.order(at(2_100)), Some(Order::Start { .. })));
+    assert!(matches!(newer.order(at(2_100)), Some(HolderAction::Start { .. })));
     newer.started();
     newer.fence(epoch(1), 40);
     assert_eq!(newer.right(at(2_200)).map(|right| right.epoch), Some(epoch(3)));
@@ -186,14 +195,17 @@ fn grant_needs_live_holder_active_plane_and_matching_epoch_and_terms() {
     assert_eq!(judge(&tenure, &|r| r.holder.run = Run(8)), Refusal::NotRegistered {});
     assert_eq!(
         judge(&tenure, &|r| r.lease = ms(1)),
-        Refusal::OtherTerms { lease: ms(D), keep: false }
+        Refusal::OtherTerms { lease: ms(LEASE_MS), keep: false }
     );
     // A new process with the same name supersedes the old one, which is granted nothing but is
     // still waited for.
-    assert_eq!(tenure.register(seat("agent-e", 5, "east"), alone("east-1"), 9), Ok(()));
+    assert_eq!(
+        tenure.register(seat("agent-e", 5, "east"), without_predecessors("east-1"), 9),
+        Ok(())
+    );
     assert_eq!(judge(&tenure, &|_| {}), Refusal::NotRegistered {});
     assert_eq!(
-        tenure.register(seat("agent-e", 1, "east"), alone("east-1"), 10),
+        tenure.register(seat("agent-e", 1, "east"), without_predecessors("east-1"), 10),
         Err(TenureError::Again {})
     );
     assert_eq!(tenure.fence(11), Ok(()));
@@ -224,7 +236,7 @@ fn other_plane_activates_after_all_holders_confirm_the_current_fence() {
     assert_eq!(tenure.fence_done(7, Proof::Accounted), Err(TenureError::Unaccounted { left: 1 }));
     assert_eq!(tenure.activate(plane("west"), epoch(2)), Err(TenureError::NotDone {}));
     assert!(matches!(
-        tenure.register(seat("agent-f", 3, "east"), alone("east-1"), 8),
+        tenure.register(seat("agent-f", 3, "east"), without_predecessors("east-1"), 8),
         Err(TenureError::Fencing { .. })
     ));
     assert_eq!(tenure.returned(&east, &BTreeSet::new(), 7), Ok(()));
@@ -248,9 +260,9 @@ fn fence_without_holders_waits_and_devices_confirm_per_host() {
     assert_eq!(nobody.fence_done(3, Proof::Waited), Ok(()));
 
     let mut two = tenure();
-    assert_eq!(two.register(seat("gateway", 7, "east"), alone("east-2"), 4), Ok(()));
-    assert_eq!(two.register(seat("gateway", 8, "east"), alone("east-1"), 5), Ok(()));
-    let asked = |index| Asked { index, term: 1 };
+    assert_eq!(two.register(seat("gateway", 7, "east"), without_predecessors("east-2"), 4), Ok(()));
+    assert_eq!(two.register(seat("gateway", 8, "east"), without_predecessors("east-1"), 5), Ok(()));
+    let asked = |index| DeviceRequestId { index, term: 1 };
     let early = two.ask_device(&host("east-1"), 6, asked(5));
     assert_eq!(early, Err(TenureError::NotFenced {}), "before the fence");
     assert_eq!(two.fence(6), Ok(()));
@@ -276,7 +288,7 @@ fn removed_holder_stays_a_tombstone_until_its_lease_expires() {
     let mut notes = FenceTimes::default();
     notes.applied(&shop(), 5, at(1_000));
     let wait = tenure.wait();
-    assert!(wait > ms(D) && !notes.waited(&shop(), 5, at(1_000 + D), wait));
+    assert!(wait > ms(LEASE_MS) && !notes.waited(&shop(), 5, at(1_000 + LEASE_MS), wait));
     assert_eq!(tenure.forget(&east, 4), Err(TenureError::Unknown {}), "another removal's");
     assert_eq!(tenure.forget(&east, 5), Ok(()));
     assert_eq!(tenure.wait_set(&plane("east")).count(), 0);
@@ -296,9 +308,9 @@ fn shorter_terms_shorten_the_wait_only_after_a_completed_fence() {
     // A holder begins to stop at the earlier of the times that the old and the new terms require.
     let mut hold = acting(0);
     hold.set_terms(short);
-    assert_eq!(hold.due(), at(D - STOP));
+    assert_eq!(hold.due(), at(LEASE_MS - STOP_MS));
     hold.set_terms(Terms { stop: ms(3_000), ..terms() });
-    assert_eq!(hold.due(), at(D - 3_000));
+    assert_eq!(hold.due(), at(LEASE_MS - 3_000));
 }
 
 #[test]
@@ -308,13 +320,13 @@ fn keep_lease_never_expires_and_stops_in_time_when_fenced() {
     tenure.set_terms(kept);
     let mut hold = hold("agent-e", 1, "east");
     let by_the_old = hold.renew(epoch(1), at(0)).expect("nothing is fenced");
-    let due = Refusal::OtherTerms { lease: ms(D), keep: true };
+    let due = Refusal::OtherTerms { lease: ms(LEASE_MS), keep: true };
     assert_eq!(tenure.judge(&by_the_old), Err(due));
     hold.set_terms(kept);
     let renewal = hold.renew(epoch(1), at(100)).expect("nothing is fenced");
     assert_eq!(tenure.judge(&renewal), Ok(()));
     hold.granted(&renewal, at(200));
-    assert!(matches!(hold.order(at(200)), Some(Order::Start { .. })));
+    assert!(matches!(hold.order(at(200)), Some(HolderAction::Start { .. })));
     hold.started();
     assert!(
         hold.right(at(900_000)).is_some() && hold.due() == Moment::NEVER,
@@ -326,11 +338,11 @@ fn keep_lease_never_expires_and_stops_in_time_when_fenced() {
     assert_eq!(tenure.fence(7), Ok(()));
     assert_eq!(tenure.fence_done(7, Proof::Waited), Err(TenureError::Keeps {}));
     hold.fence(epoch(1), 7);
-    let by = at(900_000 + STOP);
-    assert_eq!(hold.order(at(900_000)), Some(Order::Stop { epoch: epoch(1), by }));
+    let by = at(900_000 + STOP_MS);
+    assert_eq!(hold.order(at(900_000)), Some(HolderAction::Stop { epoch: epoch(1), by }));
     assert_eq!(hold.ends(), Some(by));
     hold.stopped();
-    assert_eq!(hold.order(at(900_100)), Some(Order::Return { fence: 7 }));
+    assert_eq!(hold.order(at(900_100)), Some(HolderAction::Return { fence: 7 }));
     assert_eq!(tenure.returned(&holder("agent-e", 1), &BTreeSet::new(), 7), Ok(()));
     assert_eq!(tenure.fence_done(7, Proof::Accounted), Ok(()));
     assert!(!tenure.keeps());
@@ -363,10 +375,13 @@ fn each_renewal_is_judged_by_its_own_group() {
     let answers = answer(both.clone(), of);
     assert!(matches!(
         answers[..],
-        [Answer::Granted(_), Answer::Refused(_, Refusal::Fenced { fence: 9, .. })]
+        [RenewalReply::Granted(_), RenewalReply::Refused(_, Refusal::Fenced { fence: 9, .. })]
     ));
     let nobody = answer(both, |_| None);
-    assert!(matches!(nobody[..], [Answer::Refused(_, Refusal::NoGroup {}), Answer::Refused(..)]));
+    assert!(matches!(
+        nobody[..],
+        [RenewalReply::Refused(_, Refusal::NoGroup {}), RenewalReply::Refused(..)]
+    ));
 }
 
 #[test]
@@ -374,7 +389,7 @@ fn gateway_registers_on_both_planes_and_starts_on_the_active_one() {
     let mut tenure = tenure();
     let both = [seat("gateway", 7, "east"), seat("gateway", 7, "west")];
     for seat in both.clone() {
-        assert_eq!(tenure.register(seat, alone("edge-1"), 4), Ok(()));
+        assert_eq!(tenure.register(seat, without_predecessors("edge-1"), 4), Ok(()));
     }
     let [east, west] = both;
     assert_eq!(tenure.acting(&plane("east"), epoch(1)), (2, 0));
@@ -398,7 +413,10 @@ fn gateway_registers_on_both_planes_and_starts_on_the_active_one() {
     assert_eq!(tenure.started(&west, epoch(2)), Ok(()));
     assert_eq!(tenure.acting(&plane("west"), epoch(2)), (2, 1));
     // A new process with the same name supersedes it on every plane.
-    assert_eq!(tenure.register(seat("gateway", 8, "west"), alone("edge-1"), 9), Ok(()));
+    assert_eq!(
+        tenure.register(seat("gateway", 8, "west"), without_predecessors("edge-1"), 9),
+        Ok(())
+    );
     assert_eq!(tenure.buried().collect::<Vec<_>>(), [(&west, 9)]);
     assert_eq!(tenure.started(&west, epoch(2)), Err(TenureError::Unknown {}));
 }
@@ -436,7 +454,7 @@ fn registrations_and_outstanding_renewals_are_limited() {
     let renewal = east.renew(epoch(1), at(0)).expect("nothing is fenced");
     let mut tenure = GroupLease::new(plane("east"), epoch(1), terms());
     let next = |tenure: &mut GroupLease, run| {
-        tenure.register(seat("agent-e", run, "east"), alone("east-1"), 2)
+        tenure.register(seat("agent-e", run, "east"), without_predecessors("east-1"), 2)
     };
     for run in 0..limits::REGISTERED as u128 {
         assert_eq!(next(&mut tenure, run), Ok(()));

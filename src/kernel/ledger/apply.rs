@@ -48,7 +48,7 @@ impl Ledger {
             }
         }
         self.routing.raise_serials(&entry.routed, self.settings.config().as_deref(), index);
-        forget_the_old(self);
+        prune_history(self);
         entry.applied
     }
 }
@@ -66,7 +66,7 @@ fn apply_envelope(
     super::planted_faults::look_at_own_clock(ledger);
     let (now, more) = (ledger.time, time_for_many(ledger));
     close_questions(ledger, entry, |_, question| question.until + more <= now);
-    pass_time(ledger, entry);
+    fire_due_timers(ledger, entry);
     for (_, why) in unknown {
         entry.refuse(Refused::Command, RefusalReason::Unknown(why.into()));
     }
@@ -89,7 +89,7 @@ fn apply_envelope(
 }
 
 /// Handles the timers that have expired.
-fn pass_time(ledger: &mut Ledger, entry: &mut Entry) {
+fn fire_due_timers(ledger: &mut Ledger, entry: &mut Entry) {
     if ledger.next_timer.is_none_or(|timer| timer > ledger.time) {
         return;
     }
@@ -100,7 +100,7 @@ fn pass_time(ledger: &mut Ledger, entry: &mut Entry) {
     ledger.set_timers();
 }
 
-fn forget_the_old(ledger: &mut Ledger) {
+fn prune_history(ledger: &mut Ledger) {
     ledger.votes.forget_old();
     ledger.switchovers.forget_old(ledger.groups.all());
     let oldest = LedgerTime(ledger.time.0.saturating_sub(whole_ms(limits::OUTCOMES_KEPT_FOR)));

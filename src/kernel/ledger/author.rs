@@ -27,7 +27,7 @@ pub(super) fn shortened(reason: String) -> String {
 /// The author and time of an action.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-pub struct Done {
+pub struct Attribution {
     /// The author.
     pub by: String,
     /// The time on the leader's wall clock.

@@ -14,9 +14,9 @@ use super::evacuation::apply::{abort_evacuation, begin_evacuation};
 use super::freeze::apply::{freeze, freeze_window};
 use super::freeze::drain::drain;
 use super::gateway::{outrank, remove_gateway};
-use super::lease::device::{DeviceWord, ask_device, certify, confirm, device_failed};
+use super::lease::device::{DeviceReport, ask_device, certify, confirm, device_failed};
 use super::lease::fence::{
-    Process, dissolve, forget_seats, register, remove_holder, returned, started,
+    RegisteringProcess, dissolve, forget_seats, register, remove_holder, returned, started,
 };
 use super::member::apply::{advance_replacement, grant, release};
 use super::outage::records::note_faults;
@@ -41,7 +41,7 @@ use super::{
 /// Applies one command. The match is laid out as a table, with one line per command.
 #[rustfmt::skip]
 pub(super) fn apply_command(l: &mut Ledger, e: &mut Entry, command: Command) {
-    if let Some(reason) = unknown_in(l.ruleset(), &command) {
+    if let Some(reason) = refusal_if_unsupported(l.ruleset(), &command) {
         return e.refuse(Refused::Command, reason);
     }
     if let Some((request, reason)) = beyond_role(l, &command) {
@@ -104,7 +104,7 @@ pub(super) fn apply_command(l: &mut Ledger, e: &mut Entry, command: Command) {
         Command::AbortEvacuation(it) => once(l, e, it.request, |l, _| abort_evacuation(l, it)),
 
         Command::Register { request, holder, host, planes, groups, after, gateway } =>
-            once(l, e, request, |l, e| register(l, e, &holder, Process { host, after, gateway }, &planes, groups)),
+            once(l, e, request, |l, e| register(l, e, &holder, RegisteringProcess { host, after, gateway }, &planes, groups)),
         Command::Started { request, holder, acts, unwell } => once(l, e, request, |l, e| started(l, e, &holder, acts, unwell)),
         Command::Return { request, holder, fences, after, resigns } =>
             once(l, e, request, |l, e| returned(l, e, &holder, &after, &resigns, fences)),
@@ -112,9 +112,9 @@ pub(super) fn apply_command(l: &mut Ledger, e: &mut Entry, command: Command) {
         Command::ForgetSeats { group, seats } => forget_seats(l, e, &group, &seats),
         Command::Dissolve { group, proof } => dissolve(l, e, &group, proof),
         Command::AskDevice { device, host, fences } => ask_device(l, e, device, host, fences),
-        Command::Confirm { device, host, asked, fences, said } => confirm(l, e, DeviceWord { device, host, asked, fences, said: said.into() }),
+        Command::Confirm { device, host, asked, fences, said } => confirm(l, e, DeviceReport { device, host, asked, fences, said: said.into() }),
         Command::DeviceFailed { device, host, asked, fences, why: said } =>
-            device_failed(l, e, DeviceWord { device, host, asked, fences, said }),
+            device_failed(l, e, DeviceReport { device, host, asked, fences, said }),
         Command::Certify { request, by, group, plane, fence, reason } =>
             once(l, e, request, |l, e| certify(l, e, &by, &group, &plane, fence, reason).map(Outcome::Asked)),
     }
@@ -140,7 +140,7 @@ fn once<T: Into<Outcome>>(
 
 /// Returns a refusal if `ruleset` lacks the command. It is the same refusal that a controller of
 /// that older version gives.
-fn unknown_in(ruleset: u32, command: &Command) -> Option<RefusalReason> {
+fn refusal_if_unsupported(ruleset: u32, command: &Command) -> Option<RefusalReason> {
     let (since, why) = match command {
         Command::Reconfigure(_) => (RECONFIGURE_SINCE, "unknown variant `reconfigure`"),
         Command::Upgrade(_) => (RESTORE_SINCE, "unknown variant `upgrade`"),

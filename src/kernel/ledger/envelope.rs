@@ -16,7 +16,7 @@ pub const RULESET: u32 = 12;
 
 /// The prefix of every format, present and future, so that the format number can be read without
 /// parsing the rest.
-const HEAD: &[u8] = b"{\"format\":";
+const FORMAT_PREFIX: &[u8] = b"{\"format\":";
 
 /// The contents of one log entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,7 +36,7 @@ pub struct Envelope {
 
 /// An envelope with unparsed commands, used when this version does not know one of them.
 #[derive(serde::Deserialize)]
-struct Loose<'a> {
+struct RawEnvelope<'a> {
     format: u32,
     at: LedgerTime,
     wall: WallTime,
@@ -53,7 +53,7 @@ impl Envelope {
 
     /// Returns the format number of a log entry, or `None` if it lacks the usual prefix.
     pub fn format_of(bytes: &[u8]) -> Option<u32> {
-        let number = bytes.strip_prefix(HEAD)?;
+        let number = bytes.strip_prefix(FORMAT_PREFIX)?;
         let digits = number.iter().take_while(|byte| byte.is_ascii_digit()).count();
         std::str::from_utf8(&number[..digits]).ok()?.parse().ok()
     }
@@ -65,7 +65,8 @@ impl Envelope {
             return Ok((envelope, Vec::new()));
         }
         let text = std::str::from_utf8(bytes).map_err(|error| error.to_string())?;
-        let loose: Loose<'_> = serde_json::from_str(text).map_err(|error| error.to_string())?;
+        let loose: RawEnvelope<'_> =
+            serde_json::from_str(text).map_err(|error| error.to_string())?;
         let mut commands = Vec::new();
         let mut unknown = Vec::new();
         for (place, value) in loose.commands.into_iter().enumerate() {
@@ -74,7 +75,7 @@ impl Envelope {
                 Err(error) => unknown.push((place, error)),
             }
         }
-        let Loose { format, at, wall, by, .. } = loose;
+        let RawEnvelope { format, at, wall, by, .. } = loose;
         Ok((Self { format, at, wall, by, commands }, unknown))
     }
 }

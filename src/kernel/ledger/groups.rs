@@ -14,11 +14,11 @@ use super::outage::month::{Downtime, OutageKey};
 use super::question::state::QuestionKey;
 use super::shift::state::ShiftKey;
 use super::store::store;
-use super::switchover::kept::{HomeWell, KeptBack, SwitchoverKey};
+use super::switchover::kept::{FailbackWait, FailoverDelay, SwitchoverKey};
 use crate::domain::{
     AskId, GroupName, LedgerTime, QuestionId, Reason, Stamp, SwitchoverId, WallTime,
 };
-use crate::shift::Tried;
+use crate::shift::TrialResult;
 use crate::switchover::KnownLag;
 
 /// The replicated state of one group, apart from its route.
@@ -52,7 +52,7 @@ pub struct GroupState {
     pub scheduled: Option<WallTime>,
     /// The result of the last trial shift to the other plane.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub tried: Option<Arc<Tried>>,
+    pub tried: Option<Arc<TrialResult>>,
     /// The last reported replication lag of the standby plane.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lag: Option<KnownLag>,
@@ -70,11 +70,11 @@ pub struct GroupState {
     pub out_since: Option<Stamp>,
     /// The reasons that have kept the group on that plane since `out_since`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub delays: Vec<KeptBack>,
+    pub delays: Vec<FailoverDelay>,
     /// The wait for an automatic failback. It is set while a group that failed over has a healthy
     /// preferred plane.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub home_well: Option<HomeWell>,
+    pub home_well: Option<FailbackWait>,
 }
 
 store! {
@@ -129,12 +129,12 @@ owners! {
     question_mut(QuestionKey) -> QuestionFields { question: Option<QuestionId> }
     switchover_mut(SwitchoverKey) -> SwitchoverFields {
         switchover: Option<SwitchoverId>, changed_at: Option<LedgerTime>, automatic: Vec<LedgerTime>,
-        lag: Option<KnownLag>, delays: Vec<KeptBack>, home_well: Option<HomeWell>
+        lag: Option<KnownLag>, delays: Vec<FailoverDelay>, home_well: Option<FailbackWait>
     }
     freeze_mut(FreezeKey) -> FreezeFields { frozen: Option<Reason>, frozen_by: Option<Restriction> }
     approval_mut(ApprovalKey) -> ApprovalFields { ask: Option<AskId> }
     drill_mut(DrillKey) -> DrillFields { drilled: Option<WallTime>, scheduled: Option<WallTime> }
-    shift_mut(ShiftKey) -> ShiftFields { tried: Option<Arc<Tried>> }
+    shift_mut(ShiftKey) -> ShiftFields { tried: Option<Arc<TrialResult>> }
     outage_mut(OutageKey) -> OutageFields {
         ill_since: Option<Stamp>, outage: Option<Stamp>, out_since: Option<Stamp>,
         downtime: Downtime

@@ -9,20 +9,20 @@ use crate::domain::GroupName;
 
 /// Records by id, oldest first. Each group has at most one that is running.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Kept<Id: Ord, T> {
+pub struct RecordHistory<Id: Ord, T> {
     /// The running records, and the most recent ended ones.
     pub kept: BTreeMap<Id, Arc<T>>,
     /// The id of each group's running record.
     pub live: BTreeMap<GroupName, Id>,
 }
 
-impl<Id: Ord, T> Default for Kept<Id, T> {
+impl<Id: Ord, T> Default for RecordHistory<Id, T> {
     fn default() -> Self {
         Self { kept: BTreeMap::new(), live: BTreeMap::new() }
     }
 }
 
-impl<Id: Copy + Ord, T: Clone> Kept<Id, T> {
+impl<Id: Copy + Ord, T: Clone> RecordHistory<Id, T> {
     /// Returns the running records in the order of their groups.
     pub fn running(&self) -> impl Iterator<Item = &Arc<T>> {
         self.live.values().filter_map(|id| self.kept.get(id))

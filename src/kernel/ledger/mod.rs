@@ -64,7 +64,7 @@ pub use alarm::state::{Alarm, Alarms, Condition, Notice, Phase};
 pub use approval::apply::denied_ask;
 pub use approval::ask::{ApprovalRequest, AskState, Certifies};
 pub use audit::{Audit, AuditHead, AuditLine, AuditLink, AuditPage, AuditRecord};
-pub use author::{ClientKey, Done, RequestKey};
+pub use author::{Attribution, ClientKey, RequestKey};
 pub use command::{Command, ConfigCommand};
 pub use drill::command::DrillCommand;
 pub use drill::obstacles::{against_drill, drill_obstacles};
@@ -83,7 +83,7 @@ pub use gateway::may_outrank;
 pub use groups::GroupState;
 pub use guard::rules::{broken_rules, depend, rules_against, shared_down};
 pub use guard::snapshot::guards_of;
-pub use kept::Kept;
+pub use kept::RecordHistory;
 pub use lease::fence::lease_entries;
 pub use lease::proof::{AllUnreturned, FenceProof, Unreturned};
 pub use member::command::{MemberCommand, MemberWish, NewFile, Transition};
@@ -108,8 +108,8 @@ pub use restore::record::{Restored, TOKENS_RESTORED};
 pub use restore::replay::replay_store;
 pub use settings::apply::{is_repeated_config, may_configure, with_addresses_of};
 pub use settings::cluster::{
-    Cluster, Device, DoorCheck, FreezeWindow, GatewayRoute, Goals, Group, Member, Notify,
-    NotifyKind, Observer, OnSwitch, Plane, ProxyProtocol, Role, Timing,
+    Cluster, Device, FreezeWindow, GatewayRoute, Goals, Group, Member, Notify, NotifyKind,
+    Observer, OnSwitch, Plane, ProxyProtocol, PublicEndpointCheck, Role, Timing,
 };
 pub use settings::comparison::{ComparisonSettings, Metric, MetricLabels, MetricSource};
 pub use settings::diff::{Change, changes};
@@ -125,8 +125,8 @@ pub use since::{
 };
 pub use snapshot::SnapshotError;
 pub use state::Ledger;
-pub use state_digest::Look;
-pub use switchover::admit::{By, against_switch, takes_two};
+pub use state_digest::StateVisitor;
+pub use switchover::admit::{Authorization, against_switch, takes_two};
 pub use switchover::budget::any_dwell_runs;
 pub use switchover::command::{HookReceipt, InterveneCommand, Move, Proposal, SwitchCommand};
 pub use switchover::failback::goes_home;

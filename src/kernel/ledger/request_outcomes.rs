@@ -15,7 +15,7 @@ type GivenKey = (String, String);
 /// The outcomes of requests, by request key and by idempotency key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "Written")]
-pub(super) struct Settled {
+pub(super) struct RequestOutcomes {
     #[serde(with = "pairs")]
     requests: BTreeMap<RequestKey, (LedgerTime, Outcome)>,
     /// For each idempotency key of a switchover request: the time, the hash of the body, and the
@@ -39,7 +39,7 @@ struct Written {
     keys: BTreeMap<GivenKey, (LedgerTime, String, SwitchoverId)>,
 }
 
-impl From<Written> for Settled {
+impl From<Written> for RequestOutcomes {
     fn from(Written { requests, keys }: Written) -> Self {
         let requests_by_age = requests.iter().map(|(key, (at, _))| (*at, *key)).collect();
         let keys_by_age = keys.iter().map(|(key, (at, _, _))| (*at, key.clone())).collect();
@@ -47,7 +47,7 @@ impl From<Written> for Settled {
     }
 }
 
-impl Settled {
+impl RequestOutcomes {
     /// Returns the outcome of an earlier request with this idempotency key, or a refusal if that
     /// request had a different body. A refused request had no effect, so it does not use up its
     /// key.
@@ -73,7 +73,7 @@ impl Settled {
 
     /// Returns the body hash and the switchover that were recorded for a principal's idempotency
     /// key.
-    pub(super) fn made(&self, by: &str, key: &str) -> Option<(&str, SwitchoverId)> {
+    pub(super) fn switchover_of_key(&self, by: &str, key: &str) -> Option<(&str, SwitchoverId)> {
         let (_, hash, id) = self.keys.get(&(by.to_owned(), key.to_owned()))?;
         Some((hash, *id))
     }

@@ -27,7 +27,7 @@ pub enum SnapshotError {
 }
 
 #[derive(Serialize)]
-struct Written<'a> {
+struct SnapshotRef<'a> {
     format: u32,
     ledger: &'a Ledger,
 }
@@ -38,7 +38,7 @@ struct Format {
 }
 
 #[derive(Deserialize)]
-struct Read {
+struct DecodedSnapshot {
     ledger: Ledger,
 }
 
@@ -94,7 +94,7 @@ impl Ledger {
     /// Deserializes a ledger that is a field of another structure, and rebuilds its derived fields.
     pub fn deserialize_indexed<'de, D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         let mut ledger = Self::deserialize(from)?;
-        index_all(&mut ledger);
+        rebuild_derived_fields(&mut ledger);
         Ok(ledger)
     }
 }
@@ -103,7 +103,7 @@ impl Ledger {
 /// megabytes.
 fn write_json(ledger: &Ledger, to: &mut dyn Write) {
     let mut to = BufWriter::with_capacity(16 << 10, to);
-    serde_json::to_writer(&mut to, &Written { format: FORMAT, ledger })
+    serde_json::to_writer(&mut to, &SnapshotRef { format: FORMAT, ledger })
         .expect("the state's maps have text and number keys: all JSON; and memory takes all");
     to.flush().expect("writing to memory cannot fail");
 }
@@ -113,13 +113,13 @@ fn from_json(bytes: &[u8]) -> Result<Ledger, SnapshotError> {
     if format > FORMAT {
         return Err(SnapshotError::Newer(format));
     }
-    let Read { mut ledger } = read_json(bytes).map_err(SnapshotError::Unreadable)?;
-    index_all(&mut ledger);
+    let DecodedSnapshot { mut ledger } = read_json(bytes).map_err(SnapshotError::Unreadable)?;
+    rebuild_derived_fields(&mut ledger);
     Ok(ledger)
 }
 
 /// Rebuilds the derived fields of a decoded state.
-fn index_all(ledger: &mut Ledger) {
+fn rebuild_derived_fields(ledger: &mut Ledger) {
     ledger.settings.index_services();
     ledger.set_timers();
     ledger.votes.index_open();

@@ -17,7 +17,7 @@ use super::limits;
 use super::member::state::MemberStore;
 use super::outage::month::OutageStore;
 use super::question::state::VoteStore;
-use super::request_outcomes::Settled;
+use super::request_outcomes::RequestOutcomes;
 use super::routing::RouteStore;
 use super::settings::kept::SettingsStore;
 use super::shift::state::ShiftStore;
@@ -53,7 +53,7 @@ pub struct Ledger {
     pub(super) switchovers: SwitchoverStore,
     pub(super) leases: LeaseStore,
     pub(super) groups: GroupStore,
-    pub(super) settled: Arc<Settled>,
+    pub(super) settled: Arc<RequestOutcomes>,
     pub(super) audit: Audit,
     /// The time of the next timer, derived from the other fields.
     pub(super) next_timer: Option<LedgerTime>,
@@ -71,15 +71,15 @@ pub(crate) struct Entry {
     /// Number of switchovers that this entry has started so far.
     pub(super) decided: u32,
     /// Number of events that this entry has emitted so far.
-    pub(super) told: u32,
+    pub(super) events_emitted: u32,
     /// Number of approval requests that this entry has opened so far.
-    pub(super) asked: u32,
+    pub(super) approvals_opened: u32,
     /// Number of alarms that this entry has raised so far.
     pub(super) raised: u32,
     /// Number of drills that this entry has started so far.
-    pub(super) drilled: u32,
+    pub(super) drills_started: u32,
     /// Number of gradual shifts that this entry has started so far.
-    pub(super) shifted: u32,
+    pub(super) shifts_started: u32,
     /// Groups whose route changed.
     pub(super) routed: BTreeSet<GroupName>,
     pub(super) applied: Vec<Applied>,
@@ -105,8 +105,8 @@ impl Ledger {
         if self.ruleset() < EVENTS_SINCE {
             return None;
         }
-        let id = EventId { index: entry.index, nth: entry.told };
-        entry.told += 1;
+        let id = EventId { index: entry.index, nth: entry.events_emitted };
+        entry.events_emitted += 1;
         let (text, reasons) = (self.form().of(text), Reasons::default());
         self.events.push(LoggedEvent {
             id,

@@ -9,7 +9,7 @@ use serde::Serialize;
 use super::Ledger;
 
 /// A visitor of the parts of a state.
-pub trait Look {
+pub trait StateVisitor {
     /// Visits a part that successive states share until it changes. `place` is a fixed number that
     /// identifies the part.
     fn shared<T: Serialize + Any + Send + Sync>(&mut self, place: usize, part: &Arc<T>);
@@ -20,7 +20,7 @@ pub trait Look {
 
 impl Ledger {
     /// Visits everything that a snapshot contains, always in the same order.
-    pub fn look(&self, at: &mut impl Look) {
+    pub fn look(&self, at: &mut impl StateVisitor) {
         let Self { index, term, time, wall, ruleset, settled, audit, .. } = self;
         // Adding a field to a store causes a compile error here.
         let (config, config_version, configs, _group_of, _sends_home) = self.settings.parts();
@@ -86,13 +86,13 @@ mod tests {
     /// A visitor that counts the parts that are unchanged since its first visit, and the bytes of
     /// JSON in all parts.
     #[derive(Default)]
-    struct Seen {
+    struct SharingCounter {
         parts: Vec<Arc<dyn Any + Send + Sync>>,
         same: usize,
         bytes: usize,
     }
 
-    impl Look for Seen {
+    impl StateVisitor for SharingCounter {
         fn shared<T: Serialize + Any + Send + Sync>(&mut self, place: usize, part: &Arc<T>) {
             let known = self.parts.get(place - 1);
             let same = known.is_some_and(|known| std::ptr::addr_eq(&**known, &**part));
@@ -110,7 +110,7 @@ mod tests {
 
     #[test]
     fn unchanged_parts_are_shared_with_later_states() {
-        let (mut ledger, mut seen) = (Ledger::default(), Seen::default());
+        let (mut ledger, mut seen) = (Ledger::default(), SharingCounter::default());
         ledger.look(&mut seen);
         assert_eq!((seen.parts.len(), seen.same), (17, 0));
         let _ = ledger.apply(1, 1, b"");

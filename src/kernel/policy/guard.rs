@@ -57,7 +57,7 @@ pub struct Facts<'a> {
 impl Facts<'_> {
     /// Returns whether an operator approved the move, which lifts the holds that apply only to
     /// automatic moves.
-    const fn by_a_person(&self) -> bool {
+    const fn approved_by_operator(&self) -> bool {
         matches!(self.mode(), Mode::Ask) && self.approved
     }
 
@@ -192,7 +192,7 @@ pub fn holds(facts: &Facts<'_>) -> Vec<Hold> {
     let mut holds = Vec::new();
     holds.extend(source_holds(facts));
     holds.extend(target_holds(facts));
-    if !facts.by_a_person() {
+    if !facts.approved_by_operator() {
         holds.extend(own_holds(facts));
     }
     if facts.in_flight {
@@ -246,7 +246,7 @@ pub fn holds_in_outage(mut facts: Facts<'_>) -> Vec<Hold> {
 }
 
 /// Returns the holds that block a drill that moves no users.
-pub fn still_holds(facts: &Facts<'_>) -> Vec<Hold> {
+pub fn stationary_drill_holds(facts: &Facts<'_>) -> Vec<Hold> {
     let in_flight = facts.in_flight.then_some(Hold::InFlight);
     in_flight.into_iter().chain(facts.frozen.map(|why| Hold::Frozen(why.clone()))).collect()
 }

@@ -55,7 +55,7 @@ impl Presence {
 
 /// A proposed move, to be checked against the rules.
 #[derive(Clone, Copy, Debug)]
-pub struct Going<'a> {
+pub struct ProposedMove<'a> {
     pub group: &'a GroupName,
     /// The planes, in the order of the cluster file.
     pub planes: [&'a PlaneName; 2],
@@ -73,10 +73,10 @@ impl Rule {
     /// Returns how the move would break this rule, or `None` if it would not.
     pub fn against(
         &self,
-        going: &Going<'_>,
+        going: &ProposedMove<'_>,
         presence: impl Fn(&GroupName) -> Presence,
     ) -> Option<Reason> {
-        let Going { group, planes, to, out } = *going;
+        let ProposedMove { group, planes, to, out } = *going;
         if !self.of.contains(group) {
             return None;
         }
@@ -112,7 +112,7 @@ impl Rule {
         planes: [&PlaneName; 2],
         presence: impl Fn(&GroupName) -> Presence,
     ) -> Option<String> {
-        let all = words(&self.of);
+        let all = join_names(&self.of);
         (0..2).filter(|plane| self.binds(planes[*plane])).find_map(|plane| {
             let on = planes[plane];
             match &self.demand {
@@ -152,7 +152,7 @@ impl Rule {
     }
 }
 
-fn words<'a>(groups: impl IntoIterator<Item = &'a GroupName>) -> String {
+fn join_names<'a>(groups: impl IntoIterator<Item = &'a GroupName>) -> String {
     groups.into_iter().map(GroupName::as_str).collect::<Vec<_>>().join(", ")
 }
 
@@ -175,7 +175,7 @@ pub struct Trap {
 /// do not yield than its `count`.
 pub fn traps(rules: &BTreeMap<RuleName, Rule>, planes: [&PlaneName; 2]) -> Vec<Trap> {
     let full = rules.iter().filter_map(|(name, rule)| no_room(name, rule, planes));
-    let circles = [0, 1].into_iter().filter_map(|to| circle(rules, planes[to]));
+    let circles = [0, 1].into_iter().filter_map(|to| find_cycle(rules, planes[to]));
     let mut traps: Vec<Trap> = full.chain(circles).collect();
     traps.dedup_by(|one, other| one.rule == other.rule);
     traps
@@ -192,7 +192,7 @@ fn no_room(name: &RuleName, rule: &Rule, planes: [&PlaneName; 2]) -> Option<Trap
     let with = if there.is_empty() {
         String::new()
     } else {
-        format!(" while {} is on {to}", words(there.iter().copied()))
+        format!(" while {} is on {to}", join_names(there.iter().copied()))
     };
     Some(Trap {
         rule: name.clone(),
@@ -204,7 +204,7 @@ fn no_room(name: &RuleName, rule: &Rule, planes: [&PlaneName; 2]) -> Option<Trap
 }
 
 /// Detects groups that would wait for each other on a move to `to`.
-fn circle(rules: &BTreeMap<RuleName, Rule>, to: &PlaneName) -> Option<Trap> {
+fn find_cycle(rules: &BTreeMap<RuleName, Rule>, to: &PlaneName) -> Option<Trap> {
     let mut waits: BTreeMap<&GroupName, BTreeSet<&GroupName>> = BTreeMap::new();
     for rule in rules.values() {
         for group in &rule.of {
@@ -242,7 +242,7 @@ fn circle(rules: &BTreeMap<RuleName, Rule>, to: &PlaneName) -> Option<Trap> {
         rule: rule?.0.clone(),
         what: format!(
             "{} would each go to {to} after another of them: none could ever go first",
-            words(circle.iter().copied())
+            join_names(circle.iter().copied())
         ),
         write: "leave one of them out".to_owned(),
     })

@@ -34,7 +34,7 @@ const FIELDS: [Field; 5] = [
 ];
 
 /// The short forms of crontab(5) and their expansions.
-const SHORT: [(&str, &str); 7] = [
+const SHORT_FORMS: [(&str, &str); 7] = [
     ("@yearly", "0 0 1 1 *"),
     ("@annually", "0 0 1 1 *"),
     ("@monthly", "0 0 1 * *"),
@@ -46,7 +46,7 @@ const SHORT: [(&str, &str); 7] = [
 
 /// Expands a short form such as `@weekly` to its five fields, and returns any other text unchanged.
 pub(super) fn in_full(text: &str) -> &str {
-    let short = SHORT.iter().find(|(short, _)| short.eq_ignore_ascii_case(text.trim()));
+    let short = SHORT_FORMS.iter().find(|(short, _)| short.eq_ignore_ascii_case(text.trim()));
     short.map_or(text, |(_, full)| full)
 }
 
@@ -84,7 +84,7 @@ impl FromStr for Cron {
 
     fn from_str(text: &str) -> Result<Self, String> {
         if text.trim_start().starts_with('@') {
-            let known = SHORT.map(|(short, _)| short).join(", ");
+            let known = SHORT_FORMS.map(|(short, _)| short).join(", ");
             return Err(format!(
                 "`{text}` is not a crontab(5) schedule; its short forms are {known}"
             ));

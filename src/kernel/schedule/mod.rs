@@ -33,7 +33,7 @@ pub struct Window {
 
 /// A schedule as written in the configuration, before parsing.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Written {
+pub struct ScheduleSpec {
     /// A cron expression: `MINUTE HOUR DAY MONTH WEEKDAY`.
     pub at: String,
     /// An IANA time zone name.
@@ -54,7 +54,7 @@ pub fn in_full(at: &str) -> &str {
 
 /// An error in one key of a schedule.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Unusable {
+pub struct ScheduleError {
     /// The key: `at`, `zone`, `only` or `except`.
     pub key: &'static str,
     /// The error message.
@@ -76,10 +76,10 @@ impl Schedule {
     /// # Errors
     ///
     /// Returns an error for every invalid key, or for an expression that never matches.
-    pub fn read(written: &Written) -> Result<Self, Vec<Unusable>> {
-        let Written { at, zone, only, except } = written;
+    pub fn read(written: &ScheduleSpec) -> Result<Self, Vec<ScheduleError>> {
+        let ScheduleSpec { at, zone, only, except } = written;
         let mut faults = Vec::new();
-        let mut note = |key: &'static str, what: String| faults.push(Unusable { key, what });
+        let mut note = |key: &'static str, what: String| faults.push(ScheduleError { key, what });
         let cron: Option<Cron> = at.parse().map_err(|what| note("at", what)).ok();
         let zone = TimeZoneDatabase::bundled().get(zone).map_err(|_| {
             let what =
@@ -94,7 +94,7 @@ impl Schedule {
         let schedule = Self { cron, zone, only, except };
         if schedule.next(WallTime(0)).is_none() {
             let what = format!("`{at}` never comes: no month has that day");
-            return Err(vec![Unusable { key: "at", what }]);
+            return Err(vec![ScheduleError { key: "at", what }]);
         }
         Ok(schedule)
     }

@@ -3,7 +3,8 @@
 use super::*;
 
 fn schedule(at: &str, zone: &str) -> Schedule {
-    let written = Written { at: at.to_owned(), zone: zone.to_owned(), ..Written::default() };
+    let written =
+        ScheduleSpec { at: at.to_owned(), zone: zone.to_owned(), ..ScheduleSpec::default() };
     Schedule::read(&written).unwrap_or_else(|faults| panic!("{faults:?}"))
 }
 
@@ -76,12 +77,13 @@ fn all_schedule_errors_are_reported_together() {
         ("*/0 3 * * *", "a step is a number above 0"),
         ("0 3 30 2 *", "never comes"),
     ] {
-        let written = Written { at: at.to_owned(), zone: "UTC".to_owned(), ..Written::default() };
+        let written =
+            ScheduleSpec { at: at.to_owned(), zone: "UTC".to_owned(), ..ScheduleSpec::default() };
         let faults = Schedule::read(&written).expect_err(at);
         assert!(faults.len() == 1 && faults[0].what.contains(words), "{at}: {faults:?}");
     }
     let window = |from: &str, to: &str| Window { from: from.to_owned(), to: to.to_owned() };
-    let written = Written {
+    let written = ScheduleSpec {
         at: "x".to_owned(),
         zone: "Europe/Atlantis".to_owned(),
         only: vec![window("2026-13-01", "2026-12-02")],
@@ -95,7 +97,7 @@ fn all_schedule_errors_are_reported_together() {
 #[test]
 fn date_ranges_use_local_time_of_schedule() {
     let window = |from: &str, to: &str| Window { from: from.to_owned(), to: to.to_owned() };
-    let written = Written {
+    let written = ScheduleSpec {
         at: "0 3 * * *".to_owned(),
         zone: "Europe/Berlin".to_owned(),
         only: vec![window("2026-12-01", "2027-02-01")],
@@ -123,8 +125,11 @@ fn crontab_short_forms_expand_to_five_fields() {
     ] {
         assert_eq!(next(in_full(short), "UTC", after, 1), [expected], "{short}");
     }
-    let written =
-        Written { at: "@reboot".to_owned(), zone: "UTC".to_owned(), ..Written::default() };
+    let written = ScheduleSpec {
+        at: "@reboot".to_owned(),
+        zone: "UTC".to_owned(),
+        ..ScheduleSpec::default()
+    };
     let faults = Schedule::read(&written).expect_err("it is no time of the calendar");
     assert!(faults[0].what.contains("@weekly"), "{faults:?}");
 }

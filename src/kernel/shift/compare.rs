@@ -22,14 +22,14 @@ use crate::mutants::{self, Mutant};
 
 /// The point in a step at which the planes are compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Look {
+pub enum ComparisonStage {
     /// An interim check, while the step is running.
     Early,
     /// The final check, at the end of the step.
     Last,
 }
 
-impl Look {
+impl ComparisonStage {
     /// Returns the critical value of the squared z-score, in hundredths.
     const fn bound(self) -> u128 {
         match self {
@@ -49,7 +49,7 @@ impl Look {
     /// Returns the overdispersion factor of the failures, in hundredths. Interim checks merge
     /// windows twice, to catch bursts of a few seconds. The final check merges them once more for
     /// longer bursts, which during the step look like a plane that has just become worse.
-    fn clumped(self, windows: &Windows) -> Option<u128> {
+    fn overdispersion(self, windows: &Windows) -> Option<u128> {
         match self {
             Self::Early => windows.factor(2),
             Self::Last => Some(windows.factor(3).unwrap_or(100)),
@@ -60,7 +60,7 @@ impl Look {
 /// Returns how many connections each plane must answer before finding no difference is conclusive.
 /// The higher the source's failure rate, the more it takes to detect two more percentage points
 /// with 95 % power (Fleiss, Levin and Paik 2003, chapter 4).
-pub fn needed(answers: u64, home: &Tally) -> u64 {
+pub fn required_answers(answers: u64, home: &Tally) -> u64 {
     let (all, bad) = (u128::from(home.all().max(1)), u128::from(home.failed));
     let two = all / 50;
     let spread = |bad: u128| bad * all.saturating_sub(bad);
@@ -72,15 +72,20 @@ pub fn needed(answers: u64, home: &Tally) -> u64 {
 
 /// Connection count from which all counts are halved until they are below it. This prevents
 /// overflow, and the comparison needs no larger sample.
-const COUNTS: u64 = 1 << 18;
+const MAX_SAMPLE_SIZE: u64 = 1 << 18;
 
 /// Latencies below this count as equal, because users do not notice them. Half a millisecond more
 /// to another building is no reason to roll back.
-const UNFELT: Duration = Duration::from_millis(2);
+const NEGLIGIBLE_LATENCY: Duration = Duration::from_millis(2);
 
 /// Returns why the target is worse than the source (`home`), or `None` if the difference is not
 /// significant.
-pub fn worse(home: &Tally, target: &Tally, windows: &Windows, look: Look) -> Option<Reason> {
+pub fn worse(
+    home: &Tally,
+    target: &Tally,
+    windows: &Windows,
+    look: ComparisonStage,
+) -> Option<Reason> {
     if mutants::active(Mutant::M67WorseIsFit) {
         return None;
     }
@@ -99,11 +104,11 @@ pub fn worse(home: &Tally, target: &Tally, windows: &Windows, look: Look) -> Opt
     None
 }
 
-fn fails_more(home: &Tally, target: &Tally, windows: &Windows, look: Look) -> bool {
+fn fails_more(home: &Tally, target: &Tally, windows: &Windows, look: ComparisonStage) -> bool {
     if target.failed < look.failures() {
         return false;
     }
-    let Some(clumped) = look.clumped(windows) else { return false };
+    let Some(clumped) = look.overdispersion(windows) else { return false };
     let halvings = halvings(home.all().max(target.all()));
     let wide = |count: u64| u128::from(count >> halvings);
     let (n1, n2) = (wide(target.all()), wide(home.all()));
@@ -123,10 +128,10 @@ fn fails_more(home: &Tally, target: &Tally, windows: &Windows, look: Look) -> bo
     corrected * corrected * all * 10_000 >= bound * n1 * n2 * bad * (all - bad)
 }
 
-fn answers_later(home: &Tally, target: &Tally, look: Look) -> bool {
+fn answers_later(home: &Tally, target: &Tally, look: ComparisonStage) -> bool {
     let halvings = halvings(home.waits.count().max(target.waits.count()));
     let mut counts = [(0_u128, 0_u128); BUCKETS as usize + 1];
-    let felt = |wait: u8| usize::from(wait.max(bucket(UNFELT)));
+    let felt = |wait: u8| usize::from(wait.max(bucket(NEGLIGIBLE_LATENCY)));
     for (wait, count) in target.waits.buckets() {
         counts[felt(wait)].0 += u128::from(count >> halvings);
     }
@@ -159,7 +164,7 @@ fn answers_later(home: &Tally, target: &Tally, look: Look) -> bool {
 /// Returns how often `largest` must be halved to be below `MAX_SAMPLE_SIZE`.
 const fn halvings(mut largest: u64) -> u32 {
     let mut halvings = 0;
-    while largest >= COUNTS {
+    while largest >= MAX_SAMPLE_SIZE {
         largest >>= 1;
         halvings += 1;
     }

@@ -10,8 +10,10 @@ mod table;
 mod tally;
 mod windows;
 
-pub use compare::{Look, needed, worse};
-pub use record::{Compared, Found, Rung, Seen, Shift, Tried};
+pub use compare::{ComparisonStage, required_answers, worse};
+pub use record::{
+    Compared, PlaneTrafficSummary, Shift, ShiftStep, StepComparisonResult, TrialResult,
+};
 pub use table::{Event, State, TABLE, picture};
 pub use tally::{BUCKETS, Tally, Traffic, Waits};
 pub use windows::Windows;

@@ -13,7 +13,7 @@ use crate::domain::{
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
-pub enum Found {
+pub enum StepComparisonResult {
     /// The target plane is not worse.
     Fit,
     /// The target plane is worse.
@@ -25,7 +25,7 @@ pub enum Found {
 /// The gateways' measurements of one plane during a step.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-pub struct Seen {
+pub struct PlaneTrafficSummary {
     /// Number of connections that the plane answered.
     pub answered: u64,
     /// Number of connections that failed.
@@ -38,7 +38,7 @@ pub struct Seen {
     pub most_us: Option<u64>,
 }
 
-impl From<&Tally> for Seen {
+impl From<&Tally> for PlaneTrafficSummary {
     fn from(tally: &Tally) -> Self {
         Self {
             answered: tally.answered,
@@ -54,14 +54,14 @@ impl From<&Tally> for Seen {
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct Compared {
     /// The result of the comparison.
-    pub found: Found,
+    pub found: StepComparisonResult,
     /// An explanation, unless the result is `fit`.
     #[serde(default, skip_serializing_if = "Reason::is_empty")]
     pub why: Reason,
     /// Measurements of the plane that the users come from.
-    pub home: Seen,
+    pub home: PlaneTrafficSummary,
     /// Measurements of the target plane.
-    pub to: Seen,
+    pub to: PlaneTrafficSummary,
     /// The structured form of the text fields.
     #[serde(default, skip_serializing_if = "Reasons::is_empty")]
     pub reasons: Reasons,
@@ -70,7 +70,7 @@ pub struct Compared {
 /// One step of a gradual shift or of its rollback.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-pub struct Rung {
+pub struct ShiftStep {
     /// Percentage of users on the target plane.
     pub share: u8,
     /// The route's epoch at the start of the step.
@@ -85,7 +85,7 @@ pub struct Rung {
 /// The result of the last trial shift to a group's standby plane.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
-pub struct Tried {
+pub struct TrialResult {
     /// The trial shift.
     pub shift: ShiftId,
     /// The plane that was tested.
@@ -101,7 +101,7 @@ pub struct Tried {
     pub reasons: Reasons,
 }
 
-impl Tried {
+impl TrialResult {
     /// Returns the record as the API shows it: every reason is text, and its structured form is in
     /// `reasons`.
     pub fn shown(&self) -> Self {
@@ -146,7 +146,7 @@ pub struct Shift {
     /// The current state.
     pub state: State,
     /// The steps taken so far, in order.
-    pub rungs: Vec<Rung>,
+    pub rungs: Vec<ShiftStep>,
     /// When the shift began.
     pub began: Stamp,
     /// When the shift ended.

@@ -9,7 +9,7 @@ use crate::domain::{Epoch, PlaneName};
 
 /// Start of the first bucket of the latency histogram, in microseconds. Shorter latencies also
 /// count in that bucket.
-const FIRST: u128 = 64;
+const FIRST_BUCKET_US: u128 = 64;
 /// Starts of the eight buckets within one doubling, in units of 1/1024. They are powers of the
 /// eighth root of two.
 const EIGHTHS: [u128; 8] = [1_024, 1_117, 1_218, 1_328, 1_448, 1_579, 1_722, 1_878];
@@ -53,7 +53,7 @@ impl Waits {
         for (bucket, count) in self.buckets() {
             seen += u128::from(count) * 100;
             if seen >= wanted && count > 0 {
-                return u64::try_from(begin(bucket + 1)).ok();
+                return u64::try_from(bucket_start_us(bucket + 1)).ok();
             }
         }
         None
@@ -62,18 +62,18 @@ impl Waits {
 
 /// Returns the bucket for a response time.
 pub(super) fn bucket(wait: Duration) -> u8 {
-    let wait = wait.as_micros().max(FIRST);
-    let doublings = (wait / FIRST).ilog2();
-    let part = (wait << 10) / (FIRST << doublings);
+    let wait = wait.as_micros().max(FIRST_BUCKET_US);
+    let doublings = (wait / FIRST_BUCKET_US).ilog2();
+    let part = (wait << 10) / (FIRST_BUCKET_US << doublings);
     let eighth = EIGHTHS.iter().filter(|begin| **begin <= part).count() - 1;
     let bucket = u128::from(doublings) * 8 + eighth as u128;
     u8::try_from(bucket).unwrap_or(u8::MAX).min(BUCKETS - 1)
 }
 
 /// Returns the start of a bucket, in microseconds.
-fn begin(bucket: u8) -> u128 {
+fn bucket_start_us(bucket: u8) -> u128 {
     let (doublings, eighth) = (u32::from(bucket) / 8, usize::from(bucket) % 8);
-    ((FIRST << doublings) * EIGHTHS[eighth]) >> 10
+    ((FIRST_BUCKET_US << doublings) * EIGHTHS[eighth]) >> 10
 }
 
 /// The outcomes of a group's connections to one plane.
@@ -133,7 +133,7 @@ mod tests {
     #[test]
     fn buckets_grow_geometrically_and_contain_their_start() {
         for number in 1..BUCKETS {
-            let (before, at) = (begin(number - 1), begin(number));
+            let (before, at) = (bucket_start_us(number - 1), bucket_start_us(number));
             assert!(at > before && at * 100 <= before * 112, "{number}: {before} {at}");
             if number > 32 {
                 let begins = Duration::from_micros(u64::try_from(at).expect("small") + 1);

@@ -15,7 +15,7 @@ use super::limits;
 type Window = [(u64, u64); 2];
 
 /// Minimum number of time windows needed to estimate whether failures come in bursts.
-const FEWEST: usize = 8;
+const MIN_WINDOWS: usize = 8;
 /// The counts of one step, in time windows of equal length.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Windows {
@@ -54,13 +54,13 @@ impl Windows {
         if self.parts > 0 {
             windows.push(self.open);
         }
-        if windows.len() < FEWEST {
+        if windows.len() < MIN_WINDOWS {
             return None;
         }
         let mut largest = factor(&windows, 2);
         for _ in 0..paired {
             windows = in_pairs(&windows);
-            if windows.len() >= FEWEST {
+            if windows.len() >= MIN_WINDOWS {
                 largest = largest.max(factor(&windows, 4));
             }
         }
@@ -105,7 +105,7 @@ impl Spread {
 
     /// Returns whether the dispersion exceeds that of independent failures by more than
     /// `deviations` standard deviations.
-    fn clumps(&self, windows: u128, deviations: u128) -> bool {
+    fn is_overdispersed(&self, windows: u128, deviations: u128) -> bool {
         let chance = self.failed * (self.all - self.failed);
         if chance == 0 {
             return false;
@@ -123,7 +123,7 @@ fn factor(windows: &[Window], deviations: u128) -> u128 {
         (u128::BITS - counted(0).max(counted(1)).leading_zeros()).saturating_sub(30).min(63);
     let [home, target] = [0, 1].map(|plane| Spread::of(windows, plane, halvings));
     let count = windows.len() as u128;
-    if !(home.clumps(count, deviations) || target.clumps(count, deviations)) {
+    if !(home.is_overdispersed(count, deviations) || target.is_overdispersed(count, deviations)) {
         return 100;
     }
     let (all, bad) = (home.all + target.all, home.failed + target.failed);

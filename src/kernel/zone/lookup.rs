@@ -6,11 +6,11 @@ use super::records::DomainName;
 use super::render::{RecordSet, Zone};
 
 /// Maximum length of a CNAME chain that is followed within a zone.
-pub const CNAMES: usize = 8;
+pub const MAX_CNAME_CHAIN: usize = 8;
 
 /// The result of looking up a name in a zone.
 #[derive(Debug)]
-pub enum Found<'z> {
+pub enum ZoneLookup<'z> {
     /// The owner name and its records. The owner is the queried name or the wildcard that covers
     /// it. The set is empty for an empty non-terminal.
     Records(&'z DomainName, &'z Arc<RecordSet>),
@@ -22,16 +22,16 @@ pub enum Found<'z> {
 
 impl Zone {
     /// Looks up a lower-case name, which must be the apex or below it.
-    pub fn find(&self, name: &str) -> Found<'_> {
+    pub fn find(&self, name: &str) -> ZoneLookup<'_> {
         if let Some((cut, set)) = self.delegation(name) {
-            return Found::Delegated(cut, set);
+            return ZoneLookup::Delegated(cut, set);
         }
         if let Some((owner, set)) = self.names.get_key_value(name) {
-            return Found::Records(owner, set);
+            return ZoneLookup::Records(owner, set);
         }
         match self.wildcard(name) {
-            Some((owner, set)) => Found::Records(owner, set),
-            None => Found::Nothing,
+            Some((owner, set)) => ZoneLookup::Records(owner, set),
+            None => ZoneLookup::Nothing,
         }
     }
 

@@ -7,7 +7,7 @@ mod render;
 mod serial;
 mod settings;
 
-pub use lookup::{CNAMES, Found, ancestors};
+pub use lookup::{MAX_CNAME_CHAIN, ZoneLookup, ancestors};
 pub use records::DomainName;
 pub use records::{Caa, FIXED_TTL, Fixed, FixedData, FixedSet, Mx, RECORD_TYPES, Srv, absolute};
 pub use render::{

@@ -177,7 +177,7 @@ impl Zone {
         for server in &settings.name_servers {
             if !server.addresses.is_empty() && is_under(&server.name, &self.origin) {
                 let target = Target::Addresses(&server.addresses);
-                self.put(&server.name, |old| RecordSet { still: true, ..target.beside(old) });
+                self.put(&server.name, |old| RecordSet { still: true, ..target.merged_into(old) });
             }
         }
     }
@@ -201,7 +201,7 @@ impl Zone {
         if !is_under(&name.name, &self.origin) || settings.name_servers.iter().any(is_server) {
             return false;
         }
-        self.put(&name.name, |old| target.beside(old));
+        self.put(&name.name, |old| target.merged_into(old));
         self.put_share(name, route);
         let record = EpochRecord {
             group: name.group.clone(),
@@ -223,7 +223,7 @@ impl Zone {
             return;
         };
         let old = self.names.get(&name.name).cloned().unwrap_or_default();
-        let records = Arc::new(target.beside(&old));
+        let records = Arc::new(target.merged_into(&old));
         let percent =
             if mutants::active(Mutant::M85ShareTurned) { 100 - route.share } else { route.share };
         self.shares.insert(name.name.clone(), Share { percent, records });
@@ -264,7 +264,7 @@ impl<'a> Target<'a> {
 
     /// Returns `old` with this target's addresses or alias. Records that follow no route, such as
     /// NS at the apex, are retained.
-    fn beside(self, old: &RecordSet) -> RecordSet {
+    fn merged_into(self, old: &RecordSet) -> RecordSet {
         let (mut a, mut aaaa) = (Vec::new(), Vec::new());
         let (addresses, cname) = match self {
             Self::Addresses(all) => (all, None),

@@ -13,12 +13,12 @@ use super::locked;
 
 /// The watchdog device, if the agent's configuration names one.
 #[derive(Debug)]
-pub(super) struct Guard {
+pub(super) struct AgentWatchdog {
     settings: Option<(PathBuf, Duration)>,
     device: Option<Mutex<Watchdog>>,
 }
 
-impl Guard {
+impl AgentWatchdog {
     pub(super) fn new(settings: Option<(PathBuf, Duration)>) -> Result<Self, WatchdogError> {
         let device = settings.as_ref().map(|(device, timeout)| Watchdog::at(device, *timeout));
         Ok(Self { device: device.transpose()?.map(Mutex::new), settings })
@@ -27,7 +27,7 @@ impl Guard {
     /// Resets the watchdog's timer, unless `by` has passed. After that, the host would be reset too
     /// late.
     pub(super) fn pet(&self, by: Moment) {
-        self.does("set", |device| {
+        self.with_device("set", |device| {
             if Clock.now() > by {
                 return Err(std::io::Error::other("this process was paused for too long"));
             }
@@ -43,14 +43,14 @@ impl Guard {
     }
 
     pub(super) fn disarm(&self) {
-        self.does("closed", |device| {
+        self.with_device("closed", |device| {
             device.disarm()?;
             tracing::info!("the watchdog is closed: no service runs that it would watch");
             Ok(())
         });
     }
 
-    fn does(&self, what: &str, how: impl FnOnce(&mut Watchdog) -> std::io::Result<()>) {
+    fn with_device(&self, what: &str, how: impl FnOnce(&mut Watchdog) -> std::io::Result<()>) {
         let Some(device) = &self.device else { return };
         let mut device = locked(device);
         if let Err(why) = how(&mut device) {

@@ -4,7 +4,9 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::sync::{Arc, Mutex};
 
 use biplane_config::{AgentSettings, Hooks, KillHooksBy};
-use biplane_edge::agent::{Begun, Cgroups, HookCgroup, HookEnd, HookProcess, HookRun, WaitingHook};
+use biplane_edge::agent::{
+    Cgroups, HookCgroup, HookEnd, HookProcess, HookRun, RunningHooks, WaitingHook,
+};
 use biplane_edge::telemetry::names::AGENT_HOOK_FAILURES;
 use biplane_kernel::domain::{Epoch, GroupName, Moment};
 use biplane_kernel::lease::HookKind;
@@ -26,13 +28,13 @@ pub(super) struct HookOrder {
 
 /// Runs the hooks of one agent.
 #[derive(Debug)]
-pub(super) struct HookHands {
+pub(super) struct HookRunner {
     settings: Arc<AgentSettings>,
     cgroups: Option<Cgroups>,
-    begun: Arc<Mutex<Begun>>,
+    begun: Arc<Mutex<RunningHooks>>,
 }
 
-impl HookHands {
+impl HookRunner {
     /// Returns a problem if the group's `activate` or `fence` program is missing or not executable.
     pub(super) fn missing(&self, group: &GroupName) -> Option<String> {
         let Hooks { activate, fence, .. } = self.settings.groups.get(group)?;
@@ -49,7 +51,7 @@ impl HookHands {
     /// Creates the runner. It first kills hooks left by an earlier agent, so that none can start a
     /// service after the first fence has ended.
     pub(super) async fn open(settings: Arc<AgentSettings>) -> Result<Self, AgentError> {
-        let mut begun = Begun::open(&settings.data_dir)?;
+        let mut begun = RunningHooks::open(&settings.data_dir)?;
         for left in begun.end_left().await? {
             let (group, hook) = (left.group, left.hook.as_str());
             if left.ended {
@@ -161,7 +163,7 @@ impl HookHands {
             // A check changes nothing, so it may outlive its agent and needs no record.
             return waiting.run(kill).await;
         }
-        let end = match self.noted(group, waiting.process(), by, &kill).await {
+        let end = match self.record_start(group, waiting.process(), by, &kill).await {
             Ok(()) => waiting.run(kill).await,
             Err(why) => HookEnd::not_run(&why),
         };
@@ -174,7 +176,7 @@ impl HookHands {
     }
 
     /// Records the hook's process on disk. An error means that the hook must not run.
-    async fn noted(
+    async fn record_start(
         &self,
         group: &GroupName,
         process: &HookProcess,

@@ -5,17 +5,17 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use biplane_config::AgentSettings;
-use biplane_edge::agent::{Asked, serve_tcp, serve_unix};
+use biplane_edge::agent::{AgentStatusSource, serve_tcp, serve_unix};
 use tokio::net::{TcpListener, UnixListener};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::AgentError;
-use super::teller::Teller;
+use super::teller::AgentResponder;
 
 pub(super) async fn listen(
     settings: &AgentSettings,
-    told: Arc<Teller>,
+    told: Arc<AgentResponder>,
     tasks: &TaskTracker,
     end: &CancellationToken,
 ) -> Result<(), AgentError> {
@@ -24,7 +24,11 @@ pub(super) async fn listen(
             let (at, next) = (address.to_string(), next_for_address(&why));
             AgentError::Listen { at, why, next }
         })?;
-        tasks.spawn(serve_tcp(Arc::clone(&told) as Arc<dyn Asked>, listener, end.clone()));
+        tasks.spawn(serve_tcp(
+            Arc::clone(&told) as Arc<dyn AgentStatusSource>,
+            listener,
+            end.clone(),
+        ));
     }
     if let Some(path) = &settings.socket {
         let listener = bind_unix(path).map_err(|why| {

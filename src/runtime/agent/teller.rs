@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex};
 
-use biplane_edge::agent::{AgentStatus, Asked, GroupStatus, MayAct, Ready};
+use biplane_edge::agent::{AgentStatus, AgentStatusSource, GroupStatus, MayAct, Ready};
 use biplane_edge::kernel_gate::KernelGate;
 use biplane_edge::telemetry::Metrics;
 use biplane_edge::telemetry::names::{AGENT_ACTING, AGENT_CHECK_FAILING};
@@ -11,28 +11,28 @@ use biplane_kernel::lease::{Agent, Phase};
 
 use super::super::clock::Clock;
 use super::super::kernel_gate;
-use super::guard::Guard;
-use super::hooks::HookHands;
+use super::guard::AgentWatchdog;
+use super::hooks::HookRunner;
 use super::locked;
-use super::unheld::Unheld;
-use crate::holder_client::Unheard;
+use super::unheld::UnholdableGroups;
+use crate::holder_client::LastRequestError;
 
 /// The source of an agent's responses. Each response uses a fresh clock reading.
 #[derive(Debug)]
-pub(super) struct Teller {
+pub(super) struct AgentResponder {
     pub(super) machine: Arc<Mutex<Agent>>,
     pub(super) name: HolderName,
     pub(super) plane: PlaneName,
-    pub(super) hooks: Arc<HookHands>,
-    pub(super) guard: Arc<Guard>,
+    pub(super) hooks: Arc<HookRunner>,
+    pub(super) guard: Arc<AgentWatchdog>,
     pub(super) gate: Option<KernelGate>,
-    pub(super) unheld: Arc<Unheld>,
-    pub(super) unheard: Unheard,
+    pub(super) unheld: Arc<UnholdableGroups>,
+    pub(super) unheard: LastRequestError,
     pub(super) metrics: Option<Metrics>,
 }
 
-impl Teller {
-    fn told(&self, machine: &Agent, group: &GroupName, phase: Phase) -> MayAct {
+impl AgentResponder {
+    fn permission(&self, machine: &Agent, group: &GroupName, phase: Phase) -> MayAct {
         let now = Clock.now();
         let right = machine.right(group, now);
         MayAct {
@@ -46,11 +46,11 @@ impl Teller {
     }
 }
 
-impl Asked for Teller {
+impl AgentStatusSource for AgentResponder {
     fn may_act(&self, group: &GroupName) -> Option<MayAct> {
         let machine = locked(&self.machine);
         let (_, phase) = machine.phases().find(|(name, _)| *name == group)?;
-        Some(self.told(&machine, group, phase))
+        Some(self.permission(&machine, group, phase))
     }
 
     fn ready(&self, group: &GroupName) -> Option<Ready> {
@@ -71,13 +71,13 @@ impl Asked for Teller {
 
     fn all(&self) -> Vec<MayAct> {
         let machine = locked(&self.machine);
-        machine.phases().map(|(group, phase)| self.told(&machine, group, phase)).collect()
+        machine.phases().map(|(group, phase)| self.permission(&machine, group, phase)).collect()
     }
 
     fn status(&self) -> AgentStatus {
         let machine = locked(&self.machine);
         let group = |(group, phase)| GroupStatus {
-            may: self.told(&machine, group, phase),
+            may: self.permission(&machine, group, phase),
             problem: self.unheld.why(group).or_else(|| self.hooks.missing(group)),
             check: machine.is_well(group).map(|well| if well { "well" } else { "failing" }),
             watched: machine.is_watched(group),

@@ -15,7 +15,7 @@ use super::locked;
 /// The groups that the agent cannot hold, each with an explanation. Only the agent can report them,
 /// because no controller hears of a group that does not exist.
 #[derive(Debug, Default)]
-pub(super) struct Unheld {
+pub(super) struct UnholdableGroups {
     missing: Mutex<BTreeMap<GroupName, String>>,
     /// For groups blocked by a newer epoch on disk: since when, and the message once it has been
     /// logged.
@@ -24,9 +24,9 @@ pub(super) struct Unheld {
 
 /// Time before an agent reports that its stored epoch is newer than the controllers'. A lagging
 /// controller also shows old epochs, but not for this long.
-const BARRED_STANDS: Duration = Duration::from_secs(30);
+const NEWER_EPOCH_GRACE: Duration = Duration::from_secs(30);
 
-impl Unheld {
+impl UnholdableGroups {
     /// Compares the configured groups with the controllers' table, and logs changes.
     pub(super) fn judge(&self, groups: &[GroupName], table: &RouteTable) {
         let unheld = groups.iter().filter(|group| !table.leases.contains_key(*group));
@@ -50,13 +50,13 @@ impl Unheld {
 
     /// Finds groups blocked by a newer epoch on disk, and logs each once it has been blocked for a
     /// while.
-    pub(super) fn look(&self, machine: &Agent, data_dir: &Path, now: Moment) {
+    pub(super) fn check_stored_epochs(&self, machine: &Agent, data_dir: &Path, now: Moment) {
         let mut known = locked(&self.barred);
         known.retain(|group, _| machine.barred(group).is_some());
         for group in machine.groups() {
             let Some(epochs) = machine.barred(group) else { continue };
             let (since, said) = known.entry(group.clone()).or_insert((now, None));
-            if said.is_none() && now.since(*since) >= BARRED_STANDS {
+            if said.is_none() && now.since(*since) >= NEWER_EPOCH_GRACE {
                 let why = barred(group, data_dir, epochs);
                 tracing::error!(%group, "{why}");
                 *said = Some(why);
@@ -98,7 +98,7 @@ mod tests {
         } } });
         let table: RouteTable = serde_json::from_value(table).unwrap();
         let [shop, db] = ["shop", "db"].map(|name| GroupName::new(name).unwrap());
-        let unheld = Unheld::default();
+        let unheld = UnholdableGroups::default();
         unheld.judge(&[shop.clone(), db.clone()], &table);
         assert!(unheld.why(&shop).unwrap().starts_with("group shop is shared"));
         assert!(unheld.why(&db).unwrap().starts_with("the cluster has no exclusive group db"));
@@ -125,18 +125,18 @@ mod tests {
             machine.handle(now, AgentInput::Followed(table));
             machine.clone()
         };
-        let (unheld, dir) = (Unheld::default(), Path::new("/var/lib/agent"));
+        let (unheld, dir) = (UnholdableGroups::default(), Path::new("/var/lib/agent"));
         let old = shows("1.1");
-        unheld.look(&old, dir, now);
-        unheld.look(&old, dir, now + (BARRED_STANDS - second));
+        unheld.check_stored_epochs(&old, dir, now);
+        unheld.check_stored_epochs(&old, dir, now + (NEWER_EPOCH_GRACE - second));
         assert_eq!(unheld.why(&shop), None, "a member that is behind shows the same");
-        unheld.look(&old, dir, now + BARRED_STANDS);
+        unheld.check_stored_epochs(&old, dir, now + NEWER_EPOCH_GRACE);
         let why = unheld.why(&shop).unwrap();
         assert!(
             why.contains("1.7") && why.contains("1.1") && why.contains("/var/lib/agent"),
             "{why}"
         );
-        unheld.look(&shows("1.8"), dir, now + BARRED_STANDS);
+        unheld.check_stored_epochs(&shows("1.8"), dir, now + NEWER_EPOCH_GRACE);
         assert_eq!(unheld.why(&shop), None);
     }
 }

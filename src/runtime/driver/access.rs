@@ -46,7 +46,7 @@ pub(super) async fn keep_current(settings: Arc<DriverSettings>, clients: Vec<Arc
     let mut reload = Reload::new();
     loop {
         reload.due().await;
-        reload.looked(load(&settings, &clients).await);
+        reload.record_result(load(&settings, &clients).await);
     }
 }
 

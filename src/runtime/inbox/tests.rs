@@ -33,7 +33,7 @@ fn result(id: u64) -> ProbeResult {
 
 fn take(inbox: &Inbox) -> Input {
     match inbox.take(Duration::ZERO) {
-        Taken::Input(input) => input,
+        InboxPoll::Input(input) => input,
         other => panic!("no input: {other:?}"),
     }
 }
@@ -52,7 +52,7 @@ async fn wall_clock_comes_first_and_disk_receipts_are_merged() {
     assert_eq!(take(&inbox), Input::Persisted { number: 3 });
     assert_eq!(take(&inbox), Input::Stopping);
     assert_eq!(take(&inbox), frame(1));
-    assert_eq!(inbox.take(Duration::ZERO), Taken::Nothing);
+    assert_eq!(inbox.take(Duration::ZERO), InboxPoll::Nothing);
 }
 
 #[tokio::test]
@@ -128,7 +128,7 @@ fn duplicate_hint_is_queued_once() {
     let inbox = Inbox::new();
     assert!(inbox.hint(hint("shop")) && inbox.hint(hint("shop")));
     assert_eq!(take(&inbox), Input::Hint(hint("shop")));
-    assert_eq!(inbox.take(Duration::ZERO), Taken::Nothing);
+    assert_eq!(inbox.take(Duration::ZERO), InboxPoll::Nothing);
 }
 
 #[test]
@@ -143,14 +143,14 @@ fn input_or_close_wakes_blocked_take() {
     }
     inbox.close();
     let (first, second) = waiter.join().unwrap();
-    assert_eq!(first, Taken::Input(Input::Persisted { number: 7 }));
-    assert_eq!(second, Taken::Closed);
+    assert_eq!(first, InboxPoll::Input(Input::Persisted { number: 7 }));
+    assert_eq!(second, InboxPoll::Closed);
     assert!(start.elapsed() < PATIENCE);
 }
 
 #[test]
 fn take_times_out_without_input() {
-    assert_eq!(Inbox::new().take(Duration::from_millis(5)), Taken::Nothing);
+    assert_eq!(Inbox::new().take(Duration::from_millis(5)), InboxPoll::Nothing);
 }
 
 /// Asserts that `source` is blocked, and that it continues once an input is taken.

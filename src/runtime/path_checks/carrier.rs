@@ -17,13 +17,13 @@ use tokio::time::{Instant, sleep};
 
 use super::senders::Senders;
 use crate::limits::{
-    PATH_CHECK_EVERY, PATH_FAILURES, PATH_LOOK, PATH_LOOK_SETTLING, PATH_RECHECK, PATH_RETRY,
-    PATH_SETTLES,
+    PATH_CHECK_EVERY, PATH_FAILURES, PATH_POLL_EVERY, PATH_POLL_SETTLING_EVERY, PATH_RECHECK,
+    PATH_RETRY, PATH_SETTLES,
 };
 
 /// The epoch and upstreams that a carrier follows for one route.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Followed {
+pub(crate) struct FollowedRoute {
     pub(super) epoch: Epoch,
     pub(super) upstream: BTreeMap<PlaneName, Endpoint>,
 }
@@ -34,7 +34,7 @@ pub(super) type Checked = (PathResult, Option<IpAddr>);
 /// A carrier of user traffic: a gateway or a driver's target.
 pub(crate) trait Carrier: Send {
     /// Returns the configured routes. A route is `None` until a controller has sent it.
-    fn routes(&self) -> BTreeMap<ServiceName, Option<Followed>>;
+    fn routes(&self) -> BTreeMap<ServiceName, Option<FollowedRoute>>;
 
     /// Starts a check. Returns `None` if this carrier runs no checks.
     fn check(
@@ -154,7 +154,7 @@ impl Checker {
             let mut paths = RoutePaths::default();
             let wanted = checks.as_ref().and_then(|checks| checks.routes.get(&route));
             for (plane, check) in wanted.into_iter().flatten() {
-                let Some(Followed { epoch, upstream }) = &followed else { continue };
+                let Some(FollowedRoute { epoch, upstream }) = &followed else { continue };
                 let Some(upstream) = upstream.get(plane) else { continue };
                 let path = Path { route: route.clone(), plane: plane.clone() };
                 let mut slot = before
@@ -220,11 +220,13 @@ pub(crate) async fn run(mut carrier: impl Carrier, client: Arc<ApiClient>) {
             controllers: senders.reached(),
             ..carrier.describe()
         };
-        if Instant::now() >= repeat_at || last.is_none_or(|last| is_news(&last, &report)) {
+        if Instant::now() >= repeat_at
+            || last.is_none_or(|last| is_significant_change(&last, &report))
+        {
             repeat_at = Instant::now() + PATH_CHECK_EVERY;
             reports.send_replace(Some(Arc::new(report)));
         }
-        let pause = if checker.is_settling() { PATH_LOOK_SETTLING } else { PATH_LOOK };
+        let pause = if checker.is_settling() { PATH_POLL_SETTLING_EVERY } else { PATH_POLL_EVERY };
         tokio::select! {
             () = checker.collect() => {}
             () = carrier.changed() => {}
@@ -251,7 +253,7 @@ fn repaired<'a>(
 
 /// Returns whether `next` could change a controller's evaluation. Counts that merely grow wait for
 /// the next regular report.
-fn is_news(last: &CarrierReport, next: &CarrierReport) -> bool {
+fn is_significant_change(last: &CarrierReport, next: &CarrierReport) -> bool {
     let gist = |users: &GroupUsers| {
         let planes = users.planes.iter().map(|(plane, it)| {
             let mostly_fails = it.failed >= kernel::USERS_FAILED && it.failed > it.answered;

@@ -24,7 +24,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::secondaries;
-use crate::effects::{Tools, knock as check_public_endpoint};
+use crate::effects::{Tools, run_endpoint_checks as check_public_endpoint};
 use crate::inbox::Inbox;
 use crate::limits::{
     PATH_CHECK_EVERY, PATH_FAILURES, PATH_QUERY, PATH_RECHECK, PATH_RETRY, PATHS_AT_ONCE,

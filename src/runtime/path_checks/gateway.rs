@@ -14,7 +14,7 @@ use futures_util::future::BoxFuture;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use super::carrier::{Carrier, Checked, Followed};
+use super::carrier::{Carrier, Checked, FollowedRoute};
 use crate::limits::{PATH_CHECK_EVERY, USERS_RECENT};
 
 pub(crate) struct GatewayCarrier {
@@ -91,10 +91,11 @@ impl GatewayCarrier {
 }
 
 impl Carrier for GatewayCarrier {
-    fn routes(&self) -> BTreeMap<ServiceName, Option<Followed>> {
+    fn routes(&self) -> BTreeMap<ServiceName, Option<FollowedRoute>> {
         let known = self.gateway.followed().routes.into_iter();
-        let known = known
-            .map(|(name, it)| (name, Some(Followed { epoch: it.epoch, upstream: it.upstream })));
+        let known = known.map(|(name, it)| {
+            (name, Some(FollowedRoute { epoch: it.epoch, upstream: it.upstream }))
+        });
         known.chain(self.gateway.unknown_routes().into_iter().map(|name| (name, None))).collect()
     }
 

@@ -19,7 +19,7 @@ use tokio::time::Instant;
 type Reports = watch::Receiver<Option<Arc<CarrierReport>>>;
 
 /// The last response of each controller, and when it arrived.
-type Answers = BTreeMap<MemberName, (Arc<CarrierChecks>, Instant)>;
+type ControllerResponses = BTreeMap<MemberName, (Arc<CarrierChecks>, Instant)>;
 
 pub(super) struct Senders {
     client: Arc<ApiClient>,
@@ -27,13 +27,13 @@ pub(super) struct Senders {
     started: Option<(Vec<Address>, ApiClient)>,
     tasks: JoinSet<()>,
     reports: Reports,
-    answers: watch::Sender<Answers>,
-    news: watch::Receiver<Answers>,
+    answers: watch::Sender<ControllerResponses>,
+    news: watch::Receiver<ControllerResponses>,
 }
 
 impl Senders {
     pub(super) fn new(client: Arc<ApiClient>, reports: Reports) -> Self {
-        let (answers, news) = watch::channel(Answers::new());
+        let (answers, news) = watch::channel(ControllerResponses::new());
         Self { client, started: None, tasks: JoinSet::new(), reports, answers, news }
     }
 
@@ -83,7 +83,11 @@ impl Senders {
     }
 }
 
-async fn send(client: ApiClient, mut reports: Reports, answers: watch::Sender<Answers>) {
+async fn send(
+    client: ApiClient,
+    mut reports: Reports,
+    answers: watch::Sender<ControllerResponses>,
+) {
     reports.mark_changed();
     while reports.changed().await.is_ok() {
         let Some(report) = reports.borrow_and_update().clone() else { continue };

@@ -14,7 +14,7 @@ use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use tokio::sync::watch;
 
-use super::carrier::{Carrier, Checked, Followed};
+use super::carrier::{Carrier, Checked, FollowedRoute};
 
 pub(crate) struct TargetCarrier {
     route: ServiceName,
@@ -45,9 +45,10 @@ impl TargetCarrier {
 }
 
 impl Carrier for TargetCarrier {
-    fn routes(&self) -> BTreeMap<ServiceName, Option<Followed>> {
+    fn routes(&self) -> BTreeMap<ServiceName, Option<FollowedRoute>> {
         let wanted = self.status.borrow().wanted.clone();
-        let followed = wanted.map(|it| Followed { epoch: it.epoch, upstream: it.upstream.clone() });
+        let followed =
+            wanted.map(|it| FollowedRoute { epoch: it.epoch, upstream: it.upstream.clone() });
         [(self.route.clone(), followed)].into()
     }
 

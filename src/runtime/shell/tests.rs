@@ -123,7 +123,7 @@ impl World {
         let (sender, incoming) = mpsc::channel(64);
         let disk = self.disks[index].clone();
         let (prober, probed) = self.prober();
-        let shell = Shell::start(Parts {
+        let shell = Shell::start(ShellParts {
             boot: Boot {
                 me,
                 founders: None,

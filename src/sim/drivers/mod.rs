@@ -11,7 +11,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use biplane_edge::actuate::{Answer, Call, CallId, Failure, Reconciler, Request, Timing, Wanted};
+use biplane_edge::actuate::{
+    Call, CallId, CallResult, Failure, Reconciler, Request, Timing, Wanted,
+};
 use biplane_kernel::domain::{Endpoint, Epoch, GroupName, Moment, PlaneName, ServiceName};
 
 use super::queue::{MS, Micros, Queue, SECOND};
@@ -47,7 +49,7 @@ enum Event {
 #[derive(Debug)]
 enum Input {
     Route(u64),
-    Answer(u64, CallId, Answer),
+    Answer(u64, CallId, CallResult),
     Wake,
 }
 
@@ -193,7 +195,7 @@ impl Run {
         }
     }
 
-    fn serve(&mut self, call: &Call) -> Result<Answer, String> {
+    fn serve(&mut self, call: &Call) -> Result<CallResult, String> {
         let unknown = || Ok(Err(Failure::Unknown("internal error".to_owned())));
         if self.strikes("refusal") {
             let busy = Failure::Busy(String::new(), Some(Duration::from_millis(700)));

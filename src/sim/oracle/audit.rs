@@ -40,7 +40,7 @@ fn head(record: &AuditRecord) -> String {
 
 impl Audit {
     /// Returns the head and the number of links at an index.
-    fn stands(&self, index: u64) -> (Arc<str>, u64) {
+    fn head_at(&self, index: u64) -> (Arc<str>, u64) {
         let last = self.links.range(..=index).next_back();
         last.map_or_else(
             || ("0".repeat(64).into(), 0),
@@ -56,7 +56,7 @@ impl Audit {
                 "node {node} chains the entry {index}, but others went on to {later} without it"
             ));
         }
-        let (before, count) = self.stands(index);
+        let (before, count) = self.head_at(index);
         if record.before != before {
             return Err(format!(
                 "node {node} chains the entry {index} to another head than that of the entry before"
@@ -126,7 +126,7 @@ impl Oracle for Audit {
     }
 
     fn published(&mut self, _book: &Book, _at: Micros, node: usize, view: &View) -> Finding {
-        let (head, count) = self.stands(view.applied);
+        let (head, count) = self.head_at(view.applied);
         let shown = view.ledger.audit();
         if shown.head == head && shown.count == count {
             return Ok(());

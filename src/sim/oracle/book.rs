@@ -15,7 +15,7 @@ use crate::queue::Micros;
 
 /// One entry that some node wrote.
 #[derive(Clone, Debug)]
-pub struct Known {
+pub struct WrittenEntry {
     /// The term of the preceding entry.
     pub before: u64,
     /// When some node first ordered its write.
@@ -107,7 +107,7 @@ pub struct Committed {
 
 /// One finished health check of a service.
 #[derive(Clone, Copy, Debug)]
-pub struct ProbeSeen {
+pub struct FinishedProbe {
     /// The true start time.
     pub began: Micros,
     /// The true end time.
@@ -119,7 +119,7 @@ pub struct ProbeSeen {
 const PROBES_KEPT: usize = 400;
 
 /// The key of a check history: observer, incarnation, service and plane.
-pub type Watched = (MemberId, Incarnation, usize, usize);
+pub type ProbeHistoryKey = (MemberId, Incarnation, usize, usize);
 
 /// One node's ordered log, durable log and published progress.
 #[derive(Clone, Debug, Default)]
@@ -140,7 +140,7 @@ pub struct NodeBook {
 #[derive(Debug, Default)]
 pub struct Book {
     /// All written entries, by (index, term).
-    pub entries: BTreeMap<(u64, u64), Known>,
+    pub entries: BTreeMap<(u64, u64), WrittenEntry>,
     pub nodes: Vec<NodeBook>,
     /// The index of the last restore, or 0 before the first.
     pub base: u64,
@@ -157,7 +157,7 @@ pub struct Book {
     /// The initial wall clock time, or `None` once any wall clock has jumped.
     pub wall_began: Option<WallTime>,
     /// The recent health checks.
-    pub probes: BTreeMap<Watched, VecDeque<ProbeSeen>>,
+    pub probes: BTreeMap<ProbeHistoryKey, VecDeque<FinishedProbe>>,
     /// The start and end times of the checks by which each observer process reached another site.
     pub outside: BTreeMap<(MemberId, Incarnation), VecDeque<(Micros, Micros)>>,
     /// Since when all members have been running with prompt links between them.
@@ -202,7 +202,7 @@ impl Book {
         let log = &mut self.nodes[node].ordered;
         log.write(batch);
         for entry in &batch.entries {
-            self.entries.entry((entry.index, entry.term)).or_insert_with(|| Known {
+            self.entries.entry((entry.index, entry.term)).or_insert_with(|| WrittenEntry {
                 before: log.at(entry.index - 1).unwrap_or_default(),
                 born: at,
                 data: entry.data.clone(),
@@ -365,7 +365,7 @@ impl Book {
     }
 
     /// Records a finished health check.
-    pub fn probed(&mut self, who: Watched, seen: ProbeSeen) {
+    pub fn probed(&mut self, who: ProbeHistoryKey, seen: FinishedProbe) {
         let seen_before = self.probes.entry(who).or_default();
         if seen_before.len() >= PROBES_KEPT {
             seen_before.pop_front();

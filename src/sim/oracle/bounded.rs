@@ -54,11 +54,11 @@ fn was_dead(cluster: &Cluster, s: &Switchover) -> bool {
 }
 
 /// Maximum number of approval requests per group and second. A flapping plane may cause several.
-const ASKS_A_SECOND: usize = 6;
+const MAX_APPROVAL_REQUESTS_PER_SECOND: usize = 6;
 
 /// Returns the true time that a timer of `span` must last at least. Clocks may run fast, so it
 /// allows for 1 % or the worst drift, whichever is larger, plus 2 ms.
-fn demanded(span: Duration, worst_ppm: u64) -> Micros {
+fn min_true_duration(span: Duration, worst_ppm: u64) -> Micros {
     let micros = Micros::try_from(span.as_micros()).unwrap_or(Micros::MAX);
     let wrong = micros / 1_000_000 * worst_ppm + micros % 1_000_000 * worst_ppm / 1_000_000;
     micros.saturating_sub(wrong.max(micros / 100)).saturating_sub(2 * MS)
@@ -82,7 +82,7 @@ impl Bounded {
             while times.front().is_some_and(|first| first + SECOND <= at) {
                 times.pop_front();
             }
-            if times.len() > ASKS_A_SECOND {
+            if times.len() > MAX_APPROVAL_REQUESTS_PER_SECOND {
                 let (group, times) = (&ask.group, times.len());
                 return Err(format!("approval for {group} is requested {times} times in a second"));
             }
@@ -126,7 +126,7 @@ impl Bounded {
             .filter(|at| *at <= decided)
             .max();
         let times = self.decided.entry(group.clone()).or_default();
-        let dwell = demanded(policy.dwell, book.worst_ppm);
+        let dwell = min_true_duration(policy.dwell, book.worst_ppm);
         let of_late = times.iter().filter(|(index, at)| *index >= began && at + dwell > decided);
         let free = own && of_late.count() < 2 && was_dead(cluster, s);
         if let Some(changed) = changed
@@ -141,7 +141,7 @@ impl Bounded {
         }
         times.push((id.index, decided));
         if let Some(budget) = policy.budget {
-            let window = demanded(budget.window, book.worst_ppm);
+            let window = min_true_duration(budget.window, book.worst_ppm);
             let counts = |(index, at): &&(u64, Micros)| *index >= began && at + window > decided;
             let used = times.iter().filter(counts).count();
             if used > usize::try_from(budget.switches).unwrap_or(usize::MAX) {

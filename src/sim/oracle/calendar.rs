@@ -13,10 +13,10 @@ use crate::queue::{Micros, SECOND};
 /// One minute in milliseconds. All simulated schedules fire on whole minutes.
 const MINUTE: u64 = 60_000;
 /// Time within which a leader must have handled a due event, even across leader changes.
-const LATE: Micros = 25 * SECOND;
+const MAX_LATENESS: Micros = 25 * SECOND;
 
 /// Maximum duration of an election without faults.
-const ELECTED: Micros = 4 * SECOND;
+const MAX_ELECTION_TIME: Micros = 4 * SECOND;
 
 /// The drill that was started for each group and scheduled time.
 #[derive(Debug, Default)]
@@ -50,10 +50,10 @@ impl Oracle for Calendar {
 
     fn ended(&mut self, book: &Book, end: &End<'_>) -> Finding {
         let Some(began) = book.wall_began.filter(|_| end.rested) else { return Ok(()) };
-        let due = (began.0 + end.at.saturating_sub(LATE) / 1_000) / MINUTE * MINUTE;
+        let due = (began.0 + end.at.saturating_sub(MAX_LATENESS) / 1_000) / MINUTE * MINUTE;
         let at = due.saturating_sub(began.0) * 1_000;
-        let led = book.calm_since.is_some_and(|since| since + ELECTED <= at);
-        end.healthy.iter().try_for_each(|view| passed_over(view, WallTime(due), led))
+        let led = book.calm_since.is_some_and(|since| since + MAX_ELECTION_TIME <= at);
+        end.healthy.iter().try_for_each(|view| check_none_missed(view, WallTime(due), led))
     }
 }
 
@@ -61,7 +61,7 @@ impl Oracle for Calendar {
 ///
 /// `led` is true if the cluster had a leader at that time. Otherwise short windows are exempt,
 /// because a window that is already over is not started.
-fn passed_over(view: &View, due: WallTime, led: bool) -> Finding {
+fn check_none_missed(view: &View, due: WallTime, led: bool) -> Finding {
     let Some(cluster): Option<&Cluster> = view.cluster.as_deref() else { return Ok(()) };
     let drilled = cluster.groups.iter().filter(|(_, group)| group.drill.is_some());
     for (name, _) in drilled {
@@ -70,7 +70,7 @@ fn passed_over(view: &View, due: WallTime, led: bool) -> Finding {
             return Err(format!("the drill of {name} that was due at {due} was passed over"));
         }
     }
-    let lasts = |window: &FreezeWindow| window.lasts.as_micros() >= u128::from(LATE);
+    let lasts = |window: &FreezeWindow| window.lasts.as_micros() >= u128::from(MAX_LATENESS);
     for (name, _) in cluster.freezes.iter().filter(|(_, window)| led || lasts(window)) {
         if ledger::freeze_begun(&view.ledger, name).is_some_and(|done| done < due) {
             return Err(format!("the freeze window {name} that was due at {due} was passed over"));

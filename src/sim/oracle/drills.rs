@@ -13,18 +13,18 @@ use biplane_kernel::drill::{Drill, DrillKind, State};
 use biplane_kernel::ledger::{self, Command};
 use biplane_kernel::switchover::Switchover;
 
-use super::fold::{Fold, Guarded};
+use super::fold::{FreezeTracker, FreezesAndDrains};
 use super::{Book, Committed, Finding, Oracle};
 use crate::queue::Micros;
 
 /// The oracle's own record of drills, built from the log.
 #[derive(Debug, Default)]
 pub(super) struct Drills {
-    fold: Fold,
+    fold: FreezeTracker,
     /// The drills requested at each log index, with the freezes and drains in force at that point.
-    wanted: BTreeMap<u64, Vec<(GroupName, DrillKind, Guarded)>>,
+    wanted: BTreeMap<u64, Vec<(GroupName, DrillKind, FreezesAndDrains)>>,
     /// The freezes and drains after each entry that changed them.
-    after: BTreeMap<u64, Guarded>,
+    after: BTreeMap<u64, FreezesAndDrains>,
     judged: BTreeSet<SwitchoverId>,
     ended: BTreeSet<DrillId>,
     /// The highest index that any controller has published.
@@ -56,7 +56,7 @@ impl Drills {
     }
 
     /// Checks a drill that has ended.
-    fn over(view: &View, drill: &Drill) -> Finding {
+    fn check_ended(view: &View, drill: &Drill) -> Finding {
         let Drill { id, group, home, verdict, .. } = drill;
         if drill.why.is_empty() || verdict.is_none() {
             return Err(format!("{id} has ended without a recorded outcome"));
@@ -175,7 +175,7 @@ impl Oracle for Drills {
         }
         for (id, drill) in &view.ledger.drills().kept {
             if drill.state == State::Ended && self.ended.insert(*id) {
-                Self::over(view, drill)?;
+                Self::check_ended(view, drill)?;
                 not_abandoned(book, view, drill, since)?;
             }
         }

@@ -14,7 +14,7 @@ use biplane_kernel::ledger::{
 };
 
 use super::{Book, Committed, End, Finding, Oracle, majority};
-use crate::client::{Heard, Op, Wish};
+use crate::client::{ClientOperation, ClientResponse, Op};
 use crate::queue::Micros;
 
 /// The position of each client command in the log.
@@ -36,8 +36,8 @@ impl Durable {
     fn place(&self, op: &Op) -> Result<Option<u64>, String> {
         let logged = self.logged.get(&op.reason()).map_or(&[][..], Vec::as_slice);
         match &op.heard {
-            Some(Heard::Read { applied, .. }) => Ok(Some(*applied)),
-            Some(Heard::Accepted { switchover }) => {
+            Some(ClientResponse::Read { applied, .. }) => Ok(Some(*applied)),
+            Some(ClientResponse::Accepted { switchover }) => {
                 let named = switchover.strip_prefix('s').and_then(|s| s.split('-').next());
                 let index = named.and_then(|index| index.parse().ok());
                 let index = index.filter(|index| logged.contains(index)).ok_or_else(|| {
@@ -49,9 +49,9 @@ impl Durable {
                 Ok(Some(index))
             }
             // This request has no reason text by which to find it in the log.
-            Some(Heard::Done) if op.wish == Wish::FinishUpgrade => Ok(None),
-            Some(Heard::Done) => Ok(Some(*logged.first().ok_or_else(|| lost(op))?)),
-            Some(Heard::Refused | Heard::Unknown) | None => Ok(None),
+            Some(ClientResponse::Done) if op.wish == ClientOperation::FinishUpgrade => Ok(None),
+            Some(ClientResponse::Done) => Ok(Some(*logged.first().ok_or_else(|| lost(op))?)),
+            Some(ClientResponse::Refused | ClientResponse::Unknown) | None => Ok(None),
         }
     }
 }

@@ -24,7 +24,7 @@ pub(super) struct Explained {
 }
 
 /// Describes what the record of a decision lacks, or where it contradicts the log.
-fn wrong(book: &Book, s: &Switchover, ruleset: u32) -> Option<String> {
+fn record_defect(book: &Book, s: &Switchover, ruleset: u32) -> Option<String> {
     let by_quorum = matches!(s.kind, Kind::Automatic | Kind::Approved);
     if s.by.is_empty() || s.cause.is_empty() {
         return Some("does not say who made it and why".to_owned());
@@ -65,7 +65,7 @@ impl Oracle for Explained {
             if !self.seen.insert(*id) {
                 break;
             }
-            if let Some(what) = wrong(book, switchover, view.ledger.ruleset()) {
+            if let Some(what) = record_defect(book, switchover, view.ledger.ruleset()) {
                 return Err(format!("the record of {id} {what}"));
             }
             self.live.insert(*id);

@@ -16,7 +16,7 @@ use crate::queue::Micros;
 
 /// The routes that a node published last.
 #[derive(Debug)]
-struct Shown {
+struct PublishedRoutes {
     routes: Arc<BTreeMap<GroupName, Route>>,
     /// The planes of its configuration, in order.
     planes: Vec<PlaneName>,
@@ -27,11 +27,11 @@ struct Shown {
 pub(super) struct FailStatic {
     /// The plane of each epoch of a group.
     leads: BTreeMap<(GroupName, Epoch), PlaneName>,
-    nodes: BTreeMap<usize, Shown>,
+    nodes: BTreeMap<usize, PublishedRoutes>,
 }
 
 impl FailStatic {
-    fn is_newer(&self, last: &Shown, group: &GroupName, said: &PlaneName) -> bool {
+    fn is_newer(&self, last: &PublishedRoutes, group: &GroupName, said: &PlaneName) -> bool {
         let own = last.routes.get(group).map(|route| route.epoch);
         let mut newer =
             self.leads.iter().filter(|((of, epoch), _)| of == group && Some(*epoch) > own);
@@ -58,7 +58,7 @@ impl Oracle for FailStatic {
             }
         }
         let planes = view.cluster.iter().flat_map(|cluster| &cluster.planes);
-        let shown = Shown {
+        let shown = PublishedRoutes {
             routes: Arc::clone(&view.routes),
             planes: planes.map(|plane| plane.name.clone()).collect(),
         };

@@ -9,7 +9,7 @@ use biplane_kernel::ledger::{Cluster, Command, FreezeWindow, RequestKey};
 use super::{Book, Committed};
 
 /// The frozen groups and the drained planes.
-pub(super) type Guarded = (BTreeSet<GroupName>, BTreeSet<PlaneName>);
+pub(super) type FreezesAndDrains = (BTreeSet<GroupName>, BTreeSet<PlaneName>);
 
 /// A group's freeze.
 #[derive(Clone, Debug)]
@@ -22,9 +22,9 @@ struct Frozen {
 
 /// The state of freezes and drains, updated entry by entry.
 #[derive(Debug, Default)]
-pub(super) struct Fold {
+pub(super) struct FreezeTracker {
     /// The state after the last command.
-    pub(super) now: Guarded,
+    pub(super) now: FreezesAndDrains,
     frozen: BTreeMap<GroupName, Frozen>,
     /// When each drain ends, or `None` if an operator must end it.
     drained: BTreeMap<PlaneName, Option<LedgerTime>>,
@@ -36,13 +36,13 @@ pub(super) struct Fold {
     done: BTreeSet<RequestKey>,
 }
 
-impl Fold {
+impl FreezeTracker {
     /// Applies the next log entry. Calls `before` with each command and the state just before it.
     pub(super) fn take(
         &mut self,
         book: &Book,
         entry: &Committed,
-        mut before: impl FnMut(&Command, &Guarded),
+        mut before: impl FnMut(&Command, &FreezesAndDrains),
     ) {
         let Some(envelope) = &entry.envelope else { return };
         (self.time, self.wall) = (self.time.max(envelope.at), self.wall.max(envelope.wall));

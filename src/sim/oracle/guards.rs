@@ -7,21 +7,21 @@ use biplane_kernel::controller::View;
 use biplane_kernel::domain::PlaneName;
 use biplane_kernel::ledger::{Command, RequestKey};
 
-use super::fold::{Fold, Guarded};
+use super::fold::{FreezeTracker, FreezesAndDrains};
 use super::{Book, Committed, Finding, Oracle};
 use crate::queue::Micros;
 
 /// The freezes and drains that the log implies at each index.
 #[derive(Debug, Default)]
 pub(super) struct Guards {
-    fold: Fold,
+    fold: FreezeTracker,
     /// True once the oracle has missed an entry because every log had compacted it. Nothing can be
     /// checked after that.
     blind: bool,
     /// The state after each entry that changed it, and the planes for which an evacuation was
     /// requested. An evacuation drains its plane only if it starts, so those planes are not
     /// compared.
-    after: BTreeMap<u64, (Guarded, BTreeSet<PlaneName>)>,
+    after: BTreeMap<u64, (FreezesAndDrains, BTreeSet<PlaneName>)>,
     left: BTreeSet<PlaneName>,
     /// The drain requests already applied. A request may be logged again, and then has no effect.
     done: BTreeSet<RequestKey>,

@@ -14,7 +14,7 @@ use biplane_kernel::domain::{PlaneName, SwitchoverId};
 use biplane_kernel::ledger::{Cluster, Command};
 use biplane_kernel::switchover::{Kind, Switchover};
 
-use super::fold::{Fold, Guarded};
+use super::fold::{FreezeTracker, FreezesAndDrains};
 use super::{Book, Committed, Finding, Oracle};
 use crate::queue::{Micros, SECOND};
 
@@ -23,9 +23,9 @@ use crate::queue::{Micros, SECOND};
 pub(super) struct Hold {
     /// Maximum age of a health vote: the `question_window`, plus a second for messages in flight.
     oldest: Micros,
-    fold: Fold,
+    fold: FreezeTracker,
     /// The freezes and drains at each entry that holds a decision.
-    at_decision: BTreeMap<u64, Guarded>,
+    at_decision: BTreeMap<u64, FreezesAndDrains>,
     /// By log index, the planes that were drained before, during and after that entry.
     drained: BTreeMap<u64, BTreeSet<PlaneName>>,
     judged: BTreeSet<SwitchoverId>,
@@ -36,7 +36,7 @@ impl Hold {
         let window = cluster.timing.question_window.as_micros();
         Self {
             oldest: Micros::try_from(window).unwrap_or(Micros::MAX) + SECOND,
-            fold: Fold::default(),
+            fold: FreezeTracker::default(),
             at_decision: BTreeMap::new(),
             drained: BTreeMap::new(),
             judged: BTreeSet::new(),

@@ -16,9 +16,9 @@ use crate::queue::Micros;
 
 /// The failbacks already checked.
 #[derive(Debug, Default)]
-pub(super) struct Homes(BTreeSet<SwitchoverId>);
+pub(super) struct Failbacks(BTreeSet<SwitchoverId>);
 
-impl Oracle for Homes {
+impl Oracle for Failbacks {
     fn name(&self) -> &'static str {
         "homes"
     }

@@ -14,7 +14,7 @@ use crate::queue::Micros;
 /// The state of a group that clients can read: the counter of its epoch (0 before the group
 /// exists), the index of its plane, and whether it is frozen.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Shown {
+pub(super) struct ObservedGroup {
     pub(super) epoch: u64,
     pub(super) plane: usize,
     pub(super) frozen: bool,
@@ -23,7 +23,7 @@ pub(super) struct Shown {
 /// The sequential model of a group.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Model {
-    shown: Shown,
+    shown: ObservedGroup,
     /// The switchover in flight, which blocks others.
     moving: Option<SwitchoverId>,
     /// In an exclusive group, a plane may get an epoch that no route follows. A forced switchover
@@ -33,9 +33,9 @@ struct Model {
 
 /// An operation on a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Deed {
+pub(super) enum GroupOperation {
     /// A read that returned this state.
-    Read(Shown),
+    Read(ObservedGroup),
     /// A freeze (`true`) or a thaw (`false`).
     Freeze(bool),
     /// A switchover to plane `to` begins while the group is at epoch `base`.
@@ -49,36 +49,42 @@ pub(super) enum Deed {
 impl Model {
     /// Returns the state after the operation, or `None` if the operation is not possible in this
     /// state.
-    fn after(mut self, deed: Deed) -> Option<Self> {
+    fn after(mut self, deed: GroupOperation) -> Option<Self> {
         let fits = match deed {
-            Deed::Read(shown) => shown == self.shown,
-            Deed::Freeze(_) => self.shown.epoch > 0,
-            Deed::Begin { base, to, forced, .. } => {
+            GroupOperation::Read(shown) => shown == self.shown,
+            GroupOperation::Freeze(_) => self.shown.epoch > 0,
+            GroupOperation::Begin { base, to, forced, .. } => {
                 let other = self.moving.is_none() && self.shown.plane != to;
                 self.shown.epoch == base && (other || (forced && self.exclusive))
             }
-            Deed::Route { epoch, .. } if self.exclusive => self.shown.epoch < epoch,
-            Deed::Route { epoch, .. } => self.shown.epoch + 1 == epoch,
-            Deed::Free(id) if self.moving != Some(id) => return self.exclusive.then_some(self),
-            Deed::Free(_) => true,
+            GroupOperation::Route { epoch, .. } if self.exclusive => self.shown.epoch < epoch,
+            GroupOperation::Route { epoch, .. } => self.shown.epoch + 1 == epoch,
+            GroupOperation::Free(id) if self.moving != Some(id) => {
+                return self.exclusive.then_some(self);
+            }
+            GroupOperation::Free(_) => true,
         };
         match deed {
-            Deed::Read(_) => {}
-            Deed::Freeze(on) => self.shown.frozen = on,
-            Deed::Begin { id, .. } => self.moving = Some(id),
-            Deed::Route { epoch, plane } => (self.shown.epoch, self.shown.plane) = (epoch, plane),
-            Deed::Free(_) => self.moving = None,
+            GroupOperation::Read(_) => {}
+            GroupOperation::Freeze(on) => self.shown.frozen = on,
+            GroupOperation::Begin { id, .. } => self.moving = Some(id),
+            GroupOperation::Route { epoch, plane } => {
+                (self.shown.epoch, self.shown.plane) = (epoch, plane)
+            }
+            GroupOperation::Free(_) => self.moving = None,
         }
         fits.then_some(self)
     }
 }
 
-impl Deed {
+impl GroupOperation {
     /// Returns whether the operation can never apply again, because the epoch has passed it.
     const fn is_missed(self, model: &Model) -> bool {
         let now = model.shown.epoch;
         match self {
-            Self::Read(Shown { epoch, .. }) | Self::Begin { base: epoch, .. } => epoch < now,
+            Self::Read(ObservedGroup { epoch, .. }) | Self::Begin { base: epoch, .. } => {
+                epoch < now
+            }
             Self::Route { epoch, .. } => epoch <= now,
             Self::Freeze(_) | Self::Free(_) => false,
         }
@@ -88,25 +94,25 @@ impl Deed {
 /// An operation, and the interval in which it may have taken effect.
 #[derive(Clone, Debug)]
 pub(super) struct Span {
-    pub(super) deed: Deed,
+    pub(super) deed: GroupOperation,
     /// The earliest time.
     pub(super) from: Micros,
     /// The latest time. With `None`, the operation may take effect at any later time, or never.
     pub(super) until: Option<Micros>,
     /// The origin of the operation, for error messages.
-    pub(super) whose: String,
+    pub(super) origin: String,
 }
 
 /// A partial order of the history: the resulting model, and the pending operations that it has
 /// already applied.
-type Situation = (Model, BTreeSet<usize>);
+type SearchState = (Model, BTreeSet<usize>);
 
 /// Maximum number of states that one search visits.
-const SITUATIONS: usize = 1_000_000;
+const MAX_SEARCH_STATES: usize = 1_000_000;
 
 /// The result of a search.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(super) enum SearchResult {
     /// A valid order exists.
     Fits,
     /// No valid order exists. Holds the index of the operation that fits nowhere.
@@ -116,11 +122,11 @@ pub(super) enum Verdict {
 }
 
 /// Searches for a valid order of `spans`.
-pub(super) fn search(spans: &[Span], exclusive: bool) -> Verdict {
-    search_within(spans, exclusive, SITUATIONS)
+pub(super) fn search(spans: &[Span], exclusive: bool) -> SearchResult {
+    search_within(spans, exclusive, MAX_SEARCH_STATES)
 }
 
-fn search_within(spans: &[Span], exclusive: bool, most: usize) -> Verdict {
+fn search_within(spans: &[Span], exclusive: bool, most: usize) -> SearchResult {
     // Each event is (time, is an end, index). At equal times, starts sort before ends, so the two
     // operations count as concurrent.
     let mut events: Vec<(Micros, bool, usize)> = Vec::new();
@@ -136,18 +142,19 @@ fn search_within(spans: &[Span], exclusive: bool, most: usize) -> Verdict {
     for (_, ends, place) in events {
         if !ends {
             under_way.insert(place);
-            if matches!(spans[place].deed, Deed::Read(_) | Deed::Free(_)) {
-                let idle = |s| with_idle(spans, &under_way, s);
+            if matches!(spans[place].deed, GroupOperation::Read(_) | GroupOperation::Free(_)) {
+                let idle = |s| apply_no_ops(spans, &under_way, s);
                 situations = situations.into_iter().map(idle).collect();
             }
             continue;
         }
-        let Some(found) = with(spans, &under_way, place, situations, (&mut visited, most)) else {
-            return Verdict::TooMany;
+        let Some(found) = states_after(spans, &under_way, place, situations, (&mut visited, most))
+        else {
+            return SearchResult::TooMany;
         };
         situations = found;
         if situations.is_empty() {
-            return Verdict::Nowhere(place);
+            return SearchResult::Nowhere(place);
         }
         under_way.remove(&place);
         situations = situations
@@ -158,33 +165,39 @@ fn search_within(spans: &[Span], exclusive: bool, most: usize) -> Verdict {
             })
             .collect();
     }
-    Verdict::Fits
+    SearchResult::Fits
 }
 
 /// Applies every pending operation that is possible here and leaves the model unchanged: reads, and
 /// switchovers that begin and release the group at once.
-fn with_idle(spans: &[Span], under_way: &BTreeSet<usize>, situation: Situation) -> Situation {
+fn apply_no_ops(
+    spans: &[Span],
+    under_way: &BTreeSet<usize>,
+    situation: SearchState,
+) -> SearchState {
     let (model, mut done) = situation;
     for place in under_way {
         let deed = spans[*place].deed;
-        if done.contains(place) || matches!(deed, Deed::Freeze(_) | Deed::Route { .. }) {
+        if done.contains(place)
+            || matches!(deed, GroupOperation::Freeze(_) | GroupOperation::Route { .. })
+        {
             continue;
         }
         let Some(after) = model.after(deed) else { continue };
         match deed {
-            Deed::Read(_) => {
+            GroupOperation::Read(_) => {
                 done.insert(*place);
             }
-            Deed::Begin { id, .. } => {
-                let frees = |end: &&usize| spans[**end].deed == Deed::Free(id);
+            GroupOperation::Begin { id, .. } => {
+                let frees = |end: &&usize| spans[**end].deed == GroupOperation::Free(id);
                 let end = under_way.difference(&done).find(frees).copied();
                 if let Some(end) = end
-                    && after.after(Deed::Free(id)) == Some(model)
+                    && after.after(GroupOperation::Free(id)) == Some(model)
                 {
                     done.extend([*place, end]);
                 }
             }
-            Deed::Freeze(_) | Deed::Route { .. } | Deed::Free(_) => {}
+            GroupOperation::Freeze(_) | GroupOperation::Route { .. } | GroupOperation::Free(_) => {}
         }
     }
     (model, done)
@@ -192,16 +205,16 @@ fn with_idle(spans: &[Span], under_way: &BTreeSet<usize>, situation: Situation) 
 
 /// Returns the states in which operation `wanted` has been applied, after as few others as
 /// possible. Returns `None` if the search reaches its limit.
-fn with(
+fn states_after(
     spans: &[Span],
     under_way: &BTreeSet<usize>,
     wanted: usize,
-    from: BTreeSet<Situation>,
+    from: BTreeSet<SearchState>,
     (visited, most): (&mut usize, usize),
-) -> Option<BTreeSet<Situation>> {
+) -> Option<BTreeSet<SearchState>> {
     let mut found = BTreeSet::new();
-    let mut seen: BTreeSet<Situation> = BTreeSet::new();
-    let mut next: Vec<Situation> = from.into_iter().collect();
+    let mut seen: BTreeSet<SearchState> = BTreeSet::new();
+    let mut next: Vec<SearchState> = from.into_iter().collect();
     while let Some(situation) = next.pop() {
         if situation.1.contains(&wanted) {
             found.insert(situation);
@@ -217,19 +230,19 @@ fn with(
         let (model, done) = situation;
         // Among equal operations, try only the one with the earliest deadline. Any other valid
         // order stays valid when the two are swapped.
-        let mut tried: Vec<Deed> = Vec::new();
+        let mut tried: Vec<GroupOperation> = Vec::new();
         let mut rest: Vec<usize> = under_way.difference(&done).copied().collect();
         rest.sort_by_key(|place| spans[*place].until.unwrap_or(Micros::MAX));
         for place in &rest {
             let Span { deed, until, .. } = &spans[*place];
             let deed = *deed;
-            if matches!(deed, Deed::Read(_)) {
+            if matches!(deed, GroupOperation::Read(_)) {
                 continue;
             }
             let Some(after) = model.after(deed) else { continue };
             // A `Free` that releases nothing here may do so later, so defer it until a response
             // forces it. A free group allows everything that a blocked one does.
-            if matches!(deed, Deed::Free(_)) && after == model && *place != wanted {
+            if matches!(deed, GroupOperation::Free(_)) && after == model && *place != wanted {
                 continue;
             }
             // Skip an operation without a deadline if it changes nothing.
@@ -239,7 +252,7 @@ fn with(
             tried.push(deed);
             let mut done = done.clone();
             done.insert(*place);
-            let (after, done) = with_idle(spans, under_way, (after, done));
+            let (after, done) = apply_no_ops(spans, under_way, (after, done));
             // Prune the branch if a required operation has become impossible.
             let missed = |place: &&usize| {
                 let Span { deed, until, .. } = &spans[**place];
@@ -257,9 +270,9 @@ fn with(
 mod tests {
     use super::*;
 
-    fn span(deed: Deed, from: Micros, until: Micros) -> Span {
+    fn span(deed: GroupOperation, from: Micros, until: Micros) -> Span {
         let until = (until > 0).then_some(until);
-        Span { deed, from, until, whose: "somebody".to_owned() }
+        Span { deed, from, until, origin: "somebody".to_owned() }
     }
 
     const fn id(index: u64) -> SwitchoverId {
@@ -267,67 +280,74 @@ mod tests {
     }
 
     fn read(epoch: u64, plane: usize, frozen: bool, from: Micros, until: Micros) -> Span {
-        span(Deed::Read(Shown { epoch, plane, frozen }), from, until)
+        span(GroupOperation::Read(ObservedGroup { epoch, plane, frozen }), from, until)
     }
 
     /// Returns the history of a group that exists at epoch 1 from time 5 on, followed by `more`.
     fn group(more: &[Span]) -> Vec<Span> {
-        let mut spans = vec![span(Deed::Route { epoch: 1, plane: 0 }, 0, 5)];
+        let mut spans = vec![span(GroupOperation::Route { epoch: 1, plane: 0 }, 0, 5)];
         spans.extend_from_slice(more);
         spans
     }
 
     #[test]
     fn rejects_stale_read_and_accepts_concurrent_read() {
-        let freeze = span(Deed::Freeze(true), 10, 20);
+        let freeze = span(GroupOperation::Freeze(true), 10, 20);
         let stale = group(&[freeze.clone(), read(1, 0, false, 21, 30)]);
-        assert_eq!(search(&stale, false), Verdict::Nowhere(2));
+        assert_eq!(search(&stale, false), SearchResult::Nowhere(2));
         let beside = group(&[freeze, read(1, 0, false, 19, 30), read(1, 0, true, 31, 40)]);
-        assert_eq!(search(&beside, false), Verdict::Fits);
+        assert_eq!(search(&beside, false), SearchResult::Fits);
     }
 
     #[test]
     fn rejects_read_older_than_an_earlier_read() {
-        let freeze = span(Deed::Freeze(true), 10, 100);
+        let freeze = span(GroupOperation::Freeze(true), 10, 100);
         let reads = [read(1, 0, true, 20, 30), read(1, 0, false, 40, 50)];
-        assert_eq!(search(&group(&[freeze.clone(), reads[0].clone()]), false), Verdict::Fits);
+        assert_eq!(search(&group(&[freeze.clone(), reads[0].clone()]), false), SearchResult::Fits);
         let both = group(&[freeze, reads[0].clone(), reads[1].clone()]);
-        assert_eq!(search(&both, false), Verdict::Nowhere(3));
+        assert_eq!(search(&both, false), SearchResult::Nowhere(3));
     }
 
     #[test]
     fn search_stops_exactly_at_its_state_limit() {
         // Any of these freezes and thaws may precede the impossible read, which makes many states.
-        let freeze = |number: usize| span(Deed::Freeze(number.is_multiple_of(2)), 10, 100);
+        let freeze =
+            |number: usize| span(GroupOperation::Freeze(number.is_multiple_of(2)), 10, 100);
         let mut spans = group(&(0..12).map(freeze).collect::<Vec<_>>());
         spans.push(read(9, 0, false, 20, 30));
-        let enough =
-            (1..SITUATIONS).find(|most| search_within(&spans, false, *most) != Verdict::TooMany);
+        let enough = (1..MAX_SEARCH_STATES)
+            .find(|most| search_within(&spans, false, *most) != SearchResult::TooMany);
         let enough = enough.expect("twelve freezes have few orders");
         assert!(enough > 1 << 6, "{enough}");
-        assert_eq!(search_within(&spans, false, enough), Verdict::Nowhere(13));
-        assert_eq!(search_within(&spans, false, enough - 1), Verdict::TooMany);
+        assert_eq!(search_within(&spans, false, enough), SearchResult::Nowhere(13));
+        assert_eq!(search_within(&spans, false, enough - 1), SearchResult::TooMany);
     }
 
     #[test]
     fn detects_lost_switchover() {
-        let begin = span(Deed::Begin { id: id(7), base: 1, to: 1, forced: false }, 10, 20);
-        let route = span(Deed::Route { epoch: 2, plane: 1 }, 15, 30);
+        let begin =
+            span(GroupOperation::Begin { id: id(7), base: 1, to: 1, forced: false }, 10, 20);
+        let route = span(GroupOperation::Route { epoch: 2, plane: 1 }, 15, 30);
         let lost = group(&[begin.clone(), route.clone(), read(1, 0, false, 40, 50)]);
-        assert_eq!(search(&lost, false), Verdict::Nowhere(3));
+        assert_eq!(search(&lost, false), SearchResult::Nowhere(3));
         let kept = group(&[begin, route, read(2, 1, false, 40, 50)]);
-        assert_eq!(search(&kept, false), Verdict::Fits);
+        assert_eq!(search(&kept, false), SearchResult::Fits);
     }
 
     #[test]
     fn detects_two_switchovers_in_flight_from_one_epoch() {
-        let first = span(Deed::Begin { id: id(7), base: 1, to: 1, forced: false }, 10, 20);
-        let second = span(Deed::Begin { id: id(8), base: 1, to: 1, forced: false }, 12, 22);
-        assert_eq!(search(&group(&[first.clone(), second.clone()]), false), Verdict::Nowhere(2));
-        let ended = span(Deed::Free(id(7)), 11, 21);
+        let first =
+            span(GroupOperation::Begin { id: id(7), base: 1, to: 1, forced: false }, 10, 20);
+        let second =
+            span(GroupOperation::Begin { id: id(8), base: 1, to: 1, forced: false }, 12, 22);
+        assert_eq!(
+            search(&group(&[first.clone(), second.clone()]), false),
+            SearchResult::Nowhere(2)
+        );
+        let ended = span(GroupOperation::Free(id(7)), 11, 21);
         assert_eq!(
             search(&group(&[first, second, ended]), false),
-            Verdict::Fits,
+            SearchResult::Fits,
             "the first was given up"
         );
     }
@@ -336,18 +356,18 @@ mod tests {
     fn overlapping_forced_switchovers_need_few_search_states() {
         // All of them overlap, so a naive search would visit 2^20 subsets.
         let forced = |index| {
-            let begin = Deed::Begin { id: id(index), base: 1, to: 1, forced: true };
-            [span(begin, 10, 100 + index), span(Deed::Free(id(index)), 10, 101 + index)]
+            let begin = GroupOperation::Begin { id: id(index), base: 1, to: 1, forced: true };
+            [span(begin, 10, 100 + index), span(GroupOperation::Free(id(index)), 10, 101 + index)]
         };
         let mut spans = group(&(0..20).flat_map(forced).collect::<Vec<_>>());
-        spans.push(span(Deed::Freeze(true), 10, 90));
+        spans.push(span(GroupOperation::Freeze(true), 10, 90));
         spans.push(read(1, 0, true, 20, 30));
-        assert_eq!(search_within(&spans, true, 100), Verdict::Fits);
+        assert_eq!(search_within(&spans, true, 100), SearchResult::Fits);
     }
 
     #[test]
     fn unanswered_write_takes_effect_at_most_once() {
-        let open = span(Deed::Freeze(true), 10, 0);
+        let open = span(GroupOperation::Freeze(true), 10, 0);
         let never = [read(1, 0, false, 20, 30), read(1, 0, false, 900, 910)];
         let late = [read(1, 0, false, 20, 30), read(1, 0, true, 900, 910)];
         let whole = |reads: &[Span]| {
@@ -355,11 +375,11 @@ mod tests {
             spans.extend_from_slice(reads);
             spans
         };
-        assert_eq!(search(&whole(&never), false), Verdict::Fits);
-        assert_eq!(search(&whole(&late), false), Verdict::Fits);
+        assert_eq!(search(&whole(&never), false), SearchResult::Fits);
+        assert_eq!(search(&whole(&late), false), SearchResult::Fits);
         let mut twice = late.to_vec();
-        twice.push(span(Deed::Freeze(false), 920, 930));
+        twice.push(span(GroupOperation::Freeze(false), 920, 930));
         twice.push(read(1, 0, true, 940, 950));
-        assert_eq!(search(&whole(&twice), false), Verdict::Nowhere(5));
+        assert_eq!(search(&whole(&twice), false), SearchResult::Nowhere(5));
     }
 }

@@ -10,14 +10,14 @@ use biplane_kernel::domain::{GroupName, SwitchoverId};
 use biplane_kernel::ledger::{Cluster, Command};
 use biplane_kernel::switchover::{Event, Intervention, Kind, Switchover};
 
-use super::linear::{Deed, Shown, Span, Verdict, search};
+use super::linear::{GroupOperation, ObservedGroup, SearchResult, Span, search};
 use super::{Book, Committed, End, Finding, Oracle};
-use crate::client::{Heard, Op, Wish};
+use crate::client::{ClientOperation, ClientResponse, Op};
 use crate::queue::Micros;
 
 /// A switchover as it was first published.
 #[derive(Debug)]
-struct Begun {
+struct SwitchoverHistory {
     group: GroupName,
     base: u64,
     to: usize,
@@ -35,7 +35,7 @@ struct Begun {
 #[derive(Debug)]
 pub(super) struct Linearizable {
     cluster: Arc<Cluster>,
-    begun: BTreeMap<SwitchoverId, Begun>,
+    begun: BTreeMap<SwitchoverId, SwitchoverHistory>,
     /// The switchovers that have not ended.
     live: BTreeSet<SwitchoverId>,
     /// For each epoch of each group, its plane and when it was first published.
@@ -63,7 +63,7 @@ impl Linearizable {
     fn see(&mut self, at: Micros, s: &Switchover) {
         let Some(to) = self.cluster.plane_index(&s.to) else { return };
         let by_request = matches!(s.kind, Kind::Planned | Kind::Forced);
-        let begun = self.begun.entry(s.id).or_insert_with(|| Begun {
+        let begun = self.begun.entry(s.id).or_insert_with(|| SwitchoverHistory {
             group: s.group.clone(),
             base: s.base.counter,
             to,
@@ -86,22 +86,32 @@ impl Linearizable {
 
     /// Adds the operations of the cluster on a group: the start and end of each switchover,
     /// requested or automatic, and each route change.
-    fn of_cluster(&self, book: &Book, group: &GroupName, history: &[Op], spans: &mut Vec<Span>) {
+    fn add_cluster_spans(
+        &self,
+        book: &Book,
+        group: &GroupName,
+        history: &[Op],
+        spans: &mut Vec<Span>,
+    ) {
         let asked: BTreeMap<String, &Op> = history.iter().map(|op| (op.reason(), op)).collect();
         let mut made: BTreeMap<u64, Micros> = BTreeMap::new();
         for (id, begun) in self.begun.iter().filter(|(_, begun)| begun.group == *group) {
             let born = book.committed(id.index).map_or(0, |entry| entry.born);
             let op = begun.request.as_ref().and_then(|request| asked.get(request));
             let from = op.map_or(born, |op| op.asked);
-            let heard = op.filter(|op| matches!(op.heard, Some(Heard::Accepted { .. })));
+            let heard = op.filter(|op| matches!(op.heard, Some(ClientResponse::Accepted { .. })));
             let until = heard.and_then(|op| op.answered).unwrap_or(Micros::MAX).min(begun.shown);
-            let deed =
-                Deed::Begin { id: *id, base: begun.base, to: begun.to, forced: begun.forced };
+            let deed = GroupOperation::Begin {
+                id: *id,
+                base: begun.base,
+                to: begun.to,
+                forced: begun.forced,
+            };
             let whose = format!("the beginning of {id}");
-            spans.push(Span { deed, from, until: Some(until), whose });
+            spans.push(Span { deed, from, until: Some(until), origin: whose });
             if let Some(free) = begun.free {
-                let (deed, whose) = (Deed::Free(*id), format!("the end of {id}"));
-                spans.push(Span { deed, from, until: Some(free), whose });
+                let (deed, whose) = (GroupOperation::Free(*id), format!("the end of {id}"));
+                spans.push(Span { deed, from, until: Some(free), origin: whose });
             }
             if let Some(epoch) = begun.epoch {
                 made.insert(epoch, self.written.get(id).copied().unwrap_or(from));
@@ -111,10 +121,10 @@ impl Linearizable {
             let from = made.get(&epoch).copied().unwrap_or_default();
             let whose = format!("the route of epoch {epoch}");
             spans.push(Span {
-                deed: Deed::Route { epoch, plane },
+                deed: GroupOperation::Route { epoch, plane },
                 from,
                 until: Some(shown),
-                whose,
+                origin: whose,
             });
         }
     }
@@ -133,7 +143,8 @@ impl Linearizable {
             // An epoch of an exclusive group may never have had a route. It had one if a switchover
             // was based on it.
             let had = |epoch: &u64| {
-                let based = |begun: &&Begun| begun.group == *group && begun.base == *epoch;
+                let based =
+                    |begun: &&SwitchoverHistory| begun.group == *group && begun.base == *epoch;
                 !exclusive || self.begun.values().any(|begun| based(&begun))
             };
             for skipped in (last + 1..*epoch).filter(had) {
@@ -148,31 +159,31 @@ impl Linearizable {
     }
 
     /// Returns a client's read, freeze or thaw of the group as an operation for the search.
-    fn of_client(&self, group: &GroupName, op: &Op) -> Option<Span> {
+    fn client_span(&self, group: &GroupName, op: &Op) -> Option<Span> {
         let until = op.answered;
         // Freeze windows freeze groups without a request, so freezes are ignored if there are any
         // windows.
         let windows = !self.cluster.freezes.is_empty();
         let whose = format!("request {}", op.serial);
-        let span = |deed, until| Some(Span { deed, from: op.asked, until, whose: whose.clone() });
+        let span = |deed, until| Some(Span { deed, from: op.asked, until, origin: whose.clone() });
         match (&op.heard, &op.wish) {
-            (Some(Heard::Read { groups, .. }), _) => {
+            (Some(ClientResponse::Read { groups, .. }), _) => {
                 let shown = match groups.get(group) {
-                    None => Shown::default(),
-                    Some(shown) => Shown {
+                    None => ObservedGroup::default(),
+                    Some(shown) => ObservedGroup {
                         epoch: shown.epoch.counter,
                         plane: self.cluster.plane_index(&shown.plane)?,
                         frozen: shown.frozen && !windows,
                     },
                 };
-                span(Deed::Read(shown), until)
+                span(GroupOperation::Read(shown), until)
             }
-            (heard, Wish::Freeze { groups, on })
+            (heard, ClientOperation::Freeze { groups, on })
                 if !windows && (groups.is_empty() || groups.contains(group)) =>
             {
                 match heard {
-                    Some(Heard::Done) => span(Deed::Freeze(*on), until),
-                    Some(Heard::Unknown) | None => span(Deed::Freeze(*on), None),
+                    Some(ClientResponse::Done) => span(GroupOperation::Freeze(*on), until),
+                    Some(ClientResponse::Unknown) | None => span(GroupOperation::Freeze(*on), None),
                     _ => None,
                 }
             }
@@ -184,7 +195,7 @@ impl Linearizable {
     /// at rest.
     fn lost(&self, end: &End<'_>) -> Finding {
         for op in end.history.iter().filter(|_| end.rested) {
-            let Some(Heard::Accepted { switchover }) = &op.heard else { continue };
+            let Some(ClientResponse::Accepted { switchover }) = &op.heard else { continue };
             let known = switchover.parse().ok().and_then(|id: SwitchoverId| self.begun.get(&id));
             if known.is_none_or(|begun| begun.request != Some(op.reason())) {
                 return Err(format!(
@@ -249,20 +260,20 @@ impl Oracle for Linearizable {
         self.lost(end)?;
         for group in self.cluster.groups.keys() {
             let mut spans: Vec<Span> =
-                end.history.iter().filter_map(|op| self.of_client(group, op)).collect();
-            self.of_cluster(book, group, end.history, &mut spans);
+                end.history.iter().filter_map(|op| self.client_span(group, op)).collect();
+            self.add_cluster_spans(book, group, end.history, &mut spans);
             let exclusive =
                 self.cluster.groups.get(group).is_some_and(|group| group.exclusive.is_some());
             match search(&spans, exclusive) {
-                Verdict::Fits => {}
-                Verdict::Nowhere(place) => {
-                    let Span { deed, from, until, whose } = &spans[place];
+                SearchResult::Fits => {}
+                SearchResult::Nowhere(place) => {
+                    let Span { deed, from, until, origin: whose } = &spans[place];
                     return Err(format!(
                         "no order of what was done to {group} explains {whose} ({deed:?}, between {from} and \
                          {until:?} µs)"
                     ));
                 }
-                Verdict::TooMany => {
+                SearchResult::TooMany => {
                     return Err(format!("too much was done to {group} at once to find its order"));
                 }
             }

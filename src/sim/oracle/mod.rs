@@ -58,11 +58,11 @@ mod witness;
 use std::fmt::Debug;
 use std::sync::Arc;
 
-pub use book::{Book, Committed, NodeBook, ProbeSeen, Terms, Watched};
+pub use book::{Book, Committed, FinishedProbe, NodeBook, ProbeHistoryKey, Terms};
 pub use memberships::Memberships;
 pub use one_vote::Vote;
 pub use replay::{Recorder, digest_output};
-pub use reports::{Judged, Reports};
+pub use reports::{MajorityVerdicts, Reports};
 pub use settings::Settings;
 
 use std::collections::BTreeMap;
@@ -327,11 +327,11 @@ pub fn all(cluster: &Arc<Cluster>, compared: u64) -> Vec<Box<dyn Oracle>> {
         Box::new(permitted::Permitted::default()),
         Box::new(drills::Drills::default()),
         Box::new(shifts::Shifts::default()),
-        Box::new(homes::Homes::default()),
+        Box::new(homes::Failbacks::default()),
         Box::new(rules::Rules::default()),
         Box::new(verified::Verified::default()),
         Box::new(witness::Witness::default()),
-        Box::new(way_back::WayBack::default()),
+        Box::new(way_back::Rollbacks::default()),
         Box::new(paused::Paused::default()),
         Box::new(programs::Programs::default()),
         Box::new(two_persons::TwoPersons::default()),

@@ -26,15 +26,15 @@ pub(super) struct NeverOlder {
     planes: BTreeMap<(GroupName, Epoch), PlaneName>,
     contents: BTreeMap<(String, u32), Arc<Zone>>,
     /// The last view of each node, to skip views that have not changed.
-    shown: BTreeMap<usize, Shown>,
+    shown: BTreeMap<usize, ViewParts>,
 }
 
 /// The parts of a view that this oracle checks.
-type Shown =
+type ViewParts =
     (Arc<BTreeMap<GroupName, Route>>, Arc<BTreeMap<String, Arc<Zone>>>, Option<Arc<Cluster>>);
 
 /// Compares by pointer identity.
-fn is_the_same(one: &Shown, other: &Shown) -> bool {
+fn is_the_same(one: &ViewParts, other: &ViewParts) -> bool {
     let cluster = match (&one.2, &other.2) {
         (Some(one), Some(other)) => Arc::ptr_eq(one, other),
         (one, other) => one.is_none() && other.is_none(),
@@ -81,7 +81,7 @@ impl NeverOlder {
 
 /// Checks that each DNS name of a routed group exists, and has exactly the addresses and alias of
 /// the active plane.
-fn leads_where_the_routes_do(node: usize, view: &View) -> Finding {
+fn check_zones_match_routes(node: usize, view: &View) -> Finding {
     let zones = view.cluster.iter().flat_map(|cluster| &cluster.zones);
     for (origin, settings) in zones {
         for name in &settings.names {
@@ -158,7 +158,7 @@ impl Oracle for NeverOlder {
         for (origin, zone) in view.zones.iter() {
             self.zone(node, origin, zone)?;
         }
-        leads_where_the_routes_do(node, view)
+        check_zones_match_routes(node, view)
     }
 
     fn gateway(&mut self, _at: Micros, gateway: &Gateway) -> Finding {

@@ -9,7 +9,7 @@ use biplane_kernel::ledger::FAILBACK;
 use biplane_kernel::switchover::Kind;
 
 use super::{Book, End, Finding, Oracle};
-use crate::client::{Heard, Wish};
+use crate::client::{ClientOperation, ClientResponse};
 use crate::queue::Micros;
 
 /// The switchover that each request started. A request is identified by its reason text.
@@ -52,8 +52,8 @@ impl Oracle for Once {
         let refused = end.history.iter().filter(|op| {
             op.tries == 1
                 && !op.doubled
-                && op.heard == Some(Heard::Refused)
-                && matches!(op.wish, Wish::Switch { .. })
+                && op.heard == Some(ClientResponse::Refused)
+                && matches!(op.wish, ClientOperation::Switch { .. })
         });
         for op in refused {
             if let Some(id) = self.made.get(&op.reason()) {

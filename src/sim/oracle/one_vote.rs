@@ -26,23 +26,25 @@ pub struct Vote {
 type Head = (u8, u32, u64, u8, u8, u64, u64, u64);
 /// The remaining fields of a vote response: log term, index, entries, commit index, commit term,
 /// snapshot (absent), requested snapshot and rejection flag.
-type Answer = (u64, u64, u64, u64, u64, u8, u64, bool);
+type VoteResponseFields = (u64, u64, u64, u64, u64, u8, u64, bool);
 
 /// The message kind of a vote request, which implies that the candidate voted for itself.
-const REQUEST: u8 = 5;
+const VOTE_REQUEST: u8 = 5;
 /// The message kind of a vote response.
-const ANSWER: u8 = 6;
+const VOTE_RESPONSE: u8 = 6;
 
 impl Vote {
     /// Returns the vote in an outgoing frame, if there is one.
     pub fn read(frame: &[u8]) -> Option<Self> {
         // Other frames are frequent and long, so parse only the header to rule them out.
         let (head, rest) = postcard::take_from_bytes::<Head>(frame).ok()?;
-        let (_, 0, _, _, kind @ (REQUEST | ANSWER), to, sender, term) = head else { return None };
-        if kind == REQUEST {
+        let (_, 0, _, _, kind @ (VOTE_REQUEST | VOTE_RESPONSE), to, sender, term) = head else {
+            return None;
+        };
+        if kind == VOTE_REQUEST {
             return Some(Self { voter: sender, candidate: sender, term });
         }
-        let (answer, _) = postcard::take_from_bytes::<Answer>(rest).ok()?;
+        let (answer, _) = postcard::take_from_bytes::<VoteResponseFields>(rest).ok()?;
         let refused = answer.7;
         (!refused).then_some(Self { voter: sender, candidate: to, term })
     }

@@ -29,7 +29,7 @@ fn has(s: &Switchover, steps: &[&str]) -> bool {
     s.steps.iter().any(|step| steps.contains(&step.step.as_str()))
 }
 
-fn was_ready(s: &Switchover) -> Finding {
+fn check_before_hook(s: &Switchover) -> Finding {
     let note = s.handover.hooks.get(&Hook::Before);
     if note.is_some_and(|note| note.passed || note.skipped_by.is_some()) {
         return Ok(());
@@ -37,7 +37,7 @@ fn was_ready(s: &Switchover) -> Finding {
     Err(format!("{} continued, although its hook `before` had not succeeded", s.id))
 }
 
-fn was_near(s: &Switchover, hooks: &Hooks) -> Finding {
+fn check_replication_lag(s: &Switchover, hooks: &Hooks) -> Finding {
     let Some(replication) = &hooks.replication else { return Ok(()) };
     let lag = s.handover.hooks.get(&Hook::Replication).and_then(|note| note.lag_ms);
     let near = lag.is_some_and(|lag| u128::from(lag) <= replication.max_lag.as_millis());
@@ -81,14 +81,14 @@ impl Oracle for Programs {
             if leaves && self.left.insert(s.id) {
                 let both = [then(), now()];
                 if both.iter().all(|it| it.as_ref().is_some_and(|hooks| hooks.before.is_some())) {
-                    was_ready(s)?;
+                    check_before_hook(s)?;
                 }
             }
             if has(s, &["fenced"])
                 && self.opened.insert(s.id)
                 && let Some(hooks) = then().filter(|then| now().as_ref() == Some(then))
             {
-                was_near(s, &hooks)?;
+                check_replication_lag(s, &hooks)?;
             }
             if s.state == State::Done
                 && !s.handover.owes_after

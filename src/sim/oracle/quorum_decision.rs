@@ -38,7 +38,7 @@ type Votes = BTreeMap<MemberId, Vote>;
 pub(super) struct QuorumDecision {
     cluster: Arc<Cluster>,
     services: Vec<ServiceName>,
-    words: BTreeMap<MemberId, (Incarnation, u64)>,
+    last_sequence: BTreeMap<MemberId, (Incarnation, u64)>,
     votes: BTreeMap<QuestionId, Votes>,
     /// For each routing step of a switchover: the index that selects the configuration, the
     /// confirmation round, and the votes at that point.
@@ -59,7 +59,7 @@ impl QuorumDecision {
         Self {
             cluster: Arc::clone(cluster),
             services: cluster.services.keys().cloned().collect(),
-            words: BTreeMap::new(),
+            last_sequence: BTreeMap::new(),
             votes: BTreeMap::new(),
             at_route: BTreeMap::new(),
             shown: BTreeMap::new(),
@@ -72,11 +72,11 @@ impl QuorumDecision {
 
     /// Records an observer's (incarnation, sequence number). Returns false unless it is newer than
     /// the previous one.
-    fn is_news(&mut self, observer: MemberId, word: (Incarnation, u64)) -> bool {
-        let before = self.words.get(&observer).copied();
+    fn record_if_newer(&mut self, observer: MemberId, word: (Incarnation, u64)) -> bool {
+        let before = self.last_sequence.get(&observer).copied();
         let news = before.is_none_or(|before| word > before);
         if news {
-            self.words.insert(observer, word);
+            self.last_sequence.insert(observer, word);
         }
         news
     }
@@ -300,10 +300,10 @@ impl Oracle for QuorumDecision {
             match command {
                 Command::Configure(_) | Command::Reconfigure(_) => settings_at = entry.index,
                 Command::Report { observer, incarnation, seq, .. } => {
-                    self.is_news(*observer, (*incarnation, *seq));
+                    self.record_if_newer(*observer, (*incarnation, *seq));
                 }
                 Command::Ballot { question, observer, incarnation, seq, isolated, states } => {
-                    if !self.is_news(*observer, (*incarnation, *seq)) {
+                    if !self.record_if_newer(*observer, (*incarnation, *seq)) {
                         continue;
                     }
                     let votes = self.votes.entry(*question).or_default();

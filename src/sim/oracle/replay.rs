@@ -13,7 +13,7 @@ use crate::trace::Digest;
 /// Maximum number of recorded inputs. Later inputs are not checked.
 const INPUTS_KEPT: usize = 60_000;
 /// Number of inputs per chunk. A single growing list would be copied repeatedly.
-const PIECE: usize = 256;
+const CHUNK_LEN: usize = 256;
 
 /// The inputs of one process, and a digest of its outputs.
 #[derive(Debug)]
@@ -57,9 +57,9 @@ impl Recorder {
         }
         self.kept += 1;
         match self.inputs.last_mut() {
-            Some(piece) if piece.len() < PIECE => piece.push((now, input.clone())),
+            Some(piece) if piece.len() < CHUNK_LEN => piece.push((now, input.clone())),
             _ => {
-                let mut piece = Vec::with_capacity(PIECE);
+                let mut piece = Vec::with_capacity(CHUNK_LEN);
                 piece.push((now, input.clone()));
                 self.inputs.push(piece);
             }

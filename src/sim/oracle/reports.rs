@@ -12,8 +12,8 @@ use super::{Committed, Settings, majority};
 
 /// The latest report of one observer.
 #[derive(Debug, Default)]
-struct Said {
-    word: (Incarnation, u64),
+struct ObserverReport {
+    sequence: (Incarnation, u64),
     lost: bool,
     isolated: bool,
     states: BTreeMap<ServiceName, StatePair>,
@@ -21,7 +21,7 @@ struct Said {
 
 /// The majority's verdicts after a log entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Judged {
+pub struct MajorityVerdicts {
     /// The (group, plane) pairs in which all critical services are up.
     pub good: BTreeSet<(GroupName, usize)>,
     /// The groups that depend on a shared service which is down on both planes.
@@ -31,9 +31,9 @@ pub struct Judged {
 /// The reports of all observers, and the history of verdicts.
 #[derive(Debug, Default)]
 pub struct Reports {
-    observers: BTreeMap<MemberId, Said>,
+    observers: BTreeMap<MemberId, ObserverReport>,
     /// The verdicts after each entry that changed them.
-    judged: BTreeMap<u64, Judged>,
+    judged: BTreeMap<u64, MajorityVerdicts>,
 }
 
 impl Reports {
@@ -92,7 +92,7 @@ impl Reports {
             }
             Command::ObserverLost { observer, incarnation } => {
                 let said = self.observers.get_mut(observer);
-                said.filter(|said| said.word.0 == *incarnation)
+                said.filter(|said| said.sequence.0 == *incarnation)
                     .map(|said| said.lost = true)
                     .is_some()
             }
@@ -108,20 +108,20 @@ impl Reports {
         cluster: &Cluster,
         observer: MemberId,
         word: (Incarnation, u64),
-    ) -> Option<&mut Said> {
+    ) -> Option<&mut ObserverReport> {
         let known = self.observers.get(&observer);
-        if !cluster.is_observer(observer) || known.is_some_and(|said| word <= said.word) {
+        if !cluster.is_observer(observer) || known.is_some_and(|said| word <= said.sequence) {
             return None;
         }
         let said = self.observers.entry(observer).or_default();
-        if said.word.0 < word.0 {
+        if said.sequence.0 < word.0 {
             said.states.clear();
         }
-        (said.word, said.lost) = (word, false);
+        (said.sequence, said.lost) = (word, false);
         Some(said)
     }
 
-    fn judge(&self, cluster: &Cluster) -> Judged {
+    fn judge(&self, cluster: &Cluster) -> MajorityVerdicts {
         let needed = majority(cluster.members.len() + cluster.observers.len());
         let all_say = |service: &ServiceName, plane: usize, state: HealthState| {
             let counts = self.observers.values().filter(|said| !said.lost && !said.isolated);
@@ -131,7 +131,7 @@ impl Reports {
         };
         let critical =
             |name: &&ServiceName| cluster.services.get(*name).is_some_and(|it| it.critical);
-        let mut judged = Judged::default();
+        let mut judged = MajorityVerdicts::default();
         for (name, group) in &cluster.groups {
             for plane in 0..2 {
                 let mut services = group.services.iter().filter(critical).peekable();
@@ -151,8 +151,9 @@ impl Reports {
     }
 
     /// Returns the verdicts after the entry at `index`.
-    pub(super) fn at(&self, index: u64) -> &Judged {
-        static NOTHING: Judged = Judged { good: BTreeSet::new(), in_vain: BTreeSet::new() };
+    pub(super) fn at(&self, index: u64) -> &MajorityVerdicts {
+        static NOTHING: MajorityVerdicts =
+            MajorityVerdicts { good: BTreeSet::new(), in_vain: BTreeSet::new() };
         self.judged.range(..=index).next_back().map_or(&NOTHING, |(_, judged)| judged)
     }
 

@@ -17,7 +17,7 @@ const PAUSE: u64 = 2_000;
 const LIFE: u64 = 200;
 
 /// Maximum number of bytes of an input that an error message quotes.
-const WORDS: usize = 300;
+const MAX_QUOTED_BYTES: usize = 300;
 
 /// Runs a deserialised copy beside the original kernel from time to time.
 #[derive(Debug)]
@@ -36,7 +36,7 @@ fn written(kernel: &Controller) -> Option<Vec<u8>> {
 }
 
 /// Returns a digest of the kernel's whole state.
-fn whole(kernel: &Controller) -> Option<Digest> {
+fn state_digest(kernel: &Controller) -> Option<Digest> {
     let mut all = Digest::default();
     all.value_of(&kernel.copy()?);
     Some(all)
@@ -82,7 +82,7 @@ impl Resumed {
         }
         if same != outputs {
             let mut input = format!("{input:?}");
-            input.truncate(input.floor_char_boundary(WORDS));
+            input.truncate(input.floor_char_boundary(MAX_QUOTED_BYTES));
             return Err(format!(
                 "a kernel that was read back gave other outputs for input {number}: {gave:?} for {input}"
             ));
@@ -90,7 +90,7 @@ impl Resumed {
         if number < self.ends {
             return Ok(());
         }
-        match (whole(first), whole(copy)) {
+        match (state_digest(first), state_digest(copy)) {
             (None, None) => return Ok(()),
             (Some(first), Some(copy)) if first == copy => {}
             _ => {

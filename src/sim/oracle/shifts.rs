@@ -12,7 +12,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use biplane_kernel::controller::View;
 use biplane_kernel::domain::{GroupName, ShiftId};
 use biplane_kernel::ledger::{AlarmKind, Command, ShiftControl};
-use biplane_kernel::shift::{Compared, Found, Rung, Seen, Shift, State};
+use biplane_kernel::shift::{
+    Compared, PlaneTrafficSummary, Shift, ShiftStep, State, StepComparisonResult,
+};
 
 use super::{Book, Committed, Finding, Oracle};
 use crate::queue::{Micros, SECOND};
@@ -32,14 +34,15 @@ pub(super) struct Shifts {
 impl Shifts {
     /// Checks that each increase of the share follows a step that passed its comparison and lasted
     /// its bake time, or that an operator skipped.
-    fn climbs(&self, shift: &Shift) -> Finding {
+    fn check_steps(&self, shift: &Shift) -> Finding {
         let mut skips = self.skipped.get(&shift.id).copied().unwrap_or_default();
         for pair in shift.rungs.windows(2) {
             let [before, after] = pair else { continue };
             if after.share <= before.share {
                 continue;
             }
-            let fit = before.compared.as_ref().is_some_and(|it| it.found == Found::Fit);
+            let fit =
+                before.compared.as_ref().is_some_and(|it| it.found == StepComparisonResult::Fit);
             if let Some(compared) = before.compared.as_ref().filter(|it| fit && plainly_worse(it)) {
                 let (id, to) = (shift.id, &shift.to);
                 return Err(format!("{id} took {to} for fit: {compared:?}"));
@@ -56,7 +59,7 @@ impl Shifts {
                 continue;
             }
             let Some(left) = skips.checked_sub(1) else {
-                let Rung { share, .. } = after;
+                let ShiftStep { share, .. } = after;
                 return Err(format!("{} went up to {share} % too soon", shift.id));
             };
             skips = left;
@@ -65,7 +68,7 @@ impl Shifts {
     }
 }
 
-const fn all(seen: &Seen) -> u64 {
+const fn all(seen: &PlaneTrafficSummary) -> u64 {
     seen.answered + seen.failed
 }
 
@@ -81,7 +84,7 @@ fn plainly_worse(Compared { home, to, .. }: &Compared) -> bool {
 }
 
 /// Time for the leader to raise an alarm: one or two polls, and a commit.
-const TOLD_WITHIN: Micros = 8 * SECOND;
+const ALARM_WITHIN: Micros = 8 * SECOND;
 
 impl Shifts {
     /// Checks that a paused shift has an alarm. `calm` is how long it has been paused while all
@@ -90,7 +93,7 @@ impl Shifts {
         let kept = view.ledger.shifts().kept.get(&id);
         let subject = kept.map_or_else(String::new, |shift| format!("shift of {}", shift.group));
         let told = view.ledger.alarms_kept().about(AlarmKind::Stuck, &subject).is_some();
-        if calm <= TOLD_WITHIN || told {
+        if calm <= ALARM_WITHIN || told {
             return Ok(());
         }
         Err(format!("{id} waits for a person, and no alarm says so"))
@@ -149,7 +152,7 @@ impl Oracle for Shifts {
             if shift.state == State::Ended && !self.ended.insert(shift.id) {
                 continue;
             }
-            self.climbs(shift)?;
+            self.check_steps(shift)?;
             if shift.state == State::Ended && (shift.verdict.is_none() || shift.why.is_empty()) {
                 return Err(format!("{} has ended without a recorded outcome", shift.id));
             }

@@ -37,7 +37,7 @@ pub(super) struct Verified {
 }
 
 /// Time within which controllers learn of a connected gateway and the epochs that it follows.
-const HEARD: Micros = 5 * SECOND;
+const GATEWAY_KNOWN_WITHIN: Micros = 5 * SECOND;
 
 impl Verified {
     fn judge(&self, book: &Book, s: &Switchover, written: Micros) -> Finding {
@@ -65,7 +65,7 @@ impl Verified {
                 s.id
             ));
         }
-        if book.heard_since.is_some_and(|since| since + HEARD < written)
+        if book.heard_since.is_some_and(|since| since + GATEWAY_KNOWN_WITHIN < written)
             && !self.is_followed(&s.group, epoch, written)
         {
             return Err(format!("{} is done, and no gateway followed epoch {epoch}", s.id));
@@ -83,7 +83,8 @@ impl Verified {
     /// long enough for the controllers to know of it.
     fn is_followed(&self, group: &GroupName, epoch: Epoch, by: Micros) -> bool {
         let of_group = self.followed.iter().filter(|((of, _), _)| of == group);
-        let known = of_group.filter(|(_, all)| all.first().is_some_and(|(_, at)| at + HEARD < by));
+        let known = of_group
+            .filter(|(_, all)| all.first().is_some_and(|(_, at)| at + GATEWAY_KNOWN_WITHIN < by));
         let mut known = known.peekable();
         known.peek().is_none()
             || known.any(|(_, all)| all.iter().any(|(it, at)| *it >= epoch && *at <= by))

@@ -12,7 +12,7 @@ use crate::queue::Micros;
 
 /// The rollbacks already checked.
 #[derive(Debug, Default)]
-pub(super) struct WayBack {
+pub(super) struct Rollbacks {
     judged: BTreeSet<SwitchoverId>,
     /// The highest index that any controller has published.
     shown: u64,
@@ -29,7 +29,7 @@ fn judge(book: &Book, s: &Switchover, entries: std::ops::RangeInclusive<u64>) ->
     Err(format!("{} takes {} back to {}, which is not up", s.id, s.group, s.from))
 }
 
-impl Oracle for WayBack {
+impl Oracle for Rollbacks {
     fn name(&self) -> &'static str {
         "way_back"
     }

@@ -80,13 +80,14 @@ impl Witness {
         match claim.result {
             VerificationResult::Verified => {
                 let paths: BTreeSet<Via> = visits.clone().map(|it| it.via).collect();
-                let mut known =
-                    paths.into_iter().filter(|via| *via == Via::Dns || is_heard(book, routed));
+                let mut known = paths
+                    .into_iter()
+                    .filter(|via| *via == Via::Dns || gateways_connected(book, routed));
                 match known.find(|via| !visits.clone().any(|it| it.via == *via && arrived(it))) {
                     Some(via) => Err(format!(
                         "{id} is verified, but no user reached {} {}",
                         switchover.to,
-                        words(via)
+                        describe_path(via)
                     )),
                     None => Ok(()),
                 }
@@ -115,7 +116,8 @@ impl Witness {
             let from = drill.away.and_then(|id| self.done.get(&id));
             let until = drill.back.and_then(|id| self.routed.get(&id));
             let home = view.cluster.as_ref().and_then(|cluster| cluster.plane_index(&drill.home));
-            let Some((&from, &until)) = from.zip(until).filter(|(from, _)| is_heard(book, **from))
+            let Some((&from, &until)) =
+                from.zip(until).filter(|(from, _)| gateways_connected(book, **from))
             else {
                 continue;
             };
@@ -130,7 +132,7 @@ impl Witness {
                         "{} is verified, but {} answered its users {}",
                         drill.id,
                         drill.home,
-                        words(visit.via)
+                        describe_path(visit.via)
                     ));
                 }
             }
@@ -139,7 +141,8 @@ impl Witness {
     }
 
     fn judge_readiness(&self, book: &Book, at: Micros, view: &View) -> Finding {
-        let noticed = |since: Micros| since + NOTICED <= at && is_heard(book, at - NOTICED);
+        let noticed =
+            |since: Micros| since + NOTICED <= at && gateways_connected(book, at - NOTICED);
         for (&(which, plane), _) in self.misled.iter().filter(|(_, since)| noticed(**since)) {
             let Some(plane) = view.cluster.as_ref().map(|cluster| &cluster.planes[plane].name)
             else {
@@ -162,16 +165,16 @@ impl Witness {
 }
 
 /// Returns whether every controller has received every gateway's reports since well before `at`.
-fn is_heard(book: &Book, at: Micros) -> bool {
+fn gateways_connected(book: &Book, at: Micros) -> bool {
     book.heard_since.is_some_and(|since| since + 2 * SECOND <= at)
 }
 
 /// Returns whether all planes and paths have been free of faults since well before `at`.
 fn was_well(book: &Book, at: Micros) -> bool {
-    is_heard(book, at) && book.well_since.is_some_and(|since| since + NOTICED <= at)
+    gateways_connected(book, at) && book.well_since.is_some_and(|since| since + NOTICED <= at)
 }
 
-fn words(via: Via) -> String {
+fn describe_path(via: Via) -> String {
     match via {
         Via::Gateway(which) => format!("through gateway {}", gateway::name(which)),
         Via::Dns => "at its address in DNS".to_owned(),

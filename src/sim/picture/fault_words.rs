@@ -1,19 +1,19 @@
 //! Descriptions of faults for the timeline.
 
-use crate::action::{Action, Outsider, Rough};
+use crate::action::{Action, LinkQuality, Outsider};
 use crate::plane::{Planes, ServiceState};
 use crate::queue::{MS, Micros, SECOND};
-use crate::ways::Ways;
+use crate::ways::OutsideLinks;
 
 /// Describes the links between outsiders and a member that are cut, lossy or slow.
-pub(super) fn from_outside(ways: &Ways, member: usize) -> Option<String> {
+pub(super) fn from_outside(ways: &OutsideLinks, member: usize) -> Option<String> {
     let mut words = Vec::new();
     for from in Outsider::ALL {
         let who = outsider(from);
         if ways.is_shut(member, from) {
             words.push(format!("is out of reach of {who}"));
         } else if ways.is_rough(member, from) {
-            let way = passing_words(ways.roughness(member, from));
+            let way = describe_link_quality(ways.roughness(member, from));
             words.push(format!("to and from {who} {way}"));
         }
     }
@@ -28,8 +28,8 @@ pub(super) fn ways_words(action: &Action) -> (&'static str, String) {
             let (from, length) = (outsider(*from), for_words(*length));
             ("shut", format!("is {word} reach of {from}{length}"))
         }
-        Action::RoughApi { from, rough, .. } if *rough != Rough::default() => {
-            let way = passing_words(*rough);
+        Action::RoughApi { from, rough, .. } if *rough != LinkQuality::default() => {
+            let way = describe_link_quality(*rough);
             ("rough", format!("to and from {} {way}", outsider(*from)))
         }
         Action::RoughApi { from, .. } => {
@@ -50,8 +50,8 @@ pub(super) const fn outsider(from: Outsider) -> &'static str {
 }
 
 /// Describes the loss, duplication and delay on a link.
-pub(super) fn passing_words(rough: Rough) -> String {
-    let Rough { lost, twice, late } = rough;
+pub(super) fn describe_link_quality(rough: LinkQuality) -> String {
+    let LinkQuality { lost, twice, late } = rough;
     let twice = if twice > 0 {
         format!(", {}.{} % come twice", twice / 10, twice % 10)
     } else {
@@ -74,7 +74,7 @@ pub(super) fn for_words(length: Option<Micros>) -> String {
 /// Describes a plane's overload and unhealthy services, if it has any.
 pub(super) fn sick(planes: &Planes, plane: usize) -> Option<String> {
     let overload = planes.overloaded(plane).then_some("has more traffic than it can carry");
-    let struck = struck(planes, plane);
+    let struck = describe_service_faults(planes, plane);
     match (overload, struck) {
         (Some(overload), Some(struck)) => Some(format!("{overload}, {struck}")),
         (overload, struck) => struck.or_else(|| overload.map(ToOwned::to_owned)),
@@ -82,7 +82,7 @@ pub(super) fn sick(planes: &Planes, plane: usize) -> Option<String> {
 }
 
 /// Describes the faults injected into a plane's services.
-fn struck(planes: &Planes, plane: usize) -> Option<String> {
+fn describe_service_faults(planes: &Planes, plane: usize) -> Option<String> {
     let states = planes.states(plane);
     let first = *states.first()?;
     if states.iter().all(|state| *state == first) {

@@ -5,29 +5,29 @@ use super::fault_words::{
     for_words, from_outside, rough_words, sick, span, state_word, ways_words,
 };
 use super::model::{Class, LaneKind};
-use super::recorder::{Broken, Recorder};
-use crate::action::{Action, Doom, Frames};
+use super::recorder::{OngoingFault, Recorder};
+use crate::action::{Action, CrashPoint, Frames};
 use crate::frame::Kind;
 use crate::gateway::{Gateway, NAMES};
-use crate::network::{Network, Weather};
+use crate::network::{Network, NetworkConditions};
 use crate::paths::Via;
 use crate::plane::Planes;
-use crate::programs::Does;
+use crate::programs::HookBehaviour;
 use crate::queue::Micros;
-use crate::ways::Ways;
+use crate::ways::OutsideLinks;
 
 impl Recorder {
     /// Updates the fault bands from the state of links, planes and gateways after an action.
     pub fn truth(
         &mut self,
         at: Micros,
-        (network, ways): (&Network, &Ways),
+        (network, ways): (&Network, &OutsideLinks),
         planes: &Planes,
         gateways: &[Gateway],
     ) {
         for member in 0..self.members + self.beside {
             let what = self.links_of(network, member);
-            self.so_long(at, Broken::Links(member), member, "cut", what);
+            self.update_band(at, OngoingFault::Links(member), member, "cut", what);
             let blind: Vec<String> = (0..self.planes.len())
                 .filter(|plane| planes.is_cut(member, *plane))
                 .map(|plane| self.planes[plane].to_string())
@@ -43,19 +43,19 @@ impl Recorder {
                 }
             }
             let what = (!what.is_empty()).then(|| what.join(", "));
-            self.so_long(at, Broken::Blind(member), member, "blind", what);
+            self.update_band(at, OngoingFault::Blind(member), member, "blind", what);
         }
         for member in 0..self.members {
             let what = from_outside(ways, member);
-            self.so_long(at, Broken::Ways(member), member, "ways", what);
+            self.update_band(at, OngoingFault::Ways(member), member, "ways", what);
         }
         for plane in 0..self.planes.len() {
             let lane = self.plane(plane);
-            self.so_long(at, Broken::Sick(plane), lane, "sick", sick(planes, plane));
+            self.update_band(at, OngoingFault::Sick(plane), lane, "sick", sick(planes, plane));
         }
         for (which, gateway) in gateways.iter().enumerate() {
             let what = (!gateway.up).then(|| "the gateway is down".to_owned());
-            self.so_long(at, Broken::Gateway(which), self.gateway(which), "down", what);
+            self.update_band(at, OngoingFault::Gateway(which), self.gateway(which), "down", what);
         }
         let held = network.held().map(|(frames, by)| self.held_words(frames, by));
         let lost = network.lost().map(|(frames, lost)| self.lost_words(frames, lost));
@@ -64,7 +64,7 @@ impl Recorder {
             doubled.map(|(frames, twice, within)| self.doubled_words(frames, twice, within));
         let kinds: Vec<String> = held.chain(lost).chain(doubled).collect();
         let what = (!kinds.is_empty()).then(|| kinds.join(", "));
-        self.so_long(at, Broken::Kinds, self.network(), "kinds", what);
+        self.update_band(at, OngoingFault::Kinds, self.network(), "kinds", what);
     }
 
     fn link_words(&self, frames: &Frames) -> String {
@@ -97,7 +97,7 @@ impl Recorder {
     }
 
     /// Records a change of the network's quality. `probe_loss` is per thousand probes.
-    pub fn weather(&mut self, at: Micros, weather: &Weather, probe_loss: u32) {
+    pub fn weather(&mut self, at: Micros, weather: &NetworkConditions, probe_loss: u32) {
         let mut what = Vec::new();
         let mut part = |permille: u32, words: String| {
             if permille > 0 {
@@ -110,20 +110,20 @@ impl Recorder {
         part(weather.held, format!("messages are held up by {}", span(weather.held_for)));
         part(probe_loss, "probes are lost".to_owned());
         let what = (!what.is_empty()).then(|| what.join(", "));
-        self.so_long(at, Broken::Weather, self.network(), "weather", what);
+        self.update_band(at, OngoingFault::Weather, self.network(), "weather", what);
     }
 
-    fn so_long(
+    fn update_band(
         &mut self,
         at: Micros,
-        which: Broken,
+        which: OngoingFault,
         lane: usize,
         kind: &'static str,
         what: Option<String>,
     ) {
         match what {
-            Some(what) => self.broke(at, which, lane, kind, what),
-            None => self.mended(at, which),
+            Some(what) => self.open_band(at, which, lane, kind, what),
+            None => self.close_band(at, which),
         }
     }
 
@@ -184,7 +184,7 @@ impl Recorder {
 
     /// Records an injected action. `struck` lists the members that it affects, if any.
     pub fn done(&mut self, at: Micros, action: &Action, struck: &[usize], services: &[String]) {
-        let at_all = self.words_of(action, services);
+        let at_all = self.describe_global_action(action, services);
         if let Some((lane, kind, text)) = at_all {
             return self.event(at, lane, Class::Fault, kind, text);
         }
@@ -225,21 +225,21 @@ impl Recorder {
             }
             Action::Doom { doom, .. } => {
                 let when = match doom {
-                    Doom::AfterOutputs(count) => format!("after {count} more outputs"),
-                    Doom::AfterVote => "right after its next vote".to_owned(),
-                    Doom::InWrite => "in the middle of its next write".to_owned(),
+                    CrashPoint::AfterOutputs(count) => format!("after {count} more outputs"),
+                    CrashPoint::AfterVote => "right after its next vote".to_owned(),
+                    CrashPoint::InWrite => "in the middle of its next write".to_owned(),
                 };
                 let text = format!("is to die {when}");
-                self.broke(at, Broken::Doomed(member), member, "doomed", text.clone());
+                self.open_band(at, OngoingFault::Doomed(member), member, "doomed", text.clone());
                 tell(self, "doomed", text);
             }
             Action::ClockRate { ppm: 0, .. } => {
-                self.mended(at, Broken::Clock(member));
+                self.close_band(at, OngoingFault::Clock(member));
                 tell(self, "clock", "the clock runs right".to_owned());
             }
             Action::ClockRate { ppm, .. } => {
                 let text = format!("the clock runs wrong by {ppm} ppm");
-                self.broke(at, Broken::Clock(member), member, "clock", text.clone());
+                self.open_band(at, OngoingFault::Clock(member), member, "clock", text.clone());
                 tell(self, "clock", text);
             }
             Action::WallStep { by_ms, .. } => {
@@ -270,12 +270,12 @@ impl Recorder {
             Action::DiskFail { mended, .. } => {
                 let text = format!("the disk fails, and is repaired after {}", span(*mended));
                 tell("disk", text.clone());
-                self.broke(at, Broken::Disk(member), member, "disk", text);
+                self.open_band(at, OngoingFault::Disk(member), member, "disk", text);
             }
             Action::DiskFull { mended, .. } => {
                 let text = format!("the disk is full, and has space again after {}", span(*mended));
                 tell("disk", text.clone());
-                self.broke(at, Broken::Disk(member), member, "disk", text);
+                self.open_band(at, OngoingFault::Disk(member), member, "disk", text);
             }
             other => tell("fault", format!("{other:?}")),
         }
@@ -283,7 +283,7 @@ impl Recorder {
 
     /// Returns the lane, kind and text of an action that targets no member, or `None` for other
     /// actions.
-    fn words_of(
+    fn describe_global_action(
         &self,
         action: &Action,
         services: &[String],
@@ -317,10 +317,10 @@ impl Recorder {
             }
             Action::Program { hook, does } => {
                 let does = match does {
-                    Does::Passes => "ends well".to_owned(),
-                    Does::Lags(ms) => format!("says {ms} ms"),
-                    Does::Fails => "ends badly".to_owned(),
-                    Does::Hangs => "does not end".to_owned(),
+                    HookBehaviour::Passes => "ends well".to_owned(),
+                    HookBehaviour::Lags(ms) => format!("says {ms} ms"),
+                    HookBehaviour::Fails => "ends badly".to_owned(),
+                    HookBehaviour::Hangs => "does not end".to_owned(),
                 };
                 (network, "program", format!("hook `{hook}` {does}"))
             }
@@ -347,7 +347,7 @@ impl Recorder {
     /// Ends the bands of all pending crashes (`doom`).
     pub fn spared(&mut self, at: Micros) {
         for member in 0..self.members {
-            self.mended(at, Broken::Doomed(member));
+            self.close_band(at, OngoingFault::Doomed(member));
         }
     }
 }

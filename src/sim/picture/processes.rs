@@ -1,7 +1,7 @@
 //! Records the life of the members' processes, and the notes of the trace.
 
 use super::model::Class;
-use super::recorder::{Broken, Recorder, Role};
+use super::recorder::{OngoingFault, Recorder, Role};
 use crate::queue::Micros;
 use crate::trace::{self, Note};
 
@@ -35,10 +35,16 @@ impl Recorder {
     fn beside(&mut self, at: Micros, nth: usize, what: &str) {
         let lane = self.members + nth;
         if what == trace::STARTS {
-            self.mended(at, Broken::Dead(lane));
+            self.close_band(at, OngoingFault::Dead(lane));
             self.event(at, lane, Class::Fault, "start", "the process starts");
         } else {
-            self.broke(at, Broken::Dead(lane), lane, "dead", "the process is dead".to_owned());
+            self.open_band(
+                at,
+                OngoingFault::Dead(lane),
+                lane,
+                "dead",
+                "the process is dead".to_owned(),
+            );
             self.event(at, lane, Class::Fault, "crash", "the process dies");
         }
     }
@@ -46,21 +52,27 @@ impl Recorder {
     fn process(&mut self, at: Micros, node: usize, what: &str) {
         match what {
             trace::STARTS => {
-                self.mended(at, Broken::Dead(node));
-                self.mended(at, Broken::Disk(node));
+                self.close_band(at, OngoingFault::Dead(node));
+                self.close_band(at, OngoingFault::Disk(node));
                 self.roles[node] = Role { word: "no leader", ..Role::default() };
                 self.event(at, node, Class::Fault, "start", "the process starts");
             }
             trace::DIES => {
-                for over in [Broken::Paused(node), Broken::Doomed(node)] {
-                    self.mended(at, over);
+                for over in [OngoingFault::Paused(node), OngoingFault::Doomed(node)] {
+                    self.close_band(at, over);
                 }
                 self.roles[node] = Role { dead: true, ..Role::default() };
-                self.broke(at, Broken::Dead(node), node, "dead", "the process is dead".to_owned());
+                self.open_band(
+                    at,
+                    OngoingFault::Dead(node),
+                    node,
+                    "dead",
+                    "the process is dead".to_owned(),
+                );
                 self.event(at, node, Class::Fault, "crash", "the process dies");
             }
             trace::GOES_ON => {
-                self.mended(at, Broken::Paused(node));
+                self.close_band(at, OngoingFault::Paused(node));
                 self.roles[node].paused = false;
                 self.event(at, node, Class::Fault, "resume", "the process resumes after a pause");
             }
@@ -78,7 +90,13 @@ impl Recorder {
     /// Records that a process is paused.
     pub fn paused(&mut self, at: Micros, node: usize) {
         self.roles[node].paused = true;
-        self.broke(at, Broken::Paused(node), node, "paused", "the process is paused".to_owned());
+        self.open_band(
+            at,
+            OngoingFault::Paused(node),
+            node,
+            "paused",
+            "the process is paused".to_owned(),
+        );
         self.show_role(at, node);
     }
 

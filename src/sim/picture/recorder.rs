@@ -17,7 +17,7 @@ pub(super) const SWITCHOVER: usize = 1;
 
 /// Identifies an ongoing fault. Each has at most one open band.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Broken {
+pub(super) enum OngoingFault {
     /// A member's or an observer's process is dead.
     Dead(usize),
     /// A member's process is paused.
@@ -67,7 +67,7 @@ pub struct Recorder {
     pub(super) groups: BTreeMap<GroupName, usize>,
     events: Vec<Event>,
     bands: Vec<Band>,
-    broken: BTreeMap<Broken, (Micros, usize, &'static str, String)>,
+    broken: BTreeMap<OngoingFault, (Micros, usize, &'static str, String)>,
     messages: Vec<Message>,
     /// The messages in flight, by sender, receiver and arrival time.
     under_way: BTreeMap<(usize, usize, Micros), Vec<usize>>,
@@ -192,10 +192,10 @@ impl Recorder {
     }
 
     /// Opens a band for a fault. If one is open with another text, it is closed first.
-    pub(super) fn broke(
+    pub(super) fn open_band(
         &mut self,
         at: Micros,
-        what: Broken,
+        what: OngoingFault,
         lane: usize,
         kind: &'static str,
         text: String,
@@ -203,12 +203,12 @@ impl Recorder {
         if self.broken.get(&what).is_some_and(|(_, _, _, before)| *before == text) {
             return;
         }
-        self.mended(at, what);
+        self.close_band(at, what);
         self.broken.insert(what, (at, lane, kind, text));
     }
 
     /// Closes the band of a fault, if one is open.
-    pub(super) fn mended(&mut self, at: Micros, what: Broken) {
+    pub(super) fn close_band(&mut self, at: Micros, what: OngoingFault) {
         if let Some((from, lane, kind, text)) = self.broken.remove(&what)
             && from < at
         {
@@ -288,7 +288,7 @@ impl Recorder {
     /// Closes all open bands, and returns the timeline.
     pub fn finish(mut self, ended: Micros) -> Picture {
         for what in self.broken.keys().copied().collect::<Vec<_>>() {
-            self.mended(ended, what);
+            self.close_band(ended, what);
         }
         for band in &mut self.bands {
             band.until = band.until.min(ended);

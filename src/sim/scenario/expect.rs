@@ -180,7 +180,7 @@ impl Expectation {
             Claim::See => self.seen(world),
             Claim::Never => !self.seen(world),
             Claim::Hold => self.holds(world),
-            Claim::HoldNot => self.is_past(world),
+            Claim::HoldNot => self.holds_for_none(world),
         }
     }
 
@@ -222,7 +222,7 @@ impl Expectation {
 
     /// Returns whether the fact is true for no process. Negating `holds` is too weak: it would pass
     /// while one last process still sends users to the plane.
-    fn is_past(&self, world: &World) -> bool {
+    fn holds_for_none(&self, world: &World) -> bool {
         match &self.fact {
             Fact::Leader | Fact::Acts(..) => !self.holds(world),
             Fact::Ready(group) => all_show(world, |view| !is_ready(view, group)),

@@ -22,7 +22,7 @@ use std::collections::BTreeMap;
 use biplane_kernel::ledger::ReplacementStep;
 
 use super::action::Action;
-use super::client::Wish;
+use super::client::ClientOperation;
 use super::counts::Counts;
 use super::picture::Picture;
 use super::queue::{Micros, SECOND};
@@ -300,7 +300,8 @@ impl Scenario {
         world: &World,
         on: impl Iterator<Item = (Micros, &'a Action)>,
     ) -> Vec<String> {
-        let read = |action: &Action| matches!(action, Action::Ask { wish: Wish::Read, .. });
+        let read =
+            |action: &Action| matches!(action, Action::Ask { wish: ClientOperation::Read, .. });
         let at = self.actions.iter().map(|(at, action)| (*at, action));
         let done = at.chain(on).filter(|(at, action)| *at <= world.now() && !read(action));
         let done = done.map(|(at, action)| (at, 0, format!("> {}", verb::write(action))));

@@ -7,8 +7,8 @@ use super::expect::{Expectation, Fact};
 use super::parse::ScenarioError;
 use super::words::{MEMBERS, SERVICES};
 use super::{Scenario, Trigger};
-use crate::action::{Action, Who};
-use crate::client::Wish;
+use crate::action::{Action, ProcessSelector};
+use crate::client::ClientOperation;
 use crate::cluster::{EXTRA, OTHERS, WITH_EXTRA, WITH_EXTRA_SHARED};
 use crate::holders::{AGENTS, gateway_at};
 use crate::lifecycle::LifecycleAction;
@@ -17,7 +17,7 @@ use crate::queue::Micros;
 use crate::world::Params;
 
 /// The name of the second group, and the index of its service.
-const SECOND: (&str, usize) = ("mail", SERVICES.len() - 1);
+const SECOND_GROUP: (&str, usize) = ("mail", SERVICES.len() - 1);
 /// Maximum clock drift that an action may set, in parts per million.
 const PPM_MOST: i64 = 500_000;
 
@@ -40,7 +40,7 @@ pub(super) fn missing(scenario: &Scenario, lines: &[usize], on: &[usize]) -> Vec
     let acts = acts.filter_map(|(action, line)| Some((*line, lacks(params, extra, action)?)));
     let demands = scenario.expectations.iter();
     let demands = demands
-        .filter_map(|(line, demand)| Some((*line, asks_for_nothing(params, extra, demand)?)));
+        .filter_map(|(line, demand)| Some((*line, expectation_error(params, extra, demand)?)));
     let said = acts.chain(demands);
     said.map(|(line, what)| ScenarioError { line, what: what.to_owned() }).collect()
 }
@@ -58,7 +58,9 @@ fn brings_extra(scenario: &Scenario) -> bool {
     let at = scenario.actions.iter().map(|(_, action)| action);
     let mut acts = at.chain(scenario.triggers.iter().map(|(_, action)| action));
     acts.any(|action| {
-        let Action::Ask { wish: Wish::Configure(which), .. } = action else { return false };
+        let Action::Ask { wish: ClientOperation::Configure(which), .. } = action else {
+            return false;
+        };
         matches!(*which, WITH_EXTRA | WITH_EXTRA_SHARED)
     })
 }
@@ -74,7 +76,8 @@ fn lacks(params: &Params, extra: bool, action: &Action) -> Option<&'static str> 
     }
     let (observers, two) = (params.shape.observers, params.shape.two_groups);
     let place = |place: usize| place.checked_sub(MEMBERS.len()).is_none_or(|nth| nth < observers);
-    let who = |who: Who| !matches!(who, Who::Observer(nth) if nth >= observers);
+    let who =
+        |who: ProcessSelector| !matches!(who, ProcessSelector::Observer(nth) if nth >= observers);
     let (there, what) = match action {
         Action::Cut { from, to, .. } if from == to => {
             return Some("a member has no link to itself");
@@ -101,7 +104,7 @@ fn lacks(params: &Params, extra: bool, action: &Action) -> Option<&'static str> 
         Action::Gateway { which, .. } | Action::Path { via: Via::Gateway(which), .. } => {
             (*which < params.gateways, GATEWAYS)
         }
-        Action::Plane { service: Some(service), .. } => (two || *service != SECOND.1, GROUPS),
+        Action::Plane { service: Some(service), .. } => (two || *service != SECOND_GROUP.1, GROUPS),
         Action::Agent { which, .. } | Action::AgentDoom { which, .. } => {
             let (there, carriers) = (params.shape.exclusive.is_some(), params.shape.carriers);
             if *which < AGENTS {
@@ -132,7 +135,7 @@ fn lacks(params: &Params, extra: bool, action: &Action) -> Option<&'static str> 
         Action::DiskRots(_) => {
             (params.redb, "the model log has no bits: write `world storage redb` above")
         }
-        Action::Ask { wish, .. } => wished(params, extra, wish),
+        Action::Ask { wish, .. } => request_subject_exists(params, extra, wish),
         _ => (true, ""),
     };
     (!there).then_some(what)
@@ -140,29 +143,35 @@ fn lacks(params: &Params, extra: bool, action: &Action) -> Option<&'static str> 
 
 /// Returns whether the subject of an operator's request exists, and the error message to use if
 /// not.
-fn wished(params: &Params, extra: bool, wish: &Wish) -> (bool, &'static str) {
-    let group = |group: &GroupName| params.shape.two_groups || group.as_str() != SECOND.0;
+fn request_subject_exists(
+    params: &Params,
+    extra: bool,
+    wish: &ClientOperation,
+) -> (bool, &'static str) {
+    let group = |group: &GroupName| params.shape.two_groups || group.as_str() != SECOND_GROUP.0;
     match wish {
-        Wish::Switch { group, .. }
-        | Wish::Propose { group, .. }
-        | Wish::Drill { group, .. }
-        | Wish::Shift { group, .. }
+        ClientOperation::Switch { group, .. }
+        | ClientOperation::Propose { group, .. }
+        | ClientOperation::Drill { group, .. }
+        | ClientOperation::Shift { group, .. }
             if !extra && group.as_str() == EXTRA =>
         {
             (false, NO_EXTRA)
         }
-        Wish::Freeze { groups, .. }
+        ClientOperation::Freeze { groups, .. }
             if !extra && groups.iter().any(|group| group.as_str() == EXTRA) =>
         {
             (false, NO_EXTRA)
         }
-        Wish::Switch { group: name, .. }
-        | Wish::Propose { group: name, .. }
-        | Wish::Drill { group: name, .. }
-        | Wish::Shift { group: name, .. } => (group(name), GROUPS),
-        Wish::Freeze { groups, .. } => (groups.iter().all(group), GROUPS),
-        Wish::Remove(which) => (params.shape.exclusive.is_some() && *which < AGENTS, NO_AGENTS),
-        Wish::Configure(which) => (*which < OTHERS, "configurations are 0 to 7"),
+        ClientOperation::Switch { group: name, .. }
+        | ClientOperation::Propose { group: name, .. }
+        | ClientOperation::Drill { group: name, .. }
+        | ClientOperation::Shift { group: name, .. } => (group(name), GROUPS),
+        ClientOperation::Freeze { groups, .. } => (groups.iter().all(group), GROUPS),
+        ClientOperation::Remove(which) => {
+            (params.shape.exclusive.is_some() && *which < AGENTS, NO_AGENTS)
+        }
+        ClientOperation::Configure(which) => (*which < OTHERS, "configurations are 0 to 7"),
         _ => (true, ""),
     }
 }
@@ -186,7 +195,7 @@ const fn lasts(action: &Action) -> Option<Micros> {
 
 /// Returns an error message if the expectation has an empty time window, or refers to a part that
 /// the run does not have.
-fn asks_for_nothing(params: &Params, extra: bool, demand: &Expectation) -> Option<&'static str> {
+fn expectation_error(params: &Params, extra: bool, demand: &Expectation) -> Option<&'static str> {
     if demand.after >= demand.before {
         return Some("`after` is not before `before`: there is no such time");
     }
@@ -196,7 +205,7 @@ fn asks_for_nothing(params: &Params, extra: bool, demand: &Expectation) -> Optio
         | Fact::Gateway(group, _)
         | Fact::Acts(group, ..)
         | Fact::Users(group, _) => group.as_str(),
-        Fact::Down(service, _) if service.as_str() == SERVICES[SECOND.1] => SECOND.0,
+        Fact::Down(service, _) if service.as_str() == SERVICES[SECOND_GROUP.1] => SECOND_GROUP.0,
         _ => "",
     };
     if matches!(demand.fact, Fact::Acts(..) | Fact::OldWrite) && params.shape.exclusive.is_none() {
@@ -205,7 +214,7 @@ fn asks_for_nothing(params: &Params, extra: bool, demand: &Expectation) -> Optio
     // A fact about a missing group can never occur, so even `never` is a mistake.
     match group {
         EXTRA if !extra => Some(NO_EXTRA),
-        name if name == SECOND.0 && !params.shape.two_groups => Some(GROUPS),
+        name if name == SECOND_GROUP.0 && !params.shape.two_groups => Some(GROUPS),
         _ => None,
     }
 }

@@ -8,10 +8,10 @@ use biplane_kernel::ledger::{Budget, FlapLimit, Mode, WhenBothDown};
 use biplane_kernel::policy::{Demand, Rule};
 
 use super::words::{duration, micros, number, span, thousandths, time};
-use crate::cluster::{Arranged, Shape, group};
-use crate::disk::Pace;
+use crate::cluster::{OptionalPolicies, Shape, group};
+use crate::disk::DiskLatency;
 use crate::distance::Distance;
-use crate::network::Weather;
+use crate::network::NetworkConditions;
 use crate::queue::{MS, Micros, SECOND};
 use crate::world::Params;
 
@@ -47,7 +47,9 @@ pub(super) fn cluster(shape: &mut Shape, words: &[&str]) -> Result<(), String> {
         ["freezes", span] => shape.arranged.freezes = Some(at_least(span, SECOND)?),
         ["references"] => shape.references = true,
         ["twins"] => shape.twins = true,
-        ["fall", fall, "rise", rise] => shape.fall_rise = (some(fall)?, some(rise)?),
+        ["fall", fall, "rise", rise] => {
+            shape.fall_rise = (nonzero_count(fall)?, nonzero_count(rise)?)
+        }
         ["budget", switches, "in", window] => {
             let budget = Budget { switches: number(switches)?, window: duration(window)? };
             shape.budget = Some(budget);
@@ -118,7 +120,7 @@ fn write_rule(rule: &Rule) -> String {
 /// `clock of WHO runs PPM`.
 const DRIFT_MOST: i64 = 100_000;
 
-fn some(text: &str) -> Result<u32, String> {
+fn nonzero_count(text: &str) -> Result<u32, String> {
     let count = number(text)?;
     if count == 0 {
         Err("`0` would be reached before anything is seen".to_owned())
@@ -291,8 +293,8 @@ fn write_shape(shape: &Shape, usual: &Shape) -> Vec<String> {
     lines
 }
 
-fn write_arranged(arranged: &Arranged) -> Vec<String> {
-    let Arranged { two_persons, license, abort, shared, drills, freezes } = arranged;
+fn write_arranged(arranged: &OptionalPolicies) -> Vec<String> {
+    let OptionalPolicies { two_persons, license, abort, shared, drills, freezes } = arranged;
     let words = [(*two_persons, "two_persons"), (*shared, "shared log"), (*drills, "drills")];
     let words = words.iter().filter(|(is, _)| *is).map(|(_, word)| (*word).to_owned());
     let spans = [("license", license), ("abort", abort), ("freezes", freezes)];
@@ -300,9 +302,9 @@ fn write_arranged(arranged: &Arranged) -> Vec<String> {
     words.chain(spans).map(|words| format!("cluster {words}")).collect()
 }
 
-fn write_weather(weather: &Weather, usual: &Weather) -> Vec<String> {
+fn write_weather(weather: &NetworkConditions, usual: &NetworkConditions) -> Vec<String> {
     let mut lines = Vec::new();
-    let delays = |weather: &Weather| (weather.delay_min, weather.delay_spread);
+    let delays = |weather: &NetworkConditions| (weather.delay_min, weather.delay_spread);
     if delays(weather) != delays(usual) {
         let (min, most) = (weather.delay_min, weather.delay_min + weather.delay_spread);
         lines.push(format!("world delay {} to {}", time(min), time(most)));
@@ -320,7 +322,7 @@ fn write_weather(weather: &Weather, usual: &Weather) -> Vec<String> {
     lines
 }
 
-fn write_pace(pace: &Pace, usual: &Pace) -> Vec<String> {
+fn write_pace(pace: &DiskLatency, usual: &DiskLatency) -> Vec<String> {
     let mut lines = Vec::new();
     if (pace.min, pace.spread) != (usual.min, usual.spread) {
         lines.push(format!("world writes {} to {}", time(pace.min), time(pace.min + pace.spread)));

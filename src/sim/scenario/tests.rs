@@ -36,14 +36,14 @@ fn some_of_each() -> Vec<(String, Scenario)> {
         files.entry(file).or_default().push((name, scenario));
     }
     let spread = |runs: Vec<(String, Scenario)>| {
-        let step = runs.len().div_ceil(OF_EACH);
+        let step = runs.len().div_ceil(RUNS_PER_FILE);
         runs.into_iter().step_by(step)
     };
     files.into_values().flat_map(spread).collect()
 }
 
 /// Maximum number of sampled runs per file.
-const OF_EACH: usize = 1;
+const RUNS_PER_FILE: usize = 1;
 /// One in this many runs is repeated on the production store.
 const SHARE: usize = 8;
 /// If this environment variable is set, only one file in [`SHARE`] runs.
@@ -58,7 +58,7 @@ fn on(scenario: &Scenario, redb: bool) -> Scenario {
     scenario
 }
 
-fn runs(report: &Report, name: &str) {
+fn assert_no_violation(report: &Report, name: &str) {
     let Report { violation, events, .. } = report;
     assert_eq!(*violation, None, "{name}\n{}", events.join("\n"));
 }
@@ -99,7 +99,7 @@ fn each_demand_and_its_opposite(name: &str, mut scenario: Scenario) {
     let wanted: Vec<String> = opposites.iter().map(|(_, demand)| demand.to_string()).collect();
     scenario.expectations.extend(opposites);
     let report = scenario.run(false);
-    runs(&report, name);
+    assert_no_violation(&report, name);
     let unmet: Vec<String> = report.unmet.into_iter().map(|unmet| unmet.demand).collect();
     assert_eq!(unmet, wanted, "{name}");
 }
@@ -108,7 +108,7 @@ fn each_demand_and_its_opposite(name: &str, mut scenario: Scenario) {
 fn sample_of_scenarios_passes_on_production_store() {
     for (name, scenario) in some_of_each().into_iter().step_by(SHARE) {
         let report = on(&scenario, true).run(false);
-        runs(&report, &name);
+        assert_no_violation(&report, &name);
         assert_eq!(report.unmet, [], "{name}");
     }
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use biplane_kernel::domain::{GroupName, PlaneName, ServiceName};
 
-use crate::action::Who;
+use crate::action::ProcessSelector;
 use crate::cluster::{EXTRA, OBSERVERS, PLANES};
 use crate::queue::{MS, Micros, SECOND};
 
@@ -16,7 +16,7 @@ pub(super) const MEMBERS: [&str; 3] = ["east", "west", "third"];
 const LONGEST: Micros = 3600 * SECOND;
 
 /// Splits off a trailing `for TIME`. Returns the preceding words and the time, if present.
-pub(super) fn until<'a, 'b>(
+pub(super) fn split_duration<'a, 'b>(
     words: &'a [&'b str],
 ) -> (&'a [&'b str], Result<Option<Micros>, String>) {
     match words {
@@ -144,9 +144,9 @@ fn observer_word(nth: usize) -> &'static str {
 }
 
 /// Like `who`, but rejects standalone observers, which have no API, log or disk.
-pub(super) fn node(name: &str) -> Result<Who, String> {
+pub(super) fn node(name: &str) -> Result<ProcessSelector, String> {
     match who(name)? {
-        Who::Observer(_) => Err(format!(
+        ProcessSelector::Observer(_) => Err(format!(
             "`{name}` is an observer: it can be crashed, started, cut off and blinded, its way to a plane roughened, and its clock can run wrong"
         )),
         who => Ok(who),
@@ -154,25 +154,26 @@ pub(super) fn node(name: &str) -> Result<Who, String> {
 }
 
 /// Parses a member, a standalone observer or a role.
-pub(super) fn who(name: &str) -> Result<Who, String> {
+pub(super) fn who(name: &str) -> Result<ProcessSelector, String> {
     Ok(match name {
-        "leader" => Who::Leader,
-        "follower" => Who::Follower,
-        "all" => Who::All,
+        "leader" => ProcessSelector::Leader,
+        "follower" => ProcessSelector::Follower,
+        "all" => ProcessSelector::All,
         _ => {
             let at = place(name).map_err(|what| format!("{what}, leader, follower or all"))?;
-            at.checked_sub(MEMBERS.len()).map_or(Who::Node(at), Who::Observer)
+            at.checked_sub(MEMBERS.len())
+                .map_or(ProcessSelector::Node(at), ProcessSelector::Observer)
         }
     })
 }
 
-pub(super) fn who_word(who: Who) -> &'static str {
+pub(super) fn who_word(who: ProcessSelector) -> &'static str {
     match who {
-        Who::Leader => "leader",
-        Who::Follower => "follower",
-        Who::All => "all",
-        Who::Node(place) => member_word(place),
-        Who::Observer(nth) => observer_word(nth),
+        ProcessSelector::Leader => "leader",
+        ProcessSelector::Follower => "follower",
+        ProcessSelector::All => "all",
+        ProcessSelector::Node(place) => member_word(place),
+        ProcessSelector::Observer(nth) => observer_word(nth),
     }
 }
 

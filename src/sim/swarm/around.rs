@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use super::{Fault, Plan};
-use crate::action::{Action, Frames, Outsider, Rough, Ways, Who};
-use crate::client::Wish;
+use crate::action::{Action, Frames, LinkQuality, Outsider, ProcessSelector, Ways};
+use crate::client::ClientOperation;
 use crate::cluster::OTHERS;
 use crate::frame::Kind;
 use crate::plane::ServiceState;
@@ -14,15 +14,15 @@ use crate::rng::Rng;
 use crate::scenario::Trigger;
 
 /// A duration longer than any run.
-const FOR_GOOD: Micros = 3_600 * SECOND;
+const FOREVER: Micros = 3_600 * SECOND;
 
 /// Maximum permanent delay of frames. A slower leader would still keep its leadership, but would
 /// receive responses too late to decide anything.
-const SLOW_FOR_GOOD: Micros = 400 * MS;
+const MAX_PERMANENT_DELAY: Micros = 400 * MS;
 
 /// Draws a fault for `frames`, and returns it with the action that ends it. `least` is the minimum
 /// rate per thousand, and `latest` the maximum delay of held frames.
-fn blow(rng: &mut Rng, frames: Frames, least: u64, latest: Micros) -> (Action, Action) {
+fn draw_frame_fault(rng: &mut Rng, frames: Frames, least: u64, latest: Micros) -> (Action, Action) {
     let some = |rng: &mut Rng| u32::try_from(rng.between(least, 1000)).unwrap_or(1000);
     match rng.below(5) {
         0 | 1 => (Action::Lose { frames, lost: some(rng) }, Action::Lose { frames, lost: 0 }),
@@ -45,7 +45,7 @@ impl Plan {
         rng: &mut Rng,
         kind: Fault,
         (at, end): (Micros, Micros),
-        who: Who,
+        who: ProcessSelector,
     ) {
         match kind {
             Fault::Lie => {
@@ -63,7 +63,7 @@ impl Plan {
                 if from == Outsider::Clients {
                     self.ask_before_silence(rng, at, who);
                 }
-                let span = self.until(rng, (at, end));
+                let span = self.cut_duration(rng, (at, end));
                 self.put(at, Action::CutApi { who, from, on: true, span });
             }
             Fault::Rough => {
@@ -71,9 +71,12 @@ impl Plan {
                 let some = |rng: &mut Rng| u32::try_from(rng.between(0, 700)).unwrap_or(0);
                 let (lost, twice) = (some(rng), if rng.chance(500) { some(rng) } else { 0 });
                 let late = rng.small(3 * SECOND);
-                let who = if rng.chance(400) { Who::All } else { who };
-                self.put(at, Action::RoughApi { who, from, rough: Rough { lost, twice, late } });
-                let (who, rough) = (Who::All, Rough::default());
+                let who = if rng.chance(400) { ProcessSelector::All } else { who };
+                self.put(
+                    at,
+                    Action::RoughApi { who, from, rough: LinkQuality { lost, twice, late } },
+                );
+                let (who, rough) = (ProcessSelector::All, LinkQuality::default());
                 self.put(end, Action::RoughApi { who, from, rough });
             }
             Fault::Gateway => {
@@ -94,9 +97,11 @@ impl Plan {
         let sites = cluster.members.values().map(|member| &member.site);
         let places = sites.chain(cluster.observers.values().map(|observer| &observer.site));
         let inside: Vec<bool> = places.map(|at| at == site).collect();
-        let span = self.until(rng, (at, end));
+        let span = self.cut_duration(rng, (at, end));
         for (place, within) in inside.iter().enumerate() {
-            let who = place.checked_sub(self.nodes()).map_or(Who::Node(place), Who::Observer);
+            let who = place
+                .checked_sub(self.nodes())
+                .map_or(ProcessSelector::Node(place), ProcessSelector::Observer);
             let blind = if *within { 1 - plane } else { plane };
             self.put(at, Action::Blind { who, plane: blind, on: true, span });
             for (other, _) in inside.iter().enumerate().filter(|(_, other)| *other != within) {
@@ -121,26 +126,26 @@ impl Plan {
         } else {
             Frames::of(rng.place(places), rng.chance(500))
         };
-        let (strike, spare) = blow(rng, frames, 200, 2 * SECOND);
+        let (strike, spare) = draw_frame_fault(rng, frames, 200, 2 * SECOND);
         self.put(at, strike);
         self.put(end, spare);
     }
 
     /// Leaves a node outside the healed quorum running, but permanently stalled, slow or lossy.
     pub(super) fn leave_slow(&mut self, rng: &mut Rng, at: Micros, node: usize) {
-        let who = Who::Node(node);
+        let who = ProcessSelector::Node(node);
         match rng.below(4) {
-            0 => self.put(at, Action::DiskStall { who, span: FOR_GOOD }),
+            0 => self.put(at, Action::DiskStall { who, span: FOREVER }),
             1 => {
                 let after_read = rng.chance(500);
-                self.put(at, Action::Pause { who, span: FOR_GOOD, after_read });
+                self.put(at, Action::Pause { who, span: FOREVER, after_read });
             }
             both => {
                 let directions: &[bool] = if both == 2 { &[true, false] } else { &[true] };
                 let first = rng.chance(500);
                 for sent in directions {
                     let frames = Frames::of(node, *sent == first);
-                    let (strike, _) = blow(rng, frames, 50, SLOW_FOR_GOOD);
+                    let (strike, _) = draw_frame_fault(rng, frames, 50, MAX_PERMANENT_DELAY);
                     self.put(at, strike);
                 }
             }
@@ -152,11 +157,11 @@ impl Plan {
         if self.cluster.observers.is_empty() {
             return;
         }
-        let who = Who::Observer(rng.place(self.cluster.observers.len()));
+        let who = ProcessSelector::Observer(rng.place(self.cluster.observers.len()));
         match rng.below(4) {
             0 => {
                 let ways = *rng.pick(&[Ways::Both, Ways::In, Ways::Out]);
-                let span = self.until(rng, (at, end));
+                let span = self.cut_duration(rng, (at, end));
                 self.put(at, Action::CutOff { who, ways, span });
             }
             1 => {
@@ -174,10 +179,10 @@ impl Plan {
     /// Fails a plane, and changes the configuration during the confirmation round, the decision or
     /// the switchover.
     pub(super) fn strike_settings(&mut self, rng: &mut Rng, (at, end): (Micros, Micros)) {
-        self.strike_planes(rng, Fault::Plane, at, end, Who::Leader);
+        self.strike_planes(rng, Fault::Plane, at, end, ProcessSelector::Leader);
         let ask = |rng: &mut Rng, nodes| {
-            let who = Who::Node(rng.place(nodes));
-            Action::Ask { who, wish: Wish::Configure(rng.below(OTHERS)) }
+            let who = ProcessSelector::Node(rng.place(nodes));
+            Action::Ask { who, wish: ClientOperation::Configure(rng.below(OTHERS)) }
         };
         let nodes = self.nodes();
         if self.triggers.len() < 2 {

@@ -3,8 +3,8 @@
 //! group's fence, and must be accepted only once no agent runs the service.
 
 use super::{FAULTS_FROM, HEALED_AT, Plan};
-use crate::action::{Action, AgentTrouble, Who};
-use crate::client::Wish;
+use crate::action::{Action, AgentTrouble, ProcessSelector};
+use crate::client::ClientOperation;
 use crate::cluster::{EXTRA, PLANES, WITH_EXTRA, WITH_EXTRA_SHARED, group};
 use crate::holders::AGENTS;
 use crate::queue::{MS, Micros, SECOND};
@@ -22,22 +22,23 @@ impl Plan {
     /// Injects one such sequence, and returns the time at which it ends.
     fn strike_created(&mut self, rng: &mut Rng, at: Micros, lease: Micros) -> Micros {
         let first = self.cluster.planes[0].name.clone();
-        let mut ask = |at: Micros, wish| self.put(at, Action::Ask { who: Who::Leader, wish });
-        ask(at, Wish::Configure(WITH_EXTRA));
+        let mut ask =
+            |at: Micros, wish| self.put(at, Action::Ask { who: ProcessSelector::Leader, wish });
+        ask(at, ClientOperation::Configure(WITH_EXTRA));
         // The group's home is the second plane. Move it to the first, so that it restarts at home
         // while an agent here may still be active.
         let (to, forced) = (Some(first), true);
-        let moved = Wish::Switch { group: group(EXTRA), to, forced, loss: None };
+        let moved = ClientOperation::Switch { group: group(EXTRA), to, forced, loss: None };
         ask(at + rng.between(SECOND, 2 * SECOND), moved);
         let gone = at + rng.between(3 * SECOND, 5 * SECOND);
         let without = if rng.chance(400) { WITH_EXTRA_SHARED } else { 0 };
         for nth in 0..3 {
-            ask(gone + nth * 200 * MS, Wish::Configure(without));
+            ask(gone + nth * 200 * MS, ClientOperation::Configure(without));
         }
         let end = gone + lease + lease / 5 + 2 * SECOND;
         let mut again = gone + rng.between(50 * MS, SECOND);
         while again < end {
-            ask(again, Wish::Configure(WITH_EXTRA));
+            ask(again, ClientOperation::Configure(WITH_EXTRA));
             again += rng.between(100 * MS, SECOND);
         }
         for which in (0..AGENTS).step_by(PLANES.len()) {

@@ -5,8 +5,8 @@
 use biplane_kernel::domain::GroupName;
 
 use super::{FAULTS_FROM, HEALED_AT, Plan};
-use crate::action::{Action, AgentTrouble, DeviceTrouble, Who};
-use crate::client::Wish;
+use crate::action::{Action, AgentTrouble, DeviceTrouble, ProcessSelector};
+use crate::client::ClientOperation;
 use crate::cluster::group;
 use crate::holders::AGENTS;
 use crate::queue::{MS, Micros, SECOND};
@@ -38,8 +38,8 @@ impl Plan {
                     let span = rng.between(SECOND, 8 * SECOND);
                     self.put(at, Action::Device { which, trouble, span });
                 }
-                1 => self.strike_one_of_two(rng, at, &shop),
-                _ => self.strike_late(rng, at, &shop, grace),
+                1 => self.inject_device_failure(rng, at, &shop),
+                _ => self.inject_late_device_report(rng, at, &shop, grace),
             }
             self.struck += 1;
             at += rng.between(3 * SECOND, 12 * SECOND);
@@ -47,7 +47,7 @@ impl Plan {
     }
 
     /// Partitions all agents and fences their plane, while the device of one host fails or hangs.
-    fn strike_one_of_two(&mut self, rng: &mut Rng, at: Micros, group: &GroupName) {
+    fn inject_device_failure(&mut self, rng: &mut Rng, at: Micros, group: &GroupName) {
         let span = rng.between(2 * SECOND, 6 * SECOND);
         let unsure = rng.place(AGENTS);
         for which in 0..AGENTS {
@@ -61,7 +61,13 @@ impl Plan {
 
     /// Delays the device's report of a cut-off until the group has moved away and back, and its
     /// plane is being fenced again.
-    fn strike_late(&mut self, rng: &mut Rng, at: Micros, group: &GroupName, grace: Micros) {
+    fn inject_late_device_report(
+        &mut self,
+        rng: &mut Rng,
+        at: Micros,
+        group: &GroupName,
+        grace: Micros,
+    ) {
         let late = 3 * grace + rng.between(7 * SECOND, 11 * SECOND);
         let again = at + late - grace - rng.between(300 * MS, 900 * MS);
         for which in 0..AGENTS {
@@ -87,6 +93,6 @@ impl Plan {
 
 /// Returns a request to the leader for a forced switchover to the other plane.
 pub(super) fn forced_switch(group: &GroupName) -> Action {
-    let wish = Wish::Switch { group: group.clone(), to: None, forced: true, loss: None };
-    Action::Ask { who: Who::Leader, wish }
+    let wish = ClientOperation::Switch { group: group.clone(), to: None, forced: true, loss: None };
+    Action::Ask { who: ProcessSelector::Leader, wish }
 }

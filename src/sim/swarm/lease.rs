@@ -3,8 +3,8 @@
 use biplane_kernel::domain::GroupName;
 
 use super::{AT_BOUND, FAULTS_FROM, HEALED_AT, Plan};
-use crate::action::{Action, AgentTrouble, Who};
-use crate::client::Wish;
+use crate::action::{Action, AgentTrouble, ProcessSelector};
+use crate::client::ClientOperation;
 use crate::cluster::SHORTER_LEASES;
 use crate::holders::AGENTS;
 use crate::queue::{MS, Micros, SECOND};
@@ -23,7 +23,10 @@ impl Plan {
             return;
         };
         if self.params.drift_ppm == AT_BOUND {
-            self.put(FAULTS_FROM - SECOND, Action::ClockRate { who: Who::All, ppm: AT_BOUND });
+            self.put(
+                FAULTS_FROM - SECOND,
+                Action::ClockRate { who: ProcessSelector::All, ppm: AT_BOUND },
+            );
         }
         let lease = Micros::try_from(lease.as_micros()).unwrap_or(SECOND);
         if rng.chance(800) {
@@ -81,8 +84,10 @@ impl Plan {
             befalls(at + early + rng.small(SECOND), AgentTrouble::WallBack, lease);
         }
         self.struck += 1;
-        let mut ask = |at: Micros, wish| self.put(at, Action::Ask { who: Who::Leader, wish });
-        let switch = || Wish::Switch { group: group.clone(), to: None, forced: true, loss: None };
+        let mut ask =
+            |at: Micros, wish| self.put(at, Action::Ask { who: ProcessSelector::Leader, wish });
+        let switch =
+            || ClientOperation::Switch { group: group.clone(), to: None, forced: true, loss: None };
         if echoed {
             // Switch away and back, so that the agent whose messages are replayed is active again.
             ask(at + rng.between(MS, 300 * MS), switch());
@@ -90,14 +95,14 @@ impl Plan {
         }
         let fenced = at + early + rng.small(lease / 2);
         if rng.chance(200) {
-            ask(fenced - rng.small(300 * MS), Wish::Configure(SHORTER_LEASES));
+            ask(fenced - rng.small(300 * MS), ClientOperation::Configure(SHORTER_LEASES));
         }
         if rng.chance(250) {
-            ask(fenced - rng.below(fenced - at - early + 1), Wish::Remove(which));
+            ask(fenced - rng.below(fenced - at - early + 1), ClientOperation::Remove(which));
         }
         if rng.chance(250) {
             // The leader must wait separately for an agent that was removed earlier.
-            ask(fenced - rng.below(lease.min(fenced)), Wish::Remove(rng.place(AGENTS)));
+            ask(fenced - rng.below(lease.min(fenced)), ClientOperation::Remove(rng.place(AGENTS)));
         }
         ask(fenced, switch());
     }
@@ -117,7 +122,8 @@ impl Plan {
             befalls(at, AgentTrouble::CutOff);
         }
         self.struck += 1;
-        let wish = Wish::Switch { group: group.clone(), to: None, forced: true, loss: None };
-        self.put(at - rng.small(30 * MS), Action::Ask { who: Who::Leader, wish });
+        let wish =
+            ClientOperation::Switch { group: group.clone(), to: None, forced: true, loss: None };
+        self.put(at - rng.small(30 * MS), Action::Ask { who: ProcessSelector::Leader, wish });
     }
 }

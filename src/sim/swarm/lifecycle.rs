@@ -1,7 +1,7 @@
 //! Adds a restore, an upgrade or a CA rotation to some runs, on top of their other faults.
 
 use super::{END, FAULTS_FROM, HEALED_AT, Plan};
-use crate::action::{Action, Outsider, Who};
+use crate::action::{Action, Outsider, ProcessSelector};
 use crate::lifecycle::{LifecycleAction, Return};
 use crate::queue::{MS, Micros, SECOND};
 use crate::rng::Rng;
@@ -67,7 +67,7 @@ impl Plan {
         if self.params.shape.exclusive.is_some() && rng.chance(600) {
             // The agents learn of the restore late.
             let (from, span) = (Outsider::Agents, Some(rng.between(SECOND, 15 * SECOND)));
-            self.put(restore, Action::CutApi { who: Who::All, from, on: true, span });
+            self.put(restore, Action::CutApi { who: ProcessSelector::All, from, on: true, span });
         }
     }
 
@@ -75,7 +75,7 @@ impl Plan {
         self.params.old_version = true;
         let mut at = FAULTS_FROM + rng.below(3 * SECOND);
         while at < HEALED_AT - SECOND {
-            let who = Who::Node(rng.place(self.nodes()));
+            let who = ProcessSelector::Node(rng.place(self.nodes()));
             let action = match rng.below(10) {
                 0..6 => LifecycleAction::Upgrade(who),
                 6 => LifecycleAction::Downgrade(who),

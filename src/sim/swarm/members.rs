@@ -1,7 +1,7 @@
 //! Adds lost disks and controller replacements to some runs, on top of their other faults.
 
 use super::{END, FAULTS_FROM, HEALED_AT, Plan};
-use crate::action::{Action, Frames, MemberAction, Ways, Who};
+use crate::action::{Action, Frames, MemberAction, ProcessSelector, Ways};
 use crate::frame::Kind;
 use crate::queue::{MS, Micros, SECOND};
 use crate::rng::Rng;
@@ -28,12 +28,12 @@ impl Plan {
     }
 
     fn member(&mut self, at: Micros, action: MemberAction) {
-        self.trouble(at, Action::Member(action));
+        self.put_before_healing(at, Action::Member(action));
     }
 
     /// Schedules an action, unless it would start after the faults are healed. `Mend` is always
     /// scheduled.
-    fn trouble(&mut self, at: Micros, action: Action) {
+    fn put_before_healing(&mut self, at: Micros, action: Action) {
         if at < HEALED_AT || action == Action::Member(MemberAction::Mend) {
             self.put(at, action);
         }
@@ -42,7 +42,8 @@ impl Plan {
     /// Injects one replacement, and returns its duration.
     fn strike_replacement(&mut self, rng: &mut Rng, at: Micros) -> Micros {
         let seat = rng.place(self.nodes());
-        let who = if rng.chance(300) { Who::Leader } else { Who::Node(seat) };
+        let who =
+            if rng.chance(300) { ProcessSelector::Leader } else { ProcessSelector::Node(seat) };
         let hold = rng.chance(300);
         if rng.chance(500) {
             self.member(at, MemberAction::LoseDisk(who));
@@ -66,28 +67,39 @@ impl Plan {
         let (soon, span) = (promoted + rng.below(40 * MS), rng.between(100 * MS, 4 * SECOND));
         let down = Some(span);
         match rng.below(7) {
-            0 => self.trouble(soon, Action::Crash { who: Who::Leader, down }),
-            1 => self.trouble(
+            0 => {
+                self.put_before_healing(soon, Action::Crash { who: ProcessSelector::Leader, down })
+            }
+            1 => self.put_before_healing(
                 begun + rng.below(soon - begun),
-                Action::Crash { who: Who::Node(seat), down },
+                Action::Crash { who: ProcessSelector::Node(seat), down },
             ),
             // One member misses the change of membership, and then the leader dies.
             2 => {
-                let (who, ways) = (Who::Node(other), Ways::In);
-                self.trouble(promoted - 100 * MS, Action::CutOff { who, ways, span: down });
-                self.trouble(promoted + span, Action::Crash { who: Who::Leader, down });
+                let (who, ways) = (ProcessSelector::Node(other), Ways::In);
+                self.put_before_healing(
+                    promoted - 100 * MS,
+                    Action::CutOff { who, ways, span: down },
+                );
+                self.put_before_healing(
+                    promoted + span,
+                    Action::Crash { who: ProcessSelector::Leader, down },
+                );
             }
             // A stalled disk delays the change of membership, and a snapshot overtakes it.
             3 => {
-                let who = Who::Node(other);
-                self.trouble(promoted - 100 * MS, Action::DiskStall { who, span });
-                self.trouble(soon, Action::CutOff { who, ways: Ways::In, span: Some(span / 2) });
+                let who = ProcessSelector::Node(other);
+                self.put_before_healing(promoted - 100 * MS, Action::DiskStall { who, span });
+                self.put_before_healing(
+                    soon,
+                    Action::CutOff { who, ways: Ways::In, span: Some(span / 2) },
+                );
             }
             // A departing leader cannot transfer its leadership.
             4 => {
                 let frames = Frames::all(Kind::Others);
-                self.trouble(begun, Action::Lose { frames, lost: 1_000 });
-                self.trouble(promoted + 2 * SECOND, Action::Lose { frames, lost: 0 });
+                self.put_before_healing(begun, Action::Lose { frames, lost: 1_000 });
+                self.put_before_healing(promoted + 2 * SECOND, Action::Lose { frames, lost: 0 });
             }
             _ => {}
         }

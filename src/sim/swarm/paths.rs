@@ -3,8 +3,8 @@
 use biplane_kernel::drill::DrillKind;
 
 use super::{FAULTS_FROM, HEALED_AT, Plan, Profile};
-use crate::action::{Action, Who};
-use crate::client::Wish;
+use crate::action::{Action, ProcessSelector};
+use crate::client::ClientOperation;
 use crate::paths::{PathState, Via};
 use crate::queue::{MS, SECOND};
 use crate::rng::Rng;
@@ -36,11 +36,18 @@ impl Plan {
             self.put(end, Action::Path { via, plane, state: PathState::Open });
             let group = crate::cluster::group("shop");
             let wish = if rng.chance(500) {
-                Wish::Drill { group, kind: DrillKind::Switch, stay_ms: rng.between(0, 8_000) }
+                ClientOperation::Drill {
+                    group,
+                    kind: DrillKind::Switch,
+                    stay_ms: rng.between(0, 8_000),
+                }
             } else {
-                Wish::Switch { group, to: None, forced: rng.chance(500), loss: None }
+                ClientOperation::Switch { group, to: None, forced: rng.chance(500), loss: None }
             };
-            self.put(at - SECOND + rng.below(3 * SECOND), Action::Ask { who: Who::Leader, wish });
+            self.put(
+                at - SECOND + rng.below(3 * SECOND),
+                Action::Ask { who: ProcessSelector::Leader, wish },
+            );
             self.struck += 1;
             at = end + rng.between(2 * SECOND, 6 * SECOND);
         }

@@ -4,7 +4,7 @@ use biplane_kernel::switchover::Hook;
 
 use super::{FAULTS_FROM, HEALED_AT, Plan};
 use crate::action::Action;
-use crate::programs::Does;
+use crate::programs::HookBehaviour;
 use crate::rng::Rng;
 
 impl Plan {
@@ -18,12 +18,12 @@ impl Plan {
             let at = rng.between(FAULTS_FROM, HEALED_AT);
             let hook =
                 *rng.pick(&[Hook::Before, Hook::Replication, Hook::Replication, Hook::After]);
-            let lags = Does::Lags(rng.between(0, 3_000));
+            let lags = HookBehaviour::Lags(rng.between(0, 3_000));
             let does = match rng.below(10) {
-                0..4 => Does::Passes,
+                0..4 => HookBehaviour::Passes,
                 4..7 if hook == Hook::Replication => lags,
-                4..8 => Does::Fails,
-                _ => Does::Hangs,
+                4..8 => HookBehaviour::Fails,
+                _ => HookBehaviour::Hangs,
             };
             self.put(at, Action::Program { hook, does });
         }

@@ -9,8 +9,8 @@ use biplane_kernel::ledger::{Cluster, Mode, ShiftControl};
 use biplane_kernel::switchover::{AcceptedLoss, Intervention};
 
 use super::{HEALED_AT, Plan};
-use crate::action::{Action, Who};
-use crate::client::Wish;
+use crate::action::{Action, ProcessSelector};
+use crate::client::ClientOperation;
 use crate::cluster::{EXTRA, OTHERS, group};
 use crate::queue::{MS, Micros, SECOND};
 use crate::rng::Rng;
@@ -28,7 +28,7 @@ impl Plan {
         let asks = cluster.groups.values().any(|group| group.policy.mode == Mode::Ask);
         let mut at = FROM;
         while at < HEALED_AT {
-            let who = Who::Node(rng.place(self.nodes()));
+            let who = ProcessSelector::Node(rng.place(self.nodes()));
             let wish = wish(rng, &cluster, &groups, operator, asks);
             self.put(at, Action::Ask { who, wish });
             at += every / 2 + rng.below(every);
@@ -43,9 +43,14 @@ impl Plan {
 
     /// Sends switchover requests just before the clients are cut off, so that the responses are
     /// lost. The clients retry at another node, and the switchovers must not run twice.
-    pub(super) fn ask_before_silence(&mut self, rng: &mut Rng, until: Micros, who: Who) {
+    pub(super) fn ask_before_silence(
+        &mut self,
+        rng: &mut Rng,
+        until: Micros,
+        who: ProcessSelector,
+    ) {
         for _ in 0..2 {
-            let wish = Wish::Switch {
+            let wish = ClientOperation::Switch {
                 group: self.one_group(),
                 to: None,
                 forced: rng.chance(700),
@@ -58,12 +63,19 @@ impl Plan {
     /// Sends a request to a leader that was just cut off, which must neither respond nor move a
     /// group. Then writes to and reads from all nodes while there may be a new leader that the old
     /// one does not know of. The old leader must not serve a stale read.
-    pub(super) fn ask_the_cut_off(&mut self, rng: &mut Rng, from: Micros, end: Micros) {
+    pub(super) fn query_partitioned_leader(&mut self, rng: &mut Rng, from: Micros, end: Micros) {
         let group = self.one_group();
         let wish = *rng.pick(&[None, Some(false), Some(true)]);
-        let wish =
-            wish.map_or(Wish::Read, |forced| Wish::Switch { group, to: None, forced, loss: None });
-        self.put(from + rng.between(MS, 50 * MS), Action::Ask { who: Who::Leader, wish });
+        let wish = wish.map_or(ClientOperation::Read, |forced| ClientOperation::Switch {
+            group,
+            to: None,
+            forced,
+            loss: None,
+        });
+        self.put(
+            from + rng.between(MS, 50 * MS),
+            Action::Ask { who: ProcessSelector::Leader, wish },
+        );
         let election =
             u64::try_from(self.cluster.timing.election_max.as_micros()).unwrap_or(SECOND);
         for _ in 0..3 {
@@ -72,10 +84,10 @@ impl Plan {
                 continue;
             }
             let plane = self.cluster.planes[rng.place(2)].name.clone();
-            let lift = Wish::Drain { plane, on: false };
-            self.put(at, Action::Ask { who: Who::All, wish: lift });
+            let lift = ClientOperation::Drain { plane, on: false };
+            self.put(at, Action::Ask { who: ProcessSelector::All, wish: lift });
             let at = at + rng.between(50 * MS, 200 * MS);
-            self.put(at, Action::Ask { who: Who::All, wish: Wish::Read });
+            self.put(at, Action::Ask { who: ProcessSelector::All, wish: ClientOperation::Read });
         }
     }
 }
@@ -86,11 +98,11 @@ fn wish(
     groups: &[&GroupName],
     operator: bool,
     asks: bool,
-) -> Wish {
+) -> ClientOperation {
     let draw = if operator { rng.below(100) } else { 0 };
     // In mode `ask`, operators also respond to approval requests.
     if asks && (50..70).contains(&draw) {
-        return Wish::Answer { approve: rng.chance(700), own: rng.chance(300) };
+        return ClientOperation::Answer { approve: rng.chance(700), own: rng.chance(300) };
     }
     // The group `extra` exists only in some configurations.
     let extra = operator && rng.chance(60);
@@ -98,40 +110,40 @@ fn wish(
     let plane = cluster.planes[rng.place(2)].name.clone();
     let on = rng.chance(400);
     match draw {
-        0..62 => Wish::Read,
+        0..62 => ClientOperation::Read,
         62..64 => drill(rng, group),
         64..66 => shift(rng, group),
         66..70 => intervene(rng),
         70..86 => {
             let to = rng.chance(500).then_some(plane);
-            Wish::Switch { group, to, forced: rng.chance(250), loss: None }
+            ClientOperation::Switch { group, to, forced: rng.chance(250), loss: None }
         }
-        86..94 => Wish::Freeze { groups: vec![group], on },
-        94 => Wish::Drain { plane, on },
-        95 => Wish::Evacuate(plane),
-        96..98 => Wish::Answer { approve: !on, own: rng.chance(500) },
-        _ => Wish::Configure(rng.below(OTHERS)),
+        86..94 => ClientOperation::Freeze { groups: vec![group], on },
+        94 => ClientOperation::Drain { plane, on },
+        95 => ClientOperation::Evacuate(plane),
+        96..98 => ClientOperation::Answer { approve: !on, own: rng.chance(500) },
+        _ => ClientOperation::Configure(rng.below(OTHERS)),
     }
 }
 
-fn drill(rng: &mut Rng, group: GroupName) -> Wish {
+fn drill(rng: &mut Rng, group: GroupName) -> ClientOperation {
     if rng.chance(150) {
-        return Wish::AbortDrill;
+        return ClientOperation::AbortDrill;
     }
     let kind = *rng.pick(&DrillKind::ALL);
-    Wish::Drill { group, kind, stay_ms: rng.between(0, 8_000) }
+    ClientOperation::Drill { group, kind, stay_ms: rng.between(0, 8_000) }
 }
 
-fn shift(rng: &mut Rng, group: GroupName) -> Wish {
+fn shift(rng: &mut Rng, group: GroupName) -> ClientOperation {
     if rng.chance(300) {
-        return Wish::Steer(*rng.pick(&ShiftControl::ALL));
+        return ClientOperation::Steer(*rng.pick(&ShiftControl::ALL));
     }
-    Wish::Shift { group, bake_ms: rng.between(300, 1_500) }
+    ClientOperation::Shift { group, bake_ms: rng.between(300, 1_500) }
 }
 
-fn intervene(rng: &mut Rng) -> Wish {
+fn intervene(rng: &mut Rng) -> ClientOperation {
     let what = *rng.pick(&Intervention::ALL);
     let some = Duration::from_millis(rng.between(0, 3_000));
     let loss = *rng.pick(&[None, Some(AcceptedLoss::AtMost(some)), Some(AcceptedLoss::Any)]);
-    Wish::Intervene { what, loss: loss.filter(|_| what == Intervention::Skip) }
+    ClientOperation::Intervene { what, loss: loss.filter(|_| what == Intervention::Skip) }
 }

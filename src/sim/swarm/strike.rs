@@ -1,8 +1,8 @@
 //! Turns each kind of fault into the actions that start and end it.
 
 use super::{Fault, HEALED_AT, Plan};
-use crate::action::{Action, Doom, Frames, Ways, Who};
-use crate::client::Wish;
+use crate::action::{Action, CrashPoint, Frames, ProcessSelector, Ways};
+use crate::client::ClientOperation;
 use crate::frame::Kind;
 use crate::plane::ServiceState;
 use crate::queue::{MS, Micros, SECOND};
@@ -17,10 +17,11 @@ impl Plan {
         let down = if rng.chance(500) { rng.between(MS, 50 * MS) } else { rng.small(6 * SECOND) };
         let nodes = self.nodes();
         let node = rng.place(nodes);
-        let who = if rng.chance(300) { Who::Leader } else { Who::Node(node) };
+        let who =
+            if rng.chance(300) { ProcessSelector::Leader } else { ProcessSelector::Node(node) };
         let other = (node + 1 + rng.place(nodes - 1)) % nodes;
         match kind {
-            Fault::Flap => self.strike_again_and_again(rng, at, end),
+            Fault::Flap => self.inject_flapping(rng, at, end),
             Fault::Plane | Fault::Service | Fault::BothPlanes | Fault::Blind => {
                 self.strike_planes(rng, kind, at, end, who);
             }
@@ -29,33 +30,37 @@ impl Plan {
                 for node in 0..nodes {
                     let at = at + rng.below(3 * MS);
                     let down = Some(down + rng.below(SECOND));
-                    self.put(at, Action::Crash { who: Who::Node(node), down });
+                    self.put(at, Action::Crash { who: ProcessSelector::Node(node), down });
                 }
             }
             Fault::CrashAfterVote => self.strike_voters(rng, at),
             Fault::CrashBetweenOutputs => {
-                self.aim(rng, down);
-                let doom = Doom::AfterOutputs(u32::try_from(rng.below(12)).unwrap_or(0));
+                self.add_crash_trigger(rng, down);
+                let doom = CrashPoint::AfterOutputs(u32::try_from(rng.below(12)).unwrap_or(0));
                 self.put(at, Action::Doom { who, doom, down });
             }
-            Fault::CrashInWrite => self.put(at, Action::Doom { who, doom: Doom::InWrite, down }),
+            Fault::CrashInWrite => {
+                self.put(at, Action::Doom { who, doom: CrashPoint::InWrite, down })
+            }
             Fault::LeaderAndPlane => {
                 self.strike_planes(rng, Fault::Plane, at, end, who);
                 let at = at + rng.small(3 * SECOND);
-                self.put(at, Action::Crash { who: Who::Leader, down: Some(down) });
+                self.put(at, Action::Crash { who: ProcessSelector::Leader, down: Some(down) });
             }
             Fault::CutOff | Fault::LeaderCutOff | Fault::Cut | Fault::OneWay => {
                 let ways = *rng.pick(&[Ways::Both, Ways::In, Ways::Out]);
-                let span = self.until(rng, (at, end));
+                let span = self.cut_duration(rng, (at, end));
                 let one_way = kind == Fault::OneWay;
                 let action = match kind {
                     Fault::CutOff => Action::CutOff { who, ways, span },
-                    Fault::LeaderCutOff => Action::CutOff { who: Who::Leader, ways, span },
+                    Fault::LeaderCutOff => {
+                        Action::CutOff { who: ProcessSelector::Leader, ways, span }
+                    }
                     _ => Action::Cut { from: node, to: other, one_way, span },
                 };
                 self.put(at, action);
                 if kind == Fault::LeaderCutOff {
-                    self.ask_the_cut_off(rng, at, end);
+                    self.query_partitioned_leader(rng, at, end);
                 }
             }
             Fault::Pause
@@ -82,20 +87,24 @@ impl Plan {
 
     /// Sometimes adds a trigger that crashes a node at a critical moment, such as the first
     /// decision.
-    fn aim(&mut self, rng: &mut Rng, down: Micros) {
+    fn add_crash_trigger(&mut self, rng: &mut Rng, down: Micros) {
         if self.triggers.len() > 1 || rng.chance(500) {
             return;
         }
         let moments = [Trigger::Question, Trigger::Decided, Trigger::Routed, Trigger::Snapshot];
-        let who = if rng.chance(700) { Who::Leader } else { Who::Follower };
-        let doom = Doom::AfterOutputs(u32::try_from(rng.below(6)).unwrap_or(0));
+        let who = if rng.chance(700) { ProcessSelector::Leader } else { ProcessSelector::Follower };
+        let doom = CrashPoint::AfterOutputs(u32::try_from(rng.below(6)).unwrap_or(0));
         let dies = [Action::Crash { who, down: Some(down) }, Action::Doom { who, doom, down }];
         self.triggers.push((*rng.pick(&moments), rng.pick(&dies).clone()));
     }
 
     /// Returns the duration of a cut. Sometimes it returns `None` and schedules a `Heal` instead,
     /// which ends all cuts at once.
-    pub(super) fn until(&mut self, rng: &mut Rng, (at, end): (Micros, Micros)) -> Option<Micros> {
+    pub(super) fn cut_duration(
+        &mut self,
+        rng: &mut Rng,
+        (at, end): (Micros, Micros),
+    ) -> Option<Micros> {
         if rng.chance(150) {
             self.put(end, Action::Heal);
             return None;
@@ -104,7 +113,13 @@ impl Plan {
     }
 
     /// Injects a pause, a suspension or a clock fault.
-    fn strike_time(&mut self, rng: &mut Rng, kind: Fault, (at, span): (Micros, Micros), who: Who) {
+    fn strike_time(
+        &mut self,
+        rng: &mut Rng,
+        kind: Fault,
+        (at, span): (Micros, Micros),
+        who: ProcessSelector,
+    ) {
         let within = |rng: &mut Rng, most: i64| {
             let most = most.unsigned_abs();
             i64::try_from(rng.between(0, 2 * most)).unwrap_or(0).saturating_sub_unsigned(most)
@@ -112,7 +127,7 @@ impl Plan {
         // Sometimes stall all nodes, as in a host migration. That can exceed every disk timeout,
         // and no new leader is elected meanwhile.
         let all = rng.chance(150);
-        let who = if all { Who::All } else { who };
+        let who = if all { ProcessSelector::All } else { who };
         let most = |one: Micros| if all { span } else { span.min(one) };
         let action = match kind {
             Fault::Suspend => Action::Suspend { who, span: most(8 * SECOND) },
@@ -131,7 +146,7 @@ impl Plan {
         rng: &mut Rng,
         kind: Fault,
         (at, span): (Micros, Micros),
-        who: Who,
+        who: ProcessSelector,
     ) {
         match kind {
             Fault::DiskStall => self.put(at, Action::DiskStall { who, span: span.min(4 * SECOND) }),
@@ -171,13 +186,13 @@ impl Plan {
             let down = rng.between(5 * MS, 30 * MS);
             for node in 0..self.nodes() {
                 let at = at + rng.below(5 * MS);
-                self.put(at, Action::Crash { who: Who::Node(node), down: Some(down) });
+                self.put(at, Action::Crash { who: ProcessSelector::Node(node), down: Some(down) });
             }
             let down_again = rng.between(MS, 20 * MS);
             let spared = rng.place(self.nodes() + 1);
             for node in (0..self.nodes()).filter(|node| *node != spared) {
-                let who = Who::Node(node);
-                let doom = Action::Doom { who, doom: Doom::AfterVote, down: down_again };
+                let who = ProcessSelector::Node(node);
+                let doom = Action::Doom { who, doom: CrashPoint::AfterVote, down: down_again };
                 self.put(at + down + 10 * MS, doom);
             }
         }
@@ -198,21 +213,25 @@ impl Plan {
                 return;
             }
             let stall = rng.between(700 * MS, 1_500 * MS);
-            let who = Who::Follower;
-            self.put(at, Action::Ask { who, wish: Wish::Read });
+            let who = ProcessSelector::Follower;
+            self.put(at, Action::Ask { who, wish: ClientOperation::Read });
             self.put(at + 4 * MS, Action::DiskStall { who, span: stall });
             let plane = self.cluster.planes[rng.place(2)].name.clone();
-            let (who, wish) = (Who::Leader, Wish::Drain { plane, on: false });
+            let (who, wish) =
+                (ProcessSelector::Leader, ClientOperation::Drain { plane, on: false });
             self.put(at + rng.between(20 * MS, 120 * MS), Action::Ask { who, wish });
             for later in [200, 450, 800] {
                 let at = at + (later + rng.below(80)) * MS;
-                self.put(at, Action::Ask { who: Who::Follower, wish: Wish::Read });
+                self.put(
+                    at,
+                    Action::Ask { who: ProcessSelector::Follower, wish: ClientOperation::Read },
+                );
             }
         }
     }
 
     /// Makes a plane or one of its services flap, faster or slower than the health checks react.
-    fn strike_again_and_again(&mut self, rng: &mut Rng, at: Micros, end: Micros) {
+    fn inject_flapping(&mut self, rng: &mut Rng, at: Micros, end: Micros) {
         let plane = rng.place(2);
         let service = rng.chance(500).then(|| rng.place(self.cluster.services.len()));
         let every = rng.between(100 * MS, 3 * SECOND);
@@ -230,18 +249,18 @@ impl Plan {
         &mut self,
         rng: &mut Rng,
         (at, end): (Micros, Micros),
-        (who, plane): (Who, usize),
+        (who, plane): (ProcessSelector, usize),
     ) {
         if rng.chance(400) {
             let lost = u32::try_from(rng.between(0, 900)).unwrap_or(0);
             let late = rng.small(3 * SECOND);
             self.put(at, Action::RoughSight { who, plane, lost, late });
             // The leader may have changed by then, so reset all nodes.
-            for who in [Who::All, who] {
+            for who in [ProcessSelector::All, who] {
                 self.put(end, Action::RoughSight { who, plane, lost: 0, late: 0 });
             }
         } else {
-            let span = self.until(rng, (at, end));
+            let span = self.cut_duration(rng, (at, end));
             self.put(at, Action::Blind { who, plane, on: true, span });
         }
     }
@@ -252,7 +271,7 @@ impl Plan {
         kind: Fault,
         at: Micros,
         end: Micros,
-        who: Who,
+        who: ProcessSelector,
     ) {
         let plane = rng.place(2);
         let late = rng.between(MS, 400 * MS);

@@ -13,11 +13,11 @@ use biplane_kernel::ledger::Cluster;
 
 use super::devices::forced_switch;
 use super::{HEALED_AT, Plan};
-use crate::action::{Action, Who};
-use crate::client::Wish;
+use crate::action::{Action, ProcessSelector};
+use crate::client::ClientOperation;
 use crate::cluster::{Shape, group};
-use crate::disk::Pace;
-use crate::network::Weather;
+use crate::disk::DiskLatency;
+use crate::network::NetworkConditions;
 use crate::queue::{MS, Micros, SECOND};
 use crate::rng::Rng;
 use crate::world::Params;
@@ -42,35 +42,35 @@ pub(super) enum Theme {
     /// fence.
     SlowFence,
     /// Operators freeze, drain and reconfigure during a decision.
-    Around,
+    ChangesDuringDecision,
     /// A duplicate of a refused request arrives after the reason for the refusal is gone.
     Repeated,
     /// Drills that mostly run to completion.
     Drills,
     /// Drills that take too long.
-    Late,
+    SlowDrills,
     /// Gradual shifts that advance through several steps.
     Shifts,
     /// Switchovers that need a second operator's approval.
-    Persons,
+    TwoPersonRule,
     /// Automatic failover under a drill requirement (`license`).
     Licensed,
     /// Scheduled drills and freeze windows.
     Calendar,
     /// Operators pause a switchover, and then intervene again.
-    Steps,
+    Interventions,
     /// Verification fails at the public endpoint or the gateways, which may cause a rollback.
-    Doors,
+    FailedVerification,
     /// Evacuations of a plane.
     Evacuated,
     /// A safety rule during an outage.
     Ruled,
     /// A dependency of both planes is down.
-    Shared,
+    SharedDependency,
     /// An observer that reaches nothing outside its site.
     Isolated,
     /// The leader crashes while `after` hooks or notifications are pending.
-    Told,
+    PendingHooksAndAlarms,
 }
 
 impl Theme {
@@ -94,23 +94,23 @@ impl Theme {
         Self::Twins,
         Self::Twins,
         Self::SlowFence,
-        Self::Around,
+        Self::ChangesDuringDecision,
         Self::Repeated,
         Self::Drills,
-        Self::Late,
+        Self::SlowDrills,
         Self::Shifts,
-        Self::Persons,
+        Self::TwoPersonRule,
         Self::Licensed,
         Self::Calendar,
         Self::Calendar,
-        Self::Steps,
-        Self::Doors,
+        Self::Interventions,
+        Self::FailedVerification,
         Self::Evacuated,
         Self::Ruled,
-        Self::Shared,
+        Self::SharedDependency,
         Self::Isolated,
-        Self::Told,
-        Self::Told,
+        Self::PendingHooksAndAlarms,
+        Self::PendingHooksAndAlarms,
     ];
 
     pub(super) fn draw(rng: &mut Rng) -> Self {
@@ -136,7 +136,7 @@ impl Theme {
             ..Shape::default()
         };
         if rng.chance(700) {
-            (params.weather, params.pace) = (Weather::FAIR, Pace::FAIR);
+            (params.weather, params.pace) = (NetworkConditions::FAIR, DiskLatency::FAIR);
             params.probe_loss = 0;
         }
         match self {
@@ -144,22 +144,22 @@ impl Theme {
                 self.settle_leases(params, rng)
             }
             Self::Drills
-            | Self::Late
+            | Self::SlowDrills
             | Self::Shifts
-            | Self::Persons
+            | Self::TwoPersonRule
             | Self::Licensed
             | Self::Calendar
-            | Self::Steps => self.settle_people(params, rng),
+            | Self::Interventions => self.settle_people(params, rng),
             Self::Mixed
             | Self::Leases
-            | Self::Around
+            | Self::ChangesDuringDecision
             | Self::Repeated
-            | Self::Doors
+            | Self::FailedVerification
             | Self::Evacuated
             | Self::Ruled
-            | Self::Shared
+            | Self::SharedDependency
             | Self::Isolated
-            | Self::Told => self.settle_moves(params, rng),
+            | Self::PendingHooksAndAlarms => self.settle_moves(params, rng),
         }
     }
 }
@@ -196,21 +196,21 @@ impl Script<'_> {
                 Theme::Restarted => self.strike_restarted(rng, at),
                 Theme::Twins => self.strike_twins(rng, at),
                 Theme::SlowFence => self.strike_slow_fence(rng, at),
-                Theme::Around => self.strike_around(rng, at),
+                Theme::ChangesDuringDecision => self.strike_around(rng, at),
                 Theme::Repeated => self.strike_repeated(rng, at),
                 Theme::Drills => self.strike_drill(rng, at),
-                Theme::Late => self.strike_too_late(rng, at),
+                Theme::SlowDrills => self.strike_too_late(rng, at),
                 Theme::Shifts => self.strike_shift(rng, at),
-                Theme::Persons => self.strike_persons(rng, at),
+                Theme::TwoPersonRule => self.strike_persons(rng, at),
                 Theme::Licensed => self.strike_licensed(rng, at),
                 Theme::Calendar => self.strike_calendar(rng, at),
-                Theme::Steps => self.strike_steps(rng, at),
-                Theme::Doors => self.strike_doors(rng, at),
+                Theme::Interventions => self.strike_steps(rng, at),
+                Theme::FailedVerification => self.strike_doors(rng, at),
                 Theme::Evacuated => self.strike_evacuated(rng, at),
                 Theme::Ruled => self.strike_ruled(rng, at),
-                Theme::Shared => self.strike_shared(rng, at),
+                Theme::SharedDependency => self.strike_shared(rng, at),
                 Theme::Isolated => self.strike_isolated(rng, at),
-                Theme::Told => self.strike_told(rng, at),
+                Theme::PendingHooksAndAlarms => self.strike_told(rng, at),
             };
             self.struck += 1;
         }
@@ -225,20 +225,20 @@ impl Script<'_> {
     }
 
     /// Schedules a request, unless the phase of faults and requests is over by then.
-    fn ask(&mut self, at: Micros, who: Who, wish: Wish) {
+    fn ask(&mut self, at: Micros, who: ProcessSelector, wish: ClientOperation) {
         if at < HEALED_AT {
             self.put(at, Action::Ask { who, wish });
         }
     }
 
-    fn ask_leader(&mut self, at: Micros, wish: Wish) {
-        self.ask(at, Who::Leader, wish);
+    fn ask_leader(&mut self, at: Micros, wish: ClientOperation) {
+        self.ask(at, ProcessSelector::Leader, wish);
     }
 
     /// Schedules a planned switchover of `shop` to the other plane.
     fn switch(&mut self, at: Micros) {
         let (group, to) = (group("shop"), None);
-        self.ask_leader(at, Wish::Switch { group, to, forced: false, loss: None });
+        self.ask_leader(at, ClientOperation::Switch { group, to, forced: false, loss: None });
     }
 
     fn plane_name(&self, plane: usize) -> PlaneName {
@@ -246,7 +246,7 @@ impl Script<'_> {
     }
 
     /// Crashes a process, and restarts it soon after.
-    fn kill(&mut self, rng: &mut Rng, at: Micros, who: Who) {
+    fn kill(&mut self, rng: &mut Rng, at: Micros, who: ProcessSelector) {
         let down = rng.between(5 * MS, 600 * MS);
         self.put(at, Action::Crash { who, down: Some(down) });
     }

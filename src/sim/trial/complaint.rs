@@ -5,7 +5,9 @@ use std::fmt;
 use biplane_kernel::domain::{GroupName, ServiceName};
 
 use super::setting::Setting;
-use super::weather::{ANSWER, CHASE, MOVES, SECOND_OUTAGE, WAIT, told};
+use super::weather::{
+    APPROVAL_DELAY, FLAPPING_DURATION, MAX_MOVES, MAX_USER_WAIT, SECOND_OUTAGE, format_duration,
+};
 
 /// A problem that a trial found.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -35,7 +37,7 @@ pub enum Complaint {
 impl Complaint {
     /// Returns whether the complaint is final as soon as it appears. The others mean that something
     /// has not happened yet, and are final only at the end of the run.
-    pub(super) const fn stays(&self) -> bool {
+    pub(super) const fn is_final(&self) -> bool {
         !matches!(self, Self::Late(_) | Self::LateAgain(_) | Self::Remembered(_) | Self::Unheard(_))
     }
 
@@ -86,24 +88,24 @@ impl fmt::Display for Complaint {
             }
             Self::Flapped(group) => write!(
                 f,
-                "a fault that follows its traffic moves {group} there and back, more than {MOVES} times in {}",
-                told(CHASE)
+                "a fault that follows its traffic moves {group} there and back, more than {MAX_MOVES} times in {}",
+                format_duration(FLAPPING_DURATION)
             ),
             Self::Late(group) => write!(
                 f,
                 "the plane of {group} dies, and its users wait for longer than {}",
-                told(WAIT)
+                format_duration(MAX_USER_WAIT)
             ),
             Self::LateAgain(group) => write!(
                 f,
                 "a second outage {} after the first: users of {group} wait for longer than {}",
-                told(SECOND_OUTAGE),
-                told(WAIT)
+                format_duration(SECOND_OUTAGE),
+                format_duration(MAX_USER_WAIT)
             ),
             Self::Remembered(group) => write!(
                 f,
                 "the plane of {group} dies, and resolvers send its users there for longer than {}",
-                told(WAIT)
+                format_duration(MAX_USER_WAIT)
             ),
             Self::Unverified(group) => {
                 write!(f, "a switchover of {group} to a healthy plane is not verified")
@@ -111,7 +113,7 @@ impl fmt::Display for Complaint {
             Self::Unheard(group) => write!(
                 f,
                 "a person approves a failover of {group} after {}, but the request has expired or has no effect",
-                told(ANSWER)
+                format_duration(APPROVAL_DELAY)
             ),
             Self::Broken(oracle) => write!(f, "the oracle {oracle} reports a violated guarantee"),
         }

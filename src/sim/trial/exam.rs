@@ -62,7 +62,7 @@ pub struct Examiner<'a> {
 }
 
 /// The seeds in which each complaint occurred.
-type Found = BTreeMap<Complaint, Vec<u64>>;
+type SeedsByComplaint = BTreeMap<Complaint, Vec<u64>>;
 
 impl Examiner<'_> {
     /// Runs the trials on a cluster. `tell` receives progress messages.
@@ -94,9 +94,9 @@ impl Examiner<'_> {
         Exam { tried, findings, rerun }
     }
 
-    fn found(&self, trial: Trial, cluster: &Arc<Cluster>) -> Found {
+    fn found(&self, trial: Trial, cluster: &Arc<Cluster>) -> SeedsByComplaint {
         let run = |seed| (seed, trial.run(cluster, seed).complaints);
-        let mut found = Found::new();
+        let mut found = SeedsByComplaint::new();
         for (seed, complaints) in spread(self.seeds.clone(), self.jobs, || true, run) {
             for complaint in complaints {
                 found.entry(complaint).or_default().push(seed);

@@ -24,7 +24,7 @@ pub use weather::ordinary;
 use std::collections::BTreeSet;
 
 use biplane_kernel::ledger::{Cluster, Mode};
-use run::{Run, struck};
+use run::{Run, hiccup_candidates};
 
 use super::queue::{Micros, SECOND};
 use super::world::{Params, Violation, World};
@@ -46,7 +46,7 @@ pub enum Trial {
 
 /// The result of one run of a trial.
 #[derive(Clone, Debug)]
-pub struct Ran {
+pub struct TrialOutcome {
     pub complaints: BTreeSet<Complaint>,
     /// The first violation that an oracle found.
     pub violation: Option<Violation>,
@@ -55,7 +55,7 @@ pub struct Ran {
 }
 
 /// Simulated time between two checks of whether a run can end early.
-const LOOK: Micros = 5 * SECOND;
+const CHECK_INTERVAL: Micros = 5 * SECOND;
 
 impl Trial {
     pub const ALL: [Self; 5] =
@@ -76,7 +76,7 @@ impl Trial {
     pub fn pointless(self, cluster: &Cluster) -> Option<&'static str> {
         let any = |mode| cluster.groups.values().any(|group| group.policy.mode == mode);
         let moves = matches!(self, Self::Flapping | Self::Outage);
-        if self == Self::Hiccup && struck(cluster).is_empty() {
+        if self == Self::Hiccup && hiccup_candidates(cluster).is_empty() {
             return Some("no group fails over automatically or requests approval");
         }
         if moves && !any(Mode::Auto) {
@@ -94,13 +94,13 @@ impl Trial {
     }
 
     /// Runs the trial. The same cluster and seed always give the same run.
-    pub fn run(self, cluster: &Arc<Cluster>, seed: u64) -> Ran {
+    pub fn run(self, cluster: &Arc<Cluster>, seed: u64) -> TrialOutcome {
         self.run_until(cluster, seed, |_| false)
     }
 
     /// Returns whether the run has this complaint, stopping as soon as that is certain.
     fn has(self, complaint: &Complaint, cluster: &Arc<Cluster>, seed: u64) -> bool {
-        let certain = |now: &BTreeSet<Complaint>| complaint.stays() && now.contains(complaint);
+        let certain = |now: &BTreeSet<Complaint>| complaint.is_final() && now.contains(complaint);
         self.run_until(cluster, seed, certain).complaints.contains(complaint)
     }
 
@@ -109,7 +109,7 @@ impl Trial {
         cluster: &Arc<Cluster>,
         seed: u64,
         enough: impl Fn(&BTreeSet<Complaint>) -> bool,
-    ) -> Ran {
+    ) -> TrialOutcome {
         let cluster = &after_a_drill(cluster);
         let run = Run::new(self, cluster, seed);
         let mut world = World::new(Params {
@@ -125,13 +125,13 @@ impl Trial {
             world.act_at(*at, action.clone());
         }
         while world.now() < run.end && world.violation().is_none() && !enough(&run.judge(&world)) {
-            world.run_until(run.end.min(world.now() + LOOK), |_| {});
+            world.run_until(run.end.min(world.now() + CHECK_INTERVAL), |_| {});
         }
         world.end(None);
         let mut complaints = run.judge(&world);
         let violation = world.violation().cloned();
         complaints.extend(violation.as_ref().map(|violation| Complaint::Broken(violation.oracle)));
-        Ran { complaints, violation, story: world.watch().story(world.cluster()) }
+        TrialOutcome { complaints, violation, story: world.watch().story(world.cluster()) }
     }
 }
 

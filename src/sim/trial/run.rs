@@ -8,8 +8,8 @@ use biplane_kernel::ledger::{ApprovalRequest, AskState, Cluster, Mode};
 use biplane_kernel::switchover::{Kind, State};
 
 use super::{Complaint, Trial, weather};
-use crate::action::{Action, Who};
-use crate::client::Wish;
+use crate::action::{Action, ProcessSelector};
+use crate::client::ClientOperation;
 use crate::plane::ServiceState;
 use crate::queue::{MS, Micros, SECOND};
 use crate::rng::{Rng, Stream};
@@ -49,7 +49,7 @@ impl<'a> Run<'a> {
             Trial::Calm => run.end += CALM,
             Trial::Hiccup => run.hiccups(&mut rng, seed),
             Trial::Flapping => {
-                run.end += weather::CHASE;
+                run.end += weather::FLAPPING_DURATION;
                 for plane in 0..2 {
                     run.put(from, Action::Room { plane, groups: Some(0) });
                 }
@@ -70,7 +70,8 @@ impl<'a> Run<'a> {
         let mut at = self.from;
         while at < self.end {
             let node = rng.place(self.cluster.members.len());
-            let who = if rng.chance(500) { Who::Leader } else { Who::Node(node) };
+            let who =
+                if rng.chance(500) { ProcessSelector::Leader } else { ProcessSelector::Node(node) };
             let span = rng.between(weather::PAUSE / 4, weather::PAUSE);
             self.put(at, Action::Pause { who, span, after_read: false });
             at += weather::PAUSE_EVERY / 2 + rng.below(weather::PAUSE_EVERY);
@@ -78,7 +79,7 @@ impl<'a> Run<'a> {
     }
 
     fn hiccups(&mut self, rng: &mut Rng, seed: u64) {
-        let all = struck(self.cluster);
+        let all = hiccup_candidates(self.cluster);
         let Some((group, service)) = nth(&all, seed) else { return };
         let place = self.cluster.services.keys().position(|name| name == *service);
         let plane = self.home(group);
@@ -110,7 +111,7 @@ impl<'a> Run<'a> {
         let well = Action::Plane { plane: self.dies, service: None, state: ServiceState::Up };
         self.put(again - REPAIR, well);
         self.dies(rng, again, 1 - self.dies);
-        self.end = again + weather::WAIT;
+        self.end = again + weather::MAX_USER_WAIT;
     }
 
     fn approval(&mut self, rng: &mut Rng, seed: u64) {
@@ -118,13 +119,13 @@ impl<'a> Run<'a> {
         self.dies(rng, self.from, self.dies);
         let asked =
             self.cluster.groups.values().filter(|group| group.policy.mode == Mode::Ask).count();
-        let mut at = self.from + settled(self.cluster) + weather::ANSWER;
+        let mut at = self.from + settled(self.cluster) + weather::APPROVAL_DELAY;
         for _ in 0..asked {
             at += 2 * SECOND;
-            let wish = Wish::Answer { approve: true, own: false };
-            self.put(at, Action::Ask { who: Who::Leader, wish });
+            let wish = ClientOperation::Answer { approve: true, own: false };
+            self.put(at, Action::Ask { who: ProcessSelector::Leader, wish });
         }
-        self.end = at + weather::WAIT;
+        self.end = at + weather::MAX_USER_WAIT;
     }
 
     fn home(&self, group: &GroupName) -> usize {
@@ -171,7 +172,7 @@ impl<'a> Run<'a> {
                 }
             }
             Trial::Flapping => {
-                let often = |group: &&GroupName| self.decided(world, group) > weather::MOVES;
+                let often = |group: &&GroupName| self.decided(world, group) > weather::MAX_MOVES;
                 let groups = self.with_mode(Mode::Auto).filter(often);
                 complaints.extend(groups.cloned().map(Complaint::Flapped));
             }
@@ -196,7 +197,7 @@ impl<'a> Run<'a> {
         let again = self.from + weather::SECOND_OUTAGE;
         let moves = |group: &&GroupName| self.home(group) == self.dies && !self.yields(group);
         for group in self.with_mode(Mode::Auto).filter(moves) {
-            let within = |at: Micros| (at, at + weather::WAIT);
+            let within = |at: Micros| (at, at + weather::MAX_USER_WAIT);
             if !self.followed(world, group, self.dies, within(self.from)) {
                 complaints.insert(Complaint::Late(group.clone()));
             } else if !self.followed(world, group, 1 - self.dies, within(again)) {
@@ -283,7 +284,7 @@ fn settled(cluster: &Cluster) -> Micros {
 }
 
 /// Returns the critical services of the groups that are not in mode `observe`.
-pub(super) fn struck(cluster: &Cluster) -> Vec<(&GroupName, &ServiceName)> {
+pub(super) fn hiccup_candidates(cluster: &Cluster) -> Vec<(&GroupName, &ServiceName)> {
     let mut struck = Vec::new();
     for (group, settings) in &cluster.groups {
         if settings.policy.mode != Mode::Observe {

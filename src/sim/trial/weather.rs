@@ -3,12 +3,12 @@
 
 use biplane_config::limits::words;
 
-use crate::disk::Pace;
-use crate::network::Weather;
+use crate::disk::DiskLatency;
+use crate::network::NetworkConditions;
 use crate::queue::{MS, Micros, SECOND};
 
 /// The network between members: sites within one country, with an occasional retransmission.
-pub(super) const NETWORK: Weather = Weather {
+pub(super) const NETWORK: NetworkConditions = NetworkConditions {
     delay_min: 500,
     delay_spread: 30 * MS,
     loss: 0,
@@ -19,7 +19,8 @@ pub(super) const NETWORK: Weather = Weather {
 };
 
 /// Disks that are shared with other writers.
-pub(super) const DISK: Pace = Pace { min: 300, spread: 5 * MS, stalls: 3, stall: 200 * MS };
+pub(super) const DISK: DiskLatency =
+    DiskLatency { min: 300, spread: 5 * MS, stalls: 3, stall: 200 * MS };
 
 /// Most round trips to a plane take less than this.
 pub(super) const PROBE_SPREAD: Micros = 60 * MS;
@@ -40,27 +41,29 @@ pub(super) const HICCUP_MAX: Micros = SECOND;
 pub(super) const HICCUP_EVERY: Micros = 15 * SECOND;
 
 /// Duration of the trial in which a fault follows the traffic.
-pub(super) const CHASE: Micros = 120 * SECOND;
+pub(super) const FLAPPING_DURATION: Micros = 120 * SECOND;
 /// Maximum acceptable number of switchovers in that trial.
-pub(super) const MOVES: usize = 3;
+pub(super) const MAX_MOVES: usize = 3;
 
 /// Maximum acceptable wait for the users of a dead plane.
-pub(super) const WAIT: Micros = 60 * SECOND;
+pub(super) const MAX_USER_WAIT: Micros = 60 * SECOND;
 /// Time from the first outage to the second.
 pub(super) const SECOND_OUTAGE: Micros = 150 * SECOND;
 
 /// Time that an operator takes to answer an approval request.
-pub(super) const ANSWER: Micros = 300 * SECOND;
+pub(super) const APPROVAL_DELAY: Micros = 300 * SECOND;
 
 /// Formats a simulated duration for readers.
-pub(super) fn told(time: Micros) -> String {
+pub(super) fn format_duration(time: Micros) -> String {
     let micros = !time.is_multiple_of(MS);
     if micros { format!("{time} us") } else { words(std::time::Duration::from_millis(time / MS)) }
 }
 
 /// Returns the table of assumptions, as (subject, assumption) rows.
 pub fn ordinary() -> Vec<(&'static str, String)> {
-    let most = |min: Micros, spread: Micros| format!("{} to {}", told(min), told(min + spread));
+    let most = |min: Micros, spread: Micros| {
+        format!("{} to {}", format_duration(min), format_duration(min + spread))
+    };
     vec![
         (
             "between members",
@@ -68,7 +71,7 @@ pub fn ordinary() -> Vec<(&'static str, String)> {
                 "{} one way, mostly short; {} in 1000 messages {} later",
                 most(NETWORK.delay_min, NETWORK.delay_spread),
                 NETWORK.held,
-                told(NETWORK.held_for)
+                format_duration(NETWORK.held_for)
             ),
         ),
         (
@@ -77,36 +80,50 @@ pub fn ordinary() -> Vec<(&'static str, String)> {
                 "{} a write; {} in 1000 stall for up to {}",
                 most(DISK.min, DISK.spread),
                 DISK.stalls,
-                told(DISK.stall)
+                format_duration(DISK.stall)
             ),
         ),
-        ("members", format!("one hangs for up to {} every {}", told(PAUSE), told(PAUSE_EVERY))),
+        (
+            "members",
+            format!(
+                "one hangs for up to {} every {}",
+                format_duration(PAUSE),
+                format_duration(PAUSE_EVERY)
+            ),
+        ),
         (
             "probes",
             format!(
                 "up to {} for an answer, mostly short; {PROBE_LOSS} in 1000 are lost",
-                told(PROBE_SPREAD)
+                format_duration(PROBE_SPREAD)
             ),
         ),
         (
             "a hiccup",
-            format!("a service does not answer for {} to {}", told(HICCUP_MIN), told(HICCUP_MAX)),
+            format!(
+                "a service does not answer for {} to {}",
+                format_duration(HICCUP_MIN),
+                format_duration(HICCUP_MAX)
+            ),
         ),
-        ("a plane dies", format!("users are served again within {}", told(WAIT))),
+        (
+            "a plane dies",
+            format!("users are served again within {}", format_duration(MAX_USER_WAIT)),
+        ),
         (
             "it dies again",
             format!(
                 "the other one, {} after the first and once that is healthy again",
-                told(SECOND_OUTAGE)
+                format_duration(SECOND_OUTAGE)
             ),
         ),
         (
             "a fault that follows",
             format!(
-                "a plane fails under traffic and recovers without it: no more than {MOVES} moves in {}",
-                told(CHASE)
+                "a plane fails under traffic and recovers without it: no more than {MAX_MOVES} moves in {}",
+                format_duration(FLAPPING_DURATION)
             ),
         ),
-        ("a person", format!("answers {} after being asked", told(ANSWER))),
+        ("a person", format!("answers {} after being asked", format_duration(APPROVAL_DELAY))),
     ]
 }

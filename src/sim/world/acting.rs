@@ -7,9 +7,9 @@ use super::certificates::{act_on_certificates, shake_hands};
 use super::drawing::{draw_action, draw_truth};
 use super::lifecycle::act_on_cluster;
 use super::truth::{note_truth, set_path, set_plane};
-use crate::action::{Action, Who};
+use crate::action::{Action, ProcessSelector};
 use crate::counts::Class;
-use crate::network::Weather;
+use crate::network::NetworkConditions;
 use crate::paths::PathState;
 use crate::queue::{MS, Micros};
 use crate::trace::Note;
@@ -110,7 +110,7 @@ impl World {
             Action::Retire { who, down } => self.each_node(who, |w, node| w.retire(node, down)),
             Action::ClockRate { who, ppm } => {
                 self.env.book.worst_ppm = self.env.book.worst_ppm.max(ppm.unsigned_abs());
-                self.each(who, |w, place| match w.processes.nth_beside(place) {
+                self.each(who, |w, place| match w.processes.observer_number(place) {
                     Some(nth) => w.processes.beside[nth].clock.set_rate(now, ppm),
                     None => w.processes.nodes[place].set_rate(now, ppm),
                 })
@@ -118,7 +118,7 @@ impl World {
             Action::WallStep { who, by_ms } => {
                 self.env.see(Class::WallStep);
                 self.env.book.wall_began = None;
-                self.each(who, |w, place| match w.processes.nth_beside(place) {
+                self.each(who, |w, place| match w.processes.observer_number(place) {
                     Some(nth) => w.processes.beside[nth].clock.step_wall(by_ms),
                     None => w.processes.nodes[place].clock.step_wall(by_ms),
                 });
@@ -128,12 +128,12 @@ impl World {
             }
             Action::DiskFail { who, mended } => self.each_node(who, |w, node| {
                 w.processes.nodes[node].disk.fail();
-                w.processes.ends(&mut w.env, node, mended, mended);
+                w.processes.schedule_exit(&mut w.env, node, mended, mended);
             }),
             Action::DiskFull { who, mended } => self.each_node(who, |w, node| {
                 w.env.see(Class::FullDisk);
                 w.processes.nodes[node].disk.fill();
-                w.processes.ends(&mut w.env, node, mended, mended);
+                w.processes.schedule_exit(&mut w.env, node, mended, mended);
             }),
             Action::DiskRots(who) => self.each_node(who, |w, node| {
                 if w.processes.nodes[node].disk.rot() {
@@ -148,13 +148,13 @@ impl World {
         }
     }
 
-    fn each_node(&mut self, who: Who, mut act: impl FnMut(&mut Self, usize)) {
+    fn each_node(&mut self, who: ProcessSelector, mut act: impl FnMut(&mut Self, usize)) {
         for node in self.processes.members(who) {
             act(self, node);
         }
     }
 
-    fn each(&mut self, who: Who, mut act: impl FnMut(&mut Self, usize)) {
+    fn each(&mut self, who: ProcessSelector, mut act: impl FnMut(&mut Self, usize)) {
         for node in self.processes.who(who) {
             act(self, node);
         }
@@ -165,14 +165,14 @@ impl World {
         if self.processes.nodes[node].lives() && self.processes.nodes[node].pause.is_none() {
             self.env.see(Class::CleanStop);
             self.feed(node, Input::Stopping);
-            self.processes.ends(&mut self.env, node, STOPS_WITHIN, down);
+            self.processes.schedule_exit(&mut self.env, node, STOPS_WITHIN, down);
         }
     }
 
     /// Ends the transient faults of the network, paths, disks, hooks and agents. Cut links and
     /// failed planes remain.
     fn calm(&mut self) {
-        self.env.network.weather = Weather::FAIR;
+        self.env.network.weather = NetworkConditions::FAIR;
         self.env.network.spare_kinds();
         self.env.ways.smooth_all();
         self.planes.smooth_all();
@@ -181,7 +181,7 @@ impl World {
         }
         self.env.params.probe_loss = 0;
         for node in &mut self.processes.nodes {
-            node.disk.pace = crate::disk::Pace::FAIR;
+            node.disk.pace = crate::disk::DiskLatency::FAIR;
         }
         self.programs.calm();
         self.idle.spare(&mut self.processes);

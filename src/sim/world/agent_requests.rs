@@ -6,10 +6,10 @@ use biplane_kernel::controller::{
     Action as Asked, ClientRequest, Input, RequestId, Response, View,
 };
 use biplane_kernel::domain::is_before_restore;
-use biplane_kernel::lease::{AgentInput, AgentOutput, Answer};
+use biplane_kernel::lease::{AgentInput, AgentOutput, RenewalReply};
 use biplane_kernel::ledger;
 
-use super::agents::{Holders, LOOKS};
+use super::agents::{AGENT_POLL_INTERVAL, Holders};
 use super::env::Env;
 use super::event::{Event, HolderEvent};
 use super::fences::renewed;
@@ -21,7 +21,7 @@ use crate::queue::{MS, Micros};
 
 /// An agent's outstanding request, with the details needed to deliver its response.
 #[derive(Debug)]
-pub(super) struct Said {
+pub(super) struct PendingAgentRequest {
     which: usize,
     life: u32,
     node: usize,
@@ -36,7 +36,7 @@ impl Holders {
     }
 
     /// Sends an agent's request to the node that it follows, or occasionally to a random one.
-    pub(super) fn say_to_node(&mut self, env: &mut Env, which: usize, what: AgentOutput) {
+    pub(super) fn send_agent_request(&mut self, env: &mut Env, which: usize, what: AgentOutput) {
         let node = if env.streams.workload.chance(200) {
             env.streams.workload.place(env.cluster.members.len())
         } else {
@@ -88,8 +88,8 @@ impl Holders {
         }
         for late in lates {
             let id = RequestId(env.next_number());
-            let said = Said { which, life, node, sent: env.now, what: what.clone() };
-            self.said.insert(id, said);
+            let said = PendingAgentRequest { which, life, node, sent: env.now, what: what.clone() };
+            self.pending_requests.insert(id, said);
             let asked = asked.clone();
             env.queue
                 .put(env.now + after + late, Event::AgentAsks { node, id, asked: Box::new(asked) });
@@ -98,12 +98,12 @@ impl Holders {
 
     /// Returns the sender of an outstanding request, and the kind of link that it used.
     pub(super) fn asker(&self, id: RequestId) -> Option<(usize, Outsider)> {
-        self.said.get(&id).map(|said| (said.which, Self::way(said.which)))
+        self.pending_requests.get(&id).map(|said| (said.which, Self::way(said.which)))
     }
 
     /// Notes that a controller's message with this log index has reached a holder's process.
     /// Returns false if the holder knows of a later restore, and so ignores the message.
-    pub(super) fn believes(&mut self, env: &Env, which: usize, life: u32, index: u64) -> bool {
+    pub(super) fn accepts_index(&mut self, env: &Env, which: usize, life: u32, index: u64) -> bool {
         let host = &mut self.hosts[which];
         if host.life == life && !host.sleeps(env.now) {
             host.newest = host.newest.max(index);
@@ -121,9 +121,9 @@ impl Holders {
         id: RequestId,
         action: Asked,
     ) -> Option<Input> {
-        let way = Self::way(self.said.get(&id)?.which);
+        let way = Self::way(self.pending_requests.get(&id)?.which);
         if !processes.nodes[node].lives() || env.ways.is_shut(node, way) {
-            self.said.remove(&id);
+            self.pending_requests.remove(&id);
             return None;
         }
         let principal = "agent".to_owned();
@@ -140,7 +140,9 @@ impl Holders {
         response: &Response,
         index: u64,
     ) -> bool {
-        let Some(Said { which, life, node, sent, what }) = self.said.remove(&id) else {
+        let Some(PendingAgentRequest { which, life, node, sent, what }) =
+            self.pending_requests.remove(&id)
+        else {
             return false;
         };
         // A grant from a controller that predates a restore counts only if the agent can accept it.
@@ -163,7 +165,7 @@ impl Holders {
         let mut bad_news = false;
         let input = match (what, response) {
             (AgentOutput::Renew(_), Response::Renewed(answers)) => {
-                bad_news = answers.iter().any(|answer| matches!(answer, Answer::Refused(..)));
+                bad_news = answers.iter().any(|answer| matches!(answer, RenewalReply::Refused(..)));
                 if bad_news {
                     env.see(Class::RenewalRefused);
                 }
@@ -241,8 +243,9 @@ impl Holders {
 
     /// Runs an agent's periodic poll. It fetches the lease table, or moves to the next node if its
     /// own is unreachable or has no quorum.
-    pub(super) fn agent_looks(&mut self, env: &mut Env, processes: &Processes, which: usize) {
-        env.queue.put(env.now + LOOKS, Event::Holder(HolderEvent::AgentLooks { which }));
+    pub(super) fn agent_polls_node(&mut self, env: &mut Env, processes: &Processes, which: usize) {
+        env.queue
+            .put(env.now + AGENT_POLL_INTERVAL, Event::Holder(HolderEvent::AgentLooks { which }));
         if !self.hosts[which].is_awake() {
             return;
         }

@@ -114,14 +114,14 @@ impl Holders {
             AgentTrouble::SlowClock | AgentTrouble::WallBack => {
                 return self.trouble_clock(env, gateways, which, trouble, now + span);
             }
-            _ => return self.trouble_talk(env, which, trouble, span),
+            _ => return self.inject_expiring_fault(env, which, trouble, span),
         }
         let life = self.hosts[which].life;
         env.queue.put(now + span, Event::Holder(HolderEvent::AgentBack { which, life }));
     }
 
     /// Counts down a pending crash (`doom`) after an output, and kills the process when it is due.
-    pub(super) fn meet_doom(&mut self, env: &mut Env, gateways: &mut Gateways, which: usize) {
+    pub(super) fn crash_if_due(&mut self, env: &mut Env, gateways: &mut Gateways, which: usize) {
         match &mut self.hosts[which].doom {
             None => {}
             Some((0, down)) => {
@@ -138,7 +138,13 @@ impl Holders {
     }
 
     /// Injects a fault of the agent's hooks or messages that expires by itself.
-    fn trouble_talk(&mut self, env: &mut Env, which: usize, trouble: AgentTrouble, span: Micros) {
+    fn inject_expiring_fault(
+        &mut self,
+        env: &mut Env,
+        which: usize,
+        trouble: AgentTrouble,
+        span: Micros,
+    ) {
         let (now, host) = (env.now, &mut self.hosts[which]);
         match trouble {
             AgentTrouble::Last => host.last_until = now + span,

@@ -8,7 +8,7 @@ use biplane_kernel::controller::RequestId;
 use biplane_kernel::domain::{Epoch, GroupName, PlaneName, first_index_of};
 use biplane_kernel::lease::{Agent, AgentInput, AgentOutput, CheckRule, Holder, HookKind, Run};
 
-use super::agent_requests::Said;
+use super::agent_requests::PendingAgentRequest;
 use super::devices::DeviceTroubles;
 use super::env::Env;
 use super::event::{Event, HolderEvent, HookEnd};
@@ -21,17 +21,17 @@ use crate::counts::Class;
 use crate::holders::{gateway_at, gateway_of, holder_name, one_process, plane_of};
 use crate::host::Host;
 use crate::queue::{MS, Micros};
-use crate::store::Written;
+use crate::store::ExclusiveWrites;
 use crate::trace;
 
 /// Interval at which an agent polls the node that it follows.
-pub(super) const LOOKS: Micros = 300 * MS;
+pub(super) const AGENT_POLL_INTERVAL: Micros = 300 * MS;
 /// Interval between an agent's health checks of its service.
-const CHECKED: std::time::Duration = std::time::Duration::from_secs(3);
+const SERVICE_CHECK_INTERVAL: std::time::Duration = std::time::Duration::from_secs(3);
 /// Length of a period in which a service is unhealthy. Every fourth period is one.
-const SICK: Micros = 7_000 * MS;
+const UNHEALTHY_PERIOD: Micros = 7_000 * MS;
 /// Timeout for an agent's first fence hook.
-const PATIENCE: std::time::Duration = std::time::Duration::from_secs(2);
+const FIRST_FENCE_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(2);
 
 /// The lease holders, their hosts and the writes of their applications.
 #[derive(Debug, Default)]
@@ -40,8 +40,8 @@ pub(super) struct Holders {
     pub(super) hosts: Vec<Host>,
     pub(super) device_troubles: DeviceTroubles,
     /// Requests that no node has answered yet.
-    pub(super) said: BTreeMap<RequestId, Said>,
-    pub(super) written: Written,
+    pub(super) pending_requests: BTreeMap<RequestId, PendingAgentRequest>,
+    pub(super) written: ExclusiveWrites,
     /// The (holder, group) pairs that had a valid lease when their application last checked.
     pub(super) held: BTreeSet<(usize, GroupName)>,
 }
@@ -57,14 +57,14 @@ impl Holders {
     ) {
         match event {
             HolderEvent::AgentWakes { which } => self.agent_woken(env, gateways, which),
-            HolderEvent::AgentLooks { which } => self.agent_looks(env, processes, which),
+            HolderEvent::AgentLooks { which } => self.agent_polls_node(env, processes, which),
             HolderEvent::AgentClock { which } => self.agent_clock(env, gateways, which),
             HolderEvent::AgentBack { which, life } => self.agent_back(env, gateways, which, life),
             HolderEvent::AgentHears { which, life, input } => {
                 self.tell_agent(env, gateways, which, life, *input)
             }
             HolderEvent::AgentTold { which, life, index, input } => {
-                if self.believes(env, which, life, index) {
+                if self.accepts_index(env, which, life, index) {
                     self.tell_agent(env, gateways, which, life, *input);
                 }
             }
@@ -94,7 +94,8 @@ impl Holders {
             self.hosts.push(host);
             self.start_agent(env, gateways, place);
             env.queue.put(WRITES, Event::Holder(HolderEvent::AppWrites { which: place }));
-            env.queue.put(LOOKS, Event::Holder(HolderEvent::AgentLooks { which: place }));
+            env.queue
+                .put(AGENT_POLL_INTERVAL, Event::Holder(HolderEvent::AgentLooks { which: place }));
         }
     }
 
@@ -126,9 +127,15 @@ impl Holders {
         let host = &mut self.hosts[which];
         let fenced =
             groups.into_iter().map(|group| (group.clone(), host.kept.get(&group).copied()));
-        let agent = Agent::new(&holder, &plane, fenced.collect(), PATIENCE, host.clock.read(now));
+        let agent = Agent::new(
+            &holder,
+            &plane,
+            fenced.collect(),
+            FIRST_FENCE_TIMEOUT,
+            host.clock.read(now),
+        );
         // An unhealthy service keeps running here, because stopping it involves only the agent.
-        let rule = CheckRule { every: CHECKED, stops: false };
+        let rule = CheckRule { every: SERVICE_CHECK_INTERVAL, stops: false };
         let agents = agent.groups().filter(|_| gateway_of(which).is_none());
         let checks = agents.map(|group| (group.clone(), rule)).collect();
         let agent = agent.with_checks(checks);
@@ -213,7 +220,7 @@ impl Holders {
             let machine = self.hosts[which].machine.as_mut();
             let Some(output) = machine.and_then(|machine| machine.poll()) else { break };
             self.carry_out_agent(env, which, output);
-            self.meet_doom(env, gateways, which);
+            self.crash_if_due(env, gateways, which);
         }
         self.queue_wake_agent(env, which);
     }
@@ -287,7 +294,7 @@ impl Holders {
                     Event::Holder(HolderEvent::AgentHears { which, life, input }),
                 );
             }
-            said => self.say_to_node(env, which, said),
+            said => self.send_agent_request(env, which, said),
         }
     }
 
@@ -380,5 +387,5 @@ pub(super) fn exclusive(env: &Env) -> Vec<GroupName> {
 
 /// Returns whether the service on a host is in one of its recurring unhealthy periods.
 const fn is_sick(env: &Env, which: usize) -> bool {
-    (env.now / SICK + which as u64).is_multiple_of(4)
+    (env.now / UNHEALTHY_PERIOD + which as u64).is_multiple_of(4)
 }

@@ -23,7 +23,7 @@ use crate::trace::{self, Note};
 
 /// A standalone observer.
 #[derive(Debug)]
-pub(super) struct Beside {
+pub(super) struct StandaloneObserver {
     pub(super) id: MemberId,
     /// Boxed, because each turn moves it out and back.
     machine: Option<Box<Observer>>,
@@ -34,7 +34,7 @@ pub(super) struct Beside {
     wake_queued: Micros,
 }
 
-impl Beside {
+impl StandaloneObserver {
     pub(super) fn new(id: MemberId, rng: &mut Rng, drift_ppm: i64) -> Self {
         let range = drift_ppm.unsigned_abs();
         let ppm = i64::try_from(rng.between(0, 2 * range)).unwrap_or(0) - drift_ppm;
@@ -144,7 +144,7 @@ impl Processes {
     }
 
     /// Delivers a frame to an observer.
-    pub(super) fn told_beside(
+    pub(super) fn deliver_to_observer(
         &mut self,
         env: &mut Env,
         planes: &Planes,

@@ -21,7 +21,7 @@ use super::processes::Processes;
 use super::sites::travel;
 use super::truth::adopt;
 use super::watching::Mark;
-use crate::action::{Doom, Outsider};
+use crate::action::{CrashPoint, Outsider};
 use crate::counts::Class;
 use crate::frame::{self, Kind};
 use crate::oracle::{Finding, Vote};
@@ -131,8 +131,8 @@ impl World {
         };
         self.env.draw(|picture, at| picture.delivered(at, from, to, fate));
         if fate == Fate::Arrived {
-            match self.processes.nth_beside(to) {
-                Some(nth) => self.processes.told_beside(
+            match self.processes.observer_number(to) {
+                Some(nth) => self.processes.deliver_to_observer(
                     &mut self.env,
                     &self.planes,
                     &mut self.idle,
@@ -143,7 +143,7 @@ impl World {
                 None => self.feed(to, Input::Peer { from: sender, frame }),
             }
         } else if fate == Fate::Nobody
-            && self.processes.nth_beside(from).is_none()
+            && self.processes.observer_number(from).is_none()
             && !self.env.network.is_cut(to, from)
         {
             // The connection is refused, which the sender's runtime reports.
@@ -209,7 +209,7 @@ impl World {
                 self.holders.device_asked(env, processes, place, id, &host, timeout)
             }
             Effect::KnockFrontDoor { endpoint, .. } => {
-                let (after, outcome) = knock(env, &self.gateways, place, timeout);
+                let (after, outcome) = check_public_endpoint(env, &self.gateways, place, timeout);
                 if outcome.is_ok() {
                     let hears = env.now + after;
                     env.ask_oracles(|oracle, _| oracle.opened(hears, &endpoint));
@@ -271,7 +271,7 @@ fn order_write(
     let at = node.disk.order(env.now, batch, &mut env.streams.disk);
     let life = node.life;
     env.queue.put(at, Event::Stored { node: place, life });
-    if let Some((Doom::InWrite, down)) = processes.nodes[place].doom {
+    if let Some((CrashPoint::InWrite, down)) = processes.nodes[place].doom {
         processes.crash_for(env, dns, place, down);
     }
 }
@@ -346,7 +346,7 @@ pub(super) fn send_frame(
 }
 
 /// Returns the duration and the result of a check of the public endpoint (front door).
-fn knock(
+fn check_public_endpoint(
     env: &mut Env,
     gateways: &Gateways,
     place: usize,

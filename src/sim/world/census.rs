@@ -40,7 +40,7 @@ pub(super) fn note_visits(world: &mut World) {
     let agents = agents.filter(|host| host.is_awake() && host.cut_until <= at);
     let agents = agents.map(|host| (host.follows, gateways + 1, Outsider::Agents));
     for (node, party, way) in carriers.chain(agents) {
-        if world.processes.runs_on(node) && !world.env.ways.is_shut(node, way) {
+        if world.processes.is_running_unpaused(node) && !world.env.ways.is_shut(node, way) {
             let life = world.processes.life_at(node);
             let files = world.certificates.parties[party].loaded.clone();
             world.certificates.visits.insert((node, party), Visit { life, at, files });
@@ -52,7 +52,7 @@ pub(super) fn note_visits(world: &mut World) {
 pub(super) fn take(world: &World, client: &Files) -> Option<Census> {
     let (certificates, now) = (&world.certificates, world.env.now);
     let answers = |node: &usize| {
-        world.processes.runs_on(*node)
+        world.processes.is_running_unpaused(*node)
             && !world.env.ways.is_shut(*node, Outsider::Clients)
             && client.accepts(&certificates.parties[*node].loaded, now)
     };

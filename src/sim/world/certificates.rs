@@ -20,7 +20,7 @@ use crate::counts::Class;
 use crate::queue::{MS, Micros};
 
 /// Interval at which files and links are checked.
-const LOOK: Micros = 250 * MS;
+const CERTIFICATE_POLL_INTERVAL: Micros = 250 * MS;
 /// A process reloads its files at one in this many checks.
 const RELOAD: u64 = 4;
 /// The id of the cut that represents failed handshakes.
@@ -65,7 +65,7 @@ impl Certificates {
 /// controller whose disk it holds.
 pub(super) fn party_at(world: &World, place: usize) -> usize {
     let processes = &world.processes;
-    let observer = processes.nth_beside(place).map(|nth| processes.seats + nth);
+    let observer = processes.observer_number(place).map(|nth| processes.seats + nth);
     observer.unwrap_or_else(|| processes.nodes[place].seat)
 }
 
@@ -91,7 +91,7 @@ fn begin(world: &mut World) -> Files {
         world.certificates.lives.insert(party, life);
     }
     census::note_visits(world);
-    world.env.queue.put(world.env.now + LOOK, Event::CertificatesLook);
+    world.env.queue.put(world.env.now + CERTIFICATE_POLL_INTERVAL, Event::CertificatesLook);
     files(Some(FIRST))
 }
 
@@ -154,9 +154,10 @@ fn rotate(world: &mut World, authority: &mut Files) -> Result<(), &'static str> 
 /// it would accept its own certificate.
 pub(super) fn look(world: &mut World) {
     let now = world.env.now;
-    world.env.queue.put(now + LOOK, Event::CertificatesLook);
+    world.env.queue.put(now + CERTIFICATE_POLL_INTERVAL, Event::CertificatesLook);
     for nth in 0..world.certificates.parties.len() {
-        let (mut is_new, mut is_due) = (false, (now / LOOK + nth as u64).is_multiple_of(RELOAD));
+        let (mut is_new, mut is_due) =
+            (false, (now / CERTIFICATE_POLL_INTERVAL + nth as u64).is_multiple_of(RELOAD));
         if nth < world.certificates.gateways {
             let (place, processes) = (place_of(world, nth), &world.processes);
             let life = processes.life_at(place);

@@ -8,23 +8,23 @@ use biplane_kernel::ledger::AskState;
 use super::drawing::{draw_answer, draw_request};
 use super::env::Env;
 use super::event::Event;
-use super::goals::{Goals, Taken};
+use super::goals::{Goals, ReceivedRequest};
 use super::processes::Processes;
 use crate::action::Outsider;
-use crate::client::{Heard, Known, Op, Wish};
+use crate::client::{ClientOperation, ClientResponse, ContactedNodeState, Op};
 use crate::counts::Class;
 use crate::queue::{MS, Micros, SECOND};
 use crate::trace::Note;
 
 /// Timeout after which a client retries at a random node.
-const CLIENT_PATIENCE: Micros = 4 * SECOND;
+const CLIENT_TIMEOUT: Micros = 4 * SECOND;
 
 /// The API clients and their operations.
 #[derive(Debug, Default)]
 pub(super) struct Clients {
     pub(super) history: Vec<Op>,
     /// Requests that a node has received and not answered.
-    requests: BTreeMap<RequestId, Taken>,
+    requests: BTreeMap<RequestId, ReceivedRequest>,
 }
 
 impl Clients {
@@ -43,13 +43,13 @@ impl Clients {
         }
         let Some(passage) = env.passes(taken.node, Outsider::Clients) else { return };
         let after = 100 + env.streams.workload.small(2 * MS) + passage.late;
-        let heard = Heard::from(response);
+        let heard = ClientResponse::from(response);
         let heard = Event::ClientHears { op: taken.op, node: taken.node, heard };
         env.queue.put(env.now + after, heard);
     }
 
     /// Records a new operation for a request (`wish`), and sends it at once.
-    pub(super) fn wish(&mut self, env: &mut Env, node: usize, wish: Wish) {
+    pub(super) fn wish(&mut self, env: &mut Env, node: usize, wish: ClientOperation) {
         let serial = self.history.len() as u64;
         let asked = env.now;
         self.history.push(Op {
@@ -81,7 +81,7 @@ impl Clients {
             self.history[op].doubled = true;
             env.queue.put(env.now + after + late, Event::ClientAsks { op, node });
         }
-        env.queue.put(env.now + CLIENT_PATIENCE, Event::ClientGivesUp { op, tries });
+        env.queue.put(env.now + CLIENT_TIMEOUT, Event::ClientGivesUp { op, tries });
     }
 
     /// Handles a request as it arrives at a node. Returns the node's input, unless the request is
@@ -107,8 +107,8 @@ impl Clients {
         let drill = view.and_then(|view| view.ledger.drills().live.values().max().copied());
         let shift = view.and_then(|view| view.ledger.shifts().live.values().max().copied());
         let config = view.and_then(|view| view.cluster.as_deref());
-        let action =
-            self.history[op].action(&env.cluster, Known { config, open, newest, drill, shift });
+        let action = self.history[op]
+            .action(&env.cluster, ContactedNodeState { config, open, newest, drill, shift });
         let principal = self.history[op].principal().to_owned();
         self.requests.insert(id, goals.taken(env, processes, op, node));
         env.note(Note::Client(self.history[op].serial, "arrives"));
@@ -118,15 +118,15 @@ impl Clients {
     }
 
     /// Records a response that arrives at the client.
-    pub(super) fn hears(&mut self, env: &mut Env, op: usize, heard: Heard) {
+    pub(super) fn hears(&mut self, env: &mut Env, op: usize, heard: ClientResponse) {
         let history = &mut self.history[op];
         if history.settled() {
             return;
         }
-        if heard == Heard::Unknown {
+        if heard == ClientResponse::Unknown {
             env.counts.see(Class::UnknownRequest);
         }
-        if heard == Heard::Done && matches!(history.wish, Wish::Answer { .. }) {
+        if heard == ClientResponse::Done && matches!(history.wish, ClientOperation::Answer { .. }) {
             env.counts.see(Class::AskAnswered);
         }
         history.answered = Some(env.now);
@@ -139,7 +139,7 @@ impl Clients {
     /// Handles a client's timeout: retries at a random node if the request is safe to repeat.
     pub(super) fn gives_up(&mut self, env: &mut Env, op: usize, tries: u32) {
         let history = &self.history[op];
-        let waits = matches!(history.heard, None | Some(Heard::Unknown));
+        let waits = matches!(history.heard, None | Some(ClientResponse::Unknown));
         if !waits || history.tries != tries || !history.may_repeat() {
             return;
         }

@@ -7,7 +7,7 @@ use super::event::Event;
 use super::gateways::Gateways;
 use super::processes::Processes;
 use super::truth::note_truth;
-use crate::action::{Action, Outsider, Ways, Who};
+use crate::action::{Action, Outsider, ProcessSelector, Ways};
 use crate::counts::Class;
 use crate::plane::Planes;
 use crate::queue::Micros;
@@ -75,7 +75,7 @@ impl Cutter {
         &mut self,
         env: &mut Env,
         processes: &Processes,
-        who: Who,
+        who: ProcessSelector,
         ways: Ways,
         span: Option<Micros>,
     ) {

@@ -6,8 +6,8 @@ use biplane_kernel::domain::{ProbeFault, ProbeOrder};
 use super::env::Env;
 use super::gateways::Gateways;
 use super::processes::Processes;
-use crate::action::{Action, Who};
-use crate::client::{Heard, Op, Wish};
+use crate::action::{Action, ProcessSelector};
+use crate::client::{ClientOperation, ClientResponse, Op};
 use crate::holders::holder_name;
 use crate::picture::{Class, Fate};
 use crate::plane::{Planes, Target};
@@ -76,18 +76,18 @@ pub(super) fn draw_request(env: &mut Env, op: &Op, node: usize) {
 pub(super) fn draw_answer(env: &mut Env, op: &Op) {
     let Some(picture) = &mut env.picture else { return };
     let heard = match &op.heard {
-        Some(Heard::Read { applied, .. }) => format!("the state as of {applied}"),
-        Some(Heard::Accepted { switchover }) => format!("accepted: {switchover}"),
-        Some(Heard::Done) => "done".to_owned(),
-        Some(Heard::Refused) => "refused".to_owned(),
-        Some(Heard::Unknown) | None => "it may have happened".to_owned(),
+        Some(ClientResponse::Read { applied, .. }) => format!("the state as of {applied}"),
+        Some(ClientResponse::Accepted { switchover }) => format!("accepted: {switchover}"),
+        Some(ClientResponse::Done) => "done".to_owned(),
+        Some(ClientResponse::Refused) => "refused".to_owned(),
+        Some(ClientResponse::Unknown) | None => "it may have happened".to_owned(),
     };
     let text = format!("request {} is answered: {heard}", op.serial);
     let clients = picture.clients();
     picture.event(env.now, clients, Class::Word, "answer", text);
 }
 
-const fn struck_by(action: &Action) -> Option<Who> {
+const fn struck_by(action: &Action) -> Option<ProcessSelector> {
     match action {
         Action::Crash { who, .. }
         | Action::Start(who)
@@ -118,30 +118,32 @@ fn wish(op: &Op) -> String {
         if names.is_empty() { "every group".to_owned() } else { names.join(", ") }
     };
     match &op.wish {
-        Wish::Members(_) => "a change of the controllers".to_owned(),
-        Wish::Certify { group, .. } => format!("a certificate for {group}"),
-        Wish::FinishUpgrade => "the new ruleset".to_owned(),
-        Wish::Read => "read".to_owned(),
-        Wish::Switch { group, to, forced, .. } => {
+        ClientOperation::Members(_) => "a change of the controllers".to_owned(),
+        ClientOperation::Certify { group, .. } => format!("a certificate for {group}"),
+        ClientOperation::FinishUpgrade => "the new ruleset".to_owned(),
+        ClientOperation::Read => "read".to_owned(),
+        ClientOperation::Switch { group, to, forced, .. } => {
             let to = to.as_ref().map_or("the other plane", |plane| plane.as_str());
             format!("switch {group} to {to}{}", if *forced { ", forced" } else { "" })
         }
-        Wish::Propose { group, to } => {
+        ClientOperation::Propose { group, to } => {
             let to = to.as_ref().map_or("the other plane", |plane| plane.as_str());
             format!("propose to switch {group} to {to}")
         }
-        Wish::Freeze { groups, on: true } => format!("freeze {}", all(groups)),
-        Wish::Freeze { groups, on: false } => format!("thaw {}", all(groups)),
-        Wish::Configure(_) => "another configuration".to_owned(),
-        Wish::Answer { approve, .. } => if *approve { "approve" } else { "deny" }.to_owned(),
-        Wish::Intervene { what, .. } => format!("{what} the newest switchover"),
-        Wish::Drill { group, kind, .. } => format!("a drill of {group}: {kind}"),
-        Wish::AbortDrill => "abort the drill".to_owned(),
-        Wish::Shift { group, .. } => format!("a shift of {group}"),
-        Wish::Evacuate(plane) => format!("evacuate {plane}"),
-        Wish::Steer(what) => format!("{} the shift", what.as_str()),
-        Wish::Remove(which) => format!("remove {}", holder_name(*which)),
-        Wish::Drain { plane, on: true } => format!("drain plane {plane}"),
-        Wish::Drain { plane, on: false } => format!("end the drain of plane {plane}"),
+        ClientOperation::Freeze { groups, on: true } => format!("freeze {}", all(groups)),
+        ClientOperation::Freeze { groups, on: false } => format!("thaw {}", all(groups)),
+        ClientOperation::Configure(_) => "another configuration".to_owned(),
+        ClientOperation::Answer { approve, .. } => {
+            if *approve { "approve" } else { "deny" }.to_owned()
+        }
+        ClientOperation::Intervene { what, .. } => format!("{what} the newest switchover"),
+        ClientOperation::Drill { group, kind, .. } => format!("a drill of {group}: {kind}"),
+        ClientOperation::AbortDrill => "abort the drill".to_owned(),
+        ClientOperation::Shift { group, .. } => format!("a shift of {group}"),
+        ClientOperation::Evacuate(plane) => format!("evacuate {plane}"),
+        ClientOperation::Steer(what) => format!("{} the shift", what.as_str()),
+        ClientOperation::Remove(which) => format!("remove {}", holder_name(*which)),
+        ClientOperation::Drain { plane, on: true } => format!("drain plane {plane}"),
+        ClientOperation::Drain { plane, on: false } => format!("end the drain of plane {plane}"),
     }
 }

@@ -17,7 +17,7 @@ use crate::picture::Recorder;
 use crate::queue::{MS, Micros, Queue};
 use crate::rng::{Rng, Stream};
 use crate::trace::{Note, Trace};
-use crate::ways::{Passage, Ways};
+use crate::ways::{OutsideLinks, Passage};
 
 /// The random number streams of a running world.
 #[derive(Debug)]
@@ -54,7 +54,7 @@ pub(super) struct Env {
     pub(super) streams: Streams,
     pub(super) network: Network,
     /// The links from outsiders to each node's API and DNS server.
-    pub(super) ways: Ways,
+    pub(super) ways: OutsideLinks,
     pub(super) checker: Checker,
     pub(super) book: Book,
     pub(super) watch: Watch,
@@ -86,7 +86,7 @@ impl Env {
             queue: Queue::default(),
             streams: Streams::of(params.seed),
             network: Network::new(members + cluster.observers.len(), params.weather),
-            ways: Ways::new(members),
+            ways: OutsideLinks::new(members),
             checker: Checker::new(&cluster, &params),
             book: Book {
                 worst_ppm: params.drift_ppm.unsigned_abs(),
@@ -156,7 +156,7 @@ impl Env {
     }
 
     /// Returns whether the link between two hosts is open in both directions.
-    pub(super) fn hear_each_other(&self, one: usize, other: usize) -> bool {
+    pub(super) fn linked_both_ways(&self, one: usize, other: usize) -> bool {
         !self.network.is_cut(one, other) && !self.network.is_cut(other, one)
     }
 

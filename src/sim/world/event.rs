@@ -8,7 +8,7 @@ use biplane_kernel::lease::AgentInput;
 use bytes::Bytes;
 
 use crate::action::Action;
-use crate::client::Heard;
+use crate::client::ClientResponse;
 use crate::plane::Target;
 use crate::queue::Micros;
 
@@ -76,7 +76,7 @@ pub(super) enum Event {
     ClientHears {
         op: usize,
         node: usize,
-        heard: Heard,
+        heard: ClientResponse,
     },
     ClientGivesUp {
         op: usize,
@@ -88,7 +88,7 @@ pub(super) enum Event {
         asked: Box<Asked>,
     },
     /// DNS servers whose nodes may lag poll the other nodes.
-    DesksLook,
+    DnsServersPoll,
     /// The operator who replaces controllers checks the cluster.
     MembersLook,
     /// Processes reload their certificate files, and handshakes are checked again.

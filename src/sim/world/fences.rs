@@ -1,7 +1,7 @@
 //! Tells the oracles how agents react to fences, and which leases they request and receive.
 
 use biplane_kernel::domain::{Epoch, GroupName, Moment};
-use biplane_kernel::lease::{Agent, AgentInput, Answer, Refusal, Renewal};
+use biplane_kernel::lease::{Agent, AgentInput, Refusal, Renewal, RenewalReply};
 
 use super::agents::Holders;
 use super::env::Env;
@@ -9,11 +9,11 @@ use crate::queue::Micros;
 
 /// A group, the epoch of the agent's lease, and the older epoch of a fence that the agent learns
 /// of.
-pub(super) type Outlasts = (GroupName, Epoch, Epoch);
+pub(super) type SurvivingLease = (GroupName, Epoch, Epoch);
 
 /// Returns the leases that must survive this input: it reports a fence of an older epoch, and the
 /// lease has time left.
-pub(super) fn outlasting(agent: &Agent, moment: Moment, input: &AgentInput) -> Vec<Outlasts> {
+pub(super) fn outlasting(agent: &Agent, moment: Moment, input: &AgentInput) -> Vec<SurvivingLease> {
     let outlasts = |group: &GroupName, fenced: Epoch, stop| {
         let right = agent.right(group, moment)?;
         // The table may bring new terms that require more time to stop.
@@ -29,7 +29,7 @@ pub(super) fn outlasting(agent: &Agent, moment: Moment, input: &AgentInput) -> V
         }
         AgentInput::Renewed(answers) => {
             let fenced = answers.iter().filter_map(|answer| match answer {
-                Answer::Refused(renewal, Refusal::Fenced { epoch, .. }) => {
+                RenewalReply::Refused(renewal, Refusal::Fenced { epoch, .. }) => {
                     outlasts(&renewal.group, *epoch, std::time::Duration::ZERO)
                 }
                 _ => None,
@@ -48,7 +48,7 @@ impl Holders {
         env: &mut Env,
         which: usize,
         moment: Moment,
-        rights: Vec<Outlasts>,
+        rights: Vec<SurvivingLease>,
     ) {
         for (group, held, fenced) in rights {
             let agent = self.hosts[which].machine.as_ref();
@@ -68,9 +68,9 @@ impl Holders {
 }
 
 /// Reports to the oracles the grants for renewals that were sent at the true time `sent`.
-pub(super) fn renewed(env: &mut Env, sent: Micros, answers: &[Answer]) {
+pub(super) fn renewed(env: &mut Env, sent: Micros, answers: &[RenewalReply]) {
     for answer in answers {
-        if let Answer::Granted(renewal) = answer {
+        if let RenewalReply::Granted(renewal) = answer {
             env.ask_oracles(|oracle, _| oracle.granted(sent, renewal));
         }
     }

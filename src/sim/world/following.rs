@@ -4,7 +4,9 @@
 
 use std::collections::BTreeMap;
 
-use biplane_kernel::controller::{Following, Input, Offer, Receipt, ReceiptOutcome, Served, View};
+use biplane_kernel::controller::{
+    Following, Input, Offer, Receipt, ReceiptOutcome, ServedZones, View,
+};
 use biplane_kernel::domain::{Epoch, GroupName, MemberId, Moment};
 use biplane_kernel::zone::EpochRecord;
 
@@ -20,27 +22,27 @@ use crate::queue::{MS, Micros, SECOND};
 use crate::users::epoch;
 
 /// Interval at which a server polls the others while its node may lag.
-const LOOK: Micros = 250 * MS;
+const DNS_POLL_INTERVAL: Micros = 250 * MS;
 /// Interval between rounds of queries for the other servers' zone serials.
-const ASK: Micros = SECOND;
+const SERIAL_QUERY_INTERVAL: Micros = SECOND;
 /// A process that was stalled for this long may have missed a switchover.
 const STOOD_STILL: Micros = 3 * SECOND / 2;
 
 /// One node's DNS server, which ends with the node's process.
 #[derive(Debug)]
-struct Desk {
+struct NodeDnsServer {
     following: Following,
-    served: Served,
+    served: ServedZones,
     /// When its process started.
     born: Micros,
     looked: Micros,
     asked: Option<Micros>,
 }
 
-impl Desk {
+impl NodeDnsServer {
     fn new(id: MemberId, now: Micros) -> Self {
         let following = Following::new(id);
-        Self { following, served: Served::default(), born: now, looked: now, asked: None }
+        Self { following, served: ServedZones::default(), born: now, looked: now, asked: None }
     }
 }
 
@@ -48,16 +50,16 @@ impl Desk {
 #[derive(Debug)]
 pub(super) struct DnsServers {
     /// The server of each node, or `None` while its process is dead.
-    desks: Vec<Option<Desk>>,
+    servers: Vec<Option<NodeDnsServer>>,
     /// The missed epochs, by server and group.
     late: BTreeMap<(usize, GroupName), Missed>,
     /// The servers that are running and answering, and the time since which that list is unchanged.
-    pub(super) asked: (Vec<Option<Asked>>, Micros),
+    pub(super) asked: (Vec<Option<QueryableServer>>, Micros),
 }
 
 /// A running DNS server, as resolvers see it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Asked {
+pub(super) struct QueryableServer {
     /// When its process started, which reveals a restart between two polls.
     born: Micros,
     /// Whether the resolvers' link to it is open, without loss or delay.
@@ -88,7 +90,7 @@ impl DnsServers {
 
     pub(super) fn new(members: usize) -> Self {
         Self {
-            desks: (0..members).map(|_| None).collect(),
+            servers: (0..members).map(|_| None).collect(),
             late: BTreeMap::new(),
             asked: (Vec::new(), 0),
         }
@@ -96,17 +98,17 @@ impl DnsServers {
 
     /// Starts a node's server with its process.
     pub(super) fn start(&mut self, place: usize, id: MemberId, now: Micros) {
-        self.desks[place] = Some(Desk::new(id, now));
+        self.servers[place] = Some(NodeDnsServer::new(id, now));
     }
 
     /// Stops a node's server with its process.
     pub(super) fn stop(&mut self, place: usize) {
-        self.desks[place] = None;
+        self.servers[place] = None;
     }
 
     /// Returns the data that a node's server answers from, if it is running.
-    pub(super) fn served(&self, place: usize) -> Option<&Served> {
-        self.desks[place].as_ref().map(|desk| &desk.served)
+    pub(super) fn served(&self, place: usize) -> Option<&ServedZones> {
+        self.servers[place].as_ref().map(|desk| &desk.served)
     }
 
     /// Passes a node's new view to its server, which serves it unless it has newer data.
@@ -118,13 +120,13 @@ impl DnsServers {
         view: &View,
     ) {
         let now = Moment::from_micros(env.now);
-        let Some(desk) = &mut self.desks[place] else { return };
+        let Some(desk) = &mut self.servers[place] else { return };
         desk.following.shown(now, view);
         self.serve(env, processes, place);
     }
 
     fn serve(&mut self, env: &mut Env, processes: &Processes, place: usize) {
-        let Some(desk) = &mut self.desks[place] else { return };
+        let Some(desk) = &mut self.servers[place] else { return };
         let served = desk.following.served();
         if desk.served == served {
             return;
@@ -132,7 +134,7 @@ impl DnsServers {
         let own = processes.nodes[place].view.as_ref().map(|view| &view.zones);
         let follows =
             own.is_some_and(|own| served.zones.iter().any(|(of, zone)| own.get(of) != Some(zone)));
-        if let Some(desk) = &mut self.desks[place] {
+        if let Some(desk) = &mut self.servers[place] {
             desk.served = served;
         }
         if follows {
@@ -150,21 +152,21 @@ impl DnsServers {
     }
 
     fn shown_epoch(&self, place: usize, group: &GroupName) -> Option<Epoch> {
-        epoch(&self.desks[place].as_ref()?.served, group)
+        epoch(&self.servers[place].as_ref()?.served, group)
     }
 
     /// Lets each server whose node may lag poll the others.
     pub(super) fn look(&mut self, env: &mut Env, processes: &Processes, gateways: &Gateways) {
-        env.queue.put(env.now + LOOK, Event::DesksLook);
+        env.queue.put(env.now + DNS_POLL_INTERVAL, Event::DnsServersPoll);
         for place in 0..processes.nodes.len() {
-            if processes.runs_on(place) {
-                self.desk_looks(env, processes, gateways, place);
+            if processes.is_running_unpaused(place) {
+                self.poll_peers(env, processes, gateways, place);
             }
         }
         self.note_reach(env, processes, gateways);
     }
 
-    fn desk_looks(
+    fn poll_peers(
         &mut self,
         env: &mut Env,
         processes: &Processes,
@@ -172,7 +174,7 @@ impl DnsServers {
         place: usize,
     ) {
         let (now, moment) = (env.now, Moment::from_micros(env.now));
-        let Some(desk) = &mut self.desks[place] else { return };
+        let Some(desk) = &mut self.servers[place] else { return };
         if now - desk.looked > STOOD_STILL {
             desk.following.woke(moment);
         }
@@ -189,24 +191,24 @@ impl DnsServers {
             .into_iter()
             .filter_map(|which| gateways.all[which].names())
             .collect();
-        let Some(desk) = &mut self.desks[place] else { return };
+        let Some(desk) = &mut self.servers[place] else { return };
         let followees = desk.following.followees();
         let founders = env.cluster.members.keys();
         for &member in founders.chain(env.book.seats.keys()) {
             let heard = told.iter().find(|(told, _)| *told == env.book.seat_of(member));
-            let Some(desk) = &mut self.desks[place] else { return };
+            let Some(desk) = &mut self.servers[place] else { return };
             match heard.filter(|_| followees.iter().any(|(known, _)| *known == member)) {
                 Some((_, names)) => desk.following.told(member, names),
                 None => desk.following.lost(member),
             }
         }
-        let Some(desk) = &mut self.desks[place] else { return };
+        let Some(desk) = &mut self.servers[place] else { return };
         for names in relayed {
             if desk.following.offered(moment, names.revision) == Offer::Wanted {
                 desk.following.relayed(moment, &names);
             }
         }
-        if desk.asked.is_none_or(|asked| now >= asked + ASK) {
+        if desk.asked.is_none_or(|asked| now >= asked + SERIAL_QUERY_INTERVAL) {
             desk.asked = Some(now);
             self.ask_serials(env, processes, place);
         }
@@ -215,22 +217,23 @@ impl DnsServers {
 
     /// Runs one round of queries for zone serials. Reachable servers respond at once.
     fn ask_serials(&mut self, env: &Env, processes: &Processes, place: usize) {
-        let Some(desk) = &self.desks[place] else { return };
+        let Some(desk) = &self.servers[place] else { return };
         let serials: Vec<(String, u32)> = desk
             .following
             .questions()
             .into_iter()
             .filter_map(|question| {
                 let other = env.book.seat_of(question.member);
-                let asked = processes.runs_on(other) && env.hear_each_other(place, other);
-                let served = &self.desks[other].as_ref().filter(|_| asked)?.served;
+                let asked =
+                    processes.is_running_unpaused(other) && env.linked_both_ways(place, other);
+                let served = &self.servers[other].as_ref().filter(|_| asked)?.served;
                 let answers = !served.withheld.contains(&question.origin);
                 let zone = served.zones.get(&question.origin).filter(|_| answers)?;
                 Some((question.origin, zone.serial))
             })
             .collect();
         let now = Moment::from_micros(env.now);
-        if let Some(desk) = &mut self.desks[place] {
+        if let Some(desk) = &mut self.servers[place] {
             desk.following.answered(now, now, serials);
         }
     }
@@ -251,7 +254,8 @@ impl DnsServers {
                     .filter_map(|which| gateways.all[*which].epochs().get(group).copied());
                 let newest = newest.max(relayed.max());
                 let key = (place, group.clone());
-                let shown = self.shown_epoch(place, group).filter(|_| processes.runs_on(place));
+                let shown =
+                    self.shown_epoch(place, group).filter(|_| processes.is_running_unpaused(place));
                 if let Some((newest, shown)) = newest.zip(shown).filter(|(new, old)| new > old) {
                     self.late.entry(key).or_default().note(env.now, newest, shown);
                 } else {
@@ -264,14 +268,14 @@ impl DnsServers {
 
     /// Records which servers resolvers can query, and since when.
     pub(super) fn note_asked(&mut self, env: &Env, processes: &Processes) {
-        let asked: Vec<Option<Asked>> = (0..processes.nodes.len())
+        let asked: Vec<Option<QueryableServer>> = (0..processes.nodes.len())
             .map(|place| {
                 let smooth = !env.ways.is_shut(place, Outsider::Resolvers)
                     && !env.ways.is_rough(place, Outsider::Resolvers);
-                let desk = self.desks[place].as_ref();
+                let desk = self.servers[place].as_ref();
                 let serves = desk.filter(|desk| !desk.served.zones.is_empty());
-                let runs_on = processes.runs_on(place);
-                serves.filter(|_| runs_on).map(|desk| Asked { born: desk.born, smooth })
+                let runs_on = processes.is_running_unpaused(place);
+                serves.filter(|_| runs_on).map(|desk| QueryableServer { born: desk.born, smooth })
             })
             .collect();
         if self.asked.0 != asked {
@@ -320,8 +324,8 @@ fn in_touch(env: &Env, processes: &Processes, place: usize) -> Vec<usize> {
     let shows =
         |other: &usize| processes.nodes[*other].view.as_ref().is_some_and(|view| view.in_quorum);
     (0..processes.seats)
-        .filter(|other| *other != place && processes.runs_on(*other) && shows(other))
-        .filter(|other| env.hear_each_other(place, *other))
+        .filter(|other| *other != place && processes.is_running_unpaused(*other) && shows(other))
+        .filter(|other| env.linked_both_ways(place, *other))
         .collect()
 }
 
@@ -332,7 +336,7 @@ fn relays(env: &Env, processes: &Processes, gateways: &Gateways, place: usize) -
         let gateway = &gateways.all[*which];
         let followed = gateway.follows;
         let shows = processes.nodes[followed].view.as_ref().is_some_and(|view| view.in_quorum);
-        gateway.up && shows && processes.runs_on(followed) && open(followed)
+        gateway.up && shows && processes.is_running_unpaused(followed) && open(followed)
     };
     (0..gateways.all.len()).filter(|which| open(place) && follows(which)).collect()
 }

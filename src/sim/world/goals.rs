@@ -11,14 +11,14 @@ use biplane_kernel::switchover::Event;
 
 use super::env::Env;
 use super::processes::Processes;
-use crate::client::Wish;
+use crate::client::ClientOperation;
 use crate::counts::{Class, Counts};
 use crate::oracle::Committed;
 use crate::queue::Micros;
 
 /// A client request that a node has received.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Taken {
+pub(super) struct ReceivedRequest {
     /// The index of the operation in the clients' history.
     pub(super) op: usize,
     pub(super) node: usize,
@@ -30,7 +30,7 @@ pub(super) struct Taken {
 
 /// A log entry with an effect, written by a leader that was in no position to commit it.
 #[derive(Clone, Copy, Debug)]
-struct Tried {
+struct UncommittableEntry {
     term: u64,
     /// The entry moves a group, and its leader reached no quorum when it wrote it.
     alone: bool,
@@ -44,7 +44,7 @@ pub(super) struct Goals {
     /// Since when each node has been running without reaching a quorum.
     alone_since: Vec<Option<Micros>>,
     /// The entries that are unlikely to commit, by log index.
-    tried: BTreeMap<u64, Vec<Tried>>,
+    tried: BTreeMap<u64, Vec<UncommittableEntry>>,
     /// The log index of each manual switchover, keyed by the reason text that identifies its
     /// request.
     switches: BTreeMap<String, u64>,
@@ -86,7 +86,11 @@ impl Goals {
             let alone = alone && envelope.commands.iter().any(moves);
             let deposed = deposed && envelope.commands.iter().any(acts);
             if alone || deposed {
-                self.tried.entry(entry.index).or_default().push(Tried { term, alone, deposed });
+                self.tried.entry(entry.index).or_default().push(UncommittableEntry {
+                    term,
+                    alone,
+                    deposed,
+                });
             }
         }
     }
@@ -164,22 +168,34 @@ impl Goals {
     }
 
     /// Returns the record of a request that arrives at a node.
-    pub(super) fn taken(&self, env: &Env, processes: &Processes, op: usize, node: usize) -> Taken {
+    pub(super) fn taken(
+        &self,
+        env: &Env,
+        processes: &Processes,
+        op: usize,
+        node: usize,
+    ) -> ReceivedRequest {
         let leads = processes.nodes[node].controller.as_ref().filter(|c| c.is_leader());
         let led = env.watch.highest_term();
         let hopeless = leads.is_some_and(|c| self.is_alone(node) || c.term() < led);
-        Taken { op, node, at: env.now, hopeless }
+        ReceivedRequest { op, node, at: env.now, hopeless }
     }
 
     /// Counts a refusal by a node that had no quorum or had been deposed.
-    pub(super) fn answered(&self, env: &mut Env, taken: Taken, wish: &Wish, response: &Response) {
+    pub(super) fn answered(
+        &self,
+        env: &mut Env,
+        taken: ReceivedRequest,
+        wish: &ClientOperation,
+        response: &Response,
+    ) {
         if !matches!(response, Response::Refused(_)) {
             return;
         }
         let alone = self.alone_all_the_time(taken.node, taken.at);
         match wish {
-            Wish::Read if taken.hopeless => env.see(Class::StaleReadRefused),
-            Wish::Switch { .. } if alone => env.see(Class::MinorityRefused),
+            ClientOperation::Read if taken.hopeless => env.see(Class::StaleReadRefused),
+            ClientOperation::Switch { .. } if alone => env.see(Class::MinorityRefused),
             _ => {}
         }
     }

@@ -8,7 +8,7 @@ use crate::action::Outsider;
 
 /// Updates `calm_since` and `heard_since` after an event that may block or unblock the gateways'
 /// reports.
-pub(super) fn note_hearing(env: &mut Env, processes: &Processes, gateways: &Gateways) {
+pub(super) fn note_connectivity(env: &mut Env, processes: &Processes, gateways: &Gateways) {
     let nodes = || 0..processes.seats;
     let weather = env.network.weather;
     let smooth = weather.loss == 0 && weather.held == 0 && !env.network.is_struck();

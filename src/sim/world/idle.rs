@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::env::Env;
 use super::gateways::Gateways;
 use super::processes::Processes;
-use crate::action::{Action, Frames, Rough, Who};
+use crate::action::{Action, Frames, LinkQuality, ProcessSelector};
 use crate::plane::Planes;
 
 /// Collects the actions that had no effect.
@@ -44,7 +44,7 @@ impl IdleActions {
     pub(super) fn spare(&mut self, processes: &mut Processes) {
         for place in 0..processes.nodes.len() {
             if let Some((doom, down)) = processes.nodes[place].doom.take() {
-                let action = Action::Doom { who: Who::Node(place), doom, down };
+                let action = Action::Doom { who: ProcessSelector::Node(place), doom, down };
                 self.in_vain.push((action, "that moment never came"));
             }
         }
@@ -75,7 +75,8 @@ fn idles(
     gateways: &Gateways,
     action: &Action,
 ) -> Option<&'static str> {
-    let all = |who: Who, is: &dyn Fn(usize) -> bool| processes.who(who).into_iter().all(is);
+    let all =
+        |who: ProcessSelector, is: &dyn Fn(usize) -> bool| processes.who(who).into_iter().all(is);
     let dead = |place: usize| !processes.lives_at(place);
     let stands = |place: usize| {
         processes.nodes.get(place).is_some_and(|node| !node.lives() || node.pause.is_some())
@@ -114,7 +115,8 @@ fn idles(
             Some("that way was smooth")
         }
         Action::RoughApi { who, from, rough }
-            if *rough == Rough::default() && all(*who, &|node| !env.ways.is_rough(node, *from)) =>
+            if *rough == LinkQuality::default()
+                && all(*who, &|node| !env.ways.is_rough(node, *from)) =>
         {
             Some("that way was smooth")
         }

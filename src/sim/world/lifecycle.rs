@@ -16,8 +16,8 @@ use super::World;
 use super::goals::Goals;
 use super::old_controllers::{self, Stores};
 use super::replacing::Replacements;
-use crate::action::{Action, Who};
-use crate::client::Wish;
+use crate::action::{Action, ProcessSelector};
+use crate::client::ClientOperation;
 use crate::counts::Class;
 use crate::lifecycle::{LifecycleAction, OLD_RULESET};
 use crate::queue::{MS, Micros, SECOND};
@@ -26,7 +26,7 @@ use crate::queue::{MS, Micros, SECOND};
 const RESTART: Micros = 200 * MS;
 /// Minimum time from a downgrade until an upgrade is finished, so that the other controllers have
 /// noticed the downgrade.
-const SECOND_THOUGHTS: Micros = 8 * SECOND;
+const WAIT_AFTER_DOWNGRADE: Micros = 8 * SECOND;
 
 /// The incarnation of a controller that starts on a backup copy. It exceeds any that the copy has
 /// seen.
@@ -186,13 +186,17 @@ fn certify(world: &mut World) -> Done {
         .ok_or("no group waited for a certificate")?;
     let asked = ledger.asks().values().any(|ask| matches!(ask.state, AskState::Open {}));
     world.ask_the_quorum(if asked {
-        Wish::Answer { approve: true, own: false }
+        ClientOperation::Answer { approve: true, own: false }
     } else {
-        Wish::Certify { group: group.clone(), plane: fence.plane.clone(), fence: fence.index }
+        ClientOperation::Certify {
+            group: group.clone(),
+            plane: fence.plane.clone(),
+            fence: fence.index,
+        }
     })
 }
 
-fn change_version(world: &mut World, who: Who, ruleset: u32) -> Done {
+fn change_version(world: &mut World, who: ProcessSelector, ruleset: u32) -> Done {
     if ruleset == OLD_RULESET {
         if world.lifecycle.finishing || world.replacements.newest().ruleset() != OLD_RULESET {
             return Err("the ruleset may have risen");
@@ -209,9 +213,9 @@ fn change_version(world: &mut World, who: Who, ruleset: u32) -> Done {
 
 /// Requests the new ruleset. The cluster itself must check that all members have the new version.
 fn finish_upgrade(world: &mut World) -> Done {
-    if world.lifecycle.downgraded.is_some_and(|at| world.env.now < at + SECOND_THOUGHTS) {
+    if world.lifecycle.downgraded.is_some_and(|at| world.env.now < at + WAIT_AFTER_DOWNGRADE) {
         return Err("a controller had just been downgraded");
     }
     world.lifecycle.finishing = true;
-    world.ask_the_quorum(Wish::FinishUpgrade)
+    world.ask_the_quorum(ClientOperation::FinishUpgrade)
 }

@@ -49,7 +49,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use agents::Holders;
-use beside::Beside;
+use beside::StandaloneObserver;
 use biplane_kernel::controller::{Output, View};
 use biplane_kernel::domain::GroupName;
 use biplane_kernel::ledger::Cluster;
@@ -62,7 +62,7 @@ use event::Event;
 use following::DnsServers;
 use gateways::Gateways;
 use goals::Goals;
-use hearing::note_hearing;
+use hearing::note_connectivity;
 use idle::IdleActions;
 use lifecycle::Lifecycle;
 use node::Node;
@@ -73,7 +73,7 @@ use replacing::Replacements;
 use truth::note_truth;
 use using::Resolvers;
 
-use crate::action::{Action, Who};
+use crate::action::{Action, ProcessSelector};
 use crate::counts::{Class, Counts};
 use crate::gateway::Gateway;
 use crate::oracle::End;
@@ -176,7 +176,7 @@ impl World {
         }
         for (nth, id) in Arc::clone(&self.env.cluster).observers.keys().enumerate() {
             let rng = &mut self.env.streams.clock;
-            let mut observer = Beside::new(*id, rng, self.env.params.drift_ppm);
+            let mut observer = StandaloneObserver::new(*id, rng, self.env.params.drift_ppm);
             observer.clock.step_wall(i64::try_from(self.env.params.ahead / MS).unwrap_or(0));
             self.processes.beside.push(observer);
             self.processes.start_beside(&mut self.env, nth);
@@ -186,9 +186,9 @@ impl World {
         }
         self.env.queue.put(0, Event::UsersTick);
         self.env.queue.put(0, Event::PathsTick);
-        self.env.queue.put(0, Event::DesksLook);
+        self.env.queue.put(0, Event::DnsServersPoll);
         self.holders.make_hosts(&mut self.env, &mut self.gateways);
-        note_hearing(&mut self.env, &self.processes, &self.gateways);
+        note_connectivity(&mut self.env, &self.processes, &self.gateways);
     }
 
     /// Returns the true time.
@@ -305,7 +305,7 @@ impl World {
     }
 
     /// Resolves `who` to the nodes that it currently refers to.
-    pub fn who(&self, who: Who) -> Vec<usize> {
+    pub fn who(&self, who: ProcessSelector) -> Vec<usize> {
         self.processes.who(who)
     }
 

@@ -14,7 +14,7 @@ use super::env::Env;
 use super::event::Event;
 use super::following::DnsServers;
 use super::processes::Processes;
-use crate::action::Doom;
+use crate::action::CrashPoint;
 use crate::clock::Clock;
 use crate::counts::Class;
 use crate::disk::{Disk, OpenError};
@@ -64,7 +64,7 @@ pub(super) struct Node {
     pub(super) wake: Micros,
     pub(super) wake_queued: Micros,
     pub(super) pause: Option<Pause>,
-    pub(super) doom: Option<(Doom, Micros)>,
+    pub(super) doom: Option<(CrashPoint, Micros)>,
     /// Whether the process sent a Raft vote in this turn.
     pub(super) voted: bool,
     pub(super) incarnation: biplane_kernel::domain::Incarnation,
@@ -174,7 +174,7 @@ impl Processes {
     }
 
     /// Schedules the exit of the current process after `after`, and a restart `down` later.
-    pub(super) fn ends(&self, env: &mut Env, node: usize, after: Micros, down: Micros) {
+    pub(super) fn schedule_exit(&self, env: &mut Env, node: usize, after: Micros, down: Micros) {
         let life = self.nodes[node].life;
         env.queue.put(env.now + after, Event::Ends { node, life, down });
     }
@@ -288,7 +288,7 @@ impl Processes {
         if !std::mem::take(&mut self.nodes[place].voted) {
             return;
         }
-        if let Some((Doom::AfterVote, down)) = self.nodes[place].doom {
+        if let Some((CrashPoint::AfterVote, down)) = self.nodes[place].doom {
             env.see(Class::CrashAfterVote);
             self.crash_for(env, dns, place, down);
         }

@@ -19,7 +19,7 @@ use biplane_kernel::lease::GroupLease;
 use biplane_kernel::ledger::lineage_of;
 
 use super::World;
-use super::agents::LOOKS;
+use super::agents::AGENT_POLL_INTERVAL;
 use super::event::Event;
 use super::watching::Mark;
 use crate::counts::Class;
@@ -39,7 +39,7 @@ pub(super) struct Stores {
 
 /// A running controller from before the restore.
 #[derive(Debug)]
-struct Old {
+struct OldController {
     seat: usize,
     id: MemberId,
     controller: Box<Controller>,
@@ -58,7 +58,7 @@ pub(super) struct OldControllers {
     disks: Stores,
     /// Copies of the disks from the time of the backup.
     copies: Stores,
-    running: Vec<Old>,
+    running: Vec<OldController>,
     lineage: Lineage,
     /// Whether the old controllers can reach the restored ones.
     near: bool,
@@ -93,7 +93,15 @@ pub(super) fn start(world: &mut World, how: Return, span: Micros) -> Result<(), 
         match Controller::start(Moment::from_micros(now), boot).map(Box::new) {
             Ok(controller) => {
                 let (view, dials, in_reach) = (None, now, None);
-                old.running.push(Old { seat, id, controller, view, inbox, dials, in_reach });
+                old.running.push(OldController {
+                    seat,
+                    id,
+                    controller,
+                    view,
+                    inbox,
+                    dials,
+                    in_reach,
+                });
             }
             Err(why) => world.env.report("start", format!("old controller {id}: {why}")),
         }
@@ -127,7 +135,9 @@ pub(super) fn turn(world: &mut World) {
         }
     }
     let mut views = running.iter().filter_map(|old| old.view.as_ref());
-    if let Some(view) = views.find(|view| view.in_quorum).filter(|_| now % LOOKS < TURN) {
+    if let Some(view) =
+        views.find(|view| view.in_quorum).filter(|_| now % AGENT_POLL_INTERVAL < TURN)
+    {
         for which in 0..world.holders.hosts.len() {
             if serves(world, view, which) {
                 world.holders.send_table(&mut world.env, which, view, 0);
@@ -149,10 +159,12 @@ pub(super) fn turn(world: &mut World) {
 
 /// Connects an old controller to its peers' addresses, where restored controllers listen, and
 /// applies the production rule at both ends. Returns false if the old controller stops.
-fn survives_hellos(world: &mut World, old: &mut Old) -> bool {
+fn survives_hellos(world: &mut World, old: &mut OldController) -> bool {
     let (now, seat) = (world.env.now, old.seat);
     let linked = |place: &usize| {
-        *place != seat && world.processes.runs_on(*place) && world.env.hear_each_other(seat, *place)
+        *place != seat
+            && world.processes.is_running_unpaused(*place)
+            && world.env.linked_both_ways(seat, *place)
     };
     let peer = (0..world.processes.seats).find(linked).filter(|_| world.old.near);
     old.in_reach = peer.and_then(|_| old.in_reach.or(Some(now)));
@@ -175,7 +187,12 @@ fn survives_hellos(world: &mut World, old: &mut Old) -> bool {
     !stops
 }
 
-fn carry_out(world: &mut World, old: &mut Old, output: Output, mail: &mut Vec<(MemberId, Input)>) {
+fn carry_out(
+    world: &mut World,
+    old: &mut OldController,
+    output: Output,
+    mail: &mut Vec<(MemberId, Input)>,
+) {
     digest_output(&mut world.env.trace.digest, &output);
     match output {
         Output::Persist(batch) => old.inbox.push(Input::Persisted { number: batch.number }),

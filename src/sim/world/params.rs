@@ -7,9 +7,9 @@ use biplane_kernel::domain::{Address, MemberId, MemberName};
 use biplane_kernel::ledger::{Cluster, Member};
 
 use crate::cluster::{self, Shape};
-use crate::disk::{Pace, Storage};
+use crate::disk::{DiskLatency, Storage};
 use crate::distance::Distance;
-use crate::network::Weather;
+use crate::network::NetworkConditions;
 use crate::queue::{MS, Micros};
 use crate::rng::{Rng, Stream};
 
@@ -23,11 +23,11 @@ pub struct Params {
     /// Another cluster in place of the built-in one: [`crate::adopt`] made it of somebody's file.
     pub cluster: Option<Arc<Cluster>>,
     /// The delays and losses of the network between members.
-    pub weather: Weather,
+    pub weather: NetworkConditions,
     /// The round-trip times between sites.
     pub distance: Distance,
     /// The latency of disk writes.
-    pub pace: Pace,
+    pub pace: DiskLatency,
     /// Lost probes per thousand.
     pub probe_loss: u32,
     /// The random delay added to a probe's round trip is mostly below this.
@@ -65,9 +65,9 @@ impl Params {
             seed,
             shape: Shape::default(),
             cluster: None,
-            weather: Weather::FAIR,
+            weather: NetworkConditions::FAIR,
             distance: Distance::default(),
-            pace: Pace::FAIR,
+            pace: DiskLatency::FAIR,
             probe_loss: 0,
             probe_spread: 4 * MS,
             drift_ppm: 50,

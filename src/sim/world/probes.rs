@@ -13,8 +13,8 @@ use super::env::Env;
 use super::event::{Event, ProbeUnderWay};
 use super::processes::Processes;
 use super::sites::{distance_to, note_outside, reaches_site};
-use crate::oracle::ProbeSeen;
-use crate::plane::{Met, Planes, Target, timeout_of};
+use crate::oracle::FinishedProbe;
+use crate::plane::{Planes, ProbeEncounter, Target, timeout_of};
 use crate::queue::Micros;
 
 impl World {
@@ -27,8 +27,8 @@ impl World {
             && let Some(Target::Service { plane, service }) = target
         {
             match self.planes.meet(place, plane, service, &probe.order, 0) {
-                Met::Answer(_, outcome) => probe.outcome = Some(outcome),
-                Met::Silence => {
+                ProbeEncounter::Answer(_, outcome) => probe.outcome = Some(outcome),
+                ProbeEncounter::Silence => {
                     probe.outcome = Some(Err(ProbeFault::TimedOut));
                     let at = (began_true + timeout_of(&probe.order)).max(self.env.now);
                     let life = self.processes.life_at(place);
@@ -41,7 +41,9 @@ impl World {
             let who =
                 (self.processes.id_of(place), self.processes.incarnation_at(place), service, plane);
             let passed = outcome.is_ok();
-            self.env.book.probed(who, ProbeSeen { began: began_true, ended: self.env.now, passed });
+            self.env
+                .book
+                .probed(who, FinishedProbe { began: began_true, ended: self.env.now, passed });
         }
         if let Some(target) = target.filter(|_| outcome.is_ok()) {
             note_outside(&mut self.env, &self.processes, place, target, began_true);
@@ -50,7 +52,7 @@ impl World {
         let total = Duration::from_micros(self.env.now - began_true);
         let timings = ProbeTimings { connect: total, total, ..ProbeTimings::default() };
         let result = ProbeResult { id: probe.order.id, began, outcome, timings };
-        match self.processes.nth_beside(place) {
+        match self.processes.observer_number(place) {
             Some(nth) => self.processes.turn_beside(
                 &mut self.env,
                 &self.planes,
@@ -73,14 +75,14 @@ pub(super) fn begin_probe(
 ) {
     let began = (processes.clock_at(env, place), env.now);
     let target = planes.target(&order.target);
-    let (after, outcome) = meet(env, processes, planes, place, &order, target);
+    let (after, outcome) = predict_probe(env, processes, planes, place, &order, target);
     let life = processes.life_at(place);
     let probe = Box::new(ProbeUnderWay { order, target, began, outcome });
     env.queue.put(env.now + after, Event::Probed { node: place, life, probe });
 }
 
 /// Returns the duration of a probe, and its result if that is already certain.
-fn meet(
+fn predict_probe(
     env: &mut Env,
     processes: &Processes,
     planes: &Planes,
@@ -111,14 +113,18 @@ fn meet(
             let further = distance * Micros::from(kind.round_trips() - 1);
             let timeout = timeout + allowance(kind, distance);
             match planes.meet(place, plane, service, order, round_trip + late + further) {
-                Met::Answer(_, Err(ProbeFault::Refused)) if round_trip + late < silence.0 => {
+                ProbeEncounter::Answer(_, Err(ProbeFault::Refused))
+                    if round_trip + late < silence.0 =>
+                {
                     (round_trip + late, Some(Err(ProbeFault::Refused)))
                 }
                 // A success is evaluated again when the response would arrive.
-                Met::Answer(after, Ok(())) if after < timeout => (after, None),
-                Met::Answer(after, Err(fault)) if after < timeout => (after, Some(Err(fault))),
-                Met::Silence if planes.is_cut(place, plane) => silence,
-                Met::Answer(..) | Met::Silence => (timeout, silence.1),
+                ProbeEncounter::Answer(after, Ok(())) if after < timeout => (after, None),
+                ProbeEncounter::Answer(after, Err(fault)) if after < timeout => {
+                    (after, Some(Err(fault)))
+                }
+                ProbeEncounter::Silence if planes.is_cut(place, plane) => silence,
+                ProbeEncounter::Answer(..) | ProbeEncounter::Silence => (timeout, silence.1),
             }
         }
         Some(Target::Member(other)) => {

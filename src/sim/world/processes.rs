@@ -5,11 +5,11 @@ use std::sync::Arc;
 use biplane_kernel::controller::View;
 use biplane_kernel::domain::{Incarnation, MemberId, Moment};
 
-use super::beside::Beside;
+use super::beside::StandaloneObserver;
 use super::env::Env;
 use super::following::DnsServers;
 use super::node::Node;
-use crate::action::Who;
+use crate::action::ProcessSelector;
 use crate::queue::Micros;
 
 /// The members and observers of the cluster.
@@ -20,23 +20,23 @@ pub(super) struct Processes {
     /// The number of members.
     pub(super) seats: usize,
     /// The standalone observers. Their indices follow those of the nodes.
-    pub(super) beside: Vec<Beside>,
+    pub(super) beside: Vec<StandaloneObserver>,
 }
 
 impl Processes {
     /// Resolves `who` to the indices of the processes that it currently refers to.
-    pub(super) fn who(&self, who: Who) -> Vec<usize> {
+    pub(super) fn who(&self, who: ProcessSelector) -> Vec<usize> {
         let leader = self.leader();
         match who {
-            Who::Node(node) => vec![node.min(self.seats - 1)],
-            Who::Observer(nth) => {
+            ProcessSelector::Node(node) => vec![node.min(self.seats - 1)],
+            ProcessSelector::Observer(nth) => {
                 (self.nodes.len()..self.nodes.len() + self.beside.len()).skip(nth).take(1).collect()
             }
-            Who::Leader => vec![leader.unwrap_or(0)],
-            Who::Follower => {
+            ProcessSelector::Leader => vec![leader.unwrap_or(0)],
+            ProcessSelector::Follower => {
                 (0..self.nodes.len()).filter(|node| Some(*node) != leader).take(1).collect()
             }
-            Who::All => (0..self.nodes.len())
+            ProcessSelector::All => (0..self.nodes.len())
                 .filter(|node| *node < self.seats || self.nodes[*node].lives())
                 .collect(),
         }
@@ -50,7 +50,7 @@ impl Processes {
         place: usize,
         down: Option<Micros>,
     ) {
-        match (self.nth_beside(place), down) {
+        match (self.observer_number(place), down) {
             (Some(nth), Some(down)) => self.crash_beside_for(env, nth, down),
             (Some(nth), None) => self.crash_beside(env, nth),
             (None, Some(down)) => self.crash_for(env, dns, place, down),
@@ -59,12 +59,12 @@ impl Processes {
     }
 
     /// Like `who`, but skips standalone observers, which have no API and no log.
-    pub(super) fn members(&self, who: Who) -> Vec<usize> {
-        if matches!(who, Who::Observer(_)) { Vec::new() } else { self.who(who) }
+    pub(super) fn members(&self, who: ProcessSelector) -> Vec<usize> {
+        if matches!(who, ProcessSelector::Observer(_)) { Vec::new() } else { self.who(who) }
     }
 
     /// Returns the number of the standalone observer at this index, or `None` for a node.
-    pub(super) fn nth_beside(&self, place: usize) -> Option<usize> {
+    pub(super) fn observer_number(&self, place: usize) -> Option<usize> {
         place.checked_sub(self.nodes.len()).filter(|nth| *nth < self.beside.len())
     }
 
@@ -77,12 +77,12 @@ impl Processes {
 
     /// Returns the id of the member or observer at this index.
     pub(super) fn id_of(&self, place: usize) -> MemberId {
-        self.nth_beside(place).map_or_else(|| self.nodes[place].id, |nth| self.beside[nth].id)
+        self.observer_number(place).map_or_else(|| self.nodes[place].id, |nth| self.beside[nth].id)
     }
 
     /// Returns whether the process at this index is running.
     pub(super) fn lives_at(&self, place: usize) -> bool {
-        match self.nth_beside(place) {
+        match self.observer_number(place) {
             Some(nth) => self.beside[nth].lives(),
             None => self.nodes[place].lives(),
         }
@@ -90,12 +90,13 @@ impl Processes {
 
     /// Returns the counter that identifies the current process at this index.
     pub(super) fn life_at(&self, place: usize) -> u32 {
-        self.nth_beside(place).map_or_else(|| self.nodes[place].life, |nth| self.beside[nth].life)
+        self.observer_number(place)
+            .map_or_else(|| self.nodes[place].life, |nth| self.beside[nth].life)
     }
 
     /// Reads the monotonic clock at this index.
     pub(super) fn clock_at(&self, env: &Env, place: usize) -> Moment {
-        let clock = match self.nth_beside(place) {
+        let clock = match self.observer_number(place) {
             Some(nth) => &self.beside[nth].clock,
             None => &self.nodes[place].clock,
         };
@@ -104,13 +105,13 @@ impl Processes {
 
     /// Returns the incarnation that the process at this index reports.
     pub(super) fn incarnation_at(&self, place: usize) -> Incarnation {
-        match self.nth_beside(place) {
+        match self.observer_number(place) {
             Some(nth) => self.beside[nth].incarnation,
             None => self.nodes[place].incarnation,
         }
     }
 
-    pub(super) fn runs_on(&self, place: usize) -> bool {
+    pub(super) fn is_running_unpaused(&self, place: usize) -> bool {
         self.nodes[place].lives() && self.nodes[place].pause.is_none()
     }
 
@@ -134,7 +135,7 @@ impl Processes {
 
     /// Starts the process at this index.
     pub(super) fn start_at(&mut self, env: &mut Env, dns: &mut DnsServers, place: usize) {
-        match self.nth_beside(place) {
+        match self.observer_number(place) {
             Some(nth) => self.start_beside(env, nth),
             None => self.start(env, dns, place),
         }

@@ -16,13 +16,13 @@ use super::World;
 use super::event::Event;
 use super::watching::Mark;
 use crate::action::{Action, MemberAction};
-use crate::client::Wish;
+use crate::client::ClientOperation;
 use crate::counts::Class;
 use crate::disk::Disk;
 use crate::queue::{MS, Micros};
 
 /// Interval at which the operator checks the cluster.
-const LOOK: Micros = 200 * MS;
+const OPERATOR_POLL_INTERVAL: Micros = 200 * MS;
 
 /// The operator's knowledge of the cluster, and the steps taken so far.
 #[derive(Debug, Default)]
@@ -88,8 +88,12 @@ impl World {
             MemberAction::LoseDisk(who) => self.lose_disk(self.processes.who(who)[0]),
             MemberAction::OldDiskReturns => self.return_disk(),
             MemberAction::Replace { who, hold } => self.replace(self.processes.who(who)[0], hold),
-            MemberAction::Promote => self.ask_the_quorum(Wish::Members(MemberWish::Promote {})),
-            MemberAction::Cancel => self.ask_the_quorum(Wish::Members(MemberWish::Cancel {})),
+            MemberAction::Promote => {
+                self.ask_the_quorum(ClientOperation::Members(MemberWish::Promote {}))
+            }
+            MemberAction::Cancel => {
+                self.ask_the_quorum(ClientOperation::Members(MemberWish::Cancel {}))
+            }
             MemberAction::Mend => self.mend(),
         };
         if let Err(why) = done {
@@ -145,7 +149,7 @@ impl World {
         let text = format!("# member {}\n", new.id);
         let cluster = Box::new(exchanged(config, old.id, new));
         let file = NewFile { base: ledger.config_version(), text, cluster };
-        self.ask_the_quorum(Wish::Members(MemberWish::Replace {
+        self.ask_the_quorum(ClientOperation::Members(MemberWish::Replace {
             file,
             hold,
             living: true,
@@ -159,16 +163,16 @@ impl World {
         let joining = self.replacements.newest.members().change.as_ref().map(|it| it.new.id);
         match (joining, (0..self.spare()).find(|seat| self.processes.nodes[*seat].blank)) {
             (Some(id), _) if self.replacements.set_up == Some(id) => {
-                self.ask_the_quorum(Wish::Members(MemberWish::Promote {}))
+                self.ask_the_quorum(ClientOperation::Members(MemberWish::Promote {}))
             }
-            (Some(_), _) => self.ask_the_quorum(Wish::Members(MemberWish::Cancel {})),
+            (Some(_), _) => self.ask_the_quorum(ClientOperation::Members(MemberWish::Cancel {})),
             (None, Some(seat)) => self.replace(seat, false),
             (None, None) => Ok(()),
         }
     }
 
     /// Sends a request to a random controller that has a quorum.
-    pub(super) fn ask_the_quorum(&mut self, wish: Wish) -> Result<(), &'static str> {
+    pub(super) fn ask_the_quorum(&mut self, wish: ClientOperation) -> Result<(), &'static str> {
         let in_touch = |node: &usize| self.view(*node).is_some_and(|view| view.in_quorum);
         let nodes: Vec<usize> = (0..self.spare()).filter(in_touch).collect();
         let node = *nodes
@@ -181,7 +185,7 @@ impl World {
     /// Runs the operator's periodic check, which starts or stops controllers as the replacement
     /// requires.
     pub(super) fn look_at_members(&mut self) {
-        self.env.queue.put(self.env.now + LOOK, Event::MembersLook);
+        self.env.queue.put(self.env.now + OPERATOR_POLL_INTERVAL, Event::MembersLook);
         let (ledger, spare) = (Arc::clone(&self.replacements.newest), self.spare());
         if self.spare_is_free() && !self.replacements.deaf {
             self.processes.crash(&mut self.env, &mut self.dns, spare);

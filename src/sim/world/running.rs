@@ -2,7 +2,7 @@
 
 use super::cutting::lift;
 use super::event::Event;
-use super::hearing::note_hearing;
+use super::hearing::note_connectivity;
 use super::{World, certificates, old_controllers};
 use crate::action::Outsider;
 
@@ -20,7 +20,7 @@ impl World {
         self.carry_on(event);
         if quorums {
             self.goals.note_quorums(&self.env, &self.processes);
-            note_hearing(&mut self.env, &self.processes, &self.gateways);
+            note_connectivity(&mut self.env, &self.processes, &self.gateways);
             if !self.replacements.rests() {
                 (self.env.book.calm_since, self.env.book.heard_since) = (None, None);
             }
@@ -53,7 +53,7 @@ impl World {
             Event::WallClock { node, life } if processes.runs(node, life) => self.tell_wall(node),
             Event::GatewayTick { which } => gateways.tick(env, processes, planes, which),
             Event::UsersTick => self.resolvers.tick(env, processes, planes, gateways, dns),
-            Event::DesksLook => dns.look(env, processes, gateways),
+            Event::DnsServersPoll => dns.look(env, processes, gateways),
             Event::GatewayTake { which, from, view } => {
                 if gateways.take(env, processes, planes, which, from, &view) {
                     self.path_checks.at_gateway(env, processes, planes, gateways, which);

@@ -9,7 +9,7 @@ use biplane_kernel::ledger::{Cluster, Ledger};
 
 use super::event::{Event, HolderEvent};
 use super::{Params, Violation, World};
-use crate::action::{Action, AgentTrouble, Who};
+use crate::action::{Action, AgentTrouble, ProcessSelector};
 use crate::clock::wall_at;
 use crate::holders::{AGENTS, plane_of};
 use crate::plane::{Target, timeout_of};
@@ -130,7 +130,7 @@ impl Scripted {
     /// Kills the member or observer with this index at `from`, and restarts it at `to`.
     pub fn silence(&mut self, place: usize, from: Micros, to: Micros) {
         let beside = place.checked_sub(self.world.cluster().members.len());
-        let who = beside.map_or(Who::Node(place), Who::Observer);
+        let who = beside.map_or(ProcessSelector::Node(place), ProcessSelector::Observer);
         self.world.act_at(from, Action::Crash { who, down: Some(to.saturating_sub(from)) });
     }
 }

@@ -15,9 +15,9 @@ use biplane_kernel::ledger::{Audit, AuditRecord, Budget, Command, RequestKey};
 use bytes::Bytes;
 
 use super::*;
-use crate::action::{Doom, Who};
-use crate::client::Heard;
-use crate::client::{Op, Wish};
+use crate::action::{CrashPoint, ProcessSelector};
+use crate::client::ClientResponse;
+use crate::client::{ClientOperation, Op};
 use crate::cluster::Shape;
 use crate::cluster::{NODES, PLANES, cluster, group, plane};
 use crate::oracle::{self, Book, Finding, Oracle};
@@ -46,7 +46,7 @@ fn sick(plane: usize, state: ServiceState) -> Action {
 
 /// Returns a world in which `shop` failed over to west, and later back because one service died.
 /// The second failure is partial, because a dead plane is left regardless of the cooldown.
-fn moved() -> World {
+fn world_after_two_failovers() -> World {
     let shape = Shape { dwell: Duration::from_millis(100), ..Shape::default() };
     let mut world = World::new(Params { shape, ..Params::fair(3) });
     world.act_at(8 * SECOND, sick(0, ServiceState::Dead));
@@ -108,7 +108,7 @@ fn shown_at_once(oracle: &mut dyn Oracle, world: &World, nodes: &[usize]) {
 }
 
 /// Reports to an oracle a passed check of each public endpoint at the time of every log entry.
-fn doors_open(oracle: &mut dyn Oracle, world: &World) {
+fn report_endpoints_open(oracle: &mut dyn Oracle, world: &World) {
     for route in world.env.cluster.routes.values() {
         for entry in &world.env.book.chain {
             let door = route.front_door.as_ref().expect("each has one");
@@ -117,7 +117,7 @@ fn doors_open(oracle: &mut dyn Oracle, world: &World) {
     }
 }
 
-fn finds(finding: Finding, words: &str) {
+fn assert_violation(finding: Finding, words: &str) {
     let what = finding.expect_err("a broken promise is found");
     assert!(what.contains(words), "{what}");
 }
@@ -128,12 +128,12 @@ fn end_of(history: &[Op], views: Vec<View>, rested: bool) -> End<'_> {
 
 #[test]
 fn each_oracle_accepts_a_correct_run() {
-    let world = moved();
+    let world = world_after_two_failovers();
     for mut oracle in oracle::all(&world.env.cluster, 1) {
         let view = view_of(&world, 0);
         if oracle.name() == "verified" {
             shown_at_once(oracle.as_mut(), &world, &[0, 1, 2]);
-            doors_open(oracle.as_mut(), &world);
+            report_endpoints_open(oracle.as_mut(), &world);
         }
         show(oracle.as_mut(), &world, &view).expect("nothing is wrong");
         oracle.ended(&world.env.book, &end_of(&[], vec![view], true)).expect("nothing is wrong");
@@ -146,7 +146,7 @@ fn detects_two_leaders_in_one_term() {
     let book = Book::new(NODES);
     assert_eq!(oracle.led(&book, 0, 4), Ok(()));
     assert_eq!(oracle.led(&book, 1, 5), Ok(()));
-    finds(oracle.led(&book, 2, 5), "two leaders");
+    assert_violation(oracle.led(&book, 2, 5), "two leaders");
 }
 
 #[test]
@@ -158,7 +158,7 @@ fn detects_second_vote_in_one_term() {
     assert_eq!(vote(0, 2, 4), Ok(()));
     assert_eq!(vote(0, 3, 5), Ok(()));
     assert_eq!(vote(1, 3, 4), Ok(()));
-    finds(vote(0, 3, 4), "voted twice in term 4");
+    assert_violation(vote(0, 3, 4), "voted twice in term 4");
 }
 
 #[test]
@@ -187,43 +187,43 @@ fn detects_different_entries_with_same_index_and_term() {
     book.ordered(0, 0, &batch("one"));
     assert_eq!(oracle.ordered(&book, 0, &batch("one")), Ok(()));
     book.ordered(0, 1, &batch("other"));
-    finds(oracle.ordered(&book, 1, &batch("other")), "other bytes");
+    assert_violation(oracle.ordered(&book, 1, &batch("other")), "other bytes");
 }
 
 #[test]
 fn detects_leader_missing_committed_entries() {
-    let mut world = moved();
+    let mut world = world_after_two_failovers();
     let mut oracle = plain("leader_completeness");
     assert_eq!(oracle.led(&world.env.book, 0, 50), Ok(()));
     world.env.book.nodes[1] = oracle::NodeBook::default();
-    finds(oracle.led(&world.env.book, 1, 51), "without the committed entry");
+    assert_violation(oracle.led(&world.env.book, 1, 51), "without the committed entry");
 }
 
 #[test]
 fn detects_diverging_states_and_decreasing_applied_index() {
-    let world = moved();
+    let world = world_after_two_failovers();
     let view = view_of(&world, 0);
     let mut oracle = plain("state_machine_safety");
     assert_eq!(oracle.published(&world.env.book, 0, 0, &view), Ok(()));
     let mut other = view.clone();
     let routes = Arc::make_mut(&mut other.routes);
     routes.get_mut(&group("shop")).expect("it is there").plane = plane("west");
-    finds(oracle.published(&world.env.book, 0, 1, &other), "shows the routes");
+    assert_violation(oracle.published(&world.env.book, 0, 1, &other), "shows the routes");
     let mut older = view;
     older.applied -= 1;
-    finds(oracle.published(&world.env.book, 0, 0, &older), "went back");
+    assert_violation(oracle.published(&world.env.book, 0, 0, &older), "went back");
 }
 
 #[test]
 fn detects_older_epoch_empty_record_set_and_reused_serial() {
-    let world = moved();
+    let world = world_after_two_failovers();
     let view = view_of(&world, 0);
     let mut oracle = plain("never_older");
     assert_eq!(oracle.published(&world.env.book, 0, 0, &view), Ok(()));
     let mut older = view.clone();
     let routes = Arc::make_mut(&mut older.routes);
     routes.get_mut(&group("shop")).expect("it is there").epoch.counter -= 1;
-    finds(oracle.published(&world.env.book, 0, 0, &older), "went back from epoch");
+    assert_violation(oracle.published(&world.env.book, 0, 0, &older), "went back from epoch");
 
     let mut emptied = view.clone();
     for zone in Arc::make_mut(&mut emptied.zones).values_mut() {
@@ -232,18 +232,18 @@ fn detects_older_epoch_empty_record_set_and_reused_serial() {
         let set = zone.names.get_mut("shop.biplane.test").expect("it is there");
         Arc::make_mut(set).a.clear();
     }
-    finds(oracle.published(&world.env.book, 0, 0, &emptied), "with nothing");
+    assert_violation(oracle.published(&world.env.book, 0, 0, &emptied), "with nothing");
 
     let mut twisted = view;
     for zone in Arc::make_mut(&mut twisted.zones).values_mut() {
         Arc::make_mut(zone).ttl += 1;
     }
-    finds(oracle.published(&world.env.book, 0, 1, &twisted), "two contents");
+    assert_violation(oracle.published(&world.env.book, 0, 1, &twisted), "two contents");
 }
 
 #[test]
 fn detects_too_few_votes_and_votes_without_probes() {
-    let mut world = moved();
+    let mut world = world_after_two_failovers();
     let view = view_of(&world, 0);
     // Seven configured observers need four votes, which three cannot provide.
     let mut seven = cluster(&Shape::default());
@@ -253,25 +253,28 @@ fn detects_too_few_votes_and_votes_without_probes() {
         seven.members.insert(member.id, member);
     }
     assert_eq!(show(plain("quorum_decision").as_mut(), &world, &view), Ok(()));
-    let mut larger = moved();
+    let mut larger = world_after_two_failovers();
     in_force::under(&mut larger, seven.clone());
-    finds(show(oracle("quorum_decision", seven).as_mut(), &larger, &view), "of 4 ballots");
+    assert_violation(
+        show(oracle("quorum_decision", seven).as_mut(), &larger, &view),
+        "of 4 ballots",
+    );
     world.env.book.probes.clear();
-    finds(show(plain("quorum_decision").as_mut(), &world, &view), "without a probe");
+    assert_violation(show(plain("quorum_decision").as_mut(), &world, &view), "without a probe");
 }
 
 #[test]
 fn detects_route_change_without_switchover() {
-    let world = moved();
+    let world = world_after_two_failovers();
     let mut view = view_of(&world, 0);
     let routes = Arc::make_mut(&mut view.routes);
     routes.get_mut(&group("shop")).expect("it is there").epoch.counter += 1;
-    finds(show(plain("quorum_decision").as_mut(), &world, &view), "2 moves");
+    assert_violation(show(plain("quorum_decision").as_mut(), &world, &view), "2 moves");
 }
 
 #[test]
 fn detects_failover_despite_freeze_unhealthy_target_or_healthy_source() {
-    let mut world = moved();
+    let mut world = world_after_two_failovers();
     let view = view_of(&world, 0);
     assert_eq!(show(plain("hold").as_mut(), &world, &view), Ok(()));
     let request = RequestKey::new(MemberId(1), biplane_kernel::domain::Incarnation(1), 1);
@@ -293,13 +296,13 @@ fn detects_failover_despite_freeze_unhealthy_target_or_healthy_source() {
     let mut oracle = plain("hold");
     assert_eq!(oracle.committed(&world.env.book, first), Ok(()));
     assert_eq!(oracle.committed(&world.env.book, &frozen), Ok(()));
-    finds(show(oracle.as_mut(), &world, &view), "frozen");
+    assert_violation(show(oracle.as_mut(), &world, &view), "frozen");
 
     world.env.book.bad_since.insert((group("shop"), 1, 1), 0);
-    finds(show(plain("hold").as_mut(), &world, &view), "long been unhealthy");
+    assert_violation(show(plain("hold").as_mut(), &world, &view), "long been unhealthy");
     world.env.book.bad_since.clear();
     world.env.book.well_since = Some(0);
-    finds(show(plain("hold").as_mut(), &world, &view), "long been healthy");
+    assert_violation(show(plain("hold").as_mut(), &world, &view), "long been healthy");
 }
 
 fn configures(entry: &Committed) -> bool {
@@ -307,15 +310,18 @@ fn configures(entry: &Committed) -> bool {
     commands.clone().any(|command| matches!(command, Command::Configure(_)))
 }
 
-fn ask(who: usize, wish: Wish) -> Action {
-    Action::Ask { who: Who::Node(who), wish }
+fn ask(who: usize, wish: ClientOperation) -> Action {
+    Action::Ask { who: ProcessSelector::Node(who), wish }
 }
 
 #[test]
 fn detects_freezes_and_drains_missing_from_log() {
     let mut world = World::new(Params::fair(3));
-    world.act_at(6 * SECOND, ask(0, Wish::Freeze { groups: vec![group("shop")], on: true }));
-    world.act_at(7 * SECOND, ask(1, Wish::Drain { plane: plane("west"), on: true }));
+    world.act_at(
+        6 * SECOND,
+        ask(0, ClientOperation::Freeze { groups: vec![group("shop")], on: true }),
+    );
+    world.act_at(7 * SECOND, ask(1, ClientOperation::Drain { plane: plane("west"), on: true }));
     world.run_until(9 * SECOND, |_| {});
     assert_eq!(world.violation(), None);
     let view = view_of(&world, 0);
@@ -332,21 +338,29 @@ fn detects_freezes_and_drains_missing_from_log() {
         oracle.published(&world.env.book, 0, 0, &view)
     };
     let freeze = without(&world, |command| matches!(command, Command::Freeze { .. }));
-    finds(freeze, "shows shop frozen");
+    assert_violation(freeze, "shows shop frozen");
     let drain = without(&world, |command| matches!(command, Command::Drain { .. }));
-    finds(drain, "drained at index");
+    assert_violation(drain, "drained at index");
 }
 
 #[test]
 fn detects_request_executed_twice_or_despite_refusal() {
     let mut world = World::new(Params::fair(3));
-    let there =
-        Wish::Switch { group: group("shop"), to: Some(plane("west")), forced: false, loss: None };
+    let there = ClientOperation::Switch {
+        group: group("shop"),
+        to: Some(plane("west")),
+        forced: false,
+        loss: None,
+    };
     world.act_at(6 * SECOND, ask(0, there));
     world.run_until(9 * SECOND, |_| {});
     let first = view_of(&world, 0);
-    let back =
-        Wish::Switch { group: group("shop"), to: Some(plane("east")), forced: false, loss: None };
+    let back = ClientOperation::Switch {
+        group: group("shop"),
+        to: Some(plane("east")),
+        forced: false,
+        loss: None,
+    };
     world.act_at(12 * SECOND, ask(0, back));
     world.run_until(15 * SECOND, |_| {});
     assert_eq!(world.violation(), None);
@@ -356,8 +370,8 @@ fn detects_request_executed_twice_or_despite_refusal() {
     assert_eq!(oracle.published(&world.env.book, 0, 0, &both), Ok(()));
     let mut history = world.clients.history.clone();
     assert_eq!(oracle.ended(&world.env.book, &end_of(&history, Vec::new(), true)), Ok(()));
-    history[1].heard = Some(Heard::Refused);
-    finds(
+    history[1].heard = Some(ClientResponse::Refused);
+    assert_violation(
         oracle.ended(&world.env.book, &end_of(&history, Vec::new(), true)),
         "request 1 was refused",
     );
@@ -366,21 +380,28 @@ fn detects_request_executed_twice_or_despite_refusal() {
     assert_eq!(oracle.ended(&world.env.book, &end_of(&history, Vec::new(), true)), Ok(()));
     // In another world, request 1 starts a switchover with a different id.
     let mut again = World::new(Params::fair(4));
-    again.act_at(6 * SECOND, ask(0, Wish::Freeze { groups: Vec::new(), on: false }));
-    let there =
-        Wish::Switch { group: group("shop"), to: Some(plane("west")), forced: false, loss: None };
+    again.act_at(6 * SECOND, ask(0, ClientOperation::Freeze { groups: Vec::new(), on: false }));
+    let there = ClientOperation::Switch {
+        group: group("shop"),
+        to: Some(plane("west")),
+        forced: false,
+        loss: None,
+    };
     again.act_at(9 * SECOND, ask(0, there));
     again.run_until(12 * SECOND, |_| {});
     let other = view_of(&again, 0);
     assert!(
         !both.ledger.switchovers().keys().any(|id| other.ledger.switchovers().contains_key(id))
     );
-    finds(oracle.published(&world.env.book, 0, 0, &other), "request 1 was carried out as");
+    assert_violation(
+        oracle.published(&world.env.book, 0, 0, &other),
+        "request 1 was carried out as",
+    );
 }
 
 #[test]
 fn detects_members_that_differ_or_lag_at_rest() {
-    let world = moved();
+    let world = world_after_two_failovers();
     let view = view_of(&world, 0);
     let ended = |views: Vec<View>, rested| {
         plain("convergence").ended(&world.env.book, &end_of(&[], views, rested))
@@ -392,10 +413,10 @@ fn detects_members_that_differ_or_lag_at_rest() {
         view_of(&world, 1)
     };
     let disguised = View { applied: view.applied, ..calm.clone() };
-    finds(ended(vec![view.clone(), disguised], true), "hold different states");
+    assert_violation(ended(vec![view.clone(), disguised], true), "hold different states");
     assert!(calm.in_quorum && calm.applied < view.applied);
     let ahead = View { applied: calm.applied + 65, ..view.clone() };
-    finds(ended(vec![ahead.clone(), calm.clone()], true), "is at index");
+    assert_violation(ended(vec![ahead.clone(), calm.clone()], true), "is at index");
     assert_eq!(ended(vec![ahead, calm.clone()], false), Ok(()), "nobody has come to rest");
     let near = View { applied: calm.applied + 64, ..view };
     assert_eq!(ended(vec![near, calm], true), Ok(()));
@@ -403,36 +424,42 @@ fn detects_members_that_differ_or_lag_at_rest() {
 
 #[test]
 fn detects_applied_entries_that_are_not_durable() {
-    let mut world = moved();
+    let mut world = world_after_two_failovers();
     let view = view_of(&world, 0);
     world.env.book.nodes[0].commit = view.applied - 1;
-    finds(plain("durable").published(&world.env.book, 0, 0, &view), "after a restart");
+    assert_violation(plain("durable").published(&world.env.book, 0, 0, &view), "after a restart");
     world.env.book.nodes[0].durable = oracle::Terms::default();
-    finds(plain("durable").published(&world.env.book, 0, 0, &view), "its own disk");
+    assert_violation(plain("durable").published(&world.env.book, 0, 0, &view), "its own disk");
     world.env.book.nodes[1].durable = oracle::Terms::default();
     let entry = world.env.book.chain.last().expect("a chain").clone();
-    finds(plain("durable").committed(&world.env.book, &entry), "1 of 3 disks");
+    assert_violation(plain("durable").committed(&world.env.book, &entry), "1 of 3 disks");
 }
 
 #[test]
 fn detects_lost_acknowledged_write_and_stale_read() {
     let op = |serial, asked, answered, heard| Op {
         serial,
-        wish: Wish::Read,
+        wish: ClientOperation::Read,
         asked,
         tries: 1,
         doubled: false,
         answered: Some(answered),
         heard: Some(heard),
     };
-    let read = |applied| Heard::Read { applied, groups: Arc::default() };
+    let read = |applied| ClientResponse::Read { applied, groups: Arc::default() };
     let book = Book::new(NODES);
-    let lost = [op(0, 10, 20, Heard::Done)];
-    finds(plain("durable").ended(&book, &end_of(&lost, Vec::new(), true)), "not in the log");
+    let lost = [op(0, 10, 20, ClientResponse::Done)];
+    assert_violation(
+        plain("durable").ended(&book, &end_of(&lost, Vec::new(), true)),
+        "not in the log",
+    );
     let side_by_side = [op(0, 10, 30, read(9)), op(1, 20, 40, read(8))];
     assert_eq!(plain("durable").ended(&book, &end_of(&side_by_side, Vec::new(), true)), Ok(()));
     let stale = [op(0, 10, 30, read(9)), op(1, 31, 40, read(8))];
-    finds(plain("durable").ended(&book, &end_of(&stale, Vec::new(), true)), "before it was asked");
+    assert_violation(
+        plain("durable").ended(&book, &end_of(&stale, Vec::new(), true)),
+        "before it was asked",
+    );
 }
 
 #[test]
@@ -460,8 +487,8 @@ fn detects_switchover_that_regresses_or_never_finishes() {
     let half_way = half_way.expect("it was under way").as_ref().clone();
     let mut later = half_way.clone();
     later.applied = after.applied + 1;
-    finds(oracle.published(&world.env.book, 0, 0, &later), "went from");
-    finds(
+    assert_violation(oracle.published(&world.env.book, 0, 0, &later), "went from");
+    assert_violation(
         plain("resumable").ended(&world.env.book, &end_of(&[], vec![half_way], true)),
         "at the end",
     );

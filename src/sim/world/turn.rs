@@ -8,7 +8,7 @@ use biplane_kernel::domain::Moment;
 
 use super::World;
 use super::event::Event;
-use crate::action::Doom;
+use crate::action::CrashPoint;
 use crate::counts::Class;
 use crate::oracle;
 use crate::queue::{MS, Micros, SECOND};
@@ -119,7 +119,9 @@ impl World {
         for output in outputs.drain(..) {
             oracle::digest_output(&mut self.env.trace.digest, &output);
             self.carry_out(place, output);
-            if let Some((Doom::AfterOutputs(left), down)) = &mut self.processes.nodes[place].doom {
+            if let Some((CrashPoint::AfterOutputs(left), down)) =
+                &mut self.processes.nodes[place].doom
+            {
                 if *left == 0 {
                     let down = *down;
                     self.env.see(Class::CrashBetweenOutputs);
@@ -137,7 +139,7 @@ impl World {
 
     /// Handles a wake-up event: runs the process if its timer is due, or queues a later event.
     pub(super) fn woken(&mut self, place: usize) {
-        if let Some(nth) = self.processes.nth_beside(place) {
+        if let Some(nth) = self.processes.observer_number(place) {
             return self.processes.woken_beside(&mut self.env, &self.planes, &mut self.idle, nth);
         }
         // An earlier event superseded this one. Queueing another for it would never end.
@@ -157,7 +159,7 @@ impl World {
 
     /// Passes the wall clock to the process once a second, as the runtime does.
     pub(super) fn tell_wall(&mut self, place: usize) {
-        if let Some(nth) = self.processes.nth_beside(place) {
+        if let Some(nth) = self.processes.observer_number(place) {
             return self.processes.tell_wall_beside(
                 &mut self.env,
                 &self.planes,

@@ -13,10 +13,10 @@ use crate::action::Outsider;
 use crate::counts::Class;
 use crate::plane::Planes;
 use crate::queue::{MS, Micros};
-use crate::users::{Answer, RESOLVERS, Resolver, answer};
+use crate::users::{DnsAnswer, RESOLVERS, Resolver, answer};
 
 /// Timeout of a resolver's query to one server.
-const PATIENCE: Micros = 800 * MS;
+const RESOLVER_TIMEOUT: Micros = 800 * MS;
 /// Interval between users, for each resolver and group.
 const USERS_EVERY: Micros = 500 * MS;
 
@@ -66,8 +66,8 @@ impl Resolvers {
         let last = self.all[place].server;
         for next in 1..=processes.seats {
             let server = (last + next) % processes.seats;
-            match dns_says(env, processes, dns, server, group) {
-                Some(Answer::Plane(to, keeps)) => {
+            match query_server(env, processes, dns, server, group) {
+                Some(DnsAnswer::Plane(to, keeps)) => {
                     env.ask_oracles(|oracle, _| oracle.answered(server, group, Some(to)));
                     if let Some(since) = dns.late_since(server, group) {
                         let late = env.now - since;
@@ -81,15 +81,15 @@ impl Resolvers {
                     }
                     return Some(to);
                 }
-                Some(Answer::Empty) => {
+                Some(DnsAnswer::Empty) => {
                     env.ask_oracles(|oracle, _| oracle.answered(server, group, None));
                     return None;
                 }
-                Some(Answer::Refused) => env.see(Class::DeferredAnswer),
-                Some(Answer::Unknown) | None => {}
+                Some(DnsAnswer::Refused) => env.see(Class::DeferredAnswer),
+                Some(DnsAnswer::Unknown) | None => {}
             }
         }
-        nobody_answers(env, processes, dns, group);
+        report_unanswered(env, processes, dns, group);
         let stale = self.all[place].stale(group);
         if stale.is_some() {
             env.see(Class::StaleAnswer);
@@ -114,7 +114,12 @@ impl Resolvers {
 
 /// Reports to the oracles that no server answered. That is excused if resolvers cannot reach some
 /// server, since the others may defer to it.
-fn nobody_answers(env: &mut Env, processes: &Processes, dns: &mut DnsServers, group: &GroupName) {
+fn report_unanswered(
+    env: &mut Env,
+    processes: &Processes,
+    dns: &mut DnsServers,
+    group: &GroupName,
+) {
     // Refresh the list, so that a server that died since the last poll does not count.
     dns.note_asked(env, processes);
     let (asked, since) = &dns.asked;
@@ -132,18 +137,18 @@ fn nobody_answers(env: &mut Env, processes: &Processes, dns: &mut DnsServers, gr
     env.ask_oracles(|oracle, _| oracle.unanswered(group, lives, steady));
 }
 
-fn dns_says(
+fn query_server(
     env: &mut Env,
     processes: &Processes,
     dns: &DnsServers,
     server: usize,
     group: &GroupName,
-) -> Option<Answer> {
+) -> Option<DnsAnswer> {
     if processes.nodes[server].pause.is_some() || env.ways.is_shut(server, Outsider::Resolvers) {
         return None;
     }
     // An answer after the resolver's timeout counts as lost.
-    env.passes(server, Outsider::Resolvers).filter(|passage| passage.late < PATIENCE)?;
+    env.passes(server, Outsider::Resolvers).filter(|passage| passage.late < RESOLVER_TIMEOUT)?;
     dns.served(server).map(|served| answer(served, group))
 }
 

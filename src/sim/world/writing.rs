@@ -9,7 +9,7 @@ use super::event::{Event, HolderEvent};
 use crate::counts::Class;
 use crate::holders::gateway_of;
 use crate::queue::{MS, Micros, SECOND};
-use crate::store::Taken;
+use crate::store::WriteOutcome;
 
 /// Interval between writes of an application, or of the users behind a gateway.
 pub(super) const WRITES: Micros = 40 * MS;
@@ -81,9 +81,9 @@ impl Holders {
         epoch: Epoch,
     ) {
         match self.written.store.write(group, plane, epoch) {
-            Taken::Again | Taken::Refused => {}
-            Taken::First => env.ask_oracles(|oracle, _| oracle.took(group, plane, epoch)),
-            Taken::FirstRefused => {
+            WriteOutcome::Again | WriteOutcome::Refused => {}
+            WriteOutcome::First => env.ask_oracles(|oracle, _| oracle.took(group, plane, epoch)),
+            WriteOutcome::FirstRefused => {
                 env.see(Class::OldWriteRefused);
                 env.watch.old_write(env.now, group);
             }

@@ -9,19 +9,19 @@ use biplane_kernel::policy::{Decision, Hold};
 use biplane_kernel::switchover::{Kind, State, Switchover};
 
 use super::limits;
-use super::report::{Held, Moved};
+use super::report::{HoldPeriod, Moved};
 use super::spans::Spans;
 
 /// The time at which a state of the ledger was observed.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Seen {
+pub(super) struct ObservationTime {
     pub(super) at: u64,
     /// The earliest time at which the changes in this state can have happened. It is before `at`
     /// only while a controller catches up.
     pub(super) after: u64,
 }
 
-impl Seen {
+impl ObservationTime {
     /// Returns the time of a state that is observed as soon as it is committed.
     pub(super) const fn now(at: u64) -> Self {
         Self { at, after: at }
@@ -39,7 +39,7 @@ pub(super) struct Track {
     /// The initial plane.
     pub(super) start: PlaneName,
     pub(super) moves: Vec<Moved>,
-    pub(super) holds: Vec<Held>,
+    pub(super) holds: Vec<HoldPeriod>,
     /// Whether a switchover got stuck after the group had moved.
     pub(super) stuck: bool,
     /// The planes and times at which the group was fenced without its agents confirming their stop.
@@ -71,7 +71,7 @@ impl Track {
             let ms = at.saturating_sub(since);
             if ms >= whole_ms(limits::SHORTEST_HOLD) {
                 let kind = why.kind().unwrap_or_default().to_owned();
-                self.holds.push(Held { at: WallTime(since), ms, kind, why: why.to_string() });
+                self.holds.push(HoldPeriod { at: WallTime(since), ms, kind, why: why.to_string() });
             }
         }
         for why in reasons {
@@ -91,7 +91,11 @@ pub(super) struct History {
 impl History {
     /// Records the next state of the ledger. Returns the switchovers that changed a route since the
     /// previous one.
-    pub(super) fn see<'a>(&mut self, seen: Seen, ledger: &'a Ledger) -> Vec<&'a Switchover> {
+    pub(super) fn see<'a>(
+        &mut self,
+        seen: ObservationTime,
+        ledger: &'a Ledger,
+    ) -> Vec<&'a Switchover> {
         let mut routed = Vec::new();
         for (group, state) in ledger.groups() {
             let Some(route) = ledger.routes().get(group) else { continue };

@@ -22,7 +22,7 @@ mod tests;
 
 pub use compare::compare;
 pub use recording::Recording;
-pub use report::{Comparison, Course, Error, GroupComparison, Held, Moved, Outage};
+pub use report::{Comparison, Course, Error, GroupComparison, HoldPeriod, Moved, Outage};
 
 /// Limits of a what-if replay.
 pub mod limits {

@@ -9,19 +9,19 @@ use biplane_kernel::domain::{AskId, GroupName, LedgerTime, PlaneName};
 use biplane_kernel::ledger::{AskState, CALENDAR, Cluster, FAILBACK, Ledger};
 use biplane_kernel::switchover::{Kind, Switchover};
 
-use super::history::Seen;
+use super::history::ObservationTime;
 
 /// A recorded approval request.
 #[derive(Clone, Copy, Debug)]
 struct Request {
     id: AskId,
     at: u64,
-    answer: Option<Answer>,
+    answer: Option<ApprovalResponse>,
 }
 
 /// An operator's response to an approval request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Answer {
+pub(super) struct ApprovalResponse {
     /// The delay after the request, in milliseconds.
     pub(super) after: u64,
     pub(super) approve: bool,
@@ -42,7 +42,7 @@ pub(super) struct Operators {
 
 impl Operators {
     /// Records the next state of the ledger, and the switchovers that changed a route in it.
-    pub(super) fn see(&mut self, seen: Seen, ledger: &Ledger, routed: &[&Switchover]) {
+    pub(super) fn see(&mut self, seen: ObservationTime, ledger: &Ledger, routed: &[&Switchover]) {
         let Some(config) = ledger.config() else { return };
         for switchover in routed {
             let group = &switchover.group;
@@ -119,20 +119,20 @@ impl Operators {
                 AskState::Certified { .. } | AskState::Over { .. } => continue,
             };
             if let Some(request) = known.last_mut().filter(|last| last.id == ask.id) {
-                request.answer.get_or_insert(Answer { after: at - request.at, approve });
+                request.answer.get_or_insert(ApprovalResponse { after: at - request.at, approve });
             }
         }
     }
 
     /// Adds a request and its response.
     #[cfg(test)]
-    pub(super) fn answered(&mut self, group: &GroupName, at: u64, answer: Answer) {
+    pub(super) fn answered(&mut self, group: &GroupName, at: u64, answer: ApprovalResponse) {
         let request = Request { id: AskId { index: at, nth: 0 }, at, answer: Some(answer) };
         self.requests.entry(group.clone()).or_default().push(request);
     }
 
     /// Returns the response to the group's recorded request that is nearest to `at`, if it got one.
-    pub(super) fn answer(&self, group: &GroupName, at: u64) -> Option<Answer> {
+    pub(super) fn answer(&self, group: &GroupName, at: u64) -> Option<ApprovalResponse> {
         let requests = self.requests.get(group)?;
         let next = requests.partition_point(|request| request.at < at);
         let around = requests.iter().skip(next.saturating_sub(1)).take(2);

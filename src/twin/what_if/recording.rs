@@ -13,7 +13,7 @@ use biplane_kernel::domain::{
 };
 use biplane_kernel::ledger::{Cluster, Ledger};
 
-use super::history::{History, Seen};
+use super::history::{History, ObservationTime};
 use super::limits;
 use super::operators::Operators;
 use super::probes::{CheckKey, Probes};
@@ -219,7 +219,7 @@ impl Recorder {
             self.stretch.get_or_insert_with(|| Stretch { from: at, ..Stretch::default() });
         stretch.cut_off.set(at, false);
         let stale = stretch.cut_off.last().filter(|(_, to)| at - to <= CATCHING_UP);
-        let seen = Seen { at, after: stale.map_or(at, |(from, _)| from) };
+        let seen = ObservationTime { at, after: stale.map_or(at, |(from, _)| from) };
         let routed = stretch.history.see(seen, ledger);
         stretch.operators.see(seen, ledger, &routed);
         note_reports(&mut stretch.reports, at, ledger, config);

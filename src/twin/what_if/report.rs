@@ -58,7 +58,7 @@ pub struct Course {
     /// The changes of the group's route.
     pub moves: Vec<Moved>,
     /// The periods in which a failover was held back.
-    pub holds: Vec<Held>,
+    pub holds: Vec<HoldPeriod>,
 }
 
 impl Course {
@@ -95,7 +95,7 @@ pub struct Moved {
 /// A period in which a failover was held back, although an observer reported the plane as
 /// unhealthy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Held {
+pub struct HoldPeriod {
     /// The start time.
     pub at: WallTime,
     /// The duration in milliseconds.

@@ -13,9 +13,9 @@ use biplane_sim::holders::{AGENTS, host_name};
 use biplane_sim::queue::{MS, Micros, SECOND};
 use biplane_sim::world::{ProbeReply, Scripted, Violation};
 
-use super::history::{History, Seen};
+use super::history::{History, ObservationTime};
 use super::limits;
-use super::operators::{Answer, REASON, switch};
+use super::operators::{ApprovalResponse, REASON, switch};
 use super::probes::{Series, at_once};
 use super::recording::{Settings, Stretch};
 use super::report::Error;
@@ -165,11 +165,15 @@ impl Agenda {
     }
 
     /// Schedules the responses to new approval requests.
-    fn see_requests(&mut self, world: &Scripted, answer: impl Fn(&GroupName) -> Option<Answer>) {
+    fn see_requests(
+        &mut self,
+        world: &Scripted,
+        answer: impl Fn(&GroupName) -> Option<ApprovalResponse>,
+    ) {
         let seen = self.asked;
         for ask in world.ledger().asks().values().rev().take_while(|ask| Some(ask.id) > seen) {
             self.asked = self.asked.max(Some(ask.id));
-            if let (AskState::Open {}, Some(Answer { after, approve })) =
+            if let (AskState::Open {}, Some(ApprovalResponse { after, approve })) =
                 (&ask.state, answer(&ask.group))
             {
                 let at = world.now().saturating_add(after.saturating_mul(MS));
@@ -266,13 +270,13 @@ pub(super) fn rerun(
     }
     let quiet = clock.simulated(last.saturating_add(MARGIN + slowest_check(&cluster)));
     let (mut history, end) = (History::default(), clock.simulated(stretch.to));
-    let always = approve_after.map(|after| Answer { after, approve: true });
-    history.see(Seen::now(from), world.ledger());
+    let always = approve_after.map(|after| ApprovalResponse { after, approve: true });
+    history.see(ObservationTime::now(from), world.ledger());
     while world.now() < end && (world.now() < quiet || !is_at_rest(world.ledger())) {
         let next = agenda.send(&mut world).min(world.now() + SECOND).min(end);
         if world.step(next, &script).map_err(failed)? {
             let at = clock.recorded(world.now());
-            history.see(Seen::now(at), world.ledger());
+            history.see(ObservationTime::now(at), world.ledger());
             agenda.see_requests(&world, |group| {
                 always.or_else(|| stretch.operators.answer(group, at))
             });

@@ -10,12 +10,12 @@ use biplane_kernel::domain::{
     MemberName, Moment, ProbeFault, ProbeId, ProbeResult, ProbeTimings, ServiceName, WallTime,
 };
 use biplane_kernel::ledger::{Cluster, Mode};
-use biplane_sim::cluster::{Arranged, Shape, cluster, group, plane};
+use biplane_sim::cluster::{OptionalPolicies, Shape, cluster, group, plane};
 use biplane_sim::queue::SECOND;
 use biplane_sim::world::Scripted;
 
-use super::history::Seen;
-use super::operators::{Answer, switch};
+use super::history::ObservationTime;
+use super::operators::{ApprovalResponse, switch};
 use super::recording::{Settings, Stretch};
 use super::reports::Reported;
 use super::*;
@@ -43,7 +43,7 @@ fn recorded(config: &Cluster, result: impl Fn(&str, u64) -> Option<u64>) -> Reco
     let mut stretch = Stretch { from: START, to: at(60), ..Stretch::default() };
     let mut world = Scripted::new(Arc::new(config.clone()), WallTime(START));
     while world.step(3 * SECOND, &|_, _, _| probes::at_once(true)).unwrap() {}
-    stretch.history.see(Seen::now(START), world.ledger());
+    stretch.history.see(ObservationTime::now(START), world.ledger());
     let web = ServiceName::new("web").unwrap();
     for (name, check) in &config.services[&web].checks {
         for plane in check.targets.keys() {
@@ -149,8 +149,12 @@ fn approval_request_gets_nearest_recorded_response() {
     for (approve, wanted) in [(true, vec![(17, "west", "approved")]), (false, vec![])] {
         let mut recording = outage(&ask);
         let operators = &mut recording.stretches[0].operators;
-        operators.answered(&group("shop"), at(11), Answer { after: 7_000, approve });
-        operators.answered(&group("shop"), at(50), Answer { after: 1_000, approve: true });
+        operators.answered(&group("shop"), at(11), ApprovalResponse { after: 7_000, approve });
+        operators.answered(
+            &group("shop"),
+            at(50),
+            ApprovalResponse { after: 1_000, approve: true },
+        );
         assert_eq!(moves(&what_if(&recording, &ask)), wanted);
     }
 }
@@ -178,7 +182,9 @@ fn recorded_freezes_and_manual_switchovers_are_repeated() {
 #[test]
 fn freeze_windows_use_the_recorded_time_of_day() {
     let freezes = Some(Duration::from_secs(25));
-    let windows = policy(|shape| shape.arranged = Arranged { freezes, ..Arranged::default() });
+    let windows = policy(|shape| {
+        shape.arranged = OptionalPolicies { freezes, ..OptionalPolicies::default() }
+    });
     let course = what_if(&outage(&policy(|_| {})), &windows);
     assert!(matches!(moves(&course)[..], [(25..=29, "west", "automatic")]), "{course:?}");
     assert_eq!(holds(&course), ["hold_frozen"]);
@@ -187,7 +193,9 @@ fn freeze_windows_use_the_recorded_time_of_day() {
 #[test]
 fn drill_requirement_uses_recorded_drills() {
     let license = Some(Duration::from_secs(3_600));
-    let strict = policy(|shape| shape.arranged = Arranged { license, ..Arranged::default() });
+    let strict = policy(|shape| {
+        shape.arranged = OptionalPolicies { license, ..OptionalPolicies::default() }
+    });
     for (minutes_ago, moved) in [(59, 1), (61, 0)] {
         let mut recording = outage(&strict);
         recording.settings.drilled.insert(group("shop"), WallTime(START - minutes_ago * 60_000));

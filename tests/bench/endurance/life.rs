@@ -39,7 +39,7 @@ enum Kind {
 
 /// The counters of the workload so far.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Done {
+pub(super) struct WorkloadCounts {
     pub(super) switches: u64,
     pub(super) configurations: u64,
     pub(super) others: u64,
@@ -49,7 +49,7 @@ pub(super) struct Done {
     pub(super) most_alarms: usize,
 }
 
-impl Done {
+impl WorkloadCounts {
     /// Returns the number of accepted manual switchovers and configuration changes.
     pub(super) const fn changes(&self) -> u64 {
         self.switches + self.configurations
@@ -57,17 +57,17 @@ impl Done {
 }
 
 /// The state of the workload.
-pub(super) struct Life {
+pub(super) struct Workload {
     configs: Vec<Arc<ConfigRequest>>,
     groups: Vec<GroupName>,
     first_port: u16,
     kinds: BTreeMap<u64, Kind>,
     asked: u64,
     began: Moment,
-    pub(super) done: Done,
+    pub(super) done: WorkloadCounts,
 }
 
-impl Life {
+impl Workload {
     pub(super) fn new(
         configs: Vec<Arc<ConfigRequest>>,
         groups: usize,
@@ -82,7 +82,7 @@ impl Life {
             kinds: BTreeMap::new(),
             asked: 0,
             began: now,
-            done: Done::default(),
+            done: WorkloadCounts::default(),
         }
     }
 

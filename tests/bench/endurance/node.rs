@@ -51,7 +51,7 @@ impl Sizes {
 }
 
 /// The parts of a node that end with its process.
-struct Life {
+struct NodeProcess {
     controller: Controller,
     store: RedbStore,
     archive: Archive,
@@ -65,7 +65,7 @@ pub(super) struct Node {
     dir: PathBuf,
     cluster: Arc<Cluster>,
     text: Arc<str>,
-    life: Option<Life>,
+    life: Option<NodeProcess>,
     /// The number of times that its process has started.
     pub(super) lives: u32,
     pub(super) wake: Moment,
@@ -134,7 +134,7 @@ impl Node {
         let settings = JournalSettings::new(&self.dir, JOURNAL_MIB).expect("it may take room");
         let (scribe, journal) = JournalThread::start(settings, now, boot).unwrap();
         let archive = Archive::open(&self.dir, AUDIT_MIB << 20).unwrap();
-        self.life = Some(Life { controller, store, archive, scribe, journal });
+        self.life = Some(NodeProcess { controller, store, archive, scribe, journal });
         self.lives += 1;
         self.wake = now;
         let outputs = self.handle(now, Input::TimePassed);
@@ -148,7 +148,7 @@ impl Node {
 
     /// Kills the process. Its files remain.
     pub(super) fn kill(&mut self) {
-        let Some(Life { scribe, journal, .. }) = self.life.take() else { return };
+        let Some(NodeProcess { scribe, journal, .. }) = self.life.take() else { return };
         self.view = None;
         drop(scribe);
         journal.join();

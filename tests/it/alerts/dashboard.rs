@@ -7,7 +7,7 @@ use biplane::edge::telemetry::MetricKind;
 use serde_json::{Value, json};
 
 use super::rules::{Rule, Series};
-use super::{path, row_of, strangers};
+use super::{path, row_of, unknown_series_and_labels};
 
 /// The dashboard's path, relative to the crate's directory.
 const FILE: &str = "docs/grafana-dashboard.json";
@@ -99,7 +99,7 @@ fn selector_faults(series: &Series) -> Vec<String> {
         } else if !(values.starts_with('$') || SCRAPE_LABELS.contains(&label)) {
             for value in values.split('|') {
                 let single = Query::new("selector", &format!("{name}{{{label}=\"{value}\"}}"), "");
-                faults.extend(strangers(&single.rule));
+                faults.extend(unknown_series_and_labels(&single.rule));
             }
         }
     }

@@ -33,5 +33,5 @@ fn drill_fails_and_returns_when_prometheus_abort_check_fails() {
         let drill = world.api().get("/v1/drills/last")?;
         if drill["verdict"] == "failed" { Ok(()) } else { Err(drill.to_string()) }
     });
-    world.is_well(EAST);
+    world.wait_until_healthy(EAST);
 }

@@ -52,12 +52,12 @@ pub(super) const FAKED: &[&str] = &[
 ];
 
 /// The fake exporter. Once silenced, it stops responding, and its series end.
-pub(super) struct Fake {
+pub(super) struct FakeExporter {
     pub(super) address: SocketAddr,
     silent: Arc<AtomicBool>,
 }
 
-impl Fake {
+impl FakeExporter {
     /// Starts the exporter with the metrics of a healthy member.
     pub(super) fn start() -> Self {
         let metrics = Metrics::install().expect("no other test of this binary installs one");
@@ -84,12 +84,12 @@ impl Fake {
     }
 
     /// Sets every metric to an unhealthy value.
-    pub(super) fn suffers() {
+    pub(super) fn report_unhealthy() {
         say(true);
     }
 
     /// Stops responding to scrapes.
-    pub(super) fn is_silent(&self) {
+    pub(super) fn silence(&self) {
         self.silent.store(true, Ordering::Relaxed);
     }
 }

@@ -9,7 +9,7 @@ use biplane::edge::identity::api_client_tls;
 use rustix::process::Signal;
 use serde_json::json;
 
-use super::fake::{FAKED, Fake};
+use super::fake::{FAKED, FakeExporter};
 use super::prometheus::{Prometheus, is_installed};
 use super::rules::rules;
 use crate::cluster::alone;
@@ -77,7 +77,7 @@ fn world() -> World {
 
 /// Sends unauthenticated requests, exhausts the API's connections, and resets a connection to the
 /// gateway.
-fn doors_are_tried(world: &World) {
+fn send_bad_requests(world: &World) {
     let tls = api_client_tls(&world.file("ca.crt")).unwrap();
     for _ in 0..8 {
         let request = b"GET /v1/status HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n";
@@ -101,7 +101,7 @@ fn users_break_off(world: &World, count: usize) {
 
 /// Kills the agent of the exclusive group and switches the group, so that the fencing device runs
 /// and fails.
-fn a_host_is_lost(world: &World, prometheus: &mut Prometheus) {
+fn trigger_fencing_alerts(world: &World, prometheus: &mut Prometheus) {
     let acts = world.file("vault.acts");
     let controllers = [0, 1, 2].map(|node| format!("\"{}\"", world.api_address(node))).join(", ");
     let text = format!(
@@ -135,7 +135,7 @@ fn last_is(world: &World, state: &str) {
 
 /// Pauses the gateway and then kills a plane. This causes an undone switchover, a stuck one and an
 /// approval request.
-fn routes_are_troubled(world: &mut World, prometheus: &mut Prometheus) {
+fn trigger_switchover_alerts(world: &mut World, prometheus: &mut Prometheus) {
     world.gateway_process().signal(Signal::STOP);
     until(LIMIT, || world.api().switch(WEST, "undone"));
     last_is(world, "undone");
@@ -182,7 +182,7 @@ fn routes_are_troubled(world: &mut World, prometheus: &mut Prometheus) {
 }
 
 /// Pauses leaders, kills a member, restarts it with another CA, and then fills its disk.
-fn members_are_troubled(world: &mut World, prometheus: &mut Prometheus) {
+fn trigger_member_alerts(world: &mut World, prometheus: &mut Prometheus) {
     for _ in 0..6 {
         let leader = world.leader();
         world.signal_node(leader, Signal::STOP);
@@ -248,7 +248,7 @@ fn each_alert_fires_in_a_real_prometheus() {
     }
     let _turn = alone();
     let mut world = world();
-    let fake = Fake::start();
+    let fake = FakeExporter::start();
     let mut prometheus = Prometheus::start(&world, fake.address);
     prometheus.scrapes(NODES.len() + 2);
     prometheus.fires("a steady cluster", FROM_THE_BEGINNING);
@@ -256,19 +256,19 @@ fn each_alert_fires_in_a_real_prometheus() {
     // No controller can reach the webhook, so this alert starts firing after half a minute.
     expected.insert("BiplaneNotReady");
     prometheus.is_quiet_but_for(&expected);
-    Fake::suffers();
+    FakeExporter::report_unhealthy();
     prometheus.fires("what only the exporter says", FAKED);
-    fake.is_silent();
+    fake.silence();
 
-    doors_are_tried(&world);
+    send_bad_requests(&world);
     let names = ["BiplaneLogins", "BiplaneLoginsFail", "BiplaneApiFull"];
     prometheus.fires("doors are tried", &names);
     prometheus.knows("biplane_gateway_connections_total%7Bresult=%22broken%22%7D");
     users_break_off(&world, 600);
     prometheus.fires("users break off", &["BiplaneGatewayConnectionsBreak"]);
-    a_host_is_lost(&world, &mut prometheus);
-    routes_are_troubled(&mut world, &mut prometheus);
-    members_are_troubled(&mut world, &mut prometheus);
+    trigger_fencing_alerts(&world, &mut prometheus);
+    trigger_switchover_alerts(&mut world, &mut prometheus);
+    trigger_member_alerts(&mut world, &mut prometheus);
     for node in [1, C] {
         world.kill_node(node);
     }

@@ -35,7 +35,7 @@ fn row_of(series: &str) -> Option<&'static MetricName> {
 
 /// Returns an error for each series, label or label value in `rule` that `METRICS` does not
 /// declare.
-fn strangers(rule: &Rule) -> Vec<String> {
+fn unknown_series_and_labels(rule: &Rule) -> Vec<String> {
     let mut faults = Vec::new();
     for series in rule.series() {
         let Some(row) = row_of(&series.name) else {
@@ -64,7 +64,7 @@ fn strangers(rule: &Rule) -> Vec<String> {
 fn alerts_name_only_metrics_and_labels_that_exist() {
     let rules = rules();
     assert!(rules.len() > 30, "the rules were not found");
-    let faults: Vec<String> = rules.iter().flat_map(strangers).collect();
+    let faults: Vec<String> = rules.iter().flat_map(unknown_series_and_labels).collect();
     assert!(faults.is_empty(), "{faults:#?}");
     let wrong = Rule {
         name: "Wrong".to_owned(),
@@ -73,7 +73,12 @@ fn alerts_name_only_metrics_and_labels_that_exist() {
             .to_owned(),
         ..Rule::default()
     };
-    assert_eq!(strangers(&wrong).len(), 5, "{:#?}", strangers(&wrong));
+    assert_eq!(
+        unknown_series_and_labels(&wrong).len(),
+        5,
+        "{:#?}",
+        unknown_series_and_labels(&wrong)
+    );
 }
 
 #[test]

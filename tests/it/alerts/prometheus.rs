@@ -13,7 +13,7 @@ use crate::process::{Running, until};
 use crate::world::{LIMIT, NODES, World};
 
 /// Timeout for an alert to fire after its cause.
-const PATIENCE: Duration = Duration::from_secs(60);
+const FIRE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A Prometheus process, which is killed on drop.
 pub(super) struct Prometheus {
@@ -57,7 +57,7 @@ impl Prometheus {
             .arg(format!("--storage.tsdb.path={}", world.file("tsdb").display()))
             .stdout(Stdio::null());
         let mut process = Running::start(&mut command);
-        process.says("Server is ready to receive web requests", LIMIT);
+        process.wait_for_line("Server is ready to receive web requests", LIMIT);
         Self { _process: process, address, fired: BTreeSet::new() }
     }
 
@@ -88,7 +88,7 @@ impl Prometheus {
     pub(super) fn fires(&mut self, what: &str, names: &[&str]) {
         let began = std::time::Instant::now();
         let mut missing: BTreeSet<&str> = names.iter().copied().collect();
-        until(PATIENCE, || {
+        until(FIRE_TIMEOUT, || {
             let firing = self.firing()?;
             missing.retain(|name| !firing.contains(*name));
             if missing.is_empty() { Ok(()) } else { Err(format!("{what}: {missing:?} is silent")) }

@@ -93,7 +93,7 @@ fn prometheus(dir: &Path) -> Option<(Running, String)> {
         .arg(format!("--web.listen-address={address}"))
         .current_dir(dir);
     let mut process = Running::start(&mut command);
-    process.says("Server is ready to receive web requests", Duration::from_secs(60));
+    process.wait_for_line("Server is ready to receive web requests", Duration::from_secs(60));
     Some((process, format!("http://{address}/prom/")))
 }
 

@@ -22,10 +22,10 @@ fn first() -> Group {
 
 /// Returns the records of a group that starts on east, moves to west by switchover `s1`, and
 /// returns by `s2`.
-fn truth() -> Truth {
+fn truth() -> GroupRecords {
     let planes = [(1, "east"), (2, "west"), (3, "east")];
-    let fate = |base, to: &str| Fate { base, to: to.to_owned(), made: Some(base + 1) };
-    Truth {
+    let fate = |base, to: &str| SwitchoverOutcome { base, to: to.to_owned(), made: Some(base + 1) };
+    GroupRecords {
         planes: planes.map(|(epoch, plane)| (epoch, plane.to_owned())).into(),
         switchovers: [("s1".to_owned(), fate(1, "west")), ("s2".to_owned(), fate(2, "east"))]
             .into(),
@@ -65,11 +65,11 @@ fn lost_acknowledged_switch_is_caught() {
 #[test]
 fn two_successes_of_one_compare_and_set_are_caught() {
     let mut both = truth();
-    let fate = Fate { base: 1, to: "west".to_owned(), made: Some(2) };
+    let fate = SwitchoverOutcome { base: 1, to: "west".to_owned(), made: Some(2) };
     both.switchovers.insert("s9".to_owned(), fate.clone());
     assert!(check_group(&both, &first(), &[]).unwrap_err().contains("both made"));
     // Also caught if the record of the second switchover says that it had no effect.
-    both.switchovers.insert("s9".to_owned(), Fate { made: None, ..fate });
+    both.switchovers.insert("s9".to_owned(), SwitchoverOutcome { made: None, ..fate });
     let history = [
         timed(0, 1, switched(1, "west", "s1")),
         timed(2, 3, read(2, "west")),

@@ -4,32 +4,32 @@ use super::blame::*;
 
 #[test]
 fn only_recent_outage_of_source_plane_justifies_failover() {
-    let mut harm = Harm::default();
+    let mut harm = InjectedFaults::default();
     harm.plane_out(0, 10_000);
     harm.plane_back(0, 12_000);
-    assert!(harm.excuses(0, 11_000));
-    assert!(harm.excuses(0, 16_500));
-    assert!(!harm.excuses(0, 9_000), "before the outage");
-    assert!(!harm.excuses(0, 18_000), "long after it");
-    assert!(!harm.excuses(1, 11_000), "the other plane");
+    assert!(harm.justifies_failover(0, 11_000));
+    assert!(harm.justifies_failover(0, 16_500));
+    assert!(!harm.justifies_failover(0, 9_000), "before the outage");
+    assert!(!harm.justifies_failover(0, 18_000), "long after it");
+    assert!(!harm.justifies_failover(1, 11_000), "the other plane");
 }
 
 #[test]
 fn failover_is_justified_by_two_cut_off_nodes_but_not_one() {
-    let mut harm = Harm::default();
+    let mut harm = InjectedFaults::default();
     harm.way_cut(0, 1, 1_000);
-    assert!(!harm.excuses(1, 3_000));
+    assert!(!harm.justifies_failover(1, 3_000));
     harm.way_cut(2, 1, 2_000);
-    assert!(harm.excuses(1, 3_000));
-    assert!(!harm.excuses(0, 3_000));
+    assert!(harm.justifies_failover(1, 3_000));
+    assert!(!harm.justifies_failover(0, 3_000));
     harm.way_free(2, 1, 4_000);
     harm.way_free(0, 1, 5_000);
-    assert!(harm.excuses(1, 9_000));
-    assert!(!harm.excuses(1, 12_000));
+    assert!(harm.justifies_failover(1, 9_000));
+    assert!(!harm.justifies_failover(1, 12_000));
     // Two cuts that do not overlap justify nothing.
-    let mut turns = Harm::default();
+    let mut turns = InjectedFaults::default();
     turns.way_cut(0, 0, 1_000);
     turns.way_free(0, 0, 2_000);
     turns.way_cut(1, 0, 4_000);
-    assert!(!turns.excuses(0, 6_000));
+    assert!(!turns.justifies_failover(0, 6_000));
 }

@@ -36,7 +36,10 @@ fn faults_do_not_conflict_and_end_within_the_run() {
             let clocks = trouble.kind.name().contains("clock");
             assert!(!clocks || trouble.node == plan.odd, "{trouble}");
             for other in &plan.troubles[..at] {
-                assert!(!trouble.bars(other) || trouble.at > other.end(), "{other}; {trouble}");
+                assert!(
+                    !trouble.conflicts_with(other) || trouble.at > other.end(),
+                    "{other}; {trouble}"
+                );
             }
         }
     }

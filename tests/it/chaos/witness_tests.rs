@@ -2,10 +2,10 @@
 
 use serde_json::json;
 
-use super::witness::{Answer, Claim, false_claims};
+use super::witness::{Claim, GatewayResponse, false_claims};
 
-fn answer(epoch: u64, sent: u64, plane: usize) -> Answer {
-    Answer { group: 0, epoch, sent, received: sent + 10, plane }
+fn answer(epoch: u64, sent: u64, plane: usize) -> GatewayResponse {
+    GatewayResponse { group: 0, epoch, sent, received: sent + 10, plane }
 }
 
 #[test]

@@ -82,7 +82,7 @@ fn token_is_limited_by_role_and_revoked_on_every_node() {
     command.args(["events", "-f"]).env("BIPLANE_DIR", operator.dir.path());
     let mut follower = Running::start(&mut command);
     admin(&world, &["freeze", "shop", "--reason", "for the follower"]);
-    follower.says("for the follower", LIMIT);
+    follower.wait_for_line("for the follower", LIMIT);
 
     admin(&world, &["token", "revoke", "night"]);
     // Revocation also ends streams that were opened earlier.
@@ -99,16 +99,16 @@ fn token_is_limited_by_role_and_revoked_on_every_node() {
     // The revocation is in the replicated log, so it survives a restart of all nodes.
     (0..3).for_each(|node| world.kill_node(node));
     (0..3).for_each(|node| world.start_node(node));
-    world.is_well(EAST);
+    world.wait_until_healthy(EAST);
     let (code, said) = operator.run(&["status"]);
     assert!(code == Some(1) && said.contains("was revoked"), "{said}");
     assert_eq!(viewer.run(&["status"]).0, Some(0));
-    who_was_revoked_is_not_let_in_by_a_node_that_has_just_started(&mut world);
+    assert_restarted_node_refuses_revoked_token(&mut world);
 }
 
 /// A node that was down during a revocation gets a request with the revoked token before it has
 /// contacted any peer. It must not accept the request, which it would later forward to the leader.
-fn who_was_revoked_is_not_let_in_by_a_node_that_has_just_started(world: &mut World) {
+fn assert_restarted_node_refuses_revoked_token(world: &mut World) {
     let second = admin(world, &["token", "create", "second", "--role", "admin"]);
     let second = Client::with_token(world, &second);
     world.kill_node(0);
@@ -150,7 +150,7 @@ fn client_certificate_authenticates_until_its_name_is_revoked() {
     assert_eq!(world.last_ended()["by"], "ann");
     let (code, said) = client.run(&["token", "list"]);
     assert!(code == Some(1) && said.contains("`ann` has the role operator"), "{said}");
-    a_page_of_another_site_cannot_use_it(&world, &client);
+    assert_cross_site_request_is_refused(&world, &client);
     admin(&world, &["token", "revoke", "ann"]);
     until(LIMIT, || {
         let (code, said) = client.run(&["status"]);
@@ -161,7 +161,7 @@ fn client_certificate_authenticates_until_its_name_is_revoked() {
 
 /// Checks the CSRF protection. A browser sends its client certificate with every request, including
 /// those that another site triggers.
-fn a_page_of_another_site_cannot_use_it(world: &World, client: &Client) {
+fn assert_cross_site_request_is_refused(world: &World, client: &Client) {
     let evacuate = |headers: &[&str]| {
         let url = format!("https://{}/v1/planes/west/evacuate", world.api_address(0));
         let mut command = Command::new("curl");

@@ -51,7 +51,7 @@ impl Storage {
         turns
     }
 
-    fn is_written_by(&self, plane: &str) {
+    fn wait_for_writes(&self, plane: &str) {
         let before = self.writes().len();
         until(LIMIT, || {
             let writes = self.writes();
@@ -64,7 +64,7 @@ impl Storage {
         });
     }
 
-    fn is_written_by_nobody(&self, span: Duration) {
+    fn assert_no_writes_for(&self, span: Duration) {
         let before = self.writes().len();
         std::thread::sleep(span);
         assert_eq!(self.writes().len(), before);
@@ -124,7 +124,7 @@ fn with_agents() -> (World, Storage, [Running; 2]) {
     let world = World::steady_of(exclusive);
     let storage = Storage(world.file("storage"));
     let agents = ["east", "west"].map(|plane| start(&agent_file(&world, plane, &storage)));
-    storage.is_written_by("east");
+    storage.wait_for_writes("east");
     (world, storage, agents)
 }
 
@@ -176,8 +176,8 @@ fn old_plane_stops_writing_before_new_plane_starts() {
     for (to, at) in [(WEST, "west"), (EAST, "east"), (WEST, "west")] {
         let (code, said) = world.biplane(&["switch", "shop", "--to", at, "--reason", "a drill"]);
         assert!(code == Some(0) && said.contains(&format!("shop is on {at}")), "{said}");
-        storage.is_written_by(at);
-        world.is_well(to);
+        storage.wait_for_writes(at);
+        world.wait_until_healthy(to);
         let last = world.last_ended();
         assert!(
             waited(&last) < WAIT_MS,
@@ -192,7 +192,7 @@ fn old_plane_stops_writing_before_new_plane_starts() {
     // On SIGTERM, the agent stops its service before it exits.
     agents[1].signal(Signal::TERM);
     assert!(agents[1].ended(LIMIT).success());
-    storage.is_written_by_nobody(Duration::from_millis(300));
+    storage.assert_no_writes_for(Duration::from_millis(300));
 }
 
 #[test]
@@ -204,9 +204,9 @@ fn failover_from_dead_host_waits_for_lease_to_expire() {
     let pid = pid.trim().parse().ok().and_then(rustix::process::Pid::from_raw).unwrap();
     rustix::process::kill_process(pid, Signal::KILL).unwrap();
     world.kill_plane(EAST);
-    storage.is_written_by("west");
-    world.users_are_on(WEST);
-    let last = super::only_automatic(&world, 1);
+    storage.wait_for_writes("west");
+    world.wait_for_users_on(WEST);
+    let last = super::assert_last_was_failover(&world, 1);
     assert!(waited(&last) >= WAIT_MS - 1, "{last:#}");
     assert_eq!(storage.turns(), ["east", "west"]);
 }
@@ -218,18 +218,18 @@ fn restarted_agent_first_stops_leftover_service() {
     let pid = || std::fs::read_to_string(world.file("east.pid")).unwrap_or_default();
     let left = pid();
     agents[0].kill();
-    storage.is_written_by("east");
+    storage.wait_for_writes("east");
     agents[0] = start(&world.file("agent-east.toml"));
     until(LIMIT, || {
         let now = pid();
         if !now.is_empty() && now != left { Ok(()) } else { Err(format!("{now} writes")) }
     });
     assert!(!Path::new(&format!("/proc/{}/fd/0", left.trim())).exists(), "both write");
-    storage.is_written_by("east");
+    storage.wait_for_writes("east");
     // The new process holds the lease, and the group still switches normally.
     let (code, said) = world.biplane(&["switch", "shop", "--to", "west"]);
     assert_eq!(code, Some(0), "{said}");
-    storage.is_written_by("west");
+    storage.wait_for_writes("west");
     assert_eq!(storage.turns(), ["east", "west"]);
 }
 
@@ -244,11 +244,11 @@ fn agent_stops_service_without_controllers_and_resumes_with_them() {
         told if told["may_act"] == false && told["phase"] == "stopped" => Ok(()),
         told => Err(told.to_string()),
     });
-    storage.is_written_by_nobody(Duration::from_millis(300));
+    storage.assert_no_writes_for(Duration::from_millis(300));
     for node in 0..3 {
         world.signal_node(node, Signal::CONT);
     }
-    storage.is_written_by("east");
+    storage.wait_for_writes("east");
     // A leader crash does not stop the service. The loop outlasts every lease that the old leader
     // granted.
     let leader = world.leader();
@@ -261,7 +261,7 @@ fn agent_stops_service_without_controllers_and_resumes_with_them() {
         last = writes;
     }
     world.start_node(leader);
-    world.is_well(EAST);
+    world.wait_until_healthy(EAST);
     assert_eq!(storage.turns(), ["east"]);
 }
 
@@ -272,7 +272,7 @@ fn agent_that_fails_to_start_still_stops_leftover_service() {
     let _turn = alone();
     let (world, storage, mut agents) = with_agents();
     agents[0].kill();
-    storage.is_written_by("east");
+    storage.wait_for_writes("east");
     std::fs::remove_file(world.file("gateway.token")).unwrap();
     let file = world.file("agent-east.toml");
     let ended =

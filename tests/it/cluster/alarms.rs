@@ -12,7 +12,7 @@ use serde_json::Value;
 use super::super::process::until;
 use super::super::world::{EAST, LIMIT, NODES, WEST, World};
 use super::alone;
-use super::config::{done, in_force, written};
+use super::config::{in_force, run_ok, written};
 
 const SECRET: &str = "a secret of more than sixteen bytes";
 
@@ -56,7 +56,7 @@ impl Pager {
     }
 
     /// Waits for a message with this phase and kind. An empty `kind` matches any.
-    fn hears(&self, phase: &str, kind: &str) -> Value {
+    fn wait_for_message(&self, phase: &str, kind: &str) -> Value {
         let began = Instant::now();
         let mut others = Vec::new();
         while began.elapsed() < LIMIT {
@@ -128,7 +128,7 @@ fn asking(pager: &Pager) -> World {
         (Some(0), _) => Ok(()),
         (_, said) => Err(said),
     });
-    world.is_well(EAST);
+    world.wait_until_healthy(EAST);
     world
 }
 
@@ -137,9 +137,9 @@ fn group_fails_over_after_notified_operator_approves() {
     let _turn = alone();
     let pager = Pager::start();
     let mut world = asking(&pager);
-    pager.hears("alive", "");
+    pager.wait_for_message("alive", "");
     world.kill_plane(EAST);
-    let raised = pager.hears("raised", "ask");
+    let raised = pager.wait_for_message("raised", "ask");
     assert_eq!((&raised["cluster"], &raised["group"]), (&"world".into(), &"shop".into()));
     // The retry has the same id, so that receivers can deduplicate.
     assert_eq!(pager.turned_away.try_recv().as_ref(), Ok(&raised["id"]));
@@ -147,25 +147,25 @@ fn group_fails_over_after_notified_operator_approves() {
         let told = std::fs::read_to_string(world.file("told.log")).unwrap_or_default();
         if told.contains("\"kind\":\"ask\"") { Ok(()) } else { Err(told) }
     });
-    let pending = done(&world, &["pending"]);
+    let pending = run_ok(&world, &["pending"]);
     assert!(pending.contains("open") && pending.contains("shop"), "{pending}");
-    let alarms = done(&world, &["alarms"]);
+    let alarms = run_ok(&world, &["alarms"]);
     let id = alarms.split_whitespace().find(|word| word.starts_with('a') && word.contains('-'));
     let id = id.expect("an id").to_owned();
-    let said = done(&world, &["ack", &id, "--reason", "looking"]);
+    let said = run_ok(&world, &["ack", &id, "--reason", "looking"]);
     assert!(said.contains("acknowledged"), "{said}");
-    pager.hears("acknowledged", "ask");
+    pager.wait_for_message("acknowledged", "ask");
     assert!(world.switchovers().is_empty(), "nothing moved before the answer");
 
-    let said = done(&world, &["approve", "shop", "--reason", "east is gone"]);
+    let said = run_ok(&world, &["approve", "shop", "--reason", "east is gone"]);
     assert!(said.contains("shop is on west"), "{said}");
-    world.users_are_on(WEST);
+    world.wait_for_users_on(WEST);
     let last = world.last_ended();
     assert_eq!((&last["kind"], &last["by"]), (&"approved".into(), &"admin".into()), "{last:#}");
-    pager.hears("cleared", "ask");
+    pager.wait_for_message("cleared", "ask");
     let (code, said) = world.biplane(&["approve", "shop"]);
     assert!(code == Some(1) && said.contains("there is no approval request"), "{said}");
-    let events = done(&world, &["events"]);
+    let events = run_ok(&world, &["events"]);
     assert!(events.contains("approved by admin: east is gone"), "{events}");
 }
 
@@ -176,7 +176,7 @@ fn new_leader_raises_member_lost_and_clears_it_on_return() {
     let mut world = asking(&pager);
     let leader = world.leader();
     world.kill_node(leader);
-    let raised = pager.hears("raised", "member-lost");
+    let raised = pager.wait_for_message("raised", "member-lost");
     assert_eq!(raised["subject"], NODES[leader]);
     let metrics = until(LIMIT, || {
         let other = (leader + 1) % NODES.len();
@@ -186,7 +186,7 @@ fn new_leader_raises_member_lost_and_clears_it_on_return() {
     });
     assert!(metrics.contains("biplane_alarms{kind=\"held\"} 0"), "{metrics}");
     world.start_node(leader);
-    pager.hears("cleared", "member-lost");
+    pager.wait_for_message("cleared", "member-lost");
 }
 
 #[test]
@@ -221,7 +221,7 @@ fn timed_freeze_expires_and_shows_its_author() {
 fn failed_logins_are_logged_and_raise_alarm() {
     let _turn = alone();
     let world = World::steady();
-    done(&world, &["status"]);
+    run_ok(&world, &["status"]);
     let bad = tempfile::tempdir().unwrap();
     for file in ["client.toml", "ca.crt"] {
         std::fs::copy(world.file(file), bad.path().join(file)).unwrap();
@@ -248,29 +248,29 @@ fn outage_that_ends_before_approval_is_reported_with_its_cause() {
     let pager = Pager::start();
     let mut world = asking(&pager);
     world.kill_plane(EAST);
-    let raised = pager.hears("raised", "ask");
+    let raised = pager.wait_for_message("raised", "ask");
     assert!(raised["text"].as_str().unwrap().contains("connection refused"), "{raised}");
     let consoles =
         [0, 1, 2].map(|node| format!("https://{}/#/group/shop", world.api_address(node)));
     assert!(consoles.iter().any(|url| raised["url"] == *url), "{raised}");
-    assert!(done(&world, &["report"]).contains("The outage is not over"));
+    assert!(run_ok(&world, &["report"]).contains("The outage is not over"));
 
     world.start_plane(EAST);
-    pager.hears("cleared", "ask");
-    world.is_well(EAST);
+    pager.wait_for_message("cleared", "ask");
+    world.wait_until_healthy(EAST);
     let outages = world.api().get("/v1/outages?group=shop").unwrap();
     let id = outages[0]["id"].as_str().unwrap();
     for format in ["text", "md", "html", "json"] {
-        let report = done(&world, &["report", "last", "--format", format]);
+        let report = run_ok(&world, &["report", "last", "--format", format]);
         for part in [id, "connection refused", "waited for approval", "There was no switchover"] {
             assert!(report.contains(part), "{part}: {report}");
         }
     }
-    assert!(done(&world, &["report", "--outages"]).contains(id));
+    assert!(run_ok(&world, &["report", "--outages"]).contains(id));
 
     // A later switchover becomes the last incident, but the outage remains available by its id.
-    done(&world, &["switch", "shop"]);
-    assert!(done(&world, &["report"]).contains("Switchover of shop: s"));
-    assert!(done(&world, &["report", id]).contains("The checks on east passed again"));
+    run_ok(&world, &["switch", "shop"]);
+    assert!(run_ok(&world, &["report"]).contains("Switchover of shop: s"));
+    assert!(run_ok(&world, &["report", id]).contains("The checks on east passed again"));
     assert_eq!(world.biplane(&["report", "o1-9"]).0, Some(1));
 }

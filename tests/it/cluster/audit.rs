@@ -4,22 +4,22 @@
 use super::super::process::until;
 use super::super::world::{EAST, LIMIT, NODES, World};
 use super::alone;
-use super::config::done;
+use super::config::run_ok;
 
 #[test]
 fn audit_export_is_complete_and_verify_detects_tampering() {
     let _turn = alone();
     let mut world = World::steady();
-    done(&world, &["switch", "shop", "--reason", "for the auditor"]);
-    let noted = done(&world, &["audit", "head"]);
+    run_ok(&world, &["switch", "shop", "--reason", "for the auditor"]);
+    let noted = run_ok(&world, &["audit", "head"]);
     let noted = noted.lines().next().expect("a head").to_owned();
-    done(&world, &["switch", "shop", "--reason", "and back"]);
+    run_ok(&world, &["switch", "shop", "--reason", "and back"]);
     // One member loses its audit files. The export must still be complete, from the other members'
     // files.
     world.kill_node(1);
     std::fs::remove_dir_all(world.file(&format!("{}/data/audit", NODES[1]))).unwrap();
     world.start_node(1);
-    world.is_well(EAST);
+    world.wait_until_healthy(EAST);
 
     let file = world.file("audit.jsonl").to_str().expect("ASCII").to_owned();
     // Retry, because the latest applied entries may not have reached the files yet.
@@ -36,7 +36,7 @@ fn audit_export_is_complete_and_verify_detects_tampering() {
         "evidence is not overwritten: {again}"
     );
     assert!(said.contains("entries, 2 to"), "from the first entry on: {said}");
-    let said = done(&world, &["audit", "verify", &file, "--head", &noted]);
+    let said = run_ok(&world, &["audit", "verify", &file, "--head", &noted]);
     assert!(said.starts_with("complete and unchanged: "), "{said}");
     let whole = std::fs::read_to_string(&file).unwrap();
     assert!(whole.contains("for the auditor") && whole.contains("and back"));
@@ -59,5 +59,5 @@ fn audit_export_is_complete_and_verify_detects_tampering() {
         said.contains("the end of the file is missing") && said.contains("the noted head"),
         "{said}"
     );
-    world.users_are_on(EAST);
+    world.wait_for_users_on(EAST);
 }

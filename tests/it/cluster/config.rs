@@ -8,7 +8,7 @@ use super::super::process::until;
 use super::super::world::{EAST, LIMIT, NODES, WEST, World};
 use super::alone;
 
-pub(super) fn done(world: &World, args: &[&str]) -> String {
+pub(super) fn run_ok(world: &World, args: &[&str]) -> String {
     let (code, said) = world.biplane(args);
     assert_eq!(code, Some(0), "{args:?}: {said}");
     said
@@ -66,7 +66,7 @@ fn running_cluster_applies_and_rolls_back_configuration() {
     assert_eq!(first, own, "the text is that of the file, comments and all");
     let file = written(&world, &with_blog(&first), &[("ttl = 1", "ttl = 2")]);
 
-    let said = done(&world, &["config", "diff", &file]);
+    let said = run_ok(&world, &["config", "diff", &file]);
     assert!(
         said.contains("+ groups.blog\n")
             && said.contains("home = \"west\"\n")
@@ -76,17 +76,17 @@ fn running_cluster_applies_and_rolls_back_configuration() {
     );
     assert!(!said.contains("nanos"), "{said}");
     assert_eq!(version(&world), 1, "a dry run changes nothing");
-    world.is_well(EAST);
+    world.wait_until_healthy(EAST);
 
     let apply = ["config", "apply", &file, "--version", "1", "--reason", "a blog"];
-    let said = done(&world, &apply);
+    let said = run_ok(&world, &apply);
     assert!(said.contains("configuration 2 is active. Each controller"), "{said}");
     let wanted = std::fs::read_to_string(&file).unwrap();
     until(LIMIT, || {
         let now = std::fs::read_to_string(world.file("cluster.toml")).unwrap();
         if now == wanted { Ok(()) } else { Err("no node has written its file anew".to_owned()) }
     });
-    let said = done(&world, &apply);
+    let said = run_ok(&world, &apply);
     assert!(said.contains("configuration 2 is already active: nothing has changed"), "{said}");
     assert!(!said.contains("refused"), "{said}");
     assert_eq!(version(&world), 2, "the same again is no other");
@@ -99,22 +99,22 @@ fn running_cluster_applies_and_rolls_back_configuration() {
         until(LIMIT, || resolves(&world, node, "blog.world.test", WEST));
         world.by_dns(node).is(EAST).unwrap();
     }
-    world.users_are_on(EAST);
+    world.wait_for_users_on(EAST);
     assert!(world.switchovers().is_empty(), "no route moved by it");
-    let said = done(&world, &["config", "show", "--list"]);
+    let said = run_ok(&world, &["config", "show", "--list"]);
     assert!(said.contains("a blog"), "{said}");
 
     // The new configuration is in effect: the smaller `shop` group fails over when its plane dies.
     world.kill_plane(EAST);
-    world.users_are_on(WEST);
+    world.wait_for_users_on(WEST);
     world.start_plane(EAST);
 
     // Roll back to the first configuration, which must stay active after all nodes restart.
-    done(&world, &["config", "apply", "--kept", "1", "--reason", "no blog"]);
+    run_ok(&world, &["config", "apply", "--kept", "1", "--reason", "no blog"]);
     assert_eq!(in_force(&world), own);
     (0..3).for_each(|node| world.kill_node(node));
     (0..3).for_each(|node| world.start_node(node));
-    world.is_well(WEST);
+    world.wait_until_healthy(WEST);
     assert_eq!(version(&world), 3);
     until(LIMIT, || match resolves(&world, 0, "blog.world.test", WEST) {
         Ok(()) => Err("the name is still there".to_owned()),
@@ -149,12 +149,12 @@ fn invalid_configuration_is_refused_and_differing_file_only_warns() {
     world.kill_node(node);
     std::fs::copy(Path::new(&good), world.file("cluster.toml")).unwrap();
     world.start_node(node);
-    world.node_mut(node).says("this node's cluster file differs", LIMIT);
-    world.is_well(EAST);
+    world.node_mut(node).wait_for_line("this node's cluster file differs", LIMIT);
+    world.wait_until_healthy(EAST);
     let status = until(LIMIT, || world.api_of(node).get("/v1/status"));
     let warnings = status["warnings"].to_string();
     assert!(warnings.contains("differs from the active configuration 1"), "{warnings}");
-    done(&world, &["config", "apply", &good]);
+    run_ok(&world, &["config", "apply", &good]);
     let differs = |wanted: bool| {
         until(LIMIT, || {
             let warnings = world.api_of(node).get("/v1/status")?["warnings"].to_string();

@@ -11,7 +11,7 @@ fn node_with_full_disk_leaves_consensus_and_rejoins_after_restart() {
     let full = world.leader();
     world.kill_node(full);
     world.start_node_with_a_disk_to_fill(full);
-    world.is_well(EAST);
+    world.wait_until_healthy(EAST);
     until(LIMIT, || world.api_of(full).get("/v1/status"));
     world.fill_disk(full);
     until(LIMIT, || world.api_of((full + 1) % NODES.len()).switch(WEST, "fill"));
@@ -20,7 +20,7 @@ fn node_with_full_disk_leaves_consensus_and_rejoins_after_restart() {
         let role = status["members"][full]["role"].clone();
         if role == "apart" { Ok(()) } else { Err(format!("{} is {role}", NODES[full])) }
     });
-    let said = world.node_mut(full).says("has left consensus", LIMIT);
+    let said = world.node_mut(full).wait_for_line("has left consensus", LIMIT);
     assert!(said.contains("make room") && said.contains("start the node again"), "{said}");
     // The other nodes still carry out switchovers.
     let to = until(LIMIT, || {
@@ -46,7 +46,7 @@ fn node_with_full_disk_leaves_consensus_and_rejoins_after_restart() {
     let count = world.switchovers().len();
     world.kill_node(full);
     world.start_node(full);
-    world.is_well(to);
+    world.wait_until_healthy(to);
     assert_eq!(world.switchovers().len(), count, "nothing was lost");
 }
 

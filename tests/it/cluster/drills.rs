@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::alone;
 use super::metrics::metrics;
 use crate::process::until;
-use crate::world::{EAST, Heard, LIMIT, WEST, World, get};
+use crate::world::{EAST, LIMIT, UserOutcome, WEST, World, get};
 
 /// Waits until `field` of the latest drill equals `value`, and returns the drill with its
 /// switchovers.
@@ -44,10 +44,11 @@ fn drill_switches_there_and_back_without_failed_requests() {
         (said, users.join().unwrap())
     });
     assert!(said.contains("shop is served by west") && said.contains("succeeded"), "{said}");
-    assert!(heard.contains(&Heard::Plane(WEST)), "users were there");
-    let lost: Vec<&Heard> = heard.iter().filter(|heard| matches!(heard, Heard::Fault(_))).collect();
+    assert!(heard.contains(&UserOutcome::Plane(WEST)), "users were there");
+    let lost: Vec<&UserOutcome> =
+        heard.iter().filter(|heard| matches!(heard, UserOutcome::Fault(_))).collect();
     assert!(lost.is_empty(), "{lost:?} of {}", heard.len());
-    world.is_well(EAST);
+    world.wait_until_healthy(EAST);
     let report = world.api().get("/v1/drills/last").unwrap();
     assert_eq!((&report["verdict"], &report["by"]), (&"succeeded".into(), &"admin".into()));
     assert_eq!(report["there"]["drill"], report["id"], "{report:#}");
@@ -75,7 +76,7 @@ fn aborted_drill_switches_back_and_freeze_blocks_new_drill() {
     let (code, said) = world.biplane(&["drill", "start", "shop", "--stay", "1h", "--no-wait"]);
     assert_eq!(code, Some(0), "{said}");
     drill_is(&world, "state", "away");
-    world.users_are_on(WEST);
+    world.wait_for_users_on(WEST);
     let (_, said) = world.biplane(&["status"]);
     assert!(said.contains("practises a switchover of shop"), "{said}");
     let (code, said) = world.biplane(&["drill", "start", "shop"]);
@@ -83,7 +84,7 @@ fn aborted_drill_switches_back_and_freeze_blocks_new_drill() {
     // The latest drill is the refused one, but `abort` must find the running one.
     let (code, said) = world.biplane(&["drill", "abort", "--reason", "enough"]);
     assert!(code == Some(0) && said.contains("interrupted"), "{said}");
-    world.is_well(EAST);
+    world.wait_until_healthy(EAST);
     world.biplane(&["freeze", "shop", "--reason", "a release"]);
     let (code, said) = world.biplane(&["drill", "start", "shop"]);
     assert!(code == Some(1) && said.contains("frozen: a release"), "{said}");
@@ -105,7 +106,7 @@ fn scheduled_drill_runs_and_is_recorded_as_scheduled() {
     });
     assert_eq!((&ended["verdict"], &ended["by"]), (&"succeeded".into(), &"schedule".into()));
     assert!(ended["scheduled"].is_u64() || ended["scheduled"].is_string(), "{ended:#}");
-    world.users_are_on(EAST);
+    world.wait_for_users_on(EAST);
 }
 
 #[test]
@@ -117,7 +118,7 @@ fn controller_drill_changes_leader_without_switchover() {
     let (code, said) = world.biplane(&args);
     assert!(code == Some(0) && said.contains("another controller led after"), "{said}");
     assert_ne!(world.leader(), before);
-    world.is_well(EAST);
+    world.wait_until_healthy(EAST);
     let report = world.api().get("/v1/drills/last").unwrap();
     assert!(report["there"].is_null() && report["to"] == report["home"], "{report:#}");
 }
@@ -130,11 +131,11 @@ fn plane_failure_during_drill_moves_users_back_immediately() {
     assert_eq!(code, Some(0), "{said}");
     drill_is(&world, "state", "away");
     world.kill_plane(WEST);
-    world.users_are_on(EAST);
+    world.wait_for_users_on(EAST);
     let ended = drill_is(&world, "state", "ended");
     assert!(ended["verdict"] == "interrupted" || ended["verdict"] == "failed", "{ended:#}");
     world.start_plane(WEST);
-    world.is_well(EAST);
+    world.wait_until_healthy(EAST);
 }
 
 #[test]
@@ -148,5 +149,5 @@ fn outage_drill_causes_failover_recorded_as_simulated() {
     let there = &report["there"];
     assert_eq!((&there["kind"], &there["drill"]), (&"automatic".into(), &report["id"]));
     assert!(there["cause"].as_str().unwrap().contains("a drill simulates an outage"), "{there:#}");
-    world.is_well(EAST);
+    world.wait_until_healthy(EAST);
 }

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use biplane::edge::api::FreezeBody;
-use biplane::edge::api::client::EventNews;
+use biplane::edge::api::client::EventUpdate;
 use biplane::kernel::domain::EventId;
 
 use super::super::process::{BIPLANE, until};
@@ -27,9 +27,9 @@ fn follow(world: &World, stop: Arc<AtomicBool>) -> std::thread::JoinHandle<(Vec<
             let (mut heard, mut moves) = (Vec::new(), 0);
             loop {
                 match tokio::time::timeout(Duration::from_secs(2), watch.next()).await {
-                    Ok(EventNews::Event(event)) => heard.push(event.id.to_string()),
-                    Ok(EventNews::Lost { .. }) => moves += 1,
-                    Ok(EventNews::Gap) => panic!("a gap after {:?}", heard.last()),
+                    Ok(EventUpdate::Event(event)) => heard.push(event.id.to_string()),
+                    Ok(EventUpdate::Lost { .. }) => moves += 1,
+                    Ok(EventUpdate::Gap) => panic!("a gap after {:?}", heard.last()),
                     // The stream is idle, which means the end only if `stop` is set.
                     Err(_) if stop.load(Ordering::Relaxed) => return (heard, moves),
                     Err(_) => {}
@@ -69,7 +69,7 @@ fn event_stream_has_no_gaps_or_duplicates_across_reconnects() {
     if let Some(node) = killed {
         world.start_node(node);
     }
-    world.users_are_on(EAST);
+    world.wait_for_users_on(EAST);
     stop.store(true, Ordering::Relaxed);
     let (heard, moves) = watcher.join().unwrap();
     assert!(moves >= 1, "the watcher was never moved");

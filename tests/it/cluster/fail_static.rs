@@ -3,14 +3,14 @@
 use std::time::{Duration, Instant};
 
 use super::super::process::until;
-use super::super::world::{EAST, Heard, LIMIT, WEST, World};
-use super::{alone, only_automatic};
+use super::super::world::{EAST, LIMIT, UserOutcome, WEST, World};
+use super::{alone, assert_last_was_failover};
 
 /// Sends requests for `span`, and asserts that each one leads to `plane`.
-fn all_good(span: Duration, mut ask: impl FnMut() -> Heard, plane: usize) {
+fn all_good(span: Duration, mut ask: impl FnMut() -> UserOutcome, plane: usize) {
     let began = Instant::now();
     while began.elapsed() < span {
-        assert_eq!(ask(), Heard::Plane(plane));
+        assert_eq!(ask(), UserOutcome::Plane(plane));
     }
 }
 
@@ -21,7 +21,7 @@ fn last_node_keeps_serving_dns_but_cannot_switch() {
     world.kill_node(0);
     world.kill_node(1);
     all_good(Duration::from_secs(2), || world.by_dns(2), EAST);
-    says_what_is_so_without_a_quorum(&world);
+    assert_cli_reports_lost_quorum(&world);
     world.kill_plane(EAST);
     let refused = world.api_of(2).switch(WEST, "no-quorum").unwrap_err();
     assert!(refused.contains("quorum") || refused.contains("may or may not"), "{refused}");
@@ -29,16 +29,16 @@ fn last_node_keeps_serving_dns_but_cannot_switch() {
     all_good(Duration::from_secs(1), || world.through_gateway(), WEST);
     world.start_node(0);
     world.start_node(1);
-    world.users_are_on(WEST);
+    world.wait_for_users_on(WEST);
     world.start_plane(EAST);
-    world.is_well(WEST);
+    world.wait_until_healthy(WEST);
     // Either the refused command took effect after all, or the quorum failed over. In both cases
     // there is exactly one switchover.
     assert_eq!(world.switchovers().len(), 1);
 }
 
 /// Checks the CLI's output when `c` is the only node left.
-fn says_what_is_so_without_a_quorum(world: &World) {
+fn assert_cli_reports_lost_quorum(world: &World) {
     let said = until(LIMIT, || match world.biplane(&["status"]) {
         // Retry, because a member is listed as missing only after a period of silence.
         (Some(1), said) if said.contains("missing:    a (site") && said.contains(", b (site") => {
@@ -90,11 +90,11 @@ fn gateway_avoids_dead_plane_without_controllers_and_failover_follows_later() {
     all_good(Duration::from_secs(2), || world.through_gateway(), EAST);
     world.kill_plane(EAST);
     all_good(Duration::from_secs(2), || world.through_gateway(), WEST);
-    assert!(matches!(world.by_dns(0), Heard::Fault(_)), "DNS is gone with its nodes");
+    assert!(matches!(world.by_dns(0), UserOutcome::Fault(_)), "DNS is gone with its nodes");
     (0..3).for_each(|node| world.start_node(node));
-    world.users_are_on(WEST);
-    only_automatic(&world, 1);
+    world.wait_for_users_on(WEST);
+    assert_last_was_failover(&world, 1);
     world.start_plane(EAST);
-    world.is_well(WEST);
+    world.wait_until_healthy(WEST);
     assert_eq!(world.switchovers().len(), 1);
 }

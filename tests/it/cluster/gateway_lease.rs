@@ -176,7 +176,7 @@ fn making_group_exclusive_cuts_connections_opened_while_shared() {
     until(LIMIT, || {
         if writer.cuts() > cuts { Ok(()) } else { Err("it goes on as it did".to_owned()) }
     });
-    world.is_well(EAST);
+    world.wait_until_healthy(EAST);
     let before = stores.all().len();
     let (code, said) = world.biplane(&["switch", "shop", "--to", "west"]);
     assert_eq!(code, Some(0), "{said}");
@@ -193,7 +193,7 @@ fn lease_holding_gateway_forwards_to_one_plane_at_a_time() {
         let (code, said) = world.biplane(&["switch", "shop", "--to", PLANES[new]]);
         assert_eq!(code, Some(0), "{said}");
         stores.is_written_to(new);
-        world.is_well(new);
+        world.wait_until_healthy(new);
         assert!(writer.cuts() > cuts, "what was open to the old plane is cut");
         let late = residue(&stores.all()[before..], old);
         println!("planned, to {}: {late} bytes came late", PLANES[new]);

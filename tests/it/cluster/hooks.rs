@@ -99,7 +99,7 @@ fn hooks_run_around_switchover_and_can_be_paused_or_skipped() {
     assert_eq!(exit, Some(0), "{said}");
     manner("well");
     last_is(&world, "done");
-    world.users_are_on(WEST);
+    world.wait_for_users_on(WEST);
     let record = until(LIMIT, || {
         let record = last(&world);
         if record["hooks"][1]["hook"] == "after" { Ok(record) } else { Err(format!("{record:#}")) }
@@ -111,7 +111,7 @@ fn hooks_run_around_switchover_and_can_be_paused_or_skipped() {
     // Switch back, with both hooks succeeding.
     let (exit, said) = world.biplane(&["switch", "shop", "--to", "east"]);
     assert_eq!(exit, Some(0), "{said}");
-    world.users_are_on(EAST);
+    world.wait_for_users_on(EAST);
     let told = until(LIMIT, || {
         let told = told(&world);
         let after = told.iter().filter(|line| line.contains("BIPLANE_HOOK=after")).count();

@@ -59,7 +59,7 @@ fn journal_has_contiguous_segments_and_replay_detects_corruption() {
     // Replay after a kill, when the journal has segments of two processes.
     world.kill_node(0);
     world.start_node(0);
-    world.is_well(EAST);
+    world.wait_until_healthy(EAST);
     let dir = world.journal(NODES[0]);
     let dir = dir.to_str().expect("ASCII");
     until(LIMIT, || match world.biplane(&["replay", dir, "--tell"]) {

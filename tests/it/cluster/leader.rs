@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::super::hostile::wire::{Tls, connect_tls, exchange};
 use super::super::process::until;
 use super::super::world::{EAST, LIMIT, NODES, PLANES, WEST, World};
-use super::{alone, only_automatic};
+use super::{alone, assert_last_was_failover};
 
 /// Starts a switchover that stays in `verifying`, because the gateway is paused. Returns its id.
 fn in_mid_switch(world: &World) -> String {
@@ -58,9 +58,9 @@ fn new_leader_completes_switchover_after_leader_crash() {
     let id = in_mid_switch(&world);
     world.kill_node(leader);
     is_carried_out(&world, &id);
-    world.users_are_on(WEST);
+    world.wait_for_users_on(WEST);
     world.start_node(leader);
-    world.is_well(WEST);
+    world.wait_until_healthy(WEST);
     assert_eq!(world.switchovers().len(), 1);
 }
 
@@ -72,7 +72,7 @@ fn switchover_completes_after_restart_of_all_nodes() {
     (0..NODES.len()).for_each(|node| world.kill_node(node));
     (0..NODES.len()).for_each(|node| world.start_node(node));
     is_carried_out(&world, &id);
-    world.is_well(WEST);
+    world.wait_until_healthy(WEST);
     assert_eq!(world.switchovers().len(), 1);
 }
 
@@ -83,11 +83,11 @@ fn failover_succeeds_when_leader_dies_with_active_plane() {
     let leader = world.leader();
     world.kill_node(leader);
     world.kill_plane(EAST);
-    world.users_are_on(WEST);
+    world.wait_for_users_on(WEST);
     world.start_node(leader);
     world.start_plane(EAST);
-    world.is_well(WEST);
-    only_automatic(&world, 1);
+    world.wait_until_healthy(WEST);
+    assert_last_was_failover(&world, 1);
 }
 
 #[test]
@@ -108,7 +108,7 @@ fn leader_transfers_leadership_on_sigterm() {
     let terms = status["term"].as_u64().unwrap() - term.as_u64().unwrap();
     assert_eq!(terms, 1, "one term later, without a failed election between");
     world.start_node(leader);
-    world.is_well(EAST);
+    world.wait_until_healthy(EAST);
     assert!(world.switchovers().is_empty());
 }
 
@@ -206,7 +206,7 @@ fn resumed_leader_never_serves_stale_route() {
             answered += 1;
         }
         on = to;
-        world.is_well(on);
+        world.wait_until_healthy(on);
     }
     let asked = rounds() * QUESTIONS.len();
     println!(
@@ -225,7 +225,7 @@ fn idempotency_key_survives_leader_crash_and_rejects_different_request() {
     let leader = world.leader();
     let moved = world.api_of(leader).switch(WEST, "key").unwrap();
     world.kill_node(leader);
-    let [one, two] = world.living().collect::<Vec<_>>()[..] else { panic!("two are left") };
+    let [one, two] = world.running_nodes().collect::<Vec<_>>()[..] else { panic!("two are left") };
     assert_eq!(until(LIMIT, || world.api_of(one).switch(WEST, "key")), moved);
     let refused = until(LIMIT, || match world.api_of(two).switch(EAST, "key") {
         Err(why) if why.contains("was used for another request") => Ok(why),

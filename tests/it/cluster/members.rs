@@ -8,7 +8,9 @@ use serde_json::Value;
 use super::super::process::{Running, until};
 use super::super::world::{EAST, LIMIT, NODES, WEST, World};
 use super::alone;
-use super::certificates::{done, east_is_active, patient, read, start_agent, with_observer};
+use super::certificates::{
+    done, east_is_active, read, start_agent, with_observer, with_tolerant_timers,
+};
 use super::load::{Stop, as_user, load};
 
 /// The exit code of a controller that was replaced.
@@ -52,7 +54,7 @@ fn members_are(world: &World, wanted: &[(&str, u64)]) {
 
 /// Kills a controller and starts a replacement with an empty disk. The old directory is renamed to
 /// `old`.
-fn lose_and_start_anew(world: &mut World, node: usize) {
+fn replace_with_empty_disk(world: &mut World, node: usize) {
     let name = NODES[node];
     world.kill_node(node);
     taken(world, &["member", "replace", name, "--no-wait", "--out", &path(world, "new")]);
@@ -67,7 +69,7 @@ fn lose_and_start_anew(world: &mut World, node: usize) {
 fn controller_with_lost_disk_is_replaced_without_failed_requests() {
     let _turn = alone();
     let rounds = std::env::var("BIPLANE_REPLACEMENTS").map_or(1, |rounds| rounds.parse().unwrap());
-    let mut world = World::steady_of(patient);
+    let mut world = World::steady_of(with_tolerant_timers);
     let _agents = ["east", "west"].map(|plane| start_agent(&world, plane));
     let hooks = east_is_active(&world);
     let (gateway, stop, first) = (world.gateway(), AtomicBool::new(false), world.leader());
@@ -78,11 +80,11 @@ fn controller_with_lost_disk_is_replaced_without_failed_requests() {
         let users = [(); 4].map(|()| scope.spawn(user));
         for (round, id) in (0..rounds).zip(4..) {
             let (node, began) = ((first + round) % NODES.len(), Instant::now());
-            lose_and_start_anew(&mut world, node);
+            replace_with_empty_disk(&mut world, node);
             ids[node].1 = id;
             members_are(&world, &ids);
             took.push(began.elapsed());
-            world.is_well(EAST);
+            world.wait_until_healthy(EAST);
         }
         drop(stops);
         users.map(|thread| thread.join().unwrap())
@@ -110,12 +112,12 @@ fn fully_replaced_cluster_rejects_old_disk_and_still_fails_over() {
     let mut ids = [("a", 1), ("b", 2), ("c", 3)];
     // The observer has id 101.
     for (node, id) in (0..NODES.len()).zip(102..) {
-        lose_and_start_anew(&mut world, node);
+        replace_with_empty_disk(&mut world, node);
         // The replacement may have finished by itself already.
         world.biplane(&["member", "promote", NODES[node]]);
         ids[node].1 = id;
         members_are(&world, &ids);
-        world.is_well(EAST);
+        world.wait_until_healthy(EAST);
     }
 
     // Start the old disk of `c` alongside its successor, with its original cluster file.
@@ -137,7 +139,7 @@ fn fully_replaced_cluster_rejects_old_disk_and_still_fails_over() {
     world.start_observer("probe");
     world.kill_node(0);
     world.kill_plane(EAST);
-    world.users_are_on(WEST);
+    world.wait_for_users_on(WEST);
     let ballots = world.last_ended()["ballots"].clone();
     assert!(["b", "c", "probe"].iter().all(|name| !ballots[name].is_null()), "{ballots}");
 }

@@ -66,7 +66,7 @@ fn exported_metrics_match_the_reference_page() {
     let _turn = alone();
     let mut world = World::steady();
     world.kill_plane(EAST);
-    world.users_are_on(WEST);
+    world.wait_for_users_on(WEST);
     world.last_ended();
     let listed = listed();
     until(LIMIT, || {

@@ -50,7 +50,7 @@ pub(crate) fn alone() -> MutexGuard<'static, ()> {
 
 /// Asserts that there were exactly `count` switchovers, and that the last was automatic, completed
 /// and backed by at least two health votes. Returns its record.
-fn only_automatic(world: &World, count: usize) -> Value {
+fn assert_last_was_failover(world: &World, count: usize) -> Value {
     let all = world.switchovers();
     assert_eq!(all.len(), count, "{all:#?}");
     let last = world.last_ended();
@@ -64,10 +64,10 @@ fn killed_plane_causes_failover_without_failback() {
     let _turn = alone();
     let mut world = World::steady();
     world.kill_plane(EAST);
-    world.users_are_on(WEST);
+    world.wait_for_users_on(WEST);
     world.start_plane(EAST);
-    world.is_well(WEST);
-    only_automatic(&world, 1);
+    world.wait_until_healthy(WEST);
+    assert_last_was_failover(&world, 1);
 }
 
 #[test]
@@ -75,10 +75,10 @@ fn paused_plane_causes_failover() {
     let _turn = alone();
     let world = World::steady();
     world.signal_plane(EAST, Signal::STOP);
-    world.users_are_on(WEST);
+    world.wait_for_users_on(WEST);
     world.signal_plane(EAST, Signal::CONT);
-    world.is_well(WEST);
-    only_automatic(&world, 1);
+    world.wait_until_healthy(WEST);
+    assert_last_was_failover(&world, 1);
 }
 
 #[test]
@@ -160,7 +160,7 @@ fn operator_freezes_drains_and_switches_with_the_cli() {
     let (code, said) = biplane(&["switch", "shop", "--json"]);
     let record: Value = serde_json::from_str(&said).unwrap();
     assert!(code == Some(0) && record["state"] == "done", "{said}");
-    world.is_well(EAST);
+    world.wait_until_healthy(EAST);
 }
 
 #[test]
@@ -171,7 +171,7 @@ fn acknowledged_switchover_survives_killing_all_nodes() {
     assert_eq!(world.last_ended()["id"], moved.as_str());
     (0..3).for_each(|node| world.kill_node(node));
     (0..3).for_each(|node| world.start_node(node));
-    world.is_well(WEST);
+    world.wait_until_healthy(WEST);
     let all = world.switchovers();
     assert_eq!(all.len(), 1, "{all:#?}");
     assert_eq!(all[0]["id"], moved.as_str());

@@ -56,7 +56,7 @@ fn secrets_and_node_data_are_owner_only_regardless_of_umask() {
         std::fs::remove_dir_all(data.join(kept)).unwrap();
     }
     world.start_node_with_umask(1, "000");
-    world.is_well(EAST);
+    world.wait_until_healthy(EAST);
     let written = |kept: &str| {
         let some = std::fs::read_dir(data.join(kept)).is_ok_and(|mut files| files.next().is_some());
         if some { Ok(()) } else { Err(format!("nothing in {kept}")) }

@@ -8,8 +8,8 @@ use serde_json::Value;
 
 use super::super::process::{BIPLANE, until};
 use super::super::world::{EAST, LIMIT, WEST, World};
-use super::config::{done, in_force, written};
-use super::{alone, only_automatic};
+use super::config::{in_force, run_ok, written};
+use super::{alone, assert_last_was_failover};
 
 const OBSERVERS: [&str; 2] = ["probe-1", "probe-2"];
 
@@ -25,14 +25,14 @@ fn watched() -> World {
     let mut world = World::steady_of(with_observers);
     for name in OBSERVERS {
         world.start_observer(name);
-        is(&world, name, "observer", "up");
+        wait_for_observer(&world, name, "observer", "up");
     }
     world
 }
 
 /// Waits until the status shows the observer `name` in `role`, with `report` for every service on
 /// the active plane.
-fn is(world: &World, name: &str, role: &str, report: &str) {
+fn wait_for_observer(world: &World, name: &str, role: &str, report: &str) {
     until(LIMIT, || {
         let status = world.api().get("/v1/status")?;
         let listed = |value: &Value| value.as_array().cloned().unwrap_or_default();
@@ -58,38 +58,38 @@ fn is(world: &World, name: &str, role: &str, report: &str) {
 fn failover_quorum_forms_with_or_without_standalone_observers() {
     let _turn = alone();
     let mut world = watched();
-    assert!(done(&world, &["status"]).contains("probe-1"));
+    assert!(run_ok(&world, &["status"]).contains("probe-1"));
     for name in OBSERVERS {
         world.observer(name).signal(Signal::STOP);
-        is(&world, name, "lost", "unknown");
+        wait_for_observer(&world, name, "lost", "unknown");
     }
-    let status = done(&world, &["status"]);
+    let status = run_ok(&world, &["status"]);
     assert!(status.contains("standalone observer probe-1 is unreachable"), "{status}");
     // The three controllers alone form a quorum.
     world.kill_plane(EAST);
-    world.users_are_on(WEST);
+    world.wait_for_users_on(WEST);
     world.start_plane(EAST);
-    only_automatic(&world, 1);
+    assert_last_was_failover(&world, 1);
     for name in OBSERVERS {
         world.observer(name).signal(Signal::CONT);
-        is(&world, name, "observer", "up");
+        wait_for_observer(&world, name, "observer", "up");
     }
-    world.is_well(WEST);
+    world.wait_until_healthy(WEST);
     // Two controllers and two observers remain, so the quorum of three needs an observer.
     world.kill_node(0);
     world.kill_plane(WEST);
-    world.users_are_on(EAST);
-    let last = only_automatic(&world, 2);
+    world.wait_for_users_on(EAST);
+    let last = assert_last_was_failover(&world, 2);
     let voted = OBSERVERS.iter().any(|name| last["ballots"].get(name).is_some());
     assert!(voted, "{last:#}");
     world.start_node(0);
     world.start_plane(WEST);
-    world.is_well(EAST);
+    world.wait_until_healthy(EAST);
     // A restarted observer's reports count again.
     world.kill_observer("probe-1");
-    is(&world, "probe-1", "lost", "unknown");
+    wait_for_observer(&world, "probe-1", "lost", "unknown");
     world.start_observer("probe-1");
-    is(&world, "probe-1", "observer", "up");
+    wait_for_observer(&world, "probe-1", "observer", "up");
 }
 
 #[test]
@@ -121,21 +121,22 @@ fn observer_needs_own_certificate_and_entry_in_configuration() {
     let text = own.replace("observer.crt", "probe-2.crt").replace("observer.key", "probe-2.key");
     std::fs::write(&file, text).unwrap();
     world.start_observer("probe-2");
-    is(&world, "probe-2", "observer", "up");
+    wait_for_observer(&world, "probe-2", "observer", "up");
 
     // The controllers refuse an observer that is removed from the configuration, and accept it when
     // it is added back.
     let with = in_force(&world);
     let (without, _) = with.split_once("[observers.probe-2]").expect("it is the last");
     let file = written(&world, without, &[]);
-    done(&world, &["config", "apply", &file]);
-    let said =
-        world.observer("probe-2").says("not that of an observer of the configuration", LIMIT);
+    run_ok(&world, &["config", "apply", &file]);
+    let said = world
+        .observer("probe-2")
+        .wait_for_line("not that of an observer of the configuration", LIMIT);
     assert!(said.contains("refuses this member"), "{said}");
-    assert!(!done(&world, &["status"]).contains("probe-2"));
+    assert!(!run_ok(&world, &["status"]).contains("probe-2"));
     let file = written(&world, &with, &[]);
-    done(&world, &["config", "apply", &file]);
-    is(&world, "probe-2", "observer", "up");
+    run_ok(&world, &["config", "apply", &file]);
+    wait_for_observer(&world, "probe-2", "observer", "up");
     world.observer("probe-2").signal(Signal::TERM);
     assert!(world.observer("probe-2").ended(LIMIT).success());
 }

@@ -36,7 +36,7 @@ fn node_refuses_to_start_if_cluster_file_lacks_members() {
     fs::write(&file, whole.replacen("[planes.", "# Another text, the same meaning.\n[planes.", 1))
         .unwrap();
     world.start_node(1);
-    world.is_well(EAST);
+    world.wait_until_healthy(EAST);
 }
 
 #[test]
@@ -50,7 +50,7 @@ fn differing_cluster_file_is_reported_in_log_and_status() {
     world.kill_node(2);
     fs::write(&file, other).unwrap();
     world.start_node(2);
-    world.node_mut(2).says("cluster file differs from the active configuration", LIMIT);
+    world.node_mut(2).wait_for_line("cluster file differs from the active configuration", LIMIT);
     until(LIMIT, || {
         let status = world.api_of(2).get("/v1/status")?;
         let warnings = status["warnings"].to_string();
@@ -69,9 +69,9 @@ fn member_with_newer_log_leaves_rolled_back_majority() {
         |world: &World, node: usize| world.file(&format!("{}/data/biplane.redb", NODES[node]));
     let copies = [0, 1].map(|node| fs::read(data(&world, node)).unwrap());
     (0..3).for_each(|node| world.start_node(node));
-    world.is_well(EAST);
+    world.wait_until_healthy(EAST);
     world.api().switch(WEST, "there").unwrap();
-    world.is_well(WEST);
+    world.wait_until_healthy(WEST);
     (0..3).for_each(|node| world.kill_node(node));
     for (node, copy) in copies.iter().enumerate() {
         fs::write(data(&world, node), copy).unwrap();
@@ -80,7 +80,7 @@ fn member_with_newer_log_leaves_rolled_back_majority() {
     until(LIMIT, || world.api().get("/v1/groups/shop").map(drop));
     // The two rolled-back nodes have elected a leader and are on the old route. Start the third.
     world.start_node(2);
-    world.node_mut(2).says("has forgotten what it had acknowledged", LIMIT);
+    world.node_mut(2).wait_for_line("has forgotten what it had acknowledged", LIMIT);
     until(LIMIT, || match world.api_of(2).text("/readyz") {
         Ok(said) => Err(format!("ready: {said}")),
         Err(why) if why.contains("not ready: it takes no part") => Ok(()),

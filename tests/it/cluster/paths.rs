@@ -7,17 +7,17 @@ use std::time::Duration;
 use rustix::process::Signal;
 
 use super::alone;
-use super::config::{done, in_force, written};
+use super::config::{in_force, run_ok, written};
 use super::metrics::metrics;
 use crate::process::until;
-use crate::world::{EAST, Heard, LIMIT, WEST, World, get};
+use crate::world::{EAST, LIMIT, UserOutcome, WEST, World, get};
 
 /// Starts a cluster whose only path is the gateway: it has no DNS name and no public endpoint.
 fn with_gateway_only() -> World {
     let world = World::steady();
     let text = in_force(&world);
     let rest = &text[text.find("front_door").unwrap()..text.find("[timing]").unwrap()];
-    done(&world, &["config", "apply", &written(&world, &text, &[(rest, "")])]);
+    run_ok(&world, &["config", "apply", &written(&world, &text, &[(rest, "")])]);
     world
 }
 
@@ -27,7 +27,7 @@ fn set_west_upstream(world: &World, host: &str) {
     let line = text.lines().find(|line| line.starts_with("upstream")).unwrap();
     let (east, west) = line.split_once("west = \"").unwrap();
     let changed = format!("{east}west = \"{host}:{}", west.split_once(':').unwrap().1);
-    done(world, &["config", "apply", &written(world, &text, &[(line, &changed)])]);
+    run_ok(world, &["config", "apply", &written(world, &text, &[(line, &changed)])]);
 }
 
 /// Waits until `biplane ready shop` exits with `code` and prints `words`. Returns its output as one
@@ -47,7 +47,7 @@ fn one_line(text: &str) -> String {
 
 /// Runs a command while a user sends requests through the gateway. Returns the command's exit code
 /// and output, and the user's responses.
-fn with_user(world: &World, args: &[&str]) -> (Option<i32>, String, Vec<Heard>) {
+fn with_user(world: &World, args: &[&str]) -> (Option<i32>, String, Vec<UserOutcome>) {
     let (over, gateway) = (AtomicBool::new(false), world.gateway());
     std::thread::scope(|scope| {
         let user = scope.spawn(|| {
@@ -75,11 +75,11 @@ fn wrong_upstream_blocks_readiness_and_planned_switchovers_until_fixed() {
         set_west_upstream(&world, host);
         let said = ready_says(&world, 1, fault);
         assert!(said.contains("next: ") && said.contains("`upstream`"), "{said}");
-        assert!(one_line(&done(&world, &["status"])).contains(fault));
+        assert!(one_line(&run_ok(&world, &["status"])).contains(fault));
         for args in [&["drill", "start", "shop", "--stay", "1s"][..], &["switch", "shop"]] {
             let (code, said, heard) = with_user(&world, args);
             assert!(code == Some(1) && said.contains(fault), "{args:?}: {said}");
-            assert!(heard.iter().all(|it| *it == Heard::Plane(EAST)), "{heard:?}");
+            assert!(heard.iter().all(|it| *it == UserOutcome::Plane(EAST)), "{heard:?}");
         }
     }
     let gauge = |value: &str| {
@@ -93,7 +93,7 @@ fn wrong_upstream_blocks_readiness_and_planned_switchovers_until_fixed() {
     ready_says(&world, 0, "no record of users on west");
     gauge("1");
     let (code, said, heard) = with_user(&world, &["drill", "start", "shop", "--stay", "1s"]);
-    assert!(code == Some(0) && heard.contains(&Heard::Plane(WEST)), "{said}");
+    assert!(code == Some(0) && heard.contains(&UserOutcome::Plane(WEST)), "{said}");
     assert_eq!(world.api().get("/v1/drills/last").unwrap()["verification"]["result"], "verified");
     ready_says(&world, 0, "west last served users at");
 }
@@ -106,7 +106,7 @@ fn failover_to_unreachable_upstream_is_unverified_and_raises_alarm() {
     ready_says(&world, 1, "cannot reach west");
     world.kill_plane(EAST);
     let last = world.last_ended();
-    assert!(matches!(world.through_gateway(), Heard::Fault(_)));
+    assert!(matches!(world.through_gateway(), UserOutcome::Fault(_)));
     assert_eq!(
         (&last["kind"], &last["to"]),
         (&"automatic".into(), &"west".into()),
@@ -129,7 +129,7 @@ fn failover_to_unreachable_upstream_is_unverified_and_raises_alarm() {
     }
     set_west_upstream(&world, "127.0.0.12");
     until(LIMIT, || world.through_gateway().is(WEST));
-    done(&world, &["switchover", "retry", last["id"].as_str().unwrap()]);
+    run_ok(&world, &["switchover", "retry", last["id"].as_str().unwrap()]);
     until(LIMIT, || {
         let last = world.api().get("/v1/switchovers/last")?;
         if last["verification"]["result"] == "verified" { Ok(()) } else { Err(last.to_string()) }
@@ -145,8 +145,8 @@ fn forced_switchover_to_wrong_upstream_exits_1_and_is_reversible() {
     let (code, said, heard) =
         with_user(&world, &["switch", "shop", "--to", "west", "--forced", "--reason", "test"]);
     assert!(code == Some(1) && said.contains("not all users reach west"), "{said}");
-    assert!(!heard.contains(&Heard::Plane(WEST)), "{heard:?}");
-    done(&world, &["switch", "shop", "--to", "east"]);
+    assert!(!heard.contains(&UserOutcome::Plane(WEST)), "{heard:?}");
+    run_ok(&world, &["switch", "shop", "--to", "east"]);
     assert_eq!(world.last_ended()["verification"]["result"], "verified");
 }
 
@@ -181,8 +181,8 @@ fn gateway_restarted_with_wrong_token_is_reported_and_prevents_verification() {
     ready_says(&world, 1, "gateway gateway-1 has signed off, but");
     let (code, said, heard) = with_user(&world, &["switch", "shop"]);
     assert!(code == Some(0) && said.contains("gateway-1 has signed off"), "{said}");
-    assert!(heard.iter().all(|it| *it == Heard::Plane(EAST)), "{heard:?}");
+    assert!(heard.iter().all(|it| *it == UserOutcome::Plane(EAST)), "{heard:?}");
     assert_eq!(world.last_ended()["verification"]["result"], "unverified");
-    done(&world, &["gateway", "remove", "gateway-1"]);
+    run_ok(&world, &["gateway", "remove", "gateway-1"]);
     assert!(!ready_says(&world, 1, "no gateway or driver carries").contains("signed off"));
 }

@@ -14,11 +14,11 @@ use tempfile::TempDir;
 
 use super::alone;
 use crate::process::{BIPLANE, Running, until};
-use crate::room::in_a_room;
+use crate::room::in_own_namespaces;
 
 /// The members' names and API ports.
 const MEMBERS: [(&str, u16); 3] = [("a", 7401), ("b", 7402), ("c", 7403)];
-const PATIENCE: Duration = Duration::from_secs(60);
+const STEP_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Response fields that are not stored. They depend on the running processes or the clock, or are
 /// rendered when they are read.
@@ -81,7 +81,7 @@ impl Released {
     }
 
     fn get(&self, port: u16, path: &str) -> Value {
-        until(PATIENCE, || self.try_get(port, path))
+        until(STEP_TIMEOUT, || self.try_get(port, path))
     }
 
     /// Starts the members, and listeners for the services that were up during the recording.
@@ -94,9 +94,10 @@ impl Released {
             Running::biplane(&["node", &self.path(&format!("new/{member}/node.toml"))])
         });
         for (node, (_, port)) in nodes.iter_mut().zip(MEMBERS) {
-            until(PATIENCE, || {
+            until(STEP_TIMEOUT, || {
                 std::thread::sleep(Duration::from_millis(100));
-                self.try_get(port, "/v1/status").map_err(|why| why + &node.heard().join("\n"))
+                self.try_get(port, "/v1/status")
+                    .map_err(|why| why + &node.output_so_far().join("\n"))
             });
         }
         nodes
@@ -142,7 +143,7 @@ impl Released {
     fn check_switch(&self) {
         let before = &self.answers["/v1/routes"]["routes"]["web"];
         assert_eq!(before["plane"], "east");
-        until(PATIENCE, || {
+        until(STEP_TIMEOUT, || {
             run(&mut self.biplane(&["switch", "shop", "--to", "west", "--dry-run"]))
         });
         succeed(&mut self.biplane(&["switch", "shop", "--to", "west"]));
@@ -157,7 +158,7 @@ impl Released {
     fn check_audit(&self) {
         // The audit log is written after an entry is applied, so an export may miss the newest
         // entry.
-        until(PATIENCE, || {
+        until(STEP_TIMEOUT, || {
             let _ = fs::remove_file(self.path("audit.jsonl"));
             run(&mut self.biplane(&["audit", "export", "audit.jsonl"]))
         });
@@ -167,7 +168,7 @@ impl Released {
 
     fn check_tokens(&self) {
         for (_, port) in MEMBERS {
-            until(PATIENCE, || self.get_as("test-token-valid", port, "/v1/routes"));
+            until(STEP_TIMEOUT, || self.get_as("test-token-valid", port, "/v1/routes"));
             let refusal = self.get_as("test-token-revoked", port, "/v1/routes").unwrap_err();
             assert!(refusal.contains("error: 401"), "{refusal}");
         }
@@ -231,7 +232,7 @@ fn opens(name: &str, more: impl FnOnce(&Released)) {
     released.check_switch();
     released.check_audit();
     more(&released);
-    for line in nodes.iter_mut().flat_map(Running::heard) {
+    for line in nodes.iter_mut().flat_map(Running::output_so_far) {
         assert!(!line.contains("damaged") && !line.contains("another state"), "{line}");
     }
 }
@@ -239,19 +240,19 @@ fn opens(name: &str, more: impl FnOnce(&Released)) {
 #[test]
 fn opens_released_data_of_fresh_cluster() {
     let _turn = alone();
-    in_a_room(|| opens("fresh", |_| {}));
+    in_own_namespaces(|| opens("fresh", |_| {}));
 }
 
 #[test]
 fn opens_released_data_of_killed_busy_cluster() {
     let _turn = alone();
-    in_a_room(|| opens("busy", Released::check_tokens));
+    in_own_namespaces(|| opens("busy", Released::check_tokens));
 }
 
 #[test]
 fn opens_released_data_with_snapshot_after_ten_thousand_entries() {
     let _turn = alone();
-    in_a_room(|| {
+    in_own_namespaces(|| {
         opens("long", |released| {
             assert!(released.answers["/v1/audit/head"]["count"].as_u64() > Some(10_000));
             released.check_tokens();

@@ -82,7 +82,7 @@ impl Prometheus {
             .arg(format!("--web.listen-address={address}"))
             .arg(format!("--storage.tsdb.path={}", dir.join("tsdb").display()));
         let mut process = Running::start(&mut command);
-        process.says("Server is ready to receive web requests", LIMIT);
+        process.wait_for_line("Server is ready to receive web requests", LIMIT);
         Some(Self { _process: process, address })
     }
 }
@@ -219,7 +219,7 @@ fn tls_dns_grpc_prometheus_and_exec_checks_work_against_real_targets() {
     let services = status["groups"][0]["services"].as_array().expect("a list");
     let senses = services.iter().find(|service| service["name"] == SERVICE).expect("it is shown");
     assert_eq!(senses["planes"]["east"]["verdict"], Value::from("degraded"), "{senses}");
-    world.users_are_on(EAST);
+    world.wait_for_users_on(EAST);
     assert!(world.switchovers().is_empty());
 
     // Checks that are still running when their node stops are killed with it.

@@ -47,5 +47,5 @@ fn node_sends_ready_watchdog_and_stopping_notifications() {
     while hear() != "STOPPING=1" {}
     assert!(node.ended(LIMIT).success());
     world.start_node(0);
-    world.is_well(EAST);
+    world.wait_until_healthy(EAST);
 }

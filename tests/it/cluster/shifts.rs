@@ -14,13 +14,13 @@ use crate::world::{EAST, LIMIT, WEST, World};
 
 /// The gateway's upstream for west. It is separate from the plane, so it can return errors while
 /// all health checks pass.
-struct Door {
+struct WestUpstream {
     address: SocketAddr,
     /// The percentage of responses that are errors.
     bad: Arc<AtomicUsize>,
 }
 
-impl Door {
+impl WestUpstream {
     fn open() -> Self {
         let listener = TcpListener::bind("127.0.0.12:0").unwrap();
         let address = listener.local_addr().unwrap();
@@ -143,7 +143,7 @@ fn repeated_switchovers_lose_none_of_ten_thousand_requests() {
 #[test]
 fn shift_rolls_back_on_errors_and_completes_on_healthy_plane() {
     let _turn = alone();
-    let door = Door::open();
+    let door = WestUpstream::open();
     let world = World::steady_of(|text| {
         let line = text.lines().find(|line| line.starts_with("upstream")).expect("a route");
         let (east, _) = line.split_once(", west").expect("two planes");
@@ -168,7 +168,7 @@ fn shift_rolls_back_on_errors_and_completes_on_healthy_plane() {
 
 /// Shifts a quarter of the users to west, makes 10% of west's responses fail, and asserts that the
 /// shift is rolled back.
-fn turns_bad(world: &World, door: &Door, users: &Users) {
+fn turns_bad(world: &World, door: &WestUpstream, users: &Users) {
     let args = ["shift", "start", "shop", "--steps", "25,50", "--bake", "1h", "--no-wait"];
     let (code, said) = world.biplane(&args);
     assert_eq!(code, Some(0), "{said}");
@@ -193,7 +193,7 @@ fn turns_bad(world: &World, door: &Door, users: &Users) {
     door.bad.store(0, Ordering::Relaxed);
     let (code, said) = world.biplane(&["shift", "status"]);
     assert!(code == Some(0) && said.contains("west is worse"), "{said}");
-    world.is_well(EAST);
+    world.wait_until_healthy(EAST);
 }
 
 fn goes_well(world: &World, users: &Users) {

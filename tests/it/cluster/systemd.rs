@@ -48,12 +48,12 @@ impl Machine {
             if name.trim() == "systemd" { Ok(one) } else { Err(format!("{one}: {name}")) }
         });
         let machine = Self { _unshare: unshare, one, _dir: dir };
-        until(LIMIT, || machine.does("systemctl is-system-running"));
+        until(LIMIT, || machine.run_script("systemctl is-system-running"));
         machine
     }
 
     /// Runs a shell script in the container, and returns its standard output.
-    fn does(&self, script: &str) -> Result<String, String> {
+    fn run_script(&self, script: &str) -> Result<String, String> {
         let cannot = |error: std::io::Error| error.to_string();
         let ended = Command::new("nsenter")
             .args(["-t", &self.one, "-m", "-p", "-C", "-r", "-w", "sh", "-ec", script])
@@ -67,13 +67,13 @@ impl Machine {
     }
 
     fn shows(&self, unit: &str, property: &str) -> String {
-        self.does(&format!("systemctl show -p {property} --value {unit}")).unwrap()
+        self.run_script(&format!("systemctl show -p {property} --value {unit}")).unwrap()
     }
 
     /// Pauses the unit's main process, and asserts that systemd kills and restarts it.
-    fn is_started_anew_when_it_hangs(&self, unit: &str) {
+    fn assert_restarts_after_hang(&self, unit: &str) {
         let main = self.shows(unit, "MainPID");
-        self.does(&format!("kill -STOP {main}")).unwrap();
+        self.run_script(&format!("kill -STOP {main}")).unwrap();
         until(HANGS, || {
             match (self.shows(unit, "NRestarts").as_str(), self.shows(unit, "ActiveState")) {
                 ("1", state) if state == "active" => Ok(()),
@@ -101,7 +101,7 @@ fn guide(name: &str) -> String {
 }
 
 /// Returns whether these tests can run here, and prints `SKIPPED` if not.
-fn can() -> bool {
+fn systemd_is_available() -> bool {
     let runs = |script: &str| Command::new("sh").args(["-c", script]).status().unwrap().success();
     let can = std::env::var_os("BIPLANE_SYSTEMD").is_some()
         && getuid().is_root()
@@ -115,7 +115,7 @@ fn can() -> bool {
 
 #[test]
 fn node_unit_is_sandboxed_and_restarts_after_hang() {
-    if !can() {
+    if !systemd_is_available() {
         return;
     }
     let _turn = alone();
@@ -126,7 +126,7 @@ fn node_unit_is_sandboxed_and_restarts_after_hang() {
     let copied = Command::new("cp").arg("-a").arg(world.cluster_dir()).arg(&prod).status().unwrap();
     assert!(copied.success());
     let machine = Machine::boot(&[&prod, &of_tree("config/biplane-node.service")]);
-    machine.does(&format!("cd /root\n{}", guide("deployment"))).unwrap();
+    machine.run_script(&format!("cd /root\n{}", guide("deployment"))).unwrap();
     assert_eq!(machine.shows(NODE, "ActiveState"), "active", "start returns when it serves");
     let present = |many: usize| {
         until(LIMIT, || {
@@ -137,21 +137,21 @@ fn node_unit_is_sandboxed_and_restarts_after_hang() {
     };
     present(3);
     let main = machine.shows(NODE, "MainPID");
-    let status = machine.does(&format!("cat /proc/{main}/status")).unwrap();
+    let status = machine.run_script(&format!("cat /proc/{main}/status")).unwrap();
     let has = |line: &str| status.lines().any(|has| has.split_whitespace().eq(line.split(' ')));
-    let user = machine.does("id -u biplane").unwrap();
+    let user = machine.run_script("id -u biplane").unwrap();
     assert!(has(&format!("Uid: {user} {user} {user} {user}")), "{status}");
     assert!(has("NoNewPrivs: 1") && has("Seccomp: 2"), "{status}");
     assert!(has("CapBnd: 0000000000000400"), "only ports below 1024: {status}");
     // In the process's mount namespace, not even root can write outside the data directory.
     let may_write =
-        |dir: &str| machine.does(&format!("nsenter -t {main} -m test -w {dir}")).is_ok();
+        |dir: &str| machine.run_script(&format!("nsenter -t {main} -m test -w {dir}")).is_ok();
     assert!(may_write("/var/lib/biplane") && !may_write("/etc/biplane") && !may_write("/var/lib"));
 
-    machine.is_started_anew_when_it_hangs(NODE);
+    machine.assert_restarts_after_hang(NODE);
     present(3);
 
-    machine.does("systemctl stop biplane-node").unwrap();
+    machine.run_script("systemctl stop biplane-node").unwrap();
     assert_eq!(machine.shows(NODE, "Result"), "success");
     present(2);
 }
@@ -161,7 +161,7 @@ const WRITER: &str = "[Service]\nExecStart=/bin/sleep infinity\n";
 
 #[test]
 fn agent_unit_controls_another_unit_and_restarts_after_hang() {
-    if !can() {
+    if !systemd_is_available() {
         return;
     }
     let _turn = alone();
@@ -186,7 +186,9 @@ fn agent_unit_controls_another_unit_and_restarts_after_hang() {
     let all: Vec<&Path> = files.iter().chain([&unit]).map(PathBuf::as_path).collect();
     let machine = Machine::boot(&all);
     let commands = guide("agents");
-    machine.does(&format!("cd /root\ncp writer.service /etc/systemd/system/\n{commands}")).unwrap();
+    machine
+        .run_script(&format!("cd /root\ncp writer.service /etc/systemd/system/\n{commands}"))
+        .unwrap();
     assert_eq!(machine.shows(AGENT, "ActiveState"), "active", "start returns when it serves");
     let writer_is = |state: &str| {
         until(LIMIT, || match machine.shows("writer", "ActiveState") {
@@ -195,20 +197,20 @@ fn agent_unit_controls_another_unit_and_restarts_after_hang() {
         });
     };
     writer_is("active");
-    machine.does("test -S /run/biplane/agent.sock").unwrap();
-    machine.does("find /sys/fs/cgroup -type d -name 'biplane-*-*' | grep .").unwrap();
-    machine.does("journalctl -u biplane-agent | grep 'killed as a cgroup'").unwrap();
-    machine.is_started_anew_when_it_hangs(AGENT);
+    machine.run_script("test -S /run/biplane/agent.sock").unwrap();
+    machine.run_script("find /sys/fs/cgroup -type d -name 'biplane-*-*' | grep .").unwrap();
+    machine.run_script("journalctl -u biplane-agent | grep 'killed as a cgroup'").unwrap();
+    machine.assert_restarts_after_hang(AGENT);
     writer_is("active");
 
-    machine.does("systemctl stop biplane-agent").unwrap();
+    machine.run_script("systemctl stop biplane-agent").unwrap();
     assert_eq!(machine.shows(AGENT, "Result"), "success");
     writer_is("inactive");
 }
 
 #[test]
 fn driver_unit_writes_files_only_where_drop_in_allows() {
-    if !can() {
+    if !systemd_is_available() {
         return;
     }
     let _turn = alone();
@@ -226,17 +228,17 @@ fn driver_unit_writes_files_only_where_drop_in_allows() {
     let (ca, token) = (world.file("ca.crt"), world.file("gateway.token"));
     let machine = Machine::boot(&[&file, &ca, &token, &of_tree("config/biplane-driver.service")]);
     let prepare = "cd /root\necho '{{plane}}' >/etc/plane.tmpl\ninstall -d -m 777 /etc/routes";
-    machine.does(&format!("{prepare}\n{}", guide("drivers"))).unwrap();
+    machine.run_script(&format!("{prepare}\n{}", guide("drivers"))).unwrap();
     until(LIMIT, || {
-        machine.does("journalctl -u biplane-driver | tee /dev/stderr | grep -i 'read-only'")
+        machine.run_script("journalctl -u biplane-driver | tee /dev/stderr | grep -i 'read-only'")
     });
     let drop_in = "/etc/systemd/system/biplane-driver.service.d";
     let allow = format!(
         "mkdir {drop_in}\nprintf '[Service]\\nReadWritePaths=/etc/routes\\n' >{drop_in}/files.conf\n\
          systemctl daemon-reload\nsystemctl restart biplane-driver"
     );
-    machine.does(&allow).unwrap();
-    until(LIMIT, || machine.does("grep -x east /etc/routes/web"));
-    machine.does("systemctl stop biplane-driver").unwrap();
+    machine.run_script(&allow).unwrap();
+    until(LIMIT, || machine.run_script("grep -x east /etc/routes/web"));
+    machine.run_script("systemctl stop biplane-driver").unwrap();
     assert_eq!(machine.shows("biplane-driver", "Result"), "success");
 }

@@ -14,7 +14,7 @@ fn evacuation_moves_groups_and_records_author_and_reason() {
         code == Some(0) && said.contains("switched: 1") && said.contains("undrain east"),
         "{said}"
     );
-    world.is_well(WEST);
+    world.wait_until_healthy(WEST);
     let (_, said) = world.biplane(&["status"]);
     assert!(said.contains("fire by admin"), "{said}");
     let record = world.api().get("/v1/evacuations/last").unwrap();
@@ -33,10 +33,10 @@ fn group_fails_back_when_preferred_plane_recovers() {
     let home = "[groups.shop]\nfailback = { after = \"2s\" }\n";
     let mut world = World::steady_of(|text| text.replacen("[groups.shop]\n", home, 1));
     world.kill_plane(EAST);
-    world.users_are_on(WEST);
+    world.wait_for_users_on(WEST);
     world.start_plane(EAST);
-    world.users_are_on(EAST);
-    world.is_well(EAST);
+    world.wait_for_users_on(EAST);
+    world.wait_until_healthy(EAST);
     let last = world.last_ended();
     assert_eq!((&last["by"], &last["kind"]), (&"failback".into(), &"planned".into()));
 }
@@ -56,7 +56,7 @@ fn switch_that_breaks_safety_rule_requires_override() {
     assert!(code == Some(1) && said.contains("rule `stays`"), "{said}");
     let (code, said) = world.biplane(&["switch", "shop", "--override", "stays"]);
     assert_eq!(code, Some(0), "{said}");
-    world.users_are_on(WEST);
+    world.wait_for_users_on(WEST);
     assert_eq!(world.last_ended()["skipped"][0], "rule stays");
     let (_, said) = world.biplane(&["status"]);
     assert!(said.contains("rule `stays` is broken"), "{said}");
@@ -79,7 +79,7 @@ fn two_person_group_switches_only_after_second_approval() {
     assert!(code == Some(1) && said.contains("cannot also approve it"), "{said}");
     let (code, said) = world.biplane(&["approve", &ask]);
     assert!(code == Some(0) && said.contains("shop is on west"), "{said}");
-    world.users_are_on(WEST);
+    world.wait_for_users_on(WEST);
     assert_eq!(world.last_ended()["by"], "ann, approved by admin");
 }
 
@@ -88,7 +88,7 @@ fn outage_report_is_rendered_in_every_format() {
     let _turn = alone();
     let mut world = World::steady();
     world.kill_plane(EAST);
-    world.users_are_on(WEST);
+    world.wait_for_users_on(WEST);
     let id = world.last_ended()["id"].as_str().unwrap().to_owned();
     let (code, said) = world.biplane(&["report", &id]);
     assert!(code == Some(0) && said.contains("Biplane switched the route to west"), "{said}");

@@ -4,7 +4,7 @@
 use super::super::process::until;
 use super::super::world::{EAST, LIMIT, WEST, World};
 use super::alone;
-use super::config::{done, in_force, written};
+use super::config::{in_force, run_ok, written};
 
 const OFF: &str = "automation is off: ";
 
@@ -18,9 +18,9 @@ fn two_sites_disable_automatic_failover_but_allow_switch_and_approval() {
     let _turn = alone();
     let mut world = World::steady_of(at_two_sites);
     let file = world.file("cluster.toml");
-    let checked = done(&world, &["config", "check", file.to_str().expect("ASCII")]);
+    let checked = run_ok(&world, &["config", "check", file.to_str().expect("ASCII")]);
     assert!(checked.contains(OFF) && checked.contains("stay where they are"), "{checked}");
-    let status = done(&world, &["status"]);
+    let status = run_ok(&world, &["status"]);
     assert!(status.contains(OFF), "{status}");
 
     world.kill_plane(EAST);
@@ -30,26 +30,26 @@ fn two_sites_disable_automatic_failover_but_allow_switch_and_approval() {
             && group["because"].to_string().contains("fewer than three sites");
         if held { Ok(()) } else { Err(group.to_string()) }
     });
-    let explained = done(&world, &["explain", "shop"]);
+    let explained = run_ok(&world, &["explain", "shop"]);
     assert!(explained.contains("run at three sites or more"), "{explained}");
     assert!(world.switchovers().is_empty(), "nothing moves by itself");
-    let said = done(&world, &["switch", "shop", "--to", "west", "--reason", "east is gone"]);
+    let said = run_ok(&world, &["switch", "shop", "--to", "west", "--reason", "east is gone"]);
     assert!(said.contains("shop is on west"), "{said}");
     world.start_plane(EAST);
-    world.is_well(WEST);
+    world.wait_until_healthy(WEST);
 
     let ask = written(&world, &in_force(&world), &[("mode = \"auto\"", "mode = \"ask\"")]);
-    done(&world, &["config", "apply", &ask]);
+    run_ok(&world, &["config", "apply", &ask]);
     world.kill_plane(WEST);
     until(LIMIT, || match world.biplane(&["pending"]) {
         (Some(0), said) if said.contains("shop") => Ok(()),
         (_, said) => Err(said),
     });
-    let said = done(&world, &["approve", "shop"]);
+    let said = run_ok(&world, &["approve", "shop"]);
     assert!(said.contains("shop is on east"), "{said}");
     let last = world.last_ended();
     assert_eq!((&last["kind"], &last["state"]), (&"approved".into(), &"done".into()), "{last:#}");
-    assert!(done(&world, &["status"]).contains(OFF));
+    assert!(run_ok(&world, &["status"]).contains(OFF));
     world.start_plane(WEST);
-    world.is_well(EAST);
+    world.wait_until_healthy(EAST);
 }

@@ -73,12 +73,12 @@ fn recorded_failover_replays_under_same_and_different_policies() {
         (_, said) => Err(said),
     });
     world.kill_plane(EAST);
-    world.users_are_on(WEST);
+    world.wait_for_users_on(WEST);
     assert_eq!(world.last_ended()["state"], "done");
     last(5);
     world.start_plane(EAST);
-    world.is_well(WEST);
-    the_monthly_report_has_both_times(&world);
+    world.wait_until_healthy(WEST);
+    assert_monthly_report_compares_downtime(&world);
     let journal = journal(&mut world);
 
     let (recorded, same) = courses(&world, &journal, &["--what-if", file]);
@@ -117,10 +117,10 @@ fn recorded_failover_replays_under_same_and_different_policies() {
         &[&journal, "--what-if", other.to_str().unwrap()],
         "group store is not in the journal",
     );
-    a_cut_journal_is_named(&world, Path::new(&journal));
+    assert_truncated_journal_is_reported(&world, Path::new(&journal));
 }
 
-fn the_monthly_report_has_both_times(world: &World) {
+fn assert_monthly_report_compares_downtime(world: &World) {
     let (_, said) = world.biplane(&["report", "--months", "--json"]);
     let month = &serde_json::from_str::<Value>(&said).unwrap()[0];
     let [with, without] = ["with", "without"].map(|it| month[format!("{it}_failover_ms")].as_u64());
@@ -131,7 +131,7 @@ fn the_monthly_report_has_both_times(world: &World) {
 
 /// Asserts that the replay of a truncated journal either fails or says that the journal is
 /// incomplete.
-fn a_cut_journal_is_named(world: &World, journal: &Path) {
+fn assert_truncated_journal_is_reported(world: &World, journal: &Path) {
     let first = std::fs::read_dir(journal).unwrap().map(|it| it.unwrap().path()).min().unwrap();
     let (whole, dir) = (std::fs::read(&first).unwrap(), tempfile::tempdir().unwrap());
     let (cut, args) = (
@@ -162,14 +162,14 @@ fn replay_reproduces_freeze_approval_and_manual_switch() {
         (Some(0), _) => Ok(()),
         (_, said) => Err(said),
     });
-    world.users_are_on(WEST);
+    world.wait_for_users_on(WEST);
     // The simulated approval may come a little later, and must still find the plane down.
     last(2);
     world.start_plane(EAST);
-    world.is_well(WEST);
+    world.wait_until_healthy(WEST);
     run(&world, &["thaw", "shop"]);
     run(&world, &["switch", "shop", "--to", "east", "--reason", "repaired"]);
-    world.is_well(EAST);
+    world.wait_until_healthy(EAST);
     last(1);
     let journal = journal(&mut world);
 

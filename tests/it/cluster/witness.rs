@@ -5,9 +5,9 @@ use std::net::TcpStream;
 use std::time::Duration;
 
 use super::super::process::until;
-use super::super::world::{EAST, Heard, LIMIT, NODES, WEST, World};
-use super::config::done;
-use super::{alone, only_automatic};
+use super::super::world::{EAST, LIMIT, NODES, UserOutcome, WEST, World};
+use super::config::run_ok;
+use super::{alone, assert_last_was_failover};
 
 /// The witness's index in [`NODES`].
 const WITNESS: usize = 2;
@@ -31,28 +31,28 @@ fn cluster_with_witness_fails_over_even_after_losing_a_controller() {
         let answer = TcpStream::connect_timeout(&nobody, Duration::from_secs(1));
         assert!(answer.is_err(), "{nobody} is served");
     }
-    assert!(matches!(world.by_dns(WITNESS), Heard::Fault(_)));
+    assert!(matches!(world.by_dns(WITNESS), UserOutcome::Fault(_)));
     let status = world.api().get("/v1/status").unwrap();
     assert_eq!(status["members"][WITNESS]["kind"], "witness", "{status:#}");
-    assert!(done(&world, &["status"]).contains("witness"));
+    assert!(run_ok(&world, &["status"]).contains("witness"));
 
     world.kill_plane(EAST);
-    world.users_are_on(WEST);
-    let switched = only_automatic(&world, 1);
+    world.wait_for_users_on(WEST);
+    let switched = assert_last_was_failover(&world, 1);
     assert!(!switched["converging"].to_string().contains("member c"), "{switched:#}");
     world.start_plane(EAST);
-    world.is_well(WEST);
+    world.wait_until_healthy(WEST);
 
     // A controller's site is lost together with its plane. The other controller and the witness
     // decide.
     world.kill_node(1);
     world.kill_plane(WEST);
-    world.users_are_on(EAST);
-    let switched = only_automatic(&world, 2);
+    world.wait_for_users_on(EAST);
+    let switched = assert_last_was_failover(&world, 2);
     assert!(switched["converging"].to_string().contains("member b"), "{switched:#}");
     world.start_node(1);
     world.start_plane(WEST);
-    world.is_well(EAST);
+    world.wait_until_healthy(EAST);
 }
 
 #[test]
@@ -70,10 +70,10 @@ fn witness_can_lead_but_refuses_api_listener() {
         world.start_node(leader);
         if next == WITNESS { Ok(()) } else { Err(format!("{} leads", NODES[next])) }
     });
-    world.is_well(EAST);
-    let said = done(&world, &["switch", "shop", "--to", "west"]);
+    world.wait_until_healthy(EAST);
+    let said = run_ok(&world, &["switch", "shop", "--to", "west"]);
     assert!(said.contains("shop is on west"), "{said}");
-    world.is_well(WEST);
+    world.wait_until_healthy(WEST);
 
     world.kill_node(WITNESS);
     let file = world.file("c/node.toml");
@@ -85,5 +85,5 @@ fn witness_can_lead_but_refuses_api_listener() {
     assert!(said.contains("`api_listen`") && said.contains("is a witness"), "{said}");
     std::fs::write(&file, text).unwrap();
     world.start_node(WITNESS);
-    world.is_well(WEST);
+    world.wait_until_healthy(WEST);
 }

@@ -76,7 +76,7 @@ enum Shape {
 
 /// The location of a table in a configuration file.
 #[derive(Clone)]
-struct Place {
+struct TableLocation {
     file: &'static str,
     /// The table's path on the reference page.
     name: String,
@@ -88,7 +88,7 @@ struct Place {
     around: Vec<(Table, String, Shape)>,
 }
 
-impl Place {
+impl TableLocation {
     fn below(&self, content: &Table, key: &str, name: &str, shape: Shape) -> Self {
         let (on_page, in_errors) = match shape {
             Shape::Table => ("", ""),
@@ -206,7 +206,7 @@ pub(super) fn all() -> Keys {
     let mut keys = Keys::new();
     for file in FILES {
         let (name, prefix) = (file.to_owned(), String::new());
-        Place { file, name, prefix, valid: MINIMAL.get(file), around: Vec::new() }
+        TableLocation { file, name, prefix, valid: MINIMAL.get(file), around: Vec::new() }
             .search(&mut keys);
     }
     // Extracts the key below a table: both `TABLE(http).path` and `TABLE.path` yield `path`.

@@ -47,7 +47,7 @@ fn failover_is_approved_on_phone_and_its_timeline_is_shared() {
     page.picture("console-confirm");
     page.press("Fail over to west");
     page.shows("shop failed over from east to west");
-    world.users_are_on(WEST);
+    world.wait_for_users_on(WEST);
     assert_eq!(world.last_ended()["by"], "ann");
 
     page.press("Timeline to share");
@@ -74,9 +74,9 @@ fn switches_drills_and_settings_show_their_dry_run_first() {
     let world = World::steady_of(cluster);
     page.log_in(world.api_address(0), &admin(&world));
     a_switch_by_keyboard(&mut page, &world);
-    a_plan_that_is_overtaken(&mut page, &world);
+    check_outdated_plan(&mut page, &world);
     a_drill_and_a_shift(&mut page, &world);
-    a_second_person(&mut page, &world);
+    check_two_person_approval(&mut page, &world);
     settings(&mut page, &world);
     page.logged_no_error(false);
 }
@@ -85,17 +85,17 @@ fn a_switch_by_keyboard(page: &mut Page, world: &World) {
     page.tab_to("Groups");
     page.tab_to("shop");
     page.tab_to("Switch to west…");
-    page.comes("document.activeElement.textContent === 'Switch shop to west?'");
+    page.wait_until("document.activeElement.textContent === 'Switch shop to west?'");
     page.0.key("Escape", 27);
-    page.comes("!document.querySelector('dialog') && document.activeElement.textContent === 'Switch to west…'");
+    page.wait_until("!document.querySelector('dialog') && document.activeElement.textContent === 'Switch to west…'");
     page.tab_to("Switch to west…");
     page.shows("biplane switch shop --to west --epoch 1.1");
     page.tab_to("Switch to west");
     page.shows("shop switched from east to west");
-    world.users_are_on(WEST);
+    world.wait_for_users_on(WEST);
 }
 
-fn a_plan_that_is_overtaken(page: &mut Page, world: &World) {
+fn check_outdated_plan(page: &mut Page, world: &World) {
     page.view("group/shop", "shop is healthy on west");
     page.press("Switch to east…");
     page.shows("Nothing prevents this.");
@@ -115,7 +115,7 @@ fn a_plan_that_is_overtaken(page: &mut Page, world: &World) {
     page.fill("typed", "Shop ");
     page.press("Switch to east");
     page.shows("A forced switchover to east was started by admin (typed before)");
-    world.is_well(EAST);
+    world.wait_until_healthy(EAST);
 }
 
 fn a_drill_and_a_shift(page: &mut Page, world: &World) {
@@ -126,7 +126,7 @@ fn a_drill_and_a_shift(page: &mut Page, world: &World) {
     page.press("Show the plan…");
     page.shows("biplane drill start shop --kind switch --stay 1s");
     page.press("Start the drill");
-    page.comes("document.querySelector('.calendar')?.innerText.includes('shop succeeded')");
+    page.wait_until("document.querySelector('.calendar')?.innerText.includes('shop succeeded')");
     assert_eq!(until(LIMIT, || world.api().get("/v1/drills/last"))["verdict"], "succeeded");
     page.fill("kind", "G");
     page.press("Show the plan…");
@@ -140,7 +140,7 @@ fn a_drill_and_a_shift(page: &mut Page, world: &World) {
     page.shows("shift, by admin\tinterrupted");
 }
 
-fn a_second_person(page: &mut Page, world: &World) {
+fn check_two_person_approval(page: &mut Page, world: &World) {
     let bob = token(world, "bob", &["operator"]);
     run(world, &["switch", "pay", "--with-approval"]);
     page.view("", "You requested this, so another person must approve it.");

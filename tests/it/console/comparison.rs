@@ -69,7 +69,7 @@ fn result(world: &World, wanted: &str) -> Value {
             if compared["result"] == wanted { Ok(compared) } else { Err(compared.to_string()) }
         })
     };
-    world.living().map(of).collect::<Vec<_>>().remove(0)
+    world.running_nodes().map(of).collect::<Vec<_>>().remove(0)
 }
 
 /// Repeats a command until its output, with wrapped lines joined, contains all `texts`.

@@ -40,14 +40,14 @@ fn logout_causes_no_failed_login_and_failed_logout_keeps_session() {
 
     page.0.value(SLOW);
     page.0.value("location.hash = '#/history'");
-    page.comes("queued > 0");
+    page.wait_until("queued > 0");
     page.press("Log out");
-    page.comes("window.cookieGone");
+    page.wait_until("window.cookieGone");
     // Both of these events would start requests in a page that is logged in.
     page.0
         .value("location.hash = '#/audit'; document.dispatchEvent(new Event('visibilitychange'))");
     page.0.value("new Promise(done => setTimeout(done, 300, 0))");
-    page.comes("queued === 0");
+    page.wait_until("queued === 0");
     page.logged_no_error(false);
     page.shows("Logging out…");
     page.0.value("release(); 0");

@@ -52,7 +52,7 @@ fn run(world: &World, words: &[&str]) -> String {
 /// Creates a token, and waits until every controller knows it.
 fn token(world: &World, name: &str, more: &[&str]) -> String {
     let said = run(world, &[&["token", "create", name, "--role"], more].concat());
-    for node in world.living() {
+    for node in world.running_nodes() {
         until(LIMIT, || world.api_of(node).get("/v1/tokens"));
     }
     said.split_whitespace().find(|word| word.starts_with("bp_")).expect("a token").to_owned()

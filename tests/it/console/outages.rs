@@ -19,7 +19,7 @@ fn stale_page_disables_actions_and_session_works_on_other_controllers() {
     assert_eq!(page.0.value("location.hash"), "#/", "the code does not stay in the address");
     // Opening the link a second time must not end the session that it created.
     page.visit("about:blank");
-    page.comes("location.href === 'about:blank'");
+    page.wait_until("location.href === 'about:blank'");
     page.visit(link);
     // Reusing the code raises the `logins` alarm, which changes the headline.
     page.shows("Logged in as admin");
@@ -30,11 +30,11 @@ fn stale_page_disables_actions_and_session_works_on_other_controllers() {
     // A paused controller does not close its connections, so the page must detect the silence.
     world.signal_node(first, Signal::STOP);
     page.shows("The page is not live, so actions are off.");
-    page.comes("document.querySelector('dialog .main').disabled");
+    page.wait_until("document.querySelector('dialog .main').disabled");
     page.press("Cancel");
     world.kill_node(first);
     page.shows("does not answer");
-    assert_eq!(page.offers(), [""; 0]);
+    assert_eq!(page.enabled_actions(), [""; 0]);
     page.is_accessible("a dead controller");
     page.press(&format!("Open controller {}", crate::world::NODES[second]));
     page.shows("2 of 3 controllers");
@@ -44,7 +44,7 @@ fn stale_page_disables_actions_and_session_works_on_other_controllers() {
     world.kill_node(third);
     page.shows("No quorum: nothing can be switched");
     page.shows("There is no quorum, so nothing can be changed.");
-    assert_eq!(page.offers(), [""; 0]);
+    assert_eq!(page.enabled_actions(), [""; 0]);
     page.is_accessible("no quorum");
     page.press("Log out");
     page.shows("Log in to Biplane");
@@ -69,10 +69,10 @@ fn outage_and_switchover_pages_show_health_check_errors() {
     let Some(mut page) = Page::open(PHONE) else { return };
     let mut world = World::steady();
     world.kill_plane(EAST);
-    world.users_are_on(WEST);
+    world.wait_for_users_on(WEST);
     let switchover = world.last_ended()["id"].as_str().unwrap().to_owned();
     world.start_plane(EAST);
-    world.is_well(WEST);
+    world.wait_until_healthy(WEST);
     for args in [&["report", &switchover][..], &["explain", "last"], &["events"]] {
         assert!(run(&world, args).contains("connection refused"), "{args:?}");
     }

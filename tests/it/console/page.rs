@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use crate::process::until;
 
-const SOON: Duration = Duration::from_secs(40);
+const PAGE_TIMEOUT: Duration = Duration::from_secs(40);
 pub(crate) const DESKTOP: (u32, u32) = (1280, 860);
 pub(crate) const PHONE: (u32, u32) = (390, 844);
 
@@ -51,16 +51,16 @@ impl Page {
     /// Navigates to a view, and waits until it has loaded and shows `text`.
     pub(crate) fn view(&mut self, address: &str, text: &str) {
         self.0.value(&format!("location.hash = {}", json!(format!("#/{address}"))));
-        self.comes(&format!(
+        self.wait_until(&format!(
             "(text => text.includes({}) && !text.includes('Loading…'))(document.body.innerText)",
             json!(text)
         ));
     }
 
     /// Waits until a JavaScript expression is true.
-    pub(crate) fn comes(&mut self, expression: &str) {
+    pub(crate) fn wait_until(&mut self, expression: &str) {
         let asked = json!({ "expression": format!("({expression}) ? true : document.body?.innerText"), "returnByValue": true });
-        until(SOON, || {
+        until(PAGE_TIMEOUT, || {
             // Evaluation fails during a navigation, and is then retried.
             let seen = self.0.try_call("Runtime.evaluate", asked.clone())?;
             match &seen["result"]["value"] {
@@ -71,15 +71,15 @@ impl Page {
     }
 
     pub(crate) fn shows(&mut self, text: &str) {
-        self.comes(&format!("document.body.innerText.includes({})", json!(text)));
+        self.wait_until(&format!("document.body.innerText.includes({})", json!(text)));
     }
 
     /// Clicks a link or a button. If the element moves away from the pointer, the stray click is
     /// suppressed and the click is retried.
     pub(crate) fn press(&mut self, words: &str) {
         let find = format!("({FIND})({})", json!(words));
-        until(SOON, || {
-            self.comes(&find);
+        until(PAGE_TIMEOUT, || {
+            self.wait_until(&find);
             let place = self.0.value(&format!(
                 "(it => {{
                     if (!it) return null;
@@ -107,8 +107,8 @@ impl Page {
     /// Enter.
     pub(crate) fn tab_to(&mut self, words: &str) {
         let find = format!("({FIND})({})", json!(words));
-        self.comes(&find);
-        until(SOON, || {
+        self.wait_until(&find);
+        until(PAGE_TIMEOUT, || {
             self.0.key("Tab", 9);
             let there = self.0.value(&format!("document.activeElement === {find}"));
             if there == true { Ok(()) } else { Err(format!("Tab does not reach {words}")) }
@@ -123,7 +123,7 @@ impl Page {
         let field = format!(
             "(document.querySelector('dialog[open]') ?? document).querySelector('[name={name}], {name}')"
         );
-        self.comes(&field);
+        self.wait_until(&field);
         if self.0.value(&format!("(it => (it.focus(), it.select?.(), it.tagName))({field})"))
             == "SELECT"
         {
@@ -135,7 +135,7 @@ impl Page {
 
     /// Returns the labels of the enabled buttons that would change something. Each of them opens a
     /// dialog, so its label ends in `…`.
-    pub(crate) fn offers(&mut self) -> Vec<String> {
+    pub(crate) fn enabled_actions(&mut self) -> Vec<String> {
         let all = "[...document.querySelectorAll('button:enabled')].map(it => it.textContent).filter(it => it.endsWith('…'))";
         serde_json::from_value(self.0.value(all)).unwrap()
     }

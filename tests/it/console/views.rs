@@ -39,7 +39,7 @@ fn marked_up_world() -> World {
     run(&world, &["drill", "start", "pay", "--kind", "dry-run", "--reason", MARKUP]);
     run(&world, &["freeze", "cart", "--reason", MARKUP]);
     run(&world, &["switch", "shop", "--reason", MARKUP]);
-    world.users_are_on(WEST);
+    world.wait_for_users_on(WEST);
     world
 }
 
@@ -86,10 +86,10 @@ fn every_view_is_accessible_at_both_sizes_and_shows_markup_as_text() {
     page.resize(PHONE, "light");
     page.view("audit", "Hash chain");
     page.fill("group", " CART");
-    page.comes("document.querySelector('tbody')?.innerText.includes('cart frozen') && !document.querySelector('tbody').innerText.includes('shop')");
+    page.wait_until("document.querySelector('tbody')?.innerText.includes('cart frozen') && !document.querySelector('tbody').innerText.includes('shop')");
     page.view("groups", "Find a group");
     page.fill("search", "A");
-    page.comes("document.querySelectorAll('tbody tr').length === 2");
+    page.wait_until("document.querySelectorAll('tbody tr').length === 2");
     page.logged_no_error(false);
     // Names taken from the URL are escaped too.
     page.view("group/<b>x", "There is no group with this name.");
@@ -108,7 +108,7 @@ fn viewers_and_scoped_operators(page: &mut Page, world: &World) {
     page.log_in(world.api_address(1), &viewer);
     for (address, text) in views() {
         page.view(&address, &text);
-        assert_eq!(page.offers(), [""; 0], "#/{address}");
+        assert_eq!(page.enabled_actions(), [""; 0], "#/{address}");
     }
     page.view("group/shop", "vic is a viewer. Ask an operator to do this.");
     run(world, &["token", "revoke", "vic"]);
@@ -118,7 +118,7 @@ fn viewers_and_scoped_operators(page: &mut Page, world: &World) {
     page.log_in(world.api_address(1), &token(world, "bot", &["proposer"]));
     for (address, text) in views() {
         page.view(&address, &text);
-        let offers = page.offers();
+        let offers = page.enabled_actions();
         assert!(
             offers.iter().all(|it| it.starts_with("Propose a switch")),
             "#/{address}: {offers:?}"
@@ -135,7 +135,7 @@ fn viewers_and_scoped_operators(page: &mut Page, world: &World) {
 
     page.log_in(world.api_address(1), &scoped);
     page.view("group/shop", "olga can act only on pay.");
-    assert_eq!(page.offers(), [""; 0]);
+    assert_eq!(page.enabled_actions(), [""; 0]);
     page.press("Groups");
     page.press("pay");
     page.press("Freeze pay…");

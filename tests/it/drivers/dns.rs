@@ -17,7 +17,7 @@ const SECRETS: [&str; 2] =
 /// written that record.
 const ZONE: &str = "$ORIGIN example.com.\n$TTL 300\n@ SOA ns hostmaster 1 60 60 3600 5\n@ NS ns\n\
                     ns A 192.0.2.53\nshop A 192.0.2.20\n*.shop TXT \"v=spf1 -all\"\n";
-const PATIENCE: Duration = Duration::from_secs(5);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 
 struct Dns {
     dir: String,
@@ -107,7 +107,7 @@ impl Server for Dns {
     }
 
     fn serves(&self) -> Result<usize, String> {
-        let found = block_on(ask_addresses(self.address(), "shop.example.com", PATIENCE))?;
+        let found = block_on(ask_addresses(self.address(), "shop.example.com", QUERY_TIMEOUT))?;
         // Count east's IPv6 address as east, so that it must move together with the IPv4 address.
         let text = format!("{found:?}").replace("2001:db8::20", IPS[EAST]);
         plane_in(&text, IPS)
@@ -133,6 +133,8 @@ impl Server for Dns {
     }
 
     fn version(&self) -> Option<String> {
-        Some(block_on(ask_serial(self.address(), "example.com", PATIENCE)).unwrap().to_string())
+        Some(
+            block_on(ask_serial(self.address(), "example.com", QUERY_TIMEOUT)).unwrap().to_string(),
+        )
     }
 }

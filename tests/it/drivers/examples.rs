@@ -2,7 +2,7 @@
 //! servers, and calls the programs as a driver does.
 
 use super::server::{find, output, run, shipped};
-use crate::room::in_a_room;
+use crate::room::in_own_namespaces;
 
 /// Each example, and the programs that its servers need.
 const EXAMPLES: [(&str, &[&str]); 3] = [
@@ -16,7 +16,7 @@ fn example_programs_switch_real_servers() {
     if !rustix::process::geteuid().is_root() {
         return println!("SKIPPED: the example programs were not run (their servers need root)");
     }
-    in_a_room(|| {
+    in_own_namespaces(|| {
         run("mount -t tmpfs room /run");
         let script = shipped("tests/it/drivers/examples.py");
         std::thread::scope(|scope| {

@@ -26,7 +26,7 @@ use std::path::Path;
 use rig::Rig;
 use server::{Server, run};
 
-use crate::room::in_a_room;
+use crate::room::in_own_namespaces;
 use crate::world::{PLANES, World};
 
 /// A server's name, the programs that it needs, and the function that sets it up in a directory.
@@ -91,7 +91,7 @@ fn every_driver_passes_the_suite_against_its_server() {
     if !rustix::process::geteuid().is_root() {
         return println!("SKIPPED: the drivers were not run against their servers (needs root)");
     }
-    in_a_room(|| {
+    in_own_namespaces(|| {
         // Servers keep sockets and locks in `/run`.
         run("mount -t tmpfs room /run");
         let chosen = chosen();

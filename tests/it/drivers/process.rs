@@ -43,10 +43,10 @@ fn target_follows_route_while_another_hangs_and_controller_dies() {
     };
 
     let mut driver = Running::biplane(&["driver", &file]);
-    driver.says("the cluster has no route `sohp`", LIMIT);
+    driver.wait_for_line("the cluster has no route `sohp`", LIMIT);
     holds("east");
     let mut second = Running::biplane(&["driver", &file]);
-    second.says("another driver uses", LIMIT);
+    second.wait_for_line("another driver uses", LIMIT);
     assert_eq!(second.ended(LIMIT).code(), Some(1));
 
     // Kill the controller that the driver follows, which is the first in its file.

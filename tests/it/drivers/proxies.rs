@@ -10,7 +10,7 @@ use std::sync::OnceLock;
 use serde_json::json;
 
 use super::server::{Server, find, run, set_writable, shipped, write};
-use crate::world::{EAST, Heard, PLANES, WEST, get};
+use crate::world::{EAST, PLANES, UserOutcome, WEST, get};
 
 /// The upstream address of each plane, which all routes share.
 pub(super) static UPSTREAMS: OnceLock<[String; 2]> = OnceLock::new();
@@ -21,8 +21,8 @@ fn upstream(plane: usize) -> &'static str {
 
 fn served_at(port: u16) -> Result<usize, String> {
     match get(([127, 0, 0, 1], port).into()) {
-        Heard::Plane(plane) => Ok(plane),
-        Heard::Fault(why) => Err(why),
+        UserOutcome::Plane(plane) => Ok(plane),
+        UserOutcome::Fault(why) => Err(why),
     }
 }
 

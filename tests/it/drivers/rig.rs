@@ -183,7 +183,8 @@ impl Drop for Rig {
         }
         let last = |lines: Vec<&str>| lines[lines.len().saturating_sub(15)..].join("\n");
         let server = std::fs::read_to_string(self.dir.join("server.log")).unwrap_or_default();
-        let driver = self.driver.iter_mut().flat_map(|it| it.heard()).map(String::as_str).collect();
+        let driver =
+            self.driver.iter_mut().flat_map(|it| it.output_so_far()).map(String::as_str).collect();
         let (server, driver) = (last(server.lines().collect()), last(driver));
         println!("--- {0}:\n{server}\n--- the driver of {0}:\n{driver}", self.name);
     }

@@ -18,10 +18,10 @@ pub(super) fn run(rig: &mut Rig) {
     let runtime = runtime.unwrap();
     adoption(rig);
     switches_and_a_late_write(rig, &runtime);
-    a_change_by_someone_else(rig);
-    a_wrong_key(rig);
+    check_drift_is_repaired(rig);
+    check_wrong_credentials(rig);
     a_restart_during_a_write(rig);
-    a_server_that_is_away(rig);
+    check_server_outage(rig);
     rig.driver.as_ref().unwrap().signal(Signal::TERM);
     assert!(rig.driver.as_mut().unwrap().ended(LIMIT).success());
     another_owner(rig, &runtime);
@@ -71,7 +71,7 @@ fn switches_and_a_late_write(rig: &Rig, runtime: &Runtime) {
     driver.signal(Signal::CONT);
 }
 
-fn a_change_by_someone_else(rig: &Rig) {
+fn check_drift_is_repaired(rig: &Rig) {
     let driver = rig.driver.as_ref().unwrap();
     driver.signal(Signal::STOP);
     rig.server.change(WEST);
@@ -93,7 +93,7 @@ fn a_change_by_someone_else(rig: &Rig) {
 
 /// Checks that wrong credentials are reported before a switchover needs them, and that a switchover
 /// waits for valid ones.
-fn a_wrong_key(rig: &Rig) {
+fn check_wrong_credentials(rig: &Rig) {
     rig.server.authorize(false);
     rig.all_targets(|target| target["state"] == "denied" && target["confirmed"].is_null());
     assert!(http(rig.port, "GET", "/readyz", "").is_err_and(|answer| answer.contains(" 503 ")));
@@ -116,7 +116,7 @@ fn a_restart_during_a_write(rig: &mut Rig) {
     rig.end_switch(EAST);
 }
 
-fn a_server_that_is_away(rig: &mut Rig) {
+fn check_server_outage(rig: &mut Rig) {
     rig.daemon = None;
     rig.begin_switch(WEST);
     std::thread::sleep(Duration::from_secs(super::setting("BIPLANE_AWAY").unwrap_or(1)));

@@ -13,7 +13,7 @@ use std::time::Duration;
 use biplane_harness::cluster::init;
 
 use crate::process::{BIPLANE, Running, until};
-use crate::room::in_a_room;
+use crate::room::in_own_namespaces;
 use crate::world::{EAST, NAME, WEST, World};
 
 /// Timeout for anything that these tests wait for.
@@ -124,16 +124,16 @@ fn switchover_is_verified_at_tcp_virtual_host_and_tls_endpoints() {
     let world = World::steady_of_prepared(edit, prepare);
     let (code, said) = world.biplane(&["switch", "shop", "--to", "west"]);
     assert_eq!(code, Some(0), "{said}");
-    world.users_are_on(WEST);
+    world.wait_for_users_on(WEST);
     let (code, said) = world.biplane(&["switch", "shop", "--to", "east"]);
     assert_eq!(code, Some(0), "{said}");
-    world.users_are_on(EAST);
+    world.wait_for_users_on(EAST);
 }
 
 /// Initialises a single-node cluster whose service `web` has one check, and returns its directory.
 /// `node` is prepended to `node.toml`. The ports are fixed, so the test needs its own network
 /// namespace.
-fn alone(check: &str, node: &str) -> std::path::PathBuf {
+fn init_single_node(check: &str, node: &str) -> std::path::PathBuf {
     let dir = std::env::temp_dir().join("cluster");
     let file = std::env::temp_dir().join("given.toml");
     let both = |address: &str| format!("{{ east = \"{address}\", west = \"{address}\" }}");
@@ -179,7 +179,7 @@ fn holds(dir: &Path, bytes: &[u8]) -> Option<std::path::PathBuf> {
 
 #[test]
 fn check_secret_is_sent_but_never_shown_or_stored() {
-    in_a_room(|| {
+    in_own_namespaces(|| {
         let secrets = std::env::temp_dir().join("secrets");
         std::fs::create_dir(&secrets).unwrap();
         std::fs::write(secrets.join("token"), "s3cr3t-t0k3n\n").unwrap();
@@ -201,7 +201,7 @@ fn check_secret_is_sent_but_never_shown_or_stored() {
             "kind = \"http\"\nstatus = [200, 403]\nheader = {{ name = \"x-said\", value = \"well\" }}\n\
              headers = {{ authorization = {{ file = \"{file}\", prefix = \"Bearer \" }} }}"
         );
-        let dir = alone(&check, &format!("secrets = [\"{}\"]", secrets.display()));
+        let dir = init_single_node(&check, &format!("secrets = [\"{}\"]", secrets.display()));
         let node = dir.join("a/node.toml").display().to_string();
         let mut running = Running::biplane(&["node", &node]);
         until(LIMIT, || {
@@ -214,7 +214,7 @@ fn check_secret_is_sent_but_never_shown_or_stored() {
         for answer in [shown, ask(&dir, &["status", "--json"]).unwrap()] {
             assert!(!answer.contains("s3cr3t"), "{answer}");
         }
-        assert!(!running.heard().join("\n").contains("s3cr3t"));
+        assert!(!running.output_so_far().join("\n").contains("s3cr3t"));
         running.kill();
         assert_eq!(holds(&dir, b"s3cr3t"), None);
         // A node that cannot read the secret says so, and does not blame the service.
@@ -243,7 +243,7 @@ fn zombies(parent: &str) -> usize {
 
 #[test]
 fn node_as_pid_1_reaps_timed_out_checks() {
-    in_a_room(|| {
+    in_own_namespaces(|| {
         let checks = std::env::temp_dir().join("checks");
         std::fs::create_dir(&checks).unwrap();
         let hangs = checks.join("hangs");
@@ -251,7 +251,7 @@ fn node_as_pid_1_reaps_timed_out_checks() {
         std::fs::set_permissions(&hangs, std::fs::Permissions::from_mode(0o755)).unwrap();
         let program = hangs.display().to_string();
         let check = format!("kind = \"exec\"\nprogram = \"{program}\"\ntimeout = \"100ms\"");
-        let dir = alone(&check, &format!("exec = [\"{}\"]", checks.display()));
+        let dir = init_single_node(&check, &format!("exec = [\"{}\"]", checks.display()));
         let mut command = Command::new("unshare");
         command.args(["--pid", "--fork", "--kill-child", "--mount-proc", BIPLANE, "node"]);
         let outer = Running::start(command.arg(dir.join("a/node.toml")));

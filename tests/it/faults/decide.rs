@@ -11,8 +11,8 @@ fn switch(world: &World, args: &[&str]) -> (Option<i32>, String) {
 #[test]
 fn planned_switch_warns_of_freeze_and_starts_no_cooldown() {
     let mut world = World::steady_of(|text| text.replace("dwell = \"0s\"", "dwell = \"10m\""));
-    names_as_they_are_typed(&world);
-    a_dry_run_says_what_the_command_says(&world);
+    check_case_folding_and_suggestions(&world);
+    check_dry_run_matches_command(&world);
 
     let (code, said) = world.biplane(&["freeze", "shop", "--reason", "release"]);
     assert_eq!(code, Some(0), "{said}");
@@ -31,13 +31,13 @@ fn planned_switch_warns_of_freeze_and_starts_no_cooldown() {
 
     // The plane fails soon after the planned switchover. The ten-minute cooldown must not delay the
     // failover.
-    world.is_well(WEST);
+    world.wait_until_healthy(WEST);
     world.kill_plane(WEST);
-    world.users_are_on(EAST);
+    world.wait_for_users_on(EAST);
     assert!(LIMIT.as_secs() < 600, "it was no dwell that ended");
 }
 
-fn names_as_they_are_typed(world: &World) {
+fn check_case_folding_and_suggestions(world: &World) {
     for args in [["Shop", "--to", "west", "--dry-run"], ["shop", "--to", "WEST", "--dry-run"]] {
         let (code, said) = switch(world, &args);
         assert_eq!(code, Some(0), "{args:?}: {said}");
@@ -58,7 +58,7 @@ fn names_as_they_are_typed(world: &World) {
     assert!(answer.contains("did you mean `shop`?"), "{answer}");
 }
 
-fn a_dry_run_says_what_the_command_says(world: &World) {
+fn check_dry_run_matches_command(world: &World) {
     let named = ["shop", "--to", "west", "--override", "nosuchrule"];
     let why = "there is no rule `nosuchrule`";
     for args in [&[&named[..], &["--dry-run"]].concat()[..], &named] {

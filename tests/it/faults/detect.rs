@@ -7,15 +7,15 @@ use rustix::process::Signal;
 
 use super::super::cluster::alone;
 use super::super::process::until;
-use super::super::room::in_a_room;
+use super::super::room::in_own_namespaces;
 use super::super::world::{Block, EAST, LIMIT, NODES, World};
 
 /// Timeout for a lasting problem to be reported.
-const TOLD: Duration = Duration::from_secs(60);
+const ALARM_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Waits until an alarm of this kind is open, and returns its text.
 fn alarm(world: &World, kind: &str) -> String {
-    until(TOLD, || {
+    until(ALARM_TIMEOUT, || {
         let alarms = world.api().get("/v1/alarms")?;
         let mut all = alarms.as_array().into_iter().flatten();
         let found = all.find(|alarm| alarm["kind"] == kind);
@@ -27,7 +27,7 @@ fn alarm(world: &World, kind: &str) -> String {
 }
 
 fn no_alarm(world: &World, kind: &str) {
-    until(TOLD, || {
+    until(ALARM_TIMEOUT, || {
         let alarms = world.api().get("/v1/alarms")?.to_string();
         if alarms.contains(&format!("\"{kind}\"")) { Err(alarms) } else { Ok(()) }
     });
@@ -50,7 +50,7 @@ fn controller_reachable_in_one_direction_only_raises_alarm() {
     let away = (0..NODES.len()).find(|node| *node != world.leader()).unwrap();
     world.kill_node(away);
     let elsewhere = Block::claim();
-    let port = elsewhere.moved("7410");
+    let port = elsewhere.remap_ports("7410");
     let own = prepend(&world, away, &format!("member_listen = \"127.0.0.1:{port}\"\n"));
     world.start_node(away);
     let text = alarm(&world, "member-apart");
@@ -66,7 +66,7 @@ fn controller_reachable_in_one_direction_only_raises_alarm() {
     world.kill_node(away);
     std::fs::write(world.file(&format!("{}/node.toml", NODES[away])), own).unwrap();
     world.start_node(away);
-    world.is_well(EAST);
+    world.wait_until_healthy(EAST);
     no_alarm(&world, "member-apart");
 }
 
@@ -94,7 +94,7 @@ fn check_that_no_observer_can_run_raises_alarm() {
     });
     let (_, said) = world.biplane(&["status"]);
     assert!(said.contains("check `closed` of books on"), "{said}");
-    world.users_are_on(EAST);
+    world.wait_for_users_on(EAST);
 }
 
 #[test]
@@ -119,7 +119,7 @@ fn dead_gateway_raises_alarm_until_operator_removes_it() {
 /// One node's data directory is on a small tmpfs.
 #[test]
 fn node_exits_for_restart_once_full_disk_has_space() {
-    in_a_room(|| {
+    in_own_namespaces(|| {
         let small = 1;
         let mut world = World::steady_prepared(&[], |world| {
             let dir = world.file(&format!("{}/data", NODES[small]));
@@ -132,21 +132,23 @@ fn node_exits_for_restart_once_full_disk_has_space() {
         while std::io::Write::write_all(&mut file, &[7; 4096]).is_ok() {}
         drop(file);
         let reason = "r".repeat(900);
-        until(TOLD, || {
+        until(ALARM_TIMEOUT, || {
             for what in ["freeze", "thaw"] {
                 world.biplane(&[what, "shop", "--reason", &reason]);
             }
-            let heard = world.node_mut(small).heard().join("\n");
+            let heard = world.node_mut(small).output_so_far().join("\n");
             if heard.contains("the disk is full") { Ok(()) } else { Err(heard) }
         });
         // The node keeps running while the disk is full, because its last known state is better
         // than nothing.
         std::thread::sleep(Duration::from_secs(11));
-        assert!(!world.node_mut(small).heard().iter().any(|line| line.contains("node stopped")));
+        assert!(
+            !world.node_mut(small).output_so_far().iter().any(|line| line.contains("node stopped"))
+        );
         std::fs::remove_file(&filler).unwrap();
         let said = world.node_refuses(small);
         assert!(said.contains("has free space again"), "{said}");
         world.start_node(small);
-        world.is_well(EAST);
+        world.wait_until_healthy(EAST);
     });
 }

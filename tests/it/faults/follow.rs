@@ -12,17 +12,17 @@ use rustix::process::Signal;
 
 use super::super::cluster::alone;
 use super::super::process::until;
-use super::super::world::{EAST, Heard, LIMIT, NODES, WEST, World};
+use super::super::world::{EAST, LIMIT, NODES, UserOutcome, WEST, World};
 
 /// A TCP proxy between two members, which can be cut.
 #[derive(Clone, Debug)]
-struct Way {
+struct MemberLink {
     from: SocketAddr,
     cut: Arc<AtomicBool>,
     open: Arc<Mutex<Vec<TcpStream>>>,
 }
 
-impl Way {
+impl MemberLink {
     fn to(target: SocketAddr) -> Self {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
         let from = listener.local_addr().unwrap();
@@ -63,12 +63,12 @@ impl Way {
 
 /// Starts a cluster in which the member traffic of the third controller passes through proxies that
 /// can be cut. No other traffic does.
-fn world_with_ways() -> (World, Vec<Way>) {
+fn world_with_links() -> (World, Vec<MemberLink>) {
     let mut ways = Vec::new();
     let world = World::steady_prepared(&[], |world| {
         let shared = std::fs::read_to_string(world.file("cluster.toml")).unwrap();
         let mut way = |text: String, node: usize| {
-            let way = Way::to(world.member(node));
+            let way = MemberLink::to(world.member(node));
             let text = text.replace(&world.member(node).to_string(), &way.from.to_string());
             ways.push(way);
             text
@@ -106,7 +106,7 @@ fn world_count(world: &World) -> usize {
 fn follows(world: &World, node: usize, to: usize, left: Instant, within: Duration) {
     sleep((left + within).saturating_duration_since(Instant::now()));
     for _ in 0..20 {
-        assert_eq!(world.by_dns(node), Heard::Plane(to), "{} ms", left.elapsed().as_millis());
+        assert_eq!(world.by_dns(node), UserOutcome::Plane(to), "{} ms", left.elapsed().as_millis());
         sleep(Duration::from_millis(50));
     }
 }
@@ -114,18 +114,18 @@ fn follows(world: &World, node: usize, to: usize, left: Instant, within: Duratio
 /// Waits until the DNS server of `node` answers, and asserts that its first answer is plane `to`.
 fn never_back(world: &World, node: usize, to: usize) {
     until(LIMIT, || match world.by_dns(node) {
-        Heard::Plane(plane) => {
+        UserOutcome::Plane(plane) => {
             assert_eq!(plane, to, "{} sends users back", NODES[node]);
             Ok(())
         }
-        Heard::Fault(why) => Err(why),
+        UserOutcome::Fault(why) => Err(why),
     });
 }
 
 #[test]
 fn dns_of_partitioned_controller_follows_the_majority() {
     let _turn = alone();
-    let (world, ways) = world_with_ways();
+    let (world, ways) = world_with_links();
     ways.iter().for_each(|way| way.cut(true));
     for to in [WEST, EAST] {
         let left = moved(&world, to);
@@ -134,7 +134,7 @@ fn dns_of_partitioned_controller_follows_the_majority() {
     let status = world.api_of(2).get("/v1/status?stale=true").unwrap();
     assert_eq!(status["quorum"], false, "it is out of touch all the same");
     ways.iter().for_each(|way| way.cut(false));
-    world.is_well(EAST);
+    world.wait_until_healthy(EAST);
 }
 
 #[test]
@@ -145,12 +145,12 @@ fn dns_follows_majority_with_full_disk_and_after_restart() {
     let others: Vec<usize> = (0..NODES.len()).filter(|node| *node != full).collect();
     world.kill_node(full);
     world.start_node_with_a_disk_to_fill(full);
-    world.is_well(EAST);
+    world.wait_until_healthy(EAST);
     until(LIMIT, || world.api_of(full).get("/v1/status"));
     world.fill_disk(full);
     let mut on = WEST;
     until(LIMIT, || world.api_of(others[0]).switch(on, "fill"));
-    world.node_mut(full).says("has left consensus", LIMIT);
+    world.node_mut(full).wait_for_line("has left consensus", LIMIT);
     world.last_ended();
     for _ in 0..2 {
         on = if on == EAST { WEST } else { EAST };
@@ -172,7 +172,7 @@ fn controller_that_missed_switchover_never_answers_with_old_plane() {
     moved(&world, WEST);
     world.start_node(2);
     never_back(&world, 2, WEST);
-    world.is_well(WEST);
+    world.wait_until_healthy(WEST);
     // Pause the node for longer than mere overload would stall it.
     world.signal_node(2, Signal::STOP);
     sleep(Duration::from_secs(4));

@@ -89,7 +89,7 @@ const RATE: u32 = 500;
 const THREADS: u32 = 25;
 
 impl Users {
-    fn come(at: SocketAddr) -> Self {
+    fn start_sending(at: SocketAddr) -> Self {
         let mut users = Self {
             over: Arc::default(),
             asked: Arc::default(),
@@ -124,7 +124,7 @@ impl Users {
     }
 
     /// Stops the clients, asserts that no request failed, and returns a summary.
-    fn are_content(mut self) -> String {
+    fn stop_and_assert_no_failures(mut self) -> String {
         self.over.store(true, Ordering::Relaxed);
         self.threads.drain(..).for_each(|thread| thread.join().unwrap());
         let (asked, failed) = (self.asked(), self.failed.lock().unwrap().clone());
@@ -164,7 +164,7 @@ fn takeovers_and_reloads_fail_no_request_or_download() {
     let mut world = world();
     let at = world.gateway();
     until(LIMIT, || ask(at, "/"));
-    let users = Users::come(at);
+    let users = Users::start_sending(at);
     let file = world.file("gateway.toml");
     let text = std::fs::read_to_string(&file).unwrap();
     let (mut takeovers, mut reloads) = (0, 0);
@@ -178,18 +178,18 @@ fn takeovers_and_reloads_fail_no_request_or_download() {
             text.replacen("name = ", &format!("connections = {}\nname = ", 9_000 + reloads), 1);
         std::fs::write(&file, other).unwrap();
         former.signal(Signal::HUP);
-        former.says("reloaded ", LIMIT);
+        former.wait_for_line("reloaded ", LIMIT);
         reloads += 1;
         let mut next = gateway(&world, &["--takeover"]);
-        next.says("has taken over", LIMIT);
+        next.wait_for_line("has taken over", LIMIT);
         let former = running.as_mut().unwrap_or_else(|| world.gateway_process_mut());
-        former.says("another process has taken over", LIMIT);
+        former.wait_for_line("another process has taken over", LIMIT);
         takeovers += 1;
         download.join().unwrap().expect("a download that was begun ends");
         assert!(former.ended(LIMIT).success(), "it ends when its connections have");
         running = Some(next);
     }
-    println!("{takeovers} takeovers, {reloads} reloads: {}", users.are_content());
+    println!("{takeovers} takeovers, {reloads} reloads: {}", users.stop_and_assert_no_failures());
 }
 
 #[test]
@@ -205,7 +205,7 @@ fn gateway_starts_with_stored_routes_when_no_controller_responds() {
     world.gateway_process().signal(Signal::TERM);
     assert!(world.gateway_process_mut().ended(LIMIT).success());
     world.start_gateway();
-    world.gateway_process_mut().says("begins with the routes of", LIMIT);
+    world.gateway_process_mut().wait_for_line("begins with the routes of", LIMIT);
     until(LIMIT, || world.through_gateway().is(EAST));
     let admin = |path: &str| {
         let mut stream = TcpStream::connect(world.gateway_admin()).unwrap();
@@ -230,9 +230,10 @@ fn gateway_reloads_changed_file_and_ignores_invalid_one() {
     let free = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
     let more = format!("{text}\n[[listen]]\naddress = \"{free}\"\nroute = \"shop\"\n");
     std::fs::write(&file, more.replace("route = \"shop\"", "rout = \"shop\"")).unwrap();
-    let said = world.gateway_process_mut().says("is not used, and nothing has changed", LIMIT);
+    let said =
+        world.gateway_process_mut().wait_for_line("is not used, and nothing has changed", LIMIT);
     assert!(said.contains("gateway.toml"), "{said}");
-    world.gateway_process_mut().says("rout", LIMIT);
+    world.gateway_process_mut().wait_for_line("rout", LIMIT);
     world.through_gateway().is(EAST).expect("it goes on");
     // Send no signal: the gateway polls the file for changes.
     std::fs::write(&file, &more).unwrap();
@@ -249,5 +250,5 @@ fn gateway_reloads_changed_file_and_ignores_invalid_one() {
     });
     // Controllers survive SIGHUP too.
     world.signal_node(0, Signal::HUP);
-    world.node_mut(0).says("SIGHUP", LIMIT);
+    world.node_mut(0).wait_for_line("SIGHUP", LIMIT);
 }

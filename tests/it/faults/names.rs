@@ -17,7 +17,7 @@ use domain::rdata::{A, Aaaa};
 use serde_json::Value;
 
 use crate::process::{BIPLANE, Running, until};
-use crate::room::{etc, in_a_room};
+use crate::room::{in_own_namespaces, override_system_file};
 
 const LIMIT: Duration = Duration::from_secs(30);
 
@@ -167,7 +167,7 @@ impl Member {
             if said.ends_with(page) {
                 Ok(())
             } else {
-                Err(format!("{said:?}, {:?}", self.gateway.heard()))
+                Err(format!("{said:?}, {:?}", self.gateway.output_so_far()))
             }
         });
     }
@@ -175,12 +175,12 @@ impl Member {
 
 #[test]
 fn dead_dual_stack_service_is_down_on_host_without_ipv6() {
-    in_a_room(|| {
+    in_own_namespaces(|| {
         std::fs::write("/proc/sys/net/ipv6/conf/all/disable_ipv6", "1").unwrap();
         let zone = Zone::default();
         zone.set("dual.test", &["127.0.0.31", "2001:db8::31"]);
         zone.serve("127.0.0.53");
-        etc("/etc/resolv.conf", "nameserver 127.0.0.53\n");
+        override_system_file("/etc/resolv.conf", "nameserver 127.0.0.53\n");
         let page = Page::at("127.0.0.31:8080");
         let member = Member::watching("dual.test:8080");
         member.sees("up");
@@ -191,13 +191,13 @@ fn dead_dual_stack_service_is_down_on_host_without_ipv6() {
 
 #[test]
 fn short_name_is_still_checked_when_name_servers_fail() {
-    in_a_room(|| {
+    in_own_namespaces(|| {
         let (silent, zone) = (Zone::default(), Zone::default());
         silent.silent.store(true, Ordering::Relaxed);
         silent.serve("127.0.0.52");
         zone.set("web.shop.svc.test", &["127.0.0.31"]);
         zone.serve("127.0.0.53");
-        etc(
+        override_system_file(
             "/etc/resolv.conf",
             "nameserver 127.0.0.52\nnameserver 127.0.0.53\nsearch shop.svc.test svc.test\noptions ndots:5\n",
         );
@@ -217,16 +217,16 @@ fn short_name_is_still_checked_when_name_servers_fail() {
 
 #[test]
 fn check_and_gateway_follow_change_in_hosts_file() {
-    in_a_room(|| {
-        etc("/etc/resolv.conf", "");
-        etc("/etc/hosts", "127.0.0.31 web.test\n");
+    in_own_namespaces(|| {
+        override_system_file("/etc/resolv.conf", "");
+        override_system_file("/etc/hosts", "127.0.0.31 web.test\n");
         let first = Page::at("127.0.0.31:8080");
         let mut member = Member::watching("web.test.:8080");
         member.sees("up");
         member.leads_to("127.0.0.31:8080");
         drop(first);
         member.sees("down");
-        etc("/etc/hosts", "127.0.0.32 web.test\n");
+        override_system_file("/etc/hosts", "127.0.0.32 web.test\n");
         let second = Page::at("127.0.0.32:8080");
         member.sees("up");
         member.leads_to("127.0.0.32:8080");

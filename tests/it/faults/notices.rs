@@ -77,7 +77,7 @@ impl Receivers {
 }
 
 /// Starts a cluster that notifies these webhooks. Every node has a secret for each.
-fn telling(hooks: &[(&str, String)], mode: &str) -> World {
+fn cluster_with_webhooks(hooks: &[(&str, String)], mode: &str) -> World {
     let tables: Vec<String> = hooks
         .iter()
         .map(|(name, url)| format!("\n[notify.{name}]\nwebhook = \"{url}\"\n"))
@@ -103,7 +103,8 @@ fn telling(hooks: &[(&str, String)], mode: &str) -> World {
 fn rejected_webhook_message_does_not_block_later_ones() {
     let _turn = alone();
     let receivers = Receivers::start(|_, message| message["kind"] != "held");
-    let mut world = telling(&[("pager", format!("http://{}/", receivers.address))], "auto");
+    let mut world =
+        cluster_with_webhooks(&[("pager", format!("http://{}/", receivers.address))], "auto");
     world.kill_plane(WEST);
     world.kill_plane(EAST);
     let told = receivers.take("later alarm", |_, message| message["kind"] == "notify");
@@ -129,9 +130,9 @@ fn failover_notifies_start_and_end_and_chat_formats_are_accepted() {
     });
     let at = |path: &str| format!("http://{}{path}", receivers.address);
     let hooks = [("pager", at("/pager")), ("slack", at("/slack")), ("discord", at("/discord"))];
-    let mut world = telling(&hooks, "auto");
+    let mut world = cluster_with_webhooks(&hooks, "auto");
     world.kill_plane(EAST);
-    world.users_are_on(WEST);
+    world.wait_for_users_on(WEST);
     let of = |path: &'static str, phase: &'static str| {
         receivers.take(phase, move |at, message| {
             at == path && message["kind"] == "failover" && message["phase"] == phase
@@ -195,7 +196,7 @@ fn real_alertmanager_receives_alarm_and_its_resolution() {
     let _alertmanager = Running::start(&mut command);
     until(LIMIT, || active(address).map(drop));
     let url = format!("http://{address}/api/v2/alerts");
-    let mut world = telling(&[("alertmanager", url)], "ask");
+    let mut world = cluster_with_webhooks(&[("alertmanager", url)], "ask");
     world.kill_plane(EAST);
     let has = |name: &str| active(address).map(|all| all.iter().any(|known| known == name));
     until(LIMIT, || if has("BiplaneAsk")? { Ok(()) } else { Err("it is silent".to_owned()) });

@@ -12,9 +12,9 @@ use domain::rdata::AllRecordData;
 use tempfile::TempDir;
 
 use crate::process::{BIPLANE, Running, until};
-use crate::room::in_a_room;
+use crate::room::in_own_namespaces;
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const STEP_TIMEOUT: Duration = Duration::from_secs(60);
 
 const CLUSTER: &str = r#"
 cluster = "test"
@@ -105,7 +105,7 @@ fn ask(from: &str, at: &str, name: &str, rtype: Rtype) -> Result<Vec<String>, St
 
 #[test]
 fn wildcard_listener_responds_from_the_queried_address() {
-    in_a_room(|| {
+    in_own_namespaces(|| {
         for (listen, pairs) in [
             ("0.0.0.0:53", &[("127.0.0.1", "127.0.0.9")][..]),
             ("[::]:53", &[("127.0.0.1", "127.0.0.9"), ("::1", "::1")]),
@@ -116,7 +116,7 @@ fn wildcard_listener_responds_from_the_queried_address() {
             }
             let _site = Site::start(listen);
             for (from, at) in pairs {
-                let shown = until(PATIENCE, || ask(from, at, "shop.test", Rtype::A));
+                let shown = until(STEP_TIMEOUT, || ask(from, at, "shop.test", Rtype::A));
                 assert_eq!(shown, ["5 192.0.2.20"], "{listen}");
             }
         }
@@ -125,10 +125,10 @@ fn wildcard_listener_responds_from_the_queried_address() {
 
 #[test]
 fn names_switch_between_cname_and_address_while_static_records_stay() {
-    in_a_room(|| {
+    in_own_namespaces(|| {
         let site = Site::start("127.0.0.1:53");
         let ask = |name: &str, rtype| ask("127.0.0.1", "127.0.0.1", name, rtype);
-        until(PATIENCE, || ask("shop.test", Rtype::A));
+        until(STEP_TIMEOUT, || ask("shop.test", Rtype::A));
         let stay = || {
             assert_eq!(ask("shop.test", Rtype::MX).unwrap(), ["600 10 mail.example"]);
             assert_eq!(ask("shop.test", Rtype::TXT).unwrap(), ["600 \"v=spf1 mx -all\""]);
@@ -142,10 +142,10 @@ fn names_switch_between_cname_and_address_while_static_records_stay() {
         assert_eq!(ask("tenant.apps.shop.test", Rtype::A).unwrap(), ["5 lb-1.cloud.example"]);
         // The switchover is verified from outside through the names' epoch records, including that
         // of the wildcard.
-        until(PATIENCE, || site.biplane(&["switch", "shop", "--to", "west"]));
+        until(STEP_TIMEOUT, || site.biplane(&["switch", "shop", "--to", "west"]));
         assert_eq!(ask("tenant.apps.shop.test", Rtype::A).unwrap(), ["5 198.51.100.20"]);
         assert_eq!(ask("www.shop.test", Rtype::A).unwrap(), ["3600 shop.test", "5 198.51.100.20"]);
-        until(PATIENCE, || site.biplane(&["switch", "shop", "--to", "east"]));
+        until(STEP_TIMEOUT, || site.biplane(&["switch", "shop", "--to", "east"]));
         assert_eq!(ask("tenant.apps.shop.test", Rtype::A).unwrap(), ["5 lb-1.cloud.example"]);
         stay();
     });

@@ -8,19 +8,19 @@ use std::sync::Arc;
 use biplane::edge::identity::api_client_tls;
 use rustls::ClientConfig;
 
-use super::health::Health;
+use super::health::ResourceBaseline;
 use super::wire::{connect, connect_tls, exchange, exchange_plain, idle, noise};
 use crate::cluster::alone;
 use crate::world::{EAST, World};
 
 /// A raw client for one node's API.
-struct Door {
+struct RawApiClient {
     to: SocketAddr,
     tls: Arc<ClientConfig>,
     token: String,
 }
 
-impl Door {
+impl RawApiClient {
     fn of(world: &World, node: usize) -> Self {
         let dir = world.cluster_dir();
         let tls = api_client_tls(&dir.join("ca.crt")).unwrap();
@@ -81,7 +81,7 @@ fn too_large(what: &str, answer: (Option<u16>, String), due: &[u16]) {
     }
 }
 
-fn bodies(door: &Door) {
+fn bodies(door: &RawApiClient) {
     let deep = [b'['; 50_000];
     let bodies: [(&str, &[u8], &[u16]); 13] = [
         ("half a value", b"{\"to\":", &[400]),
@@ -109,7 +109,7 @@ fn bodies(door: &Door) {
     refused("a reason too long", door.post(SWITCH, reason(1_025).as_bytes()), &[413, 422]);
 }
 
-fn heads(door: &Door) {
+fn heads(door: &RawApiClient) {
     let json = "content-type: application/json\r\n";
     let key = |len: usize| format!("{json}idempotency-key: {}\r\n", "k".repeat(len));
     let dry = DRY.as_bytes();
@@ -143,7 +143,7 @@ fn heads(door: &Door) {
 
 /// Sends requests that are not valid HTTP, and invalid credentials. The former get an error status
 /// from hyper, or the connection is closed.
-fn scraps(door: &Door) {
+fn send_invalid_http(door: &RawApiClient) {
     let bearer = format!("authorization: Bearer {}\r\n", door.token);
     let with = |text: &str| text.replace('$', &format!("host: x\r\nconnection: close\r\n{bearer}"));
     let scraps = [
@@ -185,17 +185,17 @@ fn scraps(door: &Door) {
 fn malformed_requests_get_clear_errors_and_slow_clients_leak_nothing() {
     let _turn = alone();
     let mut world = World::steady();
-    let door = Door::of(&world, 0);
+    let door = RawApiClient::of(&world, 0);
     let told = |world: &World| {
         let mut groups = world.api_of(0).get("/v1/groups").unwrap();
         // Ignore readiness, which rightly doubts the gateways after failed logins.
         groups[0]["readiness"].take();
         groups.to_string()
     };
-    let (before, groups) = (Health::of(world.node(0)), told(&world));
+    let (before, groups) = (ResourceBaseline::of(world.node(0)), told(&world));
     bodies(&door);
     heads(&door);
-    scraps(&door);
+    send_invalid_http(&door);
     // Send garbage instead of a TLS handshake.
     for seed in 0..20 {
         exchange_plain(connect(door.to).unwrap(), &noise(seed, 400));
@@ -215,7 +215,7 @@ fn malformed_requests_get_clear_errors_and_slow_clients_leak_nothing() {
     }
     assert!(world.api_of(0).get("/v1/status").is_ok(), "operators are served meanwhile");
     drop((silent, slow));
-    before.is_back(world.node_mut(0));
+    before.assert_recovered(world.node_mut(0));
     assert_eq!(told(&world), groups, "nothing of all that changed anything");
-    world.is_well(EAST);
+    world.wait_until_healthy(EAST);
 }

@@ -21,7 +21,7 @@ fn descriptor_exhaustion_is_logged_once_and_causes_no_failover() {
     let few = Rlimit { current: Some(most), maximum: getrlimit(Resource::Nofile).maximum };
     prlimit(process, Resource::Nofile, few).unwrap();
     let crowd = idle(world.api_address(victim), 60);
-    world.node_mut(victim).says("raise the limit of open files", LIMIT);
+    world.node_mut(victim).wait_for_line("raise the limit of open files", LIMIT);
     // The node cannot run its health checks, which must not count against the planes.
     let began = std::time::Instant::now();
     while began.elapsed() < Duration::from_secs(4) {
@@ -29,9 +29,9 @@ fn descriptor_exhaustion_is_logged_once_and_causes_no_failover() {
     }
     let complaints =
         |said: &[String]| said.iter().filter(|line| line.contains("limit of open files")).count();
-    assert_eq!(complaints(world.node_mut(victim).heard()), 1);
+    assert_eq!(complaints(world.node_mut(victim).output_so_far()), 1);
     drop(crowd);
     until(LIMIT, || world.api_of(victim).get("/v1/status").map(drop));
-    world.is_well(EAST);
+    world.wait_until_healthy(EAST);
     assert_eq!(world.switchovers().len(), 0);
 }

@@ -5,7 +5,7 @@ use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, UdpSocket};
 use std::time::Duration;
 
-use super::health::Health;
+use super::health::ResourceBaseline;
 use super::wire::{ATTACKER, connect, idle, noise};
 use crate::cluster::alone;
 use crate::process::until;
@@ -13,7 +13,7 @@ use crate::world::{EAST, LIMIT, World};
 
 /// The expected reaction to a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Due {
+enum ExpectedReply {
     Silence,
     /// Any of these response codes.
     Code(&'static [u8]),
@@ -46,7 +46,7 @@ fn good() -> Vec<u8> {
     message(0, [1, 0, 0, 0], &question(1, 1))
 }
 
-fn table() -> Vec<(&'static str, Vec<u8>, Due)> {
+fn table() -> Vec<(&'static str, Vec<u8>, ExpectedReply)> {
     let one = [1, 0, 0, 0];
     let opt = |version: u8, len: u16| {
         let mut bytes = question(1, 1);
@@ -57,60 +57,76 @@ fn table() -> Vec<(&'static str, Vec<u8>, Due)> {
     let mut long_name = [b"\x3f".as_slice(), &[b'a'; 63]].concat().repeat(5);
     long_name.extend([0, 0, 1, 0, 1]);
     vec![
-        ("nothing", Vec::new(), Due::Silence),
-        ("half a header", good()[..11].to_vec(), Due::Silence),
-        ("an answer", message(0x8000, one, &question(1, 1)), Due::Silence),
-        ("an answer that refuses", message(0x8005, one, &question(1, 1)), Due::Silence),
-        ("no question", message(0, [0; 4], &[]), Due::Code(&[FORMERR])),
+        ("nothing", Vec::new(), ExpectedReply::Silence),
+        ("half a header", good()[..11].to_vec(), ExpectedReply::Silence),
+        ("an answer", message(0x8000, one, &question(1, 1)), ExpectedReply::Silence),
+        ("an answer that refuses", message(0x8005, one, &question(1, 1)), ExpectedReply::Silence),
+        ("no question", message(0, [0; 4], &[]), ExpectedReply::Code(&[FORMERR])),
         (
             "two questions",
             message(0, [2, 0, 0, 0], &question(1, 1).repeat(2)),
-            Due::Code(&[FORMERR]),
+            ExpectedReply::Code(&[FORMERR]),
         ),
-        ("counts that lie", message(0, [u16::MAX; 4], &question(1, 1)), Due::Code(&[FORMERR])),
-        ("a question cut off", message(0, one, &question(1, 1)[..9]), Due::AtMost(FORMERR)),
+        (
+            "counts that lie",
+            message(0, [u16::MAX; 4], &question(1, 1)),
+            ExpectedReply::Code(&[FORMERR]),
+        ),
+        (
+            "a question cut off",
+            message(0, one, &question(1, 1)[..9]),
+            ExpectedReply::AtMost(FORMERR),
+        ),
         (
             "a name that points at itself",
             message(0, one, &[0xc0, 12, 0, 1, 0, 1]),
-            Due::AtMost(FORMERR),
+            ExpectedReply::AtMost(FORMERR),
         ),
         (
             "names that point at each other",
             message(0, one, &[0xc0, 14, 0xc0, 12, 0, 1, 0, 1]),
-            Due::AtMost(FORMERR),
+            ExpectedReply::AtMost(FORMERR),
         ),
         (
             "a pointer beyond the end",
             message(0, one, &[0xff, 0xff, 0, 1, 0, 1]),
-            Due::AtMost(FORMERR),
+            ExpectedReply::AtMost(FORMERR),
         ),
         (
             "a label of an unknown kind",
             message(0, one, &[0x40, 0, 0, 1, 0, 1]),
-            Due::AtMost(FORMERR),
+            ExpectedReply::AtMost(FORMERR),
         ),
-        ("a name of 320 octets", message(0, one, &long_name), Due::AtMost(FORMERR)),
-        ("an update", message(0x2800, one, &question(6, 1)), Due::Code(&[NOTIMP, REFUSED])),
-        ("a notify", message(0x2000, one, &question(6, 1)), Due::Code(&[NOTIMP, REFUSED])),
-        ("a status", message(0x1000, one, &question(1, 1)), Due::Code(&[NOTIMP])),
-        ("class CHAOS", message(0, one, &question(16, 3)), Due::Code(&[REFUSED, NOTIMP])),
+        ("a name of 320 octets", message(0, one, &long_name), ExpectedReply::AtMost(FORMERR)),
+        (
+            "an update",
+            message(0x2800, one, &question(6, 1)),
+            ExpectedReply::Code(&[NOTIMP, REFUSED]),
+        ),
+        (
+            "a notify",
+            message(0x2000, one, &question(6, 1)),
+            ExpectedReply::Code(&[NOTIMP, REFUSED]),
+        ),
+        ("a status", message(0x1000, one, &question(1, 1)), ExpectedReply::Code(&[NOTIMP])),
+        ("class CHAOS", message(0, one, &question(16, 3)), ExpectedReply::Code(&[REFUSED, NOTIMP])),
         (
             "a transfer over UDP",
             message(0, one, &question(252, 1)),
-            Due::Code(&[FORMERR, NOTIMP, REFUSED]),
+            ExpectedReply::Code(&[FORMERR, NOTIMP, REFUSED]),
         ),
-        ("EDNS version 7", message(0, [1, 0, 0, 1], &opt(7, 0)), Due::Code(&[0])),
+        ("EDNS version 7", message(0, [1, 0, 0, 1], &opt(7, 0)), ExpectedReply::Code(&[0])),
         (
             "EDNS options that are not there",
             message(0, [1, 0, 0, 1], &opt(0, 400)),
-            Due::AtMost(FORMERR),
+            ExpectedReply::AtMost(FORMERR),
         ),
         (
             "a question and 4,000 octets more",
             [good(), vec![7; 4_000]].concat(),
-            Due::AtMost(FORMERR),
+            ExpectedReply::AtMost(FORMERR),
         ),
-        ("60,000 octets", [good(), vec![0; 60_000]].concat(), Due::AtMost(FORMERR)),
+        ("60,000 octets", [good(), vec![0; 60_000]].concat(), ExpectedReply::AtMost(FORMERR)),
     ]
 }
 
@@ -132,11 +148,11 @@ fn ask_udp(to: SocketAddr, bytes: &[u8]) -> Option<u8> {
     Some(answer[3] & 0x0f)
 }
 
-fn check(what: &str, got: Option<u8>, due: Due) {
+fn check(what: &str, got: Option<u8>, due: ExpectedReply) {
     let fits = match (due, got) {
-        (Due::Silence | Due::AtMost(_), None) => true,
-        (Due::Code(codes), Some(code)) => codes.contains(&code),
-        (Due::AtMost(most), Some(code)) => code == most,
+        (ExpectedReply::Silence | ExpectedReply::AtMost(_), None) => true,
+        (ExpectedReply::Code(codes), Some(code)) => codes.contains(&code),
+        (ExpectedReply::AtMost(most), Some(code)) => code == most,
         _ => false,
     };
     assert!(fits, "{what}: {got:?}, due: {due:?}");
@@ -174,14 +190,14 @@ fn hostile_queries_get_error_code_or_silence_and_leak_nothing() {
     let _turn = alone();
     let mut world = World::steady();
     let to = world.dns(0);
-    let before = Health::of(world.node(0));
+    let before = ResourceBaseline::of(world.node(0));
     answers(to);
     for (what, bytes, due) in table() {
         check(what, ask_udp(to, &bytes), due);
         if bytes.len() >= 12 {
             let over_tcp = ask_tcp(to, &bytes);
             // Skip oversized messages and zone transfers, which may be valid over TCP.
-            if bytes.len() < 512 && due != Due::Code(&[FORMERR, NOTIMP, REFUSED]) {
+            if bytes.len() < 512 && due != ExpectedReply::Code(&[FORMERR, NOTIMP, REFUSED]) {
                 check(&format!("{what}, over TCP"), over_tcp, due);
             }
         }
@@ -202,8 +218,8 @@ fn hostile_queries_get_error_code_or_silence_and_leak_nothing() {
     assert_eq!(world.by_dns(0).is(EAST), Ok(()));
     drop(flood);
     answers(to);
-    before.is_back(world.node_mut(0));
-    world.is_well(EAST);
+    before.assert_recovered(world.node_mut(0));
+    world.wait_until_healthy(EAST);
 }
 
 /// Sends TCP length prefixes that do not match the data.
@@ -255,7 +271,7 @@ fn forged_and_damaged_transfer_requests_get_no_zone() {
         file.unwrap().write_all(b"[secondaries.one]\nkey = 'key'\n").unwrap();
     });
     let (to, forged) = (world.dns(0), forged_transfer());
-    let before = Health::of(world.node(0));
+    let before = ResourceBaseline::of(world.node(0));
     let whole = message(0, [1, 0, 0, 0], b"\x05world\x04test\x00\x00\xfc\x00\x01");
     for ask in [ask_udp, ask_tcp] {
         assert_eq!(until(LIMIT, || ask(to, &forged).ok_or_else(String::new)), NOTAUTH);
@@ -273,5 +289,5 @@ fn forged_and_damaged_transfer_requests_get_no_zone() {
         }
     }
     answers(to);
-    before.is_back(world.node_mut(0));
+    before.assert_recovered(world.node_mut(0));
 }

@@ -3,7 +3,7 @@
 use std::io::Write as _;
 use std::net::SocketAddr;
 
-use super::health::Health;
+use super::health::ResourceBaseline;
 use super::wire::{connect, exchange_plain, idle, noise};
 use crate::cluster::alone;
 use crate::process::until;
@@ -44,7 +44,7 @@ fn hostile_gateway_clients_leak_no_resources() {
     let _turn = alone();
     let mut world = World::steady();
     let (to, admin) = (world.gateway(), world.gateway_admin());
-    let before = Health::of(world.gateway_process());
+    let before = ResourceBaseline::of(world.gateway_process());
     strange_clients(to);
     served(&world);
     let waiting = idle(to, 500);
@@ -58,7 +58,7 @@ fn hostile_gateway_clients_leak_no_resources() {
     let waiting = idle(admin, 200);
     served(&world);
     drop(waiting);
-    before.is_back(world.gateway_process_mut());
-    world.is_well(EAST);
+    before.assert_recovered(world.gateway_process_mut());
+    world.wait_until_healthy(EAST);
     assert!(world.switchovers().is_empty(), "hints of broken clients move nobody");
 }

@@ -16,14 +16,14 @@ const IDLE_TICKS: u64 = 60;
 
 /// The resource usage of a process before an attack.
 #[derive(Debug)]
-pub(super) struct Health {
+pub(super) struct ResourceBaseline {
     pid: u32,
     resident: u64,
     threads: usize,
     files: usize,
 }
 
-impl Health {
+impl ResourceBaseline {
     pub(super) fn of(process: &Running) -> Self {
         let pid = process.pid();
         Self {
@@ -36,7 +36,7 @@ impl Health {
 
     /// Waits until the descriptors and threads are back to their earlier counts, and then checks
     /// memory, CPU time and the log.
-    pub(super) fn is_back(&self, process: &mut Running) {
+    pub(super) fn assert_recovered(&self, process: &mut Running) {
         assert_eq!(process.pid(), self.pid, "the same process");
         until(SETTLED, || {
             let (threads, files) = (entries(self.pid, "task"), entries(self.pid, "fd"));
@@ -51,8 +51,12 @@ impl Health {
         std::thread::sleep(Duration::from_secs(1));
         let busy = processor_ticks(self.pid) - before;
         assert!(busy < IDLE_TICKS, "{busy} hundredths of processor time in an idle second");
-        let panics: Vec<String> =
-            process.heard().iter().filter(|line| line.contains("panicked")).cloned().collect();
+        let panics: Vec<String> = process
+            .output_so_far()
+            .iter()
+            .filter(|line| line.contains("panicked"))
+            .cloned()
+            .collect();
         assert_eq!(panics, Vec::<String>::new());
     }
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use biplane::edge::identity::{TlsFiles, api_client_tls, member_server_name, member_tls};
 use rustls::ClientConfig;
 
-use super::health::Health;
+use super::health::ResourceBaseline;
 use super::wire::{Tls, connect, connect_tls, exchange, exchange_plain, idle, noise};
 use crate::cluster::alone;
 use crate::world::{EAST, NODES, World};
@@ -87,7 +87,7 @@ fn hostile_members_are_refused_and_leak_no_resources() {
     let _turn = alone();
     let mut world = World::steady();
     let to = world.member(0);
-    let before = Health::of(world.node(0));
+    let before = ResourceBaseline::of(world.node(0));
     before_tls(to);
     let name = member_server_name(NODES[0], "world");
     let nobody = api_client_tls(&world.cluster_dir().join("ca.crt")).unwrap();
@@ -112,7 +112,7 @@ fn hostile_members_are_refused_and_leak_no_resources() {
     let strangers = idle(to, 200);
     assert_eq!(world.by_dns(0).is(EAST), Ok(()));
     drop(strangers);
-    before.is_back(world.node_mut(0));
-    world.is_well(EAST);
+    before.assert_recovered(world.node_mut(0));
+    world.wait_until_healthy(EAST);
     assert!(world.switchovers().is_empty(), "nobody was moved");
 }

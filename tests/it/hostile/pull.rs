@@ -3,7 +3,7 @@
 use std::io::Write as _;
 use std::net::{SocketAddr, TcpStream};
 
-use super::health::Health;
+use super::health::ResourceBaseline;
 use super::wire::{connect, exchange_plain, idle, noise};
 use crate::cluster::alone;
 use crate::process::until;
@@ -65,7 +65,7 @@ fn hostile_pull_clients_leak_no_resources() {
     });
     let [http, agent] = listeners(&world);
     answers([http, agent]);
-    let before = Health::of(world.node(0));
+    let before = ResourceBaseline::of(world.node(0));
     for (request, status) in requests() {
         let answer = text(connect(http).unwrap(), &request);
         assert!(answer.starts_with(&format!("HTTP/1.1 {status}")), "due: {status}, got: {answer}");
@@ -81,6 +81,6 @@ fn hostile_pull_clients_leak_no_resources() {
     let waiting = [http, agent].map(|to| idle(to, 300));
     answers([http, agent]);
     drop(waiting);
-    before.is_back(world.node_mut(0));
-    world.is_well(EAST);
+    before.assert_recovered(world.node_mut(0));
+    world.wait_until_healthy(EAST);
 }

@@ -13,7 +13,7 @@ use socket2::{Domain, Socket, Type};
 /// the tests' own requests.
 pub(crate) const ATTACKER: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 66));
 /// Timeout for connecting, reading and writing.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(15);
+pub(crate) const IO_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// A blocking TLS client stream.
 pub(crate) type Tls = StreamOwned<ClientConnection, TcpStream>;
@@ -22,10 +22,10 @@ pub(crate) type Tls = StreamOwned<ClientConnection, TcpStream>;
 pub(crate) fn connect(to: SocketAddr) -> std::io::Result<TcpStream> {
     let socket = Socket::new(Domain::IPV4, Type::STREAM, None)?;
     socket.bind(&SocketAddr::new(ATTACKER, 0).into())?;
-    socket.connect_timeout(&to.into(), PATIENCE)?;
+    socket.connect_timeout(&to.into(), IO_TIMEOUT)?;
     let stream = TcpStream::from(socket);
-    stream.set_read_timeout(Some(PATIENCE))?;
-    stream.set_write_timeout(Some(PATIENCE))?;
+    stream.set_read_timeout(Some(IO_TIMEOUT))?;
+    stream.set_write_timeout(Some(IO_TIMEOUT))?;
     Ok(stream)
 }
 

@@ -1,9 +1,9 @@
 //! Runs the commands of the certificates guide against a cluster on one host.
 
 use super::super::cluster::alone;
-use super::super::room::in_a_room;
+use super::super::room::in_own_namespaces;
 use super::tour::Step::{self, Await, Do, Fails, Page, Run, Until};
-use super::tour::take;
+use super::tour::run_tour;
 
 pub(super) const TOUR: &[&[Step]] = &[&[
     Page("certificates"),
@@ -30,5 +30,5 @@ pub(super) const TOUR: &[&[Step]] = &[&[
 #[test]
 fn certificates_guide_works_on_real_cluster() {
     let _turn = alone();
-    in_a_room(|| take(TOUR, &[]));
+    in_own_namespaces(|| run_tour(TOUR, &[]));
 }

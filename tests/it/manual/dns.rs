@@ -2,9 +2,9 @@
 //! answers follow a switchover.
 
 use super::super::cluster::alone;
-use super::super::room::in_a_room;
+use super::super::room::in_own_namespaces;
 use super::tour::Step::{self, Await, Do, InputOf, Page, Replace, Run, Until};
-use super::tour::take;
+use super::tour::run_tour;
 
 pub(super) const TOUR: &[&[Step]] = &[CLUSTER, PROVIDERS, RESOLVERS, SWITCH];
 
@@ -63,7 +63,7 @@ const SWITCH: &[Step] = &[
 fn dns_servers_and_resolvers_follow_a_switchover() {
     let _turn = alone();
     let tools = ["python3", "dig", "nsupdate", "named", "pdnsutil", "pdns_recursor", "unbound"];
-    in_a_room(|| take(TOUR, &tools));
+    in_own_namespaces(|| run_tour(TOUR, &tools));
 }
 
 /// Route 53 cannot run here, so Moto emulates its API. The real `aws` CLI still validates the
@@ -92,5 +92,5 @@ pub(super) const ROUTE_53: &[&[Step]] = &[&[
 
 #[test]
 fn route_53_command_creates_the_documented_records() {
-    in_a_room(|| take(ROUTE_53, &["aws", "moto_server", "curl", "jq"]));
+    in_own_namespaces(|| run_tour(ROUTE_53, &["aws", "moto_server", "curl", "jq"]));
 }

@@ -5,9 +5,9 @@
 use std::process::Command;
 
 use super::super::cluster::alone;
-use super::super::room::in_a_room;
+use super::super::room::in_own_namespaces;
 use super::tour::Step::{self, Await, Do, InputOf, Page, Run, Until};
-use super::tour::take;
+use super::tour::run_tour;
 
 pub(super) const TOUR: &[&[Step]] = &[
     PREPARE,
@@ -139,7 +139,7 @@ const NO_QUORUM: &[Step] = &[
 #[test]
 fn proxies_and_secondaries_follow_the_cluster_through_faults() {
     let _turn = alone();
-    in_a_room(|| {
+    in_own_namespaces(|| {
         for tool in ["traefik", "envoy"] {
             let found = Command::new("sh").args(["-c", "command -v \"$0\"", tool]).output();
             if !found.unwrap().status.success() {
@@ -150,7 +150,7 @@ fn proxies_and_secondaries_follow_the_cluster_through_faults() {
         // the tour's shell does not inherit the test's environment.
         let away = std::env::var("BIPLANE_AWAY").unwrap_or_else(|_| "1".to_owned());
         std::fs::write(std::env::temp_dir().join("away"), away).unwrap();
-        take(
+        run_tour(
             TOUR,
             &[
                 "python3", "curl", "jq", "ss", "prlimit", "haproxy", "dig", "named", "knotd",

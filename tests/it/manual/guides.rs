@@ -2,9 +2,9 @@
 //! examples. `shop.toml` has its settings, and `shop.sh` has the shell functions of this tour.
 
 use super::super::cluster::alone;
-use super::super::room::in_a_room;
+use super::super::room::in_own_namespaces;
 use super::tour::Step::{self, Await, Do, Fails, InputOf, OutputOf, Page, Replace, Run, Until};
-use super::tour::take;
+use super::tour::run_tour;
 
 pub(super) const TOUR: &[&[Step]] =
     &[DEPLOY, CONNECT, CONFIGURE, SWITCH, OUTAGE, PRACTISE, EXCLUSIVE, TWO_PEOPLE, AUDIT, MEMBERS];
@@ -227,5 +227,5 @@ const MEMBERS: &[Step] = &[
 #[test]
 fn guide_commands_work_on_real_cluster() {
     let _turn = alone();
-    in_a_room(|| take(TOUR, &["python3", "curl", "dig", "openssl", "jq"]));
+    in_own_namespaces(|| run_tour(TOUR, &["python3", "curl", "dig", "openssl", "jq"]));
 }

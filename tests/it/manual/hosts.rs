@@ -3,9 +3,9 @@
 use rustix::process::getuid;
 
 use super::super::cluster::alone;
-use super::super::room::in_a_room;
+use super::super::room::in_own_namespaces;
 use super::tour::Step::{self, Await, Do, InputOf, Page, Replace, Run, Until};
-use super::tour::take;
+use super::tour::run_tour;
 
 const START: Step = Do(". \"$TESTS/shop.sh\" && . \"$TESTS/hosts.sh\"");
 
@@ -25,7 +25,7 @@ fn tutorial_starts_controller_over_ssh() {
     if !getuid().is_root() {
         return println!("SKIPPED: examples of the manual with ssh (as root; tests/run --all)");
     }
-    in_a_room(|| take(SSH, &["ssh", "sshd", "curl"]));
+    in_own_namespaces(|| run_tour(SSH, &["ssh", "sshd", "curl"]));
 }
 
 pub(super) const SYSTEMD: &[&[Step]] = &[INSTALL, OPERATE];
@@ -74,5 +74,7 @@ fn guides_install_controller_gateway_and_observer_under_systemd() {
         );
     }
     let _turn = alone();
-    in_a_room(|| take(SYSTEMD, &["/lib/systemd/systemd", "nsenter", "useradd", "python3", "curl"]));
+    in_own_namespaces(|| {
+        run_tour(SYSTEMD, &["/lib/systemd/systemd", "nsenter", "useradd", "python3", "curl"])
+    });
 }

@@ -1,9 +1,9 @@
 //! Runs the listener from the guide to `http` mode in a real gateway, between curl and nginx.
 
 use super::super::cluster::alone;
-use super::super::room::in_a_room;
+use super::super::room::in_own_namespaces;
 use super::tour::Step::{self, Do, InputOf, Page, Until};
-use super::tour::take;
+use super::tour::run_tour;
 
 pub(super) const TOUR: &[Step] = &[
     Do(". \"$TESTS/shop.sh\" && . \"$TESTS/http.sh\" && prepare"),
@@ -41,5 +41,5 @@ pub(super) const TOUR: &[Step] = &[
 #[test]
 fn no_request_fails_during_certificate_change_takeover_or_switchover() {
     let _turn = alone();
-    in_a_room(|| take(&[TOUR], &["python3", "curl", "jq", "nginx", "openssl"]));
+    in_own_namespaces(|| run_tour(&[TOUR], &["python3", "curl", "jq", "nginx", "openssl"]));
 }

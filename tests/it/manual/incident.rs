@@ -2,9 +2,9 @@
 //! ones.
 
 use super::super::cluster::alone;
-use super::super::room::in_a_room;
+use super::super::room::in_own_namespaces;
 use super::tour::Step::{self, Await, Do, Fails, InputOf, OutputOf, Page, Replace, Run, Until};
-use super::tour::take;
+use super::tour::run_tour;
 
 pub(super) const TOUR: &[&[Step]] = &[CLUSTER, RECEIVERS, SHIFT, FAILOVER, NO_QUORUM];
 
@@ -72,5 +72,5 @@ const NO_QUORUM: &[Step] = &[Do("kill -9 $b $c"), Page("troubleshooting"), Fails
 #[test]
 fn faults_cause_the_messages_that_the_guides_show() {
     let _turn = alone();
-    in_a_room(|| take(TOUR, &["python3", "curl", "openssl", "jq"]));
+    in_own_namespaces(|| run_tour(TOUR, &["python3", "curl", "openssl", "jq"]));
 }

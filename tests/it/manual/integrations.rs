@@ -1,8 +1,8 @@
 //! Validates the guides' snippets for Prometheus and Alertmanager with `promtool` and `amtool`.
 
-use super::super::room::in_a_room;
+use super::super::room::in_own_namespaces;
 use super::tour::Step::{self, Do, InputOf, Page, Replace, Run};
-use super::tour::take;
+use super::tour::run_tour;
 
 const PROMETHEUS: &str = "cat > prometheus.yml && promtool check config prometheus.yml";
 
@@ -23,5 +23,5 @@ pub(super) const TOUR: &[&[Step]] = &[&[
 
 #[test]
 fn promtool_and_amtool_accept_the_snippets() {
-    in_a_room(|| take(TOUR, &["promtool", "amtool", "python3"]));
+    in_own_namespaces(|| run_tour(TOUR, &["promtool", "amtool", "python3"]));
 }

@@ -1,9 +1,9 @@
 //! Runs the commands of the guide to replacing controllers against a cluster on one host.
 
 use super::super::cluster::alone;
-use super::super::room::in_a_room;
+use super::super::room::in_own_namespaces;
 use super::tour::Step::{self, Await, Do, Page, Replace, Run, Until};
-use super::tour::take;
+use super::tour::run_tour;
 
 const ALL_FOLLOW: &str = "[ \"$(biplane member list | grep -cE 'leader|follower')\" = 3 ]";
 
@@ -52,5 +52,5 @@ pub(super) const TOUR: &[&[Step]] = &[&[
 #[test]
 fn replacement_guide_works_on_real_cluster() {
     let _turn = alone();
-    in_a_room(|| take(TOUR, &["curl"]));
+    in_own_namespaces(|| run_tour(TOUR, &["curl"]));
 }

@@ -1,9 +1,9 @@
 //! Runs the documented commands that need no running cluster: the demo, the simulator, backtests
 //! and `config check`.
 
-use super::super::room::in_a_room;
+use super::super::room::in_own_namespaces;
 use super::tour::Step::{self, Await, Do, InputOf, OutputOf, Page, Replace, Run};
-use super::tour::take;
+use super::tour::run_tour;
 
 pub(super) const TOUR: &[&[Step]] = &[README, TIMERS, BACKTEST, CHECKS];
 
@@ -57,5 +57,5 @@ const CHECKS: &[Step] = &[
 
 #[test]
 fn commands_without_a_cluster_print_what_the_pages_show() {
-    in_a_room(|| take(TOUR, &["python3"]));
+    in_own_namespaces(|| run_tour(TOUR, &["python3"]));
 }

@@ -2,9 +2,9 @@
 //! follow a switchover.
 
 use super::super::cluster::alone;
-use super::super::room::in_a_room;
+use super::super::room::in_own_namespaces;
 use super::tour::Step::{self, Do, InputOf, Page, Until};
-use super::tour::take;
+use super::tour::run_tour;
 
 const START: Step = Do(". \"$TESTS/shop.sh\" && . \"$TESTS/proxies.sh\" && create_cluster");
 
@@ -42,7 +42,7 @@ pub(super) const HAPROXY: &[&[Step]] = &[&[
 #[test]
 fn haproxy_follows_switchover_and_receives_client_address() {
     let _turn = alone();
-    in_a_room(|| take(HAPROXY, &["haproxy", "curl", "openssl"]));
+    in_own_namespaces(|| run_tour(HAPROXY, &["haproxy", "curl", "openssl"]));
 }
 
 /// nginx on `front` sends requests to a local gateway. nginx on `by-name` resolves the group's name
@@ -72,5 +72,5 @@ pub(super) const NGINX: &[&[Step]] = &[&[
 #[test]
 fn nginx_follows_switchover_and_receives_client_address() {
     let _turn = alone();
-    in_a_room(|| take(NGINX, &["nginx", "curl", "openssl"]));
+    in_own_namespaces(|| run_tour(NGINX, &["nginx", "curl", "openssl"]));
 }

@@ -2,9 +2,9 @@
 //! and finally all disks are lost.
 
 use super::super::cluster::alone;
-use super::super::room::in_a_room;
+use super::super::room::in_own_namespaces;
 use super::tour::Step::{self, Await, Do, Fails, InputOf, Page, Replace, Run, Until};
-use super::tour::take;
+use super::tour::run_tour;
 
 pub(super) const TOUR: &[&[Step]] = &[BACK_UP, RECOVER, OLD_CONTROLLER, REOPEN, RESTORE];
 
@@ -149,5 +149,5 @@ const RESTORE: &[Step] = &[
 #[test]
 fn recovery_and_restore_work_without_moving_traffic() {
     let _turn = alone();
-    in_a_room(|| take(TOUR, &["python3", "curl"]));
+    in_own_namespaces(|| run_tour(TOUR, &["python3", "curl"]));
 }

@@ -25,7 +25,7 @@ impl Shell {
     /// Starts a shell in an empty `$HOME`, with `biplane` in `$PATH`, the source tree in `$TREE`
     /// and this directory in `$TESTS`. Panics unless the test runs in its own namespaces.
     pub(super) fn start() -> Self {
-        room::etc("/etc/resolv.conf", "nameserver 127.0.0.1\n");
+        room::override_system_file("/etc/resolv.conf", "nameserver 127.0.0.1\n");
         let dir = std::env::temp_dir();
         let home = dir.join("home");
         std::fs::create_dir(&home).unwrap();

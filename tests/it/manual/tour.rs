@@ -3,13 +3,13 @@
 
 use std::time::{Duration, Instant};
 
-use super::super::room::in_a_room;
+use super::super::room::in_own_namespaces;
 use super::pages::{Excerpt, Manual};
 use super::shell::Shell;
 use super::transcript::{Entry, entries, missing};
 
 /// Timeout for a step that is retried.
-const PATIENCE: Duration = Duration::from_secs(60);
+const RETRY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A step of a tour. A block is identified by a part of its text.
 #[derive(Clone, Copy, Debug)]
@@ -57,7 +57,7 @@ pub(super) fn resolve<'a>(
 
 /// Runs a tour, or skips it if one of `tools` is missing. The test must run in its own namespaces.
 /// Panics at the first step that fails.
-pub(super) fn take(tour: &[&[Step]], tools: &[&str]) {
+pub(super) fn run_tour(tour: &[&[Step]], tools: &[&str]) {
     let mut shell = Shell::start();
     if let Some(tool) = tools.iter().find(|tool| shell.run(&format!("command -v {tool}")).0 != 0) {
         return println!("SKIPPED: examples of the manual that need {tool} (tests/run --all)");
@@ -107,7 +107,7 @@ fn perform(shell: &mut Shell, step: Step, block: &str) -> Result<(), String> {
     for entry in entries {
         let began = Instant::now();
         while let Err(fault) = attempt(shell, &entry, matches!(step, Step::Fails(_)).into()) {
-            if once || began.elapsed() > PATIENCE {
+            if once || began.elapsed() > RETRY_TIMEOUT {
                 return Err(fault);
             }
             std::thread::sleep(Duration::from_millis(200));
@@ -131,7 +131,7 @@ fn attempt(shell: &mut Shell, entry: &Entry<'_>, expected: u8) -> Result<(), Str
 
 #[test]
 fn tour_fails_on_failed_command_or_wrong_output() {
-    in_a_room(|| {
+    in_own_namespaces(|| {
         let mut shell = Shell::start();
         for (page, fault) in [
             ("    biplane config check absent.toml\n    true", "exits with 1"),

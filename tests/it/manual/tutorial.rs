@@ -1,9 +1,9 @@
 //! Runs `docs/getting-started.md` as written. The tour adds only waits and checks.
 
 use super::super::cluster::alone;
-use super::super::room::in_a_room;
+use super::super::room::in_own_namespaces;
 use super::tour::Step::{self, Await, Do, OutputOf, Page, Run, Until};
-use super::tour::take;
+use super::tour::run_tour;
 
 pub(super) const TOUR: &[&[Step]] = &[&[
     Page("getting-started"),
@@ -28,5 +28,5 @@ pub(super) const TOUR: &[&[Step]] = &[&[
 #[test]
 fn tutorial_leads_through_failover_and_back() {
     let _turn = alone();
-    in_a_room(|| take(TOUR, &["python3", "curl", "dig"]));
+    in_own_namespaces(|| run_tour(TOUR, &["python3", "curl", "dig"]));
 }

@@ -2,9 +2,9 @@
 //! runs the binary of that release.
 
 use super::super::cluster::alone;
-use super::super::room::in_a_room;
+use super::super::room::in_own_namespaces;
 use super::tour::Step::{self, Await, Do, InputOf, Page, Run, Until};
-use super::tour::take;
+use super::tour::run_tour;
 
 pub(super) const TOUR: &[&[Step]] = &[&[
     Page("upgrades"),
@@ -33,5 +33,5 @@ pub(super) const TOUR: &[&[Step]] = &[&[
 #[test]
 fn upgrade_waits_for_all_members_finishes_and_can_be_rolled_back() {
     let _turn = alone();
-    in_a_room(|| take(TOUR, &["xz"]));
+    in_own_namespaces(|| run_tour(TOUR, &["xz"]));
 }

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use crate::process::{BIPLANE, until};
 
-const SOON: Duration = Duration::from_secs(60);
+const PAGE_TIMEOUT: Duration = Duration::from_secs(60);
 
 fn browser() -> Option<Tab> {
     let Some(program) = chromium::installed() else {
@@ -36,8 +36,8 @@ fn written(dir: &Path) -> std::path::PathBuf {
     page
 }
 
-fn comes(tab: &mut Tab, expression: &str) {
-    until(SOON, || {
+fn wait_until(tab: &mut Tab, expression: &str) {
+    until(PAGE_TIMEOUT, || {
         let value = tab.value(expression);
         if value == json!(true) { Ok(()) } else { Err(format!("{expression}: {value}")) }
     });
@@ -60,9 +60,9 @@ fn place(tab: &mut Tab, of: &str) -> (f64, f64) {
 
 /// Like `place`, but waits until the layout has settled: the position must be the same in twelve
 /// consecutive polls.
-fn still(tab: &mut Tab, of: &str) -> (f64, f64) {
+fn settled_position(tab: &mut Tab, of: &str) -> (f64, f64) {
     let (mut last, mut seen) = (place(tab, of), 0);
-    until(SOON, || {
+    until(PAGE_TIMEOUT, || {
         let now = place(tab, of);
         seen = if now == last { seen + 1 } else { 0 };
         last = now;
@@ -96,32 +96,32 @@ fn trace_page_shows_routes_and_supports_search_and_zoom() {
     // Messages are drawn only while their toggle is on.
     assert_eq!(tab.value("biplane.messagesDrawn()"), 0);
     tab.click_on("messages");
-    comes(&mut tab, "biplane.messagesDrawn() > 100");
+    wait_until(&mut tab, "biplane.messagesDrawn() > 100");
     tab.click_on("messages");
-    comes(&mut tab, "biplane.messagesDrawn() === 0");
+    wait_until(&mut tab, "biplane.messagesDrawn() === 0");
 
     // The wheel zooms around the pointer, so the point under it does not move.
-    let before = still(&mut tab, "'member east', 10.2e6");
+    let before = settled_position(&mut tab, "'member east', 10.2e6");
     tab.wheel(before, -1200.0);
-    comes(&mut tab, "biplane.view().until - biplane.view().from < 10e6");
+    wait_until(&mut tab, "biplane.view().until - biplane.view().from < 10e6");
     let (x, _) = before;
-    comes(&mut tab, &format!("Math.abs(biplane.place('member east', 10.2e6).x - {x}) < 8"));
+    wait_until(&mut tab, &format!("Math.abs(biplane.place('member east', 10.2e6).x - {x}) < 8"));
     tab.click_on("fit");
-    comes(&mut tab, "biplane.view().from === 0 && biplane.view().until === 40e6");
+    wait_until(&mut tab, "biplane.view().from === 0 && biplane.view().until === 40e6");
     tab.click_on("zoom-in");
     tab.click_on("zoom-in");
-    comes(&mut tab, "Math.round(biplane.view().until - biplane.view().from) === 10e6");
+    wait_until(&mut tab, "Math.round(biplane.view().until - biplane.view().from) === 10e6");
     tab.click_on("zoom-out");
-    comes(&mut tab, "Math.round(biplane.view().until - biplane.view().from) === 20e6");
+    wait_until(&mut tab, "Math.round(biplane.view().until - biplane.view().from) === 20e6");
 
     search(&mut tab);
 
     // Hovering over a decision shows its reason.
     tab.click_on("fit");
-    comes(&mut tab, "biplane.view().until === 40e6");
-    let decided = still(&mut tab, "'group shop', 10.12e6");
+    wait_until(&mut tab, "biplane.view().until === 40e6");
+    let decided = settled_position(&mut tab, "'group shop', 10.12e6");
     tab.point(decided);
-    comes(&mut tab, "!document.getElementById('tip').hidden");
+    wait_until(&mut tab, "!document.getElementById('tip').hidden");
     let tip = tab.value("document.getElementById('tip').textContent");
     let tip = tip.as_str().unwrap();
     assert!(tip.contains("probe failed") || tip.contains("by quorum"), "{tip}");
@@ -132,16 +132,16 @@ fn search(tab: &mut Tab) {
     let found = "document.getElementById('found').textContent";
     tab.click_on("query");
     tab.write("verified: DNS");
-    comes(tab, &format!("{found} === '1 of 1'"));
+    wait_until(tab, &format!("{found} === '1 of 1'"));
     let chosen = tab.value("biplane.chosen()");
     assert_eq!(chosen["head"], "switchover");
     let text = chosen["text"].as_str().unwrap();
     assert!(text.contains("automatic: east → west, done"), "{text}");
-    comes(
+    wait_until(
         tab,
         "(v => v.from < biplane.chosen().at && v.until > biplane.chosen().at)(biplane.view())",
     );
-    comes(
+    wait_until(
         tab,
         "document.querySelector('.row[aria-selected=true] mark').textContent === 'verified:'",
     );
@@ -149,19 +149,19 @@ fn search(tab: &mut Tab) {
     tab.value("document.getElementById('query').value = ''");
     tab.click_on("query");
     tab.write("cut");
-    comes(tab, &format!("{found} !== '1 of 1' && {found}.startsWith('1 of ')"));
+    wait_until(tab, &format!("{found} !== '1 of 1' && {found}.startsWith('1 of ')"));
     tab.click_on("next");
-    comes(tab, &format!("{found}.startsWith('2 of ')"));
+    wait_until(tab, &format!("{found}.startsWith('2 of ')"));
     let second = tab.value("biplane.chosen().at");
     tab.key("Enter", 13);
-    comes(tab, &format!("{found}.startsWith('3 of ')"));
+    wait_until(tab, &format!("{found}.startsWith('3 of ')"));
     tab.click_on("previous");
-    comes(tab, &format!("{found}.startsWith('2 of ')"));
+    wait_until(tab, &format!("{found}.startsWith('2 of ')"));
     assert_eq!(tab.value("biplane.chosen().at"), second);
     tab.value("document.getElementById('query').value = ''");
     tab.click_on("query");
     tab.write("no such words");
-    comes(tab, &format!("{found} === 'nothing'"));
+    wait_until(tab, &format!("{found} === 'nothing'"));
 }
 
 /// The number of events, and of messages, on the large page.
@@ -206,7 +206,7 @@ fn page_with_100_000_events_loads_quickly_and_escapes_markup() {
     tab.click_on("tab-events");
     tab.click_on("query");
     tab.write("batch 77776:");
-    comes(&mut tab, "document.getElementById('found').textContent === '1 of 1'");
+    wait_until(&mut tab, "document.getElementById('found').textContent === '1 of 1'");
     let text = tab.value("biplane.chosen().text");
     assert_eq!(text, format!("writes batch 77776: {hostile}"));
     assert_eq!(tab.value("typeof window.broken"), "undefined");
@@ -215,5 +215,5 @@ fn page_with_100_000_events_loads_quickly_and_escapes_markup() {
     for _ in 0..10 {
         tab.click_on("zoom-in");
     }
-    comes(&mut tab, "biplane.view().until - biplane.view().from < 1e6");
+    wait_until(&mut tab, "biplane.view().until - biplane.view().from < 1e6");
 }

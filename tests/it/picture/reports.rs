@@ -34,9 +34,9 @@ fn drill_and_outage_reports_are_self_contained_pages() {
     assert_eq!(code, Some(0), "{said}");
     let words = ["shop", "succeeded", "west"];
     shows(&world, &mut tab, &["drill", "report", "last", "--html"], &words);
-    world.users_are_on(EAST);
+    world.wait_for_users_on(EAST);
     world.kill_plane(EAST);
-    world.users_are_on(WEST);
+    world.wait_for_users_on(WEST);
     world.last_ended();
     let words = ["shop", "recovered", "in time"];
     shows(&world, &mut tab, &["report", "--format", "html"], &words);

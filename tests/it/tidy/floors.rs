@@ -3,7 +3,7 @@
 use super::source::Source;
 
 /// The layers, from the bottom up. Modules in the same layer may not import each other.
-const FLOORS: &[&[&str]] = &[
+const LAYERS: &[&[&str]] = &[
     &["derive"],
     &["wire"],
     &["kernel::enums", "kernel::schema"],
@@ -58,8 +58,8 @@ const ALLOWED: &[(&str, &str)] = &[
 
 /// Returns the layer of a module path such as `kernel::policy::guard`, and the entry of that layer
 /// that contains it.
-fn room(module: &str) -> Option<(usize, &'static str)> {
-    FLOORS.iter().enumerate().find_map(|(floor, rooms)| {
+fn layer_of(module: &str) -> Option<(usize, &'static str)> {
+    LAYERS.iter().enumerate().find_map(|(floor, rooms)| {
         let is_in = |room: &&&str| {
             module == **room
                 || module.strip_prefix(**room).is_some_and(|rest| rest.starts_with("::"))
@@ -82,13 +82,13 @@ pub(crate) fn faults(source: &Source) -> Vec<String> {
     if matches!(module.as_str(), "lib" | "main" | "kernel" | "edge") || module.ends_with("::lib") {
         return Vec::new();
     }
-    let Some((floor, home)) = room(&module) else {
+    let Some((floor, home)) = layer_of(&module) else {
         return vec![format!("{}: `{module}` stands on no floor", source.path)];
     };
     let mut faults = Vec::new();
     for (at, target) in imports(source, &module) {
         let place = source.at(at);
-        match room(&target) {
+        match layer_of(&target) {
             Some((_, there)) if there == home => {}
             Some((below, _)) if below < floor => {}
             Some((_, there)) if ALLOWED.contains(&(home, there)) => {}

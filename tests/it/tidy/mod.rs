@@ -46,7 +46,7 @@ fn sources(dir: &str) -> Vec<Source> {
 }
 
 /// Asserts that there are no faults, and lists all of them otherwise.
-fn none(faults: Vec<String>) {
+fn assert_no_faults(faults: Vec<String>) {
     assert!(faults.is_empty(), "{} faults:\n{}", faults.len(), faults.join("\n"));
 }
 
@@ -54,14 +54,14 @@ fn none(faults: Vec<String>) {
 fn every_module_imports_only_from_lower_layers() {
     let sources = sources("src");
     assert!(sources.len() > 50, "the sources were not found");
-    none(sources.iter().flat_map(floors::faults).collect());
+    assert_no_faults(sources.iter().flat_map(floors::faults).collect());
 }
 
 #[test]
 fn kernel_has_no_clock_randomness_async_io_floats_or_hash_order() {
     let below = sources("src/kernel");
     assert!(below.len() > 20, "the kernel was not found");
-    none(below.iter().flat_map(Source::glass_faults).collect());
+    assert_no_faults(below.iter().flat_map(Source::kernel_purity_faults).collect());
 }
 
 #[test]
@@ -72,20 +72,20 @@ fn kernel_has_no_import_cycles() {
 
 #[test]
 fn matches_on_commands_are_exhaustive() {
-    none(sources("src/kernel").iter().flat_map(arms::faults).collect());
+    assert_no_faults(sources("src/kernel").iter().flat_map(arms::faults).collect());
 }
 
 #[test]
 fn files_have_headers_meaningful_names_and_no_unfinished_work() {
     let all = sources("src").into_iter().chain(sources("tests"));
-    none(all.flat_map(|source| source.shape_faults()).collect());
+    assert_no_faults(all.flat_map(|source| source.shape_faults()).collect());
 }
 
 #[test]
 fn top_level_directory_has_only_expected_entries() {
     let entries = std::fs::read_dir(root()).unwrap();
     let names = entries.map(|entry| entry.unwrap().file_name().into_string().unwrap());
-    none(tree::top_level_faults(names));
+    assert_no_faults(tree::top_level_faults(names));
 }
 
 /// Returns the text of every page of the manual, by path.
@@ -114,12 +114,12 @@ fn manual() -> BTreeMap<String, String> {
 fn manual_names_only_sources_that_exist() {
     let exists = |path: &str| root().join(path).exists();
     let of = |(name, text): (&String, &String)| tree::unknown_sources(name, text, exists);
-    none(manual().iter().flat_map(of).collect());
+    assert_no_faults(manual().iter().flat_map(of).collect());
 }
 
 #[test]
 fn manual_has_no_broken_links_or_anchors() {
-    none(links::faults(&manual(), |path| root().join(path).exists()));
+    assert_no_faults(links::faults(&manual(), |path| root().join(path).exists()));
 }
 
 #[test]
@@ -129,14 +129,14 @@ fn guarantees_name_only_proofs_that_exist() {
         sources("src").iter().chain(&sources("tests")).flat_map(|s| s.test_names()).collect();
     assert!(tests.len() > 100, "the tests were not found");
     let exists = |path: &str| root().join(path).exists();
-    none(guarantees::faults(&text, &tests, exists));
+    assert_no_faults(guarantees::faults(&text, &tests, exists));
 }
 
 #[test]
 fn internal_limits_page_lists_every_bound() {
     let found: Vec<_> = sources("src").iter().flat_map(bounds::bounds).collect();
     assert!(found.len() > 200, "the bounds were not found");
-    none(bounds::undocumented(&found));
+    assert_no_faults(bounds::undocumented(&found));
     let path = root().join("docs/reference/bounds.md");
     if std::env::var_os("REWRITE").is_some() {
         std::fs::write(&path, bounds::page(&found)).unwrap();

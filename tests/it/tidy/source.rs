@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 /// Tokens that are forbidden in the kernel (below the "glass"), each with its reason.
-const BELOW_THE_GLASS: &[(&str, &str)] = &[
+const BANNED_IN_KERNEL: &[(&str, &str)] = &[
     ("tokio", "async runtimes live in edge and runtime"),
     ("async", "below the glass a wish is an Output, not a future"),
     ("await", "below the glass a wish is an Output, not a future"),
@@ -25,7 +25,7 @@ const BELOW_THE_GLASS: &[(&str, &str)] = &[
 ];
 
 /// Paths that are forbidden in the kernel.
-const PATHS_BELOW_THE_GLASS: &[&str] =
+const PATHS_BANNED_IN_KERNEL: &[&str] =
     &["std::fs", "std::thread", "std::process", "std::env", "std::io", "std::sync::Mutex"];
 
 /// Exceptions for files that use I/O traits only to encode in memory, without a file or socket.
@@ -96,16 +96,16 @@ impl Source {
         words(&self.code)
     }
 
-    pub(crate) fn glass_faults(&self) -> Vec<String> {
+    pub(crate) fn kernel_purity_faults(&self) -> Vec<String> {
         let mut faults = Vec::new();
         for (at, word) in self.words() {
-            if let Some((_, why)) = BELOW_THE_GLASS.iter().find(|(bad, _)| *bad == word)
+            if let Some((_, why)) = BANNED_IN_KERNEL.iter().find(|(bad, _)| *bad == word)
                 && !self.is_test(at)
             {
                 faults.push(format!("{}: `{word}` below the glass: {why}", self.at(at)));
             }
         }
-        for path in PATHS_BELOW_THE_GLASS {
+        for path in PATHS_BANNED_IN_KERNEL {
             if OVER_MEMORY.contains(&(self.path.as_str(), path)) {
                 continue;
             }
@@ -298,20 +298,20 @@ mod tests {
             "std::thread::spawn(f)",
             "let s = std::net::UdpSocket::bind(a);",
         ] {
-            assert_eq!(kernel(bad).glass_faults().len(), 1, "{bad}");
+            assert_eq!(kernel(bad).kernel_purity_faults().len(), 1, "{bad}");
         }
     }
 
     #[test]
     fn banned_word_inside_longer_identifier_is_allowed() {
         let text = "struct Instantly; let rand_seed = 1; // f64\nuse std::time::Duration;";
-        assert_eq!(kernel(text).glass_faults(), Vec::<String>::new());
+        assert_eq!(kernel(text).kernel_purity_faults(), Vec::<String>::new());
     }
 
     #[test]
     fn kernel_test_modules_are_exempt_but_must_come_last() {
         let text = "//! x\n#[cfg(test)]\nmod tests {\n    use std::collections::HashMap;\n}\n";
-        assert_eq!(kernel(text).glass_faults(), Vec::<String>::new());
+        assert_eq!(kernel(text).kernel_purity_faults(), Vec::<String>::new());
         assert_eq!(kernel(text).shape_faults(), Vec::<String>::new());
         let more = format!("{text}fn f() {{}}\n");
         assert!(kernel(&more).shape_faults()[0].contains("tests stand last"));

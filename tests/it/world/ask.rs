@@ -18,25 +18,25 @@ use serde_json::Value;
 use super::PLANES;
 
 /// Timeout for a user's request, and for connecting to the API.
-const PATIENCE: Duration = Duration::from_secs(1);
+const USER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The result of an HTTP request or a DNS query by a user.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Heard {
+pub(crate) enum UserOutcome {
     /// The user reached, or was sent to, this plane.
     Plane(usize),
     /// The request failed, for this reason.
     Fault(String),
 }
 
-impl Heard {
+impl UserOutcome {
     /// Checks that the result is `plane`.
     pub(crate) fn is(&self, plane: usize) -> Result<(), String> {
         if *self == Self::Plane(plane) { Ok(()) } else { Err(self.to_string()) }
     }
 }
 
-impl fmt::Display for Heard {
+impl fmt::Display for UserOutcome {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Plane(plane) => f.write_str(PLANES[*plane]),
@@ -46,10 +46,10 @@ impl fmt::Display for Heard {
 }
 
 /// Sends one HTTP request on a new connection.
-pub(crate) fn get(gateway: SocketAddr) -> Heard {
+pub(crate) fn get(gateway: SocketAddr) -> UserOutcome {
     let ask = || -> std::io::Result<String> {
-        let mut stream = TcpStream::connect_timeout(&gateway, PATIENCE)?;
-        stream.set_read_timeout(Some(PATIENCE))?;
+        let mut stream = TcpStream::connect_timeout(&gateway, USER_TIMEOUT)?;
+        stream.set_read_timeout(Some(USER_TIMEOUT))?;
         stream.write_all(b"GET / HTTP/1.1\r\nhost: shop\r\nconnection: close\r\n\r\n")?;
         let mut text = String::new();
         stream.take(64 * 1024).read_to_string(&mut text)?;
@@ -57,24 +57,24 @@ pub(crate) fn get(gateway: SocketAddr) -> Heard {
     };
     let text = match ask() {
         Ok(text) => text.to_ascii_lowercase(),
-        Err(error) => return Heard::Fault(error.to_string()),
+        Err(error) => return UserOutcome::Fault(error.to_string()),
     };
     if !text.starts_with("http/1.1 200") {
-        return Heard::Fault(format!("answer: {}", text.lines().next().unwrap_or("nothing")));
+        return UserOutcome::Fault(format!("answer: {}", text.lines().next().unwrap_or("nothing")));
     }
     let plane = PLANES.iter().position(|plane| text.contains(&format!("\r\nx-plane: {plane}\r\n")));
-    plane.map_or_else(|| Heard::Fault(format!("no plane in {text}")), Heard::Plane)
+    plane.map_or_else(|| UserOutcome::Fault(format!("no plane in {text}")), UserOutcome::Plane)
 }
 
 /// Sends one DNS query.
-pub(super) fn resolve(server: SocketAddr, name: &str) -> Heard {
-    match block_on(ask_addresses(server, name, PATIENCE)) {
+pub(super) fn resolve(server: SocketAddr, name: &str) -> UserOutcome {
+    match block_on(ask_addresses(server, name, USER_TIMEOUT)) {
         Ok(addresses) => {
             let known = [[127, 0, 0, 11], [127, 0, 0, 12]].map(|a| vec![IpAddr::from(a)]);
             let plane = known.iter().position(|known| *known == addresses);
-            plane.map_or_else(|| Heard::Fault(format!("{addresses:?}")), Heard::Plane)
+            plane.map_or_else(|| UserOutcome::Fault(format!("{addresses:?}")), UserOutcome::Plane)
         }
-        Err(why) => Heard::Fault(why),
+        Err(why) => UserOutcome::Fault(why),
     }
 }
 
@@ -92,7 +92,7 @@ impl Api {
         let controllers = only.map_or(settings.controllers, |only| vec![only.into()]);
         let tls = api_client_tls(&settings.ca).unwrap();
         let times = ClientTimes {
-            connect: PATIENCE,
+            connect: USER_TIMEOUT,
             answer: Duration::from_secs(5),
             ..ClientTimes::default()
         };

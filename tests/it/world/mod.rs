@@ -16,7 +16,7 @@ use rustix::process::Signal;
 use serde_json::Value;
 use tempfile::TempDir;
 
-pub(crate) use ask::{Api, Heard, get};
+pub(crate) use ask::{Api, UserOutcome, get};
 pub(crate) use biplane_harness::cluster::{NODES, PLANES};
 pub(crate) use planes::{EAST, WEST};
 pub(crate) use ports::Block;
@@ -86,7 +86,7 @@ impl World {
             world.start_node(node);
         }
         world.start_gateway();
-        world.is_well(EAST);
+        world.wait_until_healthy(EAST);
         // Wait for the ruleset to be raised. Commands of newer rulesets are refused until every
         // member has reported that it supports them.
         until(LIMIT, || {
@@ -171,7 +171,7 @@ impl World {
         // ignored across `exec`.
         command.args(["-c", "trap '' XFSZ; exec \"$@\"", "sh", BIPLANE]);
         command.args(["node", &file, "--parent"]).arg(std::process::id().to_string());
-        self.nodes[node].insert(Running::start(&mut command)).says("node started", LIMIT);
+        self.nodes[node].insert(Running::start(&mut command)).wait_for_line("node started", LIMIT);
     }
 
     /// Makes the node's next write fail. A file size limit simulates a full disk without needing
@@ -206,7 +206,7 @@ impl World {
     }
 
     /// Returns the nodes that are running.
-    pub(crate) fn living(&self) -> impl Iterator<Item = usize> + '_ {
+    pub(crate) fn running_nodes(&self) -> impl Iterator<Item = usize> + '_ {
         (0..NODES.len()).filter(|node| self.nodes[*node].is_some())
     }
 
@@ -251,17 +251,17 @@ impl World {
     }
 
     /// Sends one request through the gateway, as a user would.
-    pub(crate) fn through_gateway(&self) -> Heard {
+    pub(crate) fn through_gateway(&self) -> UserOutcome {
         get(self.ports.gateway())
     }
 
     /// Queries a node's DNS server for `NAME`.
-    pub(crate) fn by_dns(&self, node: usize) -> Heard {
+    pub(crate) fn by_dns(&self, node: usize) -> UserOutcome {
         ask::resolve(self.ports.dns(node), NAME)
     }
 
     /// Queries a node's DNS server for `name`.
-    pub(crate) fn by_name(&self, node: usize, name: &str) -> Heard {
+    pub(crate) fn by_name(&self, node: usize, name: &str) -> UserOutcome {
         ask::resolve(self.dns(node), name)
     }
 
@@ -329,14 +329,14 @@ impl World {
     }
 
     /// Waits until the gateway and the DNS server of every running node send users to `plane`.
-    pub(crate) fn users_are_on(&self, plane: usize) {
+    pub(crate) fn wait_for_users_on(&self, plane: usize) {
         until(LIMIT, || self.seen_on(plane));
     }
 
     /// Checks once that the gateway and the DNS server of every running node send users to `plane`.
     pub(crate) fn seen_on(&self, plane: usize) -> Result<(), String> {
         self.through_gateway().is(plane).map_err(|heard| format!("gateway: {heard}"))?;
-        for node in self.living().filter(|node| !self.witnesses.contains(node)) {
+        for node in self.running_nodes().filter(|node| !self.witnesses.contains(node)) {
             self.by_dns(node)
                 .is(plane)
                 .map_err(|heard| format!("dns of {}: {heard}", NODES[node]))?;
@@ -346,16 +346,16 @@ impl World {
 
     /// Waits until all running nodes and all services are healthy, no switchover is in progress,
     /// and users are on `plane`.
-    pub(crate) fn is_well(&self, plane: usize) {
-        until(LIMIT, || self.seen_well(plane));
-        self.users_are_on(plane);
+    pub(crate) fn wait_until_healthy(&self, plane: usize) {
+        until(LIMIT, || self.check_healthy(plane));
+        self.wait_for_users_on(plane);
     }
 
     /// Checks once that all running nodes and all services are healthy, and that every group is on
     /// `plane` with no switchover in progress.
-    pub(crate) fn seen_well(&self, plane: usize) -> Result<(), String> {
+    pub(crate) fn check_healthy(&self, plane: usize) -> Result<(), String> {
         let status = self.api().get("/v1/status")?;
-        well(&status, plane, self.living().count())
+        well(&status, plane, self.running_nodes().count())
     }
 
     /// Returns every switchover in the ledger, newest first.

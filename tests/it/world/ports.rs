@@ -114,7 +114,7 @@ impl Block {
     }
 
     /// Replaces the default ports in `text`, 7400 to 7499, with the ports of this block.
-    pub(crate) fn moved(&self, text: &str) -> String {
+    pub(crate) fn remap_ports(&self, text: &str) -> String {
         (0..100).fold(text.to_owned(), |text, port| {
             text.replace(&(7_400 + port).to_string(), &(self.0.base + port).to_string())
         })

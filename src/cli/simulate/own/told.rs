@@ -4,10 +4,10 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use biplane_sim::adopt::Adopted;
-use biplane_sim::trial::{Advice, Change, Exam, Examiner, Finding, Ran, Trial, ordinary};
+use biplane_sim::trial::{Advice, Change, Exam, Examiner, Finding, Trial, TrialOutcome, ordinary};
 use serde::Serialize;
 
-use super::super::search::Searched;
+use super::super::search::SearchResult;
 use super::super::{SimulateArgs, shell_word};
 use crate::exit::{Exit, Failure};
 use crate::render::printable;
@@ -93,7 +93,7 @@ impl Report {
 
     pub(super) fn searched(
         &mut self,
-        searched: &Searched,
+        searched: &SearchResult,
         args: &SimulateArgs,
     ) -> Result<(), Failure> {
         let json = serde_json::to_value(searched.json(args));
@@ -126,7 +126,7 @@ impl Report {
                 trial: finding.trial.name(),
                 what: finding.complaint.to_string(),
                 seeds: finding.had.clone(),
-                story: look(file, finding),
+                story: story_command(file, finding),
                 advice: match &finding.advice {
                     Advice::Set(changes, _) => changes.iter().map(ChangeJson::from).collect(),
                     Advice::Earlier | Advice::Nothing(_) => Vec::new(),
@@ -147,7 +147,7 @@ fn count(examiner: &Examiner<'_>) -> u64 {
 }
 
 /// Returns the command that shows the first run with this finding.
-fn look(file: &Path, finding: &Finding) -> String {
+fn story_command(file: &Path, finding: &Finding) -> String {
     let seed = finding.had.first().copied().unwrap_or(1);
     let (file, trial) = (shell_word(&file.display().to_string()), finding.trial.name());
     format!("biplane simulate --cluster {file} --trial {trial} --seeds {seed}..{seed} --story")
@@ -195,7 +195,7 @@ pub(super) fn exam(file: &Path, examiner: &Examiner<'_>, exam: &Exam) -> String 
     for finding in &exam.findings {
         let Finding { complaint, had, advice, .. } = finding;
         let _ = writeln!(text, "\n{complaint}: {} of {seeds} seeds", had.len());
-        let _ = writeln!(text, "  to see it: {}", look(file, finding));
+        let _ = writeln!(text, "  to see it: {}", story_command(file, finding));
         text.push_str(&advised(advice));
     }
     let Some(rerun) = &exam.rerun else { return text };
@@ -240,7 +240,7 @@ fn advised(advice: &Advice) -> String {
 }
 
 /// Renders the main events and findings of one run of a trial.
-pub(super) fn story(trial: Trial, seed: u64, ran: &Ran) -> String {
+pub(super) fn story(trial: Trial, seed: u64, ran: &TrialOutcome) -> String {
     let mut text = format!("trial {}, seed {seed}\n", trial.name());
     for line in &ran.story {
         let _ = writeln!(text, "  {line}");

@@ -26,8 +26,8 @@ impl Bench {
         assert_eq!(bench.machine.poll(bench.now), None, "nothing is done without a route");
         bench.want(5, "east");
         bench.observes(seen(5, true));
-        bench.calls(&Request::Check, Ok(None));
-        assert_eq!(bench.machine.news(), [News::InSync]);
+        bench.expect_call(&Request::Check, Ok(None));
+        assert_eq!(bench.machine.news(), [ReconcileEvent::InSync]);
         bench
     }
 
@@ -37,7 +37,7 @@ impl Bench {
 
     /// Advances time to the next call, asserts that it is `request`, and completes it with
     /// `answer`. Returns the time that passed.
-    fn calls(&mut self, request: &Request, answer: Answer) -> Duration {
+    fn expect_call(&mut self, request: &Request, answer: CallResult) -> Duration {
         let waited = self.machine.wake_at().since(self.now);
         self.now = self.now + waited;
         let call = self.machine.poll(self.now).expect("a call is due");
@@ -47,7 +47,7 @@ impl Bench {
     }
 
     fn observes(&mut self, seen: Observed) -> Duration {
-        self.calls(&Request::Observe, Ok(Some(seen)))
+        self.expect_call(&Request::Observe, Ok(Some(seen)))
     }
 
     fn confirmed(&self) -> Option<u64> {
@@ -59,7 +59,7 @@ impl Bench {
 fn switch_takes_one_write_and_is_confirmed_by_read_back() {
     let mut bench = Bench::steady();
     bench.want(6, "west");
-    assert_eq!(bench.calls(&Request::Apply(seen(5, true)), Ok(None)), Duration::ZERO);
+    assert_eq!(bench.expect_call(&Request::Apply(seen(5, true)), Ok(None)), Duration::ZERO);
     assert_eq!(bench.confirmed(), Some(5));
     assert_eq!(bench.observes(seen(6, true)), Duration::ZERO);
     assert_eq!(bench.confirmed(), Some(6));
@@ -87,15 +87,15 @@ fn new_route_cancels_read_but_waits_for_write() {
     assert_eq!((bench.machine.poll(bench.now), bench.machine.running()), (None, Some(write.id)));
     bench.machine.answer(bench.now, write.id, Ok(None));
     bench.observes(seen(6, false));
-    bench.calls(&Request::Apply(seen(6, false)), Ok(None));
+    bench.expect_call(&Request::Apply(seen(6, false)), Ok(None));
 }
 
 #[test]
 fn drift_is_repaired_when_epoch_is_unchanged() {
     let mut bench = Bench::steady();
     assert_eq!(bench.observes(seen(5, false)), TIMING.interval);
-    assert_eq!((bench.machine.news(), bench.confirmed()), (vec![News::Drift], None));
-    bench.calls(&Request::Apply(seen(5, false)), Ok(None));
+    assert_eq!((bench.machine.news(), bench.confirmed()), (vec![ReconcileEvent::Drift], None));
+    bench.expect_call(&Request::Apply(seen(5, false)), Ok(None));
     bench.observes(seen(5, false));
     assert!(matches!(bench.machine.status().state, State::Failed(Failure::Unknown(_))));
 }
@@ -109,7 +109,7 @@ fn newer_epoch_is_not_overwritten_after_stamp_is_removed() {
     bench.observes(Observed::default());
     assert_eq!(bench.confirmed(), Some(8));
     bench.want(9, "west");
-    bench.calls(&Request::Apply(Observed::default()), Ok(None));
+    bench.expect_call(&Request::Apply(Observed::default()), Ok(None));
 }
 
 #[test]
@@ -133,9 +133,9 @@ fn timed_out_write_is_followed_by_reads_with_backoff() {
     bench.want(6, "west");
     let write = bench.machine.poll(bench.now).unwrap();
     let away = || Err(Failure::Unknown("away".to_owned()));
-    assert_eq!(bench.calls(&Request::Observe, away()), TIMING.timeout);
+    assert_eq!(bench.expect_call(&Request::Observe, away()), TIMING.timeout);
     bench.machine.answer(bench.now, write.id, Ok(None));
-    let pauses = [(); 7].map(|()| bench.calls(&Request::Observe, away()).as_millis());
+    let pauses = [(); 7].map(|()| bench.expect_call(&Request::Observe, away()).as_millis());
     assert_eq!(pauses, [100, 200, 400, 800, 1600, 2000, 2000]);
     assert_eq!((bench.machine.news().len(), bench.confirmed()), (2, None));
 }
@@ -144,7 +144,7 @@ fn timed_out_write_is_followed_by_reads_with_backoff() {
 fn new_route_respects_retry_delay_of_busy_target() {
     let mut bench = Bench::steady();
     for (asked, pause) in [(3 * SECOND, 3 * SECOND), (9_999 * SECOND, limits::BUSY_MAX)] {
-        bench.calls(&Request::Observe, Err(Failure::Busy(String::new(), Some(asked))));
+        bench.expect_call(&Request::Observe, Err(Failure::Busy(String::new(), Some(asked))));
         bench.want(5 + asked.as_secs(), "west");
         assert_eq!(bench.machine.wake_at().since(bench.now), pause);
     }
@@ -157,13 +157,13 @@ fn periodic_check_reports_lost_permission_until_it_passes() {
         bench.observes(seen(5, true));
     }
     let denied = Failure::Denied("no".to_owned());
-    bench.calls(&Request::Check, Err(denied.clone()));
+    bench.expect_call(&Request::Check, Err(denied.clone()));
     assert_eq!((bench.machine.status().state, bench.confirmed()), (State::Failed(denied), None));
     bench.observes(seen(5, true));
-    bench.calls(&Request::Check, Err(Failure::Unknown(String::new())));
+    bench.expect_call(&Request::Check, Err(Failure::Unknown(String::new())));
     assert_eq!(bench.confirmed(), None, "a timeout does not clear it");
     bench.observes(seen(5, true));
-    bench.calls(&Request::Check, Ok(None));
+    bench.expect_call(&Request::Check, Ok(None));
     assert_eq!(bench.confirmed(), Some(5));
 }
 
@@ -171,7 +171,7 @@ fn periodic_check_reports_lost_permission_until_it_passes() {
 fn single_lost_race_with_another_driver_is_not_reported() {
     let mut bench = Bench::steady();
     bench.want(6, "west");
-    bench.calls(&Request::Apply(seen(5, true)), Err(Failure::Newer));
+    bench.expect_call(&Request::Apply(seen(5, true)), Err(Failure::Newer));
     assert_eq!(bench.observes(seen(6, true)), Duration::ZERO);
-    assert_eq!(bench.machine.news(), [News::InSync]);
+    assert_eq!(bench.machine.news(), [ReconcileEvent::InSync]);
 }

@@ -8,12 +8,12 @@ use tokio_util::sync::CancellationToken;
 
 use super::super::process;
 use super::{group, run_hook, shell};
-use crate::agent::{Begun, Cgroups, HookRun, LeftHook, WaitingHook, limits};
+use crate::agent::{Cgroups, HookRun, LeftoverHook, RunningHooks, WaitingHook, limits};
 
 const LIMIT: Duration = Duration::from_secs(20);
 
 /// Waits for a hook to write a PID to `file`. Returns the PID and the start time of that process.
-async fn written(file: &Path) -> (u32, u64) {
+async fn wait_for_pid(file: &Path) -> (u32, u64) {
     let until = Instant::now() + LIMIT;
     loop {
         let pid = std::fs::read_to_string(file).ok().and_then(|text| text.trim().parse().ok());
@@ -25,7 +25,7 @@ async fn written(file: &Path) -> (u32, u64) {
     }
 }
 
-async fn ends((pid, began): (u32, u64)) {
+async fn wait_for_exit((pid, began): (u32, u64)) {
     let until = Instant::now() + LIMIT;
     while process::lives(pid, began) {
         assert!(Instant::now() < until, "process {pid} lives on");
@@ -42,7 +42,7 @@ async fn hook_does_nothing_until_released() {
     let process = waiting.process().clone();
     // Simulates an agent that is killed at this point, and so never releases the hook.
     drop(waiting);
-    ends((process.pid, process.began)).await;
+    wait_for_exit((process.pid, process.began)).await;
     assert!(!mark.exists());
     assert!(begin().expect("a shell").run(CancellationToken::new()).await.well && mark.exists());
 }
@@ -55,43 +55,43 @@ async fn leftover_hook_is_killed_but_reused_pid_is_not() {
     let waiting = WaitingHook::begin(shell(&script)).expect("a shell");
     let known = waiting.process().clone();
     let running = tokio::spawn(waiting.run(CancellationToken::new()));
-    let (hook, child) = ((known.pid, known.began), written(&pids).await);
+    let (hook, child) = ((known.pid, known.began), wait_for_pid(&pids).await);
     let mut other_process = known.clone();
     other_process.began -= 1;
     let mut other_boot = known.clone();
     other_boot.boot = "another".to_owned();
     for stranger in [other_process, other_boot] {
-        let mut begun = Begun::open(dir.path()).expect("it is read");
+        let mut begun = RunningHooks::open(dir.path()).expect("it is read");
         begun.begins(&group("shop"), stranger).expect("it is written");
         drop(begun);
-        let mut next = Begun::open(dir.path()).expect("it is read");
+        let mut next = RunningHooks::open(dir.path()).expect("it is read");
         assert_eq!(next.end_left().await.expect("it is written"), []);
         assert!(process::lives(hook.0, hook.1) && process::lives(child.0, child.1));
     }
-    let mut begun = Begun::open(dir.path()).expect("it is read");
+    let mut begun = RunningHooks::open(dir.path()).expect("it is read");
     begun.begins(&group("mail"), known.clone()).expect("it is written");
     begun.ended(&group("mail")).expect("it is written");
     begun.begins(&group("shop"), known).expect("it is written");
-    let mut next = Begun::open(dir.path()).expect("it is read");
-    let left = LeftHook { group: group("shop"), hook: HookKind::Activate, ended: true };
+    let mut next = RunningHooks::open(dir.path()).expect("it is read");
+    let left = LeftoverHook { group: group("shop"), hook: HookKind::Activate, ended: true };
     assert_eq!(next.end_left().await.expect("it is written"), [left]);
     assert!(!process::lives(hook.0, hook.1), "it is waited for");
-    ends(child).await;
+    wait_for_exit(child).await;
     assert!(!running.await.expect("it ends").well);
-    let mut last = Begun::open(dir.path()).expect("it is read");
+    let mut last = RunningHooks::open(dir.path()).expect("it is read");
     assert_eq!(last.end_left().await.expect("nothing is to be written"), []);
 }
 
 #[test]
 fn oversized_running_hooks_file_is_rejected_with_remedy() {
     let dir = tempfile::tempdir().expect("a directory");
-    let most = usize::try_from(limits::KEPT_BYTES).expect("it is small");
+    let most = usize::try_from(limits::STATE_FILE_BYTES).expect("it is small");
     for (bytes, good) in [(most - 2, true), (most - 1, false)] {
         let text = format!("{}{{}}", " ".repeat(bytes));
         std::fs::write(dir.path().join("running.json"), text).expect("it is mine");
-        assert_eq!(Begun::open(dir.path()).is_ok(), good, "{bytes}");
+        assert_eq!(RunningHooks::open(dir.path()).is_ok(), good, "{bytes}");
     }
-    let error = Begun::open(dir.path()).expect_err("half of a file").to_string();
+    let error = RunningHooks::open(dir.path()).expect_err("half of a file").to_string();
     assert!(
         error.contains("running.json") && error.contains("make sure that none is running"),
         "{error}"
@@ -111,7 +111,7 @@ fn within(cgroups: &Cgroups, hook: HookKind, script: &str) -> HookRun {
 
 /// Returns a script that leaves a process behind in its own session, outside the hook's process
 /// group.
-fn leaves(file: &Path) -> String {
+fn detach_script(file: &Path) -> String {
     format!("setsid sh -c 'echo $$ > {0}.new; mv {0}.new {0}; exec sleep 600' &", file.display())
 }
 
@@ -122,8 +122,11 @@ async fn failed_hook_kills_detached_process_in_its_cgroup() {
     let file = |name: &str| dir.path().join(name);
     // The shell exits before the detached process has started its program. Both are still in the
     // hook's cgroup.
-    let script =
-        format!("{} while ! test -f {}; do :; done", leaves(&file("a")), file("a").display());
+    let script = format!(
+        "{} while ! test -f {}; do :; done",
+        detach_script(&file("a")),
+        file("a").display()
+    );
     let run = |hook, end: &str| {
         run_hook(within(&cgroups, hook, &format!("{script}; {end}")), CancellationToken::new())
     };
@@ -144,14 +147,16 @@ async fn service_in_cgroup_survives_failed_deactivate_but_not_failed_fence() {
     let Some(cgroups) = cgroups(dir.path()) else { return };
     let file = dir.path().join("service");
     let never = CancellationToken::new;
-    assert!(run_hook(within(&cgroups, HookKind::Activate, &leaves(&file)), never()).await.well);
-    let service = written(&file).await;
+    assert!(
+        run_hook(within(&cgroups, HookKind::Activate, &detach_script(&file)), never()).await.well
+    );
+    let service = wait_for_pid(&file).await;
     assert!(!run_hook(within(&cgroups, HookKind::Deactivate, "exit 1"), never()).await.well);
     assert!(process::lives(service.0, service.1));
     assert!(run_hook(within(&cgroups, HookKind::Fence, "exit 0"), never()).await.well);
     assert!(process::lives(service.0, service.1), "what a hook says is believed");
     assert!(!run_hook(within(&cgroups, HookKind::Fence, "exit 1"), never()).await.well);
-    ends(service).await;
+    wait_for_exit(service).await;
     cgroups.remove();
 }
 
@@ -160,14 +165,14 @@ async fn next_agent_kills_cgroup_of_unfinished_activate() {
     let dir = tempfile::tempdir().expect("a directory");
     let Some(cgroups) = cgroups(dir.path()) else { return };
     let file = dir.path().join("detached");
-    let run = within(&cgroups, HookKind::Activate, &format!("{} sleep 600", leaves(&file)));
+    let run = within(&cgroups, HookKind::Activate, &format!("{} sleep 600", detach_script(&file)));
     let waiting = WaitingHook::begin(run).expect("a shell");
     let known = waiting.process().clone();
     let running = tokio::spawn(waiting.run(CancellationToken::new()));
-    let detached = written(&file).await;
-    let mut begun = Begun::open(dir.path()).expect("it is read");
+    let detached = wait_for_pid(&file).await;
+    let mut begun = RunningHooks::open(dir.path()).expect("it is read");
     begun.begins(&group("shop"), known).expect("it is written");
-    let mut next = Begun::open(dir.path()).expect("it is read");
+    let mut next = RunningHooks::open(dir.path()).expect("it is read");
     let left = next.end_left().await.expect("it is written");
     assert!(left.len() == 1 && left[0].ended, "{left:?}");
     assert!(!process::lives(detached.0, detached.1));

@@ -11,14 +11,14 @@ use serde::de::DeserializeOwned;
 
 use super::super::limits::ANSWER_BYTES;
 use super::super::problem::Problem;
-use super::Order;
+use super::PreparedRequest;
 use super::connection::SendFault;
 use super::error::ApiError;
 use super::settle::{settled_by, unusable};
 
 /// A successful response.
 #[derive(Clone, Debug)]
-pub struct Answer<T> {
+pub struct ApiResponse<T> {
     /// The controller that sent it.
     pub controller: Address,
     /// The HTTP status, which is always a success.
@@ -53,7 +53,10 @@ pub(super) async fn read_all(body: Incoming, within: Duration) -> Attempt<Bytes>
     Err(AttemptFault::Failed(failed))
 }
 
-pub(super) fn judge(order: &Order, answer: Answer<Bytes>) -> Result<Answer<Bytes>, ApiError> {
+pub(super) fn judge(
+    order: &PreparedRequest,
+    answer: ApiResponse<Bytes>,
+) -> Result<ApiResponse<Bytes>, ApiError> {
     match answer.status {
         200..300 => Ok(answer),
         // The write failed after it had started, so it may have taken effect.
@@ -65,8 +68,8 @@ pub(super) fn judge(order: &Order, answer: Answer<Bytes>) -> Result<Answer<Bytes
     }
 }
 
-pub(super) fn read_problem(order: &Order, answer: Answer<Bytes>) -> ApiError {
-    let Answer { controller, status, body, .. } = answer;
+pub(super) fn read_problem(order: &PreparedRequest, answer: ApiResponse<Bytes>) -> ApiError {
+    let ApiResponse { controller, status, body, .. } = answer;
     match serde_json::from_slice::<Problem>(&body) {
         Ok(Problem { status: 504, detail, settle, .. }) => ApiError::UnknownOutcome {
             why: detail,
@@ -77,11 +80,13 @@ pub(super) fn read_problem(order: &Order, answer: Answer<Bytes>) -> ApiError {
     }
 }
 
-pub(super) fn read_json<T: DeserializeOwned>(answer: Answer<Bytes>) -> Result<Answer<T>, ApiError> {
-    let Answer { controller, status, headers, body } = answer;
+pub(super) fn read_json<T: DeserializeOwned>(
+    answer: ApiResponse<Bytes>,
+) -> Result<ApiResponse<T>, ApiError> {
+    let ApiResponse { controller, status, headers, body } = answer;
     let text: &[u8] = if body.is_empty() { b"null" } else { &body };
     match serde_json::from_slice(text) {
-        Ok(body) => Ok(Answer { controller, status, headers, body }),
+        Ok(body) => Ok(ApiResponse { controller, status, headers, body }),
         Err(error) => Err(ApiError::BadAnswer { controller, why: error.to_string() }),
     }
 }

@@ -30,7 +30,7 @@ pub(super) struct Connection {
 }
 
 /// Time that a failed request waits for a TLS alert that explains the failure.
-const WHY: Duration = Duration::from_millis(200);
+const TLS_ALERT_WAIT: Duration = Duration::from_millis(200);
 
 /// The reason why a request got no response.
 #[derive(Debug)]
@@ -185,7 +185,7 @@ impl Connection {
         // the connection's task.
         if matches!(&sent, Err(SendFault::NotSent(_) | SendFault::Sent(_)))
             && let Some(task) = self.task.take()
-            && let Ok(Ok(Some(why))) = tokio::time::timeout(WHY, task).await
+            && let Ok(Ok(Some(why))) = tokio::time::timeout(TLS_ALERT_WAIT, task).await
         {
             return Err(SendFault::NotSent(why));
         }

@@ -9,11 +9,11 @@ use biplane_kernel::ledger::LoggedEvent;
 
 use super::super::events::GAP;
 use super::ApiClient;
-use super::stream::{Broken, Stream};
+use super::stream::{Stream, StreamFailure};
 
 /// An item of an event watch.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum EventNews {
+pub enum EventUpdate {
     Event(LoggedEvent),
     /// Some events after the last delivered one have been discarded.
     Gap,
@@ -28,14 +28,14 @@ pub enum EventNews {
 }
 
 /// A controller, and the reason why its stream failed.
-type Lost = (Address, Broken);
+type Lost = (Address, StreamFailure);
 
 /// An event watch that reconnects indefinitely.
 pub struct EventWatch {
     client: Arc<ApiClient>,
     last: Option<EventId>,
     open: Option<(Address, Stream)>,
-    ready: VecDeque<EventNews>,
+    ready: VecDeque<EventUpdate>,
     failures: u32,
 }
 
@@ -57,24 +57,26 @@ impl EventWatch {
 
     /// Returns the next item. Cancel-safe: a cancelled connection attempt is repeated at the next
     /// controller.
-    pub async fn next(&mut self) -> EventNews {
+    pub async fn next(&mut self) -> EventUpdate {
         loop {
             if let Some(news) = self.ready.pop_front() {
-                if let EventNews::Event(event) = &news {
+                if let EventUpdate::Event(event) = &news {
                     self.last = Some(event.id);
                     self.failures = 0;
                 }
                 return news;
             }
-            if let Err((controller, Broken { why, turned_away })) = self.hear().await {
+            if let Err((controller, StreamFailure { why, turned_away })) =
+                self.receive_events().await
+            {
                 self.open = None;
                 self.failures = self.failures.saturating_add(1);
-                self.ready.push_back(EventNews::Lost { controller, why, turned_away });
+                self.ready.push_back(EventUpdate::Lost { controller, why, turned_away });
             }
         }
     }
 
-    async fn hear(&mut self) -> Result<(), Lost> {
+    async fn receive_events(&mut self) -> Result<(), Lost> {
         if self.open.is_none() {
             self.open = Some(self.connect().await?);
         }
@@ -82,12 +84,12 @@ impl EventWatch {
         let lost = |why: String| (controller.clone(), why.into());
         for event in stream.read(&self.client).await.map_err(lost)? {
             if event.event == GAP {
-                self.ready.push_back(EventNews::Gap);
+                self.ready.push_back(EventUpdate::Gap);
                 continue;
             }
             let event = serde_json::from_str(&event.data)
                 .map_err(|error| lost(format!("event `{}`: {error}", event.event)))?;
-            self.ready.push_back(EventNews::Event(event));
+            self.ready.push_back(EventUpdate::Event(event));
         }
         Ok(())
     }

@@ -35,10 +35,10 @@ use hyper::body::Incoming;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-pub use answer::Answer;
+pub use answer::ApiResponse;
 pub use census::Census;
 pub use error::ApiError;
-pub use events::{EventNews, EventWatch};
+pub use events::{EventUpdate, EventWatch};
 pub use gate::Gate;
 pub use newest::NewestLog;
 pub use watch::{Watch, WatchEvent};
@@ -129,7 +129,7 @@ impl fmt::Debug for ApiClient {
 }
 
 /// A request that can be sent more than once.
-struct Order {
+struct PreparedRequest {
     method: Method,
     path: Uri,
     body: Bytes,
@@ -140,7 +140,7 @@ struct Order {
     after: Option<String>,
 }
 
-impl Order {
+impl PreparedRequest {
     fn harmless_to_repeat(&self) -> bool {
         self.method != Method::POST || self.key.is_some()
     }
@@ -220,7 +220,7 @@ impl ApiClient {
     }
 
     /// Reads a resource, headers included.
-    pub async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<Answer<T>, ApiError> {
+    pub async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<ApiResponse<T>, ApiError> {
         read_json(self.send(order(Method::GET, path, Bytes::new(), None)?).await?)
     }
 
@@ -237,7 +237,7 @@ impl ApiClient {
         path: &str,
         body: &B,
         key: Option<&str>,
-    ) -> Result<Answer<T>, ApiError>
+    ) -> Result<ApiResponse<T>, ApiError>
     where
         B: Serialize + Sync,
         T: DeserializeOwned,
@@ -252,13 +252,13 @@ impl ApiClient {
         body: &B,
         tag: &str,
         key: Option<&str>,
-    ) -> Result<Answer<T>, ApiError>
+    ) -> Result<ApiResponse<T>, ApiError>
     where
         B: Serialize + Sync,
         T: DeserializeOwned,
     {
         let order = order(Method::POST, path, write_json(body)?, key)?;
-        read_json(self.send(Order { condition: Some(tag.to_owned()), ..order }).await?)
+        read_json(self.send(PreparedRequest { condition: Some(tag.to_owned()), ..order }).await?)
     }
 
     /// Sends a PUT request and ignores the response body.
@@ -282,7 +282,7 @@ impl ApiClient {
         T: DeserializeOwned,
     {
         let order = order(Method::PUT, path, write_json(body)?, None)?;
-        read_json(self.round(&order, patience).await?).map(|answer: Answer<T>| answer.body)
+        read_json(self.round(&order, patience).await?).map(|answer: ApiResponse<T>| answer.body)
     }
 
     /// Sends a DELETE request.
@@ -296,13 +296,13 @@ impl ApiClient {
         path: &str,
         body: &B,
         tag: &str,
-    ) -> Result<Answer<T>, ApiError>
+    ) -> Result<ApiResponse<T>, ApiError>
     where
         B: Serialize + Sync,
         T: DeserializeOwned,
     {
         let order = order(Method::PUT, path, write_json(body)?, None)?;
-        read_json(self.send(Order { condition: Some(tag.to_owned()), ..order }).await?)
+        read_json(self.send(PreparedRequest { condition: Some(tag.to_owned()), ..order }).await?)
     }
 
     /// Watches the route table. The watch never ends, and moves between controllers as they fail.
@@ -316,19 +316,19 @@ impl ApiClient {
     }
 
     /// Tries each controller at most once, without hedging.
-    async fn send(&self, order: Order) -> Result<Answer<Bytes>, ApiError> {
+    async fn send(&self, order: PreparedRequest) -> Result<ApiResponse<Bytes>, ApiError> {
         self.round(&order, Duration::MAX).await
     }
 
-    fn helped_error(&self, error: ApiError) -> ApiError {
+    fn error_with_advice(&self, error: ApiError) -> ApiError {
         match error {
-            ApiError::Problem(problem) => ApiError::Problem(Box::new(self.helped(*problem))),
+            ApiError::Problem(problem) => ApiError::Problem(Box::new(self.with_advice(*problem))),
             error => error,
         }
     }
 
     /// Adds this client's own advice to a 401 problem.
-    fn helped(&self, problem: Problem) -> Problem {
+    fn with_advice(&self, problem: Problem) -> Problem {
         match &self.access.load().credential {
             Some(told) if problem.status == 401 => Problem { next: told.clone(), ..problem },
             _ => problem,
@@ -340,7 +340,7 @@ impl ApiClient {
         let status = response.status();
         let body = read_all(response.into_body(), self.times.answer).await.unwrap_or_default();
         match serde_json::from_slice::<Problem>(&body) {
-            Ok(problem) => format!("it answers {status}: {}", self.helped(problem)),
+            Ok(problem) => format!("it answers {status}: {}", self.with_advice(problem)),
             Err(_) => format!("it answers {status}"),
         }
     }
@@ -353,7 +353,11 @@ impl ApiClient {
         turn.into_iter().cycle().skip(first).take(count)
     }
 
-    async fn attempt(&self, controller: &Address, order: &Order) -> Attempt<Answer<Bytes>> {
+    async fn attempt(
+        &self,
+        controller: &Address,
+        order: &PreparedRequest,
+    ) -> Attempt<ApiResponse<Bytes>> {
         // The server may be closing an idle connection, so use one only for a repeatable request,
         // and retry on a new connection if it breaks. A controller that timed out is not tried
         // twice.
@@ -390,8 +394,8 @@ impl ApiClient {
         &self,
         controller: &Address,
         mut connection: Connection,
-        order: &Order,
-    ) -> Attempt<Answer<Bytes>> {
+        order: &PreparedRequest,
+    ) -> Attempt<ApiResponse<Bytes>> {
         let request = self.request(controller, order).map_err(AttemptFault::Unusable)?;
         let response =
             connection.send(request, self.times.answer).await.map_err(AttemptFault::Failed)?;
@@ -405,10 +409,14 @@ impl ApiClient {
             self.keep_idle(controller.clone(), connection);
         }
         let (status, headers) = (head.status.as_u16(), head.headers);
-        Ok(Answer { controller: controller.clone(), status, headers, body })
+        Ok(ApiResponse { controller: controller.clone(), status, headers, body })
     }
 
-    fn request(&self, controller: &Address, order: &Order) -> Result<Request<Full<Bytes>>, String> {
+    fn request(
+        &self,
+        controller: &Address,
+        order: &PreparedRequest,
+    ) -> Result<Request<Full<Bytes>>, String> {
         let mut request = Request::builder()
             .method(order.method.clone())
             .uri(order.path.clone())
@@ -457,10 +465,22 @@ impl ApiClient {
     }
 }
 
-fn order(method: Method, path: &str, body: Bytes, key: Option<&str>) -> Result<Order, ApiError> {
+fn order(
+    method: Method,
+    path: &str,
+    body: Bytes,
+    key: Option<&str>,
+) -> Result<PreparedRequest, ApiError> {
     let path: Uri =
         path.parse().map_err(|error| ApiError::BadRequest(format!("`{path}`: {error}")))?;
-    Ok(Order { method, path, body, key: key.map(str::to_owned), condition: None, after: None })
+    Ok(PreparedRequest {
+        method,
+        path,
+        body,
+        key: key.map(str::to_owned),
+        condition: None,
+        after: None,
+    })
 }
 
 fn write_json<B: Serialize>(body: &B) -> Result<Bytes, ApiError> {

@@ -8,10 +8,10 @@ use biplane_kernel::domain::Address;
 use bytes::Bytes;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 
-use super::answer::{Answer, AttemptFault, judge, read_problem};
+use super::answer::{ApiResponse, AttemptFault, judge, read_problem};
 use super::connection::SendFault;
 use super::settle::{settled_by, unusable};
-use super::{ApiClient, ApiError, Order};
+use super::{ApiClient, ApiError, PreparedRequest};
 
 /// The failures of the attempts so far.
 #[derive(Default)]
@@ -23,7 +23,7 @@ struct FailedAttempts {
 }
 
 impl FailedAttempts {
-    fn into_error(self, order: &Order) -> ApiError {
+    fn into_error(self, order: &PreparedRequest) -> ApiError {
         match (self.maybe_done, self.refused) {
             // A read has no effects, but a write may have had some.
             (Some(why), _) if order.method != Method::GET => {
@@ -41,9 +41,9 @@ impl ApiClient {
     /// (hedged requests: Dean and Barroso, "The Tail at Scale", CACM 2013).
     pub(super) async fn round(
         &self,
-        order: &Order,
+        order: &PreparedRequest,
         patience: Duration,
-    ) -> Result<Answer<Bytes>, ApiError> {
+    ) -> Result<ApiResponse<Bytes>, ApiError> {
         let ask = |(index, controller): (usize, Address)| async move {
             let attempt = self.attempt(&controller, order).await;
             (index, controller, attempt)
@@ -68,7 +68,7 @@ impl ApiClient {
                 }
                 Ok(answer) => {
                     self.preferred.store(index, Ordering::Relaxed);
-                    return judge(order, answer).map_err(|error| self.helped_error(error));
+                    return judge(order, answer).map_err(|error| self.error_with_advice(error));
                 }
                 Err(AttemptFault::Unusable(why)) => return Err(unusable(order, controller, why)),
                 Err(AttemptFault::Failed(SendFault::NotSent(why))) => {

@@ -4,7 +4,7 @@
 use axum::http::Method;
 use biplane_kernel::domain::Address;
 
-use super::Order;
+use super::PreparedRequest;
 use super::error::ApiError;
 
 /// Returns the path that tells the outcome of a request to `path`.
@@ -20,7 +20,7 @@ pub(super) fn settled_by(path: &str) -> String {
 
 /// Returns the error for an unusable response: a bad response for a read, an unknown outcome for a
 /// write.
-pub(super) fn unusable(order: &Order, controller: Address, why: String) -> ApiError {
+pub(super) fn unusable(order: &PreparedRequest, controller: Address, why: String) -> ApiError {
     if order.method == Method::GET {
         return ApiError::BadAnswer { controller, why };
     }

@@ -135,7 +135,7 @@ mod tests {
     }
 
     /// Parses an event whose name and data lines have these lengths. Returns the number of events.
-    fn told(name: usize, lines: &[usize]) -> Result<usize, SseError> {
+    fn parse_sized(name: usize, lines: &[usize]) -> Result<usize, SseError> {
         let mut text = format!("event:{}\n", "n".repeat(name));
         for length in lines {
             text.push_str(&format!("data:{}\n", "x".repeat(*length)));
@@ -150,10 +150,10 @@ mod tests {
         let quarter = ANSWER_BYTES / 4;
         // The name, the earlier lines, and the last line with its field name are buffered together.
         let last = ANSWER_BYTES - 2 * quarter - "data:".len();
-        assert_eq!(told(2 * quarter, &[last]), Ok(1));
-        assert_eq!(told(2 * quarter, &[last + 1]), Err(SseError::TooLong));
-        assert_eq!(told(quarter, &[quarter, last]), Ok(1));
-        assert_eq!(told(quarter, &[quarter, last + 1]), Err(SseError::TooLong));
+        assert_eq!(parse_sized(2 * quarter, &[last]), Ok(1));
+        assert_eq!(parse_sized(2 * quarter, &[last + 1]), Err(SseError::TooLong));
+        assert_eq!(parse_sized(quarter, &[quarter, last]), Ok(1));
+        assert_eq!(parse_sized(quarter, &[quarter, last + 1]), Err(SseError::TooLong));
     }
 
     #[test]

@@ -12,13 +12,13 @@ use super::sse::{SseEvent, SseReader};
 use super::{ApiClient, order};
 
 /// The reason why a stream could not be opened, or has ended.
-pub(super) struct Broken {
+pub(super) struct StreamFailure {
     pub(super) why: String,
     /// Whether the controller rejected the client's credentials.
     pub(super) turned_away: bool,
 }
 
-impl From<String> for Broken {
+impl From<String> for StreamFailure {
     fn from(why: String) -> Self {
         Self { why, turned_away: false }
     }
@@ -39,7 +39,7 @@ impl Stream {
         controller: &Address,
         path: &str,
         after: Option<String>,
-    ) -> Result<Self, Broken> {
+    ) -> Result<Self, StreamFailure> {
         let mut order = order(Method::GET, path, Bytes::new(), None).map_err(|e| e.to_string())?;
         order.after = after;
         let request = client.request(controller, &order)?;
@@ -51,7 +51,7 @@ impl Stream {
         let kind = response.headers().get(header::CONTENT_TYPE);
         if response.status() != 200 || kind.is_none_or(|kind| kind != MEDIA_TYPE) {
             let turned_away = matches!(response.status().as_u16(), 401 | 403);
-            return Err(Broken { why: client.refusal(response).await, turned_away });
+            return Err(StreamFailure { why: client.refusal(response).await, turned_away });
         }
         let (head, body) = response.into_parts();
         let reader = SseReader::default();

@@ -36,7 +36,7 @@ async fn answering(head: impl Into<Vec<u8>>, mut body: usize) -> SocketAddr {
 }
 
 /// Fetches `/metrics` from `controller` with a generous timeout.
-async fn got(controller: SocketAddr) -> Result<String, ApiError> {
+async fn fetch_metrics(controller: SocketAddr) -> Result<String, ApiError> {
     let times = ClientTimes { answer: Duration::from_secs(20), ..ClientTimes::default() };
     let client = ApiClient::new(vec![controller], None, String::new()).with_times(times);
     client.get_text("/metrics").await
@@ -45,13 +45,14 @@ async fn got(controller: SocketAddr) -> Result<String, ApiError> {
 #[tokio::test]
 async fn response_body_size_limit_is_exact() {
     let announced = |length: usize| format!("HTTP/1.1 200 OK\r\ncontent-length: {length}\r\n\r\n");
-    let whole = got(answering(announced(ANSWER_BYTES), ANSWER_BYTES).await).await.unwrap();
+    let whole =
+        fetch_metrics(answering(announced(ANSWER_BYTES), ANSWER_BYTES).await).await.unwrap();
     assert_eq!(whole.len(), ANSWER_BYTES);
     // A response with a `content-length` is rejected before its body arrives; one without, once it
     // is too long.
     let silent = "HTTP/1.1 200 OK\r\n\r\n".to_owned();
     for (head, body) in [(announced(ANSWER_BYTES + 1), 0), (silent, ANSWER_BYTES + 1)] {
-        let refused = got(answering(head, body).await).await;
+        let refused = fetch_metrics(answering(head, body).await).await;
         let Err(ApiError::BadAnswer { why, .. }) = refused else { panic!("{refused:?}") };
         assert_eq!(why, "it is longer than 63963136 bytes");
     }
@@ -62,7 +63,7 @@ async fn response_head_size_limit_is_exact() {
     let front = "HTTP/1.1 200 OK\r\ncontent-length: 3\r\nx: ";
     let value = "y".repeat(HEADER_BYTES - front.len() - "\r\n\r\n".len());
     let whole = format!("{front}{value}\r\n\r\n");
-    assert_eq!(got(answering(whole, 3).await).await.unwrap(), "xxx");
+    assert_eq!(fetch_metrics(answering(whole, 3).await).await.unwrap(), "xxx");
     // One byte over the limit; 50% over it; and a head that reaches the limit without ending.
     let half = "y".repeat(HEADER_BYTES / 2);
     for longer in [
@@ -70,7 +71,7 @@ async fn response_head_size_limit_is_exact() {
         format!("{front}{value}{half}\r\n\r\n"),
         format!("{front}{value}yyyy"),
     ] {
-        let refused = got(answering(longer, 3).await).await;
+        let refused = fetch_metrics(answering(longer, 3).await).await;
         let why = refused.expect_err("too long").to_string();
         assert!(why.contains("message head is too large"), "{why}");
     }
@@ -110,7 +111,7 @@ async fn hedged_request_uses_whichever_controller_responds_first() {
 async fn pre_restore_controller_is_skipped_by_requests_and_watches() {
     use biplane_kernel::domain::{Epoch, first_index_of};
 
-    use super::{EventNews, EventWatch, NewestLog, WatchEvent};
+    use super::{EventUpdate, EventWatch, NewestLog, WatchEvent};
 
     let at = |index: u64, length: usize| {
         let head = format!(
@@ -128,6 +129,6 @@ async fn pre_restore_controller_is_skipped_by_requests_and_watches() {
     let Some(WatchEvent::Lost { why, .. }) = watch.next().await else { panic!("it is followed") };
     assert!(why.contains("from before a restore"), "{why}");
     let mut events = EventWatch::new(client(vec![at(900, 0).await]).into(), None);
-    let EventNews::Lost { why, .. } = events.next().await else { panic!("it is followed") };
+    let EventUpdate::Lost { why, .. } = events.next().await else { panic!("it is followed") };
     assert!(why.contains("from before a restore"), "{why}");
 }

@@ -69,7 +69,7 @@ struct Follower {
 }
 
 /// The error for a dropped `Watch`.
-struct Gone;
+struct ReaderDropped;
 
 impl Follower {
     async fn run(mut self) {
@@ -79,7 +79,7 @@ impl Follower {
                 let began = Instant::now();
                 let why = match self.follow(&controller).await {
                     Ok(why) => why,
-                    Err(Gone) => return,
+                    Err(ReaderDropped) => return,
                 };
                 // A stream that lasted a while resets the backoff. Continue with the next
                 // controller.
@@ -87,7 +87,7 @@ impl Follower {
                 self.failures = if held { 1 } else { self.failures.saturating_add(1) };
                 let next = (index + 1) % self.client.count().max(1);
                 self.client.preferred.store(next, Ordering::Relaxed);
-                if self.tell(WatchEvent::Lost { controller, why }).await.is_err() {
+                if self.send_to_reader(WatchEvent::Lost { controller, why }).await.is_err() {
                     return;
                 }
             }
@@ -104,13 +104,13 @@ impl Follower {
         }
     }
 
-    async fn tell(&mut self, event: WatchEvent) -> Result<(), Gone> {
+    async fn send_to_reader(&mut self, event: WatchEvent) -> Result<(), ReaderDropped> {
         match &event {
             WatchEvent::Table(table) => self.note(table.revision),
             WatchEvent::Route { revision, .. } => self.note(*revision),
             WatchEvent::Names(_) | WatchEvent::Lost { .. } => {}
         }
-        self.sender.send(event).await.map_err(|_| Gone)
+        self.sender.send(event).await.map_err(|_| ReaderDropped)
     }
 
     fn note(&mut self, revision: u64) {
@@ -119,21 +119,21 @@ impl Follower {
 
     /// Falls back to a stale read when no controller serves a watch, since a node without a quorum
     /// still serves those. Delivers the table only if it is newer.
-    async fn ask_for_stale(&mut self) -> Result<(), Gone> {
+    async fn ask_for_stale(&mut self) -> Result<(), ReaderDropped> {
         let asked = tokio::select! {
-            () = self.sender.closed() => return Err(Gone),
+            () = self.sender.closed() => return Err(ReaderDropped),
             asked = self.client.get_json::<RouteTable>("/v1/routes?stale=true") => asked,
         };
         match asked {
             Ok(table) if self.revision.is_none_or(|known| known < table.revision) => {
-                self.tell(WatchEvent::Table(table)).await
+                self.send_to_reader(WatchEvent::Table(table)).await
             }
             _ => Ok(()),
         }
     }
 
     /// Follows one controller until its stream fails, and returns the reason.
-    async fn follow(&mut self, controller: &Address) -> Result<String, Gone> {
+    async fn follow(&mut self, controller: &Address) -> Result<String, ReaderDropped> {
         loop {
             if let Some(why) = self.follow_once(controller).await? {
                 return Ok(why);
@@ -143,7 +143,7 @@ impl Follower {
 
     /// Like `follow`, on one connection. Returns `None` when the client gets other authorities or
     /// another token.
-    async fn follow_once(&mut self, controller: &Address) -> Result<Option<String>, Gone> {
+    async fn follow_once(&mut self, controller: &Address) -> Result<Option<String>, ReaderDropped> {
         let mut adopted = self.client.adopted.changes();
         let mut stream = match Stream::open(&self.client, controller, "/v1/watch", None).await {
             Ok(stream) => stream,
@@ -158,8 +158,8 @@ impl Follower {
                 },
             };
             for event in events {
-                match understand(&event) {
-                    Ok(Some(event)) => self.tell(event).await?,
+                match parse_event(&event) {
+                    Ok(Some(event)) => self.send_to_reader(event).await?,
                     Ok(None) => {}
                     Err(why) => return Ok(Some(why)),
                 }
@@ -169,7 +169,7 @@ impl Follower {
 }
 
 /// Parses an event. Unknown types are ignored, because later versions may add some.
-fn understand(event: &SseEvent) -> Result<Option<WatchEvent>, String> {
+fn parse_event(event: &SseEvent) -> Result<Option<WatchEvent>, String> {
     let wrong = |error: serde_json::Error| format!("event `{}`: {error}", event.event);
     match event.event.as_str() {
         TABLE => serde_json::from_str(&event.data).map(WatchEvent::Table).map(Some).map_err(wrong),

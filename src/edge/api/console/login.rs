@@ -13,7 +13,9 @@ use serde::{Deserialize, Serialize};
 
 use super::cookie;
 use crate::api::ApiState;
-use crate::api::admit::{Peer, authenticate, has_token, know_state, owner_of, turned_away};
+use crate::api::admit::{
+    Peer, authenticate, has_token, owner_of, reject_login, wait_for_local_state,
+};
 use crate::api::command::rendered;
 use crate::api::extract::Payload;
 use crate::api::limits::LOGIN_BYTES;
@@ -77,9 +79,9 @@ pub(in crate::api) async fn state(
     if !has_token(&headers) && peer.certified.is_none() {
         return Ok(StatusCode::NO_CONTENT.into_response());
     }
-    know_state(&state).await?;
+    wait_for_local_state(&state).await?;
     let principal = authenticate(&state, &headers, Some(&peer));
-    let principal = principal.map_err(|why| turned_away(&state, Some(&peer), why))?;
+    let principal = principal.map_err(|why| reject_login(&state, Some(&peer), why))?;
     // Renew a viewer's cookie, so that a wall display stays logged in. Roles that can make changes
     // must log in again.
     let renewed = cookie::token(&headers).filter(|_| principal.role == AccessRole::Viewer);
@@ -98,9 +100,9 @@ pub(in crate::api) async fn login(
 ) -> Result<Response, Problem> {
     let body = payload.json(LOGIN_BYTES).await?;
     refuse_foreign(&axum::http::Method::POST, &headers)?;
-    know_state(&state).await?;
+    wait_for_local_state(&state).await?;
     let refuse = |why: String, next: &str| {
-        let problem = turned_away(&state, Some(&peer), why);
+        let problem = reject_login(&state, Some(&peer), why);
         if problem.status == 401 { Problem { next: next.to_owned(), ..problem } } else { problem }
     };
     let token = match body {

@@ -90,7 +90,7 @@ impl Renderer {
                 () = sleep_until(tick) => {
                     tick = Instant::now() + OVERVIEW_TICK;
                     views.mark_unchanged();
-                    (self.look().await, true)
+                    (self.fresh_view().await, true)
                 }
                 Ok(()) = views.changed() => (views.borrow_and_update().clone(), false),
             };
@@ -109,7 +109,7 @@ impl Renderer {
 
     /// Requests a fresh view from the kernel. Published views appear only on changes; a fresh one
     /// also shows which processes have gone silent, and proves that the kernel runs.
-    async fn look(&self) -> Option<Arc<View>> {
+    async fn fresh_view(&self) -> Option<Arc<View>> {
         let asked = self.backend.ask(String::new(), Action::Look);
         let Ok(Reply::Read(view)) = timeout(self.limits.look, asked).await else { return None };
         Some(view)

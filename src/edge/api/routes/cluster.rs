@@ -9,7 +9,7 @@ use biplane_kernel::controller::{
 use biplane_kernel::domain::PrincipalName;
 use biplane_kernel::ledger::{AuditHead, AuditPage};
 
-use super::{ADMIN, COMMAND, FOLLOW, OPEN, OPERATE, READ, TELL};
+use super::{ADMIN, COMMAND, FOLLOW, OPEN, OPERATE, READ, REPORT};
 use crate::api::alarm::{self, ReasonBody};
 use crate::api::command::{self, HintBody, ReportBody};
 use crate::api::config::{self, ConfigBody, ConfigDryRun, ConfigWish, ConfiguredBody};
@@ -125,15 +125,15 @@ pub(super) fn members() -> Vec<Route> {
         get("/v1/gateways", READ, read::gateways)
             .about("The gateways that have reported")
             .gives::<Vec<GatewayStatus>>(200, "The gateways."),
-        put("/v1/gateways/{name}", TELL, command::report)
+        put("/v1/gateways/{name}", REPORT, command::report)
             .about("A gateway reports which routes it follows")
             .takes::<ReportBody>()
             .done(),
-        put("/v1/gateways/{name}/names", TELL, relayed::names)
+        put("/v1/gateways/{name}/names", REPORT, relayed::names)
             .about("A gateway relays the routes of the DNS names to a controller that may have lost the quorum")
             .takes::<NamesBody>()
             .gives::<NamesWanted>(200, "Whether the controller needs the whole table."),
-        put("/v1/gateways/{name}/paths", TELL, paths::report)
+        put("/v1/gateways/{name}/paths", REPORT, paths::report)
             .about("A gateway or a driver's target reports whether it reaches each plane")
             .takes::<CarrierReport>()
             .gives::<CarrierChecks>(200, "The checks that it is to run."),
@@ -142,7 +142,7 @@ pub(super) fn members() -> Vec<Route> {
             .takes::<ReasonBody>()
             .done()
             .problems(COMMAND),
-        post("/v1/hints", TELL, command::hint)
+        post("/v1/hints", REPORT, command::hint)
             .about("A gateway reports that a plane fails")
             .takes::<HintBody>()
             .done(),

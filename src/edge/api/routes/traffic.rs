@@ -6,11 +6,11 @@ use biplane_kernel::controller::{
 };
 use biplane_kernel::domain::AccessRole::{Proposer, Viewer};
 use biplane_kernel::drill::Drill;
-use biplane_kernel::lease::Answer;
+use biplane_kernel::lease::RenewalReply;
 use biplane_kernel::ledger::{Evacuation, Months, Outage};
 use biplane_kernel::shift::Shift;
 
-use super::{COMMAND, FOLLOW, OPERATE, PROPOSE, READ, TELL};
+use super::{COMMAND, FOLLOW, OPERATE, PROPOSE, READ, REPORT};
 use crate::api::alarm::{self, ReasonBody};
 use crate::api::command::{
     self, AcceptedBody, AskedBody, CertifyBody, DrainBody, FreezeBody, SwitchBody,
@@ -93,22 +93,22 @@ pub(super) fn groups() -> Vec<Route> {
 /// Leases of exclusive groups.
 pub(super) fn leases() -> Vec<Route> {
     vec![
-        put("/v1/holders/{name}/register", TELL, holder::register)
+        put("/v1/holders/{name}/register", REPORT, holder::register)
             .about("An agent or gateway registers for leases of exclusive groups")
             .takes::<RegisterBody>()
             .gives::<LeasesBody>(200, REJECTED)
             .problems(COMMAND),
-        put("/v1/holders/{name}/renew", TELL, holder::renew)
+        put("/v1/holders/{name}/renew", REPORT, holder::renew)
             .about("An agent or gateway renews its leases")
             .takes::<RenewBody>()
-            .gives::<Vec<Answer>>(200, "The result of each renewal.")
+            .gives::<Vec<RenewalReply>>(200, "The result of each renewal.")
             .problems(&[409]),
-        put("/v1/holders/{name}/started", TELL, holder::started)
+        put("/v1/holders/{name}/started", REPORT, holder::started)
             .about("An agent or gateway reports that it is active")
             .takes::<StartedBody>()
             .gives::<LeasesBody>(200, REJECTED)
             .problems(COMMAND),
-        put("/v1/holders/{name}/return", TELL, holder::give_back)
+        put("/v1/holders/{name}/return", REPORT, holder::give_back)
             .about("An agent or gateway confirms that it has stopped, for open fences or for good")
             .takes::<ReturnBody>()
             .gives::<LeasesBody>(200, REJECTED)

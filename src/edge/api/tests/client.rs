@@ -11,7 +11,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 
 use super::fixture::*;
-use crate::api::client::{ANY, Answer, ApiClient, ApiError, ClientTimes, Watch, WatchEvent};
+use crate::api::client::{ANY, ApiClient, ApiError, ApiResponse, ClientTimes, Watch, WatchEvent};
 use crate::api::{AcceptedBody, Limits, SwitchBody};
 
 const SWITCH: &str = "/v1/groups/shop/switch";
@@ -32,14 +32,14 @@ fn client(controllers: &[SocketAddr]) -> Arc<ApiClient> {
 }
 
 /// Returns an address on which nothing listens.
-async fn nobody() -> SocketAddr {
+async fn unused_address() -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     listener.local_addr().unwrap()
 }
 
 /// Starts a server that responds to each request with `words`, and then stays silent or closes.
 /// Also returns its request count.
-async fn odd(words: &'static str, close: bool) -> (SocketAddr, Arc<AtomicUsize>) {
+async fn scripted_server(words: &'static str, close: bool) -> (SocketAddr, Arc<AtomicUsize>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     let count = Arc::new(AtomicUsize::new(0));
@@ -66,7 +66,10 @@ async fn read_head(stream: &mut TcpStream) {
     }
 }
 
-async fn post(client: &ApiClient, key: Option<&str>) -> Result<Answer<AcceptedBody>, ApiError> {
+async fn post(
+    client: &ApiClient,
+    key: Option<&str>,
+) -> Result<ApiResponse<AcceptedBody>, ApiError> {
     client.post_json_over(SWITCH, &SwitchBody::default(), ANY, key).await
 }
 
@@ -87,7 +90,7 @@ async fn client_sends_reads_commands_and_reports() {
     node.reply(Some(Response::Done));
     let status: Status = client.get_json("/v1/status").await.unwrap();
     assert_eq!(status.applied, 4);
-    let group: Answer<GroupStatus> = client.get("/v1/groups/shop").await.unwrap();
+    let group: ApiResponse<GroupStatus> = client.get("/v1/groups/shop").await.unwrap();
     assert_eq!(group.headers["etag"], "\"1.7\"");
     let body = serde_json::json!({"on": true});
     client.post_json::<_, ()>("/v1/freeze", &body, None).await.unwrap();
@@ -119,7 +122,7 @@ async fn client_returns_server_problem_unchanged() {
 
 #[tokio::test]
 async fn client_tries_next_controller_when_one_is_down_or_unavailable() {
-    let (dead, busy, good) = (nobody().await, accepting(), accepting());
+    let (dead, busy, good) = (unused_address().await, accepting(), accepting());
     let refusal = Refusal {
         kind: RefusalKind::Unavailable,
         why: "no leader".into(),
@@ -143,7 +146,7 @@ async fn client_tries_next_controller_when_one_is_down_or_unavailable() {
 
 #[tokio::test]
 async fn unreachable_error_names_every_controller() {
-    let (one, two) = (nobody().await, nobody().await);
+    let (one, two) = (unused_address().await, unused_address().await);
     let error = post(&client(&[one, two]), Some("k")).await.unwrap_err();
     assert!(matches!(error, ApiError::Unreachable(_)), "{error:?}");
     let text = error.to_string();
@@ -155,7 +158,7 @@ async fn unreachable_error_names_every_controller() {
 #[tokio::test]
 async fn command_without_idempotency_key_is_never_sent_twice() {
     for close in [true, false] {
-        let ((odd, count), good) = (odd("", close).await, accepting());
+        let ((odd, count), good) = (scripted_server("", close).await, accepting());
         let server = start(&good, Limits::default()).await;
         let error = post(&client(&[odd, server.address]), None).await.unwrap_err();
         assert!(matches!(error, ApiError::UnknownOutcome { .. }), "{error:?}");
@@ -168,14 +171,14 @@ async fn command_without_idempotency_key_is_never_sent_twice() {
 #[tokio::test]
 async fn keyed_command_is_retried_and_unknown_if_no_controller_responds() {
     for close in [true, false] {
-        let ((odd, count), good) = (odd("", close).await, accepting());
+        let ((odd, count), good) = (scripted_server("", close).await, accepting());
         let server = start(&good, Limits::default()).await;
         let answer = post(&client(&[odd, server.address]), Some("k")).await.unwrap();
         assert_eq!((answer.controller, count.load(Ordering::SeqCst)), (server.address.into(), 1));
 
-        let error = post(&client(&[odd, nobody().await]), Some("k")).await.unwrap_err();
+        let error = post(&client(&[odd, unused_address().await]), Some("k")).await.unwrap_err();
         assert!(matches!(error, ApiError::UnknownOutcome { .. }), "{error:?}");
-        let read = client(&[odd, nobody().await]).get_json::<Status>("/v1/status").await;
+        let read = client(&[odd, unused_address().await]).get_json::<Status>("/v1/status").await;
         assert!(matches!(read, Err(ApiError::Unreachable(_))), "{read:?}");
     }
 }
@@ -199,12 +202,12 @@ async fn responses_from_other_servers_are_rejected() {
         "HTTP/1.1 302 Found\r\nlocation: http://elsewhere/\r\ncontent-length: 0\r\n\r\n",
         "HTTP/1.1 200 OK\r\ncontent-length: 99999999999\r\n\r\n",
     ] {
-        let (odd, _) = odd(words, false).await;
+        let (odd, _) = scripted_server(words, false).await;
         let error = client(&[odd]).get_json::<Status>("/v1/status").await.unwrap_err();
         assert!(matches!(error, ApiError::BadAnswer { .. }), "{words}: {error:?}");
     }
     for words in ["SSH-2.0-OpenSSH\r\n", "HTTP/1.1 200 OK\r\ncontent-length: 5\r\n\r\nhel"] {
-        let (odd, _) = odd(words, true).await;
+        let (odd, _) = scripted_server(words, true).await;
         let error = client(&[odd]).get_json::<Status>("/v1/status").await.unwrap_err();
         assert!(matches!(error, ApiError::Unreachable(_)), "{words}: {error:?}");
     }
@@ -281,7 +284,7 @@ async fn next(watch: &mut Watch) -> WatchEvent {
 }
 
 /// Returns the next event other than `Lost`.
-async fn told(watch: &mut Watch) -> WatchEvent {
+async fn next_update(watch: &mut Watch) -> WatchEvent {
     loop {
         match next(watch).await {
             WatchEvent::Lost { .. } => {}
@@ -296,9 +299,11 @@ async fn watch_resumes_at_another_controller_with_whole_table() {
     let (first, second) =
         (start(&one, Limits::default()).await, start(&two, Limits::default()).await);
     let mut watch = client(&[first.address, second.address]).watch();
-    assert_eq!(told(&mut watch).await, WatchEvent::Table(table(4, &[("shop", "east", 4)])));
+    assert_eq!(next_update(&mut watch).await, WatchEvent::Table(table(4, &[("shop", "east", 4)])));
     one.publish(table(5, &[("shop", "west", 5)]), true);
-    let WatchEvent::Route { name, entry, revision } = told(&mut watch).await else { panic!() };
+    let WatchEvent::Route { name, entry, revision } = next_update(&mut watch).await else {
+        panic!()
+    };
     assert_eq!((name.as_str(), entry.plane, revision), ("shop", plane("west"), 5));
 
     two.publish(table(6, &[("shop", "east", 6)]), true);
@@ -327,21 +332,21 @@ async fn watch_survives_loss_of_every_controller() {
     let node = Node::with_table(4, "east");
     let server = start(&node, Limits::default()).await;
     let address = server.address;
-    let mut watch = client(&[address, nobody().await]).watch();
-    told(&mut watch).await;
+    let mut watch = client(&[address, unused_address().await]).watch();
+    next_update(&mut watch).await;
     drop(server);
     for _ in 0..4 {
         assert!(matches!(next(&mut watch).await, WatchEvent::Lost { .. }));
     }
     node.publish(table(5, &[("shop", "west", 5)]), true);
     let _server = start_at(address, &node, Limits::default(), None).await;
-    assert_eq!(told(&mut watch).await, WatchEvent::Table(table(5, &[("shop", "west", 5)])));
+    assert_eq!(next_update(&mut watch).await, WatchEvent::Table(table(5, &[("shop", "west", 5)])));
 }
 
 #[tokio::test]
 async fn watch_leaves_silent_controller() {
     let head = "HTTP/1.1 200 OK\r\ncontent-type: text/event-stream\r\n\r\n: alive\n\n";
-    let (silent, _) = odd(head, false).await;
+    let (silent, _) = scripted_server(head, false).await;
     let server = start(&Node::with_table(4, "east"), Limits::default()).await;
     let mut watch = client(&[silent, server.address]).watch();
     let WatchEvent::Lost { controller, why } = next(&mut watch).await else { panic!() };
@@ -356,7 +361,7 @@ async fn keep_alives_keep_idle_watch_open() {
     let limits = Limits { keep_alive: Duration::from_millis(50), ..Limits::default() };
     let server = start(&node, limits).await;
     let mut watch = client(&[server.address]).watch();
-    told(&mut watch).await;
+    next_update(&mut watch).await;
     tokio::time::sleep(times().silence * 2).await;
     node.publish(table(5, &[("shop", "west", 5)]), true);
     assert!(matches!(next(&mut watch).await, WatchEvent::Route { revision: 5, .. }));
@@ -366,7 +371,8 @@ async fn keep_alives_keep_idle_watch_open() {
 async fn malformed_event_moves_watch_to_next_controller() {
     let head = "HTTP/1.1 200 OK\r\ncontent-type: text/event-stream\r\n\r\n";
     for words in ["event: table\ndata: {\"revision\":-1}\n\n", "event: route\ndata: []\n\n"] {
-        let (odd, _) = odd(Box::leak(format!("{head}{words}").into_boxed_str()), false).await;
+        let (odd, _) =
+            scripted_server(Box::leak(format!("{head}{words}").into_boxed_str()), false).await;
         let server = start(&Node::with_table(4, "east"), Limits::default()).await;
         let mut watch = client(&[odd, server.address]).watch();
         assert!(
@@ -391,7 +397,7 @@ async fn watch_falls_back_to_stale_table_without_quorum() {
         assert!(matches!(next(&mut watch).await, WatchEvent::Lost { .. }));
     }
     node.publish(table(5, &[("shop", "west", 5)]), true);
-    assert_eq!(told(&mut watch).await, WatchEvent::Table(table(5, &[("shop", "west", 5)])));
+    assert_eq!(next_update(&mut watch).await, WatchEvent::Table(table(5, &[("shop", "west", 5)])));
 }
 
 #[tokio::test]

@@ -12,7 +12,7 @@ use crate::api::Limits;
 const JSON: &str = "content-type: application/json";
 const BROWSER: &str = "sec-fetch-site: same-origin";
 
-async fn log_in(address: SocketAddr, body: &str) -> Answer {
+async fn log_in(address: SocketAddr, body: &str) -> RawResponse {
     bare_request(address, "POST", "/v1/login", &[JSON, BROWSER], body.as_bytes()).await
 }
 

@@ -9,7 +9,7 @@ use biplane_kernel::ledger::limits::EVENTS_KEPT;
 use biplane_kernel::ledger::{Command, Envelope, FORMAT, Ledger, RULESET, RequestKey, TokenChange};
 
 use super::fixture::*;
-use crate::api::client::{ApiClient, ClientTimes, EventNews};
+use crate::api::client::{ApiClient, ClientTimes, EventUpdate};
 use crate::api::{EventsBody, Limits};
 
 /// Returns a ledger with `events` token revocations, one per entry, starting at entry 2.
@@ -110,11 +110,11 @@ fn client(controllers: Vec<std::net::SocketAddr>) -> Arc<ApiClient> {
     Arc::new(ApiClient::new(controllers, None, TOKEN.to_owned()).with_times(times))
 }
 
-async fn heard(watch: &mut crate::api::client::EventWatch, count: usize) -> Vec<EventId> {
+async fn next_event_ids(watch: &mut crate::api::client::EventWatch, count: usize) -> Vec<EventId> {
     let mut ids = Vec::new();
     while ids.len() < count {
         let news = tokio::time::timeout(DEADLINE, watch.next()).await.expect("in time");
-        if let EventNews::Event(event) = news {
+        if let EventUpdate::Event(event) = news {
             ids.push(event.id);
         }
     }
@@ -128,17 +128,17 @@ async fn event_watch_resumes_on_another_node_without_duplicates() {
     let other = start(&behind, Limits::default()).await;
     let mut watch = client(vec![one.address, other.address]).events(Some(EventId::default()));
     let expected: Vec<EventId> = (2..12).map(id).collect();
-    assert_eq!(heard(&mut watch, 10).await, expected);
+    assert_eq!(next_event_ids(&mut watch, 10).await, expected);
     one.shutdown.cancel();
     // The other node lags and has no quorum. It must repeat no event, and send new ones as it gets
     // them.
     behind.reply(None);
     let lost = tokio::time::timeout(DEADLINE, watch.next()).await.expect("in time");
-    assert!(matches!(lost, EventNews::Lost { .. }), "{lost:?}");
+    assert!(matches!(lost, EventUpdate::Lost { .. }), "{lost:?}");
     let silence = tokio::time::timeout(Duration::from_millis(200), watch.next()).await;
     assert!(silence.is_err(), "{silence:?}");
     behind.show(view_of(ledger(12), true));
-    assert_eq!(heard(&mut watch, 2).await, [id(12), id(13)]);
+    assert_eq!(next_event_ids(&mut watch, 2).await, [id(12), id(13)]);
 }
 
 #[tokio::test]
@@ -173,7 +173,7 @@ async fn event_watch_reports_reason_for_refusal() {
     let server = start(&node(4), Limits::default()).await;
     let mut watch = client(vec![server.address]).events(Some(id(99)));
     let lost = tokio::time::timeout(DEADLINE, watch.next()).await.expect("in time");
-    let EventNews::Lost { why, turned_away: false, .. } = lost else { panic!("{lost:?}") };
+    let EventUpdate::Lost { why, turned_away: false, .. } = lost else { panic!("{lost:?}") };
     assert!(why.contains("no event e99-0 has happened yet"), "{why}");
 }
 
@@ -183,8 +183,8 @@ async fn gap_is_sent_before_remaining_events() {
     let server = start(&node(kept + 3), Limits::default()).await;
     let mut watch = client(vec![server.address]).events(Some(id(2)));
     let first = tokio::time::timeout(DEADLINE, watch.next()).await.expect("in time");
-    assert_eq!(first, EventNews::Gap);
-    assert_eq!(heard(&mut watch, 1).await, [id(5)]);
+    assert_eq!(first, EventUpdate::Gap);
+    assert_eq!(next_event_ids(&mut watch, 1).await, [id(5)]);
 }
 
 #[tokio::test]
@@ -194,8 +194,8 @@ async fn node_without_quorum_disconnects_event_watchers() {
     let limits = Limits { keep_alive: short, cut_off_grace: short, ..Limits::default() };
     let server = start(&node, limits).await;
     let mut watch = client(vec![server.address]).events(Some(EventId::default()));
-    assert_eq!(heard(&mut watch, 3).await.len(), 3);
+    assert_eq!(next_event_ids(&mut watch, 3).await.len(), 3);
     node.show(view_of(ledger(3), false));
     let lost = tokio::time::timeout(DEADLINE, watch.next()).await.expect("in time");
-    assert!(matches!(lost, EventNews::Lost { .. }), "{lost:?}");
+    assert!(matches!(lost, EventUpdate::Lost { .. }), "{lost:?}");
 }

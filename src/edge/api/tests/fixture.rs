@@ -19,7 +19,7 @@ use biplane_kernel::domain::*;
 use biplane_kernel::ledger::{AuditPage, Cluster, Mode, OnSwitch, Plane, Timing};
 
 use crate::api::server::serve_on;
-use crate::api::{ApiSettings, ApiState, Backend, Limits, Records, Shows};
+use crate::api::{ApiSettings, ApiState, Backend, Limits, ReadModel, Records};
 use crate::identity::{ApiTls, Current, Trust};
 
 pub(super) const TOKEN: &str = "let-me-in";
@@ -168,22 +168,26 @@ impl Backend for Node {
         why.map_or(Ok(()), Err)
     }
 
-    fn shows(&self, view: Arc<View>) -> Arc<dyn Shows> {
+    fn shows(&self, view: Arc<View>) -> Arc<dyn ReadModel> {
         if *self.real.lock().unwrap() {
             return view;
         }
         let table = self.tables.lock().unwrap().get(&view.applied).cloned().unwrap_or_default();
-        Arc::new(Shown { table, applied: view.applied, groups: *self.group_count.lock().unwrap() })
+        Arc::new(ScriptedReadModel {
+            table,
+            applied: view.applied,
+            groups: *self.group_count.lock().unwrap(),
+        })
     }
 }
 
-struct Shown {
+struct ScriptedReadModel {
     table: RouteTable,
     applied: u64,
     groups: usize,
 }
 
-impl Shows for Shown {
+impl ReadModel for ScriptedReadModel {
     fn status(&self, _now: Moment) -> Status {
         Status {
             cluster: "test".to_owned(),

@@ -166,16 +166,16 @@ async fn begin(server: &Server, path: &str) -> (TcpStream, u16) {
     let ask = format!("GET {path} HTTP/1.1\r\nhost: x\r\nauthorization: Bearer {TOKEN}\r\n\r\n");
     stream.write_all(ask.as_bytes()).await.unwrap();
     let mut head = [0; 12];
-    tokio::time::timeout(PATIENCE, stream.read_exact(&mut head)).await.unwrap().unwrap();
+    tokio::time::timeout(RENDER_TIMEOUT, stream.read_exact(&mut head)).await.unwrap().unwrap();
     let status = std::str::from_utf8(&head[9..]).unwrap().parse().unwrap();
     (stream, status)
 }
 
 /// A long timeout, because large responses render slowly in an unoptimised build.
-const PATIENCE: Duration = Duration::from_secs(120);
+const RENDER_TIMEOUT: Duration = Duration::from_secs(120);
 
 fn unhurried() -> Limits {
-    Limits { write_stall: PATIENCE, ..Limits::default() }
+    Limits { write_stall: RENDER_TIMEOUT, ..Limits::default() }
 }
 
 #[tokio::test]
@@ -185,7 +185,7 @@ async fn slow_readers_of_configuration_share_one_buffer() {
     let node = Node::with_table(4, "east");
     node.show(view_of(configured(vec![configures(text("\""), 1)])));
     let server = start(&node, unhurried()).await;
-    let held = || server.state.under_way.held();
+    let held = || server.state.response_memory.held();
     let first: ConfigBody = patient(server.address).get_json("/v1/config").await.unwrap();
     assert_eq!(first.text, Some(text("\"")));
     let one = held();
@@ -223,10 +223,10 @@ async fn response_memory_for_slow_readers_is_bounded_and_released() {
     let server = start(&node, unhurried()).await;
     let size = patient(server.address).get_text(PATH).await.unwrap().len();
     assert!(size > 10 << 20, "{size}");
-    wait_until("it is sent", async || server.state.under_way.held() == 0).await;
+    wait_until("it is sent", async || server.state.response_memory.held() == 0).await;
     for (answer_bytes, fit) in [(3 * size, 3), (3 * size - 1, 2)] {
         let server = start(&node, Limits { answer_bytes, ..unhurried() }).await;
-        let held = || server.state.under_way.held();
+        let held = || server.state.response_memory.held();
         let mut slow = Vec::new();
         for number in 0..5 {
             let (mut stream, status) = begin(&server, PATH).await;

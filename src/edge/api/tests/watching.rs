@@ -10,12 +10,12 @@ use crate::api::Limits;
 use crate::api::limits::ROUTE_EVENTS;
 
 /// A watch that is read directly from the socket, without the API client.
-struct Raw {
+struct RawWatch {
     stream: TcpStream,
     text: String,
 }
 
-impl Raw {
+impl RawWatch {
     async fn open(server: &Server) -> Self {
         let mut stream = TcpStream::connect(server.address).await.unwrap();
         let ask =
@@ -61,7 +61,7 @@ impl Raw {
 async fn watch_sends_table_and_then_each_change() {
     let node = Node::with_table(4, "east");
     let server = start(&node, Limits::default()).await;
-    let mut watch = Raw::open(&server).await;
+    let mut watch = RawWatch::open(&server).await;
     let (name, id, data) = watch.event().await;
     assert_eq!((name.as_str(), id.as_str()), ("table", "4"));
     assert_eq!(data["routes"]["shop"]["plane"], "east");
@@ -80,7 +80,7 @@ async fn watch_sends_table_and_then_each_change() {
     let (_, _, data) = watch.event().await;
     assert_eq!((&data["name"], &data["entry"]["epoch"]), (&"shop".into(), &"1.6".into()));
 
-    let (name, _, data) = Raw::open(&server).await.event().await;
+    let (name, _, data) = RawWatch::open(&server).await.event().await;
     assert_eq!((name.as_str(), &data["revision"]), ("table", &6.into()));
 }
 
@@ -89,7 +89,7 @@ async fn removed_route_or_large_change_sends_whole_table() {
     let node = Node::new();
     node.publish(table(1, &[("shop", "east", 1), ("pay", "east", 1)]), true);
     let server = start(&node, Limits::default()).await;
-    let mut watch = Raw::open(&server).await;
+    let mut watch = RawWatch::open(&server).await;
     watch.event().await;
     node.publish(table(2, &[("shop", "west", 2)]), true);
     let (name, _, data) = watch.event().await;
@@ -107,7 +107,7 @@ async fn removed_route_or_large_change_sends_whole_table() {
 async fn unchanged_view_sends_no_event() {
     let node = Node::with_table(4, "east");
     let server = start(&node, Limits::default()).await;
-    let mut watch = Raw::open(&server).await;
+    let mut watch = RawWatch::open(&server).await;
     watch.event().await;
     for _ in 0..3 {
         node.publish(table(4, &[("shop", "east", 4)]), true);
@@ -122,7 +122,7 @@ async fn idle_watch_gets_keep_alive_comments() {
     let node = Node::with_table(4, "east");
     let limits = Limits { keep_alive: Duration::from_millis(20), ..Limits::default() };
     let server = start(&node, limits).await;
-    let mut watch = Raw::open(&server).await;
+    let mut watch = RawWatch::open(&server).await;
     watch.event().await;
     for _ in 0..3 {
         watch.until(": alive\n\n").await;
@@ -133,7 +133,7 @@ async fn idle_watch_gets_keep_alive_comments() {
 async fn watchers_are_limited_and_release_their_slot() {
     let node = Node::with_table(4, "east");
     let server = start(&node, Limits { watchers: 1, requests: 1, ..Limits::default() }).await;
-    let watch = Raw::open(&server).await;
+    let watch = RawWatch::open(&server).await;
     let problem = get(server.address, "/v1/watch").await.problem(503);
     assert!(problem.contains("watchers"), "{problem}");
     assert_eq!(
@@ -149,7 +149,7 @@ async fn watchers_are_limited_and_release_their_slot() {
 async fn lagging_watcher_is_disconnected() {
     let node = Node::with_table(4, "east");
     let server = start(&node, Limits { watch_backlog: 4, ..Limits::default() }).await;
-    let (mut lazy, mut eager) = (Raw::open(&server).await, Raw::open(&server).await);
+    let (mut lazy, mut eager) = (RawWatch::open(&server).await, RawWatch::open(&server).await);
     lazy.event().await;
     eager.event().await;
     // The socket buffers absorb some changes; a watcher that does not read falls behind on the
@@ -162,7 +162,7 @@ async fn lagging_watcher_is_disconnected() {
     }
     let rest = read_to_end(&mut lazy.stream).await;
     assert!(rest.contains("id: 5\n") && !rest.contains("id: 35\n"), "{} bytes", rest.len());
-    let (name, id, _) = Raw::open(&server).await.event().await;
+    let (name, id, _) = RawWatch::open(&server).await.event().await;
     assert_eq!((name.as_str(), id.as_str()), ("table", "35"));
 }
 
@@ -171,7 +171,7 @@ async fn node_without_quorum_disconnects_route_watchers() {
     let node = Node::with_table(4, "east");
     let grace = Duration::from_millis(50);
     let server = start(&node, Limits { cut_off_grace: grace, ..Limits::default() }).await;
-    let mut watch = Raw::open(&server).await;
+    let mut watch = RawWatch::open(&server).await;
     watch.event().await;
     node.publish(table(4, &[("shop", "east", 4)]), false);
     assert_eq!(read_to_end(&mut watch.stream).await, "0\r\n\r\n");
@@ -188,7 +188,7 @@ async fn node_without_quorum_disconnects_route_watchers() {
 async fn short_quorum_loss_does_not_disconnect_watchers() {
     let node = Node::with_table(4, "east");
     let server = start(&node, Limits::default()).await;
-    let mut watch = Raw::open(&server).await;
+    let mut watch = RawWatch::open(&server).await;
     watch.event().await;
     node.publish(table(5, &[("shop", "west", 5)]), false);
     assert_eq!(watch.event().await.1, "5");
@@ -200,7 +200,7 @@ async fn short_quorum_loss_does_not_disconnect_watchers() {
 async fn watches_end_when_the_server_stops() {
     let node = Node::with_table(4, "east");
     let mut server = start(&node, Limits::default()).await;
-    let mut watch = Raw::open(&server).await;
+    let mut watch = RawWatch::open(&server).await;
     watch.event().await;
     server.shutdown.cancel();
     tokio::time::timeout(DEADLINE, &mut server.task).await.unwrap().unwrap();
@@ -218,7 +218,7 @@ async fn route_changes_over_limit_are_sent_as_table() {
     for (count, kind) in [(ROUTE_EVENTS, "route"), (ROUTE_EVENTS + 1, "table")] {
         node.publish(table(1, &moved(0)), true);
         let server = start(&node, Limits::default()).await;
-        let mut watch = Raw::open(&server).await;
+        let mut watch = RawWatch::open(&server).await;
         watch.event().await;
         node.publish(table(2, &moved(count)), true);
         let (name, ..) = watch.event().await;

@@ -10,13 +10,13 @@ use super::fixture::{DEADLINE, Server, TOKEN};
 
 /// A response as read from the socket.
 #[derive(Debug)]
-pub(super) struct Answer {
+pub(super) struct RawResponse {
     pub(super) status: u16,
     pub(super) head: String,
     pub(super) body: String,
 }
 
-impl Answer {
+impl RawResponse {
     pub(super) fn json(&self) -> serde_json::Value {
         serde_json::from_str(&self.body).unwrap_or_else(|e| panic!("{e}: {self:?}"))
     }
@@ -73,7 +73,7 @@ pub(super) async fn request(
     path: &str,
     headers: &[&str],
     body: &[u8],
-) -> Answer {
+) -> RawResponse {
     let ann = format!("authorization: Bearer {TOKEN}");
     let headers = [&[ann.as_str()], headers].concat();
     bare_request(address, method, path, &headers, body).await
@@ -102,7 +102,7 @@ pub(super) async fn bare_request(
     path: &str,
     headers: &[&str],
     body: &[u8],
-) -> Answer {
+) -> RawResponse {
     let mut text = format!("{method} {path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n");
     for header in headers {
         text += &format!("{header}\r\n");
@@ -114,17 +114,17 @@ pub(super) async fn bare_request(
     answer(&raw(address, &bytes).await)
 }
 
-pub(super) fn answer(text: &str) -> Answer {
+pub(super) fn answer(text: &str) -> RawResponse {
     let (head, body) = text.split_once("\r\n\r\n").unwrap_or_else(|| panic!("no answer: {text:?}"));
     let status = head.split(' ').nth(1).unwrap().parse().unwrap();
-    Answer { status, head: head.to_owned(), body: body.to_owned() }
+    RawResponse { status, head: head.to_owned(), body: body.to_owned() }
 }
 
-pub(super) async fn get(address: SocketAddr, path: &str) -> Answer {
+pub(super) async fn get(address: SocketAddr, path: &str) -> RawResponse {
     request(address, "GET", path, &[], b"").await
 }
 
-pub(super) async fn post(address: SocketAddr, path: &str, body: &str) -> Answer {
+pub(super) async fn post(address: SocketAddr, path: &str, body: &str) -> RawResponse {
     let headers = ["content-type: application/json", "if-match: *"];
     request(address, "POST", path, &headers, body.as_bytes()).await
 }

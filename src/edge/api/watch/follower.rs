@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::super::backend::Backend;
 use super::super::limits::{Limits, ROUTE_EVENTS};
-use super::{Current, Frame, NAMES, ROUTE, RouteChange, TABLE};
+use super::{Frame, NAMES, ROUTE, RenderedTable, RouteChange, TABLE};
 
 /// Pause after rendering the route table for watchers, as a multiple of the rendering time. A table
 /// of 10,000 routes that changes constantly then costs at most a quarter of a core. Tables that
@@ -24,7 +24,7 @@ const SHORT_PAUSE: Duration = Duration::from_millis(1);
 pub(super) struct Follower {
     backend: Arc<dyn Backend>,
     limits: Limits,
-    current: watch::Sender<Current>,
+    current: watch::Sender<RenderedTable>,
     serving: watch::Sender<bool>,
     frames: broadcast::Sender<Frame>,
     last: Option<(RouteTable, NameTable)>,
@@ -36,7 +36,7 @@ impl Follower {
     pub(super) fn new(
         backend: Arc<dyn Backend>,
         limits: Limits,
-        current: watch::Sender<Current>,
+        current: watch::Sender<RenderedTable>,
         serving: watch::Sender<bool>,
         frames: broadcast::Sender<Frame>,
     ) -> Self {
@@ -111,7 +111,7 @@ impl Follower {
 
     fn publish(&mut self, bytes: Bytes, whole: Bytes) {
         self.number += 1;
-        self.current.send_replace(Current { number: self.number, table: Some(whole) });
+        self.current.send_replace(RenderedTable { number: self.number, table: Some(whole) });
         // An error only means that there is no watcher.
         let _ = self.frames.send(Frame { number: self.number, bytes });
     }

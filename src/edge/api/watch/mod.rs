@@ -58,7 +58,7 @@ pub struct RouteChange {
 
 /// Renders the table's changes once for all watchers.
 pub(super) struct Hub {
-    current: watch::Receiver<Current>,
+    current: watch::Receiver<RenderedTable>,
     serving: watch::Receiver<bool>,
     frames: broadcast::Sender<Frame>,
     watchers: Arc<Semaphore>,
@@ -68,7 +68,7 @@ pub(super) struct Hub {
 /// The newest whole table, rendered as an event. `number` counts the changes that this hub has
 /// rendered.
 #[derive(Clone, Default)]
-struct Current {
+struct RenderedTable {
     number: u64,
     table: Option<Bytes>,
 }
@@ -86,7 +86,7 @@ impl Hub {
         limits: Limits,
         shutdown: CancellationToken,
     ) -> Self {
-        let (current_tx, current) = watch::channel(Current::default());
+        let (current_tx, current) = watch::channel(RenderedTable::default());
         let (serving_tx, serving) = watch::channel(true);
         let (frames, _) = broadcast::channel(limits.watch_backlog.max(1));
         let follower = Follower::new(backend, limits, current_tx, serving_tx, frames.clone());
@@ -97,7 +97,7 @@ impl Hub {
 
     /// Takes a slot for a route or event watcher. Fails if none is free, or the node has lost its
     /// quorum.
-    pub(super) fn place(&self, limits: &Limits) -> Result<Place, Problem> {
+    pub(super) fn place(&self, limits: &Limits) -> Result<WatcherSlot, Problem> {
         let permit = Arc::clone(&self.watchers).try_acquire_owned().map_err(|_| {
             let why = format!("this node already serves {} watchers", limits.watchers);
             Problem::new(ProblemKind::Busy, why, "watch another node")
@@ -108,7 +108,7 @@ impl Hub {
             let why = "this node has lost the quorum";
             return Err(Problem::new(ProblemKind::Unavailable, why, next));
         }
-        Ok(Place::take(permit))
+        Ok(WatcherSlot::take(permit))
     }
 
     /// Returns the token whose cancellation ends every watch.
@@ -143,7 +143,7 @@ impl Hub {
             // On a timeout or shutdown, the check below finds no table and reports that.
             let _ = tokio::time::timeout(FIRST_TABLE, made).await;
         }
-        let Current { number, table } = self.current.borrow().clone();
+        let RenderedTable { number, table } = self.current.borrow().clone();
         let table = table.ok_or_else(|| {
             let why = "this node knows no routes yet";
             Problem::new(ProblemKind::Unavailable, why, "watch another node, or try again")
@@ -159,22 +159,22 @@ struct Watcher {
     serving: watch::Receiver<bool>,
     keep_alive: Interval,
     shutdown: CancellationToken,
-    _place: Place,
+    _place: WatcherSlot,
 }
 
 /// A watcher's slot, which is counted in the `biplane_watchers` gauge.
-pub(super) struct Place {
+pub(super) struct WatcherSlot {
     _permit: OwnedSemaphorePermit,
 }
 
-impl Place {
+impl WatcherSlot {
     fn take(permit: OwnedSemaphorePermit) -> Self {
         metrics::gauge!("biplane_watchers").increment(1.0);
         Self { _permit: permit }
     }
 }
 
-impl Drop for Place {
+impl Drop for WatcherSlot {
     fn drop(&mut self) {
         metrics::gauge!("biplane_watchers").decrement(1.0);
     }

@@ -27,7 +27,7 @@ const REFUSED: u8 = 5;
 /// Returns the response to `query`, or `None` if it was dropped.
 fn ask_by(transport: Transport, query: &[u8]) -> Option<Vec<u8>> {
     let mut out = vec![0xEE; 7];
-    match answer(&published(), Instant::now(), query, &Asker::plain(transport), &mut out) {
+    match answer(&published(), Instant::now(), query, &QueryContext::plain(transport), &mut out) {
         Verdict::Answered(_) => Some(out),
         Verdict::Dropped => {
             assert!(out.is_empty());
@@ -202,7 +202,7 @@ fn other_zones_classes_and_transfers_are_refused() {
         &empty,
         Instant::now(),
         &query("a.test", A),
-        &Asker::plain(Transport::Udp),
+        &QueryContext::plain(Transport::Udp),
         &mut out,
     );
     assert_eq!(verdict, Verdict::Answered(OptRcode::REFUSED));
@@ -323,7 +323,13 @@ fn cut_off_node_follows_each_zones_staleness_policy() {
     for (name, seconds, expected) in table {
         let mut out = Vec::new();
         let now = since + Duration::from_secs(seconds);
-        answer(&cut_off, now, &query_edns(name, A, 1232), &Asker::plain(Transport::Udp), &mut out);
+        answer(
+            &cut_off,
+            now,
+            &query_edns(name, A, 1232),
+            &QueryContext::plain(Transport::Udp),
+            &mut out,
+        );
         assert_eq!(rcode(&out), expected, "{name} after {seconds} s");
         assert_eq!(counts(&out)[3], 1, "the OPT of {name}");
         assert_eq!(is_authoritative(&out), expected == NOERROR);
@@ -342,7 +348,7 @@ fn invalid_name_in_zone_fails_only_responses_that_use_it() {
             &published,
             Instant::now(),
             &query(name, A),
-            &Asker::plain(Transport::Udp),
+            &QueryContext::plain(Transport::Udp),
             &mut out,
         );
         assert_eq!((rcode(&out), counts(&out)[0]), (expected, 1), "{name}");
@@ -359,7 +365,7 @@ fn shift_sends_deterministic_share_of_clients_to_other_plane() {
     let published = Published { zones, ..Published::default() };
     let west = |from: u32, wall: u32| {
         let address = IpAddr::V4(Ipv4Addr::from(0x0a09_0000 + from));
-        let asker = Asker { address, wall, ..Asker::plain(Transport::Udp) };
+        let asker = QueryContext { address, wall, ..QueryContext::plain(Transport::Udp) };
         let mut out = Vec::new();
         answer(&published, Instant::now(), &query("www.biplane.test", A), &asker, &mut out);
         data(&out) == ["10.2.0.0"]

@@ -8,7 +8,7 @@ use arc_swap::ArcSwap;
 use tokio::net::UdpSocket;
 
 use super::super::sample::published;
-use super::super::{Asker, DnsServer, Identity, Published};
+use super::super::{DnsServer, Identity, Published, QueryContext};
 use super::*;
 
 const DEADLINE: Duration = Duration::from_secs(10);
@@ -20,7 +20,7 @@ fn start(published: Published) -> DnsServer {
 }
 
 /// Binds a socket on which the test itself acts as the server.
-async fn played() -> (UdpSocket, SocketAddr) {
+async fn fake_server_socket() -> (UdpSocket, SocketAddr) {
     let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
     let address = socket.local_addr().unwrap();
     (socket, address)
@@ -30,7 +30,13 @@ async fn played() -> (UdpSocket, SocketAddr) {
 fn true_answer(query: &[u8]) -> Vec<u8> {
     let mut out = Vec::new();
     let transport = super::super::Transport::Udp;
-    super::super::answer(&published(), Instant::now(), query, &Asker::plain(transport), &mut out);
+    super::super::answer(
+        &published(),
+        Instant::now(),
+        query,
+        &QueryContext::plain(transport),
+        &mut out,
+    );
     out
 }
 
@@ -75,7 +81,7 @@ async fn error_responses_produce_helpful_messages() {
 
 #[tokio::test]
 async fn lost_query_is_retransmitted() {
-    let (socket, at) = played().await;
+    let (socket, at) = fake_server_socket().await;
     let server = tokio::spawn(async move {
         let mut octets = [0; 512];
         let (first, _) = socket.recv_from(&mut octets).await.unwrap();
@@ -91,7 +97,7 @@ async fn lost_query_is_retransmitted() {
 
 #[tokio::test]
 async fn mismatched_responses_are_ignored() {
-    let (socket, at) = played().await;
+    let (socket, at) = fake_server_socket().await;
     let server = tokio::spawn(async move {
         let mut octets = [0; 512];
         let (len, asker) = socket.recv_from(&mut octets).await.unwrap();
@@ -115,12 +121,12 @@ async fn mismatched_responses_are_ignored() {
 
 #[tokio::test]
 async fn silent_server_times_out_and_closed_port_fails_fast() {
-    let (_silent, at) = played().await;
+    let (_silent, at) = fake_server_socket().await;
     let start = Instant::now();
     let error = ask_epoch(at, "shop.biplane.test", Duration::from_millis(100)).await.unwrap_err();
     assert!(error.contains("did not answer within 100 ms"), "{error}");
     assert!(start.elapsed() >= Duration::from_millis(100));
-    let (closed, at) = played().await;
+    let (closed, at) = fake_server_socket().await;
     drop(closed);
     let error = ask_epoch(at, "shop.biplane.test", DEADLINE).await.unwrap_err();
     assert!(error.contains("nothing listens"), "{error}");
@@ -129,7 +135,7 @@ async fn silent_server_times_out_and_closed_port_fails_fast() {
 
 #[tokio::test]
 async fn foreign_txt_record_is_not_read_as_epoch() {
-    let (socket, at) = played().await;
+    let (socket, at) = fake_server_socket().await;
     let server = tokio::spawn(async move {
         let mut octets = [0; 512];
         let (len, asker) = socket.recv_from(&mut octets).await.unwrap();

@@ -194,7 +194,13 @@ fn one_address_cannot_take_all_connections() {
 
 #[test]
 fn panic_fails_only_that_query_with_servfail() {
-    fn fragile(p: &Published, now: Instant, q: &[u8], a: &Asker<'_>, out: &mut Vec<u8>) -> Verdict {
+    fn fragile(
+        p: &Published,
+        now: Instant,
+        q: &[u8],
+        a: &QueryContext<'_>,
+        out: &mut Vec<u8>,
+    ) -> Verdict {
         assert!(!q.windows(4).any(|octets| octets == b"bomb"), "as the test wants it");
         answer(p, now, q, a, out)
     }

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use biplane_kernel::zone::{Zone, is_newer};
 
 use super::super::limits::{HISTORY_BYTES, HISTORY_CHANGES};
-use super::super::records::Unwritten;
-use super::listing::{Record, at, soa};
+use super::super::records::EncodeFailure;
+use super::listing::{Record, records_at, soa};
 
 /// The difference between two versions of a zone.
 #[derive(Debug)]
@@ -19,7 +19,7 @@ pub(super) struct Change {
 }
 
 impl Change {
-    fn between(old: &Zone, new: &Zone) -> Result<Self, Unwritten> {
+    fn between(old: &Zone, new: &Zone) -> Result<Self, EncodeFailure> {
         let (mut deleted, mut added) = (vec![soa(old)?], vec![soa(new)?]);
         let same_ttls = (old.ttl, old.fixed_ttl) == (new.ttl, new.fixed_ttl);
         let gone = old.names.keys().filter(|name| !new.names.contains_key(*name));
@@ -28,8 +28,10 @@ impl Change {
             if same_ttls && before == after {
                 continue;
             }
-            let before = before.map_or_else(|| Ok(BTreeSet::new()), |set| at(old, name, set))?;
-            let after = after.map_or_else(|| Ok(BTreeSet::new()), |set| at(new, name, set))?;
+            let before =
+                before.map_or_else(|| Ok(BTreeSet::new()), |set| records_at(old, name, set))?;
+            let after =
+                after.map_or_else(|| Ok(BTreeSet::new()), |set| records_at(new, name, set))?;
             deleted.extend(before.difference(&after).cloned());
             added.extend(after.difference(&before).cloned());
         }

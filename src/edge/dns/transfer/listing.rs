@@ -10,7 +10,7 @@ use domain::base::record::ComposeRecord;
 use domain::base::wire::Composer;
 
 use super::super::find::{Records, alias, records};
-use super::super::records::{Section, Unwritten, push_records, wire};
+use super::super::records::{EncodeFailure, Section, push_records, wire};
 
 /// One record in wire format, without compression.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -36,15 +36,19 @@ const TYPES: [Rtype; 7] =
     [Rtype::NS, Rtype::A, Rtype::AAAA, Rtype::MX, Rtype::TXT, Rtype::CAA, Rtype::SRV];
 
 /// Returns the zone's SOA record.
-pub(super) fn soa(zone: &Zone) -> Result<Record, Unwritten> {
+pub(super) fn soa(zone: &Zone) -> Result<Record, EncodeFailure> {
     let mut one = BTreeSet::new();
     push_records(&wire(&zone.origin)?, zone, &Records::Soa, zone.fixed_ttl, &mut one)?;
-    one.pop_first().ok_or(Unwritten::BadName)
+    one.pop_first().ok_or(EncodeFailure::BadName)
 }
 
 /// Returns the records of one name, except SOA. During a shift they are those of the active plane,
 /// because a zone cannot express weights.
-pub(super) fn at(zone: &Zone, name: &str, set: &RecordSet) -> Result<BTreeSet<Record>, Unwritten> {
+pub(super) fn records_at(
+    zone: &Zone,
+    name: &str,
+    set: &RecordSet,
+) -> Result<BTreeSet<Record>, EncodeFailure> {
     let (owner, mut all) = (wire(name)?, BTreeSet::new());
     if let Some((target, ttl)) = alias(zone, set) {
         push_records(&owner, zone, &Records::Cname(target), ttl, &mut all)?;

@@ -21,7 +21,7 @@ use tokio::time::timeout;
 
 use super::super::Published;
 use super::super::limits::{
-    NOTIFY_AGAIN, NOTIFY_AT_ONCE, NOTIFY_PAUSE, NOTIFY_PAUSE_MAX, NOTIFY_WAIT, TICK, UDP_PAYLOAD,
+    NOTIFY_AT_ONCE, NOTIFY_INTERVAL, NOTIFY_PAUSE, NOTIFY_PAUSE_MAX, NOTIFY_WAIT, TICK, UDP_PAYLOAD,
 };
 use super::super::records::wire;
 use super::history::History;
@@ -58,7 +58,8 @@ pub(in crate::dns) async fn announce(
             let transfers = Arc::clone(&transfers);
             // A panic here only loses the history, so secondaries get whole zones.
             let _ =
-                tokio::task::spawn_blocking(move || remember(&transfers, &served, &zones)).await;
+                tokio::task::spawn_blocking(move || update_histories(&transfers, &served, &zones))
+                    .await;
         }
         // Also poll, because routes from other controllers and the end of withholding send no
         // signal.
@@ -70,7 +71,7 @@ fn serials(zones: &Zones) -> impl Iterator<Item = (&String, u32)> {
     zones.iter().map(|(origin, zone)| (origin, zone.serial))
 }
 
-fn remember(transfers: &Transfers, published: &Published, zones: &Zones) {
+fn update_histories(transfers: &Transfers, published: &Published, zones: &Zones) {
     let mut histories = transfers.histories();
     histories.retain(|origin, _| published.zones.contains_key(origin));
     for (origin, zone) in zones.iter() {
@@ -115,7 +116,7 @@ impl Target<'_> {
                 Ok(()) => drop(transfers.notify_faults().remove(&key)),
             }
             failing = round.is_err();
-            let wait = if failing { pause } else { NOTIFY_AGAIN };
+            let wait = if failing { pause } else { NOTIFY_INTERVAL };
             pause = if failing { (pause * 2).min(NOTIFY_PAUSE_MAX) } else { NOTIFY_PAUSE };
             match timeout(wait, versions.changed()).await {
                 Ok(Err(_)) => return,

@@ -32,7 +32,7 @@ pub(in crate::dns) fn is_for_secondaries(query: &[u8]) -> bool {
 
 /// The kind of a secondary's request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Wanted {
+pub(super) enum TransferKind {
     /// A signed SOA query.
     Serial,
     /// AXFR.
@@ -46,7 +46,7 @@ pub(super) enum Wanted {
 pub(super) struct Granted<'q> {
     pub(super) reply: Reply<'q>,
     pub(super) zone: Arc<Zone>,
-    pub(super) wanted: Wanted,
+    pub(super) wanted: TransferKind,
 }
 
 /// How to handle a message that may be from a secondary.
@@ -110,13 +110,13 @@ impl Transfers {
         query: &Query<'_>,
         key: Option<&Key>,
         from: IpAddr,
-    ) -> Result<(Arc<Zone>, Wanted), Rcode> {
+    ) -> Result<(Arc<Zone>, TransferKind), Rcode> {
         let origin = NameText::of(&query.name);
         let origin = origin.as_str();
         let wanted = match query.qtype {
-            Rtype::SOA => Wanted::Serial,
-            Rtype::AXFR => Wanted::Whole,
-            _ => Wanted::Since(serial_in(query.message).ok_or(Rcode::FORMERR)?),
+            Rtype::SOA => TransferKind::Serial,
+            Rtype::AXFR => TransferKind::Whole,
+            _ => TransferKind::Since(serial_in(query.message).ok_or(Rcode::FORMERR)?),
         };
         let may = |secondary: &Secondary| {
             let is_signed = secondary
@@ -126,7 +126,7 @@ impl Transfers {
             is_signed && secondary.has_zone(origin) && (secondary.allows)(from)
         };
         // Any client may query the serial.
-        if wanted != Wanted::Serial && !self.secondaries.iter().any(may) {
+        if wanted != TransferKind::Serial && !self.secondaries.iter().any(may) {
             self.log_rejection(
                 from,
                 "no table under [secondaries] has its address, its key and the zone",

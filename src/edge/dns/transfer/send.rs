@@ -15,9 +15,9 @@ use super::super::Published;
 use super::super::limits::{TRANSFER_MESSAGE, TRANSFER_TIME, UDP_CLASSIC};
 use super::Transfers;
 use super::history::{Change, History};
-use super::listing::{Record, at, soa};
+use super::listing::{Record, records_at, soa};
 use super::reply::Reply;
-use super::request::{Decision, Granted, Wanted, count};
+use super::request::{Decision, Granted, TransferKind, count};
 
 /// Returns the response to a UDP message, or `None` if it is an ordinary query. IXFR gets only the
 /// SOA record, which tells the secondary to use TCP if it is behind (RFC 1995, section 2).
@@ -32,7 +32,7 @@ pub(in crate::dns) fn answer_udp(
         Decision::Rejected(error) => return Some(error),
         Decision::Granted(granted) => *granted,
     };
-    if wanted == Wanted::Whole {
+    if wanted == TransferKind::Whole {
         return reply.error(Rcode::FORMERR).ok();
     }
     let (mut answer, soa) = (reply.start(Rcode::NOERROR).ok()?, soa(&zone).ok()?);
@@ -83,10 +83,10 @@ async fn transfer(
     stream: &mut (impl AsyncWrite + Unpin),
 ) -> Option<&'static str> {
     let only_soa = match wanted {
-        Wanted::Serial => Some(SERIAL),
+        TransferKind::Serial => Some(SERIAL),
         // This includes a secondary that is ahead of this controller, which must not go back.
-        Wanted::Since(serial) if !is_newer(zone.serial, serial) => Some("current"),
-        Wanted::Since(_) | Wanted::Whole => None,
+        TransferKind::Since(serial) if !is_newer(zone.serial, serial) => Some("current"),
+        TransferKind::Since(_) | TransferKind::Whole => None,
     };
     let running = transfers.running.try_acquire();
     if only_soa.is_none() && running.is_err() {
@@ -100,8 +100,8 @@ async fn transfer(
         return messages.flush().await.map(|()| result);
     }
     let changes = match wanted {
-        Wanted::Since(serial) => changes_since(transfers, &zone, serial).await,
-        Wanted::Serial | Wanted::Whole => None,
+        TransferKind::Since(serial) => changes_since(transfers, &zone, serial).await,
+        TransferKind::Serial | TransferKind::Whole => None,
     };
     if let Some(changes) = &changes {
         for change in changes {
@@ -111,7 +111,7 @@ async fn transfer(
         }
     } else {
         for (name, set) in &zone.names {
-            for record in at(&zone, name, set).ok()? {
+            for record in records_at(&zone, name, set).ok()? {
                 messages.push(&record).await?;
             }
         }

@@ -14,7 +14,7 @@ fn numbered(count: u8) -> Vec<SocketAddr> {
 
 /// Races attempts that fail with `ends`, one for each address, and returns the resulting error.
 /// `None` never completes.
-async fn left_of(ends: &[Option<Errno>]) -> io::Error {
+async fn race_error(ends: &[Option<Errno>]) -> io::Error {
     let addresses = numbered(u8::try_from(ends.len()).unwrap());
     let deadline = Instant::now() + Duration::from_millis(300);
     let attempt = async |address: SocketAddr| {
@@ -35,17 +35,17 @@ async fn most_informative_error_wins_in_any_order() {
         [Some(own), None, Some(refused)],
         [None, Some(refused), Some(no_route)],
     ] {
-        let error = left_of(&ends).await;
+        let error = race_error(&ends).await;
         assert_eq!(error.kind(), io::ErrorKind::ConnectionRefused, "{ends:?}");
     }
     for ends in [[Some(own), None], [None, Some(own)], [None, Some(no_route)]] {
-        assert_eq!(left_of(&ends).await.kind(), io::ErrorKind::TimedOut, "{ends:?}");
+        assert_eq!(race_error(&ends).await.kind(), io::ErrorKind::TimedOut, "{ends:?}");
     }
     assert_eq!(
-        left_of(&[Some(Errno::AFNOSUPPORT), Some(no_route)]).await.kind(),
+        race_error(&[Some(Errno::AFNOSUPPORT), Some(no_route)]).await.kind(),
         io::ErrorKind::NetworkUnreachable
     );
-    let error = left_of(&[Some(own), Some(Errno::AFNOSUPPORT), Some(Errno::MFILE)]).await;
+    let error = race_error(&[Some(own), Some(Errno::AFNOSUPPORT), Some(Errno::MFILE)]).await;
     assert!(own_fault(&error), "{error}");
 }
 

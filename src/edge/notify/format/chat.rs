@@ -92,7 +92,7 @@ pub(super) fn discord(bundle: &Bundle) -> Value {
 }
 
 /// Returns the chat fields that are added to Biplane's own JSON, unless it already has them.
-pub(super) fn beside(bundle: &Bundle, discord: bool) -> Vec<(String, Value)> {
+pub(super) fn chat_fields(bundle: &Bundle, discord: bool) -> Vec<(String, Value)> {
     if discord {
         let content = ("content".to_owned(), json!(discord_text(bundle)));
         return vec![content, ("allowed_mentions".to_owned(), json!({ "parse": [] }))];

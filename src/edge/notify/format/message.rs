@@ -1,7 +1,7 @@
 //! Parses the kernel's alarm messages, and formats them as one line for operators.
 
 use biplane_kernel::domain::WallTime;
-use biplane_kernel::ledger::{AlarmKind, Done, Phase};
+use biplane_kernel::ledger::{AlarmKind, Attribution, Phase};
 use serde::Deserialize;
 
 /// A change of an alarm, or a reminder that it is still open.
@@ -23,7 +23,7 @@ pub(super) struct Message {
     pub(super) text: String,
     pub(super) raised_at: WallTime,
     #[serde(default)]
-    pub(super) acknowledged: Option<Done>,
+    pub(super) acknowledged: Option<Attribution>,
     /// The alarm's page in the console.
     #[serde(default)]
     pub(super) url: Option<String>,

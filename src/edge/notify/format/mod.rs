@@ -19,11 +19,11 @@ use biplane_kernel::ledger::{Format, Wording};
 use message::Bundle;
 use serde_json::Value;
 
-use super::{Local, Told, sign};
+use super::{Local, Notification, sign};
 
 /// The content of a webhook request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Letter {
+pub(super) struct WebhookRequest {
     pub(super) content_type: &'static str,
     /// Additional header fields.
     pub(super) fields: Vec<(&'static str, String)>,
@@ -36,14 +36,18 @@ const JSON: &str = "application/json";
 ///
 /// # Errors
 /// Fails if the kernel's message cannot be parsed, which is a bug.
-pub(super) fn write(told: &Told, wording: &Wording, local: &Local) -> Result<Letter, String> {
+pub(super) fn write(
+    told: &Notification,
+    wording: &Wording,
+    local: &Local,
+) -> Result<WebhookRequest, String> {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let wall = WallTime(whole_ms(now));
     let token = local.token.as_deref();
     let bundle = || Bundle::read(&told.body);
     let mut fields = Vec::new();
     let (content_type, body) = match &wording.format {
-        Format::Biplane => (JSON, beside(&told.body, wording.chat.as_ref())?),
+        Format::Biplane => (JSON, with_chat_fields(&told.body, wording.chat.as_ref())?),
         Format::Alertmanager => {
             fields.extend(token.map(|token| ("Authorization", format!("Bearer {token}"))));
             let every = told.settings.signs(&wording.format).unwrap_or_default();
@@ -64,17 +68,17 @@ pub(super) fn write(told: &Told, wording: &Wording, local: &Local) -> Result<Let
         let signature = sign::signature(secret, now.as_secs(), body.as_bytes());
         fields.push(("Biplane-Signature", signature));
     }
-    Ok(Letter { content_type, fields, body })
+    Ok(WebhookRequest { content_type, fields, body })
 }
 
 /// Returns Biplane's own JSON, with the fields for a chat program added if `chat` is set.
-fn beside(body: &str, chat: Option<&Format>) -> Result<String, String> {
+fn with_chat_fields(body: &str, chat: Option<&Format>) -> Result<String, String> {
     let Some(chat) = chat else { return Ok(body.to_owned()) };
     let broken = |error: serde_json::Error| error.to_string();
     let mut own: Value = serde_json::from_str(body).map_err(broken)?;
     let bundle = message::single(body)?;
     let Some(table) = own.as_object_mut() else { return Ok(body.to_owned()) };
-    for (key, value) in chat::beside(&bundle, *chat == Format::Discord) {
+    for (key, value) in chat::chat_fields(&bundle, *chat == Format::Discord) {
         table.entry(key).or_insert(value);
     }
     Ok(own.to_string())

@@ -27,12 +27,12 @@ fn alive() -> Value {
 }
 
 /// Returns the request that is posted to a receiver with this name and format.
-fn letter(name: &str, format: Option<Format>, body: &Value) -> Letter {
+fn letter(name: &str, format: Option<Format>, body: &Value) -> WebhookRequest {
     let kind = NotifyKind::Webhook { url: "http://192.0.2.1/".to_owned() };
     let settings = Notify { kind, format, timeout: EVERY, alive: None, console: None };
     let target = NotifyName::new(name).unwrap();
     let wording = settings.wording(&target);
-    let told = Told { target, settings, id: None, body: body.to_string() };
+    let told = Notification { target, settings, id: None, body: body.to_string() };
     let local = Local { token: Some("k".repeat(32)), ..Local::default() };
     write(&told, &wording, &local).unwrap()
 }

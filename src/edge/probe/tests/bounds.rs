@@ -7,7 +7,7 @@ use domain::rdata::{A, Txt};
 
 use super::super::limits;
 use super::dns::{Query, ask_for, name, udp_server};
-use super::grpc::{about, head, saying, trailers, treating};
+use super::grpc::{grpc_probe, grpc_server, h2_server, head, trailers};
 use super::*;
 use crate::names;
 
@@ -216,8 +216,8 @@ async fn grpc_message_over_size_limit_fails() {
     for (bytes, whole) in
         [(limits::GRPC_MESSAGE_BYTES, true), (limits::GRPC_MESSAGE_BYTES + 1, false)]
     {
-        let address = saying(serving(bytes), trailers("0", "")).await;
-        let outcome = probing.patiently(at(address), ProbeKind::Grpc(about(""))).await;
+        let address = grpc_server(serving(bytes), trailers("0", "")).await;
+        let outcome = probing.patiently(at(address), ProbeKind::Grpc(grpc_probe(""))).await;
         if whole {
             assert_eq!(outcome, Ok(()));
         } else {
@@ -234,7 +234,7 @@ async fn http2_headers_must_be_below_size_limit() {
         // Each field counts 32 extra bytes: the status takes 42, the content type 60, and the name
         // `x` 33.
         let value = "y".repeat(bytes - 42 - 60 - 33);
-        let address = treating(move |_, mut respond| {
+        let address = h2_server(move |_, mut respond| {
             let mut head = head("application/grpc");
             head.headers_mut().insert("x", value.parse().expect("a value"));
             async move {
@@ -245,7 +245,7 @@ async fn http2_headers_must_be_below_size_limit() {
             }
         })
         .await;
-        let outcome = probing.patiently(at(address), ProbeKind::Grpc(about(""))).await;
+        let outcome = probing.patiently(at(address), ProbeKind::Grpc(grpc_probe(""))).await;
         assert_eq!(outcome.is_ok(), taken, "{bytes}: {outcome:?}");
     }
 }

@@ -166,11 +166,13 @@ async fn certificates_generated_by_openssl_are_verified() {
         let address = users::serve(chain, key).await;
         for (host, fits) in [("shop.test", true), ("other.test", false)] {
             let mut probing = probing();
-            let outcome = probing.patiently(at(address), users::by(read("ca.pem"), host)).await;
+            let outcome =
+                probing.patiently(at(address), users::tls_check(read("ca.pem"), host)).await;
             assert_eq!(outcome.is_ok(), good && fits, "{made}, {host}: {outcome:?}");
         }
-        let limited =
-            probing().patiently(at(address), users::by(read("limited.pem"), "shop.test")).await;
+        let limited = probing()
+            .patiently(at(address), users::tls_check(read("limited.pem"), "shop.test"))
+            .await;
         assert!(limited.is_err(), "{made}: its authority may not sign for this name");
         // Without `tls_verify`, the server only has to prove that it has the key.
         let tls = HttpProbe { tls: true, ..get() };

@@ -40,7 +40,7 @@ impl Probing {
 }
 
 /// Returns whether a process exists and is not a zombie.
-fn lives(pid: &str) -> bool {
+fn is_running(pid: &str) -> bool {
     let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
     let state = stat.rsplit(')').next().unwrap_or_default().trim();
     !state.is_empty() && !state.starts_with('Z') && !state.starts_with('X')
@@ -61,10 +61,10 @@ async fn pids_in(file: &Path, count: usize) -> Vec<String> {
     }
 }
 
-async fn all_end(pids: &[String]) {
+async fn wait_until_exited(pids: &[String]) {
     let gone = async {
         let mut beat = tokio::time::interval(Duration::from_millis(5));
-        while pids.iter().any(|pid| lives(pid)) {
+        while pids.iter().any(|pid| is_running(pid)) {
             beat.tick().await;
         }
     };
@@ -161,7 +161,7 @@ async fn timeout_kills_children_and_grandchildren() {
     assert_eq!(outcome, Err(ProbeFault::TimedOut));
     let pids = pids_in(&file, 3).await;
     assert_eq!(pids.len(), 3, "{pids:?}");
-    all_end(&pids).await;
+    wait_until_exited(&pids).await;
 }
 
 #[tokio::test]
@@ -174,9 +174,9 @@ async fn dropping_runner_kills_process_group() {
     let target = Arc::new(ProbeTarget { endpoint, kind, timeout: Duration::from_secs(600) });
     probing.runner.start(ProbeOrder { id: ProbeId(7), target });
     let pids = pids_in(&file, 3).await;
-    assert!(pids.iter().all(|pid| lives(pid)), "{pids:?}");
+    assert!(pids.iter().all(|pid| is_running(pid)), "{pids:?}");
     drop(probing);
-    all_end(&pids).await;
+    wait_until_exited(&pids).await;
 }
 
 #[tokio::test]
@@ -190,7 +190,7 @@ async fn background_children_are_killed_when_program_exits() {
         file.display()
     );
     assert_eq!(wrong(probing.run(&script).await), "exit status 4");
-    all_end(&pids_in(&file, 1).await).await;
+    wait_until_exited(&pids_in(&file, 1).await).await;
 }
 
 #[tokio::test]

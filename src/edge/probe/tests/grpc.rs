@@ -10,7 +10,7 @@ use tonic_health::server::{HealthReporter, health_reporter};
 
 use super::*;
 
-pub(super) fn about(service: &str) -> GrpcProbe {
+pub(super) fn grpc_probe(service: &str) -> GrpcProbe {
     GrpcProbe { service: service.to_owned(), ..GrpcProbe::default() }
 }
 
@@ -27,11 +27,11 @@ async fn health() -> (HealthReporter, SocketAddr) {
 async fn real_health_server_reports_overall_and_service_status() {
     let (reporter, address) = health().await;
     let mut probing = probing();
-    probing.start(at(address), ProbeKind::Grpc(about("")));
+    probing.start(at(address), ProbeKind::Grpc(grpc_probe("")));
     let result = probing.result().await;
     assert_eq!(result.outcome, Ok(()));
     assert!(result.timings.first_byte > Duration::ZERO);
-    let shop = || ProbeKind::Grpc(about("shop.v1.Shop"));
+    let shop = || ProbeKind::Grpc(grpc_probe("shop.v1.Shop"));
     let said = wrong(probing.ask(address, shop()).await);
     assert!(said.starts_with("grpc-status 5 NOT_FOUND: it knows no such service"), "{said}");
     for (status, words) in [
@@ -48,7 +48,7 @@ async fn real_health_server_reports_overall_and_service_status() {
     }
     let long = "x".repeat(300);
     reporter.set_service_status(&long, ServingStatus::Serving).await;
-    assert_eq!(probing.ask(address, ProbeKind::Grpc(about(&long))).await, Ok(()));
+    assert_eq!(probing.ask(address, ProbeKind::Grpc(grpc_probe(&long))).await, Ok(()));
 }
 
 #[tokio::test]
@@ -64,7 +64,12 @@ async fn grpc_over_tls_verifies_certificate() {
         }
     });
     let over = |host: &str, tls_verify: bool| {
-        ProbeKind::Grpc(GrpcProbe { host: host.to_owned(), tls: true, tls_verify, ..about("") })
+        ProbeKind::Grpc(GrpcProbe {
+            host: host.to_owned(),
+            tls: true,
+            tls_verify,
+            ..grpc_probe("")
+        })
     };
     let mut probing = probing_with(4, &[], roots);
     probing.start(at(address), over("shop.test", true));
@@ -77,7 +82,7 @@ async fn grpc_over_tls_verifies_certificate() {
 }
 
 /// Starts an HTTP/2 server that passes the first call on each connection to `treat`.
-pub(super) async fn treating<F>(
+pub(super) async fn h2_server<F>(
     treat: impl Fn(Request<h2::RecvStream>, SendResponse<Bytes>) -> F + Send + 'static,
 ) -> SocketAddr
 where
@@ -109,9 +114,9 @@ pub(super) fn trailers(status: &str, message: &str) -> HeaderMap {
 }
 
 /// Starts a gRPC server that responds with this message and these trailers.
-pub(super) async fn saying(message: impl Into<Bytes>, end: HeaderMap) -> SocketAddr {
+pub(super) async fn grpc_server(message: impl Into<Bytes>, end: HeaderMap) -> SocketAddr {
     let message = message.into();
-    treating(move |request, mut respond| {
+    h2_server(move |request, mut respond| {
         let (message, end) = (message.clone(), end.clone());
         async move {
             assert_eq!(request.uri().path(), "/grpc.health.v1.Health/Check");
@@ -129,8 +134,8 @@ pub(super) async fn saying(message: impl Into<Bytes>, end: HeaderMap) -> SocketA
 async fn fault_describes_unexpected_grpc_response() {
     let mut probing = probing();
     let mut said = async |message: &'static [u8], end: HeaderMap| {
-        let address = saying(message, end).await;
-        let outcome = probing.ask(address, ProbeKind::Grpc(about(""))).await;
+        let address = grpc_server(message, end).await;
+        let outcome = probing.ask(address, ProbeKind::Grpc(grpc_probe(""))).await;
         outcome.map_or_else(|fault| fault.to_string(), |()| "passed".to_owned())
     };
     let fine = || trailers("0", "");
@@ -153,11 +158,11 @@ async fn fault_describes_unexpected_grpc_response() {
 async fn fault_describes_non_grpc_response() {
     let mut probing = probing();
     let mut said = async |answer: fn() -> Response<()>, end: bool| {
-        let address = treating(move |_, mut respond| async move {
+        let address = h2_server(move |_, mut respond| async move {
             let _ = respond.send_response(answer(), end);
         })
         .await;
-        wrong(probing.ask(address, ProbeKind::Grpc(about(""))).await)
+        wrong(probing.ask(address, ProbeKind::Grpc(grpc_probe(""))).await)
     };
     let page = || head("text/html");
     assert_eq!(said(page, true).await, "no gRPC answer: content-type is `text/html`");
@@ -178,8 +183,8 @@ async fn fault_describes_non_grpc_response() {
 #[tokio::test]
 async fn oversized_and_missing_responses_fail_within_limits() {
     let mut probing = probing();
-    let kind = || ProbeKind::Grpc(about(""));
-    let flooding = treating(|_, mut respond| async move {
+    let kind = || ProbeKind::Grpc(grpc_probe(""));
+    let flooding = h2_server(|_, mut respond| async move {
         let mut body = respond.send_response(head("application/grpc"), false).expect("sends");
         // This exceeds the flow-control window, so the server buffers the rest.
         let _ = body.send_data(Bytes::from(vec![0; 200_000]), false);
@@ -187,13 +192,13 @@ async fn oversized_and_missing_responses_fail_within_limits() {
     })
     .await;
     assert_eq!(wrong(probing.ask(flooding, kind()).await), "an answer of more than 1024 bytes");
-    let long = treating(|_, mut respond| async move {
+    let long = h2_server(|_, mut respond| async move {
         let mut body = respond.send_response(head("application/grpc"), false).expect("sends");
         let _ = body.send_trailers(trailers("0", &"x".repeat(15_000)));
     })
     .await;
     assert_eq!(wrong(probing.ask(long, kind()).await), "no HealthCheckResponse");
-    let longer = treating(|_, mut respond| async move {
+    let longer = h2_server(|_, mut respond| async move {
         let mut head = head("application/grpc");
         for place in 0..40 {
             let name: hyper::header::HeaderName = format!("x-{place}").parse().expect("a name");
@@ -207,7 +212,7 @@ async fn oversized_and_missing_responses_fail_within_limits() {
         matches!(outcome, Err(ProbeFault::Broken(_) | ProbeFault::WrongAnswer(_))),
         "{outcome:?}"
     );
-    let silent = treating(|_, respond| async move {
+    let silent = h2_server(|_, respond| async move {
         let _kept = respond;
         std::future::pending::<()>().await;
     })
@@ -218,8 +223,8 @@ async fn oversized_and_missing_responses_fail_within_limits() {
 #[tokio::test]
 async fn reset_goaway_and_close_are_reported_as_broken() {
     let mut probing = probing();
-    let kind = || ProbeKind::Grpc(about(""));
-    let resetting = treating(|_, mut respond| async move {
+    let kind = || ProbeKind::Grpc(grpc_probe(""));
+    let resetting = h2_server(|_, mut respond| async move {
         respond.send_reset(h2::Reason::REFUSED_STREAM);
     })
     .await;
@@ -267,11 +272,11 @@ async fn invalid_http2_and_ping_flood_fail_check() {
         &[0, 0, 0, 4, 0, 0, 0, 0, 0, 0, 0, 2, 1, 4, 0, 0, 0, 1, 0xff, 0xff],
     ] {
         let address = raw(garbage).await;
-        let said = wrong(probing.ask(address, ProbeKind::Grpc(about(""))).await);
+        let said = wrong(probing.ask(address, ProbeKind::Grpc(grpc_probe(""))).await);
         assert!(said.starts_with("no HTTP/2 answer: "), "{said}");
     }
     let (listener, address) = listen().await;
-    probing.start(at(address), ProbeKind::Grpc(about("")));
+    probing.start(at(address), ProbeKind::Grpc(grpc_probe("")));
     let (mut stream, _) = listener.accept().await.expect("a probe");
     // Flood the probe with PING frames.
     let flood = tokio::spawn(async move {

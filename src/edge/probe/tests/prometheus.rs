@@ -20,7 +20,7 @@ fn query(above: &str, below: &str) -> PrometheusProbe {
 }
 
 /// Starts a server that responds with this result type and result.
-async fn giving(kind: &str, result: &str) -> SocketAddr {
+async fn prometheus_server(kind: &str, result: &str) -> SocketAddr {
     let body =
         format!(r#"{{"status":"success","data":{{"resultType":"{kind}","result":{result}}}}}"#);
     server(ok_with(&body)).await
@@ -48,7 +48,7 @@ async fn every_sample_is_checked_against_bounds() {
     let mut probing = probing();
     let mut said = async |kind: &str, result: &str, above: &str, below: &str| {
         let probe = ProbeKind::Prometheus(query(above, below));
-        let outcome = probing.ask(giving(kind, result).await, probe).await;
+        let outcome = probing.ask(prometheus_server(kind, result).await, probe).await;
         outcome.map_or_else(|fault| fault.to_string(), |()| "passed".to_owned())
     };
     assert_eq!(said("scalar", r#"[1,"0.951"]"#, "0.95", "").await, "passed");

@@ -4,7 +4,7 @@
 use biplane_kernel::domain::{BasicAuth, FieldValue, GrpcProbe, RequestFields, TlsProbe};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 
-use super::grpc::treating;
+use super::grpc::h2_server;
 use super::*;
 
 /// A timeout that is long enough for a busy machine, for tests that are not about timing.
@@ -89,7 +89,7 @@ async fn additional_status_passes_and_redirect_fault_shows_location() {
 
 /// Starts a server that speaks only HTTP/2.
 async fn in_http2() -> SocketAddr {
-    treating(|request, mut respond| async move {
+    h2_server(|request, mut respond| async move {
         let Ok(mut body) = respond.send_response(hyper::Response::new(()), false) else { return };
         let said = format!(
             "{} {}",
@@ -247,7 +247,7 @@ pub(super) async fn serve(chain: CertificateDer<'static>, key: rcgen::KeyPair) -
 }
 
 /// Returns a `tls` check that verifies `host` against `ca`.
-pub(super) fn by(ca: String, host: &str) -> ProbeKind {
+pub(super) fn tls_check(ca: String, host: &str) -> ProbeKind {
     ProbeKind::Tls(TlsProbe { host: host.to_owned(), tls_verify: true, days: 0, ca })
 }
 
@@ -268,7 +268,7 @@ async fn certificate_without_alternative_names_matches_common_name() {
         wanted.distinguished_name.push(rcgen::DnType::CommonName, common);
         let signed = wanted.signed_by(&key, &own).expect("signs");
         let address = serve(signed.der().clone(), key).await;
-        let outcome = probing.amply(address, by(own.pem(), host)).await;
+        let outcome = probing.amply(address, tls_check(own.pem(), host)).await;
         assert_eq!(outcome.is_ok(), good, "{common} for {host}: {outcome:?}");
     }
     // The common name is ignored if there are alternative names.
@@ -276,7 +276,7 @@ async fn certificate_without_alternative_names_matches_common_name() {
     let mut wanted = good_for(30);
     wanted.distinguished_name.push(rcgen::DnType::CommonName, "other.test");
     let address = serve(wanted.signed_by(&key, &own).expect("signs").der().clone(), key).await;
-    let outcome = probing.amply(address, by(own.pem(), "other.test")).await;
+    let outcome = probing.amply(address, tls_check(own.pem(), "other.test")).await;
     assert!(matches!(outcome, Err(ProbeFault::Tls(_))), "{outcome:?}");
 }
 
@@ -287,9 +287,9 @@ async fn configured_ca_or_self_signed_certificate_is_the_only_trust_anchor() {
     let signed = good_for(30).signed_by(&key, &own).expect("signs");
     let address = serve(signed.der().clone(), key).await;
     let mut probing = probing();
-    assert_eq!(probing.amply(address, by(own.pem(), "shop.test")).await, Ok(()));
+    assert_eq!(probing.amply(address, tls_check(own.pem(), "shop.test")).await, Ok(()));
     for (ca, host) in [(other.pem(), "shop.test"), (own.pem(), "other.test")] {
-        let outcome = probing.amply(address, by(ca, host)).await;
+        let outcome = probing.amply(address, tls_check(ca, host)).await;
         assert!(matches!(outcome, Err(ProbeFault::Tls(_))), "{host}: {outcome:?}");
     }
 
@@ -303,10 +303,11 @@ async fn configured_ca_or_self_signed_certificate_is_the_only_trust_anchor() {
     std::fs::write(&file, itself.pem()).expect("written");
     let file = file.to_str().expect("plain").to_owned();
     let address = serve(itself.der().clone(), key).await;
-    assert_eq!(probing.amply(address, by(file.clone(), "shop.test")).await, Ok(()));
-    let outcome = probing.amply(address, by(file, "other.test")).await;
+    assert_eq!(probing.amply(address, tls_check(file.clone(), "shop.test")).await, Ok(()));
+    let outcome = probing.amply(address, tls_check(file, "other.test")).await;
     assert!(matches!(outcome, Err(ProbeFault::Tls(_))), "{outcome:?}");
-    let outcome = probing.amply(address, by("/nowhere/ca.pem".to_owned(), "shop.test")).await;
+    let outcome =
+        probing.amply(address, tls_check("/nowhere/ca.pem".to_owned(), "shop.test")).await;
     assert!(matches!(outcome, Err(ProbeFault::NotProbed(_))), "{outcome:?}");
 }
 

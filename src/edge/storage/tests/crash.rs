@@ -39,7 +39,7 @@ impl Disk for ModelStore {
 
 /// Counts of the outcomes of writes that a power loss interrupted.
 #[derive(Debug, Default)]
-struct Fates {
+struct CrashOutcomes {
     kept: u64,
     lost: u64,
     /// Starts that a power loss interrupted.
@@ -50,7 +50,7 @@ struct Fates {
 fn start(
     disk: &dyn Disk,
     draws: &mut Draws,
-    fates: &mut Fates,
+    fates: &mut CrashOutcomes,
 ) -> Result<(Box<dyn Store>, Recovered), String> {
     for attempt in 0..5 {
         if attempt < 4 && draws.below(3) == 0 {
@@ -74,9 +74,9 @@ fn start(
 
 /// Repeatedly writes until the power fails. Checks that acknowledged writes survive; the
 /// interrupted write may or may not.
-fn survive(disk: &dyn Disk, seed: u64, rounds: u64) -> Result<Fates, String> {
+fn survive(disk: &dyn Disk, seed: u64, rounds: u64) -> Result<CrashOutcomes, String> {
     let mut draws = Draws(seed);
-    let mut fates = Fates::default();
+    let mut fates = CrashOutcomes::default();
     let mut held = Recovered::default();
     let mut open: Option<Recovered> = None;
     let mut number = 0;
@@ -124,7 +124,7 @@ fn survive(disk: &dyn Disk, seed: u64, rounds: u64) -> Result<Fates, String> {
 #[test]
 fn both_stores_keep_acknowledged_writes_across_power_loss() {
     for real in [false, true] {
-        let mut all = Fates::default();
+        let mut all = CrashOutcomes::default();
         let mut counts = DiskCounts::default();
         for seed in 0..200 {
             let disk = SimDisk::new(seed);

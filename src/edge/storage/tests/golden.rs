@@ -30,7 +30,7 @@ fn state() -> HardState {
 }
 
 /// Writes the golden file. It is compressed, because most of a small store is empty.
-fn write_anew(dir: &Path) {
+fn write_golden_store(dir: &Path) {
     fs::write(dir.join(BIRTH_TOKEN_FILE), "0123abcd members=1,2,3\n").unwrap();
     let mut store = open_dir(dir, &identity()).unwrap();
     store.recover().unwrap();
@@ -53,7 +53,7 @@ fn write_anew(dir: &Path) {
 fn golden_store_opens_with_all_its_content() {
     let dir = tempfile::tempdir().unwrap();
     if std::env::var_os("REWRITE").is_some() && !Path::new(FILE).exists() {
-        write_anew(dir.path());
+        write_golden_store(dir.path());
     }
     let mut file = fs::File::create(dir.path().join(STORE_FILE)).unwrap();
     let mut packed = FrameDecoder::new(fs::File::open(FILE).unwrap());

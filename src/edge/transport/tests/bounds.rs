@@ -12,7 +12,7 @@ fn link() -> Link {
 async fn work(link: &Link, count: usize) -> Vec<Option<usize>> {
     let mut lengths = Vec::new();
     for _ in 0..count {
-        let next = timeout(PATIENCE, link.next_bulk()).await.expect("each frame is answered");
+        let next = timeout(TEST_TIMEOUT, link.next_bulk()).await.expect("each frame is answered");
         lengths.push(match next {
             BulkWork::Frame(frame) => Some(frame.len()),
             BulkWork::Rejected => None,
@@ -57,7 +57,7 @@ async fn announcing_bulk_frame_over_limit_ends_connection() {
         rogue.write_all(&u32::try_from(length).unwrap().to_be_bytes()).await.unwrap();
         rogue.shutdown().await.unwrap();
         let mut answer = Vec::new();
-        let _ = timeout(PATIENCE, rogue.read_to_end(&mut answer)).await.expect("closed");
+        let _ = timeout(TEST_TIMEOUT, rogue.read_to_end(&mut answer)).await.expect("closed");
     }
     let refusals = &node.transport.shared.refusals;
     let announced = || -> Vec<String> {
@@ -70,7 +70,8 @@ async fn announcing_bulk_frame_over_limit_ends_connection() {
 
 #[tokio::test]
 async fn oversized_observer_frame_is_neither_sent_nor_accepted() {
-    let (mut node, visits, _told) = visited("probe-1", Arc::new(AtomicBool::new(true))).await;
+    let (mut node, visits, _told) =
+        member_and_observer("probe-1", Arc::new(AtomicBool::new(true))).await;
     let longest = Bytes::from(vec![7; MAX_OBSERVER_FRAME]);
     // Frames are dropped until the observer is connected, so keep sending.
     let heard = loop {
@@ -87,7 +88,7 @@ async fn oversized_observer_frame_is_neither_sent_nor_accepted() {
     let before = lost();
     visits.send(MemberId(1), longer.clone());
     visits.send(MemberId(1), Bytes::from_static(b"next"));
-    let next = timeout(PATIENCE, node.incoming.recv()).await.expect("in time");
+    let next = timeout(TEST_TIMEOUT, node.incoming.recv()).await.expect("in time");
     let frame = Bytes::from_static(b"next");
     assert!(next == Some(Incoming::Frame { from: MemberId(101), frame }));
     assert_eq!(lost() - before, 1);

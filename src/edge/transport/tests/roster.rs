@@ -49,7 +49,7 @@ async fn departed_member_may_connect_until_released_then_must_stop() {
     old.connected(1).await;
     assert!(!old.transport.shared.replaced.is_cancelled());
     stays.transport.rosters().set(without(&address, 3, "c", true));
-    timeout(PATIENCE, old.transport.rosters().replaced()).await.expect("it is told");
+    timeout(TEST_TIMEOUT, old.transport.rosters().replaced()).await.expect("it is told");
 }
 
 #[tokio::test]
@@ -76,6 +76,8 @@ async fn link_to_old_id_does_not_disturb_successor_at_same_address() {
     node.connected(4).await;
     let link = node.transport.shared.links.get(MemberId(3)).expect("a link");
     let away = dial::connect(&link, Lane::Normal, &node.transport.shared).await;
-    assert!(matches!(away, Err(dial::DialError::Away(why)) if why.contains("member 4 listens")));
+    assert!(
+        matches!(away, Err(dial::DialError::Unreachable(why)) if why.contains("member 4 listens"))
+    );
     assert_eq!(node.state(4).connects, 1);
 }

@@ -1,6 +1,6 @@
 //! Tests retries and hedging: which planes get a request when one fails.
 
-use super::super::super::limits::GAVE_UP;
+use super::super::super::limits::ABANDONED_AFTER;
 use super::*;
 
 #[tokio::test]
@@ -10,7 +10,7 @@ async fn only_safe_requests_are_retried_on_other_plane() {
         (Behaviour::Close, "502 gateway"),
         (Behaviour::Hang, "504 gateway"),
     ] {
-        let patience = if fault == Behaviour::Hang { Duration::from_secs(1) } else { PATIENCE };
+        let patience = if fault == Behaviour::Hang { Duration::from_secs(1) } else { TEST_TIMEOUT };
         let mut site = Site::start_with(|_, it| it.response_timeout = patience).await;
         let mut client = site.world.client().await;
         site.east.set(fault);
@@ -26,13 +26,13 @@ async fn only_safe_requests_are_retried_on_other_plane() {
 #[tokio::test]
 async fn any_request_falls_back_if_connect_fails() {
     let (hole, west) = (hole().await, Server::start("west", None).await);
-    for east in [nobody().await, hole.address] {
+    for east in [closed_port().await, hole.address] {
         let world = http_world([east, west.address], mode(|_, it| it.retry = false)).await;
         let response = world.client().await.send("POST /", "an order").await;
         let seen = response.collect().await.expect("a body").to_bytes();
         assert!(seen.ends_with(b"\n\nan order"), "{seen:?}");
     }
-    let world = http_world([nobody().await, nobody().await], mode(|_, _| {})).await;
+    let world = http_world([closed_port().await, closed_port().await], mode(|_, _| {})).await;
     assert_eq!(world.client().await.post().await, "502 gateway");
     assert_eq!(world.gateway().report().connections_failed, 1);
 }
@@ -90,7 +90,7 @@ async fn slow_safe_request_is_hedged_and_first_good_response_wins() {
         site.west.set(other);
         let recovers = async {
             until(|| site.west.requests() > asked).await;
-            tokio::time::sleep(GAVE_UP).await;
+            tokio::time::sleep(ABANDONED_AFTER).await;
             site.east.set(Behaviour::Status(200));
         };
         assert_eq!(tokio::join!(client.get(), recovers).0, "200 east", "{other:?}");

@@ -44,7 +44,7 @@ impl Consensus {
         if self.raw.raft.has_pending_conf() {
             return Err(NotProposed::Busy);
         }
-        let change = between(&self.membership(), target);
+        let change = conf_change_between(&self.membership(), target);
         self.raw.propose_conf_change(data, change).map_err(|_| NotProposed::Busy)
     }
 
@@ -57,7 +57,7 @@ impl Consensus {
     /// consensus.
     pub fn changed(&mut self, index: u64, members: Option<Membership>) -> Result<(), String> {
         self.settled = false;
-        self.unjudged.retain(|waiting| *waiting > index);
+        self.pending_changes.retain(|waiting| *waiting > index);
         let stored = self.raw.store().snapshot_index();
         // Raft adopts the membership of a leader's snapshot at once, while older entries may still
         // wait for the disk.
@@ -66,21 +66,21 @@ impl Consensus {
             index <= stored.max(taken) && !mutants::active(Mutant::M90ChangeBelowSnapshot);
         if let Some(members) = members {
             if !overtaken && !mutants::active(Mutant::M103AppliedBeforeChange) {
-                self.count(&members)?;
+                self.apply_membership(&members)?;
             }
             if index > stored {
                 self.raw.mut_store().set_membership(members);
             }
         }
-        self.tell_applied();
+        self.advance_applied();
         Ok(())
     }
 
     /// Applies this membership to Raft.
-    pub(super) fn count(&mut self, members: &Membership) -> Result<(), String> {
+    pub(super) fn apply_membership(&mut self, members: &Membership) -> Result<(), String> {
         let now = self.membership();
         if !now.same_as(members) {
-            let applied = self.raw.apply_conf_change(&between(&now, members));
+            let applied = self.raw.apply_conf_change(&conf_change_between(&now, members));
             if !applied.is_ok_and(|state| from_conf_state(&state).same_as(members)) {
                 return Err(format!("its members cannot change from {now} to {members}"));
             }
@@ -98,15 +98,15 @@ impl Consensus {
 
     /// Advances Raft's applied index, but stops before the first change that the state machine has
     /// not confirmed.
-    pub(super) fn tell_applied(&mut self) {
-        let judged = self.unjudged.front().map_or(self.applied, |first| first - 1);
+    pub(super) fn advance_applied(&mut self) {
+        let judged = self.pending_changes.front().map_or(self.applied, |first| first - 1);
         self.raw.advance_apply_to(judged);
     }
 }
 
 /// Returns the Raft change from one membership to the next: entering a joint one, leaving it, or
 /// changing learners.
-fn between(from: &Membership, to: &Membership) -> pb::ConfChangeV2 {
+fn conf_change_between(from: &Membership, to: &Membership) -> pb::ConfChangeV2 {
     use pb::ConfChangeType::{AddLearnerNode, AddNode, RemoveNode};
     let mut change = pb::ConfChangeV2::default();
     if !from.voters_outgoing.is_empty() {

@@ -119,8 +119,8 @@ impl Consensus {
         let settled = raft.state != StateRole::Leader
             || self.raw.store().term_at(committed) == Some(raft.term);
         settled
-            && self.halves.is_empty()
-            && self.unjudged.is_empty()
+            && self.pending_readies.is_empty()
+            && self.pending_changes.is_empty()
             && self.outputs.is_empty()
             && !self.raw.has_ready()
             && self.applied == committed
@@ -134,8 +134,8 @@ impl Consensus {
             raw,
             settings,
             incarnation,
-            halves: _,
-            unjudged: _,
+            pending_readies: _,
+            pending_changes: _,
             batches,
             durable,
             applied,
@@ -172,8 +172,8 @@ impl Consensus {
             raw,
             settings,
             incarnation,
-            halves: VecDeque::new(),
-            unjudged: VecDeque::new(),
+            pending_readies: VecDeque::new(),
+            pending_changes: VecDeque::new(),
             batches,
             durable,
             applied,

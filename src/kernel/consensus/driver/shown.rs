@@ -79,7 +79,7 @@ impl Consensus {
     /// Returns the number of readies that wait for the disk, and of messages that Raft holds back
     /// behind them.
     pub fn waiting(&self) -> (usize, usize) {
-        (self.halves.len(), self.raw.raft.msgs.len())
+        (self.pending_readies.len(), self.raw.raft.msgs.len())
     }
 
     /// Returns whether a message from `id` arrived within the shortest election timeout.

@@ -32,7 +32,7 @@ fn step(trio: &mut Trio, mut message: pb::Message, from: u64, to: u64) -> Result
 /// Proposes two entries of these sizes while a follower is partitioned. Returns how many of them
 /// its first append holds.
 fn travel_together(first: u64, second: u64) -> usize {
-    let (mut trio, leader) = Trio::led(5);
+    let (mut trio, leader) = Trio::with_leader(5);
     let behind = trio.others(leader)[0];
     trio.cut.insert(behind);
     let term = trio.nodes[&leader].consensus.term();
@@ -72,14 +72,14 @@ fn append_size_is_limited_and_larger_entry_is_sent_alone() {
 
 #[test]
 fn appends_beyond_in_flight_limit_wait() {
-    let (mut trio, leader) = Trio::led(6);
+    let (mut trio, leader) = Trio::with_leader(6);
     let follower = trio.others(leader)[0];
     trio.net.clear();
     for _ in 0..limits::INFLIGHT_MESSAGES + 5 {
         trio.propose(leader, "x");
     }
     let to_follower = |trio: &Trio| {
-        let entries = |(from, to, bytes, _): &UnderWay| {
+        let entries = |(from, to, bytes, _): &InFlightMessage| {
             *to == follower
                 && !decode(bytes, MemberId(*from), MemberId(*to))
                     .expect("a message")
@@ -90,7 +90,11 @@ fn appends_beyond_in_flight_limit_wait() {
     };
     assert_eq!(to_follower(&trio), limits::INFLIGHT_MESSAGES);
     trio.deliver();
-    assert_eq!(trio.words(follower).len(), limits::INFLIGHT_MESSAGES + 5, "what waited went later");
+    assert_eq!(
+        trio.applied_commands(follower).len(),
+        limits::INFLIGHT_MESSAGES + 5,
+        "what waited went later"
+    );
 }
 
 /// Starts from a disk with committed entries of these sizes. Returns the number of entries in each
@@ -122,7 +126,7 @@ fn committed_entries_are_handed_out_in_limited_batches() {
 
 /// Returns a cluster, its leader, and a follower whose disk is stalled on one entry.
 fn stalled() -> (Trio, u64, u64) {
-    let (mut trio, leader) = Trio::led(7);
+    let (mut trio, leader) = Trio::with_leader(7);
     let follower = trio.others(leader)[0];
     trio.node(follower).slow_disk = true;
     let consensus = &trio.nodes[&follower].consensus;
@@ -162,7 +166,7 @@ fn readies_and_messages_behind_stalled_write_are_limited() {
 
 #[test]
 fn context_over_size_limit_is_refused() {
-    let (mut trio, leader) = Trio::led(8);
+    let (mut trio, leader) = Trio::with_leader(8);
     let follower = trio.others(leader)[0];
     let term = trio.nodes[&follower].consensus.term();
     for (len, taken) in [(limits::CONTEXT_BYTES, true), (limits::CONTEXT_BYTES + 1, false)] {
@@ -201,7 +205,7 @@ fn too_many_entries_or_snapshot_members_are_refused() {
 fn leader_refuses_proposal_beyond_uncommitted_limit() {
     let half = usize::try_from(limits::UNCOMMITTED_BYTES / 2).expect("a few megabytes");
     for (second, taken) in [(half, Ok(())), (half + 1, Err(NotProposed::Busy))] {
-        let (mut trio, leader) = Trio::led(9);
+        let (mut trio, leader) = Trio::with_leader(9);
         let consensus = &mut trio.node(leader).consensus;
         assert_eq!(consensus.propose(vec![0; half]), Ok(()));
         assert_eq!(consensus.propose(vec![0; second]), taken);

@@ -48,7 +48,7 @@ impl Trio {
 
 #[test]
 fn second_change_waits_for_first_and_refused_change_has_no_effect() {
-    let (mut trio, leader) = Trio::led(1);
+    let (mut trio, leader) = Trio::with_leader(1);
     let learner = members(&[1, 2, 3], &[], &[4]);
     let refused = trio.node(leader).consensus.propose_change(b"refused".to_vec(), &learner);
     assert_eq!(refused, Ok(()));
@@ -60,7 +60,7 @@ fn second_change_waits_for_first_and_refused_change_has_no_effect() {
 
 #[test]
 fn removed_leader_steps_down_and_membership_survives_restart() {
-    let (mut trio, leader) = Trio::led(2);
+    let (mut trio, leader) = Trio::with_leader(2);
     trio.admit(leader);
     let new = trio.exchange(leader, leader);
     assert!(!trio.nodes[&leader].consensus.is_leader());
@@ -73,7 +73,7 @@ fn removed_leader_steps_down_and_membership_survives_restart() {
     let next = trio.elect();
     trio.propose(next, "afterwards");
     trio.until("all go on", |trio| {
-        new.iter().all(|id| trio.words(*id).contains(&"afterwards".to_owned()))
+        new.iter().all(|id| trio.applied_commands(*id).contains(&"afterwards".to_owned()))
     });
     assert!(trio.nodes.values().all(|node| node.consensus.membership().same_as(&members(
         &new,
@@ -84,7 +84,7 @@ fn removed_leader_steps_down_and_membership_survives_restart() {
 
 #[test]
 fn delayed_change_does_not_undo_membership_of_later_snapshot() {
-    let (mut trio, leader) = Trio::led(3);
+    let (mut trio, leader) = Trio::with_leader(3);
     let [slow, old] = trio.others(leader)[..] else { panic!("three members") };
     trio.node(slow).slow_disk = true;
     trio.admit(leader);
@@ -111,7 +111,7 @@ fn delayed_change_does_not_undo_membership_of_later_snapshot() {
 
 #[test]
 fn partitioned_learner_reports_no_quorum() {
-    let (mut trio, leader) = Trio::led(4);
+    let (mut trio, leader) = Trio::with_leader(4);
     trio.admit(leader);
     trio.run(5);
     assert!(trio.nodes[&4].consensus.quorum_recently_active());

@@ -12,7 +12,7 @@ use super::*;
 /// Returns a cluster and a victim that, for `kind` 0 to 3, leads, follows, campaigns, or is writing
 /// a snapshot.
 fn scene(kind: u64) -> (Trio, u64) {
-    let (mut trio, leader) = Trio::led(kind);
+    let (mut trio, leader) = Trio::with_leader(kind);
     for word in ["a", "b", "c", "d", "e", "f"] {
         trio.propose(leader, word);
     }
@@ -45,7 +45,7 @@ fn step(trio: &mut Trio, mut message: pb::Message, from: u64, to: u64) -> Result
 
 /// Ticks the victim and completes a write. Its log is not checked, because forged messages may have
 /// corrupted it.
-fn live_on(trio: &mut Trio, victim: u64) {
+fn tick_victim(trio: &mut Trio, victim: u64) {
     let node = trio.node(victim);
     node.consensus.tick();
     while let Some(output) = node.consensus.poll() {
@@ -75,11 +75,11 @@ proptest! {
                 lie.term = (trio.nodes[&victim].consensus.term() + term).saturating_sub(1).max(1);
             }
             let _ = step(&mut trio, lie, liar, victim);
-            live_on(&mut trio, victim);
+            tick_victim(&mut trio, victim);
         }
         trio.node(victim).slow_disk = false;
         for _ in 0..40 {
-            live_on(&mut trio, victim);
+            tick_victim(&mut trio, victim);
         }
     }
 
@@ -96,10 +96,10 @@ proptest! {
             let at = at.index(changed.len());
             changed[at] = byte;
             let _ = trio.node(victim).consensus.step(MemberId(*from), &changed.into(), |_| Ok(()));
-            live_on(&mut trio, victim);
+            tick_victim(&mut trio, victim);
         }
         for _ in 0..40 {
-            live_on(&mut trio, victim);
+            tick_victim(&mut trio, victim);
         }
     }
 }
@@ -125,7 +125,7 @@ fn heartbeat_committing_beyond_log_reports_lost_entries() {
 
 #[test]
 fn truncated_log_is_detected_from_leader_heartbeat() {
-    let (mut trio, leader) = Trio::led(3);
+    let (mut trio, leader) = Trio::with_leader(3);
     for word in ["a", "b", "c", "d", "e"] {
         trio.propose(leader, word);
     }
@@ -175,7 +175,7 @@ fn append_contradicting_committed_entries_is_refused() {
 /// Two of three members are reset to old copies of their disks.
 #[test]
 fn rolled_back_majority_is_detected_on_contact_with_third_member() {
-    let (mut trio, leader) = Trio::led(5);
+    let (mut trio, leader) = Trio::with_leader(5);
     let disks: Vec<(u64, Recovered)> =
         trio.others(leader).into_iter().map(|id| (id, trio.kill(id))).collect();
     for (id, disk) in &disks {

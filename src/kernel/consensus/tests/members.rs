@@ -4,13 +4,13 @@ use super::*;
 
 #[test]
 fn leader_is_elected_and_all_members_apply_same_log() {
-    let (mut trio, leader) = Trio::led(1);
+    let (mut trio, leader) = Trio::with_leader(1);
     for word in ["a", "b", "c"] {
         trio.propose(leader, word);
     }
     trio.run(10);
     for id in 1..=3 {
-        assert_eq!(trio.words(id), ["a", "b", "c"], "{id}");
+        assert_eq!(trio.applied_commands(id), ["a", "b", "c"], "{id}");
     }
     let term = trio.nodes[&leader].consensus.term();
     trio.run(200);
@@ -20,7 +20,7 @@ fn leader_is_elected_and_all_members_apply_same_log() {
 
 #[test]
 fn only_leader_accepts_proposals() {
-    let (mut trio, leader) = Trio::led(1);
+    let (mut trio, leader) = Trio::with_leader(1);
     for id in trio.others(leader) {
         let refused = trio.node(id).consensus.propose(b"x".to_vec());
         assert_eq!(refused, Err(NotProposed::NotLeader(Some(MemberId(leader)))));
@@ -30,7 +30,7 @@ fn only_leader_accepts_proposals() {
 #[test]
 fn message_trace_is_determined_by_seed() {
     let trace = |seed| {
-        let (mut trio, leader) = Trio::led(seed);
+        let (mut trio, leader) = Trio::with_leader(seed);
         trio.propose(leader, "a");
         trio.cut.insert(leader);
         trio.run(60);
@@ -45,7 +45,7 @@ fn message_trace_is_determined_by_seed() {
 
 #[test]
 fn partitioned_leader_commits_nothing_and_follows_after_healing() {
-    let (mut trio, old) = Trio::led(3);
+    let (mut trio, old) = Trio::with_leader(3);
     trio.cut.insert(old);
     trio.propose(old, "lost");
     let new = trio.elect();
@@ -53,19 +53,19 @@ fn partitioned_leader_commits_nothing_and_follows_after_healing() {
     trio.run(10);
     trio.propose(new, "kept");
     trio.run(10);
-    assert!(trio.words(old).is_empty());
+    assert!(trio.applied_commands(old).is_empty());
     assert!(!trio.nodes[&old].consensus.quorum_recently_active());
     trio.cut.clear();
     trio.run(60);
     for id in 1..=3 {
-        assert_eq!(trio.words(id), ["kept"], "{id}");
+        assert_eq!(trio.applied_commands(id), ["kept"], "{id}");
     }
 }
 
 #[test]
 fn partitioned_leader_never_confirms_stale_read() {
     for seed in 0..20 {
-        let (mut trio, old) = Trio::led(seed);
+        let (mut trio, old) = Trio::with_leader(seed);
         trio.cut.insert(old);
         let stale = trio.read(old);
         let new = trio.elect();
@@ -89,7 +89,7 @@ fn partitioned_leader_never_confirms_stale_read() {
 
 #[test]
 fn follower_read_is_confirmed_by_leader() {
-    let (mut trio, leader) = Trio::led(5);
+    let (mut trio, leader) = Trio::with_leader(5);
     trio.propose(leader, "written");
     trio.deliver();
     let written = trio.nodes[&leader].applied.last().expect("an entry").index;
@@ -103,44 +103,44 @@ fn follower_read_is_confirmed_by_leader() {
 
 #[test]
 fn followers_acknowledge_only_durable_entries() {
-    let (mut trio, leader) = Trio::led(2);
+    let (mut trio, leader) = Trio::with_leader(2);
     let followers = trio.others(leader);
     for id in &followers {
         trio.node(*id).slow_disk = true;
     }
     trio.propose(leader, "a");
     trio.deliver();
-    assert!(trio.words(leader).is_empty(), "no follower has it on disk");
+    assert!(trio.applied_commands(leader).is_empty(), "no follower has it on disk");
     for id in &followers {
         assert_eq!(trio.nodes[id].writes.len(), 1);
     }
     trio.write(followers[0]);
     trio.pump(followers[0]);
     trio.deliver();
-    assert_eq!(trio.words(leader), ["a"], "a majority has it on disk");
-    assert!(trio.words(followers[1]).is_empty());
+    assert_eq!(trio.applied_commands(leader), ["a"], "a majority has it on disk");
+    assert!(trio.applied_commands(followers[1]).is_empty());
 }
 
 #[test]
 fn leader_applies_only_after_its_own_write() {
-    let (mut trio, leader) = Trio::led(2);
+    let (mut trio, leader) = Trio::with_leader(2);
     trio.node(leader).slow_disk = true;
     trio.propose(leader, "a");
     trio.deliver();
     // Both followers have the entry on disk, so it is committed, but the leader's own write is
     // pending.
-    assert!(trio.words(leader).is_empty());
+    assert!(trio.applied_commands(leader).is_empty());
     while !trio.nodes[&leader].writes.is_empty() {
         trio.write(leader);
         trio.pump(leader);
     }
     trio.run(5);
-    assert_eq!(trio.words(leader), ["a"]);
+    assert_eq!(trio.applied_commands(leader), ["a"]);
 }
 
 #[test]
 fn pending_writes_are_released_in_order() {
-    let (mut trio, leader) = Trio::led(4);
+    let (mut trio, leader) = Trio::with_leader(4);
     let follower = trio.others(leader)[0];
     trio.node(follower).slow_disk = true;
     for word in ["a", "b", "c"] {
@@ -148,12 +148,12 @@ fn pending_writes_are_released_in_order() {
         trio.deliver();
     }
     assert!(trio.nodes[&follower].writes.len() >= 3);
-    let mut seen = trio.words(follower).len();
+    let mut seen = trio.applied_commands(follower).len();
     while !trio.nodes[&follower].writes.is_empty() {
         trio.write(follower);
         trio.pump(follower);
         trio.deliver();
-        let words = trio.words(follower);
+        let words = trio.applied_commands(follower);
         assert_eq!(words, ["a", "b", "c"][..words.len()]);
         assert!(words.len() >= seen);
         seen = words.len();
@@ -163,7 +163,7 @@ fn pending_writes_are_released_in_order() {
 
 #[test]
 fn one_acknowledgement_covers_all_earlier_writes() {
-    let (mut trio, leader) = Trio::led(4);
+    let (mut trio, leader) = Trio::with_leader(4);
     let follower = trio.others(leader)[0];
     trio.node(follower).slow_disk = true;
     for word in ["a", "b"] {
@@ -180,12 +180,12 @@ fn one_acknowledgement_covers_all_earlier_writes() {
     trio.pump(follower);
     trio.node(follower).slow_disk = false;
     trio.run(10);
-    assert_eq!(trio.words(follower), ["a", "b"]);
+    assert_eq!(trio.applied_commands(follower), ["a", "b"]);
 }
 
 #[test]
 fn pending_writes_are_bounded() {
-    let (mut trio, leader) = Trio::led(4);
+    let (mut trio, leader) = Trio::with_leader(4);
     trio.node(leader).slow_disk = true;
     for proposed in 1..=100 {
         trio.propose(leader, "x");
@@ -197,12 +197,12 @@ fn pending_writes_are_bounded() {
         trio.pump(leader);
     }
     trio.run(10);
-    assert_eq!(trio.words(leader).len(), 100);
+    assert_eq!(trio.applied_commands(leader).len(), 100);
 }
 
 #[test]
 fn leadership_is_transferred_on_request() {
-    let (mut trio, leader) = Trio::led(6);
+    let (mut trio, leader) = Trio::with_leader(6);
     assert!(trio.node(leader).consensus.transfer_leadership());
     trio.pump(leader);
     trio.run(5);
@@ -221,7 +221,7 @@ fn read_context_distinguishes_incarnations() {
         counter,
     };
     assert_ne!(context(1, 1), context(2, 1));
-    let (mut trio, leader) = Trio::led(1);
+    let (mut trio, leader) = Trio::with_leader(1);
     let asked = trio.read(leader);
     trio.run(5);
     assert_eq!(trio.nodes[&leader].readable.first().map(|(found, _)| *found), Some(asked));

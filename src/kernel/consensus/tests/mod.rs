@@ -53,11 +53,11 @@ impl Node {
 }
 
 /// A message in flight: sender, receiver, bytes, and whether it is bulk.
-type UnderWay = (u64, u64, Bytes, bool);
+type InFlightMessage = (u64, u64, Bytes, bool);
 
 struct Trio {
     nodes: BTreeMap<u64, Node>,
-    net: VecDeque<UnderWay>,
+    net: VecDeque<InFlightMessage>,
     /// Members that are partitioned from all others.
     cut: BTreeSet<u64>,
     seed: u64,
@@ -93,7 +93,7 @@ impl Trio {
 
     /// Returns a cluster with a leader whose first entry is applied everywhere, and the leader's
     /// id.
-    fn led(seed: u64) -> (Self, u64) {
+    fn with_leader(seed: u64) -> (Self, u64) {
         let mut trio = Self::new(seed);
         let leader = trio.elect();
         trio.run(30);
@@ -197,7 +197,7 @@ impl Trio {
         }
     }
 
-    fn deliver_one(&mut self, (from, to, message, bulk): UnderWay) {
+    fn deliver_one(&mut self, (from, to, message, bulk): InFlightMessage) {
         let lost = self.cut.contains(&from) || self.cut.contains(&to);
         let arrives = !lost && self.nodes.contains_key(&to);
         if bulk && self.nodes.contains_key(&from) {
@@ -292,7 +292,7 @@ impl Trio {
     }
 
     /// Returns the commands that a member has applied, without leaders' empty entries.
-    fn words(&self, id: u64) -> Vec<String> {
+    fn applied_commands(&self, id: u64) -> Vec<String> {
         let text = |entry: &LogEntry| String::from_utf8(entry.data.to_vec()).expect("text");
         let entries = self.nodes[&id].applied.iter().filter(|entry| !entry.data.is_empty());
         entries.map(text).collect()

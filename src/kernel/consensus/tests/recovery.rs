@@ -4,7 +4,7 @@ use super::*;
 
 #[test]
 fn restarted_member_reapplies_log_from_disk() {
-    let (mut trio, leader) = Trio::led(1);
+    let (mut trio, leader) = Trio::with_leader(1);
     trio.propose(leader, "a");
     trio.run(10);
     for id in 1..=3 {
@@ -17,14 +17,14 @@ fn restarted_member_reapplies_log_from_disk() {
     trio.propose(leader, "b");
     trio.run(10);
     for id in 1..=3 {
-        assert_eq!(trio.words(id), ["a", "b"], "{id}");
+        assert_eq!(trio.applied_commands(id), ["a", "b"], "{id}");
     }
 }
 
 #[test]
 fn full_cluster_restart_loses_no_applied_entry() {
     for seed in 0..10 {
-        let (mut trio, leader) = Trio::led(seed);
+        let (mut trio, leader) = Trio::with_leader(seed);
         for id in 1..=3 {
             trio.node(id).slow_disk = id == 3;
         }
@@ -32,7 +32,8 @@ fn full_cluster_restart_loses_no_applied_entry() {
             trio.propose(leader, word);
             trio.deliver();
         }
-        let applied = (1..=3).map(|id| trio.words(id).len()).max().expect("three members");
+        let applied =
+            (1..=3).map(|id| trio.applied_commands(id).len()).max().expect("three members");
         let disks: Vec<Recovered> = (1..=3).map(|id| trio.kill(id)).collect();
         trio.net.clear();
         for (id, disk) in (1..=3).zip(disks) {
@@ -41,7 +42,7 @@ fn full_cluster_restart_loses_no_applied_entry() {
         trio.elect();
         trio.run(20);
         for id in 1..=3 {
-            assert!(trio.words(id).len() >= applied, "seed {seed}, member {id}");
+            assert!(trio.applied_commands(id).len() >= applied, "seed {seed}, member {id}");
         }
     }
 }
@@ -60,7 +61,7 @@ fn term_and_vote_are_persisted() {
 
 #[test]
 fn lagging_follower_restores_snapshot_only_once_durable() {
-    let (mut trio, leader) = Trio::led(1);
+    let (mut trio, leader) = Trio::with_leader(1);
     let late = trio.others(leader)[0];
     trio.cut.insert(late);
     let many = usize::try_from(limits::TAIL).expect("a small tail") + 100;
@@ -87,17 +88,21 @@ fn lagging_follower_restores_snapshot_only_once_durable() {
     assert_eq!(restored.membership.voters, [1, 2, 3]);
     trio.propose(leader, "after");
     trio.run(20);
-    assert_eq!(trio.words(late).last().map(String::as_str), Some("after"));
+    assert_eq!(trio.applied_commands(late).last().map(String::as_str), Some("after"));
     let disk = trio.kill(late);
     assert_eq!(disk.snapshot.as_ref().map(|snapshot| snapshot.index), Some(index));
     trio.start(late, disk);
     trio.run(60);
-    assert_eq!(trio.words(late), ["after"], "what the snapshot holds is not applied again");
+    assert_eq!(
+        trio.applied_commands(late),
+        ["after"],
+        "what the snapshot holds is not applied again"
+    );
 }
 
 #[test]
 fn lost_snapshot_is_resent() {
-    let (mut trio, leader) = Trio::led(1);
+    let (mut trio, leader) = Trio::with_leader(1);
     let late = trio.others(leader)[0];
     trio.cut.insert(late);
     for number in 0..limits::TAIL + 100 {
@@ -127,7 +132,7 @@ fn lost_snapshot_is_resent() {
 
 #[test]
 fn compacted_store_restarts_with_retained_tail() {
-    let (mut trio, leader) = Trio::led(1);
+    let (mut trio, leader) = Trio::with_leader(1);
     for number in 0..limits::TAIL + 100 {
         trio.propose(leader, &number.to_string());
         trio.deliver();
@@ -145,13 +150,13 @@ fn compacted_store_restarts_with_retained_tail() {
     trio.propose(leader, "after");
     trio.run(20);
     for id in 1..=3 {
-        assert_eq!(trio.words(id).last().map(String::as_str), Some("after"), "{id}");
+        assert_eq!(trio.applied_commands(id).last().map(String::as_str), Some("after"), "{id}");
     }
 }
 
 #[test]
 fn retained_tail_is_limited_in_bytes() {
-    let (mut trio, leader) = Trio::led(1);
+    let (mut trio, leader) = Trio::with_leader(1);
     let large = "x".repeat(limits::TAIL_BYTES / 8);
     for _ in 0..20 {
         trio.propose(leader, &large);
@@ -172,5 +177,5 @@ fn retained_tail_is_limited_in_bytes() {
     let leader = trio.elect();
     trio.propose(leader, "after");
     trio.run(20);
-    assert!((1..=3).all(|id| trio.words(id).last().is_some_and(|word| word == "after")));
+    assert!((1..=3).all(|id| trio.applied_commands(id).last().is_some_and(|word| word == "after")));
 }

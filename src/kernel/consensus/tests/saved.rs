@@ -4,7 +4,7 @@ use super::*;
 
 /// Asserts that `consensus` survives a round trip, and returns its `under_way` counts. Returns
 /// `None` unless it is quiet.
-fn comes_back(consensus: &Consensus) -> Option<[usize; 5]> {
+fn assert_round_trip(consensus: &Consensus) -> Option<[usize; 5]> {
     let parts = consensus.under_way()?;
     let written = serde_json::to_string(consensus).expect("it is quiet");
     let read: Consensus = serde_json::from_str(&written).expect("it was just written");
@@ -15,11 +15,11 @@ fn comes_back(consensus: &Consensus) -> Option<[usize; 5]> {
 
 #[test]
 fn in_flight_appends_reads_and_votes_survive_save_and_restore() {
-    let (mut trio, leader) = Trio::led(5);
+    let (mut trio, leader) = Trio::with_leader(5);
     trio.cut = (1..=3).filter(|id| *id != leader).collect();
     let mut seen = [false; 5];
     let mut look = |consensus: &Consensus| {
-        let parts = comes_back(consensus).unwrap_or_default();
+        let parts = assert_round_trip(consensus).unwrap_or_default();
         for (seen, part) in seen.iter_mut().zip(parts) {
             *seen |= part > 0;
         }

@@ -4,7 +4,7 @@ use super::*;
 
 #[test]
 fn slightly_lagging_follower_needs_no_snapshot() {
-    let (mut trio, leader) = Trio::led(5);
+    let (mut trio, leader) = Trio::with_leader(5);
     let behind = trio.others(leader)[0];
     trio.cut.insert(behind);
     for _ in 0..limits::TAIL / 2 {
@@ -19,7 +19,7 @@ fn slightly_lagging_follower_needs_no_snapshot() {
 
 #[test]
 fn follower_survives_elections_while_writing_snapshot() {
-    let (mut trio, leader) = Trio::led(6);
+    let (mut trio, leader) = Trio::with_leader(6);
     let [behind, third] = trio.others(leader)[..] else { panic!("three members") };
     trio.cut.insert(behind);
     for _ in 0..20 {
@@ -41,7 +41,7 @@ fn follower_survives_elections_while_writing_snapshot() {
     let next = trio.elect();
     trio.propose(next, "after");
     trio.run(5);
-    assert_eq!(trio.words(behind).last().map(String::as_str), Some("after"));
+    assert_eq!(trio.applied_commands(behind).last().map(String::as_str), Some("after"));
     assert_eq!(trio.restores, 1);
     trio.start(leader, disk);
     trio.until("the old leader is back", |trio| trio.nodes[&leader].next == trio.nodes[&next].next);
@@ -49,7 +49,7 @@ fn follower_survives_elections_while_writing_snapshot() {
 
 #[test]
 fn leadership_goes_to_most_advanced_reachable_follower() {
-    let (mut trio, old) = Trio::led(8);
+    let (mut trio, old) = Trio::with_leader(8);
     let [silent, other] = trio.others(old)[..] else { panic!("three members") };
     trio.cut.insert(silent);
     trio.propose(old, "x");
@@ -64,7 +64,7 @@ fn leadership_goes_to_most_advanced_reachable_follower() {
 
 #[test]
 fn isolated_leader_reports_no_quorum_before_stepping_down() {
-    let (mut trio, leader) = Trio::led(8);
+    let (mut trio, leader) = Trio::with_leader(8);
     trio.cut.insert(leader);
     for _ in 0..100 {
         trio.run(1);
@@ -79,7 +79,7 @@ fn isolated_leader_reports_no_quorum_before_stepping_down() {
 
 #[test]
 fn uncommitted_bytes_and_proposal_size_are_limited() {
-    let (mut trio, leader) = Trio::led(9);
+    let (mut trio, leader) = Trio::with_leader(9);
     for id in 1..=3 {
         trio.node(id).slow_disk = true;
     }
@@ -100,14 +100,14 @@ fn uncommitted_bytes_and_proposal_size_are_limited() {
     for id in 1..=3 {
         trio.write_all(id);
     }
-    trio.until("all is applied", |trio| (1..=3).all(|id| trio.words(id).len() == taken));
+    trio.until("all is applied", |trio| (1..=3).all(|id| trio.applied_commands(id).len() == taken));
     let largest = vec![0; limits::PROPOSAL_BYTES];
     assert!(trio.node(leader).consensus.propose(largest).is_ok());
 }
 
 #[test]
 fn entries_buffered_for_stalled_disk_are_bounded() {
-    let (mut trio, leader) = Trio::led(10);
+    let (mut trio, leader) = Trio::with_leader(10);
     let slow = trio.others(leader)[0];
     trio.node(slow).slow_disk = true;
     let large = "x".repeat(1 << 20);
@@ -118,12 +118,12 @@ fn entries_buffered_for_stalled_disk_are_bounded() {
     let last = trio.nodes[&slow].consensus.last_index();
     assert!(trio.nodes[&slow].writes.len() <= limits::PERSISTS && last < 110, "{last}");
     trio.write_all(slow);
-    trio.until("it has caught up", |trio| trio.words(slow).len() == 120);
+    trio.until("it has caught up", |trio| trio.applied_commands(slow).len() == 120);
 }
 
 #[test]
 fn compaction_ignores_repeated_old_and_future_indexes() {
-    let (mut trio, leader) = Trio::led(12);
+    let (mut trio, leader) = Trio::with_leader(12);
     trio.propose(leader, "x");
     trio.run(5);
     trio.node(leader).slow_disk = true;

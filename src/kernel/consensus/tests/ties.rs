@@ -6,7 +6,7 @@ use super::*;
 #[test]
 fn two_distant_survivors_elect_a_leader_without_a_split_vote() {
     for seed in 0..30 {
-        let (mut trio, leader) = Trio::led(seed);
+        let (mut trio, leader) = Trio::with_leader(seed);
         trio.run(5);
         let term = trio.node(leader).consensus.term();
         trio.kill(leader);

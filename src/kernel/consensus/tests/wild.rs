@@ -18,7 +18,7 @@ impl Draws {
 
 /// Counts of the events in a run.
 #[derive(Debug, Default, PartialEq, Eq)]
-struct Met {
+struct RunCounts {
     crashes: usize,
     restores: usize,
     applied: usize,
@@ -114,12 +114,12 @@ impl Run {
         let leader = self.trio.elect();
         self.trio.propose(leader, "healed");
         self.trio.until("all go on", |trio| {
-            (1..=3).all(|id| trio.words(id).last().is_some_and(|word| word == "healed"))
+            (1..=3).all(|id| trio.applied_commands(id).last().is_some_and(|word| word == "healed"))
         });
     }
 }
 
-fn run(seed: u64) -> (Met, Vec<(u64, u64, Bytes)>) {
+fn run(seed: u64) -> (RunCounts, Vec<(u64, u64, Bytes)>) {
     let mut run =
         Run { trio: Trio::new(seed), down: BTreeMap::new(), draws: Draws(seed), crashes: 0 };
     for number in 0..6_000 {
@@ -127,7 +127,7 @@ fn run(seed: u64) -> (Met, Vec<(u64, u64, Bytes)>) {
     }
     run.heal();
     let Run { trio, crashes, .. } = run;
-    let met = Met {
+    let met = RunCounts {
         crashes,
         restores: trio.restores,
         applied: trio.chain.len(),
@@ -138,7 +138,7 @@ fn run(seed: u64) -> (Met, Vec<(u64, u64, Bytes)>) {
 
 #[test]
 fn all_members_apply_same_entries_under_random_faults() {
-    let mut all = Met::default();
+    let mut all = RunCounts::default();
     for seed in 0..80 {
         let (met, _) = run(seed);
         all.crashes += met.crashes;

@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::link::link;
 use crate::controller::Context;
 use crate::domain::{AlarmId, EventId, GroupName, MemberName, PlaneName, Reasons, WallTime};
-use crate::ledger::{Alarm, AlarmKind, Cluster, Done, Notice, Notify, Phase};
+use crate::ledger::{Alarm, AlarmKind, Attribution, Cluster, Notice, Notify, Phase};
 
 /// The notification for one alarm.
 #[derive(Serialize)]
@@ -32,7 +32,7 @@ struct Message<'a> {
     reasons: Reasons,
     raised_at: WallTime,
     #[serde(skip_serializing_if = "Option::is_none")]
-    acknowledged: Option<&'a Done>,
+    acknowledged: Option<&'a Attribution>,
     /// The URL of the alarm's page in the console.
     #[serde(skip_serializing_if = "Option::is_none")]
     url: Option<String>,
@@ -40,14 +40,14 @@ struct Message<'a> {
 
 /// The context for building a message: the cluster's name and the settings for the console link.
 #[derive(Clone, Copy)]
-pub(crate) struct Sender<'a> {
+pub(crate) struct MessageContext<'a> {
     pub(crate) cx: &'a Context,
     pub(crate) config: &'a Cluster,
     pub(crate) receiver: &'a Notify,
 }
 
 impl<'a> Message<'a> {
-    fn new(sender: Sender<'a>, alarm: &'a Alarm, phase: Phase, at: WallTime) -> Self {
+    fn new(sender: MessageContext<'a>, alarm: &'a Alarm, phase: Phase, at: WallTime) -> Self {
         let condition = &alarm.condition;
         Self {
             id: None,
@@ -67,7 +67,7 @@ impl<'a> Message<'a> {
         }
     }
 
-    fn of(sender: Sender<'a>, notice: &'a Notice) -> Self {
+    fn of(sender: MessageContext<'a>, notice: &'a Notice) -> Self {
         let message = Self::new(sender, &notice.alarm, notice.phase, notice.at);
         Self { id: Some(notice.id), ..message }
     }
@@ -96,17 +96,17 @@ fn json(value: &impl Serialize) -> String {
 }
 
 /// Returns the body for a single notice.
-pub(crate) fn message(sender: Sender<'_>, notice: &Notice) -> String {
+pub(crate) fn message(sender: MessageContext<'_>, notice: &Notice) -> String {
     json(&Message::of(sender, notice))
 }
 
 /// Returns the body for several notices that are sent together.
-pub(crate) fn bundle(sender: Sender<'_>, notices: &[Arc<Notice>]) -> String {
+pub(crate) fn bundle(sender: MessageContext<'_>, notices: &[Arc<Notice>]) -> String {
     let messages = notices.iter().map(|notice| Message::of(sender, notice)).collect();
     json(&Bundle { messages, alive: None })
 }
 
-fn sign_of<'a>(cx: &Context, config: &'a Cluster) -> Alive<'a> {
+fn heartbeat_of<'a>(cx: &Context, config: &'a Cluster) -> Alive<'a> {
     let node = config.members.get(&cx.me).map(|member| member.name.to_string());
     Alive {
         cluster: &config.name,
@@ -118,13 +118,13 @@ fn sign_of<'a>(cx: &Context, config: &'a Cluster) -> Alive<'a> {
 }
 
 pub(crate) fn alive(cx: &Context, config: &Cluster) -> String {
-    json(&sign_of(cx, config))
+    json(&heartbeat_of(cx, config))
 }
 
 /// Returns a body that repeats open alarms, for receivers that expire an alarm unless it is
 /// repeated. Includes the heartbeat if `sign` is set.
-pub(crate) fn still_open(sender: Sender<'_>, alarms: &[Arc<Alarm>], sign: bool) -> String {
-    let Sender { cx, config, .. } = sender;
+pub(crate) fn still_open(sender: MessageContext<'_>, alarms: &[Arc<Alarm>], sign: bool) -> String {
+    let MessageContext { cx, config, .. } = sender;
     let at = cx.wall_now();
     let covered = &cx.ledger.alarms_kept().covered;
     let still = |alarm| Message::new(sender, alarm, Phase::Raised, at);
@@ -133,5 +133,5 @@ pub(crate) fn still_open(sender: Sender<'_>, alarms: &[Arc<Alarm>], sign: bool) 
         .filter(|it| !covered.contains_key(&it.id))
         .map(|alarm| still(alarm.as_ref()))
         .collect();
-    json(&Bundle { messages, alive: sign.then(|| sign_of(cx, config)) })
+    json(&Bundle { messages, alive: sign.then(|| heartbeat_of(cx, config)) })
 }

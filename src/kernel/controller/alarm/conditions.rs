@@ -6,11 +6,11 @@ use crate::domain::{GroupName, Reason};
 use crate::ledger::{AlarmKind, Condition};
 
 /// The identity of an alarm: its kind and subject.
-pub(crate) type About = (AlarmKind, String);
+pub(crate) type AlarmKey = (AlarmKind, String);
 
 /// Alarm conditions by kind and subject.
 #[derive(Default)]
-pub(crate) struct Conditions(pub(crate) BTreeMap<About, Condition>);
+pub(crate) struct Conditions(pub(crate) BTreeMap<AlarmKey, Condition>);
 
 impl Conditions {
     pub(crate) fn add(&mut self, kind: AlarmKind, subject: &str, text: Reason) -> &mut Condition {

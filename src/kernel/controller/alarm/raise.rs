@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::conditions::{About, Conditions};
+use super::conditions::{AlarmKey, Conditions};
 use crate::controller::{Context, limits};
 use crate::domain::{AlarmId, MemberId, Moment, pairs, reasons};
 use crate::ledger::{Alarm, AlarmKind, Condition, Ledger, limits as ledger_limits};
@@ -26,7 +26,7 @@ pub(crate) struct Alarming {
     reword_at: Moment,
     /// When each condition that is not yet an alarm was first seen.
     #[serde(with = "pairs")]
-    seen: BTreeMap<About, Moment>,
+    seen: BTreeMap<AlarmKey, Moment>,
     /// When the condition of each open alarm disappeared.
     gone: BTreeMap<AlarmId, Moment>,
     /// The overflow count that this leader last reported for each kind.
@@ -45,10 +45,10 @@ impl Alarming {
     }
 
     /// Returns whether a check is due, and if so schedules the next.
-    pub(crate) fn begin_look(&mut self, cx: &Context) -> bool {
+    pub(crate) fn begin_check(&mut self, cx: &Context) -> bool {
         let due = cx.now >= self.due;
         if due {
-            self.due = cx.now + limits::ALARM_LOOK;
+            self.due = cx.now + limits::ALARM_CHECK_INTERVAL;
         }
         due
     }
@@ -59,7 +59,9 @@ impl Alarming {
 
     /// Returns whether `member` has recently reported failed logins.
     pub(crate) fn logins_fail_at(&self, cx: &Context, member: MemberId) -> bool {
-        self.logins.get(&member).is_some_and(|at| cx.now.since(*at) < limits::LOGINS_STAND)
+        self.logins
+            .get(&member)
+            .is_some_and(|at| cx.now.since(*at) < limits::FAILED_LOGIN_ALARM_LIFE)
     }
 
     /// Returns the conditions to raise or update, and the number of each kind that exceeds the
@@ -69,7 +71,7 @@ impl Alarming {
         cx: &Context,
         conditions: &Conditions,
     ) -> (Vec<Condition>, LeftOut) {
-        let ripe = self.ripe(cx, conditions);
+        let ripe = self.due_conditions(cx, conditions);
         let kept = cx.ledger.alarms_kept();
         let mut rooms: BTreeMap<AlarmKind, usize> = BTreeMap::new();
         let (mut raised, mut left_out) = (Vec::new(), LeftOut::new());
@@ -83,7 +85,7 @@ impl Alarming {
                 *left_out.entry(kind).or_default() += 1;
             }
         }
-        raised.extend(self.more_than_kept(&cx.ledger, &left_out));
+        raised.extend(self.overflow_conditions(&cx.ledger, &left_out));
         raised.extend(self.reworded(cx, conditions));
         (raised, left_out)
     }
@@ -109,7 +111,7 @@ impl Alarming {
 
     /// Returns the conditions that have lasted long enough but are not yet alarms, oldest first,
     /// with their start times.
-    fn ripe<'a>(
+    fn due_conditions<'a>(
         &mut self,
         cx: &Context,
         conditions: &'a Conditions,
@@ -125,13 +127,13 @@ impl Alarming {
         seen.retain(|about, _| conditions.0.contains_key(about));
         let mut ripe = Vec::new();
         for (about, condition) in &conditions.0 {
-            let (kind, subject): &About = about;
+            let (kind, subject): &AlarmKey = about;
             if open.contains(&(*kind, subject.as_str())) {
                 seen.remove(about);
                 continue;
             }
             let since = *seen.entry(about.clone()).or_insert(now);
-            if now.since(since) >= patience(*kind) {
+            if now.since(since) >= raise_delay(*kind) {
                 ripe.push((since, condition));
             }
         }
@@ -141,7 +143,7 @@ impl Alarming {
 
     /// Returns a `more` condition for each kind that overflows its quota. An open one is updated
     /// only when its count has doubled or halved.
-    fn more_than_kept(&mut self, ledger: &Ledger, left_out: &LeftOut) -> Vec<Condition> {
+    fn overflow_conditions(&mut self, ledger: &Ledger, left_out: &LeftOut) -> Vec<Condition> {
         let kept = Arc::clone(ledger.alarms_kept());
         let told = &mut self.more;
         told.retain(|kind, _| left_out.contains_key(kind));
@@ -202,7 +204,7 @@ impl Alarming {
 
 /// Returns how long a condition must last before it becomes an alarm, so that brief glitches do not
 /// page an operator.
-const fn patience(kind: AlarmKind) -> Duration {
+const fn raise_delay(kind: AlarmKind) -> Duration {
     match kind {
         AlarmKind::Ask
         | AlarmKind::SiteLost
@@ -216,7 +218,7 @@ const fn patience(kind: AlarmKind) -> Duration {
         AlarmKind::PathBroken => limits::PATH_BROKEN,
         AlarmKind::Agent => limits::AGENT_AWAY,
         AlarmKind::Standby => limits::STANDBY_AWAY,
-        _ => limits::ALARM_STANDS,
+        _ => limits::ALARM_RAISE_DELAY,
     }
 }
 
@@ -237,7 +239,7 @@ mod tests {
         let (mut f, mut alarming) = (Fixture::new(shared()), Alarming::default());
         for (seen, raised) in [(held(), 0), (Conditions::default(), 0), (held(), 0), (held(), 1)] {
             assert_eq!(alarming.newly_raised(&f.cx, &seen).0.len(), raised);
-            f.pass(limits::ALARM_STANDS);
+            f.pass(limits::ALARM_RAISE_DELAY);
         }
     }
 

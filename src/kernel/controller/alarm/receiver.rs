@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::bodies::{Sender, alive, bundle, message, still_open};
+use super::bodies::{MessageContext, alive, bundle, message, still_open};
 use crate::controller::retry::backoff;
 use crate::controller::{Context, Sink, limits};
 use crate::controller::{Effect, EffectId, Level, Receipt, ReceiptOutcome};
@@ -16,15 +16,15 @@ use crate::ledger::{Alarm, AlarmKind, Cluster, Command, Format, Ledger, Notice, 
 use crate::mutants::{self, Mutant};
 
 /// An event to log, if any. The caller prefixes the text with the receiver's name.
-type News = Option<(Level, String)>;
+type DeliveryEvent = Option<(Level, String)>;
 
 /// A message to send: the id of its newest notice (if any), its body, and whether it holds several
 /// notices.
-type Letter = (Option<EventId>, String, bool);
+type OutgoingMessage = (Option<EventId>, String, bool);
 
 /// A message that was skipped because the receiver will never accept it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-struct PassedOver {
+struct SkippedMessage {
     at: Moment,
     /// The subject of the message and the receiver's error.
     what: Reason,
@@ -61,7 +61,7 @@ pub(crate) struct Receiver {
     /// The last open alarm that was repeated, if the last batch was full and others may remain.
     repeated: Option<AlarmId>,
     /// The last message that was skipped.
-    passed_over: Option<PassedOver>,
+    passed_over: Option<SkippedMessage>,
 }
 
 impl Receiver {
@@ -126,9 +126,9 @@ impl Receiver {
         let (ready, sign_due) = (self.not_before <= now, self.alive_due <= now);
         let waits = self.next_notice(&cx.ledger, name).is_some();
         let letter = if waits && ready {
-            self.letter(Sender { cx, config, receiver: settings }, name, &format)
+            self.next_message(MessageContext { cx, config, receiver: settings }, name, &format)
         } else if let Some(every) = signs.filter(|_| sign_due) {
-            self.sign_of_life(cx, config, settings, &format, every)
+            self.heartbeat_message(cx, config, settings, &format, every)
         } else {
             if !waits {
                 self.sleep(cx);
@@ -146,10 +146,15 @@ impl Receiver {
 
     /// Builds the message for the next notice, or for a batch if the format allows several in one
     /// message.
-    fn letter(&self, sender: Sender<'_>, name: &NotifyName, format: &Format) -> Letter {
+    fn next_message(
+        &self,
+        sender: MessageContext<'_>,
+        name: &NotifyName,
+        format: &Format,
+    ) -> OutgoingMessage {
         let ledger = &sender.cx.ledger;
         let waiting = ledger.alarms_kept().notices.range(self.first_waiting(ledger, name)..);
-        let aside = self.steps_aside() && waiting.len() > 1;
+        let aside = self.skips_oldest() && waiting.len() > 1;
         let together = format.takes_many() && !self.one_by_one;
         let most = if together { limits::NOTICES_TOGETHER } else { 1 };
         let notices: Vec<Arc<Notice>> =
@@ -163,17 +168,17 @@ impl Receiver {
     }
 
     /// Builds the heartbeat in the receiver's format. For Alertmanager it also repeats open alarms.
-    fn sign_of_life(
+    fn heartbeat_message(
         &mut self,
         cx: &Context,
         config: &Cluster,
         settings: &Notify,
         format: &Format,
         every: Duration,
-    ) -> Letter {
+    ) -> OutgoingMessage {
         let open = Arc::clone(cx.ledger.alarms_kept());
         self.alive_due = cx.now + every;
-        let sender = Sender { cx, config, receiver: settings };
+        let sender = MessageContext { cx, config, receiver: settings };
         let body = match format {
             Format::Alertmanager => {
                 let alarms = self.repeats(&open.open);
@@ -209,15 +214,15 @@ impl Receiver {
         cx: &Context,
         name: &NotifyName,
         receipt: &Receipt,
-    ) -> News {
+    ) -> DeliveryEvent {
         let oldest = self.next_notice(&cx.ledger, name).cloned();
         let now = cx.now;
         let notice = self.under_way.take().and_then(|(_, notice, _)| notice);
         let Some(notice) = notice else {
-            return self.sign_answered(&receipt.outcome, now);
+            return self.on_heartbeat_outcome(&receipt.outcome, now);
         };
         // The oldest notice, if it kept failing and a later one was sent in its place.
-        let aside = oldest.filter(|oldest| oldest.id < notice && self.steps_aside());
+        let aside = oldest.filter(|oldest| oldest.id < notice && self.skips_oldest());
         match &receipt.outcome {
             Ok(ReceiptOutcome::Refused(_)) if self.several => {
                 self.one_by_one = true;
@@ -226,7 +231,7 @@ impl Receiver {
             }
             Ok(ReceiptOutcome::Refused(why)) => {
                 let both = aside.map(|oldest| oldest.id).into_iter().chain([notice]);
-                let words = both.filter_map(|id| notice_in_words(&cx.ledger, name, id));
+                let words = both.filter_map(|id| describe_notice(&cx.ledger, name, id));
                 let of = words.reduce(|one, other| reasons::notices(&one, &other));
                 self.refused(notice, of, why, now)
             }
@@ -234,7 +239,7 @@ impl Receiver {
                 self.busy(why, after_ms.map(Duration::from_millis), now)
             }
             Ok(_) => {
-                let of = aside.as_ref().and_then(|it| notice_in_words(&cx.ledger, name, it.id));
+                let of = aside.as_ref().and_then(|it| describe_notice(&cx.ledger, name, it.id));
                 let why = self.why.clone();
                 let given_up = aside.and_then(|_| self.passed_over(of, &why, now));
                 let recovered = self.taken(notice, now);
@@ -256,8 +261,9 @@ impl Receiver {
         if self.failures >= limits::NOTIFY_FAILS {
             return Some(reasons::receiver_failing(&name, &self.why));
         }
-        let stands =
-            |over: &&PassedOver| !over.takes || now.since(over.at) < limits::NOTIFY_REFUSED_STANDS;
+        let stands = |over: &&SkippedMessage| {
+            !over.takes || now.since(over.at) < limits::NOTIFY_REFUSED_STANDS
+        };
         if let Some(over) = self.passed_over.as_ref().filter(stands) {
             return Some(reasons::receiver_refused(&name, &over.what));
         }
@@ -267,7 +273,7 @@ impl Receiver {
 
     /// Returns whether this attempt skips the oldest notice. A receiver that keeps failing on one
     /// notice may accept the next.
-    const fn steps_aside(&self) -> bool {
+    const fn skips_oldest(&self) -> bool {
         self.answered >= limits::NOTIFY_ASIDE && self.answered.is_multiple_of(2)
     }
 
@@ -283,7 +289,7 @@ impl Receiver {
     }
 
     /// Records that the receiver accepted a message.
-    fn taken(&mut self, notice: EventId, now: Moment) -> News {
+    fn taken(&mut self, notice: EventId, now: Moment) -> DeliveryEvent {
         let recovered = self.failures >= limits::NOTIFY_FAILS;
         (self.failures, self.answered) = (0, 0);
         self.done_with(notice, now);
@@ -300,7 +306,13 @@ impl Receiver {
     }
 
     /// Records that the receiver permanently refused a message.
-    fn refused(&mut self, notice: EventId, of: Option<Reason>, why: &str, now: Moment) -> News {
+    fn refused(
+        &mut self,
+        notice: EventId,
+        of: Option<Reason>,
+        why: &str,
+        now: Moment,
+    ) -> DeliveryEvent {
         (self.failures, self.answered) = (0, 0);
         self.done_with(notice, now);
         self.passed_over(of, why, now)
@@ -308,11 +320,12 @@ impl Receiver {
 
     /// Records a skipped message. `of` is `None` for a notice about this receiver's own trouble,
     /// which is only logged.
-    fn passed_over(&mut self, of: Option<Reason>, why: &str, now: Moment) -> News {
+    fn passed_over(&mut self, of: Option<Reason>, why: &str, now: Moment) -> DeliveryEvent {
         let what = match of {
             Some(of) => {
                 let what = reasons::notice_refused(&of, &why);
-                self.passed_over = Some(PassedOver { at: now, what: what.clone(), takes: false });
+                self.passed_over =
+                    Some(SkippedMessage { at: now, what: what.clone(), takes: false });
                 what
             }
             None => why.into(),
@@ -321,7 +334,7 @@ impl Receiver {
     }
 
     /// Records that the receiver responded but cannot accept a message at the moment.
-    fn busy(&mut self, why: &str, after: Option<Duration>, now: Moment) -> News {
+    fn busy(&mut self, why: &str, after: Option<Duration>, now: Moment) -> DeliveryEvent {
         let news = self.failed(why, now);
         self.answered = self.answered.saturating_add(1);
         if let Some(after) = after {
@@ -333,7 +346,7 @@ impl Receiver {
     }
 
     /// Records a failed delivery and backs off.
-    fn failed(&mut self, why: &str, now: Moment) -> News {
+    fn failed(&mut self, why: &str, now: Moment) -> DeliveryEvent {
         self.failures = self.failures.saturating_add(1);
         why.clone_into(&mut self.why);
         let (first, max) = (limits::NOTIFY_PAUSE, limits::NOTIFY_PAUSE_MAX);
@@ -344,7 +357,11 @@ impl Receiver {
 
     /// Records the outcome of a heartbeat. Failures of heartbeats and of notices are counted
     /// separately.
-    fn sign_answered(&mut self, outcome: &Result<ReceiptOutcome, String>, now: Moment) -> News {
+    fn on_heartbeat_outcome(
+        &mut self,
+        outcome: &Result<ReceiptOutcome, String>,
+        now: Moment,
+    ) -> DeliveryEvent {
         let why = match outcome {
             Ok(ReceiptOutcome::Refused(why)) | Err(why) => why,
             Ok(ReceiptOutcome::Busy { why, after_ms }) => {
@@ -368,7 +385,7 @@ impl Receiver {
 
 /// Describes a notice. Returns `None` for a notice that this same receiver is failing, because an
 /// alarm about its refusal would cause another notice, without end.
-fn notice_in_words(ledger: &Ledger, name: &NotifyName, id: EventId) -> Option<Reason> {
+fn describe_notice(ledger: &Ledger, name: &NotifyName, id: EventId) -> Option<Reason> {
     let notices = &ledger.alarms_kept().notices;
     let at = notices.binary_search_by_key(&id, |notice| notice.id).ok()?;
     let Notice { phase, alarm, .. } = notices[at].as_ref();

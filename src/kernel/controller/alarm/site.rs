@@ -124,7 +124,7 @@ pub(super) fn with_site(ledger: &Ledger, site: &SiteName, text: Reason) -> Reaso
 
 /// The groups that were active at a lost site, by outcome.
 #[derive(Default)]
-struct Groups<'a> {
+struct GroupOutcomes<'a> {
     moved: Vec<&'a GroupName>,
     moving: Vec<&'a GroupName>,
     waiting: Vec<&'a GroupName>,
@@ -201,12 +201,12 @@ impl<'a> Site<'a> {
             && self.mostly(|service, plane| self.is_down(service, plane))
     }
 
-    fn groups(&self, all: &Conditions) -> Groups<'a> {
+    fn groups(&self, all: &Conditions) -> GroupOutcomes<'a> {
         let ledger = &self.cx.ledger;
         let here = |plane| {
             self.config.plane_index(plane).filter(|at| self.config.planes[*at].site == *self.name)
         };
-        let mut groups = Groups { decided: true, ..Groups::default() };
+        let mut groups = GroupOutcomes { decided: true, ..GroupOutcomes::default() };
         for (group, settings) in &self.config.groups {
             let (Some(route), Some(state)) =
                 (ledger.routes().get(group), ledger.groups().get(group))
@@ -234,7 +234,7 @@ impl<'a> Site<'a> {
 
     /// Builds the alarm text, such as `site east is unreachable: web has moved, api waits for you`.
     /// It also names the silent observers and one failed check.
-    fn text(&self, groups: &Groups<'_>) -> Reason {
+    fn text(&self, groups: &GroupOutcomes<'_>) -> Reason {
         let clause = |groups: &[&GroupName], words: fn(&dyn Field, &dyn Field) -> Reason| {
             let named = groups.len().min(ledger_limits::FAILOVERS_NAMED);
             let more = Some(groups.len() - named).filter(|more| *more > 0);

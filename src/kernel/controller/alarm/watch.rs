@@ -15,16 +15,16 @@ use crate::controller::lease::fence::Fencing;
 use crate::controller::lease::lags::Lags;
 use crate::controller::member::health::card_warnings;
 use crate::controller::member::reach::Reach;
-use crate::controller::member::replacing::Heard;
+use crate::controller::member::replacing::PeerStatus;
 use crate::controller::paths::alarms::PathAlarms;
 use crate::controller::question::ask::Questions;
-use crate::controller::question::standby::{Standby, standby_in_words};
+use crate::controller::question::standby::{Standby, standby_down_reason};
 use crate::controller::request::logins::conditions_of_tokens;
 use crate::controller::shift::report::waiting_shifts;
 use crate::controller::soft_state::SoftState;
-use crate::controller::switchover::decide::{Decisions, Held};
+use crate::controller::switchover::decide::{Decisions, HeldDecision};
 use crate::controller::switchover::dns_behind::DnsBehind;
-use crate::controller::switchover::followers::behind_in_words;
+use crate::controller::switchover::followers::gateway_behind_reason;
 use crate::controller::switchover::hooks::RunningHooks;
 use crate::controller::view::show::denied;
 use crate::controller::{Context, limits};
@@ -34,7 +34,7 @@ use crate::policy::{Decision, Hold};
 use crate::switchover::State;
 
 /// Read access to every component that can report an alarm condition.
-pub(crate) struct Survey<'a> {
+pub(crate) struct AlarmSources<'a> {
     pub(crate) cx: &'a Context,
     pub(crate) soft: &'a SoftState,
     pub(crate) questions: &'a Questions,
@@ -51,7 +51,7 @@ pub(crate) struct Survey<'a> {
     pub(crate) path_alarms: &'a PathAlarms,
 }
 
-impl Survey<'_> {
+impl AlarmSources<'_> {
     pub(crate) fn conditions(&self) -> Conditions {
         let mut all = Conditions::default();
         self.conditions_of_groups(&mut all);
@@ -109,7 +109,8 @@ impl Survey<'_> {
             }
         }
         for (group, route) in self.cx.ledger.routes().iter() {
-            if let Some(text) = users_meet_nobody(&self.cx.ledger, group, &route.plane) {
+            if let Some(text) = users_on_inactive_plane_reason(&self.cx.ledger, group, &route.plane)
+            {
                 let subject = format!("users of {group}");
                 all.add(AlarmKind::Stuck, &subject, text).group = Some(group.clone());
             }
@@ -120,16 +121,17 @@ impl Survey<'_> {
         }
         let known = self.cx.ledger.ruleset() >= KINDS_SINCE;
         for group in self.standby.missing().iter().take(limits::HELD_LOOKED_AT) {
-            if let Some(text) = standby_in_words(&self.cx.ledger, group).filter(|_| known) {
+            if let Some(text) = standby_down_reason(&self.cx.ledger, group).filter(|_| known) {
                 all.add_of_group(AlarmKind::Standby, group, text);
             }
         }
         for (group, text) in self.soft.waits.names_not_free(self.cx) {
             all.add(AlarmKind::Stuck, &format!("name of {group}"), text);
         }
-        for (id, why) in self.fencing.nobody_acts_for_long(self.cx) {
+        for (id, why) in self.fencing.long_without_active_plane(self.cx) {
             if let Some(switchover) = self.cx.ledger.switchovers().get(&id) {
-                let text = self.hooks.words_of_nobody(self.cx, &self.soft.waits, switchover, why);
+                let text =
+                    self.hooks.no_active_plane_reason(self.cx, &self.soft.waits, switchover, why);
                 all.add_of_group(AlarmKind::Stuck, &switchover.group, text);
             }
         }
@@ -176,7 +178,7 @@ impl Survey<'_> {
         let evidence = match state.question {
             Some(question) => {
                 let told = self.decisions.held().get(group)?;
-                (!matches!(told, Held::Voting(_))).then_some(Evidence::Ballots(question))?
+                (!matches!(told, HeldDecision::Voting(_))).then_some(Evidence::Ballots(question))?
             }
             None if self.cx.ledger.in_flight(group) => return None,
             None => {
@@ -239,10 +241,10 @@ impl Survey<'_> {
     fn condition_of_replacement(&self, all: &mut Conditions) {
         let Some(change) = &self.cx.ledger.members().change else { return };
         let lasted = self.cx.wall_now().0.saturating_sub(change.at.0);
-        if u128::from(lasted) >= limits::REPLACEMENT_RESTS.as_millis() {
+        if u128::from(lasted) >= limits::REPLACEMENT_OVERDUE.as_millis() {
             let cards = self.soft.cards.shown(self.cx);
-            let why =
-                Heard::by(self.cx, &self.soft.peers, &cards).waits_for(&self.cx.ledger, change);
+            let why = PeerStatus::by(self.cx, &self.soft.peers, &cards)
+                .waits_for(&self.cx.ledger, change);
             let name = &change.new.name;
             all.add(
                 AlarmKind::Stuck,
@@ -256,7 +258,7 @@ impl Survey<'_> {
         conditions_of_silent(self.cx, &self.soft.gateways, all);
         conditions_of_newer(&self.cx.ledger, &self.soft.gateways, all);
         for (name, heard) in self.soft.gateways.heard() {
-            if let Some(text) = behind_in_words(self.cx, name, heard) {
+            if let Some(text) = gateway_behind_reason(self.cx, name, heard) {
                 all.add(AlarmKind::GatewayBehind, name.as_str(), text);
             }
         }
@@ -302,7 +304,11 @@ fn with_cause(ledger: &Ledger, group: &GroupName, text: Reason) -> Reason {
 
 /// Returns an alarm text if the users of an exclusive group are routed to a plane that may not run
 /// it. A switchover that did not finish can leave this state behind.
-fn users_meet_nobody(ledger: &Ledger, group: &GroupName, users: &PlaneName) -> Option<Reason> {
+fn users_on_inactive_plane_reason(
+    ledger: &Ledger,
+    group: &GroupName,
+    users: &PlaneName,
+) -> Option<Reason> {
     let tenure = ledger.tenure(group)?;
     let acts = tenure.active().map(|(plane, _)| plane);
     let last = ledger.groups().get(group).and_then(|state| state.switchover);

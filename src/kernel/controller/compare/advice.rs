@@ -1,7 +1,7 @@
 //! Describes findings and advises whether a switchover would help, for `status`, approval requests,
 //! dry runs, reports and the alarm.
 
-use super::group::{Compared, Found, Gap, Measured, compared_services};
+use super::group::{Gap, GapKind, GroupComparisonState, SourcedFinding, compared_services};
 use super::learned::Learned;
 use super::shown::{Advice, MeasuredBy};
 use crate::controller::alarm::conditions::Conditions;
@@ -11,9 +11,9 @@ use crate::ledger::{AlarmKind, ApprovalRequest, Cluster, Evidence, INSIGHT_SINCE
 use crate::switchover::Switchover;
 
 /// Whether a switchover would help (`None` if unknown), and the explanation.
-pub(crate) struct Advised(Option<bool>, Reason);
+pub(crate) struct SwitchAdvice(Option<bool>, Reason);
 
-impl Advised {
+impl SwitchAdvice {
     fn new(helps: Option<bool>, to: &PlaneName, why: &Reason) -> Self {
         let words = match helps {
             Some(true) => reasons::switch_helps,
@@ -24,15 +24,15 @@ impl Advised {
     }
 }
 
-impl From<Advised> for Advice {
-    fn from(Advised(helps, text): Advised) -> Self {
+impl From<SwitchAdvice> for Advice {
+    fn from(SwitchAdvice(helps, text): SwitchAdvice) -> Self {
         Self { helps, text: text.to_string(), reasons: Reasons::of("text", &text) }
     }
 }
 
 /// Returns whether moving the group to its standby plane would help at present. The quorum's
 /// verdicts take precedence over the comparison.
-pub(crate) fn now(ledger: &Ledger, learned: &Learned, group: &GroupName) -> Option<Advised> {
+pub(crate) fn now(ledger: &Ledger, learned: &Learned, group: &GroupName) -> Option<SwitchAdvice> {
     let (config, facts) = (ledger.config()?, ledger.facts(group, Evidence::Reports)?);
     let (from, to) = (&ledger.routes().get(group)?.plane, &facts.target_name);
     let compared = learned.group(group);
@@ -59,13 +59,17 @@ pub(crate) fn now(ledger: &Ledger, learned: &Learned, group: &GroupName) -> Opti
             )
         }
     };
-    Some(Advised::new(helps, to, &why))
+    Some(SwitchAdvice::new(helps, to, &why))
 }
 
 /// Returns the advice when both planes are healthy and nothing is unusual. Large gaps still count,
 /// because the baseline may have been learned while a plane was degraded.
-fn without_finding(config: &Cluster, compared: &Compared, active: usize) -> (Option<bool>, Reason) {
-    let words = |plane| gap_words(config, &compared.name, compared.gap(plane)?);
+fn without_finding(
+    config: &Cluster,
+    compared: &GroupComparisonState,
+    active: usize,
+) -> (Option<bool>, Reason) {
+    let words = |plane| describe_gap(config, &compared.name, compared.gap(plane)?);
     match (words(active), words(1 - active)) {
         (Some(gap), _) => (None, gap),
         (None, Some(gap)) => (Some(false), gap),
@@ -74,14 +78,14 @@ fn without_finding(config: &Cluster, compared: &Compared, active: usize) -> (Opt
     }
 }
 
-pub(super) fn gap_words(config: &Cluster, group: &GroupName, gap: Gap) -> Option<Reason> {
+pub(super) fn describe_gap(config: &Cluster, group: &GroupName, gap: Gap) -> Option<Reason> {
     let subject = subject(config, group, gap.by, gap.service)?;
     let [plane, other] = [gap.plane, 1 - gap.plane].map(|place| &config.planes[place].name);
     Some(match gap.what {
-        Measured::Latency(own, others) => {
+        GapKind::Latency(own, others) => {
             reasons::gap_in_latency(&subject, &own, plane, &others, other)
         }
-        Measured::Failures(failed, all) => reasons::gap_in_failures(&subject, &failed, &all, plane),
+        GapKind::Failures(failed, all) => reasons::gap_in_failures(&subject, &failed, &all, plane),
     })
 }
 
@@ -105,9 +109,9 @@ pub(crate) fn in_retrospect(switchover: &Switchover) -> Option<Advice> {
         _ if !guards.target_good => (false, reasons::why_unhealthy(to)),
         _ if guards.source_out && drill.is_none() => (true, reasons::why_only_down(from, to)),
         Some(worse) => (worse.plane == *from, worse.finding.clone()),
-        None => return Some(Advised(None, reasons::switch_no_known_fault(to)).into()),
+        None => return Some(SwitchAdvice(None, reasons::switch_no_known_fault(to)).into()),
     };
-    Some(Advised::new(Some(helps), to, &why).into())
+    Some(SwitchAdvice::new(Some(helps), to, &why).into())
 }
 
 /// Returns the additions to an approval request's alarm: the advice and a capacity warning.
@@ -119,7 +123,7 @@ pub(crate) fn for_request(
     if ask.certifies.is_some() || ledger.ruleset() < INSIGHT_SINCE {
         return Vec::new();
     }
-    let advice = now(ledger, learned, &ask.group).map(|Advised(_, text)| text);
+    let advice = now(ledger, learned, &ask.group).map(|SwitchAdvice(_, text)| text);
     advice.into_iter().chain(learned.capacity_warning(ledger, &ask.group, &ask.to)).collect()
 }
 
@@ -133,7 +137,7 @@ pub(crate) fn conditions(ledger: &Ledger, learned: &Learned, all: &mut Condition
         let Some(plane) = found.plane else { continue };
         let (group, plane) = (&compared.name, &config.planes[plane].name);
         let Some((finding, culprits)) = described(config, group, found) else { continue };
-        let advice = now(ledger, learned, group).map(|Advised(_, text)| text);
+        let advice = now(ledger, learned, group).map(|SwitchAdvice(_, text)| text);
         let text = reasons::plane_worse(group, &finding, &culprits, &advice);
         let condition = all.add(AlarmKind::Comparison, &format!("{group} on {plane}"), text);
         (condition.group, condition.plane) = (Some(group.clone()), Some(plane.clone()));
@@ -144,7 +148,7 @@ pub(crate) fn conditions(ledger: &Ledger, learned: &Learned, all: &mut Condition
 pub(super) fn described(
     config: &Cluster,
     group: &GroupName,
-    found: Found<'_>,
+    found: SourcedFinding<'_>,
 ) -> Option<(Reason, Vec<ServiceName>)> {
     let Finding { service, signal, values, usual, culprits, .. } = found.finding;
     let subject = subject(config, group, found.by, *service)?;

@@ -4,7 +4,7 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 use serde::{Deserialize, Serialize};
 
-use super::load::{Carried, Load, Unit};
+use super::load::{Load, Unit, WindowLoad};
 use super::shown::{MeasuredBy, Measurement};
 use crate::domain::{GroupName, ServiceName, WallTime, whole_ms};
 use crate::insight::{Assessment, Calls, Comparison, Finding, Range, Reading, Unusual};
@@ -30,7 +30,7 @@ pub(super) struct Traffic {
 }
 
 /// All measurements of a group in one window.
-pub(super) struct Observed {
+pub(super) struct GroupWindow {
     pub(super) wall: WallTime,
     /// The index of the active plane, and the other plane's share of the users.
     pub(super) route: (usize, u8),
@@ -49,9 +49,9 @@ pub(super) struct Observed {
 /// A reading packed into twelve bytes: latency in microseconds (0 if unknown), requests and
 /// failures.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-struct Last([u32; 3]);
+struct PackedReading([u32; 3]);
 
-impl Last {
+impl PackedReading {
     fn of(reading: Reading) -> Self {
         let latency = reading.median_us.map_or(0, |us| us.max(1));
         Self(
@@ -72,20 +72,26 @@ impl Last {
 struct Source {
     by: MeasuredBy,
     comparison: Comparison,
-    last: Box<[[Last; 2]]>,
+    last: Box<[[PackedReading; 2]]>,
     /// The number of consecutive windows without a reading.
     silent: u8,
 }
 
 impl Source {
-    fn findings(&self) -> Vec<Found<'_>> {
+    fn findings(&self) -> Vec<SourcedFinding<'_>> {
         let (by, assessment) = (self.by, self.comparison.assessment());
         match self.comparison.separate() {
             _ if self.silent >= SILENT_WINDOWS => Vec::new(),
-            Some(both) => [0, 1].map(|it| Found { plane: Some(it), by, finding: &both[it] }).into(),
+            Some(both) => {
+                [0, 1].map(|it| SourcedFinding { plane: Some(it), by, finding: &both[it] }).into()
+            }
             None => {
                 let plane = assessment.worse_plane();
-                Vec::from_iter(assessment.finding().map(|finding| Found { plane, by, finding }))
+                Vec::from_iter(assessment.finding().map(|finding| SourcedFinding {
+                    plane,
+                    by,
+                    finding,
+                }))
             }
         }
     }
@@ -98,19 +104,19 @@ pub(super) struct Gap {
     pub(super) plane: usize,
     pub(super) by: MeasuredBy,
     pub(super) service: usize,
-    pub(super) what: Measured,
+    pub(super) what: GapKind,
 }
 
 /// The measurement behind a [`Gap`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Measured {
+pub(super) enum GapKind {
     /// Latency in microseconds on the worse plane and on the other.
     Latency(u64, u64),
     /// The number of failures and of requests on the worse plane.
     Failures(u64, u64),
 }
 
-impl Measured {
+impl GapKind {
     /// Returns a gap if at least a tenth of the requests (and at least five) fail on `one` but not
     /// on `other`, or if `one` is at least twice as slow and 5 ms slower.
     fn between(one: Measurement, other: Option<Measurement>) -> Option<Self> {
@@ -125,7 +131,7 @@ impl Measured {
 
 /// A finding about a group, with its plane and source.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Found<'a> {
+pub(super) struct SourcedFinding<'a> {
     /// The index of the worse plane, or `None` if both are affected.
     pub(super) plane: Option<usize>,
     pub(super) by: MeasuredBy,
@@ -134,7 +140,7 @@ pub(super) struct Found<'a> {
 
 /// The comparison state of one group.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Compared {
+pub(super) struct GroupComparisonState {
     pub(super) name: GroupName,
     /// A hash of the settings that the measurements depend on.
     basis: u64,
@@ -155,7 +161,7 @@ pub(super) struct Compared {
     pub(super) since: Option<WallTime>,
 }
 
-impl Compared {
+impl GroupComparisonState {
     pub(super) fn new(name: GroupName, basis: u64) -> Self {
         Self {
             name,
@@ -198,7 +204,7 @@ impl Compared {
     }
 
     /// Processes the measurements of one window.
-    pub(super) fn observe(&mut self, seen: &Observed, config: &Cluster) {
+    pub(super) fn observe(&mut self, seen: &GroupWindow, config: &Cluster) {
         self.follow_route(seen.route);
         let before = self.found().map(|found| found.plane);
         let rate = seen.load.map(|(_, it)| it.rates[0].saturating_add(it.rates[1]) / 1_000);
@@ -267,10 +273,10 @@ impl Compared {
         let silent = readings.iter().flatten().all(|it| *it == Reading::default());
         source.silent = if silent { source.silent.saturating_add(1) } else { 0 };
         source.comparison.observe(readings, rate, calls);
-        source.last = readings.iter().map(|planes| planes.map(Last::of)).collect();
+        source.last = readings.iter().map(|planes| planes.map(PackedReading::of)).collect();
     }
 
-    fn observe_ranges(&mut self, seen: &Observed) {
+    fn observe_ranges(&mut self, seen: &GroupWindow) {
         self.ranges.reserve_exact(seen.checks.len().saturating_sub(self.ranges.len()));
         self.ranges.resize_with(seen.checks.len(), Range::default);
         let judge = |(service, (range, planes)): (usize, (&mut Range, &[Reading; 2]))| {
@@ -281,7 +287,7 @@ impl Compared {
             self.ranges.iter_mut().zip(&seen.checks).enumerate().filter_map(judge).collect();
     }
 
-    fn observe_load(&mut self, seen: &Observed) {
+    fn observe_load(&mut self, seen: &GroupWindow) {
         let worse = self.found().map(|found| found.plane);
         // Keep a load learned from requests while their query fails; do not replace it with
         // connections.
@@ -298,16 +304,16 @@ impl Compared {
                     && worse.is_none_or(|worse| worse == Some(1 - plane))
                     && reading.failures.saturating_mul(FAILS_ONE_IN) <= reading.requests()
             };
-            Carried { rates: traffic.rates, well: [0, 1].map(well) }
+            WindowLoad { rates: traffic.rates, well: [0, 1].map(well) }
         });
         load.observe(seen.wall.0 / 1_000, carried);
     }
 
     /// Returns a finding that affects both planes if there is one, or else the first finding for
     /// each plane.
-    pub(super) fn findings(&self) -> Vec<Found<'_>> {
+    pub(super) fn findings(&self) -> Vec<SourcedFinding<'_>> {
         let sources = self.sources.iter().filter(|_| self.current);
-        let all: Vec<Found<'_>> = sources.flat_map(Source::findings).collect();
+        let all: Vec<SourcedFinding<'_>> = sources.flat_map(Source::findings).collect();
         let first = |plane| all.iter().find(|it| it.plane == plane).copied();
         // Health checks may miss a problem that users have on both planes.
         first(None).map_or_else(
@@ -317,11 +323,11 @@ impl Compared {
     }
 
     /// Returns the first finding. Its `plane` is `None` unless exactly one plane is worse.
-    pub(super) fn found(&self) -> Option<Found<'_>> {
+    pub(super) fn found(&self) -> Option<SourcedFinding<'_>> {
         match self.findings()[..] {
             [] => None,
             [only] => Some(only),
-            [first, ..] => Some(Found { plane: None, ..first }),
+            [first, ..] => Some(SourcedFinding { plane: None, ..first }),
         }
     }
 
@@ -332,7 +338,7 @@ impl Compared {
                 plane,
                 by,
                 service,
-                what: Measured::between(planes[plane]?, planes[1 - plane])?,
+                what: GapKind::between(planes[plane]?, planes[1 - plane])?,
             })
         });
         gaps.max_by_key(|gap| gap.what)
@@ -351,7 +357,7 @@ impl Compared {
     ) -> impl Iterator<Item = (MeasuredBy, usize, [Option<Measurement>; 2])> {
         self.sources.iter().filter(|_| self.current).flat_map(|source| {
             let rows = source.last.iter().enumerate();
-            rows.map(|(service, planes)| (source.by, service, planes.map(Last::shown)))
+            rows.map(|(service, planes)| (source.by, service, planes.map(PackedReading::shown)))
         })
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::group::Compared;
+use super::group::GroupComparisonState;
 use crate::domain::PlaneName;
 use crate::domain::{GroupName, Reason, WallTime, read_json, reasons};
 use crate::insight::Capacity;
@@ -19,7 +19,7 @@ const LEAST_LOAD: u64 = 1_000;
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Learned {
     /// The groups, sorted by name.
-    pub(super) groups: Vec<Arc<Compared>>,
+    pub(super) groups: Vec<Arc<GroupComparisonState>>,
     /// A hash of the queries.
     queries: u64,
     /// Problems with the queries of the last window.
@@ -51,7 +51,7 @@ impl Learned {
         for group in &mut learned.groups {
             // Cloning drops the lists' spare capacity. Freshly parsed, a group takes up to four
             // times the memory.
-            let mut copy = Compared::clone(group);
+            let mut copy = GroupComparisonState::clone(group);
             copy.current = false;
             *group = Arc::new(copy);
         }
@@ -68,17 +68,17 @@ impl Learned {
         let compared =
             config.groups.iter().filter(|(name, _)| !config.comparison.exclude.contains(*name));
         let groups = compared.map(|(name, group)| {
-            let basis = Compared::basis_of(config, group);
+            let basis = GroupComparisonState::basis_of(config, group);
             let known =
                 || older.into_iter().chain([self]).filter_map(|it| Some((it, it.entry(name)?)));
             let Some((of, entry)) =
                 known().find(|(_, it)| it.has_basis(basis)).or_else(|| known().next())
             else {
-                return Arc::new(Compared::new(name.clone(), basis));
+                return Arc::new(GroupComparisonState::new(name.clone(), basis));
             };
             let mut entry = Arc::clone(entry);
             if !entry.has_basis(basis) {
-                let mut fresh = Compared::new(name.clone(), basis);
+                let mut fresh = GroupComparisonState::new(name.clone(), basis);
                 fresh.load.clone_from(&entry.load);
                 entry = Arc::new(fresh);
             }
@@ -96,13 +96,13 @@ impl Learned {
         }
     }
 
-    fn entry(&self, name: &GroupName) -> Option<&Arc<Compared>> {
+    fn entry(&self, name: &GroupName) -> Option<&Arc<GroupComparisonState>> {
         let place = self.groups.binary_search_by(|group| group.name.cmp(name)).ok()?;
         self.groups.get(place)
     }
 
     /// Returns the state of a group, or `None` if it is not compared.
-    pub(super) fn group(&self, name: &GroupName) -> Option<&Compared> {
+    pub(super) fn group(&self, name: &GroupName) -> Option<&GroupComparisonState> {
         self.entry(name).map(Arc::as_ref)
     }
 

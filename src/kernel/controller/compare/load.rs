@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use serde::{Deserialize, Serialize};
 
-use crate::insight::{Capacity, Range, Room, Unusual};
+use crate::insight::{Capacity, CapacityTracker, Range, Unusual};
 
 /// Number of windows whose median counts as the load. A finding takes two windows, so a load that
 /// causes one never counts as served well.
@@ -30,14 +30,14 @@ impl Unit {
 
 /// The load in one window, by plane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Carried {
+pub(super) struct WindowLoad {
     /// Rates in thousandths per second.
     pub(super) rates: [u64; 2],
     /// Whether each plane served its load well.
     pub(super) well: [bool; 2],
 }
 
-impl Carried {
+impl WindowLoad {
     pub(super) const fn total(&self) -> u64 {
         self.rates[0].saturating_add(self.rates[1])
     }
@@ -47,8 +47,8 @@ impl Carried {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Load {
     unit: Unit,
-    recent: VecDeque<Carried>,
-    room: Room,
+    recent: VecDeque<WindowLoad>,
+    room: CapacityTracker,
     range: Range,
     unusual: Option<Unusual>,
 }
@@ -58,7 +58,7 @@ impl Load {
         Self {
             unit,
             recent: VecDeque::new(),
-            room: Room::default(),
+            room: CapacityTracker::default(),
             range: Range::default(),
             unusual: None,
         }
@@ -70,7 +70,7 @@ impl Load {
 
     /// Records a window that ended at wall-clock `second`. `window` is `None` if its load is
     /// unknown.
-    pub(super) fn observe(&mut self, second: u64, window: Option<Carried>) {
+    pub(super) fn observe(&mut self, second: u64, window: Option<WindowLoad>) {
         self.unusual = None;
         let Some(window) = window else { return self.recent.clear() };
         self.recent.truncate(STEADY_WINDOWS - 1);
@@ -78,7 +78,7 @@ impl Load {
         if self.recent.len() < STEADY_WINDOWS {
             return;
         }
-        let total = self.median(Carried::total);
+        let total = self.median(WindowLoad::total);
         self.room.observe(second, total);
         self.unusual = self.range.observe(second, i64::try_from(total).unwrap_or(i64::MAX));
         for plane in [0, 1] {
@@ -89,7 +89,7 @@ impl Load {
         }
     }
 
-    fn median(&self, of: impl Fn(&Carried) -> u64) -> u64 {
+    fn median(&self, of: impl Fn(&WindowLoad) -> u64) -> u64 {
         let mut rates: Vec<u64> = self.recent.iter().map(of).collect();
         rates.sort_unstable();
         rates[rates.len() / 2]
@@ -115,7 +115,7 @@ mod tests {
 
     fn carry(load: &mut Load, windows: usize, rate: u64, well: bool) {
         for _ in 0..windows {
-            load.observe(0, Some(Carried { rates: [rate, 0], well: [well, true] }));
+            load.observe(0, Some(WindowLoad { rates: [rate, 0], well: [well, true] }));
         }
     }
 

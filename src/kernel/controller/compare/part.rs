@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::gateways::GatewayFeeds;
-use super::group::{Observed, Traffic, compared_services};
+use super::group::{GroupWindow, Traffic, compared_services};
 use super::learned::Learned;
 use super::load::Unit;
 use super::queries::{Queries, Results};
@@ -21,7 +21,7 @@ use crate::shift;
 
 /// A finished window, whose groups are evaluated a few per turn.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-struct Closed {
+struct ClosedWindow {
     checks: BTreeMap<ServiceName, [Reading; 2]>,
     queries: Results,
     gateways: BTreeMap<GroupName, Traffic>,
@@ -42,7 +42,7 @@ pub(crate) struct Comparing {
     gateways: GatewayFeeds,
     /// When the open window ends.
     ends: Moment,
-    closed: Option<Closed>,
+    closed: Option<ClosedWindow>,
 }
 
 impl Comparing {
@@ -127,7 +127,7 @@ impl Comparing {
         }
     }
 
-    fn close(&mut self, cx: &Context, config: &Cluster, prober: &Prober) -> Closed {
+    fn close(&mut self, cx: &Context, config: &Cluster, prober: &Prober) -> ClosedWindow {
         let read = |(name, planes): (&ServiceName, &mut [Window; 2])| {
             let readings = planes.each_mut().map(Window::take);
             // Outages are judged by the quorum and have their own alarms.
@@ -135,7 +135,7 @@ impl Comparing {
                 prober.reports().get(name).is_some_and(|it| it.0.contains(&HealthState::Down));
             (name.clone(), if down { Default::default() } else { readings })
         };
-        Closed {
+        ClosedWindow {
             checks: config.services.keys().zip(&mut self.checks).map(read).collect(),
             queries: self.queries.close(config),
             gateways: self.gateways.close(cx.now, config.comparison.window),
@@ -144,14 +144,14 @@ impl Comparing {
     }
 }
 
-impl Closed {
+impl ClosedWindow {
     fn observed(
         &self,
         cx: &Context,
         config: &Cluster,
         name: &GroupName,
         queries: &Queries,
-    ) -> Option<Observed> {
+    ) -> Option<GroupWindow> {
         let (group, route) = (config.groups.get(name)?, cx.ledger.routes().get(name)?);
         let services = compared_services(group);
         let queried = |service| self.queries.traffic(service, config.comparison.window);
@@ -166,7 +166,7 @@ impl Closed {
             critical.clone().all(|it| ledger::verdicts(&cx.ledger, it)[plane] == Verdict::Up)
         };
         let known = services.clone().any(|service| queried(service).is_some());
-        Some(Observed {
+        Some(GroupWindow {
             wall: cx.wall_now(),
             route: (config.plane_index(&route.plane)?, route.share),
             healthy: [0, 1].map(up),

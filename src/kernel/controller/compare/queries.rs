@@ -14,7 +14,7 @@ use crate::ledger::{Cluster, Metric, MetricSource};
 
 /// A query in flight.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-struct Asked {
+struct PendingQuery {
     effect: EffectId,
     metric: Metric,
     /// The plane of the queried server, or `None` if one server covers both.
@@ -74,7 +74,7 @@ impl Results {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Queries {
     /// The queries in flight, or `None` until they are started.
-    asked: Option<Vec<Asked>>,
+    asked: Option<Vec<PendingQuery>>,
     results: Results,
     /// The callees of each service, as last reported by each plane's server. Retained when a query
     /// fails.
@@ -95,7 +95,7 @@ impl Queries {
                 let name = &config.planes[plane.unwrap_or_default()].name;
                 let Some(target) = source.target(name, query, timeout) else { continue };
                 let effect = Effect::Query { target, labels: source.labels_of(*metric) };
-                asked.push(Asked {
+                asked.push(PendingQuery {
                     effect: out.perform(effect, timeout),
                     metric: *metric,
                     plane: *plane,
@@ -117,7 +117,7 @@ impl Queries {
         true
     }
 
-    fn take(&mut self, config: &Cluster, asked: Asked, samples: &[MetricSample]) {
+    fn take(&mut self, config: &Cluster, asked: PendingQuery, samples: &[MetricSample]) {
         let known = if asked.metric == Metric::Calls {
             self.take_calls(config, asked, samples)
         } else {
@@ -136,7 +136,12 @@ impl Queries {
     }
 
     /// Records a sample. Returns `None` if its labels match no service and plane.
-    fn take_value(&mut self, config: &Cluster, asked: Asked, sample: &MetricSample) -> Option<()> {
+    fn take_value(
+        &mut self,
+        config: &Cluster,
+        asked: PendingQuery,
+        sample: &MetricSample,
+    ) -> Option<()> {
         let [service, plane] = &sample.labels;
         let named =
             config.planes.iter().position(|it| plane.eq_ignore_ascii_case(it.name.as_str()));
@@ -162,7 +167,12 @@ impl Queries {
     }
 
     /// Replaces the call graph. Returns the number of samples that name two known services.
-    fn take_calls(&mut self, config: &Cluster, asked: Asked, samples: &[MetricSample]) -> usize {
+    fn take_calls(
+        &mut self,
+        config: &Cluster,
+        asked: PendingQuery,
+        samples: &[MetricSample],
+    ) -> usize {
         let calls = &mut self.calls[asked.plane.unwrap_or_default()];
         calls.clear();
         let mut known = 0;
@@ -180,7 +190,7 @@ impl Queries {
         known
     }
 
-    fn note(&mut self, config: &Cluster, asked: Asked, what: &str) {
+    fn note(&mut self, config: &Cluster, asked: PendingQuery, what: &str) {
         let plane = asked.plane.map(|plane| format!(" for {}", config.planes[plane].name));
         let (key, plane) = (asked.metric.key(), plane.unwrap_or_default());
         self.results.problems.push(format!("the query `{key}`{plane} {what}"));
@@ -206,7 +216,7 @@ fn known_service(config: &Cluster, label: &str) -> Option<ServiceName> {
     ServiceName::new(&label.to_ascii_lowercase()).ok().filter(|it| config.services.contains_key(it))
 }
 
-fn unknown(source: &MetricSource, asked: Asked, sample: &MetricSample) -> String {
+fn unknown(source: &MetricSource, asked: PendingQuery, sample: &MetricSample) -> String {
     let ([one, other], [first, second]) = (source.labels_of(asked.metric), &sample.labels);
     format!(
         "has no sample with names from cluster.toml; one has {one}={first:?} and {other}={second:?}. Check `labels` under \

@@ -1,7 +1,7 @@
 //! Renders the plane comparison for the API.
 
 use super::advice;
-use super::group::{Compared, Measured, compared_services};
+use super::group::{GapKind, GroupComparisonState, compared_services};
 use super::shown::{
     Advice, Capacity, ComparisonResult, ComparisonSummary, GroupComparison, MeasuredBy,
     ServiceMeasured,
@@ -96,13 +96,13 @@ impl View {
     fn failing(
         &self,
         config: &Cluster,
-        compared: &Compared,
+        compared: &GroupComparisonState,
         result: ComparisonResult,
     ) -> Option<ComparisonSummary> {
         let group = &compared.name;
         let gap = compared.gap(config.plane_index(&self.routes.get(group)?.plane)?)?;
-        let of_users = gap.by != MeasuredBy::Checks && matches!(gap.what, Measured::Failures(..));
-        let finding = advice::gap_words(config, group, gap).filter(|_| of_users)?;
+        let of_users = gap.by != MeasuredBy::Checks && matches!(gap.what, GapKind::Failures(..));
+        let finding = advice::describe_gap(config, group, gap).filter(|_| of_users)?;
         Some(ComparisonSummary {
             finding: Some(finding.to_string()),
             advice: advice::now(&self.ledger, &self.learned, group).map(Advice::from),
@@ -114,7 +114,7 @@ impl View {
     fn capacity(
         &self,
         config: &Cluster,
-        compared: &Compared,
+        compared: &GroupComparisonState,
         standby: &PlaneName,
     ) -> Option<Capacity> {
         let (load, (capacity, text)) =
@@ -139,7 +139,11 @@ impl View {
 
 /// Returns remarks on unusually high latencies and unusually high or low load. Low latency needs no
 /// remark.
-fn remarks(compared: &Compared, names: &[&ServiceName], active: &PlaneName) -> Vec<String> {
+fn remarks(
+    compared: &GroupComparisonState,
+    names: &[&ServiceName],
+    active: &PlaneName,
+) -> Vec<String> {
     let rank = |Unusual { side, days, record, .. }: &Unusual| match (side, record) {
         (Side::High, true) => reasons::value_highest(days),
         (Side::Low, true) => reasons::value_lowest(days),

@@ -15,7 +15,7 @@ use crate::ledger::Command;
 
 /// The leader's abort state for one drill whose group is on the other plane.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-struct Watched {
+struct DrillAbortState {
     /// The group's count of lost connections when the leader first saw it on the other plane.
     lost: u64,
     /// Samples of (time, failed connections, all connections) on the other plane, covering the last
@@ -28,9 +28,9 @@ struct Watched {
     told: bool,
 }
 
-impl Watched {
+impl DrillAbortState {
     /// Records the counters and returns the failed and total connections of the last ten seconds.
-    fn lately(&mut self, now: Moment, failed: u64, all: u64) -> (u64, u64) {
+    fn recent_connections(&mut self, now: Moment, failed: u64, all: u64) -> (u64, u64) {
         let last = self.failed.back().map(|(at, ..)| *at);
         if last.is_none_or(|last| now.since(last) >= limits::LOSSES_STEP) {
             self.failed.push_back((now, failed, all));
@@ -48,9 +48,9 @@ impl Watched {
 
 /// The abort state of all drills that have abort conditions and whose group is on the other plane.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Watching(BTreeMap<DrillId, Watched>);
+pub(crate) struct DrillAborts(BTreeMap<DrillId, DrillAbortState>);
 
-impl Watching {
+impl DrillAborts {
     /// Returns the number of watched drills.
     pub(crate) fn size(&self) -> usize {
         self.0.len()
@@ -90,7 +90,10 @@ impl Watching {
         let Some(rule) = abort_rule(cx, group) else { return };
         let (now, lost) = (cx.now, losses.so_far(group));
         let recent = losses.before(now, group);
-        let watched = self.0.entry(id).or_insert_with(|| Watched { lost, ..Watched::default() });
+        let watched = self
+            .0
+            .entry(id)
+            .or_insert_with(|| DrillAbortState { lost, ..DrillAbortState::default() });
         // Connections lost during the move are attributed to the switchover.
         let new = lost.saturating_sub(recent.max(watched.lost));
         if rule.losses.is_some_and(|most| new > most) {
@@ -99,7 +102,7 @@ impl Watching {
         }
         let there = cx.ledger.routes().get(group).map(|route| shifting.tally_of(group, route));
         if let (Some(most), Some(there)) = (rule.failed, there) {
-            let (failed, all) = watched.lately(now, there.failed, there.all());
+            let (failed, all) = watched.recent_connections(now, there.failed, there.all());
             if all >= limits::ABORT_COUNTED
                 && u128::from(failed) * 100 > u128::from(most) * u128::from(all)
             {
@@ -151,13 +154,17 @@ mod tests {
     #[test]
     fn failures_before_first_sample_or_window_are_ignored() {
         let at = |seconds| Moment::ZERO + Duration::from_secs(100 + seconds);
-        let mut watched = Watched::default();
-        assert_eq!(watched.lately(at(0), 400, 2_000), (0, 0), "nobody knows when that was");
-        assert_eq!(watched.lately(at(5), 410, 2_100), (10, 100));
+        let mut watched = DrillAbortState::default();
+        assert_eq!(
+            watched.recent_connections(at(0), 400, 2_000),
+            (0, 0),
+            "nobody knows when that was"
+        );
+        assert_eq!(watched.recent_connections(at(5), 410, 2_100), (10, 100));
         for second in 6..=16 {
-            watched.lately(at(second), 410, 2_100 + second);
+            watched.recent_connections(at(second), 410, 2_100 + second);
         }
-        assert_eq!(watched.lately(at(16), 410, 2_116), (0, 10));
+        assert_eq!(watched.recent_connections(at(16), 410, 2_116), (0, 10));
         assert!(watched.failed.len() <= 12, "{}", watched.failed.len());
     }
 
@@ -169,7 +176,7 @@ mod tests {
         let check = Some(targets[&plane("west")].as_ref().clone());
         let rule = AbortRule { within: None, losses: None, failed: None, check };
         cluster.groups.get_mut(&shop()).unwrap().abort = Some(rule);
-        let (mut f, mut watching) = (Fixture::new(cluster), Watching::default());
+        let (mut f, mut watching) = (Fixture::new(cluster), DrillAborts::default());
         let id = DrillId { index: 9, nth: 0 };
         for _ in 0..limits::ABORT_FAILURES {
             watching.watch_drill(&f.cx, &mut f.out, &losses, &shifting, id, &shop());

@@ -4,11 +4,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::domain::{FreezeName, GroupName, WallTime};
 use crate::ledger::Ledger;
-use crate::schedule::{Schedule, Written};
+use crate::schedule::{Schedule, ScheduleSpec};
 
 /// Maximum number of consecutive scheduled times excluded by the calendar that are skipped when
 /// searching for the next allowed one.
-pub(crate) const BARRED_LOOKED_AT: usize = 1_000;
+pub(crate) const EXCLUDED_TIMES_MAX: usize = 1_000;
 
 /// The time of a group's next scheduled drill.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,10 +37,10 @@ pub(crate) fn next_freeze(ledger: &Ledger, group: &GroupName) -> Option<(FreezeN
 }
 
 /// Returns the first scheduled time after `after` that the calendar does not exclude.
-pub(crate) fn next_allowed(when: &Written, after: WallTime) -> Option<NextDrill> {
+pub(crate) fn next_allowed(when: &ScheduleSpec, after: WallTime) -> Option<NextDrill> {
     let schedule = Schedule::read(when).ok()?;
     let mut at = schedule.next(after)?;
-    for _ in 0..BARRED_LOOKED_AT {
+    for _ in 0..EXCLUDED_TIMES_MAX {
         if schedule.barred(at).is_none() {
             return Some(NextDrill { at, local: schedule.local(at) });
         }

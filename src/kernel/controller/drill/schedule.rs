@@ -15,10 +15,10 @@ use crate::schedule::Schedule;
 
 /// Time after which a scheduled drill or freeze window is proposed again if it has not reached the
 /// log.
-const AGAIN: Duration = Duration::from_secs(5);
+const REPROPOSE_AFTER: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-struct Due {
+struct NextOccurrence {
     /// The cache key: the configuration version and the last scheduled time that was handled.
     of: (u64, WallTime),
     /// The next scheduled time, or `None` if there is none.
@@ -31,8 +31,8 @@ struct Due {
 /// costly.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Schedules {
-    groups: BTreeMap<GroupName, Due>,
-    freezes: BTreeMap<FreezeName, Due>,
+    groups: BTreeMap<GroupName, NextOccurrence>,
+    freezes: BTreeMap<FreezeName, NextOccurrence>,
 }
 
 impl Schedules {
@@ -68,7 +68,9 @@ impl Schedules {
     /// Returns whether a group tied to this one by a dependency has a running or just proposed
     /// drill, which must finish first.
     fn waits_its_turn(&self, cx: &Context, group: &GroupName) -> bool {
-        let proposed = |due: &Due| due.proposed.is_some_and(|at| cx.now.since(at) < AGAIN);
+        let proposed = |due: &NextOccurrence| {
+            due.proposed.is_some_and(|at| cx.now.since(at) < REPROPOSE_AFTER)
+        };
         let due = self.groups.iter().filter(|(_, due)| proposed(due));
         let mut live = cx.ledger.drills().live.keys().chain(due.map(|(name, _)| name));
         live.any(|other| other != group && ledger::depend(&cx.ledger, group, other))
@@ -90,7 +92,7 @@ impl Schedules {
             let lasts = whole_ms(window.lasts);
             let after = done.max(WallTime(wall.0.saturating_sub(lasts)));
             let next = Schedule::read(&window.when).ok().and_then(|schedule| schedule.next(after));
-            let due = Due { of, next, proposed: None };
+            let due = NextOccurrence { of, next, proposed: None };
             self.freezes.insert(name.clone(), due);
         }
         // Use the majority's clocks, so that a window starts even if this clock is behind.
@@ -99,7 +101,7 @@ impl Schedules {
             return None;
         }
         let due = self.freezes.get_mut(name)?;
-        if due.proposed.is_some_and(|proposed| now.since(proposed) < AGAIN) {
+        if due.proposed.is_some_and(|proposed| now.since(proposed) < REPROPOSE_AFTER) {
             return None;
         }
         due.proposed = Some(now);
@@ -121,7 +123,7 @@ impl Schedules {
         let known = self.groups.get(group).filter(|due| due.of == of);
         if known.is_none() {
             let next = Schedule::read(&drill.when).ok().and_then(|schedule| schedule.next(done));
-            let due = Due { of, next, proposed: None };
+            let due = NextOccurrence { of, next, proposed: None };
             self.groups.insert(group.clone(), due);
         }
         let at = self.groups.get(group)?.next.filter(|at| *at <= wall)?;
@@ -129,7 +131,7 @@ impl Schedules {
         let in_time = wall.0 - at.0 <= late;
         let waits = in_time && self.waits_its_turn(cx, group);
         let due = self.groups.get_mut(group)?;
-        if waits || due.proposed.is_some_and(|proposed| now.since(proposed) < AGAIN) {
+        if waits || due.proposed.is_some_and(|proposed| now.since(proposed) < REPROPOSE_AFTER) {
             return None;
         }
         due.proposed = Some(now);
@@ -173,7 +175,7 @@ mod tests {
     use crate::controller::tests::fixture::*;
 
     fn proposed(after: Duration, other_clock_ms: u64) -> Vec<Command> {
-        let mut f = Fixture::new(regular("15 22 * * *", Vec::new()));
+        let mut f = Fixture::new(with_scheduled_drill("15 22 * * *", Vec::new()));
         let (mut schedules, mut cards) = (Schedules::default(), Cards::default());
         f.pass(after);
         cards.on_card(&f.cx, &mut f.out, MemberId(2), f.cx.wall_now().0 + other_clock_ms, 0);

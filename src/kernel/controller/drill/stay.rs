@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::controller::switchover::witnesses::Witnesses;
+use crate::controller::switchover::witnesses::RouteEvidence;
 use crate::controller::{Context, Sink, limits};
 use crate::domain::{DrillId, LedgerTime, Moment};
 use crate::drill::State;
@@ -27,7 +27,7 @@ impl Stays {
         &mut self,
         cx: &Context,
         out: &mut Sink,
-        witnesses: &Witnesses<'_>,
+        witnesses: &RouteEvidence<'_>,
         now: Option<LedgerTime>,
     ) {
         let drills = cx.ledger.drills();
@@ -41,7 +41,7 @@ impl Stays {
         for drill in away.filter(|it| it.trouble.is_none() && it.cut_short.is_none()) {
             let route = cx.ledger.routes().get(&drill.group).filter(|it| it.plane == drill.to);
             let against =
-                route.and_then(|it| survey.against_stay(&drill.group, &it.plane, it.epoch));
+                route.and_then(|it| survey.reason_to_end_drill(&drill.group, &it.plane, it.epoch));
             let Some(why) = against else { continue };
             let since = doubted.get(&drill.id).copied().unwrap_or(cx.now);
             self.doubted.insert(drill.id, since);

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::registry::{Gateways, Newer};
+use super::registry::{EpochsAhead, Gateways};
 use crate::controller::alarm::conditions::Conditions;
 use crate::controller::{Sink, limits};
 use crate::domain::{Epoch, GatewayName, GroupName, reasons};
@@ -14,7 +14,7 @@ use crate::ledger::{self, AlarmKind, Command, Ledger, WATCHED_SINCE};
 fn all_newer<'a>(
     ledger: &Ledger,
     gateways: &'a Gateways,
-) -> impl Iterator<Item = (&'a GatewayName, &'a Newer, Epoch)> {
+) -> impl Iterator<Item = (&'a GatewayName, &'a EpochsAhead, Epoch)> {
     gateways.heard().iter().filter_map(|(name, heard)| {
         let newer = heard.newer.as_ref()?;
         let route = ledger.routes().get(&newer.group)?;
@@ -24,7 +24,7 @@ fn all_newer<'a>(
 
 pub(crate) fn conditions_of_newer(ledger: &Ledger, gateways: &Gateways, all: &mut Conditions) {
     for (name, newer, own) in all_newer(ledger, gateways) {
-        let Newer { groups, group, follows } = newer;
+        let EpochsAhead { groups, group, follows } = newer;
         let more = (*groups != 1).then(|| groups - 1);
         let next = match ledger::may_outrank(ledger, group, *follows) {
             Ok(()) => reasons::epoch_will_be_raised(&group, &name),

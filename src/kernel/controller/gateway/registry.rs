@@ -12,7 +12,7 @@ use crate::ledger::{AlarmKind, Ledger};
 
 /// A summary of the groups for which a gateway follows an outdated route.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Behind {
+pub(crate) struct EpochsBehind {
     /// The number of such groups.
     pub(crate) groups: usize,
     /// The group for which the gateway is furthest behind.
@@ -23,20 +23,20 @@ pub(crate) struct Behind {
 
 /// A gateway's last report, and when it was received.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct GatewayHeard {
+pub(crate) struct LastGatewayReport {
     pub(crate) report: GatewayReport,
     pub(crate) at: Moment,
     /// When an older process last reported under the same name.
     pub(crate) twin_at: Option<Moment>,
     /// How far the gateway was behind the routes at the time of the report.
-    pub(crate) behind: Option<Behind>,
+    pub(crate) behind: Option<EpochsBehind>,
     /// How far the gateway was ahead of the routes at that time.
-    pub(crate) newer: Option<Newer>,
+    pub(crate) newer: Option<EpochsAhead>,
 }
 
 /// A summary of the groups for which a gateway follows a newer epoch than the route's.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Newer {
+pub(crate) struct EpochsAhead {
     /// The number of such groups.
     pub(crate) groups: usize,
     /// The first such group.
@@ -47,7 +47,7 @@ pub(crate) struct Newer {
 /// The gateways whose reports this member has received, directly or through another member.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Gateways {
-    heard: BTreeMap<GatewayName, GatewayHeard>,
+    heard: BTreeMap<GatewayName, LastGatewayReport>,
     /// Gateways that have signed off while a `gateway-lost` alarm names them.
     farewells: BTreeSet<GatewayName>,
     /// The summary for views, cached until a gateway reports.
@@ -56,7 +56,7 @@ pub(crate) struct Gateways {
 }
 
 impl Gateways {
-    pub(crate) const fn heard(&self) -> &BTreeMap<GatewayName, GatewayHeard> {
+    pub(crate) const fn heard(&self) -> &BTreeMap<GatewayName, LastGatewayReport> {
         &self.heard
     }
 
@@ -105,7 +105,7 @@ impl Gateways {
         }
         let name = report.gateway.clone();
         let (behind, newer) = (behind(&cx.ledger, &report), newer(&cx.ledger, &report));
-        let heard = GatewayHeard { report, at: now, twin_at, behind, newer };
+        let heard = LastGatewayReport { report, at: now, twin_at, behind, newer };
         self.farewells.remove(&name);
         let before = |group| self.heard.get(&name)?.report.groups.get(group);
         let changed = heard.report.groups.iter().filter(|(group, at)| before(*group) != Some(at));
@@ -155,8 +155,8 @@ pub(crate) fn of_known_groups(ledger: &Ledger, mut report: GatewayReport) -> Gat
 }
 
 /// Returns how far the reported epochs are behind the routes, if at all.
-fn behind(ledger: &Ledger, report: &GatewayReport) -> Option<Behind> {
-    let mut found: Option<Behind> = None;
+fn behind(ledger: &Ledger, report: &GatewayReport) -> Option<EpochsBehind> {
+    let mut found: Option<EpochsBehind> = None;
     for (group, follows) in &report.groups {
         let Some(route) = ledger.routes().get(group) else { continue };
         if *follows >= route.epoch {
@@ -169,20 +169,20 @@ fn behind(ledger: &Ledger, report: &GatewayReport) -> Option<Behind> {
             }
             _ => (group.clone(), *follows, route.epoch),
         };
-        found = Some(Behind { groups: groups + 1, worst, follows, current });
+        found = Some(EpochsBehind { groups: groups + 1, worst, follows, current });
     }
     found
 }
 
 /// Returns how far the reported epochs are ahead of this node's routes, if at all.
-fn newer(ledger: &Ledger, report: &GatewayReport) -> Option<Newer> {
+fn newer(ledger: &Ledger, report: &GatewayReport) -> Option<EpochsAhead> {
     let routes = ledger.routes();
     let ahead = |(group, follows): &(&GroupName, &Epoch)| {
         routes.get(*group).is_some_and(|route| **follows > route.epoch)
     };
     let mut all = report.groups.iter().filter(ahead);
     let (group, follows) = all.next()?;
-    Some(Newer { groups: 1 + all.count(), group: group.clone(), follows: *follows })
+    Some(EpochsAhead { groups: 1 + all.count(), group: group.clone(), follows: *follows })
 }
 
 /// Returns how far `follows` is behind `current`, in generations and counter steps.

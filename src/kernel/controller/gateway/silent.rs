@@ -29,7 +29,7 @@ pub(crate) fn conditions_of_silent(cx: &Context, gateways: &Gateways, all: &mut 
 }
 
 /// Returns a refusal if `action` removes a gateway that is still reporting or is unknown.
-pub(crate) fn gateway_lives(
+pub(crate) fn refuse_gateway_removal(
     cx: &Context,
     gateways: &Gateways,
     paths: &PathReports,

@@ -14,8 +14,8 @@ use serde::{Deserialize, Serialize};
 use super::alarm::raise::Alarming;
 use super::alarm::send::Notifying;
 use super::alarm::site::{Sites, clear_sites_last};
-use super::alarm::watch::Survey;
-use super::drill::abort::Watching;
+use super::alarm::watch::AlarmSources;
+use super::drill::abort::DrillAborts;
 use super::drill::schedule::Schedules;
 use super::drill::stay::Stays;
 use super::gateway::newer::outrank_newer;
@@ -23,7 +23,7 @@ use super::lease::devices::Devices;
 use super::lease::fence::{Fencing, SeatRelease};
 use super::lease::lags::Lags;
 use super::member::reach::Reach;
-use super::member::replacing::{Due, Heard, Replacing};
+use super::member::replacing::{PeerStatus, ReplacementAction, Replacing};
 use super::observer::liveness::Liveness;
 use super::paths::alarms::PathAlarms;
 use super::question::ask::Questions;
@@ -37,7 +37,7 @@ use super::switchover::hooks::{RunningHooks, wants_after};
 use super::switchover::precheck::Prechecks;
 use super::switchover::steps::Steps;
 use super::switchover::verify::Verifying;
-use super::switchover::witnesses::Witnesses;
+use super::switchover::witnesses::RouteEvidence;
 use super::{Context, Level, Receipt, Sink, limits};
 use crate::consensus::Consensus;
 use crate::domain::{GroupName, MemberId, Moment, Reason, ServiceName, Timer};
@@ -74,7 +74,7 @@ pub(crate) struct Leader {
     sites: Sites,
     notifying: Notifying,
     schedules: Schedules,
-    watching: Watching,
+    watching: DrillAborts,
     #[serde(default)]
     stays: Stays,
     #[serde(default)]
@@ -140,9 +140,9 @@ impl Leader {
         self.dns_behind.ask(cx, out);
         self.drive_switchovers(cx, out, soft);
         self.devices.ask(cx, out, &soft.waits);
-        self.verifying.verify(cx, out, &Witnesses::of(soft), &mut self.steps);
+        self.verifying.verify(cx, out, &RouteEvidence::of(soft), &mut self.steps);
         if soft.awaited.is_due(cx) {
-            let awaited = self.verifying.awaited(cx, &Witnesses::of(soft));
+            let awaited = self.verifying.awaited(cx, &RouteEvidence::of(soft));
             soft.awaited.report_to_members(cx, out, awaited);
         }
         if soft.raising.is_due(cx, &soft.peers) {
@@ -155,12 +155,12 @@ impl Leader {
         self.bootstrap.keep_first_text(cx, out, &soft.file);
         self.office.tick_ledger(cx, out, self.decisions.is_waiting());
         self.watching.watch(cx, out, &soft.losses, &soft.shifting);
-        self.stays.watch(cx, out, &Witnesses::of(soft), self.office.ledger_now(cx));
+        self.stays.watch(cx, out, &RouteEvidence::of(soft), self.office.ledger_now(cx));
     }
 
     fn drive_switchovers(&mut self, cx: &Context, out: &mut Sink, soft: &SoftState) {
         let Self { questions, steps, prechecks, fencing, hooks, verifying, .. } = self;
-        let (waits, witnesses) = (&soft.waits, &Witnesses::of(soft));
+        let (waits, witnesses) = (&soft.waits, &RouteEvidence::of(soft));
         Driver {
             cx,
             out,
@@ -179,13 +179,13 @@ impl Leader {
 
     /// Runs the leader's periodic checks when due: timers, schedules and alarms.
     fn watch_conditions(&mut self, cx: &Context, out: &mut Sink, soft: &mut SoftState) {
-        if !self.alarming.begin_look(cx) {
+        if !self.alarming.begin_check(cx) {
             return;
         }
         if cx.ledger.ruleset() < ALARMS_SINCE || cx.ledger.config().is_none() {
             return;
         }
-        self.office.end_by_time(cx, out);
+        self.office.tick_if_timer_due(cx, out);
         self.schedules.watch(cx, out, &soft.cards);
         soft.losses.propose(cx, out, &soft.gateways);
         soft.shifting.watch(cx, out, self.office.ledger_now(cx));
@@ -196,7 +196,7 @@ impl Leader {
         {
             self.path_alarms.inspect(&inspector);
         }
-        let mut conditions = Survey {
+        let mut conditions = AlarmSources {
             cx,
             soft,
             questions: &self.questions,
@@ -249,12 +249,12 @@ impl Leader {
             return;
         }
         let cards = soft.cards.shown(cx);
-        match self.replacing.due(cx, &Heard::by(cx, &soft.peers, &cards)) {
-            Some(Due::Step(plan, step, members)) => {
+        match self.replacing.due(cx, &PeerStatus::by(cx, &soft.peers, &cards)) {
+            Some(ReplacementAction::Step(plan, step, members)) => {
                 let command = Command::Members(MemberCommand::Step { plan, step });
                 self.office.propose_change(cx, consensus, command, &members);
             }
-            Some(Due::HandOver) => drop(consensus.transfer_leadership()),
+            Some(ReplacementAction::HandOver) => drop(consensus.transfer_leadership()),
             None => {}
         }
     }
@@ -327,7 +327,7 @@ impl Leader {
         mut tell: impl FnMut(&'static str, usize, usize),
     ) {
         let groups = cx.ledger.groups().len();
-        let members = cx.everybody();
+        let members = cx.participant_count();
         let switchovers = 2 * ledger_limits::SWITCHOVERS_KEPT + groups;
         tell("times of proposals", self.office.proposals_under_way(), limits::PROPOSED);
         for (of, is) in self.questions.sizes().into_iter().chain(self.decisions.sizes()) {

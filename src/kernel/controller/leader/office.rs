@@ -72,7 +72,7 @@ impl Office {
 
     /// Returns whether any cooldown (dwell) is running. Ledger time only advances with entries, so
     /// a negative result is cached per log index.
-    fn dwells(&mut self, ledger: &Ledger) -> bool {
+    fn any_cooldown_runs(&mut self, ledger: &Ledger) -> bool {
         let index = ledger.index();
         if self.no_dwell_at == index {
             return false;
@@ -92,14 +92,14 @@ impl Office {
             return;
         }
         let open = cx.ledger.open_questions().next().is_some();
-        if open || waiting || (quiet >= limits::DWELL_TICK && self.dwells(&cx.ledger)) {
+        if open || waiting || (quiet >= limits::DWELL_TICK && self.any_cooldown_runs(&cx.ledger)) {
             out.propose(Command::Tick {});
         }
     }
 
     /// Proposes a tick when the ledger's next timer is due, because timers only expire when an
     /// entry is applied.
-    pub(super) fn end_by_time(&self, cx: &Context, out: &mut Sink) {
+    pub(super) fn tick_if_timer_due(&self, cx: &Context, out: &mut Sink) {
         let Some(at) = self.ledger_now(cx) else { return };
         let timer = cx.ledger.next_timer();
         if timer.is_some_and(|timer| timer <= at) && out.commands().is_empty() {

@@ -44,7 +44,7 @@ enum Stage {
 
 /// The state of cutting off one host with one device.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-struct Request {
+struct CutOffRequest {
     fences: Fences,
     stage: Stage,
     not_before: Moment,
@@ -56,7 +56,7 @@ struct Request {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Devices {
     #[serde(with = "pairs")]
-    by_host: BTreeMap<Key, Request>,
+    by_host: BTreeMap<Key, CutOffRequest>,
     /// The time of the next check.
     due: Moment,
 }
@@ -69,7 +69,7 @@ impl Default for Devices {
 
 /// Returns an unfenced plane that has a live agent on `host`. Cutting off such a host could take
 /// down the switchover's target.
-fn needed_on(ledger: &Ledger, host: &HostName, fences: &Fences) -> Option<PlaneName> {
+fn unfenced_plane_on(ledger: &Ledger, host: &HostName, fences: &Fences) -> Option<PlaneName> {
     let fenced = fences.keys().find_map(|group| ledger.last_tenure(group)?.fence_standing());
     let fenced = fenced.map(|fence| &fence.plane);
     let mut seats = ledger.tenures().values().flat_map(|tenure| tenure.seats());
@@ -92,7 +92,7 @@ impl Devices {
 
     /// Returns the number of requests that are proposed or in flight.
     pub(crate) fn under_way(&self) -> usize {
-        let busy = |request: &&Request| !matches!(request.stage, Stage::Idle);
+        let busy = |request: &&CutOffRequest| !matches!(request.stage, Stage::Idle);
         self.by_host.values().filter(busy).count()
     }
 
@@ -118,7 +118,7 @@ impl Devices {
         }
         let (wanted, mut due) = devices_wanted(cx, waits);
         self.end_late_requests(cx, out);
-        let busy = |request: &Request| matches!(request.stage, Stage::UnderWay { .. });
+        let busy = |request: &CutOffRequest| matches!(request.stage, Stage::UnderWay { .. });
         self.by_host.retain(|key, request| wanted.contains_key(key) || busy(request));
         let mut free = limits::DEVICES_AT_ONCE.saturating_sub(self.under_way());
         for (key, fences) in wanted {
@@ -127,7 +127,7 @@ impl Devices {
                 continue;
             }
             request.fences.clone_from(&fences);
-            if let Some(plane) = needed_on(&cx.ledger, &key.1, &fences) {
+            if let Some(plane) = unfenced_plane_on(&cx.ledger, &key.1, &fences) {
                 request.failures = request.failures.max(1);
                 request.why = reasons::device_host_shared(&plane);
                 due = due.min(cx.now + limits::DEVICE_PAUSE);

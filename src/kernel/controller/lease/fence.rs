@@ -77,18 +77,18 @@ impl Fencing {
 
     /// Records why neither plane runs the group. An alarm is raised if this lasts; the switchover
     /// continues by itself once the cause is gone.
-    pub(crate) fn nobody_acts(&mut self, cx: &Context, id: SwitchoverId, why: Reason) {
+    pub(crate) fn note_no_active_plane(&mut self, cx: &Context, id: SwitchoverId, why: Reason) {
         let since = self.nobody.get(&id).map_or(cx.now, |(since, _)| *since);
         self.nobody.insert(id, (since, why));
     }
 
     /// Returns the switchovers whose group has run on neither plane for long enough to raise an
     /// alarm, with the reason.
-    pub(crate) fn nobody_acts_for_long(
+    pub(crate) fn long_without_active_plane(
         &self,
         cx: &Context,
     ) -> impl Iterator<Item = (SwitchoverId, &Reason)> {
-        let long = |since: Moment| cx.now.since(since) >= limits::NOBODY_ACTS;
+        let long = |since: Moment| cx.now.since(since) >= limits::NO_ACTIVE_AGENT_AFTER;
         let all = self.nobody.iter().filter(move |(_, (since, _))| long(*since));
         all.map(|(id, (_, why))| (*id, why))
     }
@@ -119,7 +119,7 @@ impl SeatRelease {
         if cx.now < self.look_at {
             return;
         }
-        self.look_at = cx.now + limits::ALARM_LOOK;
+        self.look_at = cx.now + limits::ALARM_CHECK_INTERVAL;
         for (group, tenure) in cx.ledger.tenures() {
             if self.proposed.contains(group) {
                 continue;
@@ -157,14 +157,14 @@ mod tests {
     fn time_without_active_plane_counts_from_first_reason_until_fencing_ends() {
         let (mut f, mut fencing) = (Fixture::new(exclusive()), Fencing::default());
         let id = SwitchoverId { index: 9, nth: 0 };
-        fencing.nobody_acts(&f.cx, id, "first".into());
-        assert_eq!(fencing.nobody_acts_for_long(&f.cx).next(), None);
-        f.pass(limits::NOBODY_ACTS);
-        fencing.nobody_acts(&f.cx, id, "second".into());
+        fencing.note_no_active_plane(&f.cx, id, "first".into());
+        assert_eq!(fencing.long_without_active_plane(&f.cx).next(), None);
+        f.pass(limits::NO_ACTIVE_AGENT_AFTER);
+        fencing.note_no_active_plane(&f.cx, id, "second".into());
         fencing.on_step(id, State::Undoing);
-        assert_eq!(fencing.nobody_acts_for_long(&f.cx).next(), Some((id, &"second".into())));
+        assert_eq!(fencing.long_without_active_plane(&f.cx).next(), Some((id, &"second".into())));
         fencing.on_step(id, State::Undone);
-        assert_eq!(fencing.nobody_acts_for_long(&f.cx).next(), None);
+        assert_eq!(fencing.long_without_active_plane(&f.cx).next(), None);
     }
 
     #[test]

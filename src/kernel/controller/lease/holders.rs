@@ -6,28 +6,28 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::heard::Listener;
+use super::heard::HolderLiveness;
 use crate::controller::member::peers::Peers;
 use crate::controller::peer::PeerMessage;
-use crate::controller::{Action, HoldersHeard, Refusal, RefusalKind};
+use crate::controller::{Action, HolderContacts, Refusal, RefusalKind};
 use crate::controller::{Context, Sink, limits};
 use crate::domain::{GroupName, Moment};
 use crate::lease::limits::{GROUPS_TOGETHER, RUNS_TOGETHER};
 use crate::lease::{
-    Answer, GroupLease, Holder, RegisteredHolder, Registration, RegistrationState, Renewal, Run,
-    answer,
+    GroupLease, Holder, RegisteredHolder, Registration, RegistrationState, Renewal, RenewalReply,
+    Run, answer,
 };
 use crate::ledger::{DRILLS_SINCE, Ledger};
 
 /// The last contact with each holder, and the contacts not yet shared with the other members.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Holders {
-    heard: Arc<HoldersHeard>,
+    heard: Arc<HolderContacts>,
     untold: BTreeSet<Holder>,
 }
 
 impl Holders {
-    pub(crate) const fn heard(&self) -> &Arc<HoldersHeard> {
+    pub(crate) const fn heard(&self) -> &Arc<HolderContacts> {
         &self.heard
     }
 
@@ -79,7 +79,7 @@ impl Holders {
 
     /// Called when a group's lease changes. A newly registered holder has just contacted some
     /// member, so this counts as contact.
-    pub(crate) fn meet(&mut self, cx: &Context, group: &GroupName) {
+    pub(crate) fn note_new_holders(&mut self, cx: &Context, group: &GroupName) {
         let Some(tenure) = cx.ledger.last_tenure(group) else { return };
         let unmet = |seat: &&RegisteredHolder| !self.heard.0.contains_key(&seat.holder);
         let new: Vec<Holder> =
@@ -92,14 +92,14 @@ impl Holders {
         holders.iter().for_each(|holder| self.note(holder, now));
     }
 
-    pub(crate) fn listener(&self, cx: &Context) -> Listener<'_> {
-        Listener { heard: &self.heard, since: cx.started, now: cx.now }
+    pub(crate) fn listener(&self, cx: &Context) -> HolderLiveness<'_> {
+        HolderLiveness { heard: &self.heard, since: cx.started, now: cx.now }
     }
 
     /// Refuses a registration under the name of a running agent. Two processes with one name would
     /// displace each other for ever, stopping the service each time. So a newcomer must wait until
     /// the active agent is silent, unless it has that agent's disk or knows that it has ended.
-    pub(crate) fn name_lives(&self, cx: &Context, action: &Action) -> Option<Refusal> {
+    pub(crate) fn refuse_name_in_use(&self, cx: &Context, action: &Action) -> Option<Refusal> {
         let Action::Register { holder, groups, after, gateway: false, .. } = action else {
             return None;
         };
@@ -168,7 +168,7 @@ pub(crate) fn too_many_groups(action: &Action) -> Option<Refusal> {
 
 /// Returns the responses to lease renewals. `ledger` must be a state that a quorum confirmed after
 /// the requests arrived.
-pub(crate) fn answer_renewals(ledger: &Ledger, renewals: &[Renewal]) -> Vec<Answer> {
+pub(crate) fn answer_renewals(ledger: &Ledger, renewals: &[Renewal]) -> Vec<RenewalReply> {
     let tenures = ledger.tenures();
     let mut next = tenures.range::<GroupName, _>(..);
     // A holder of many groups lists them in name order, so trying the next entry first avoids a

@@ -14,7 +14,7 @@ use crate::switchover::{Hook, Replication};
 
 /// The polling state of one group.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-struct Asked {
+struct LagPoll {
     retry: Retry,
     /// The plane whose lag the current run measures.
     plane: Option<PlaneName>,
@@ -25,7 +25,7 @@ struct Asked {
 /// Polls the replication lag of each group that has a program for it.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Lags {
-    by_group: BTreeMap<GroupName, Asked>,
+    by_group: BTreeMap<GroupName, LagPoll>,
     look_at: Moment,
 }
 
@@ -53,7 +53,7 @@ impl Lags {
         let groups = groups_with_replication(&cx.ledger);
         let asked: BTreeSet<&GroupName> = groups.iter().map(|(name, ..)| name).collect();
         self.by_group.retain(|group, _| asked.contains(group));
-        self.look_at = cx.now + limits::LAG_LOOK;
+        self.look_at = cx.now + limits::LAG_CHECK_INTERVAL;
         let mut room = limits::LAGS_AT_ONCE.saturating_sub(self.under_way());
         for (group, from, to) in groups {
             let asked = self.by_group.entry(group.clone()).or_default();

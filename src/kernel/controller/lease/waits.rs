@@ -124,7 +124,7 @@ impl LeaseWaits {
     ) -> impl Iterator<Item = (&'a GroupName, Reason)> {
         cx.ledger.tenures().iter().filter_map(|(group, tenure)| {
             let fence = tenure.fence_standing()?;
-            let told = self.0.waited(group, fence.index, cx.now, limits::NOBODY_ACTS);
+            let told = self.0.waited(group, fence.index, cx.now, limits::NO_ACTIVE_AGENT_AFTER);
             if cx.ledger.is_exclusive(group) || !tenure.keeps() || !told {
                 return None;
             }

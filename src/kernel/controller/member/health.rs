@@ -19,13 +19,13 @@ const CARDS_SINCE: u32 = 2;
 
 /// The data from one member's recent cards.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-struct Told {
+struct CardHistory {
     /// The start of each recent time span, and the smallest clock offset seen in it.
     clocks: VecDeque<(Moment, i64)>,
     certificate_until: Option<WallTime>,
 }
 
-impl Told {
+impl CardHistory {
     /// Records a clock offset. Delays on the network or at either end make clocks appear to differ,
     /// so the smallest offset of several messages is the most reliable.
     fn note(&mut self, now: Moment, clock_ms: i64) {
@@ -62,7 +62,7 @@ pub(crate) struct Cards {
     /// When this member's own certificate expires.
     certificate_until: Option<WallTime>,
     due: Moment,
-    told: BTreeMap<MemberId, Told>,
+    told: BTreeMap<MemberId, CardHistory>,
     /// The summary for views, cached until a card changes.
     #[serde(skip)]
     shown: Option<Arc<BTreeMap<MemberId, MemberHealth>>>,

@@ -90,7 +90,7 @@ impl Raising {
 
 /// Returns a refusal if `action` is a request to finish an upgrade that cannot be granted. `own` is
 /// this member's newest ruleset.
-pub(crate) fn against_finish(
+pub(crate) fn refuse_finish_upgrade(
     cx: &Context,
     peers: &Peers,
     own: u32,
@@ -105,7 +105,7 @@ pub(crate) fn against_finish(
         let why = format!("the cluster uses ruleset {} already", cx.ledger.ruleset());
         return refusal(RefusalKind::Conflict, why, "nothing needs to be done");
     }
-    if let Err(why) = cx.ledger.members().at_rest() {
+    if let Err(why) = cx.ledger.members().check_no_replacement() {
         return refusal(RefusalKind::Conflict, why.to_string(), "finish the upgrade after that");
     }
     let is_member = |name: &&MemberName| members.values().any(|member| member.name == **name);

@@ -12,7 +12,7 @@ use crate::domain::{MemberId, Moment, Reason, reasons};
 
 /// The leader's record of one member's progress.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-struct Reached {
+struct MemberProgress {
     /// When the member last responded to a Raft message.
     answered: Moment,
     /// A log index that the member has yet to apply, and when this leader set that mark.
@@ -21,7 +21,7 @@ struct Reached {
 
 /// The progress of each member from which the leader receives heartbeats.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Reach(BTreeMap<MemberId, Reached>);
+pub(crate) struct Reach(BTreeMap<MemberId, MemberProgress>);
 
 impl Reach {
     /// Records a member's Raft response.
@@ -43,7 +43,7 @@ impl Reach {
                 continue;
             }
             let applied = peers.applied().get(member).copied().unwrap_or_default();
-            let fresh = Reached { answered: now, mark: (index, now) };
+            let fresh = MemberProgress { answered: now, mark: (index, now) };
             let reached = known.entry(*member).or_insert(fresh);
             if applied >= reached.mark.0 {
                 reached.mark = (index, now);

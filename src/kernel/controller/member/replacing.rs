@@ -17,7 +17,7 @@ use crate::mutants::{self, Mutant};
 
 /// One controller's knowledge of the others from their heartbeats. Heartbeats go to all members, so
 /// each can report what a replacement is waiting for.
-pub(crate) struct Heard<'a> {
+pub(crate) struct PeerStatus<'a> {
     pub(crate) me: MemberId,
     pub(crate) now: Moment,
     pub(crate) wall: WallTime,
@@ -27,7 +27,7 @@ pub(crate) struct Heard<'a> {
     pub(crate) cards: &'a BTreeMap<MemberId, MemberHealth>,
 }
 
-impl<'a> Heard<'a> {
+impl<'a> PeerStatus<'a> {
     pub(crate) fn by(
         cx: &Context,
         peers: &'a Peers,
@@ -96,7 +96,7 @@ fn is_busy(ledger: &Ledger) -> bool {
 
 /// The leader's next action in a replacement.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Due {
+pub(crate) enum ReplacementAction {
     /// Log this step of this plan as a change to the given membership.
     Step(u64, Transition, Membership),
     /// Transfer leadership, because this leader is being replaced. This saves an election timeout.
@@ -105,7 +105,7 @@ pub(crate) enum Due {
 
 /// The leader's record of how steadily the learner keeps up.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-struct Steady {
+struct LearnerProgress {
     plan: u64,
     since: Moment,
     /// A log index that the learner has yet to report, and when that mark was set.
@@ -114,7 +114,7 @@ struct Steady {
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Replacing {
-    steady: Option<Steady>,
+    steady: Option<LearnerProgress>,
     /// When this leader began trying to hand over.
     leaving: Option<Moment>,
     /// When the release of a replaced controller may be proposed again.
@@ -128,7 +128,11 @@ impl Replacing {
     }
 
     /// Returns the next action of the replacement, if one is due.
-    pub(crate) fn due(&mut self, cx: &Context, heard: &Heard<'_>) -> Option<Due> {
+    pub(crate) fn due(
+        &mut self,
+        cx: &Context,
+        heard: &PeerStatus<'_>,
+    ) -> Option<ReplacementAction> {
         let (config, change) = cx.ledger.config().zip(cx.ledger.members().change.as_ref())?;
         let hasty = mutants::active(Mutant::M93VotesBeforeCaughtUp) && change.step == Step::Learner;
         if heard.obstacle(&cx.ledger, config, change).is_some() && !hasty {
@@ -143,20 +147,21 @@ impl Replacing {
             }
             Step::Learner => return None,
             Step::Joint if change.old == cx.me && self.hands_over(cx) => {
-                return Some(Due::HandOver);
+                return Some(ReplacementAction::HandOver);
             }
             Step::Joint => {
                 (Transition::Leave, Membership { voters_outgoing: Vec::new(), ..at(Step::Joint) })
             }
             Step::Cancelling => (Transition::Dismiss, at(Step::Planned)),
         };
-        Some(Due::Step(change.plan, step, members))
+        Some(ReplacementAction::Step(change.plan, step, members))
     }
 
     /// Returns whether the learner may get its vote: an operator promoted it, or it has kept up for
     /// long enough. Waits a bounded time longer while the cluster is busy.
-    fn has_settled(&mut self, cx: &Context, heard: &Heard<'_>, change: &Replacement) -> bool {
-        let fresh = Steady { plan: change.plan, since: cx.now, mark: (cx.ledger.index(), cx.now) };
+    fn has_settled(&mut self, cx: &Context, heard: &PeerStatus<'_>, change: &Replacement) -> bool {
+        let fresh =
+            LearnerProgress { plan: change.plan, since: cx.now, mark: (cx.ledger.index(), cx.now) };
         let mut steady = self.steady.filter(|it| it.plan == change.plan).unwrap_or(fresh);
         if heard.has_applied(&cx.ledger, change.new.id, steady.mark.0) {
             steady.mark = fresh.mark;
@@ -166,7 +171,7 @@ impl Replacing {
         self.steady = Some(steady);
         let lasted = cx.now.since(steady.since);
         change.promoted
-            || lasted >= limits::LEARNER_PATIENCE
+            || lasted >= limits::LEARNER_PROMOTION_DELAY_MAX
             || (lasted >= limits::LEARNER_STEADY && !is_busy(&cx.ledger))
     }
 
@@ -223,12 +228,12 @@ mod tests {
 
     /// Logs the step that is due and returns its name.
     fn turn(part: &mut Replacing, f: &mut Fixture, running: &[u64]) -> String {
-        match part.due(&f.cx, &Heard::by(&f.cx, &peers(f, running), &BTreeMap::new())) {
-            Some(Due::Step(plan, step, _)) => {
+        match part.due(&f.cx, &PeerStatus::by(&f.cx, &peers(f, running), &BTreeMap::new())) {
+            Some(ReplacementAction::Step(plan, step, _)) => {
                 f.log(Command::Members(MemberCommand::Step { plan, step }));
                 format!("{step:?}")
             }
-            Some(Due::HandOver) => "hand over".to_owned(),
+            Some(ReplacementAction::HandOver) => "hand over".to_owned(),
             None => "wait".to_owned(),
         }
     }

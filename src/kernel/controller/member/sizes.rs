@@ -35,7 +35,7 @@ impl Controller {
     /// caller check limits without allocating a list.
     pub fn own_sizes(&self, mut tell: impl FnMut(Size)) {
         let groups = self.cx.ledger.groups().len();
-        let members = self.cx.everybody();
+        let members = self.cx.participant_count();
         let switchovers = 2 * ledger::SWITCHOVERS_KEPT + groups;
         let state = &self.cx.ledger;
         let seats: usize = state.tenures().values().map(|tenure| tenure.seats().len()).sum();
@@ -73,7 +73,7 @@ impl Controller {
     pub fn ledger_sizes(&self) -> [Size; 14] {
         let state = &self.cx.ledger;
         let groups = state.groups().len();
-        let members = self.cx.everybody().max(self.cx.file.observing().configured());
+        let members = self.cx.participant_count().max(self.cx.file.observing().configured());
         let switchovers = 2 * ledger::SWITCHOVERS_KEPT + groups;
         let alarms = state.alarms_kept();
         let unreturned = state.unreturned().values().map(BTreeMap::len).sum();

@@ -11,16 +11,16 @@ use crate::controller::member::peers::Peers;
 use crate::controller::peer::PeerMessage;
 use crate::controller::{Context, RequestId, Sink, limits};
 use crate::domain::{GroupName, MemberId, Moment};
-use crate::health::Seen;
+use crate::health::ObservedChecks;
 use crate::ledger::{ALARMS_SINCE, votes_on_health};
 
 /// An explain request that is waiting for observers.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-struct Wanted {
+struct PendingExplain {
     request: RequestId,
     waiting: BTreeSet<MemberId>,
     #[serde(with = "crate::domain::as_text")]
-    seen: BTreeMap<MemberId, Arc<Seen>>,
+    seen: BTreeMap<MemberId, Arc<ObservedChecks>>,
     until: Moment,
 }
 
@@ -28,7 +28,7 @@ struct Wanted {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Explaining {
     counter: u64,
-    wanted: BTreeMap<u64, Wanted>,
+    wanted: BTreeMap<u64, PendingExplain>,
 }
 
 impl Explaining {
@@ -64,7 +64,7 @@ impl Explaining {
             out.send(to, frame.clone());
         }
         let until = cx.now + limits::EXPLAIN_WAITS + cx.distances.allowance();
-        self.wanted.insert(ask, Wanted { request, waiting, seen, until });
+        self.wanted.insert(ask, PendingExplain { request, waiting, seen, until });
     }
 
     /// Handles another observer's response.
@@ -74,7 +74,7 @@ impl Explaining {
             return;
         }
         // Extra fields from a newer version are ignored, and an unreadable response is dropped.
-        if let Ok(seen) = serde_json::from_str::<Seen>(seen) {
+        if let Ok(seen) = serde_json::from_str::<ObservedChecks>(seen) {
             wanted.seen.insert(from, Arc::new(seen));
         }
     }
@@ -83,7 +83,7 @@ impl Explaining {
     pub(crate) fn take_ready(
         &mut self,
         now: Moment,
-    ) -> Option<(RequestId, BTreeMap<MemberId, Arc<Seen>>)> {
+    ) -> Option<(RequestId, BTreeMap<MemberId, Arc<ObservedChecks>>)> {
         let (&ask, _) =
             self.wanted.iter().find(|(_, it)| it.waiting.is_empty() || it.until <= now)?;
         self.wanted.remove(&ask).map(|wanted| (wanted.request, wanted.seen))

@@ -24,7 +24,7 @@ pub(super) fn explain(
             unhealthy.extend((0..2).filter(bad).map(|plane| (service, plane)));
         }
     }
-    let faults = share(unhealthy.into_iter().filter_map(|(service, plane)| {
+    let faults = group_by_fault(unhealthy.into_iter().filter_map(|(service, plane)| {
         let checks = prober.seen(service, now)?;
         Some((service, plane, worst(&checks[plane])?))
     }));
@@ -50,7 +50,9 @@ fn worst(checks: &BTreeMap<CheckName, CheckSeen>) -> Option<Fault> {
 /// Groups services by fault. Beyond [`limits::FAULTS_IN_FULL`] distinct faults, only the class
 /// before the colon is kept, so that thousands of services that each quote their own address do not
 /// fill the log.
-fn share<'a>(all: impl Iterator<Item = (&'a ServiceName, usize, Fault)>) -> Vec<SharedFault> {
+fn group_by_fault<'a>(
+    all: impl Iterator<Item = (&'a ServiceName, usize, Fault)>,
+) -> Vec<SharedFault> {
     let mut shared: BTreeMap<(usize, Fault), Vec<ServiceName>> = BTreeMap::new();
     for (service, plane, fault) in all {
         let mut key = (plane, fault);
@@ -99,7 +101,7 @@ mod tests {
     fn many_distinct_faults_take_little_more_space_than_service_names() {
         let services: Vec<ServiceName> =
             (0..10_000).map(|n| ServiceName::new(&format!("service-{n}")).unwrap()).collect();
-        let faults = share(services.iter().map(|service| {
+        let faults = group_by_fault(services.iter().map(|service| {
             let saw = ProbeFault::WrongAnswer(format!("{service} {}", "x".repeat(500)));
             (service, 0, Fault::new(CheckName::new("http").ok(), &saw.to_string()))
         }));

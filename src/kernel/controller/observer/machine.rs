@@ -13,8 +13,8 @@ use bytes::Bytes;
 use super::own_reports::{ObserverView, OwnReports};
 use super::seen::{seen_frame, seen_of};
 use super::turn::{landmarks_of, references_of};
-use super::unmade::Telling;
-use crate::controller::peer::{Brief, PeerMessage, Present};
+use super::unmade::UnrunnableReportTimer;
+use crate::controller::peer::{Brief, ObserverHeartbeat, PeerMessage};
 use crate::controller::{Event, Level, limits};
 use crate::domain::{
     Incarnation, MemberId, Moment, ProbeOrder, ProbeResult, QuestionId, ServiceName, WallTime,
@@ -80,7 +80,7 @@ pub enum ObserverOutput {
 
 /// An open confirmation round (question), as described by the last brief.
 #[derive(Clone, Debug)]
-struct Open {
+struct OpenQuestion {
     services: BTreeSet<ServiceName>,
     ballot: Option<Ballot>,
 }
@@ -102,9 +102,9 @@ pub struct Observer {
     /// The log index of the newest brief applied.
     taken: u64,
     held: Option<ObserverState>,
-    questions: BTreeMap<QuestionId, Open>,
+    questions: BTreeMap<QuestionId, OpenQuestion>,
     present_due: Moment,
-    telling: Telling,
+    telling: UnrunnableReportTimer,
     left: bool,
     outputs: VecDeque<ObserverOutput>,
 }
@@ -127,7 +127,7 @@ impl Observer {
             held: None,
             questions: BTreeMap::new(),
             present_due: now,
-            telling: Telling::default(),
+            telling: UnrunnableReportTimer::default(),
             left: false,
             outputs: VecDeque::new(),
         }
@@ -166,9 +166,9 @@ impl Observer {
         self.on_changes(changes);
         if self.now >= self.present_due {
             self.present_due = self.now + limits::HEARTBEAT;
-            self.say_present();
+            self.send_heartbeat();
         }
-        self.observing.wake_anew();
+        self.observing.clear_wake_time();
         if self.config.is_none() {
             return;
         }
@@ -183,10 +183,10 @@ impl Observer {
         }
     }
 
-    fn say_present(&mut self) {
+    fn send_heartbeat(&mut self) {
         let (wall, at) = self.wall;
         let since = whole_ms(self.now.since(at));
-        let present = Present {
+        let present = ObserverHeartbeat {
             incarnation: self.incarnation,
             taken: self.taken,
             config: self.config.as_ref().map_or(0, |(version, _)| *version),
@@ -225,8 +225,9 @@ impl Observer {
     fn on_changes(&mut self, changes: Changes) {
         let questions = &self.questions;
         self.observing.on_changes(&changes, |service| {
-            let of =
-                |(id, open): (&QuestionId, &Open)| open.services.contains(service).then_some(*id);
+            let of = |(id, open): (&QuestionId, &OpenQuestion)| {
+                open.services.contains(service).then_some(*id)
+            };
             questions.iter().find_map(of)
         });
         let Changes { suspects, .. } = changes;
@@ -346,7 +347,7 @@ impl Observer {
         let was = std::mem::take(&mut self.questions);
         for (id, services, ballot) in told {
             let services: BTreeSet<ServiceName> = services.into_iter().collect();
-            let open = Open { services, ballot };
+            let open = OpenQuestion { services, ballot };
             match was.get(&id) {
                 None => {
                     self.prober.question(self.now, &open.services);

@@ -40,7 +40,7 @@ impl ObserverView<'_> {
 
 /// This observer's state for one open confirmation round (question).
 #[derive(Clone, Debug, Serialize, Deserialize)]
-struct Asked {
+struct PendingBallot {
     /// When this process learned of the round. Only checks begun later count for it.
     seen: Moment,
     /// The part of the observer's vote that the ledger lacks.
@@ -51,7 +51,7 @@ struct Asked {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct OwnReports {
     seq: u64,
-    asked: BTreeMap<QuestionId, Asked>,
+    asked: BTreeMap<QuestionId, PendingBallot>,
     /// The reports that the ledger lacks.
     reports: Outgoing,
     /// Whether to send a report even if no state differs, so that the ledger learns of this
@@ -71,7 +71,7 @@ impl OwnReports {
     }
 
     /// Clears the wake-up time, so that this turn computes it again.
-    pub(crate) const fn wake_anew(&mut self) {
+    pub(crate) const fn clear_wake_time(&mut self) {
         self.due = None;
     }
 
@@ -102,7 +102,8 @@ impl OwnReports {
         }
         // One target may cover hundreds of services and be checked several times a second, so skip
         // results that are not new to any round.
-        let is_news = |asked: &Asked| changes.no_news_since.is_none_or(|began| began < asked.seen);
+        let is_news =
+            |asked: &PendingBallot| changes.no_news_since.is_none_or(|began| began < asked.seen);
         if !self.asked.values().any(is_news) {
             return;
         }
@@ -119,7 +120,7 @@ impl OwnReports {
     pub(crate) fn on_asked(&mut self, now: Moment, id: QuestionId) {
         let ever = mutants::active(Mutant::M27OldProbesCounted);
         let seen = if ever { Moment::ZERO } else { now };
-        self.asked.insert(id, Asked { seen, ballot: Outgoing::default() });
+        self.asked.insert(id, PendingBallot { seen, ballot: Outgoing::default() });
     }
 
     pub(crate) fn on_closed(&mut self, id: QuestionId) {
@@ -193,7 +194,7 @@ impl OwnReports {
         if let Some(report) = self.next_report(eye, held) {
             commands.push(report);
         }
-        let lacks = |asked: &Asked| !asked.ballot.pending.is_empty() || asked.ballot.fresh;
+        let lacks = |asked: &PendingBallot| !asked.ballot.pending.is_empty() || asked.ballot.fresh;
         let open = self.asked.iter().filter(|(_, asked)| lacks(asked));
         let open: Vec<QuestionId> = open.map(|(id, _)| *id).collect();
         for id in open {
@@ -224,7 +225,7 @@ impl OwnReports {
             return None;
         }
         let states = self.reports.take(eye.now, |service| eye.differs(held, service));
-        let patience = self.reports.patience();
+        let patience = self.reports.resend_timeout();
         let nothing_new = states.is_empty() && !self.announce && !isolation_differs;
         if !nothing_new {
             self.reports.left(eye.now);
@@ -265,7 +266,7 @@ impl OwnReports {
             let pair = eye.prober.ballot(service, seen);
             pair.filter(|pair| *pair != held.unwrap_or_default())
         });
-        let patience = asked.ballot.patience();
+        let patience = asked.ballot.resend_timeout();
         let nothing_new = states.is_empty() && !isolation_differs;
         if !nothing_new {
             asked.ballot.left(eye.now);

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::turn::services_of;
 use crate::controller::member::peers::Peers;
-use crate::controller::peer::{Brief, PeerMessage, Present};
+use crate::controller::peer::{Brief, ObserverHeartbeat, PeerMessage};
 use crate::controller::{Context, Level, Sink, limits};
 use crate::domain::{MemberId, Moment, read_json};
 use crate::ledger::{Command, Ledger};
@@ -22,7 +22,7 @@ use crate::ledger::{Command, Ledger};
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 struct RemoteObserver {
     /// The observer's last heartbeat.
-    present: Option<Present>,
+    present: Option<ObserverHeartbeat>,
     /// The log index of the last change to the content of its briefs.
     changed: u64,
     /// The log index of the last change to its reports in the ledger.
@@ -58,7 +58,7 @@ impl Briefs {
 
     /// Schedules a full brief for every observer, after the ledger or its configuration was
     /// replaced.
-    pub(crate) fn brief_anew(&mut self, ledger: &Ledger) {
+    pub(crate) fn brief_in_full(&mut self, ledger: &Ledger) {
         let index = ledger.index();
         let visitors = &mut self.visitors;
         let Some(config) = ledger.config() else { return visitors.clear() };
@@ -85,7 +85,7 @@ impl Briefs {
         }
     }
 
-    pub(crate) fn on_present(&mut self, from: MemberId, present: Present) {
+    pub(crate) fn on_present(&mut self, from: MemberId, present: ObserverHeartbeat) {
         let Some(visitor) = self.visitors.get_mut(&from) else { return };
         let same = visitor.present.is_some_and(|was| was.incarnation == present.incarnation);
         if !same {
@@ -96,7 +96,12 @@ impl Briefs {
     }
 
     /// Accepts an observer's commands. It may only send its own reports, votes and faults.
-    pub(crate) fn on_words(&mut self, out: &mut Sink, from: MemberId, commands: &[Bytes]) {
+    pub(crate) fn on_observer_commands(
+        &mut self,
+        out: &mut Sink,
+        from: MemberId,
+        commands: &[Bytes],
+    ) {
         for bytes in commands {
             match read_json::<Command>(bytes) {
                 Ok(

@@ -55,7 +55,7 @@ impl Outgoing {
     pub(crate) fn wait(&self) -> Option<Moment> {
         let last = self.last?;
         if !self.fresh {
-            Some(last + self.patience())
+            Some(last + self.resend_timeout())
         } else if self.pending.len() >= limits::GATHER_FROM {
             Some(last + limits::GATHER)
         } else {
@@ -64,7 +64,7 @@ impl Outgoing {
     }
 
     /// Returns the retransmission timeout, which doubles with each retransmission.
-    pub(crate) fn patience(&self) -> Duration {
+    pub(crate) fn resend_timeout(&self) -> Duration {
         limits::RESEND * 2_u32.pow(self.repeats.min(limits::RESEND_DOUBLINGS))
     }
 
@@ -75,7 +75,7 @@ impl Outgoing {
         now: Moment,
         differs: impl Fn(&ServiceName) -> Option<StatePair>,
     ) -> BTreeMap<ServiceName, StatePair> {
-        let patience = self.patience();
+        let patience = self.resend_timeout();
         let added = std::mem::take(&mut self.added);
         // Scan only the newly added services, unless earlier ones may have been lost.
         let all = !self.fresh || self.searched.is_none_or(|at| at + patience <= now);
@@ -142,7 +142,7 @@ mod tests {
         assert_eq!(outgoing.take(at(501), down).len(), 2, "both may be lost");
         assert!(outgoing.take(at(1100), down).is_empty(), "a repetition waits longer");
         outgoing.heard(&[service("a")]);
-        assert_eq!(outgoing.patience(), limits::RESEND);
+        assert_eq!(outgoing.resend_timeout(), limits::RESEND);
     }
 
     #[test]

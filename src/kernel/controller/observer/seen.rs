@@ -5,13 +5,13 @@ use bytes::Bytes;
 use crate::controller::limits;
 use crate::controller::peer::PeerMessage;
 use crate::domain::{GroupName, HealthState, Moment, ServiceName};
-use crate::health::{CheckSeen, Prober, Seen};
+use crate::health::{CheckSeen, ObservedChecks, Prober};
 use crate::ledger::Cluster;
 
 /// Returns the checks that this observer cannot run, at most `UNMADE_TOLD`.
-pub(crate) fn unmade_of(prober: &Prober, config: &Cluster, now: Moment) -> Seen {
-    let mut seen = Seen::new();
-    for (service, plane, check, what) in prober.unmade(now, limits::UNMADE_TOLD) {
+pub(crate) fn unmade_of(prober: &Prober, config: &Cluster, now: Moment) -> ObservedChecks {
+    let mut seen = ObservedChecks::new();
+    for (service, plane, check, what) in prober.unmade(now, limits::UNRUNNABLE_CHECKS_REPORTED) {
         let samples = what.samples.into_iter().take(1).collect();
         let planes = seen.entry(service.clone()).or_default();
         let checks = planes.entry(config.planes[plane].name.clone()).or_default();
@@ -22,8 +22,13 @@ pub(crate) fn unmade_of(prober: &Prober, config: &Cluster, now: Moment) -> Seen 
 
 /// Returns the recent results for up to `EXPLAINED_SERVICES` of a group's services, unhealthy ones
 /// first.
-pub(crate) fn seen_of(prober: &Prober, config: &Cluster, group: &GroupName, now: Moment) -> Seen {
-    let Some(settings) = config.groups.get(group) else { return Seen::new() };
+pub(crate) fn seen_of(
+    prober: &Prober,
+    config: &Cluster,
+    group: &GroupName,
+    now: Moment,
+) -> ObservedChecks {
+    let Some(settings) = config.groups.get(group) else { return ObservedChecks::new() };
     let planes = config.planes.each_ref().map(|plane| &plane.name);
     let is_well = |service: &&ServiceName| {
         let states = prober.reports().get(*service);
@@ -41,7 +46,7 @@ pub(crate) fn seen_of(prober: &Prober, config: &Cluster, group: &GroupName, now:
 }
 
 /// Encodes the response to a `WantSeen` request.
-pub(crate) fn seen_frame(ask: u64, seen: &Seen) -> Bytes {
+pub(crate) fn seen_frame(ask: u64, seen: &ObservedChecks) -> Bytes {
     let seen = serde_json::to_string(seen).expect("names, numbers and words are all JSON");
     PeerMessage::Seen { ask, seen }.encode()
 }

@@ -13,7 +13,7 @@ use crate::domain::{
     Endpoint, GroupName, MemberId, Moment, PlaneName, ProbeResult, QuestionId, ServiceName,
     SiteName, Timer,
 };
-use crate::health::{Changes, Prober, Seen};
+use crate::health::{Changes, ObservedChecks, Prober};
 use crate::ledger::{Cluster, Command, Ledger, Member};
 use crate::mutants::{self, Mutant};
 
@@ -122,7 +122,7 @@ impl LocalObserver {
     ) {
         if observer == cx.me {
             let held = cx.ledger.observers().get(&cx.me);
-            let eye = eye(cx, &self.prober);
+            let eye = observer_view(cx, &self.prober);
             self.reports.on_reported(&eye, held, services);
         }
         self.reports.on_announced(cx.incarnation, cx.ledger.observers().get(&cx.me));
@@ -131,19 +131,19 @@ impl LocalObserver {
     /// Called when the ledger has recorded a vote for `services` in round `id`.
     pub(crate) fn on_voted(&mut self, cx: &Context, id: QuestionId, services: &[ServiceName]) {
         let Some(question) = cx.ledger.questions().get(&id) else { return };
-        let eye = eye(cx, &self.prober);
+        let eye = observer_view(cx, &self.prober);
         self.reports.on_voted(&eye, id, question.ballots.get(&cx.me).map(Arc::as_ref), services);
     }
 
     /// Returns the commands for the reports and votes that the ledger lacks.
-    pub(crate) fn own_words(&mut self, cx: &Context, apart: bool) -> Vec<Command> {
-        self.reports.wake_anew();
+    pub(crate) fn pending_commands(&mut self, cx: &Context, apart: bool) -> Vec<Command> {
+        self.reports.clear_wake_time();
         // Outside consensus the local ledger does not advance, so comparing with it is pointless.
         if apart {
             return Vec::new();
         }
         let ledger = &cx.ledger;
-        let eye = eye(cx, &self.prober);
+        let eye = observer_view(cx, &self.prober);
         let ballot = |id: QuestionId| {
             let question = ledger.questions().get(&id)?;
             Some(question.ballots.get(&cx.me).map(Arc::as_ref))
@@ -153,7 +153,7 @@ impl LocalObserver {
 
     /// Returns this observer's recent results for a group's services, as many as fit in one
     /// response.
-    pub(crate) fn seen(&self, cx: &Context, group: &GroupName) -> Seen {
+    pub(crate) fn seen(&self, cx: &Context, group: &GroupName) -> ObservedChecks {
         let config = cx.ledger.config();
         config.map(|config| seen_of(&self.prober, config, group, cx.now)).unwrap_or_default()
     }
@@ -162,7 +162,7 @@ impl LocalObserver {
 /// Services whose probes have begun to fail, each with the index of the plane.
 pub(crate) type Suspects = Vec<(ServiceName, usize)>;
 
-const fn eye<'a>(cx: &Context, prober: &'a Prober) -> ObserverView<'a> {
+const fn observer_view<'a>(cx: &Context, prober: &'a Prober) -> ObserverView<'a> {
     ObserverView { me: cx.me, incarnation: cx.incarnation, now: cx.now, prober }
 }
 

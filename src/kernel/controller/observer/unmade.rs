@@ -16,7 +16,7 @@ use crate::controller::{Context, Sink, limits};
 use crate::domain::{
     CheckName, MemberId, MemberName, Moment, PlaneName, Reason, ServiceName, reasons,
 };
-use crate::health::{CheckSeen, Prober, Seen};
+use crate::health::{CheckSeen, ObservedChecks, Prober};
 use crate::ledger::{ALARMS_SINCE, AlarmKind, Cluster, Ledger};
 
 /// Request id of an unsolicited `Seen` message. Real requests count from 1, so older versions
@@ -25,13 +25,13 @@ pub(crate) const UNASKED: u64 = 0;
 
 /// The schedule on which an observer reports its unrunnable checks.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Telling {
+pub(crate) struct UnrunnableReportTimer {
     due: Moment,
     /// Whether the last report listed any check.
     some: bool,
 }
 
-impl Telling {
+impl UnrunnableReportTimer {
     /// Returns the report if one is due: periodically while some checks cannot run, and once when
     /// all can run again.
     pub(crate) fn frame(
@@ -51,26 +51,26 @@ impl Telling {
 }
 
 /// One check on one plane.
-type Which = (ServiceName, PlaneName, CheckName);
+type CheckOnPlane = (ServiceName, PlaneName, CheckName);
 
 /// The unrunnable checks of all observers.
 #[derive(Default)]
-struct Gathered {
+struct UnrunnableSummary {
     /// For each check, the observers that cannot run it and the first one's reason.
-    checks: BTreeMap<Which, (Vec<MemberName>, Reason)>,
+    checks: BTreeMap<CheckOnPlane, (Vec<MemberName>, Reason)>,
     /// The observers with too many unrunnable checks to list, each with the reason for its first.
     blind: Vec<(MemberName, Reason)>,
 }
 
 /// The other observers' reports of unrunnable checks.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Unmade {
+pub(crate) struct UnrunnableChecks {
     #[serde(with = "crate::domain::as_text")]
-    told: BTreeMap<MemberId, (Moment, Arc<Seen>)>,
-    telling: Telling,
+    told: BTreeMap<MemberId, (Moment, Arc<ObservedChecks>)>,
+    telling: UnrunnableReportTimer,
 }
 
-impl Unmade {
+impl UnrunnableChecks {
     /// Sends this member's report to the others when due.
     pub(crate) fn report_to_members(
         &mut self,
@@ -93,7 +93,7 @@ impl Unmade {
         seen: &str,
     ) {
         // Ignore a report from a newer version that this one cannot parse.
-        let Ok(seen) = serde_json::from_str::<Seen>(seen) else { return };
+        let Ok(seen) = serde_json::from_str::<ObservedChecks>(seen) else { return };
         out.view_changed();
         if seen.is_empty() {
             self.told.remove(&from);
@@ -102,26 +102,28 @@ impl Unmade {
         }
     }
 
-    fn gather(&self, cx: &Context, local: &LocalObserver) -> Gathered {
-        let mut all = Gathered::default();
+    fn gather(&self, cx: &Context, local: &LocalObserver) -> UnrunnableSummary {
+        let mut all = UnrunnableSummary::default();
         let Some(config) = cx.ledger.config() else { return all };
         let fresh = |at: Moment| cx.now.since(at) <= limits::CARD * limits::UNMADE_CARDS;
         let told = self.told.iter().filter(|(_, (at, _))| fresh(*at));
-        let mut told: BTreeMap<MemberId, Arc<Seen>> =
+        let mut told: BTreeMap<MemberId, Arc<ObservedChecks>> =
             told.map(|(id, (_, seen))| (*id, Arc::clone(seen))).collect();
         told.insert(cx.me, Arc::new(unmade_of(local.prober(), config, cx.now)));
         for (id, name, _) in config.all_observers() {
             let Some(seen) = told.get(&id) else { continue };
-            let mut found: Vec<(Which, Reason)> = Vec::new();
+            let mut found: Vec<(CheckOnPlane, Reason)> = Vec::new();
             for (service, planes) in seen.iter() {
                 let checks = planes.iter().flat_map(|(plane, checks)| {
                     checks.iter().map(move |(check, what)| (plane, check, what))
                 });
-                found.extend(checks.take(limits::UNMADE_TOLD).map(|(plane, check, what)| {
-                    ((service.clone(), plane.clone(), check.clone()), reason_of(what))
-                }));
+                found.extend(checks.take(limits::UNRUNNABLE_CHECKS_REPORTED).map(
+                    |(plane, check, what)| {
+                        ((service.clone(), plane.clone(), check.clone()), reason_of(what))
+                    },
+                ));
             }
-            if found.len() >= limits::UNMADE_TOLD {
+            if found.len() >= limits::UNRUNNABLE_CHECKS_REPORTED {
                 let why = found.swap_remove(0).1;
                 all.blind.push((name.clone(), why));
                 continue;
@@ -138,7 +140,7 @@ impl Unmade {
     /// Adds a condition for each unrunnable check, or a single one for an observer that has too
     /// many to list.
     pub(crate) fn conditions(&self, cx: &Context, local: &LocalObserver, all: &mut Conditions) {
-        let Gathered { checks, blind } = self.gather(cx, local);
+        let UnrunnableSummary { checks, blind } = self.gather(cx, local);
         for (which, (who, why)) in checks {
             let text = unmade_in_words(&cx.ledger, &which, &who, &why);
             let (service, plane, check) = which;
@@ -157,7 +159,7 @@ impl Unmade {
         if self.told.is_empty() && local.prober().unmade(cx.now, 1).is_empty() {
             return Vec::new();
         }
-        let Gathered { checks, blind } = self.gather(cx, local);
+        let UnrunnableSummary { checks, blind } = self.gather(cx, local);
         let mut all: Vec<String> =
             blind.iter().map(|(name, why)| blind_in_words(name, why).to_string()).collect();
         all.extend(
@@ -174,7 +176,12 @@ impl Unmade {
     }
 }
 
-fn unmade_in_words(ledger: &Ledger, which: &Which, who: &[MemberName], why: &Reason) -> Reason {
+fn unmade_in_words(
+    ledger: &Ledger,
+    which: &CheckOnPlane,
+    who: &[MemberName],
+    why: &Reason,
+) -> Reason {
     let (service, plane, check) = which;
     let config = ledger.config();
     let observers: BTreeSet<&MemberName> =
@@ -187,7 +194,7 @@ fn unmade_in_words(ledger: &Ledger, which: &Which, who: &[MemberName], why: &Rea
 }
 
 fn blind_in_words(name: &MemberName, why: &Reason) -> Reason {
-    reasons::observer_cannot_check(&name, &limits::UNMADE_TOLD, &why)
+    reasons::observer_cannot_check(&name, &limits::UNRUNNABLE_CHECKS_REPORTED, &why)
 }
 
 fn reason_of(what: &CheckSeen) -> Reason {

@@ -11,7 +11,7 @@ use super::finding::{Finding, ReadinessResult, ReadinessTopic};
 use super::location::checks_of;
 use super::survey::{Survey, Target, texts};
 use super::wiring::names_plane;
-use crate::controller::lease::heard::Listener;
+use crate::controller::lease::heard::HolderLiveness;
 use crate::controller::limits;
 use crate::domain::{
     Field, GroupName, HealthState, MemberId, MemberName, PlaneName, ProbeKind, Reason, Reasons,
@@ -76,7 +76,7 @@ pub struct ReadinessSummary {
 /// Judges the readiness of groups.
 pub(crate) struct Inspector<'a> {
     pub(super) survey: Survey<'a>,
-    agents: Listener<'a>,
+    agents: HolderLiveness<'a>,
     wall: WallTime,
     /// Whether this controller is in contact with a quorum.
     in_quorum: bool,
@@ -101,7 +101,7 @@ struct Subject<'a> {
 impl<'a> Inspector<'a> {
     pub(crate) fn new(
         survey: Survey<'a>,
-        agents: Listener<'a>,
+        agents: HolderLiveness<'a>,
         wall: WallTime,
         in_quorum: bool,
     ) -> Self {

@@ -8,8 +8,8 @@ use super::finding::{ReadinessResult, ReadinessTopic};
 use super::readiness::{Inspector, Readiness};
 use super::report::*;
 use super::survey::Survey;
-use super::verdict::{Judged, NewRoute};
-use crate::controller::lease::heard::{HoldersHeard, Listener};
+use super::verdict::{NewRoute, VerificationProgress};
+use crate::controller::lease::heard::{HolderContacts, HolderLiveness};
 use crate::controller::tests::fixture::*;
 use crate::controller::{GatewayReport, limits};
 use crate::domain::VerificationResult::{Broken, Unverified, Verified};
@@ -112,7 +112,7 @@ fn on_west(cluster: Cluster) -> Fixture {
     f
 }
 
-fn judged(f: &Fixture, drill: bool) -> Judged {
+fn judged(f: &Fixture, drill: bool) -> VerificationProgress {
     survey(f).verify(&NewRoute {
         group: &shop(),
         plane: &plane("west"),
@@ -125,7 +125,8 @@ fn judged(f: &Fixture, drill: bool) -> Judged {
 }
 
 fn readiness(f: &Fixture) -> Readiness {
-    let agents = Listener { heard: &HoldersHeard::default(), since: f.cx.started, now: f.cx.now };
+    let agents =
+        HolderLiveness { heard: &HolderContacts::default(), since: f.cx.started, now: f.cx.now };
     Inspector::new(survey(f), agents, f.cx.wall_now(), true).readiness(&shop()).unwrap()
 }
 
@@ -155,7 +156,7 @@ fn check_from_before_route_change_does_not_verify() {
 fn gateway_that_cannot_connect_breaks_route_and_is_named() {
     let mut f = on_west(routed("10.0.0.2:8"));
     gateway_reports(&mut f, PathResult::Refused, &[]);
-    let Judged { verification, cut_off, .. } = judged(&f, false);
+    let VerificationProgress { verification, cut_off, .. } = judged(&f, false);
     assert!(verification.is_broken() && cut_off);
     assert_eq!(
         verification.broken[0].to_string(),
@@ -191,7 +192,7 @@ fn single_fallback_breaks_drill_and_majority_breaks_any_switchover() {
         [true, false].map(|drill| judged(&f, drill).verification.result),
         [Broken, Unverified]
     );
-    assert!(survey(&f).against_stay(&shop(), &plane("west"), epoch(&f)).is_some());
+    assert!(survey(&f).reason_to_end_drill(&shop(), &plane("west"), epoch(&f)).is_some());
     gateway_reports(&mut f, PathResult::Passed, &[("east", users(1, 0))]);
     assert_eq!(judged(&f, false).verification.result, Broken);
 }
@@ -200,7 +201,7 @@ fn single_fallback_breaks_drill_and_majority_breaks_any_switchover() {
 fn user_errors_outweigh_passing_check() {
     let mut f = on_west(routed(WEST));
     gateway_reports(&mut f, PathResult::Passed, &[("west", users(0, limits::USERS_FAILED))]);
-    let Judged { verification, cut_off, .. } = judged(&f, false);
+    let VerificationProgress { verification, cut_off, .. } = judged(&f, false);
     assert!(verification.is_broken() && cut_off, "{verification:?}");
     gateway_reports(&mut f, PathResult::Passed, &[("west", users(100, limits::USERS_FAILED))]);
     assert_eq!(judged(&f, false).verification.result, Verified);
@@ -211,7 +212,7 @@ fn route_to_unhealthy_plane_is_broken() {
     let mut f = on_west(routed(WEST));
     gateway_reports(&mut f, PathResult::Passed, &[]);
     f.report([Up, Down]);
-    let Judged { verification, cut_off, .. } = judged(&f, false);
+    let VerificationProgress { verification, cut_off, .. } = judged(&f, false);
     assert!(verification.is_broken() && !cut_off, "{verification:?}");
 }
 

@@ -34,7 +34,7 @@ pub(crate) struct NewRoute<'a> {
 }
 
 /// The interim result of a verification.
-pub(crate) struct Judged {
+pub(crate) struct VerificationProgress {
     pub(crate) verification: Verification,
     /// The paths for which evidence is still expected.
     pub(crate) awaited: Vec<Reason>,
@@ -44,7 +44,7 @@ pub(crate) struct Judged {
 
 impl Survey<'_> {
     /// Judges a route that the public endpoints and enough DNS servers already follow.
-    pub(crate) fn verify(&self, route: &NewRoute<'_>) -> Judged {
+    pub(crate) fn verify(&self, route: &NewRoute<'_>) -> VerificationProgress {
         let NewRoute { group, plane, epoch, .. } = *route;
         let target = self.target(group, plane).map(|it| Target { since: Some(epoch), ..it });
         let mut findings = target.map(|it| self.findings_since(it, route)).unwrap_or_default();
@@ -82,12 +82,16 @@ impl Survey<'_> {
             ..Verification::default()
         };
         let cut_off = verification.is_broken() && proven == 0 && self.is_healthy(group, plane);
-        Judged { verification, awaited: texts(findings.iter().filter(|it| it.pending)), cut_off }
+        VerificationProgress {
+            verification,
+            awaited: texts(findings.iter().filter(|it| it.pending)),
+            cut_off,
+        }
     }
 
     /// Returns why a drill should not keep a group on `plane`: broken paths, or users that the
     /// plane did not serve.
-    pub(crate) fn against_stay(
+    pub(crate) fn reason_to_end_drill(
         &self,
         group: &GroupName,
         plane: &PlaneName,

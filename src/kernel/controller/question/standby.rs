@@ -18,7 +18,7 @@ impl Standby {
 
     /// Updates whether the group's standby plane is down, according to the quorum's verdicts.
     pub(crate) fn review(&mut self, ledger: &Ledger, group: &GroupName) {
-        if standby_in_words(ledger, group).is_some() {
+        if standby_down_reason(ledger, group).is_some() {
             self.0.insert(group.clone());
         } else {
             self.0.remove(group);
@@ -32,7 +32,7 @@ impl Standby {
 
 /// Returns an alarm text if the group's standby plane is down and not excluded. Returns `None`
 /// while the active plane is unhealthy too, since the group is then reported as held.
-pub(crate) fn standby_in_words(ledger: &Ledger, group: &GroupName) -> Option<Reason> {
+pub(crate) fn standby_down_reason(ledger: &Ledger, group: &GroupName) -> Option<Reason> {
     let config = ledger.config()?;
     let active = config.plane_index(&ledger.routes().get(group)?.plane)?;
     let other = &config.planes[1 - active].name;

@@ -7,7 +7,7 @@ use crate::ledger::{
 };
 
 /// Returns the ruleset that every member must support before this action can be logged.
-pub(crate) fn needs(action: &Action) -> u32 {
+pub(crate) fn required_ruleset(action: &Action) -> u32 {
     match action {
         Action::Token { change, .. } if change.creates_proposer() => PROPOSER_SINCE,
         Action::Switch(SwitchRequest { proposer: true, .. }) => PROPOSER_SINCE,

@@ -20,15 +20,15 @@ use crate::controller::{Context, RequestId, Sink};
 use crate::domain::bits::hex;
 use crate::domain::{Moment, pairs};
 use crate::ledger::{
-    AbortEvacuationCommand, By, ClientKey, Command, EvacuateCommand, InterveneCommand, KEYS_SINCE,
-    Ledger, MemberCommand, Move, Outcome, RefusalReason, RequestKey, SteerCommand, SwitchCommand,
-    UpgradeCommand, foregone_proposal, outcome_of_key,
+    AbortEvacuationCommand, Authorization, ClientKey, Command, EvacuateCommand, InterveneCommand,
+    KEYS_SINCE, Ledger, MemberCommand, Move, Outcome, RefusalReason, RequestKey, SteerCommand,
+    SwitchCommand, UpgradeCommand, foregone_proposal, outcome_of_key,
 };
 use crate::switchover::Kind;
 
 /// A request that awaits its response.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-struct Pending {
+struct PendingClientRequest {
     principal: String,
     action: Action,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -45,7 +45,7 @@ struct Pending {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Requests {
     counter: u64,
-    pending: BTreeMap<RequestId, Pending>,
+    pending: BTreeMap<RequestId, PendingClientRequest>,
     #[serde(with = "pairs")]
     by_key: BTreeMap<RequestKey, RequestId>,
 }
@@ -64,7 +64,7 @@ impl Requests {
     }
 
     pub(crate) fn next_due(&self) -> Moment {
-        let due = |pending: &Pending| {
+        let due = |pending: &PendingClientRequest| {
             pending.sent.as_ref().map_or(pending.deadline, |(_, _, at)| (*at).min(pending.deadline))
         };
         self.pending.values().map(due).min().unwrap_or(Moment::NEVER)
@@ -88,7 +88,8 @@ impl Requests {
         let client = client_key(&cx.ledger, &request);
         let ClientRequest { id, principal, action, key: _ } = request;
         let direct = self.command_of(cx, &principal, &action, client);
-        let pending = Pending { principal, action, client, deadline, sent: None, risked: false };
+        let pending =
+            PendingClientRequest { principal, action, client, deadline, sent: None, risked: false };
         self.pending.insert(id, pending);
         match direct {
             Some((key, command)) => self.submit(cx, out, leader_at, id, key, command),
@@ -179,7 +180,7 @@ impl Requests {
             proposer: switch.proposer,
         };
         if switch.dry_run {
-            let by = if switch.proposed { By::Two } else { By::One };
+            let by = if switch.proposed { Authorization::Two } else { Authorization::One };
             let response = plan(cx, soft, &command, by);
             return self.reply(out, id, response);
         }

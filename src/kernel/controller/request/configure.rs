@@ -2,7 +2,7 @@
 
 use std::ops::ControlFlow;
 
-use super::refusals::{all_know, refusal};
+use super::refusals::{refusal, require_ruleset};
 use crate::controller::output::{ConfigPlan, Refusal, RefusalKind, Response};
 use crate::controller::{ConfigRequest, limits};
 use crate::ledger::{
@@ -29,7 +29,7 @@ pub(crate) fn configure_command(
         text: wish.text.clone(),
         cluster: Box::new(wish.cluster.as_ref().clone()),
     });
-    let against = against_config(ledger, base, &wish.cluster, &command);
+    let against = config_refusal(ledger, base, &wish.cluster, &command);
     if wish.dry_run {
         let (changes, all) = changes(config, &wish.cluster);
         // A repeat of the request that made the active configuration succeeds, so it has no
@@ -59,9 +59,9 @@ pub(crate) fn configure_command(
 
 /// Returns why a configuration would be refused in the current state. Used by both the request and
 /// its dry run.
-fn against_config(ledger: &Ledger, base: u64, new: &Cluster, command: &Command) -> Option<Refusal> {
+fn config_refusal(ledger: &Ledger, base: u64, new: &Cluster, command: &Command) -> Option<Refusal> {
     let needed = RECONFIGURE_SINCE.max(new.needs_ruleset());
-    let judged = all_know(ledger, needed).and_then(|()| {
+    let judged = require_ruleset(ledger, needed).and_then(|()| {
         ledger::may_configure(ledger, base, new).map_err(|reason| refusal(ledger, &reason))
     });
     let stale = match judged {

@@ -43,7 +43,7 @@ impl Logins {
             self.due = None;
             return;
         }
-        self.due = Some(cx.now + limits::LOGINS_TOLD);
+        self.due = Some(cx.now + limits::FAILED_LOGIN_REPORT_INTERVAL);
         if cx.ledger.ruleset() < ALARMS_SINCE {
             // A new cluster's ruleset stays too low for this command until all members have
             // reported in. Retry later.

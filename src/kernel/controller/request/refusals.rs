@@ -9,14 +9,14 @@ use crate::policy::Hold;
 /// one.
 pub(crate) fn refusal(ledger: &Ledger, reason: &RefusalReason) -> Refusal {
     let (kind, next) = classify(reason);
-    let next = match meant(ledger, reason) {
+    let next = match closest_name(ledger, reason) {
         Some(meant) => format!("did you mean `{meant}`? {next}"),
         None => next.to_owned(),
     };
     Refusal { kind, why: reason.reason(), next }
 }
 
-fn meant<'a>(ledger: &'a Ledger, reason: &RefusalReason) -> Option<&'a str> {
+fn closest_name<'a>(ledger: &'a Ledger, reason: &RefusalReason) -> Option<&'a str> {
     let config = ledger.config()?;
     match reason {
         RefusalReason::NoSuchGroup(name) => {
@@ -33,7 +33,7 @@ fn meant<'a>(ledger: &'a Ledger, reason: &RefusalReason) -> Option<&'a str> {
 }
 
 /// Returns a refusal unless the active ruleset is at least `needed`.
-pub(crate) fn all_know(ledger: &Ledger, needed: u32) -> Result<(), Refusal> {
+pub(crate) fn require_ruleset(ledger: &Ledger, needed: u32) -> Result<(), Refusal> {
     let rules = ledger.ruleset();
     if rules >= needed {
         return Ok(());

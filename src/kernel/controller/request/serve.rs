@@ -4,12 +4,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::action::needs;
+use super::action::required_ruleset;
 use super::clients::repeated;
-use super::refusals::all_know;
-use crate::controller::gateway::silent::gateway_lives;
+use super::refusals::require_ruleset;
+use crate::controller::gateway::silent::refuse_gateway_removal;
 use crate::controller::lease::holders::{answer_renewals, too_many_groups};
-use crate::controller::member::raising::against_finish;
+use crate::controller::member::raising::refuse_finish_upgrade;
 use crate::controller::{
     Action, ClientRequest, Controller, Refusal, RefusalKind, RequestId, Response, View, limits,
 };
@@ -28,7 +28,7 @@ impl Controller {
         if let Some(refusal) = self.why_not_admitted(action) {
             return self.requests.reply(&mut self.out, id, Response::Refused(refusal));
         }
-        let (to, deadline) = (self.leader_at(), self.cx.now + self.patience());
+        let (to, deadline) = (self.leader_at(), self.cx.now + self.request_timeout_now());
         self.requests.accept(&self.cx, &mut self.out, to, &mut self.reads, request, deadline);
     }
 
@@ -44,15 +44,25 @@ impl Controller {
             let why = format!("{} requests are under way already", limits::REQUESTS);
             return Some(Refusal { kind, why: why.into(), next: "try again soon".to_owned() });
         }
-        all_know(&self.cx.ledger, needs(action))
+        require_ruleset(&self.cx.ledger, required_ruleset(action))
             .err()
             .or_else(|| too_many_groups(action))
             .or_else(|| {
-                against_finish(&self.cx, &self.soft.peers, self.soft.agreement.ruleset(), action)
+                refuse_finish_upgrade(
+                    &self.cx,
+                    &self.soft.peers,
+                    self.soft.agreement.ruleset(),
+                    action,
+                )
             })
-            .or_else(|| self.soft.holders.name_lives(&self.cx, action))
+            .or_else(|| self.soft.holders.refuse_name_in_use(&self.cx, action))
             .or_else(|| {
-                gateway_lives(&self.cx, &self.soft.gateways, self.soft.paths.reports(), action)
+                refuse_gateway_removal(
+                    &self.cx,
+                    &self.soft.gateways,
+                    self.soft.paths.reports(),
+                    action,
+                )
             })
             .or_else(|| self.standby_unreachable(action))
     }
@@ -74,7 +84,7 @@ impl Controller {
 
     /// Returns the timeout for a request. If the quorum has already been lost for a full timeout,
     /// it is cut to two election timeouts.
-    fn patience(&self) -> Duration {
+    fn request_timeout_now(&self) -> Duration {
         let timing = self.cx.timing();
         let most = timing.request_timeout;
         let lost = !self.consensus.quorum_recently_active()

@@ -16,16 +16,16 @@ use crate::domain::{
 use crate::ledger::{Command, DRILLS_SINCE, Ledger};
 use crate::mutants::{self, Mutant};
 use crate::shift::{
-    Compared, Found, Look, Seen, Shift, State, Tally, Traffic, Windows, limits as of_shifts,
-    needed, worse,
+    Compared, ComparisonStage, PlaneTrafficSummary, Shift, State, StepComparisonResult, Tally,
+    Traffic, Windows, limits as of_shifts, required_answers, worse,
 };
 
 /// Each gateway's latest counters for the groups in a shift or drill.
-type Heard = BTreeMap<GatewayName, BTreeMap<GroupName, Traffic>>;
+type TrafficByGateway = BTreeMap<GatewayName, BTreeMap<GroupName, Traffic>>;
 
 /// The sampling windows of one step.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-struct Sampled {
+struct StepSamples {
     epoch: Epoch,
     /// When the last window ended.
     at: Moment,
@@ -34,7 +34,7 @@ struct Sampled {
     windows: Windows,
 }
 
-impl Sampled {
+impl StepSamples {
     fn new(epoch: Epoch, at: Moment) -> Self {
         Self { epoch, at, seen: <[(u64, u64); 2]>::default(), windows: Windows::default() }
     }
@@ -57,11 +57,11 @@ impl Sampled {
 /// The traffic counters of groups in a shift or drill.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Shifting {
-    heard: Heard,
+    heard: TrafficByGateway,
     /// The step (by epoch) for which this leader last proposed a comparison, and when.
     told: BTreeMap<ShiftId, (Epoch, Moment)>,
     /// The sampling windows of each shift's current step.
-    sampled: BTreeMap<ShiftId, Sampled>,
+    sampled: BTreeMap<ShiftId, StepSamples>,
 }
 
 impl Shifting {
@@ -141,7 +141,7 @@ impl Shifting {
         for shift in shifts.running() {
             let Some(route) = cx.ledger.routes().get(&shift.group) else { continue };
             let (home, to) = self.of(shift, route.epoch);
-            let of_step = || Sampled::new(route.epoch, now);
+            let of_step = || StepSamples::new(route.epoch, now);
             let sampled = self.sampled.entry(shift.id).or_insert_with(of_step);
             if sampled.epoch != route.epoch {
                 *sampled = of_step();
@@ -179,8 +179,15 @@ impl Shifting {
         let live = shifts.running();
         let so_far = live.filter_map(|shift| {
             let (home, to) = self.of(shift, ledger.routes().get(&shift.group)?.epoch);
-            let wanted = needed(shift.answers, &home);
-            Some((shift.id, SoFar { home: Seen::from(&home), to: Seen::from(&to), wanted }))
+            let wanted = required_answers(shift.answers, &home);
+            Some((
+                shift.id,
+                SoFar {
+                    home: PlaneTrafficSummary::from(&home),
+                    to: PlaneTrafficSummary::from(&to),
+                    wanted,
+                },
+            ))
         });
         so_far.collect()
     }
@@ -203,25 +210,26 @@ impl Shifting {
         let sampled = self.sampled.get(&shift.id).filter(|it| it.epoch == epoch);
         let windows = sampled.map_or(&none, |sampled| &sampled.windows);
         let until = shift.until?;
-        let wanted = needed(shift.answers, &home);
+        let wanted = required_answers(shift.answers, &home);
         let enough = (home.all() >= wanted && to.all() >= wanted)
             || mutants::active(Mutant::M86TooFewAreFit);
         let poor = too_many_failures(shift, &to);
         let (found, why) = if until > now {
-            (Found::Worse, worse(&home, &to, windows, Look::Early)?)
-        } else if enough && let Some(why) = worse(&home, &to, windows, Look::Last) {
-            (Found::Worse, why)
+            (StepComparisonResult::Worse, worse(&home, &to, windows, ComparisonStage::Early)?)
+        } else if enough && let Some(why) = worse(&home, &to, windows, ComparisonStage::Last) {
+            (StepComparisonResult::Worse, why)
         } else if enough && poor.is_none() {
-            (Found::Fit, Reason::default())
+            (StepComparisonResult::Fit, Reason::default())
         } else {
             let more = shift.bake_ms.saturating_mul(u64::from(of_shifts::BAKES - 1));
             let counted = home.all() + to.all() > 0;
             if counted && until.0.saturating_add(more) > now.0 {
-                return worse(&home, &to, windows, Look::Early)
-                    .map(|why| (shift.id, epoch, comparison(Found::Worse, why, &home, &to)));
+                return worse(&home, &to, windows, ComparisonStage::Early).map(|why| {
+                    (shift.id, epoch, comparison(StepComparisonResult::Worse, why, &home, &to))
+                });
             }
             (
-                Found::Unsure,
+                StepComparisonResult::Unsure,
                 poor.filter(|_| enough)
                     .unwrap_or_else(|| too_few_samples(shift, wanted, &home, &to)),
             )
@@ -230,8 +238,14 @@ impl Shifting {
     }
 }
 
-fn comparison(found: Found, why: Reason, home: &Tally, to: &Tally) -> Compared {
-    Compared { found, why, home: Seen::from(home), to: Seen::from(to), reasons: Reasons::default() }
+fn comparison(found: StepComparisonResult, why: Reason, home: &Tally, to: &Tally) -> Compared {
+    Compared {
+        found,
+        why,
+        home: PlaneTrafficSummary::from(home),
+        to: PlaneTrafficSummary::from(to),
+        reasons: Reasons::default(),
+    }
 }
 
 /// Returns a reason if the target plane's success rate is too low to admit more users.
@@ -262,9 +276,11 @@ mod tests {
 
     #[test]
     fn step_is_judged_once_from_gateway_counters() {
-        for (answered, failed, found) in
-            [(9_000, 0, Found::Fit), (0, 0, Found::Unsure), (9_000, 9_000, Found::Worse)]
-        {
+        for (answered, failed, found) in [
+            (9_000, 0, StepComparisonResult::Fit),
+            (0, 0, StepComparisonResult::Unsure),
+            (9_000, 9_000, StepComparisonResult::Worse),
+        ] {
             let (mut f, mut shifting) = (Fixture::new(shared()), Shifting::default());
             let shift = ShiftRequest {
                 group: shop(),

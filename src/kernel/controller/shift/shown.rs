@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::domain::{GroupName, PlaneName};
-use crate::shift::{Seen, Shift};
+use crate::shift::{PlaneTrafficSummary, Shift};
 
 /// The plan of a gradual shift, if it were started at this moment.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,9 +29,9 @@ pub struct ShiftPlan {
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 pub struct SoFar {
     /// The counters for the plane that the users are leaving.
-    pub home: Seen,
+    pub home: PlaneTrafficSummary,
     /// The counters for the plane to which they are moving.
-    pub to: Seen,
+    pub to: PlaneTrafficSummary,
     /// The number of connections that each plane needs before they are compared.
     pub wanted: u64,
 }

@@ -13,7 +13,7 @@ use crate::policy::{Decision, Hold};
 
 /// The state of a decision that is held.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Held {
+pub(crate) enum HeldDecision {
     /// Votes are still expected. Only a vote or this deadline can change the decision.
     Voting(LedgerTime),
     /// The hold has been logged with this text, without digits. It is evaluated again whenever
@@ -27,7 +27,7 @@ pub(crate) struct Decisions {
     /// Groups to evaluate in the next turn.
     dirty: BTreeSet<GroupName>,
     /// Groups with an open confirmation round whose decision is held.
-    held: BTreeMap<GroupName, Held>,
+    held: BTreeMap<GroupName, HeldDecision>,
     /// When the held groups were last evaluated because ledger time advanced.
     held_looked_at: LedgerTime,
     /// Groups in an approval request that was proposed and is not applied.
@@ -39,7 +39,7 @@ pub(crate) struct Decisions {
 }
 
 impl Decisions {
-    pub(crate) const fn held(&self) -> &BTreeMap<GroupName, Held> {
+    pub(crate) const fn held(&self) -> &BTreeMap<GroupName, HeldDecision> {
         &self.held
     }
 
@@ -90,7 +90,8 @@ impl Decisions {
     /// Marks the held groups for evaluation, except those that still wait for votes.
     pub(crate) fn recheck_held(&mut self, ledger: &Ledger) {
         let now = ledger.time();
-        let voting = |held: &Held| matches!(held, Held::Voting(until) if now < *until);
+        let voting =
+            |held: &HeldDecision| matches!(held, HeldDecision::Voting(until) if now < *until);
         let held = self.held.iter().filter(|(_, held)| !voting(held));
         self.dirty.extend(held.map(|(group, _)| group.clone()));
     }
@@ -150,9 +151,9 @@ impl Decisions {
                 }
                 match voting_until(cx, question, &decision) {
                     Some(until) => {
-                        self.held.entry(group.clone()).or_insert(Held::Voting(until));
+                        self.held.entry(group.clone()).or_insert(HeldDecision::Voting(until));
                     }
-                    None => self.tell_once(ledger, out, group, &decision),
+                    None => self.log_hold_once(ledger, out, group, &decision),
                 }
                 None
             }
@@ -180,7 +181,7 @@ impl Decisions {
         }
     }
 
-    fn tell_once(
+    fn log_hold_once(
         &mut self,
         ledger: &Ledger,
         out: &mut Sink,
@@ -198,7 +199,7 @@ impl Decisions {
         };
         let shape: String =
             drill.chars().chain(why.chars()).filter(|c| !c.is_ascii_digit()).collect();
-        let told = Held::Told(shape);
+        let told = HeldDecision::Told(shape);
         if self.held.get(group) == Some(&told) {
             return;
         }
@@ -227,7 +228,7 @@ impl Decisions {
     pub(crate) fn on_refused(&mut self, ledger: &Ledger, group: GroupName) {
         self.deciding.remove(&group);
         if ledger.groups().contains_key(&group) {
-            self.held.insert(group, Held::Told(String::new()));
+            self.held.insert(group, HeldDecision::Told(String::new()));
         }
     }
 
@@ -310,7 +311,8 @@ mod tests {
     }
 
     fn holding(groups: usize) -> Decisions {
-        let held = (0..groups).map(|at| (group(&format!("h-{at}")), Held::Told("so".into())));
+        let held =
+            (0..groups).map(|at| (group(&format!("h-{at}")), HeldDecision::Told("so".into())));
         Decisions { held: held.collect(), ..Decisions::default() }
     }
 

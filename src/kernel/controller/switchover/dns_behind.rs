@@ -26,7 +26,7 @@ enum DnsAnswer {
 
 /// A DNS server that has not followed a switchover.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-struct Late {
+struct LateDnsServer {
     /// The newest switchover that the server had not followed.
     switchover: SwitchoverId,
     group: GroupName,
@@ -37,7 +37,7 @@ struct Late {
 /// The DNS servers that the leader keeps querying.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct DnsBehind {
-    late: BTreeMap<MemberId, Late>,
+    late: BTreeMap<MemberId, LateDnsServer>,
     /// Whether this leader has scanned the switchovers of earlier leaders.
     taken_over: bool,
 }
@@ -69,7 +69,7 @@ impl DnsBehind {
             let known = self.late.get(&member);
             if known.is_none_or(|known| known.switchover < id) {
                 let (group, said) = (switchover.group.clone(), DnsAnswer::Nothing);
-                let late = Late { switchover: id, group, said, retry: Retry::at(cx.now) };
+                let late = LateDnsServer { switchover: id, group, said, retry: Retry::at(cx.now) };
                 self.late.insert(member, late);
             }
         }

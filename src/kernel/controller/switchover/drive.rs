@@ -7,7 +7,7 @@ use super::hooks::{CatchUp, RunningHooks};
 use super::precheck::{Precheck, Prechecks};
 use super::steps::Steps;
 use super::verify::Verifying;
-use super::witnesses::Witnesses;
+use super::witnesses::RouteEvidence;
 use crate::controller::lease::fence::Fencing;
 use crate::controller::lease::waits::LeaseWaits;
 use crate::controller::question::ask::Questions;
@@ -20,7 +20,7 @@ use crate::mutants::{self, Mutant};
 use crate::switchover::{Event, Hook, Kind, State, Switchover};
 
 /// The health votes' verdict on the target of a switchover that is fencing.
-enum Target {
+enum TargetHealth {
     /// The target is up according to this confirmation round. `None` for a forced switchover, which
     /// needs none.
     Up(Option<QuestionId>),
@@ -36,7 +36,7 @@ pub(crate) struct Driver<'a> {
     pub(crate) cx: &'a Context,
     pub(crate) out: &'a mut Sink,
     pub(crate) waits: &'a LeaseWaits,
-    pub(crate) witnesses: &'a Witnesses<'a>,
+    pub(crate) witnesses: &'a RouteEvidence<'a>,
     pub(crate) questions: &'a Questions,
     pub(crate) steps: &'a mut Steps,
     pub(crate) prechecks: &'a mut Prechecks,
@@ -144,8 +144,8 @@ impl Driver<'_> {
         if let Err(due) = proof {
             self.wait_for_holders(switchover, due);
         }
-        match (self.target_asked(switchover, proof.is_ok()), proof) {
-            (Target::Up(question), Ok(proof)) => {
+        match (self.confirm_target(switchover, proof.is_ok()), proof) {
+            (TargetHealth::Up(question), Ok(proof)) => {
                 match self.hooks.catch_up(self.cx, self.out, switchover, proof.fence) {
                     CatchUp::Near => {
                         self.steps.advance_with(
@@ -157,50 +157,50 @@ impl Driver<'_> {
                             Reason::default(),
                         );
                     }
-                    CatchUp::Waiting(why) => self.fencing.nobody_acts(self.cx, id, why),
+                    CatchUp::Waiting(why) => self.fencing.note_no_active_plane(self.cx, id, why),
                     CatchUp::Late(why) if switchover.graceful() => {
                         self.go_back_or_wait(switchover, why);
                     }
-                    CatchUp::Late(why) => self.fencing.nobody_acts(self.cx, id, why),
+                    CatchUp::Late(why) => self.fencing.note_no_active_plane(self.cx, id, why),
                 }
             }
-            (Target::Up(_) | Target::Waiting, _) => {}
-            (Target::NotUp(why), _) => self.go_back_or_wait(switchover, why),
+            (TargetHealth::Up(_) | TargetHealth::Waiting, _) => {}
+            (TargetHealth::NotUp(why), _) => self.go_back_or_wait(switchover, why),
         }
     }
 
     /// Returns the votes' verdict on the target, and requests a new round if none is open. Votes on
     /// the source are irrelevant, since it is fenced. Rounds repeat indefinitely until the source
     /// is proven stopped (`sure`); only then can the result be `NotUp`.
-    fn target_asked(&mut self, switchover: &Switchover, sure: bool) -> Target {
+    fn confirm_target(&mut self, switchover: &Switchover, sure: bool) -> TargetHealth {
         let Switchover { id, group, kind, to, .. } = switchover;
         if *kind == Kind::Forced {
-            return Target::Up(None);
+            return TargetHealth::Up(None);
         }
         let Some(question) = self.cx.ledger.groups().get(group).and_then(|state| state.question)
         else {
             if self.questions.is_asking(group) {
-                return Target::Waiting;
+                return TargetHealth::Waiting;
             }
             let again = sure && !self.fencing.asked_of_target(*id);
             self.prechecks.want(group);
             let late = reasons::target_unconfirmed();
-            return if again { Target::NotUp(late) } else { Target::Waiting };
+            return if again { TargetHealth::NotUp(late) } else { TargetHealth::Waiting };
         };
         let Some(facts) = self.cx.ledger.facts(group, Evidence::Ballots(question)) else {
-            return Target::Waiting;
+            return TargetHealth::Waiting;
         };
         if facts.target.good() {
             // The switchover may still wait for something else, so allow further rounds for as long
             // as that takes.
             self.fencing.target_is_up(*id);
-            return Target::Up(Some(question));
+            return TargetHealth::Up(Some(question));
         }
         match &facts.target.first_not_up {
             Some((service, verdict @ (Verdict::Down | Verdict::Degraded))) if sure => {
-                Target::NotUp(reasons::target_service_unhealthy(&service, &verdict, &to))
+                TargetHealth::NotUp(reasons::target_service_unhealthy(&service, &verdict, &to))
             }
-            _ => Target::Waiting,
+            _ => TargetHealth::Waiting,
         }
     }
 
@@ -215,7 +215,7 @@ impl Driver<'_> {
             return self.steps.advance(self.out, *id, Event::Undo, why);
         }
         self.fencing.wait_until(*id, self.cx.now + limits::ASK_BACKOFF_MIN);
-        self.fencing.nobody_acts(self.cx, *id, why);
+        self.fencing.note_no_active_plane(self.cx, *id, why);
     }
 
     /// Waits for a holder on the target to start the service, then changes the route. If none
@@ -270,7 +270,7 @@ impl Driver<'_> {
         let keeps = self.cx.ledger.tenure(&switchover.group).is_some_and(|tenure| tenure.keeps());
         if keeps && due == Moment::NEVER {
             let why = reasons::agents_not_stopped();
-            self.fencing.nobody_acts(self.cx, switchover.id, why);
+            self.fencing.note_no_active_plane(self.cx, switchover.id, why);
         }
     }
 }

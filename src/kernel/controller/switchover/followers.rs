@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use crate::controller::gateway::registry::{Behind, GatewayHeard, Gateways};
+use crate::controller::gateway::registry::{EpochsBehind, Gateways, LastGatewayReport};
 use crate::controller::{Context, limits};
 use crate::domain::{Epoch, GatewayName, GroupName, Reason, reasons};
 
@@ -46,12 +46,12 @@ impl Followers<'_> {
 }
 
 /// Returns an alarm text if the gateway is still reporting and is behind.
-pub(crate) fn behind_in_words(
+pub(crate) fn gateway_behind_reason(
     cx: &Context,
     name: &GatewayName,
-    heard: &GatewayHeard,
+    heard: &LastGatewayReport,
 ) -> Option<Reason> {
-    let Behind { groups, worst, follows, current } = heard.behind.as_ref()?;
+    let EpochsBehind { groups, worst, follows, current } = heard.behind.as_ref()?;
     let groups = (*groups != 1).then_some(groups);
     let silent = cx.now.since(heard.at) > limits::GATEWAY_LOST;
     (!silent).then(|| reasons::gateway_behind(&name, &groups, &worst, &follows, &current))

@@ -17,7 +17,7 @@ use crate::switchover::{Hook, Replication, State, Switchover, parse_lag};
 
 /// A hook that is running or has been attempted.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-struct Running {
+struct HookRun {
     hook: Hook,
     /// For the `replication` hook, the log index of the fence.
     fence: Option<u64>,
@@ -43,7 +43,7 @@ pub(crate) enum CatchUp {
 /// The current hook of each switchover.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct RunningHooks {
-    by_switchover: BTreeMap<SwitchoverId, Running>,
+    by_switchover: BTreeMap<SwitchoverId, HookRun>,
 }
 
 impl RunningHooks {
@@ -89,7 +89,7 @@ impl RunningHooks {
     }
 
     /// Returns the alarm text for a group that runs on neither plane, with advice.
-    pub(crate) fn words_of_nobody(
+    pub(crate) fn no_active_plane_reason(
         &self,
         cx: &Context,
         waits: &LeaseWaits,
@@ -132,7 +132,7 @@ impl RunningHooks {
             return no_such_hook(out, id, hook, fence);
         };
         let retry = Retry::at(Moment::NEVER);
-        let fresh = Running { hook, fence, retry, ready: true, since: now, failures: 0 };
+        let fresh = HookRun { hook, fence, retry, ready: true, since: now, failures: 0 };
         let known = self.by_switchover.entry(id).or_insert_with(|| fresh.clone());
         if known.hook != hook || known.fence != fence {
             *known = fresh;
@@ -196,7 +196,7 @@ impl RunningHooks {
             let group = cx.ledger.switchovers().get(&id).map(|s| s.group.clone());
             out.event(Level::Warn, "hook", group, text);
         }
-        if !again && says_something_new(&cx.ledger, id, &said) {
+        if !again && changes_record(&cx.ledger, id, &said) {
             out.propose(Command::HookEnded { switchover: id, receipt: said });
         }
         true
@@ -221,7 +221,7 @@ fn no_such_hook(out: &mut Sink, id: SwitchoverId, hook: Hook, fence: Option<u64>
 
 /// Returns whether this result would change the record. A hook that runs every second must not be
 /// logged every second.
-fn says_something_new(ledger: &Ledger, id: SwitchoverId, said: &HookReceipt) -> bool {
+fn changes_record(ledger: &Ledger, id: SwitchoverId, said: &HookReceipt) -> bool {
     let switchover = ledger.switchovers().get(&id);
     let note = switchover.and_then(|switchover| switchover.handover.hooks.get(&said.hook));
     note.is_none_or(|note| {

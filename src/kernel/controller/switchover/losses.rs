@@ -16,11 +16,11 @@ use crate::ledger::{Command, DRILLS_SINCE, Ledger};
 
 /// Samples of one group's total lost connections since this process started. The oldest sample
 /// predates the window and serves as its baseline.
-type Counts = VecDeque<(Moment, u64)>;
+type LossSamples = VecDeque<(Moment, u64)>;
 
 /// A switchover whose losses are not in the ledger yet.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-struct Open {
+struct UnloggedLosses {
     group: GroupName,
     /// The group's total shortly before the switchover began.
     before: u64,
@@ -32,7 +32,7 @@ struct Open {
 
 /// A gateway's latest loss counters.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-struct Said {
+struct GatewayLossCounters {
     incarnation: Incarnation,
     lost: BTreeMap<GroupName, u64>,
 }
@@ -40,9 +40,9 @@ struct Said {
 /// The gateways' loss counters, and the switchovers for which they are being counted.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Losses {
-    said: BTreeMap<GatewayName, Said>,
-    counts: BTreeMap<GroupName, Counts>,
-    open: BTreeMap<SwitchoverId, Open>,
+    said: BTreeMap<GatewayName, GatewayLossCounters>,
+    counts: BTreeMap<GroupName, LossSamples>,
+    open: BTreeMap<SwitchoverId, UnloggedLosses>,
     /// The time of the next expiry check.
     look_at: Moment,
 }
@@ -60,7 +60,7 @@ impl Losses {
 
     /// Adds the increase since the gateway's previous report. Its first report only sets the
     /// baseline.
-    fn heard(&mut self, now: Moment, gateway: GatewayName, said: Said) {
+    fn heard(&mut self, now: Moment, gateway: GatewayName, said: GatewayLossCounters) {
         if self.said.len() >= limits::GATEWAYS && !self.said.contains_key(&gateway) {
             return;
         }
@@ -140,7 +140,7 @@ impl Losses {
         mut lost: BTreeMap<GroupName, u64>,
     ) {
         lost.retain(|group, _| cx.ledger.routes().contains_key(group));
-        self.heard(cx.now, gateway, Said { incarnation, lost });
+        self.heard(cx.now, gateway, GatewayLossCounters { incarnation, lost });
     }
 
     /// Starts counting for a new switchover, and notes when it ends.
@@ -153,7 +153,7 @@ impl Losses {
             open.ended = open.ended.or_else(|| ended.then_some(now));
         } else if !ended {
             let before = self.before(now, group);
-            let open = Open { group: group.clone(), before, ended: None, told: false };
+            let open = UnloggedLosses { group: group.clone(), before, ended: None, told: false };
             self.open.insert(id, open);
         }
     }
@@ -212,8 +212,10 @@ mod tests {
     impl Losses {
         fn says(&mut self, second: u64, incarnation: u64, lost: u64) {
             let gateway = GatewayName::new("edge-1").expect("a name");
-            let said =
-                Said { incarnation: Incarnation(incarnation), lost: [(shop(), lost)].into() };
+            let said = GatewayLossCounters {
+                incarnation: Incarnation(incarnation),
+                lost: [(shop(), lost)].into(),
+            };
             self.heard(at(second), gateway, said);
         }
     }

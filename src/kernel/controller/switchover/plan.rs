@@ -6,7 +6,7 @@ use crate::controller::lease::holders::Holders;
 use crate::controller::request::refusals::refusal;
 use crate::controller::soft_state::SoftState;
 use crate::controller::{Context, Plan, Response};
-use crate::ledger::{self, By, Evidence, Move, RefusalReason, SwitchCommand};
+use crate::ledger::{self, Authorization, Evidence, Move, RefusalReason, SwitchCommand};
 use crate::policy::{Facts, WhenBothDown};
 use crate::switchover::{
     FORCED_STEPS, FORCED_STEPS_EXCLUSIVE, Kind, PLANNED_STEPS, PLANNED_STEPS_EXCLUSIVE,
@@ -14,7 +14,12 @@ use crate::switchover::{
 
 /// Returns the plan without changing anything. The ledger judges it by the same rules as the real
 /// command.
-pub(crate) fn plan(cx: &Context, soft: &SoftState, command: &SwitchCommand, by: By) -> Response {
+pub(crate) fn plan(
+    cx: &Context,
+    soft: &SoftState,
+    command: &SwitchCommand,
+    by: Authorization,
+) -> Response {
     let SwitchCommand { moved, kind, .. } = command;
     let Move { group, to, .. } = moved;
     let against = ledger::against_switch(&cx.ledger, command, by);

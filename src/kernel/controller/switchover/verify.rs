@@ -18,10 +18,10 @@ use serde::{Deserialize, Serialize};
 use super::awaited::AwaitedShown;
 use super::followers::{Followers, followers};
 use super::steps::{Conclusion, Steps};
-use super::witnesses::Witnesses;
+use super::witnesses::RouteEvidence;
 use crate::controller::member::peers::Peers;
 use crate::controller::paths::survey::Survey;
-use crate::controller::paths::verdict::{Judged, NewRoute};
+use crate::controller::paths::verdict::{NewRoute, VerificationProgress};
 use crate::controller::question::standby::is_up_by_reports;
 use crate::controller::{Context, Effect, EffectId, Receipt, ReceiptOutcome, Sink, limits};
 use crate::domain::{
@@ -43,7 +43,7 @@ enum Vantage {
 
 /// The state of one switchover's verification.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-struct Running {
+struct RunningVerification {
     /// The leader's applied index when verification began. A member that has reached it has applied
     /// the route.
     since: u64,
@@ -73,7 +73,7 @@ struct Running {
 /// The switchovers that are being verified.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Verifying {
-    running: BTreeMap<SwitchoverId, Running>,
+    running: BTreeMap<SwitchoverId, RunningVerification>,
     /// The verifications with new evidence to evaluate.
     touched: BTreeSet<SwitchoverId>,
     /// The verifications that wait for a free effect slot.
@@ -86,7 +86,7 @@ pub(crate) struct Verifying {
 }
 
 /// The progress of a route's propagation.
-struct Standing<'a> {
+struct Propagation<'a> {
     /// Whether enough members serve the new epoch and all public endpoints pass.
     shown: bool,
     followers: Followers<'a>,
@@ -134,7 +134,7 @@ impl Verifying {
     pub(crate) fn begin(
         &mut self,
         cx: &Context,
-        witnesses: &Witnesses<'_>,
+        witnesses: &RouteEvidence<'_>,
         switchover: &Switchover,
     ) {
         let id = switchover.id;
@@ -145,7 +145,7 @@ impl Verifying {
         let wiring = witnesses.paths.wiring(&cx.ledger);
         let zones = wiring.group(&switchover.group).into_iter().flat_map(|group| &group.zones);
         let serial = |zone: &String| Some((zone.clone(), *cx.ledger.serials().get(zone)?));
-        let running = Running {
+        let running = RunningVerification {
             serials: zones.filter_map(serial).collect(),
             absent: BTreeSet::new(),
             since: cx.ledger.index(),
@@ -222,7 +222,7 @@ impl Verifying {
         &mut self,
         cx: &Context,
         out: &mut Sink,
-        witnesses: &Witnesses<'_>,
+        witnesses: &RouteEvidence<'_>,
         steps: &mut Steps,
     ) {
         let all = self.round.is_none_or(|round| round <= cx.now);
@@ -258,9 +258,9 @@ impl Verifying {
 
     /// Returns what the oldest verifications are waiting for, skipping those that have only just
     /// begun.
-    pub(crate) fn awaited(&self, cx: &Context, witnesses: &Witnesses<'_>) -> AwaitedShown {
+    pub(crate) fn awaited(&self, cx: &Context, witnesses: &RouteEvidence<'_>) -> AwaitedShown {
         let survey = (!self.running.is_empty()).then(|| witnesses.survey(cx)).flatten();
-        let of = |(id, running): (&SwitchoverId, &Running)| {
+        let of = |(id, running): (&SwitchoverId, &RunningVerification)| {
             running.started.filter(|at| cx.now.since(*at) >= limits::VERIFY_LINGERS)?;
             let (config, switchover) = (cx.ledger.config()?, cx.ledger.switchovers().get(id)?);
             let mut missing = standing(cx, witnesses, config, switchover, running).missing;
@@ -325,7 +325,7 @@ impl Verifying {
     }
 }
 
-impl Running {
+impl RunningVerification {
     fn age(&self, now: Moment) -> Duration {
         self.started.map(|at| now.since(at)).unwrap_or_default()
     }
@@ -336,10 +336,10 @@ fn conclusion(
     cx: &Context,
     survey: Option<&Survey<'_>>,
     switchover: &Switchover,
-    running: &Running,
-    standing: Standing<'_>,
+    running: &RunningVerification,
+    standing: Propagation<'_>,
 ) -> Option<Conclusion> {
-    let Standing { shown, followers, missing, dns_missing, late_dns_servers } = standing;
+    let Propagation { shown, followers, missing, dns_missing, late_dns_servers } = standing;
     let age = running.age(cx.now);
     let late = running.started.is_some() && age >= cx.timing().verify_timeout;
     let worst = followers.worst().filter(|_| !mutants::active(Mutant::M79NoGatewayWaited));
@@ -394,9 +394,9 @@ fn judge(
     cx: &Context,
     survey: &Survey<'_>,
     switchover: &Switchover,
-    running: &Running,
+    running: &RunningVerification,
     late_dns_servers: Vec<&MemberName>,
-) -> Option<Judged> {
+) -> Option<VerificationProgress> {
     Some(survey.verify(&NewRoute {
         group: &switchover.group,
         plane: &switchover.to,
@@ -424,12 +424,12 @@ fn after_failure(ledger: &Ledger, switchover: &Switchover, missing: &[Reason]) -
 /// Determines which members, gateways and public endpoints follow the new epoch.
 fn standing<'a>(
     cx: &Context,
-    witnesses: &Witnesses<'a>,
+    witnesses: &RouteEvidence<'a>,
     config: &'a Cluster,
     switchover: &Switchover,
-    running: &Running,
-) -> Standing<'a> {
-    let Witnesses { peers, gateways, .. } = *witnesses;
+    running: &RunningVerification,
+) -> Propagation<'a> {
+    let RouteEvidence { peers, gateways, .. } = *witnesses;
     let (mut missing, mut late_dns_servers) = (Vec::new(), Vec::new());
     let vantages = &running.vantages;
     let named = vantages.iter().any(|vantage| matches!(vantage, Vantage::Dns(..)));
@@ -449,7 +449,7 @@ fn standing<'a>(
                 .extend((named && !running.absent.contains(member)).then_some(&settings.name));
         }
     }
-    let mut shown = showing >= enough(serving);
+    let mut shown = showing >= dns_servers_needed(serving);
     let dns_missing = named && showing < serving;
     if shown && !named {
         // Users of a group without a DNS name query no DNS server.
@@ -470,7 +470,7 @@ fn standing<'a>(
             shown = false;
         }
     }
-    Standing { shown, followers, missing, dns_missing, late_dns_servers }
+    Propagation { shown, followers, missing, dns_missing, late_dns_servers }
 }
 
 /// Returns whether a member has applied the log up to `since`. This replaces the DNS query for a
@@ -489,7 +489,7 @@ fn door_checks(config: &Cluster, switchover: &Switchover, door: &Endpoint) -> Ve
 }
 
 /// Returns how many of the `serving` DNS members must serve a new epoch: at least half.
-fn enough(serving: usize) -> usize {
+fn dns_servers_needed(serving: usize) -> usize {
     let majority = Quorum::of(serving).majority();
     if serving.is_multiple_of(2) { majority - 1 } else { majority }
 }
@@ -529,12 +529,12 @@ mod tests {
     fn begun(cluster: Cluster) -> (Fixture, Verifying) {
         let (mut f, mut verifying) = (Fixture::new(cluster), Verifying::default());
         let switchover = f.switch(Kind::Planned, State::Verifying);
-        verifying.begin(&f.cx, &Witnesses::of(&f.soft), &switchover);
+        verifying.begin(&f.cx, &RouteEvidence::of(&f.soft), &switchover);
         (f, verifying)
     }
 
     fn verify(f: &mut Fixture, verifying: &mut Verifying, peers: &Peers) -> Option<Event> {
-        let witnesses = Witnesses { peers, ..Witnesses::of(&f.soft) };
+        let witnesses = RouteEvidence { peers, ..RouteEvidence::of(&f.soft) };
         verifying.verify(&f.cx, &mut f.out, &witnesses, &mut Steps::default());
         let [Command::Advance { event, .. }] = f.out.commands() else { return None };
         Some(*event)

@@ -10,13 +10,13 @@ use crate::controller::soft_state::SoftState;
 use crate::ledger::EVIDENCE_SINCE;
 
 #[derive(Clone, Copy)]
-pub(crate) struct Witnesses<'a> {
+pub(crate) struct RouteEvidence<'a> {
     pub(crate) peers: &'a Peers,
     pub(crate) gateways: &'a Gateways,
     pub(crate) paths: &'a Paths,
 }
 
-impl<'a> Witnesses<'a> {
+impl<'a> RouteEvidence<'a> {
     pub(crate) const fn of(soft: &'a SoftState) -> Self {
         Self { peers: &soft.peers, gateways: &soft.gateways, paths: &soft.paths }
     }

@@ -6,7 +6,7 @@ use crate::domain::{AlarmId, AskId, NotifyName};
 use crate::ledger::{AlarmKind, Notify, NotifyKind, limits as ledger_limits};
 
 /// Returns a cluster that sends alarms and heartbeats to the receiver `pager`.
-pub(super) fn telling(mode: Mode) -> Trio {
+pub(super) fn with_pager(mode: Mode) -> Trio {
     let mut cluster = settings::cluster(mode);
     let kind = NotifyKind::Webhook { url: "http://192.0.2.1/".to_owned() };
     let (timeout, alive) = (Duration::from_secs(1), Some(Duration::from_secs(30)));
@@ -32,7 +32,7 @@ pub(super) fn alarm_of(trio: &Trio, kind: AlarmKind) -> Option<AlarmId> {
 }
 
 /// Returns the phases of the delivered notices for one kind of alarm, without duplicates.
-pub(super) fn told(trio: &Trio, kind: &str) -> Vec<String> {
+pub(super) fn notified_phases(trio: &Trio, kind: &str) -> Vec<String> {
     let mut seen = BTreeSet::new();
     let messages = trio.pager.told.borrow();
     let read = |body: &String| -> Option<String> {
@@ -158,7 +158,7 @@ fn unanswered_request_expires_and_is_reopened() {
 /// Confirmation rounds back off to a minute apart, but the alarm stays the same one throughout.
 #[test]
 fn held_alarm_stays_open_between_confirmation_rounds() {
-    let mut trio = telling(Mode::Auto);
+    let mut trio = with_pager(Mode::Auto);
     trio.set_plane("west", false);
     trio.run(Duration::from_secs(5));
     trio.set_plane("east", false);
@@ -168,12 +168,12 @@ fn held_alarm_stays_open_between_confirmation_rounds() {
         trio.run(Duration::from_secs(1));
         assert_eq!(alarm_of(&trio, AlarmKind::Held), alarm);
     }
-    assert_eq!(told(&trio, "held"), ["raised"]);
+    assert_eq!(notified_phases(&trio, "held"), ["raised"]);
 }
 
 #[test]
 fn held_alarm_notifies_raise_acknowledge_and_clear_in_order() {
-    let mut trio = telling(Mode::Auto);
+    let mut trio = with_pager(Mode::Auto);
     trio.set_plane("west", false);
     trio.run(Duration::from_secs(5));
     trio.set_plane("east", false);
@@ -185,7 +185,7 @@ fn held_alarm_notifies_raise_acknowledge_and_clear_in_order() {
     trio.set_plane("east", true);
     trio.run_until("cleared", |t| alarm_of(t, AlarmKind::Held).is_none());
     trio.run(Duration::from_secs(2));
-    assert_eq!(told(&trio, "held"), ["raised", "acknowledged", "cleared"]);
+    assert_eq!(notified_phases(&trio, "held"), ["raised", "acknowledged", "cleared"]);
     let alive = trio.pager.told.borrow().iter().filter(|body| body.contains("\"alive\"")).count();
     assert!(alive >= 1, "the cluster says that it lives");
     let kept = trio.view(1).ledger.alarms_kept().notices.len();
@@ -194,22 +194,22 @@ fn held_alarm_notifies_raise_acknowledge_and_clear_in_order() {
 
 #[test]
 fn undelivered_notice_is_sent_by_next_leader() {
-    let mut trio = telling(Mode::Auto);
-    trio.pager.deaf = true;
+    let mut trio = with_pager(Mode::Auto);
+    trio.pager.fails_all_deliveries = true;
     trio.set_plane("west", false);
     trio.run(Duration::from_secs(5));
     trio.set_plane("east", false);
     trio.run_until("an alarm", |t| alarm_of(t, AlarmKind::Held).is_some());
     trio.run_until("that nobody listens is an alarm", |t| alarm_of(t, AlarmKind::Notify).is_some());
-    assert_eq!(told(&trio, "held"), Vec::<String>::new());
+    assert_eq!(notified_phases(&trio, "held"), Vec::<String>::new());
     trio.kill(trio.leader().expect("a leader"));
-    trio.pager.deaf = false;
-    trio.run_until("told", |t| told(t, "held") == ["raised"]);
+    trio.pager.fails_all_deliveries = false;
+    trio.run_until("told", |t| notified_phases(t, "held") == ["raised"]);
 }
 
 #[test]
 fn lost_member_raises_alarm_until_it_returns() {
-    let mut trio = telling(Mode::Auto);
+    let mut trio = with_pager(Mode::Auto);
     let leader = trio.leader().expect("a leader");
     let other = trio.nodes.keys().copied().find(|id| *id != leader).expect("three");
     let watcher = trio.nodes.keys().copied().find(|id| *id != other).expect("three").0;
@@ -221,11 +221,11 @@ fn lost_member_raises_alarm_until_it_returns() {
     trio.run_until("lost", lost);
     trio.restart(other);
     trio.run_until("back", |t| !lost(t));
-    assert_eq!(told(&trio, "member-lost"), ["raised", "cleared"]);
+    assert_eq!(notified_phases(&trio, "member-lost"), ["raised", "cleared"]);
 }
 
 /// Sets this member's wall clock `by` milliseconds ahead of the others'.
-pub(super) fn shift(trio: &mut Trio, id: MemberId, by: u64) {
+pub(super) fn skew_clock(trio: &mut Trio, id: MemberId, by: u64) {
     // Align to a whole millisecond, so that nothing is rounded.
     trio.run(Duration::from_micros(1_000 - trio.now.as_micros() % 1_000));
     let since = (trio.now.as_micros() - 1_000_000) / 1_000;
@@ -234,20 +234,20 @@ pub(super) fn shift(trio: &mut Trio, id: MemberId, by: u64) {
 
 #[test]
 fn clock_offset_above_one_second_raises_alarm() {
-    let mut trio = telling(Mode::Auto);
+    let mut trio = with_pager(Mode::Auto);
     let leader = trio.leader().expect("a leader");
     let other = trio.nodes.keys().copied().find(|id| *id != leader).expect("three");
-    shift(&mut trio, other, 1_000);
+    skew_clock(&mut trio, other, 1_000);
     trio.run(Duration::from_secs(30));
     assert_eq!(alarm_of(&trio, AlarmKind::Clock), None);
     let status = trio.view(leader.0).status(trio.now);
     let shown = status.members.iter().find(|member| member.id == other).expect("a member");
     assert_eq!(shown.clock_ms, Some(1_000));
-    shift(&mut trio, other, 1_001);
+    skew_clock(&mut trio, other, 1_001);
     trio.run_until("an alarm", |t| alarm_of(t, AlarmKind::Clock).is_some());
-    shift(&mut trio, other, 0);
+    skew_clock(&mut trio, other, 0);
     trio.run_until("none", |t| alarm_of(t, AlarmKind::Clock).is_none());
-    assert_eq!(told(&trio, "clock"), ["raised", "cleared"]);
+    assert_eq!(notified_phases(&trio, "clock"), ["raised", "cleared"]);
 }
 
 /// Advances time by `after` and delivers a card from a fictitious member whose clock is `ahead`
@@ -307,7 +307,7 @@ fn frequent_cards_are_judged_over_same_time_span() {
 
 #[test]
 fn gateway_alarm_flood_is_capped_and_hides_no_lost_member() {
-    let mut trio = telling(Mode::Auto);
+    let mut trio = with_pager(Mode::Auto);
     let epoch = trio.view(1).routes[&group("shop")].epoch;
     for number in 0..limits::GATEWAYS {
         trio.other_gateway_says(&format!("made-up-{number}"), epoch);
@@ -320,7 +320,7 @@ fn gateway_alarm_flood_is_capped_and_hides_no_lost_member() {
     let other = trio.nodes.keys().copied().find(|id| *id != leader).expect("three");
     trio.kill(other);
     trio.run_until("the loss is told", |t| count(t, AlarmKind::MemberLost, leader.0) == 1);
-    assert_eq!(told(&trio, "member-lost"), ["raised"]);
+    assert_eq!(notified_phases(&trio, "member-lost"), ["raised"]);
     let alarms = trio.view(leader.0).alarms();
     let more: Vec<&AlarmStatus> = alarms.iter().filter(|a| a.kind == AlarmKind::More).collect();
     assert_eq!(more.len(), 1);

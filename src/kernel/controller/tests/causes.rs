@@ -1,7 +1,7 @@
 //! Tests that check failures are preserved in records, events and notifications, and that every
 //! outage has a record.
 
-use super::alarms::{alarm_of, telling};
+use super::alarms::{alarm_of, with_pager};
 use super::*;
 use crate::ledger::{AlarmKind, Outage, OutageResult, outages};
 use crate::switchover::Delay;
@@ -21,7 +21,7 @@ fn messages(trio: &Trio, kind: &str) -> Vec<serde_json::Value> {
 
 #[test]
 fn failover_cause_survives_recovery_and_restart_of_all_controllers() {
-    let mut trio = telling(Mode::Auto);
+    let mut trio = with_pager(Mode::Auto);
     trio.run(Duration::from_secs(10));
     trio.set_plane("east", false);
     trio.run_until("done", |t| t.last_state() == "done");
@@ -62,7 +62,7 @@ fn outage_without_switchover_records_cause_and_holds() {
         (Mode::Observe, true, AlarmKind::Held, "observe"),
         (Mode::Auto, false, AlarmKind::Held, "both planes"),
     ] {
-        let mut trio = telling(mode);
+        let mut trio = with_pager(mode);
         trio.set_plane("west", west_up);
         trio.run(Duration::from_secs(10));
         trio.set_plane("east", false);

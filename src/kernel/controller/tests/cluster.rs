@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::super::peer::PeerMessage;
 use super::super::*;
-use super::visitors::Visitors;
+use super::visitors::StandaloneObservers;
 use super::written::write;
 use crate::domain::{
     Endpoint, GroupName, HostName, PlaneName, ProbeFault, ProbeOrder, ProbeResult, ProbeTimings,
@@ -39,7 +39,7 @@ impl Node {
 #[derive(Default)]
 pub(super) struct Network {
     /// A member that receives nothing. Its own frames still arrive.
-    pub(super) shut: Option<MemberId>,
+    pub(super) receives_nothing: Option<MemberId>,
     /// A member whose outgoing frames are held back.
     pub(super) muffled: Option<MemberId>,
     muffled_frames: Vec<(MemberId, Input)>,
@@ -52,7 +52,7 @@ pub(super) struct Network {
 /// The receiver of notices.
 pub(super) struct Pager {
     /// Whether every delivery fails.
-    pub(super) deaf: bool,
+    pub(super) fails_all_deliveries: bool,
     /// Computes the receiver's response to a message body.
     pub(super) receiver: fn(&str) -> Result<ReceiptOutcome, String>,
     /// The bodies of the accepted messages.
@@ -78,20 +78,20 @@ pub(super) struct Trio {
     /// Whether effects fail with "no answer", including the DNS queries of a verification.
     pub(super) deaf_dns: bool,
     /// How long a probe takes.
-    pub(super) takes: fn(&Endpoint) -> Duration,
+    pub(super) probe_duration: fn(&Endpoint) -> Duration,
     /// The switchover hooks that were run, in order. Their results are set in `says`; the default
     /// is success.
     pub(super) ran: std::cell::RefCell<Vec<Hook>>,
     /// The groups whose lag was polled, in order.
     pub(super) lags_asked: Vec<String>,
-    pub(super) says: BTreeMap<Hook, Result<String, String>>,
+    pub(super) hook_results: BTreeMap<Hook, Result<String, String>>,
     /// The result of the check in a group's `abort` table.
     pub(super) checked: Result<(), String>,
     /// Unanswered requests to fencing devices, as (member, fences, effect, host).
     pub(super) devices_asked: Vec<(MemberId, Vec<FenceOrder>, EffectId, HostName)>,
     pub(super) network: Network,
     pub(super) pager: Pager,
-    pub(super) visitors: Visitors,
+    pub(super) visitors: StandaloneObservers,
     pub(super) replies: BTreeMap<u64, Response>,
     next_request: u64,
     pub(super) turns: usize,
@@ -117,19 +117,19 @@ impl Trio {
             stalled_receipts: Vec::new(),
             lost_receipts: 0,
             deaf_dns: false,
-            takes: |_| Duration::ZERO,
+            probe_duration: |_| Duration::ZERO,
             ran: std::cell::RefCell::default(),
             lags_asked: Vec::new(),
-            says: BTreeMap::new(),
+            hook_results: BTreeMap::new(),
             checked: Ok(()),
             devices_asked: Vec::new(),
             network: Network::default(),
             pager: Pager {
-                deaf: false,
+                fails_all_deliveries: false,
                 receiver: |_| Ok(ReceiptOutcome::Told),
                 told: std::cell::RefCell::default(),
             },
-            visitors: Visitors::default(),
+            visitors: StandaloneObservers::default(),
             replies: BTreeMap::new(),
             next_request: 0,
             turns: 0,
@@ -226,7 +226,7 @@ impl Trio {
     fn step(&mut self, until: Moment) {
         while let Some((to, input)) = self.inputs.pop_front() {
             self.feed(to, input);
-            self.visit();
+            self.run_observers();
         }
         let next = self.nodes.values().map(|node| node.wake).min().unwrap_or(until);
         let next = next.min(until).min(self.visitors.wake());
@@ -236,7 +236,7 @@ impl Trio {
         for id in due {
             self.feed(id, Input::TimePassed);
         }
-        self.visit();
+        self.run_observers();
     }
 
     pub(super) fn feed(&mut self, id: MemberId, input: Input) {
@@ -275,7 +275,7 @@ impl Trio {
                     }
                     _ => false,
                 };
-                if lost || self.network.shut == Some(to) {
+                if lost || self.network.receives_nothing == Some(to) {
                     return;
                 }
                 if self.visitors.takes(id, to, &frame) {
@@ -354,7 +354,7 @@ impl Trio {
             began: self.now,
             outcome,
             timings: ProbeTimings {
-                total: (self.takes)(&order.target.endpoint),
+                total: (self.probe_duration)(&order.target.endpoint),
                 ..ProbeTimings::default()
             },
         }
@@ -378,13 +378,13 @@ impl Trio {
                 if order.switchover.is_some() {
                     self.ran.borrow_mut().push(order.hook);
                 }
-                let says = self.says.get(&order.hook).cloned();
+                let says = self.hook_results.get(&order.hook).cloned();
                 says.unwrap_or_else(|| Ok(String::new())).map(ReceiptOutcome::Hook)
             }
             Effect::CutOff { .. } => Err("the test answers".to_owned()),
             Effect::Check(_) => self.checked.clone().map(|()| ReceiptOutcome::Passed),
             Effect::Notify { body, .. } => {
-                if self.pager.deaf {
+                if self.pager.fails_all_deliveries {
                     return Err("nobody listens".to_owned());
                 }
                 let answer = (self.pager.receiver)(body);

@@ -31,7 +31,7 @@ fn learned(mode: Mode) -> Trio {
     cluster.groups.get_mut(&group("shop")).unwrap().services.push(name);
     (cluster.comparison.window, cluster.comparison.learn) = (SECOND, 10);
     let mut trio = Trio::of(cluster);
-    trio.takes = |at| with_cart(at, 20, 20);
+    trio.probe_duration = |at| with_cart(at, 20, 20);
     trio.run_until("a configuration", Trio::configured);
     assert_eq!(compared(&trio, 1).summary.result, ComparisonResult::Learning);
     until(&mut trio, ComparisonResult::Usual);
@@ -65,7 +65,7 @@ fn dry_run(trio: &mut Trio) -> Plan {
 fn slow_service_is_reported_and_recorded_but_causes_no_failover() {
     let mut trio = learned(Mode::Auto);
     assert_eq!(dry_run(&mut trio).advice.unwrap().helps, Some(false));
-    trio.takes = |at| with_cart(at, 60, 20);
+    trio.probe_duration = |at| with_cart(at, 60, 20);
     until(&mut trio, ComparisonResult::ActiveWorse);
     trio.run(5 * SECOND);
     let summary = trio.view(3).status(trio.now).groups.remove(0).comparison.unwrap();
@@ -102,14 +102,14 @@ fn slow_service_is_reported_and_recorded_but_causes_no_failover() {
 #[test]
 fn slow_standby_or_shared_slowdown_only_advises_against_switch() {
     let mut trio = learned(Mode::Auto);
-    trio.takes = |at| with_cart(at, 70, 70);
+    trio.probe_duration = |at| with_cart(at, 70, 70);
     until(&mut trio, ComparisonResult::Shared);
     trio.run(4 * SECOND);
     assert_eq!(dry_run(&mut trio).advice.unwrap().helps, Some(false));
     assert_eq!(alarms(&trio, AlarmKind::Comparison), [""; 0]);
-    trio.takes = |at| with_cart(at, 20, 20);
+    trio.probe_duration = |at| with_cart(at, 20, 20);
     until(&mut trio, ComparisonResult::Usual);
-    trio.takes = |at| with_cart(at, 20, 70);
+    trio.probe_duration = |at| with_cart(at, 20, 70);
     until(&mut trio, ComparisonResult::StandbyWorse);
     let advice = dry_run(&mut trio).advice.unwrap();
     assert_eq!(advice.text, "switching to west would not help: only west is worse than usual");
@@ -122,7 +122,7 @@ fn slow_standby_or_shared_slowdown_only_advises_against_switch() {
 #[test]
 fn separate_faults_on_both_planes_each_raise_alarm() {
     let mut trio = learned(Mode::Auto);
-    trio.takes = |at| match (at.host == EAST, at.port == CART) {
+    trio.probe_duration = |at| match (at.host == EAST, at.port == CART) {
         (true, false) | (false, true) => 90 * SECOND / 1_000,
         _ => with_cart(at, 20, 20),
     };
@@ -212,7 +212,7 @@ fn learned_range_survives_restart_and_outlier_is_only_remark() {
     to_day(&mut trio, 28);
     let calm = compared(&trio, 1);
     assert_eq!((calm.summary.result, calm.remarks), (ComparisonResult::Usual, Vec::new()));
-    trio.takes = |at| with_cart(at, 24, 24);
+    trio.probe_duration = |at| with_cart(at, 24, 24);
     trio.run(8 * SECOND);
     let remark = "cart takes 24 ms on east: the highest in 28 days".to_owned();
     assert!(compared(&trio, 1).remarks.contains(&remark), "{:?}", compared(&trio, 1));

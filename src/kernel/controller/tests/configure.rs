@@ -4,7 +4,7 @@ use super::cluster::Trio;
 use super::settings::cluster;
 use super::*;
 
-fn wish(cluster: Cluster, text: &str, dry_run: bool) -> Action {
+fn configure_action(cluster: Cluster, text: &str, dry_run: bool) -> Action {
     Action::Configure(Arc::new(ConfigRequest {
         text: text.to_owned(),
         cluster: Arc::new(cluster),
@@ -35,7 +35,7 @@ fn switchover_completes_despite_concurrent_configuration_change() {
         let moved = switch("shop", Some("west"), SwitchKind::Planned);
         trio.feed(leader, at(1_000, Action::Switch(moved)));
         trio.run(Duration::from_micros(500 * delay));
-        trio.feed(leader, at(1_001, wish(slower(), "slower", false)));
+        trio.feed(leader, at(1_001, configure_action(slower(), "slower", false)));
         trio.run_until("configured", |t| t.view(1).ledger.config_version() == 2);
         trio.run_until("done", |t| t.last_state() == "done" && t.all_on("west"));
         trio.run(Duration::from_secs(5));
@@ -51,7 +51,7 @@ fn failover_completes_despite_concurrent_configuration_change() {
         trio.run(Duration::from_millis(25 * delay));
         let mut new = cluster(Mode::Auto);
         new.timing.verify_timeout += Duration::from_secs(1);
-        let reply = trio.ask_action(2, wish(new, "slower", false));
+        let reply = trio.ask_action(2, configure_action(new, "slower", false));
         assert!(matches!(reply, Response::Configured { version: 2, changed: true }), "{reply:?}");
         trio.run_until("done", |t| t.last_state() == "done" && t.all_on("west"));
     }
@@ -60,23 +60,25 @@ fn failover_completes_despite_concurrent_configuration_change() {
 #[test]
 fn dry_run_and_identical_text_change_nothing() {
     let mut trio = Trio::steady(Mode::Ask);
-    let plan = trio.ask_action(3, wish(slower(), "slower", true));
+    let plan = trio.ask_action(3, configure_action(slower(), "slower", true));
     let Response::ConfigPlan(plan) = plan else { panic!("{plan:?}") };
     assert_eq!((plan.version, plan.all, plan.obstacle), (1, 1, None));
     assert_eq!(plan.changes[0].path, "timing.verify_timeout");
     assert_eq!(trio.view(3).ledger.config_version(), 1);
-    let first = trio.ask_action(2, wish(slower(), "slower", false));
+    let first = trio.ask_action(2, configure_action(slower(), "slower", false));
     assert!(matches!(first, Response::Configured { version: 2, changed: true }), "{first:?}");
-    let again = trio.ask_action(3, wish(slower(), "slower", false));
+    let again = trio.ask_action(3, configure_action(slower(), "slower", false));
     assert!(matches!(again, Response::Configured { version: 2, changed: false }), "{again:?}");
 }
 
 #[test]
 fn plan_recognises_active_configuration_and_stale_base() {
     let mut trio = Trio::steady(Mode::Ask);
-    trio.ask_action(2, wish(slower(), "slower", false));
+    trio.ask_action(2, configure_action(slower(), "slower", false));
     let mut plan = |base: u64, text: &str| {
-        let Action::Configure(wish) = wish(slower(), text, true) else { unreachable!() };
+        let Action::Configure(wish) = configure_action(slower(), text, true) else {
+            unreachable!()
+        };
         let wish = ConfigRequest { base: Some(base), ..wish.as_ref().clone() };
         let reply = trio.ask_action(3, Action::Configure(Arc::new(wish)));
         let Response::ConfigPlan(plan) = reply else { panic!("{reply:?}") };
@@ -94,7 +96,7 @@ fn plan_recognises_active_configuration_and_stale_base() {
 fn configuration_at_size_limit_is_accepted_and_larger_refused() {
     let mut trio = Trio::steady(Mode::Ask);
     let refusal = |trio: &mut Trio, at: u64, len: usize| {
-        let reply = trio.ask_action(at, wish(slower(), &"#".repeat(len), false));
+        let reply = trio.ask_action(at, configure_action(slower(), &"#".repeat(len), false));
         let Response::Refused(refusal) = reply else { return None };
         assert_eq!(refusal.kind, RefusalKind::Unprocessable);
         assert_eq!(trio.view(1).ledger.config_version(), 1);
@@ -121,7 +123,7 @@ fn removed_group_is_forgotten() {
     none.groups.clear();
     none.zones.clear();
     none.services.clear();
-    let reply = trio.ask_action(1, wish(none, "none", false));
+    let reply = trio.ask_action(1, configure_action(none, "none", false));
     assert!(matches!(reply, Response::Configured { version: 2, .. }), "{reply:?}");
     // The group's alarm is cleared within the first seconds.
     trio.run(Duration::from_secs(10));

@@ -93,9 +93,9 @@ fn observer_with_many_unrunnable_checks_raises_single_alarm() {
         let alarms = trio.view(1).alarms();
         alarms.iter().filter(|alarm| alarm.kind == AlarmKind::Check).count()
     };
-    let one_less = with_checks(limits::UNMADE_TOLD - 1);
-    assert_eq!(count(&one_less), limits::UNMADE_TOLD - 1);
-    let blind = with_checks(limits::UNMADE_TOLD);
+    let one_less = with_checks(limits::UNRUNNABLE_CHECKS_REPORTED - 1);
+    assert_eq!(count(&one_less), limits::UNRUNNABLE_CHECKS_REPORTED - 1);
+    let blind = with_checks(limits::UNRUNNABLE_CHECKS_REPORTED);
     assert_eq!(count(&blind), 1);
     let text = alarm(&blind, AlarmKind::Check).expect("an alarm").text;
     assert!(text.contains("cannot run 20 or more of its checks"), "{text}");
@@ -122,7 +122,7 @@ fn member_that_sends_but_receives_nothing_raises_alarm() {
     // Nothing is logged meanwhile, so the member cannot be detected by lagging behind.
     trio.run(Duration::from_secs(20));
     assert!(alarm(&trio, AlarmKind::MemberApart).is_none());
-    trio.network.shut = Some(shut);
+    trio.network.receives_nothing = Some(shut);
     let began = trio.now;
     let told = |t: &Trio| {
         let alarms = t.view(leader.0).alarms();
@@ -144,7 +144,7 @@ fn member_that_sends_but_receives_nothing_raises_alarm() {
         assert_eq!(shown.role, "apart");
         assert!(status.warnings.contains(&text), "{:?}", status.warnings);
     }
-    trio.network.shut = None;
+    trio.network.receives_nothing = None;
     trio.run_until("no alarm", |t| told(t).is_none());
 }
 

@@ -14,7 +14,7 @@ fn explain(trio: &mut Trio, at: u64) -> Explanation {
 /// Asserts that the condition (guard) is not met and shows `value`, and that `would_switch_if`
 /// names `remedy`.
 #[track_caller]
-fn holds(trio: &mut Trio, guard: &str, value: &str, remedy: &str) {
+fn assert_held_by(trio: &mut Trio, guard: &str, value: &str, remedy: &str) {
     let explained = explain(trio, 2);
     let found = explained.guards.iter().find(|status| status.guard == guard);
     let found = found.unwrap_or_else(|| panic!("no guard {guard}: {:?}", explained.guards));
@@ -24,7 +24,7 @@ fn holds(trio: &mut Trio, guard: &str, value: &str, remedy: &str) {
 }
 
 /// Returns a running trio with the test configuration as modified by `change`.
-fn of(change: impl FnOnce(&mut Cluster)) -> Trio {
+fn trio_with(change: impl FnOnce(&mut Cluster)) -> Trio {
     let mut cluster = settings::cluster(Mode::Auto);
     change(&mut cluster);
     let mut trio = Trio::of(cluster);
@@ -84,7 +84,7 @@ fn explanation_omits_observer_that_does_not_respond() {
 /// A past switchover is explained by the conditions at its time.
 #[test]
 fn record_shows_past_conditions_and_explanation_current_ones() {
-    let mut trio = of(|cluster| {
+    let mut trio = trio_with(|cluster| {
         policy(cluster).dwell = Duration::from_secs(600);
         let window = Duration::from_secs(3600);
         policy(cluster).budget = Some(Budget { switches: 3, window });
@@ -123,12 +123,12 @@ fn explains_hold_for_running_switchover() {
     let leader = trio.leader().expect("a leader");
     trio.network.mute = trio.nodes.keys().copied().filter(|id| *id != leader).collect();
     trio.ask(leader.0, switch("shop", Some("west"), SwitchKind::Planned));
-    holds(&mut trio, "in-flight", "under way", "the switchover under way ends");
+    assert_held_by(&mut trio, "in-flight", "under way", "the switchover under way ends");
 }
 
 #[test]
 fn explains_hold_for_too_few_votes() {
-    let mut trio = of(|_| {});
+    let mut trio = trio_with(|_| {});
     let others: Vec<MemberId> =
         trio.nodes.keys().copied().filter(|id| Some(*id) != trio.leader()).collect();
     trio.network.mute.extend(others);
@@ -145,7 +145,7 @@ fn explains_hold_for_too_few_votes() {
 
 #[test]
 fn explains_hold_for_disagreeing_observers() {
-    let mut trio = of(|_| {});
+    let mut trio = trio_with(|_| {});
     trio.blind.insert(MemberId(2));
     trio.run(Duration::from_secs(3));
     let explained = explain(&mut trio, 1);
@@ -159,26 +159,31 @@ fn explains_hold_for_disagreeing_observers() {
 
 #[test]
 fn explains_hold_for_merely_degraded_source() {
-    let mut trio = of(|cluster| {
+    let mut trio = trio_with(|cluster| {
         for service in cluster.services.values_mut() {
             for check in service.checks.values_mut() {
                 check.slow = Some(Duration::ZERO);
             }
         }
     });
-    trio.takes = |_| Duration::from_millis(50);
+    trio.probe_duration = |_| Duration::from_millis(50);
     trio.run(Duration::from_secs(5));
-    holds(&mut trio, "source", "no outage", "a critical service is down, or degraded_is_out");
+    assert_held_by(
+        &mut trio,
+        "source",
+        "no outage",
+        "a critical service is down, or degraded_is_out",
+    );
 }
 
 #[test]
 fn explains_hold_for_too_few_services_down() {
-    let mut trio = of(|cluster| {
+    let mut trio = trio_with(|cluster| {
         let shop = cluster.groups.get_mut(&group("shop")).expect("it is there");
         shop.out_when = OutWhen::AtLeast(2);
     });
     outage(&mut trio);
-    holds(&mut trio, "source", "no outage", "more critical services are down");
+    assert_held_by(&mut trio, "source", "no outage", "more critical services are down");
 }
 
 #[test]
@@ -188,13 +193,13 @@ fn explains_hold_for_both_planes_down() {
     trio.run(Duration::from_secs(3));
     outage(&mut trio);
     let remedy = "a majority of observers see every critical service up on the target";
-    holds(&mut trio, "target", "web down", remedy);
+    assert_held_by(&mut trio, "target", "web down", remedy);
     assert!(explain(&mut trio, 1).group.because.contains("both planes are unhealthy"));
 }
 
 #[test]
 fn explains_hold_for_target_without_data() {
-    let mut trio = of(|cluster| {
+    let mut trio = trio_with(|cluster| {
         for service in cluster.services.values_mut() {
             for check in service.checks.values_mut() {
                 check.targets.remove(&plane("west"));
@@ -202,7 +207,7 @@ fn explains_hold_for_target_without_data() {
         }
     });
     outage(&mut trio);
-    holds(&mut trio, "target", "no-data", "see every critical service up on the target");
+    assert_held_by(&mut trio, "target", "no-data", "see every critical service up on the target");
 }
 
 #[test]
@@ -212,7 +217,7 @@ fn explains_hold_for_excluded_target() {
         Action::Drain { plane: plane("west"), on: true, reason: "works".to_owned(), for_ms: None };
     trio.ask_action(1, drain);
     outage(&mut trio);
-    holds(
+    assert_held_by(
         &mut trio,
         "drain",
         "works",
@@ -222,7 +227,7 @@ fn explains_hold_for_excluded_target() {
 
 #[test]
 fn explains_hold_for_flapping_target() {
-    let mut trio = of(|cluster| {
+    let mut trio = trio_with(|cluster| {
         let window = Duration::from_secs(600);
         policy(cluster).flap_limit = Some(FlapLimit { downs: 2, window });
     });
@@ -231,7 +236,7 @@ fn explains_hold_for_flapping_target() {
         trio.run(Duration::from_secs(3));
     }
     outage(&mut trio);
-    holds(&mut trio, "flap", "flapped too often", "stable for the flap window");
+    assert_held_by(&mut trio, "flap", "flapped too often", "stable for the flap window");
 }
 
 #[test]
@@ -246,12 +251,12 @@ fn explains_hold_for_frozen_group() {
     };
     trio.ask_action(1, freeze);
     outage(&mut trio);
-    holds(&mut trio, "freeze", "release", "the group is thawed");
+    assert_held_by(&mut trio, "freeze", "release", "the group is thawed");
 }
 
 #[test]
 fn explains_hold_for_cooldown() {
-    let mut trio = of(|cluster| policy(cluster).dwell = Duration::from_secs(600));
+    let mut trio = trio_with(|cluster| policy(cluster).dwell = Duration::from_secs(600));
     outage(&mut trio);
     trio.run_until("on west", |t| t.all_on("west"));
     trio.set_plane("east", true);
@@ -264,12 +269,12 @@ fn explains_hold_for_cooldown() {
     trio.run(Duration::from_secs(5));
     trio.set_plane("east", false);
     trio.run(Duration::from_secs(3));
-    holds(&mut trio, "dwell", "cooldown", "the cooldown ends");
+    assert_held_by(&mut trio, "dwell", "cooldown", "the cooldown ends");
 }
 
 #[test]
 fn explains_hold_for_exhausted_budget() {
-    let mut trio = of(|cluster| {
+    let mut trio = trio_with(|cluster| {
         policy(cluster).dwell = Duration::ZERO;
         let window = Duration::from_secs(3600);
         policy(cluster).budget = Some(Budget { switches: 1, window });
@@ -280,18 +285,23 @@ fn explains_hold_for_exhausted_budget() {
     trio.run(Duration::from_secs(5));
     trio.set_plane("west", false);
     trio.run(Duration::from_secs(3));
-    holds(&mut trio, "budget", "1 automatic switchovers used", "the budget's window moves on");
+    assert_held_by(
+        &mut trio,
+        "budget",
+        "1 automatic switchovers used",
+        "the budget's window moves on",
+    );
 }
 
 #[test]
 fn explains_hold_for_too_few_sites() {
-    let mut trio = of(|cluster| {
+    let mut trio = trio_with(|cluster| {
         let west = cluster.planes[1].site.clone();
         let last = cluster.members.values_mut().next_back().expect("three");
         last.site = west;
     });
     outage(&mut trio);
-    holds(&mut trio, "sites", "fewer than three sites", "run at three sites or more");
+    assert_held_by(&mut trio, "sites", "fewer than three sites", "run at three sites or more");
     assert!(trio.all_on("east"));
 }
 
@@ -299,7 +309,7 @@ fn explains_hold_for_too_few_sites() {
 fn explains_hold_for_votes_from_one_site() {
     // Five members, three of them at the target's site. The other two are dead, so all votes come
     // from one site.
-    let mut trio = of(|cluster| {
+    let mut trio = trio_with(|cluster| {
         let (east, west) = (cluster.planes[0].site.clone(), cluster.planes[1].site.clone());
         let third = cluster.members[&MemberId(3)].site.clone();
         for (id, site) in [(4, east.clone()), (5, third)] {
@@ -319,19 +329,19 @@ fn explains_hold_for_votes_from_one_site() {
     trio.run(Duration::from_secs(10));
     outage(&mut trio);
     assert!(trio.all_on("east"));
-    holds(&mut trio, "sites", "do not come from two sites", "observers of a second site");
+    assert_held_by(&mut trio, "sites", "do not come from two sites", "observers of a second site");
 }
 
 #[test]
 fn explains_hold_for_observe_mode() {
     let mut trio = Trio::steady(Mode::Observe);
     outage(&mut trio);
-    holds(&mut trio, "mode", "observe", "the group's mode is ask or auto");
+    assert_held_by(&mut trio, "mode", "observe", "the group's mode is ask or auto");
 }
 
 #[test]
 fn explains_hold_for_ask_mode() {
     let mut trio = Trio::steady(Mode::Ask);
     outage(&mut trio);
-    holds(&mut trio, "mode", "ask", "a person approves");
+    assert_held_by(&mut trio, "mode", "ask", "a person approves");
 }

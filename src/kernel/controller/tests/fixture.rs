@@ -4,7 +4,7 @@
 pub(crate) use super::bounds::many;
 pub(crate) use super::cluster::{group, plane};
 pub(crate) use super::hooks::hooked;
-pub(crate) use super::scheduling::regular;
+pub(crate) use super::scheduling::with_scheduled_drill;
 use super::*;
 use crate::controller::lease::fence::Fencing;
 use crate::controller::lease::waits::LeaseWaits;
@@ -15,7 +15,7 @@ use crate::controller::switchover::hooks::RunningHooks;
 use crate::controller::switchover::precheck::Prechecks;
 use crate::controller::switchover::steps::{Conclusion, Steps};
 use crate::controller::switchover::verify::Verifying;
-use crate::controller::switchover::witnesses::Witnesses;
+use crate::controller::switchover::witnesses::RouteEvidence;
 pub(crate) use crate::domain::HealthState::{Down, Up};
 use crate::domain::{GroupName, HolderName, HostName, LedgerTime, Reason, ServiceName, StatePair};
 use crate::lease::{Holder, Run};
@@ -202,7 +202,7 @@ impl Fixture {
             cx: &self.cx,
             out: &mut self.out,
             waits,
-            witnesses: &Witnesses::of(&self.soft),
+            witnesses: &RouteEvidence::of(&self.soft),
             questions: &Questions::default(),
             steps: &mut steps,
             prechecks: &mut Prechecks::default(),

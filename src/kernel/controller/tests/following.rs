@@ -54,12 +54,18 @@ fn stale_dns_server_follows_or_defers_to_newer_else_serves() {
     assert_eq!(following.followees().len(), 2);
     // If no other server responds, stale data is better than none.
     following.answered(trio.now, trio.now, []);
-    assert_eq!(following.served(), Served { zones: old.zones.clone(), withheld: Arc::default() });
+    assert_eq!(
+        following.served(),
+        ServedZones { zones: old.zones.clone(), withheld: Arc::default() }
+    );
     assert!(!following.is_current(trio.now));
     following.answered(trio.now, trio.now, serials(&new));
     assert_eq!(following.served().withheld.len(), new.zones.len());
     following.told(leader, &new.names());
-    assert_eq!(following.served(), Served { zones: new.zones.clone(), withheld: Arc::default() });
+    assert_eq!(
+        following.served(),
+        ServedZones { zones: new.zones.clone(), withheld: Arc::default() }
+    );
     assert!(following.is_current(trio.now));
     // An older table changes nothing, and a gateway is not asked for a revision that is already
     // known.
@@ -134,7 +140,7 @@ fn newer_of_two_stale_servers_keeps_serving() {
     newer.stuck(trio.now, true);
     for _ in 0..3 {
         let say = |one: &Following| {
-            let Served { zones, withheld } = one.served();
+            let ServedZones { zones, withheld } = one.served();
             let answers = zones.iter().filter(|(origin, _)| !withheld.contains(*origin));
             answers.map(|(origin, zone)| (origin.clone(), zone.serial)).collect::<Vec<_>>()
         };

@@ -2,7 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use super::leases::{go, intervene, ms, secs, terms, took, until, with_agents, with_agents_of};
+use super::leases::{
+    has_taken_step, intervene, ms, run_until_step, secs, start_switch, terms, with_agents,
+    with_agents_of,
+};
 use super::*;
 use crate::ledger;
 use crate::switchover::{AcceptedLoss, Hook, HookProgram, Hooks, Intervention, Replication, State};
@@ -50,8 +53,8 @@ fn has_alarm(trio: &Trio, words: &str) -> bool {
 #[test]
 fn planned_switch_runs_before_and_after_hooks() {
     let mut trio = shared(Mode::Ask);
-    trio.says.insert(Hook::After, Ok("told them\nand more".to_owned()));
-    go(&mut trio, "west", SwitchKind::Planned);
+    trio.hook_results.insert(Hook::After, Ok("told them\nand more".to_owned()));
+    start_switch(&mut trio, "west", SwitchKind::Planned);
     trio.run_until("the end", |t| t.last_state() == "done");
     trio.run_until("the word of the last program", |t| hook(&newest(t), Hook::After).is_some());
     let record = newest(&trio);
@@ -64,7 +67,7 @@ fn planned_switch_runs_before_and_after_hooks() {
         "{steps:?}"
     );
     // A forced switchover skips the `before` hook.
-    go(&mut trio, "east", SwitchKind::Forced);
+    start_switch(&mut trio, "east", SwitchKind::Forced);
     trio.run_until("the end", |t| t.last_state() == "done" && t.all_on("east"));
     assert_eq!(hook(&newest(&trio), Hook::Before), None);
 }
@@ -72,8 +75,9 @@ fn planned_switch_runs_before_and_after_hooks() {
 #[test]
 fn failing_before_hook_abandons_switch_without_changes() {
     let mut trio = shared(Mode::Ask);
-    trio.says.insert(Hook::Before, Err("exit status 3: the night shift says no".to_owned()));
-    go(&mut trio, "west", SwitchKind::Planned);
+    trio.hook_results
+        .insert(Hook::Before, Err("exit status 3: the night shift says no".to_owned()));
+    start_switch(&mut trio, "west", SwitchKind::Planned);
     trio.run_until("the end", |t| t.last_state() == "undone");
     let record = newest(&trio);
     assert!(record.outcome.contains("the night shift says no"), "{}", record.outcome);
@@ -84,8 +88,8 @@ fn failing_before_hook_abandons_switch_without_changes() {
 #[test]
 fn failing_after_hook_has_bounded_retries_and_switch_stays_done() {
     let mut trio = shared(Mode::Ask);
-    trio.says.insert(Hook::After, Err("exit status 1".to_owned()));
-    go(&mut trio, "west", SwitchKind::Planned);
+    trio.hook_results.insert(Hook::After, Err("exit status 1".to_owned()));
+    start_switch(&mut trio, "west", SwitchKind::Planned);
     trio.run_until("the word of the last program", |t| {
         t.last_state() == "done" && hook(&newest(t), Hook::After).is_some()
     });
@@ -99,7 +103,7 @@ fn failing_after_hook_has_bounded_retries_and_switch_stays_done() {
 fn new_leader_reruns_hook_interrupted_by_leader_death() {
     let mut trio = shared(Mode::Ask);
     trio.lost_receipts = 1;
-    go(&mut trio, "west", SwitchKind::Planned);
+    start_switch(&mut trio, "west", SwitchKind::Planned);
     trio.run_until("the program", |t| t.lost_receipts == 0);
     let leader = trio.leader().expect("a leader");
     trio.kill(leader);
@@ -113,7 +117,7 @@ fn new_leader_reruns_hook_interrupted_by_leader_death() {
 }
 
 fn lag(trio: &mut Trio, says: &str) {
-    trio.says.insert(Hook::Replication, Ok(says.to_owned()));
+    trio.hook_results.insert(Hook::Replication, Ok(says.to_owned()));
 }
 
 #[test]
@@ -122,8 +126,12 @@ fn target_opens_only_if_lag_is_within_max_lag() {
     for (says, opens) in [("500ms", true), ("501ms", false), ("soon", false)] {
         let (mut trio, mut east, mut west) = with_agents_of(cluster.clone(), terms());
         lag(&mut trio, says);
-        go(&mut trio, "west", SwitchKind::Planned);
-        until(&mut trio, &mut [&mut east, &mut west], if opens { "verified" } else { "undoing" });
+        start_switch(&mut trio, "west", SwitchKind::Planned);
+        run_until_step(
+            &mut trio,
+            &mut [&mut east, &mut west],
+            if opens { "verified" } else { "undoing" },
+        );
         let record = newest(&trio);
         let note = hook(&record, Hook::Replication).expect("it was asked");
         assert_eq!(note.passed, says != "soon", "{note:?}");
@@ -144,8 +152,8 @@ fn lagging_target_is_awaited_for_configured_time_then_undone() {
     hooks.replication.as_mut().expect("it has one").within = secs(30);
     let (mut trio, mut east, mut west) = with_agents_of(cluster, terms());
     lag(&mut trio, "12s");
-    go(&mut trio, "west", SwitchKind::Planned);
-    let took = until(&mut trio, &mut [&mut east, &mut west], "undoing");
+    start_switch(&mut trio, "west", SwitchKind::Planned);
+    let took = run_until_step(&mut trio, &mut [&mut east, &mut west], "undoing");
     let outcome = newest(&trio).outcome;
     assert!(took >= secs(30), "{took:?}: {outcome}");
     let words = "replication lag: after 30s the target is not caught up: it is 12s behind; max_lag is 500ms";
@@ -157,15 +165,15 @@ fn target_opens_when_it_catches_up_during_wait() {
     let cluster = hooked(leases::exclusive(Mode::Ask, terms()), true);
     let (mut trio, mut east, mut west) = with_agents_of(cluster, terms());
     lag(&mut trio, "2s");
-    go(&mut trio, "west", SwitchKind::Planned);
-    trio.run_until("the fence", |t| took(t, "fencing"));
+    start_switch(&mut trio, "west", SwitchKind::Planned);
+    trio.run_until("the fence", |t| has_taken_step(t, "fencing"));
     for _ in 0..30 {
         trio.run(ms(20));
         east.turn(&mut trio, 2);
     }
     assert_eq!(trio.last_state(), "fencing");
     lag(&mut trio, "0s");
-    until(&mut trio, &mut [&mut east, &mut west], "verified");
+    run_until_step(&mut trio, &mut [&mut east, &mut west], "verified");
     assert!(west.acts(trio.now));
 }
 
@@ -175,7 +183,7 @@ fn forced_switch_proceeds_only_if_accepted_loss_covers_lag() {
     let (mut trio, mut east, mut west) = with_agents_of(cluster, terms());
     lag(&mut trio, "12s");
     trio.set_plane("east", false);
-    go(&mut trio, "west", SwitchKind::Forced);
+    start_switch(&mut trio, "west", SwitchKind::Forced);
     trio.run_until("an alarm", |t| has_alarm(t, "it is 12s behind"));
     assert_eq!(trio.last_state(), "fencing");
     assert!(matches!(intervene(&mut trio, Intervention::Skip, None), Response::Refused(_)));
@@ -185,7 +193,7 @@ fn forced_switch_proceeds_only_if_accepted_loss_covers_lag() {
     assert_eq!(trio.last_state(), "fencing", "twelve are missing");
     let twelve = Some("12s".parse().expect("a span"));
     assert!(matches!(intervene(&mut trio, Intervention::Skip, twelve), Response::Done));
-    until(&mut trio, &mut [&mut west], "verified");
+    run_until_step(&mut trio, &mut [&mut west], "verified");
     let record = newest(&trio);
     assert_eq!(record.handover.accepted_loss.as_deref(), Some("12s"));
     assert_eq!(hook(&record, Hook::Replication).expect("it was asked").lag_ms, Some(12_000));
@@ -199,11 +207,11 @@ fn forced_switch_proceeds_only_if_accepted_loss_covers_lag() {
 fn forced_switch_accepting_any_loss_proceeds_with_unknown_lag() {
     let cluster = hooked(leases::exclusive(Mode::Ask, terms()), true);
     let (mut trio, _east, mut west) = with_agents_of(cluster, terms());
-    trio.says.insert(Hook::Replication, Err("no answer".to_owned()));
+    trio.hook_results.insert(Hook::Replication, Err("no answer".to_owned()));
     let loss = Some(AcceptedLoss::Any);
     let request = SwitchRequest { accept_loss: loss, ..switch("shop", None, SwitchKind::Forced) };
     assert!(matches!(trio.ask(1, request), Response::Accepted { .. }));
-    until(&mut trio, &mut [&mut west], "verified");
+    run_until_step(&mut trio, &mut [&mut west], "verified");
     let record = newest(&trio);
     assert_eq!(record.handover.accepted_loss.as_deref(), Some("any"));
     assert_eq!(hook(&record, Hook::Replication).expect("it was asked").lag_ms, None);
@@ -214,8 +222,8 @@ fn stuck_activation_allows_retry_or_skip_but_not_abort() {
     for what in [Intervention::Retry, Intervention::Skip] {
         let (mut trio, mut east, mut west) = with_agents(Mode::Ask, terms());
         west.able = false;
-        go(&mut trio, "west", SwitchKind::Planned);
-        until(&mut trio, &mut [&mut east, &mut west], "stuck");
+        start_switch(&mut trio, "west", SwitchKind::Planned);
+        run_until_step(&mut trio, &mut [&mut east, &mut west], "stuck");
         assert_eq!(newest(&trio).stuck_in.as_deref(), Some("activating"));
         let abort = intervene(&mut trio, Intervention::Abort, None);
         assert!(
@@ -229,7 +237,7 @@ fn stuck_activation_allows_retry_or_skip_but_not_abort() {
         if what == Intervention::Retry {
             west.acts_at_last(&mut trio);
         }
-        until(&mut trio, &mut [&mut east, &mut west], "verified");
+        run_until_step(&mut trio, &mut [&mut east, &mut west], "verified");
         trio.run_until("the route on west everywhere", |t| t.all_on("west"));
         let record = newest(&trio);
         assert_eq!((record.stuck_in, record.state.as_str()), (None, "done"));
@@ -245,7 +253,7 @@ fn stuck_activation_allows_retry_or_skip_but_not_abort() {
 fn paused_switch_waits_for_operator_but_yields_to_failover() {
     let mut trio = shared(Mode::Auto);
     trio.lost_receipts = 100_000;
-    go(&mut trio, "west", SwitchKind::Planned);
+    start_switch(&mut trio, "west", SwitchKind::Planned);
     trio.run_until("the program", |t| t.last_state() == "preparing");
     assert!(matches!(intervene(&mut trio, Intervention::Pause, None), Response::Done));
     trio.run_until("the pause", |t| t.last_state() == "paused");
@@ -255,7 +263,7 @@ fn paused_switch_waits_for_operator_but_yields_to_failover() {
     assert!(matches!(intervene(&mut trio, Intervention::Resume, None), Response::Done));
     trio.run_until("the end", |t| t.last_state() == "done" && t.all_on("west"));
     trio.lost_receipts = 100_000;
-    go(&mut trio, "east", SwitchKind::Planned);
+    start_switch(&mut trio, "east", SwitchKind::Planned);
     trio.run_until("the program", |t| t.last_state() == "preparing");
     assert!(matches!(intervene(&mut trio, Intervention::Pause, None), Response::Done));
     trio.run_until("the pause", |t| t.last_state() == "paused");
@@ -272,8 +280,8 @@ fn paused_switch_waits_for_operator_but_yields_to_failover() {
 #[test]
 fn switch_waiting_for_lease_can_be_aborted() {
     let (mut trio, _east, _west) = with_agents(Mode::Ask, terms());
-    go(&mut trio, "west", SwitchKind::Planned);
-    trio.run_until("the fence", |t| took(t, "fencing"));
+    start_switch(&mut trio, "west", SwitchKind::Planned);
+    trio.run_until("the fence", |t| has_taken_step(t, "fencing"));
     assert!(matches!(intervene(&mut trio, Intervention::Abort, None), Response::Done));
     trio.run_until("the way back", |t| t.last_state() == "undone");
     assert!(trio.all_on("east"));
@@ -286,7 +294,7 @@ fn operator_can_skip_verification() {
     trio.run_until("the configuration", Trio::configured);
     trio.run(secs(2));
     trio.deaf_dns = true;
-    go(&mut trio, "west", SwitchKind::Planned);
+    start_switch(&mut trio, "west", SwitchKind::Planned);
     trio.run_until("the verification", |t| t.last_state() == "verifying");
     assert!(matches!(intervene(&mut trio, Intervention::Skip, None), Response::Done));
     trio.run_until("the end", |t| t.last_state() == "done");
@@ -297,15 +305,15 @@ fn operator_can_skip_verification() {
 fn lease_wait_cannot_be_skipped_and_latest_accepted_loss_wins() {
     // Without a replication hook the switchover waits only for leases, which cannot be skipped.
     let (mut trio, _east, _west) = with_agents(Mode::Ask, terms());
-    go(&mut trio, "west", SwitchKind::Forced);
-    trio.run_until("the fence", |t| took(t, "fencing"));
+    start_switch(&mut trio, "west", SwitchKind::Forced);
+    trio.run_until("the fence", |t| has_taken_step(t, "fencing"));
     let any = || Some(AcceptedLoss::Any);
     assert!(matches!(intervene(&mut trio, Intervention::Skip, any()), Response::Refused(_)));
     let cluster = hooked(leases::exclusive(Mode::Ask, terms()), true);
     let (mut trio, _east, _west) = with_agents_of(cluster, terms());
     lag(&mut trio, "1h");
-    go(&mut trio, "west", SwitchKind::Forced);
-    trio.run_until("the fence", |t| took(t, "fencing"));
+    start_switch(&mut trio, "west", SwitchKind::Forced);
+    trio.run_until("the fence", |t| has_taken_step(t, "fencing"));
     for loss in ["1s", "2s", "3s"] {
         let loss = Some(loss.parse().expect("a span"));
         assert!(matches!(intervene(&mut trio, Intervention::Skip, loss), Response::Done));
@@ -320,7 +328,7 @@ fn hook_added_later_does_not_run_for_finished_switch() {
     let mut trio = Trio::new(Mode::Ask);
     trio.run_until("the configuration", Trio::configured);
     trio.run(secs(2));
-    go(&mut trio, "west", SwitchKind::Planned);
+    start_switch(&mut trio, "west", SwitchKind::Planned);
     trio.run_until("the end", |t| t.last_state() == "done");
     let wish = ConfigRequest {
         text: "# with hooks".to_owned(),
@@ -382,7 +390,7 @@ fn last_known_lag_is_retained_when_measurement_fails() {
     assert_eq!(trio.view(1).ledger.index(), logged, "what is said again is no news");
     // A new leader knows the lag as well.
     let leader = trio.leader().expect("a leader");
-    trio.says.insert(Hook::Replication, Err("the source does not answer".to_owned()));
+    trio.hook_results.insert(Hook::Replication, Err("the source does not answer".to_owned()));
     trio.kill(leader);
     trio.run_until("another leader", |t| t.leader().is_some());
     let one = *trio.nodes.keys().next().expect("two are left");
@@ -394,7 +402,7 @@ fn last_known_lag_is_retained_when_measurement_fails() {
     let loss = Some(AcceptedLoss::Any);
     let request = SwitchRequest { accept_loss: loss, ..switch("shop", None, SwitchKind::Forced) };
     assert!(matches!(trio.ask(one.0, request), Response::Accepted { .. }));
-    trio.run_until("the fence", |t| took(t, "fencing"));
+    trio.run_until("the fence", |t| has_taken_step(t, "fencing"));
     let view = trio.view(one.0);
     let record = view.switchovers().next().expect("there is one");
     let known = record.handover.known_lag.expect("it was known");
@@ -422,7 +430,7 @@ fn excessive_or_unmeasurable_lag_raises_alarm() {
     lag(&mut trio, "0s");
     run(&mut trio, 30);
     assert!(!has_alarm(&trio, "behind"));
-    trio.says.insert(Hook::Replication, Err("exit status 7".to_owned()));
+    trio.hook_results.insert(Hook::Replication, Err("exit status 7".to_owned()));
     run(&mut trio, 20);
     assert!(has_alarm(&trio, "replication lag of shop is unknown: exit status 7"));
     assert_eq!(known(&trio), Some(0), "the last word stands");

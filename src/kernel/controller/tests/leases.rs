@@ -9,7 +9,8 @@ mod waits;
 use super::*;
 use crate::domain::{HolderName, HostName, PlaneName};
 use crate::lease::{
-    Answer, Enforcement, Exclusive, HeldLease, Holder, Order, Phase, Renewal, Run, Terms,
+    Enforcement, Exclusive, HeldLease, Holder, HolderAction, Phase, Renewal, RenewalReply, Run,
+    Terms,
 };
 use crate::switchover::{AcceptedLoss, Intervention};
 
@@ -102,7 +103,7 @@ impl Agent {
             let reply = trio.ask_action(member, Action::Renew([renewal].into()));
             if let Response::Renewed(answers) = reply {
                 for answer in answers {
-                    if let Answer::Granted(echo) = answer {
+                    if let RenewalReply::Granted(echo) = answer {
                         self.hold.granted(&echo, trio.now);
                     }
                 }
@@ -110,16 +111,16 @@ impl Agent {
         }
         while let Some(order) = self.hold.order(trio.now) {
             match order {
-                Order::Start { epoch, .. } if self.able => {
+                HolderAction::Start { epoch, .. } if self.able => {
                     self.hold.started();
                     let acts = [(group("shop"), (self.plane.clone(), epoch))].into();
                     let holder = self.holder.clone();
                     let unwell = BTreeMap::new();
                     trio.ask_action(member, Action::Started { holder, acts, unwell });
                 }
-                Order::Start { .. } => break,
-                Order::Stop { .. } => self.hold.stopped(),
-                Order::Return { fence } => {
+                HolderAction::Start { .. } => break,
+                HolderAction::Stop { .. } => self.hold.stopped(),
+                HolderAction::Return { fence } => {
                     let fences = [(group("shop"), fence)].into();
                     let (holder, after) = (self.holder.clone(), BTreeSet::new());
                     let resigns = BTreeSet::new();
@@ -171,13 +172,13 @@ fn agents_of(mut trio: Trio, terms: Terms) -> (Trio, Agent, Agent) {
     (trio, east, west)
 }
 
-pub(super) fn go(trio: &mut Trio, to: &str, kind: SwitchKind) {
+pub(super) fn start_switch(trio: &mut Trio, to: &str, kind: SwitchKind) {
     let reply = trio.ask(1, switch("shop", Some(to), kind));
     assert!(matches!(reply, Response::Accepted { .. }), "{reply:?}");
 }
 
 /// Returns whether the last switchover has taken this step on any member.
-pub(super) fn took(trio: &Trio, step: &str) -> bool {
+pub(super) fn has_taken_step(trio: &Trio, step: &str) -> bool {
     trio.nodes.values().any(|node| {
         let last = node.controller.ledger().switchovers().values().next_back();
         last.is_some_and(|last| last.steps.iter().any(|taken| taken.step == step))
@@ -186,9 +187,9 @@ pub(super) fn took(trio: &Trio, step: &str) -> bool {
 
 /// Runs the agents until the last switchover has taken `step`, and returns the elapsed time.
 /// Asserts that two are never active at once.
-pub(super) fn until(trio: &mut Trio, agents: &mut [&mut Agent], step: &str) -> Duration {
+pub(super) fn run_until_step(trio: &mut Trio, agents: &mut [&mut Agent], step: &str) -> Duration {
     let began = trio.now;
-    while !took(trio, step) {
+    while !has_taken_step(trio, step) {
         assert!(trio.now.since(began) < secs(60), "{step}\n{}", trio.trace.join("\n"));
         trio.run(ms(20));
         for agent in agents.iter_mut() {
@@ -229,8 +230,8 @@ fn status_reports_healthy_plane_without_active_agent() {
 #[test]
 fn planned_switch_waits_only_for_active_agents_confirmation() {
     let (mut trio, mut east, mut west) = with_agents(Mode::Ask, terms());
-    go(&mut trio, "west", SwitchKind::Planned);
-    let took = until(&mut trio, &mut [&mut east, &mut west], "verified");
+    start_switch(&mut trio, "west", SwitchKind::Planned);
+    let took = run_until_step(&mut trio, &mut [&mut east, &mut west], "verified");
     assert!(took < secs(1), "{took:?}");
     assert!(west.acts(trio.now) && !east.acts(trio.now) && trio.all_on("west"));
     let record = trio.view(1).switchovers().next().expect("there is one");
@@ -240,8 +241,8 @@ fn planned_switch_waits_only_for_active_agents_confirmation() {
     }
     // Switch back. The old holder must register again, because it gave up its registration.
     assert!(east.register(&mut trio, 1));
-    go(&mut trio, "east", SwitchKind::Planned);
-    until(&mut trio, &mut [&mut east, &mut west], "verified");
+    start_switch(&mut trio, "east", SwitchKind::Planned);
+    run_until_step(&mut trio, &mut [&mut east, &mut west], "verified");
     assert!(east.acts(trio.now) && trio.all_on("east"));
 }
 
@@ -252,14 +253,14 @@ fn silent_holder_is_awaited_exactly_until_lease_expires() {
     let sent = trio.now;
     trio.set_plane("east", false);
     // The east agent gets no more turns, as if cut off, and must rely on its own clock.
-    trio.run_until("the fence", |t| took(t, "fencing"));
+    trio.run_until("the fence", |t| has_taken_step(t, "fencing"));
     let fenced = trio.now;
-    let took = until(&mut trio, &mut [&mut west], "fenced");
+    let took = run_until_step(&mut trio, &mut [&mut west], "fenced");
     assert!(trio.now.since(fenced) >= terms().wait(), "{took:?}");
     assert!(trio.now.since(fenced) < terms().wait() + ms(200), "{took:?}");
     assert!(trio.now.since(sent) > secs(5) && east.hold.right(trio.now).is_none());
-    assert!(matches!(east.hold.order(trio.now), Some(Order::Stop { .. })));
-    until(&mut trio, &mut [&mut west], "verified");
+    assert!(matches!(east.hold.order(trio.now), Some(HolderAction::Stop { .. })));
+    run_until_step(&mut trio, &mut [&mut west], "verified");
     assert!(west.acts(trio.now) && trio.all_on("west"));
 }
 
@@ -267,8 +268,8 @@ fn silent_holder_is_awaited_exactly_until_lease_expires() {
 fn lease_wait_survives_leader_death_but_restarts_after_full_restart() {
     for all in [false, true] {
         let (mut trio, _east, mut west) = with_agents(Mode::Ask, terms());
-        go(&mut trio, "west", SwitchKind::Forced);
-        trio.run_until("the fence", |t| took(t, "fencing"));
+        start_switch(&mut trio, "west", SwitchKind::Forced);
+        trio.run_until("the fence", |t| has_taken_step(t, "fencing"));
         let fenced = trio.now;
         trio.run(secs(3));
         let leader = trio.leader().expect("a leader");
@@ -283,7 +284,7 @@ fn lease_wait_survives_leader_death_but_restarts_after_full_restart() {
         trio.run_until("a leader", |t| t.leader().is_some());
         let alive = trio.nodes.keys().next().expect("somebody lives").0;
         let started = trio.now;
-        while !took(&trio, "fenced") {
+        while !has_taken_step(&trio, "fenced") {
             assert!(trio.now.since(started) < secs(20), "{}", trio.trace.join("\n"));
             trio.run(ms(20));
         }
@@ -301,19 +302,19 @@ fn with_keep_elapsed_time_never_opens_other_plane() {
     let kept = Terms { keep: true, ..terms() };
     let (mut trio, mut east, mut west) = with_agents(Mode::Ask, kept);
     trio.set_plane("east", false);
-    go(&mut trio, "west", SwitchKind::Forced);
+    start_switch(&mut trio, "west", SwitchKind::Forced);
     trio.run(secs(30));
     assert_eq!(trio.last_state(), "fencing");
     assert!(east.acts(trio.now), "it has heard nothing");
-    until(&mut trio, &mut [&mut east, &mut west], "verified");
+    run_until_step(&mut trio, &mut [&mut east, &mut west], "verified");
     assert!(west.acts(trio.now) && !east.acts(trio.now));
 }
 
 #[test]
 fn target_failure_during_fencing_reopens_source_at_new_epoch() {
     let (mut trio, mut east, _west) = with_agents(Mode::Ask, terms());
-    go(&mut trio, "west", SwitchKind::Planned);
-    trio.run_until("the fence", |t| took(t, "fencing"));
+    start_switch(&mut trio, "west", SwitchKind::Planned);
+    trio.run_until("the fence", |t| has_taken_step(t, "fencing"));
     trio.set_plane("west", false);
     trio.run_until("the way back", |t| t.last_state() == "undone");
     assert!(trio.all_on("east"));
@@ -323,7 +324,7 @@ fn target_failure_during_fencing_reopens_source_at_new_epoch() {
     assert!(!east.acts(trio.now), "its seat was waited for and is gone");
     assert!(matches!(east.hold.phase(), Phase::Stopped {} | Phase::Stopping { .. }));
     assert!(east.register(&mut trio, 1));
-    until(&mut trio, &mut [&mut east], "undone");
+    run_until_step(&mut trio, &mut [&mut east], "undone");
     east.turn(&mut trio, 2);
     assert!(east.acts(trio.now));
 }
@@ -332,8 +333,8 @@ fn target_failure_during_fencing_reopens_source_at_new_epoch() {
 fn switch_is_stuck_if_target_agents_never_start() {
     let (mut trio, mut east, mut west) = with_agents(Mode::Ask, terms());
     west.able = false;
-    go(&mut trio, "west", SwitchKind::Planned);
-    until(&mut trio, &mut [&mut east, &mut west], "stuck");
+    start_switch(&mut trio, "west", SwitchKind::Planned);
+    run_until_step(&mut trio, &mut [&mut east, &mut west], "stuck");
     assert!(trio.all_on("east"));
     let record = trio.view(1).switchovers().next().expect("there is one");
     assert!(record.outcome.contains("hooks of their agents"), "{}", record.outcome);
@@ -341,11 +342,11 @@ fn switch_is_stuck_if_target_agents_never_start() {
     west.able = true;
     west.hold.started();
     assert!(west.acts(trio.now));
-    go(&mut trio, "west", SwitchKind::Forced);
-    until(&mut trio, &mut [&mut east, &mut west], "fenced");
+    start_switch(&mut trio, "west", SwitchKind::Forced);
+    run_until_step(&mut trio, &mut [&mut east, &mut west], "fenced");
     assert!(!west.acts(trio.now));
     assert!(west.register(&mut trio, 1));
-    until(&mut trio, &mut [&mut east, &mut west], "verified");
+    run_until_step(&mut trio, &mut [&mut east, &mut west], "verified");
     trio.run_until("the route on west everywhere", |t| t.all_on("west"));
     west.turn(&mut trio, 2);
     assert!(west.acts(trio.now));
@@ -357,16 +358,16 @@ fn target_without_holders_gets_no_route_and_source_can_reopen() {
     let name = west.holder.name;
     trio.ask_action(3, Action::RemoveHolder { name, reason: String::new() });
     trio.run(secs(7));
-    go(&mut trio, "west", SwitchKind::Planned);
-    until(&mut trio, &mut [&mut east], "stuck");
+    start_switch(&mut trio, "west", SwitchKind::Planned);
+    run_until_step(&mut trio, &mut [&mut east], "stuck");
     let record = trio.view(1).switchovers().next().expect("there is one");
     assert!(record.outcome.contains("no agent is registered there"), "{}", record.outcome);
     assert!(trio.all_on("east") && !east.acts(trio.now));
     assert!(east.register(&mut trio, 1));
     let reply = trio.ask(1, switch("shop", Some("east"), SwitchKind::Planned));
     assert!(matches!(reply, Response::Refused(_)), "{reply:?}");
-    go(&mut trio, "east", SwitchKind::Forced);
-    until(&mut trio, &mut [&mut east], "verified");
+    start_switch(&mut trio, "east", SwitchKind::Forced);
+    run_until_step(&mut trio, &mut [&mut east], "verified");
     assert!(trio.all_on("east"));
     east.turn(&mut trio, 2);
     assert!(east.acts(trio.now));
@@ -388,8 +389,8 @@ fn removed_holder_is_waited_out_and_then_forgotten() {
     assert_eq!(seats(&trio), 1, "{}", trio.trace.join("\n"));
     assert!(east.hold.right(trio.now).is_none());
     // With no registered holder to confirm a stop, only the lease time proves it.
-    go(&mut trio, "west", SwitchKind::Forced);
-    let took = until(&mut trio, &mut [&mut west], "verified");
+    start_switch(&mut trio, "west", SwitchKind::Forced);
+    let took = run_until_step(&mut trio, &mut [&mut west], "verified");
     assert!(took >= terms().wait(), "{took:?}");
 }
 

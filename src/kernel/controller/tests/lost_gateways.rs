@@ -1,6 +1,6 @@
 //! Tests of gateways that are lost or removed, or follow a route that the log does not have.
 
-use super::alarms::{alarm_of, telling, told};
+use super::alarms::{alarm_of, notified_phases, with_pager};
 use super::*;
 use crate::ledger::AlarmKind;
 
@@ -11,7 +11,7 @@ fn remove_gateway(trio: &mut Trio, name: &str) -> Response {
 
 #[test]
 fn lost_gateway_alarm_survives_restarts_until_gateway_reports() {
-    let mut trio = telling(Mode::Auto);
+    let mut trio = with_pager(Mode::Auto);
     let epoch = trio.view(1).routes[&group("shop")].epoch;
     trio.gateway_says(1, epoch);
     let lost = |t: &Trio| {
@@ -28,14 +28,14 @@ fn lost_gateway_alarm_survives_restarts_until_gateway_reports() {
         trio.run(Duration::from_secs(20));
         assert!(lost(&trio));
     }
-    assert_eq!(told(&trio, "gateway-lost"), ["raised"]);
+    assert_eq!(notified_phases(&trio, "gateway-lost"), ["raised"]);
     trio.gateway_says(2, epoch);
     trio.run_until("none", |t| !lost(t));
 }
 
 #[test]
 fn gateway_that_signs_off_raises_no_alarm() {
-    let mut trio = telling(Mode::Auto);
+    let mut trio = with_pager(Mode::Auto);
     let epoch = trio.view(1).routes[&group("shop")].epoch;
     trio.gateway_says(1, epoch);
     trio.gateway_leaves(1);
@@ -51,7 +51,7 @@ fn gateway_that_signs_off_raises_no_alarm() {
 
 #[test]
 fn operator_can_remove_lost_gateway_but_not_live_one() {
-    let mut trio = telling(Mode::Auto);
+    let mut trio = with_pager(Mode::Auto);
     let epoch = trio.view(1).routes[&group("shop")].epoch;
     let kind = |reply: &Response| match reply {
         Response::Refused(refusal) => Some(refusal.kind),
@@ -74,7 +74,7 @@ fn operator_can_remove_lost_gateway_but_not_live_one() {
 
 #[test]
 fn gateway_ahead_of_log_raises_alarm_and_route_epoch() {
-    let mut trio = telling(Mode::Auto);
+    let mut trio = with_pager(Mode::Auto);
     let own = trio.view(1).routes[&group("shop")].epoch;
     let newer = crate::domain::Epoch { counter: own.counter + 3, ..own };
     let now = |t: &Trio| t.view(1).routes[&group("shop")].epoch;
@@ -89,14 +89,14 @@ fn gateway_ahead_of_log_raises_alarm_and_route_epoch() {
     }
     assert_eq!(now(&trio), newer.next());
     assert!(trio.all_on("east"), "nobody else is moved");
-    assert_eq!(told(&trio, "ahead"), ["raised"]);
+    assert_eq!(notified_phases(&trio, "ahead"), ["raised"]);
     trio.gateway_says(1, newer.next());
     trio.run_until("none", |t| alarm_of(t, AlarmKind::Ahead).is_none());
 }
 
 #[test]
 fn epoch_is_not_raised_for_unhealthy_plane_and_alarm_advises() {
-    let mut trio = telling(Mode::Observe);
+    let mut trio = with_pager(Mode::Observe);
     let own = trio.view(1).routes[&group("shop")].epoch;
     trio.set_plane("east", false);
     for _ in 0..20 {

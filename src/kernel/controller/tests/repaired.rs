@@ -13,7 +13,7 @@ fn web() -> ServiceName {
 }
 
 /// A single controller without a leader. The test applies log entries to it directly.
-struct Alone {
+struct LoneController {
     controller: Controller,
     now: Moment,
     index: u64,
@@ -21,7 +21,7 @@ struct Alone {
     orders: Vec<ProbeOrder>,
 }
 
-impl Alone {
+impl LoneController {
     fn new() -> Self {
         let now = Moment::from_micros(1_000_000);
         let cluster = Arc::new(settings::cluster(Mode::Auto));
@@ -90,7 +90,7 @@ impl Alone {
 
     /// Returns the commands that this observer would send. Each call counts as sending them.
     fn say(&mut self) -> Vec<Command> {
-        self.controller.soft.local.own_words(&self.controller.cx, false)
+        self.controller.soft.local.pending_commands(&self.controller.cx, false)
     }
 
     /// Like `say`, but returns only the vote in round `id`.
@@ -103,7 +103,7 @@ impl Alone {
 
 #[test]
 fn report_outdated_in_flight_is_resent() {
-    let mut alone = Alone::new();
+    let mut alone = LoneController::new();
     alone.turns(10, true);
     alone.now = alone.now + limits::RESEND;
     alone.turn(true);
@@ -128,12 +128,12 @@ fn report_outdated_in_flight_is_resent() {
 
 #[test]
 fn vote_outdated_in_flight_is_resent() {
-    let mut alone = Alone::new();
+    let mut alone = LoneController::new();
     alone.turns(10, true);
     let groups = [group("shop")].into();
     alone.log(vec![Command::Question { groups, config: 1, why: "test".into() }]);
     let id = *alone.controller.ledger().questions().keys().next().expect("a question");
-    let ballot = |alone: &mut Alone| {
+    let ballot = |alone: &mut LoneController| {
         alone.now = alone.now + limits::RESEND;
         alone.controller.cx.now = alone.now;
         alone.next_ballot(id)
@@ -153,14 +153,14 @@ fn vote_outdated_in_flight_is_resent() {
 
 #[test]
 fn round_closed_within_snapshot_gets_no_more_votes() {
-    let mut alone = Alone::new();
+    let mut alone = LoneController::new();
     alone.turns(5, true);
     let groups = [group("shop")].into();
     alone.log(vec![Command::Question { groups, config: 1, why: "test".into() }]);
     alone.turns(5, true);
     let id = *alone.controller.ledger().questions().keys().next().expect("a question");
     let mut leader = alone.controller.ledger().clone();
-    leader.apply(alone.index + 1, 1, &Alone::entry(vec![Command::Tick {}], 60_000));
+    leader.apply(alone.index + 1, 1, &LoneController::entry(vec![Command::Tick {}], 60_000));
     assert!(!leader.questions()[&id].open);
     let index = alone.index + 1;
     let membership = Membership::default();

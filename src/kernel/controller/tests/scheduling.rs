@@ -1,12 +1,12 @@
 //! Tests that scheduled drills start on time and exactly once, across changes of leader.
 
-use super::alarms::shift;
+use super::alarms::skew_clock;
 use super::*;
 use crate::domain::{GroupName, RuleName, ServiceName, Verdict};
 use crate::drill::{DrillKind, RegularDrill};
 use crate::ledger::{self, AlarmKind, Group};
 use crate::policy::{Demand, Rule};
-use crate::schedule::{Window, Written};
+use crate::schedule::{ScheduleSpec, Window};
 
 const fn secs(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
@@ -14,9 +14,9 @@ const fn secs(seconds: u64) -> Duration {
 
 /// Returns a cluster with a drill scheduled `at`. The tests' clocks start on 2023-11-14 at 22:13:20
 /// UTC, forty seconds before the next minute.
-pub(crate) fn regular(at: &str, except: Vec<Window>) -> Cluster {
+pub(crate) fn with_scheduled_drill(at: &str, except: Vec<Window>) -> Cluster {
     let mut cluster = settings::cluster(Mode::Ask);
-    let when = Written { at: at.to_owned(), zone: "UTC".to_owned(), only: Vec::new(), except };
+    let when = ScheduleSpec { at: at.to_owned(), zone: "UTC".to_owned(), only: Vec::new(), except };
     let (kind, stay, late) = (DrillKind::Switch, secs(1), secs(60));
     let drill = RegularDrill { when, kind, stay, goal: None, late, overrides: BTreeSet::new() };
     cluster.groups.get_mut(&group("shop")).expect("it is there").drill = Some(drill);
@@ -40,7 +40,7 @@ fn skipped(trio: &Trio) -> Vec<String> {
 
 #[test]
 fn scheduled_drill_starts_on_time_and_once_despite_leader_death() {
-    let mut trio = Trio::of(regular("*/2 * * * *", Vec::new()));
+    let mut trio = Trio::of(with_scheduled_drill("*/2 * * * *", Vec::new()));
     trio.run_until("the configuration", Trio::configured);
     let next = trio.view(1).status(trio.now).groups[0].next_drill.clone().expect("there is one");
     assert_eq!(next.local, "Tue 2023-11-14 22:14 UTC");
@@ -65,7 +65,7 @@ fn scheduled_drill_starts_on_time_and_once_despite_leader_death() {
 #[test]
 fn drill_due_without_leader_starts_late_or_is_skipped() {
     for (down, skips) in [(30, false), (150, true)] {
-        let mut trio = Trio::of(regular("15 22 * * *", Vec::new()));
+        let mut trio = Trio::of(with_scheduled_drill("15 22 * * *", Vec::new()));
         trio.run_until("the configuration", Trio::configured);
         trio.run(secs(94));
         let all = [1, 2, 3].map(MemberId);
@@ -73,7 +73,7 @@ fn drill_due_without_leader_starts_late_or_is_skipped() {
         trio.run(secs(down));
         for id in all {
             trio.restart(id);
-            shift(&mut trio, id, 0);
+            skew_clock(&mut trio, id, 0);
         }
         trio.run(secs(40));
         assert_eq!(
@@ -95,7 +95,7 @@ fn drill_due_without_leader_starts_late_or_is_skipped() {
 fn year_of_weekly_drills_is_retained_and_meets_drill_requirement() {
     const GROUPS: usize = 20;
     const DAY: u64 = 24 * 3_600_000;
-    let mut cluster = regular("0 3 * * tue", Vec::new());
+    let mut cluster = with_scheduled_drill("0 3 * * tue", Vec::new());
     let shop = cluster.groups.get_mut(&group("shop")).expect("it is there");
     (shop.policy.mode, shop.policy.license) = (Mode::Auto, Some(secs(30 * 24 * 3_600)));
     let shop = shop.clone();
@@ -147,7 +147,7 @@ fn year_of_weekly_drills_is_retained_and_meets_drill_requirement() {
 #[test]
 fn no_drill_starts_in_excluded_window_or_with_disagreeing_clocks() {
     let window = Window { from: "2023-11-14".to_owned(), to: "2023-11-14T22:15".to_owned() };
-    let mut trio = Trio::of(regular("* * * * *", vec![window]));
+    let mut trio = Trio::of(with_scheduled_drill("* * * * *", vec![window]));
     trio.run_until("the configuration", Trio::configured);
     let next = trio.view(1).status(trio.now).groups[0].next_drill.clone().expect("there is one");
     assert_eq!(next.local, "Tue 2023-11-14 22:15 UTC");
@@ -157,10 +157,10 @@ fn no_drill_starts_in_excluded_window_or_with_disagreeing_clocks() {
     let said = skipped(&trio);
     assert!(said.len() == 1 && said[0].contains("`except` has 2023-11-14 to"), "{said:?}");
 
-    let mut trio = Trio::of(regular("14 22 * * *", Vec::new()));
+    let mut trio = Trio::of(with_scheduled_drill("14 22 * * *", Vec::new()));
     trio.run_until("the configuration", Trio::configured);
     for (id, ahead) in [(1, 0), (2, 70_000), (3, 140_000)] {
-        shift(&mut trio, MemberId(id), ahead);
+        skew_clock(&mut trio, MemberId(id), ahead);
     }
     trio.run(secs(50));
     assert_eq!((begun(&trio), skipped(&trio)), (Vec::new(), Vec::new()));
@@ -168,7 +168,7 @@ fn no_drill_starts_in_excluded_window_or_with_disagreeing_clocks() {
 
 #[test]
 fn refused_scheduled_drill_raises_alarm_until_one_succeeds() {
-    let mut trio = Trio::of(regular("*/2 * * * *", Vec::new()));
+    let mut trio = Trio::of(with_scheduled_drill("*/2 * * * *", Vec::new()));
     trio.run_until("the configuration", Trio::configured);
     let overdue = |trio: &Trio| {
         let view = trio.views().max_by_key(|view| view.applied).expect("somebody lives");
@@ -228,7 +228,7 @@ fn group_without_recent_drill_raises_alarm() {
 
 #[test]
 fn dependent_groups_are_drilled_one_after_another() {
-    let mut cluster = regular("*/5 * * * *", Vec::new());
+    let mut cluster = with_scheduled_drill("*/5 * * * *", Vec::new());
     let mut mail = cluster.groups[&group("shop")].clone();
     let service = cluster.services[&mail.services[0]].clone();
     mail.services = vec![ServiceName::new("imap").expect("a good name")];

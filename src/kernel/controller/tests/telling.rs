@@ -4,11 +4,11 @@ use super::*;
 use crate::domain::NotifyName;
 use crate::ledger::{AlarmKind, Format, Notify, NotifyKind};
 
-type Answer = Result<ReceiptOutcome, String>;
+type ReceiverResponse = Result<ReceiptOutcome, String>;
 
 /// Returns a cluster that notifies the receiver `pager`, whose responses `answer` computes. `alive`
 /// is the heartbeat interval in seconds, or 0 for none.
-fn telling(format: Option<Format>, alive: u64, answer: fn(&str) -> Answer) -> Trio {
+fn with_receiver(format: Option<Format>, alive: u64, answer: fn(&str) -> ReceiverResponse) -> Trio {
     let mut cluster = settings::cluster(Mode::Auto);
     let kind = NotifyKind::Webhook { url: "http://192.0.2.1/".to_owned() };
     let (timeout, alive) = (Duration::from_secs(1), Some(Duration::from_secs(alive)));
@@ -45,7 +45,7 @@ fn both_down(trio: &mut Trio) {
 
 #[test]
 fn permanently_refused_message_does_not_block_later_ones() {
-    let mut trio = telling(None, 1, |body| {
+    let mut trio = with_receiver(None, 1, |body| {
         if body.contains(r#""kind":"held""#) {
             return Ok(ReceiptOutcome::Refused("status 400: no such field".to_owned()));
         }
@@ -66,7 +66,7 @@ fn permanently_refused_message_does_not_block_later_ones() {
 #[test]
 fn receiver_refusing_everything_alarms_without_notification_loop() {
     let mut trio =
-        telling(None, 0, |_| Ok(ReceiptOutcome::Refused("status 404: no_team".to_owned())));
+        with_receiver(None, 0, |_| Ok(ReceiptOutcome::Refused("status 404: no_team".to_owned())));
     both_down(&mut trio);
     trio.run_until("an alarm that says so", |t| alarm(t, AlarmKind::Notify).is_some());
     trio.run(limits::NOTIFY_REFUSED_STANDS * 3);
@@ -79,7 +79,7 @@ fn receiver_refusing_everything_alarms_without_notification_loop() {
 
 #[test]
 fn accepted_heartbeats_do_not_hide_failing_notices() {
-    let mut trio = telling(None, 1, |body| {
+    let mut trio = with_receiver(None, 1, |body| {
         if body.contains(r#""alive""#) {
             return Ok(ReceiptOutcome::Told);
         }
@@ -96,12 +96,12 @@ fn accepted_heartbeats_do_not_hide_failing_notices() {
 #[test]
 fn retry_after_of_busy_receiver_is_honoured_up_to_limit() {
     for (wants, comes) in [(40, 40), (86_400, limits::NOTIFY_BUSY_MAX.as_secs())] {
-        let answer: fn(&str) -> Answer = if wants == 40 {
+        let answer: fn(&str) -> ReceiverResponse = if wants == 40 {
             |_| Ok(ReceiptOutcome::Busy { why: "429".to_owned(), after_ms: Some(40_000) })
         } else {
             |_| Ok(ReceiptOutcome::Busy { why: "429".to_owned(), after_ms: Some(86_400_000) })
         };
-        let mut trio = telling(None, 0, answer);
+        let mut trio = with_receiver(None, 0, answer);
         both_down(&mut trio);
         trio.run(Duration::from_secs(5));
         trio.pager.receiver = |_| Ok(ReceiptOutcome::Told);
@@ -114,7 +114,7 @@ fn retry_after_of_busy_receiver_is_honoured_up_to_limit() {
 
 #[test]
 fn message_that_keeps_failing_lets_next_one_go_first() {
-    let mut trio = telling(None, 0, |body| {
+    let mut trio = with_receiver(None, 0, |body| {
         if body.contains(r#""kind":"held""#) {
             return Ok(ReceiptOutcome::Busy { why: "status 500".to_owned(), after_ms: None });
         }
@@ -131,7 +131,7 @@ fn message_that_keeps_failing_lets_next_one_go_first() {
 
 #[test]
 fn even_short_failover_sends_start_and_end_notices() {
-    let mut trio = telling(None, 0, |_| Ok(ReceiptOutcome::Told));
+    let mut trio = with_receiver(None, 0, |_| Ok(ReceiptOutcome::Told));
     trio.set_plane("east", false);
     trio.run_until("moved", |t| t.all_on("west") && t.last_state() == "done");
     trio.run(Duration::from_secs(2));
@@ -152,7 +152,7 @@ fn even_short_failover_sends_start_and_end_notices() {
 #[test]
 fn open_alarms_are_repeated_to_alertmanager_until_cleared() {
     let format = Some(Format::Alertmanager);
-    let mut trio = telling(format, 0, |_| Ok(ReceiptOutcome::Told));
+    let mut trio = with_receiver(format, 0, |_| Ok(ReceiptOutcome::Told));
     both_down(&mut trio);
     trio.run(Duration::from_secs(200));
     // Expect the notice with an id once, and about three repeats without one.
@@ -169,7 +169,7 @@ fn open_alarms_are_repeated_to_alertmanager_until_cleared() {
 
 #[test]
 fn notices_beyond_batch_limit_follow_in_next_message() {
-    let mut trio = telling(Some(Format::Slack), 0, |_| Ok(ReceiptOutcome::Told));
+    let mut trio = with_receiver(Some(Format::Slack), 0, |_| Ok(ReceiptOutcome::Told));
     let epoch = trio.view(1).routes[&group("shop")].epoch;
     let most = limits::NOTICES_TOGETHER;
     for number in 0..=most {
@@ -184,7 +184,7 @@ fn notices_beyond_batch_limit_follow_in_next_message() {
 
 #[test]
 fn refused_batch_is_resent_one_notice_at_a_time() {
-    let mut trio = telling(Some(Format::Slack), 0, |body| {
+    let mut trio = with_receiver(Some(Format::Slack), 0, |body| {
         if body.contains("edge-3 ") {
             return Ok(ReceiptOutcome::Refused("status 400: bad".to_owned()));
         }

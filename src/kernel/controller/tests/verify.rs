@@ -6,7 +6,7 @@ use crate::domain::{Epoch, GatewayName};
 use crate::ledger::AlarmKind;
 
 /// Returns a trio with a long `verify_timeout`.
-fn patient(mode: Mode) -> Trio {
+fn with_long_verify_timeout(mode: Mode) -> Trio {
     let mut cluster = settings::cluster(mode);
     cluster.timing.verify_timeout = Duration::from_secs(20);
     let mut trio = Trio::of(cluster);
@@ -26,7 +26,7 @@ fn go_west(trio: &mut Trio) {
 
 #[test]
 fn dns_queries_with_lost_receipts_are_retried_and_free_slots() {
-    let mut trio = patient(Mode::Ask);
+    let mut trio = with_long_verify_timeout(Mode::Ask);
     trio.lost_receipts = 3;
     go_west(&mut trio);
     trio.run(Duration::from_secs(3));
@@ -40,7 +40,7 @@ fn dns_queries_with_lost_receipts_are_retried_and_free_slots() {
 #[test]
 fn unconfirmed_route_is_undone_if_source_is_up_else_stuck() {
     for (east_up, end, there) in [(true, "undone", "east"), (false, "stuck", "west")] {
-        let mut trio = patient(Mode::Ask);
+        let mut trio = with_long_verify_timeout(Mode::Ask);
         trio.deaf_dns = true;
         trio.set_plane("east", east_up);
         trio.run(Duration::from_secs(3));
@@ -56,7 +56,7 @@ fn unconfirmed_route_is_undone_if_source_is_up_else_stuck() {
 
 #[test]
 fn gateway_on_old_epoch_delays_done_until_following_or_silent() {
-    let mut trio = patient(Mode::Ask);
+    let mut trio = with_long_verify_timeout(Mode::Ask);
     let old = epoch(&trio);
     trio.gateway_says(1, old);
     go_west(&mut trio);
@@ -70,7 +70,7 @@ fn gateway_on_old_epoch_delays_done_until_following_or_silent() {
     trio.gateway_says(1, new);
     trio.run_until("done", |t| t.last_state() == "done");
 
-    let mut trio = patient(Mode::Ask);
+    let mut trio = with_long_verify_timeout(Mode::Ask);
     trio.gateway_says(1, epoch(&trio));
     trio.run(Duration::from_secs(5));
     go_west(&mut trio);
@@ -85,7 +85,7 @@ fn gateway_on_old_epoch_delays_done_until_following_or_silent() {
 /// Moves `shop` while the gateways in `behind` report the old epoch every second and those in
 /// `follow` the new one. Asserts that verification does not end early, and returns the record.
 fn moved_while_some_stay(behind: &[&str], follow: &[&str]) -> (Trio, SwitchoverRecord) {
-    let mut trio = patient(Mode::Ask);
+    let mut trio = with_long_verify_timeout(Mode::Ask);
     let old = epoch(&trio);
     for name in behind.iter().chain(follow) {
         trio.other_gateway_says(name, old);
@@ -163,7 +163,7 @@ fn record_names_bounded_number_of_gateways_and_counts_rest() {
 
 #[test]
 fn older_gateway_process_counts_only_when_newer_is_silent() {
-    let mut trio = patient(Mode::Ask);
+    let mut trio = with_long_verify_timeout(Mode::Ask);
     let old = epoch(&trio);
     trio.gateway_says(2, old);
     go_west(&mut trio);
@@ -182,7 +182,7 @@ fn older_gateway_process_counts_only_when_newer_is_silent() {
 
 #[test]
 fn new_leader_undoes_switchover_if_fresh_votes_reject_target() {
-    let mut trio = patient(Mode::Ask);
+    let mut trio = with_long_verify_timeout(Mode::Ask);
     let leader = trio.leader().expect("a leader");
     // Keep the other members' votes from reaching the first leader.
     trio.network.mute.extend((1..=3).map(MemberId).filter(|id| *id != leader));

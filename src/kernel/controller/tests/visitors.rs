@@ -20,7 +20,7 @@ const TWO: MemberId = MemberId(102);
 
 /// The standalone observers and their pending inputs.
 #[derive(Default)]
-pub(super) struct Visitors {
+pub(super) struct StandaloneObservers {
     machines: BTreeMap<MemberId, (Observer, Moment)>,
     told: VecDeque<(MemberId, ObserverInput)>,
     /// Observers that neither run nor receive anything.
@@ -31,7 +31,7 @@ pub(super) struct Visitors {
     left: Vec<String>,
 }
 
-impl Visitors {
+impl StandaloneObservers {
     pub(super) fn wake(&self) -> Moment {
         let awake = self.machines.iter().filter(|(id, _)| !self.asleep.contains(id));
         awake.map(|(_, (_, wake))| *wake).min().unwrap_or(Moment::NEVER)
@@ -111,7 +111,7 @@ impl Trio {
     }
 
     /// Delivers the observers' inputs and runs their due timers.
-    pub(super) fn visit(&mut self) {
+    pub(super) fn run_observers(&mut self) {
         while let Some((id, input)) = self.visitors.told.pop_front() {
             self.turn_of(id, input);
         }

@@ -10,7 +10,7 @@ const fn secs(seconds: u64) -> Duration {
 
 /// Starts a ten-minute drill of `shop` with this abort rule, and waits until the group is on the
 /// other plane.
-fn away(rule: AbortRule) -> Trio {
+fn drill_with_abort_rule(rule: AbortRule) -> Trio {
     let mut cluster = settings::cluster(Mode::Ask);
     cluster.groups.get_mut(&group("shop")).expect("it is there").abort = Some(rule);
     let mut trio = Trio::steady_of(cluster);
@@ -35,7 +35,7 @@ fn drilled(trio: &Trio) -> Drill {
 }
 
 /// Asserts that the drill fails for the reason `why` and the group returns to east.
-fn fails(mut trio: Trio, why: &str) {
+fn assert_drill_fails(mut trio: Trio, why: &str) {
     trio.run_until("it is over", |t| drilled(t).state == State::Ended);
     let drill = drilled(&trio);
     assert_eq!(drill.verdict, Some(Verdict::Failed), "{}", drill.why);
@@ -47,7 +47,12 @@ fn fails(mut trio: Trio, why: &str) {
 fn consecutive_check_failures_abort_drill_across_leader_change() {
     let endpoint = Endpoint { host: "prometheus".to_owned(), port: 9090 };
     let check = ProbeTarget { endpoint, kind: ProbeKind::Tcp, timeout: secs(1) };
-    let mut trio = away(AbortRule { within: None, losses: None, failed: None, check: Some(check) });
+    let mut trio = drill_with_abort_rule(AbortRule {
+        within: None,
+        losses: None,
+        failed: None,
+        check: Some(check),
+    });
     trio.run(secs(60));
     // One failure fewer than the limit, followed by a success, does not abort.
     trio.checked = Err("errors is 7, not below 5".to_owned());
@@ -58,12 +63,17 @@ fn consecutive_check_failures_abort_drill_across_leader_change() {
     let leader = trio.leader().expect("a leader");
     trio.kill(leader);
     trio.checked = Err("errors is 7, not below 5".to_owned());
-    fails(trio, "the check of `abort` fails: errors is 7, not below 5");
+    assert_drill_fails(trio, "the check of `abort` fails: errors is 7, not below 5");
 }
 
 #[test]
 fn drill_aborts_when_lost_connections_exceed_limit() {
-    let mut trio = away(AbortRule { within: None, losses: Some(5), failed: None, check: None });
+    let mut trio = drill_with_abort_rule(AbortRule {
+        within: None,
+        losses: Some(5),
+        failed: None,
+        check: None,
+    });
     let epoch = trio.view(1).routes[&group("shop")].epoch;
     let lose = |trio: &mut Trio, so_far: u64| {
         trio.gateway_lost(epoch, so_far);
@@ -77,14 +87,14 @@ fn drill_aborts_when_lost_connections_exceed_limit() {
     lose(&mut trio, 10);
     assert_eq!(drilled(&trio).state, State::Away, "not within ten seconds");
     trio.gateway_lost(epoch, 11);
-    fails(trio, "gateways lost 6 connections within 10 s");
+    assert_drill_fails(trio, "gateways lost 6 connections within 10 s");
 }
 
 #[test]
 fn drill_aborts_when_failure_percentage_exceeds_limit() {
     for (may, answered, failed) in [((950, 50), 949, 51), ((4, 95), 4, 96)] {
         let rule = AbortRule { within: None, losses: None, failed: Some(5), check: None };
-        let mut trio = away(rule);
+        let mut trio = drill_with_abort_rule(rule);
         let routes = trio.view(1).route_table().routes;
         let route = routes.into_values().find(|route| route.group == group("shop"));
         assert!(route.is_none_or(|route| route.counted), "gateways are told to count");
@@ -95,6 +105,9 @@ fn drill_aborts_when_failure_percentage_exceeds_limit() {
         trio.run(secs(2));
         assert_eq!(drilled(&trio).state, State::Away, "{failed} of {}", answered + failed);
         trio.counts("edge-1", epoch, answered, failed);
-        fails(trio, &format!("{failed} of {} connections failed there", answered + failed));
+        assert_drill_fails(
+            trio,
+            &format!("{failed} of {} connections failed there", answered + failed),
+        );
     }
 }

@@ -3,13 +3,13 @@
 
 use std::collections::BTreeMap;
 
-use super::leases::{LeaseStatus, Trouble, UnreturnedStatus};
-use crate::controller::lease::heard::Listener;
+use super::leases::{AgentProblem, LeaseStatus, UnreturnedStatus};
+use crate::controller::lease::heard::HolderLiveness;
 use crate::domain::{GroupName, PlaneName, Reason, reasons};
 use crate::lease::{GroupLease, RegisteredHolder, Registration, RegistrationState};
 use crate::ledger::{Cluster, Ledger};
 
-impl Listener<'_> {
+impl HolderLiveness<'_> {
     /// Returns the problem of a registered agent, if any. An agent that has stopped its service
     /// sends no renewals, so it is not reported as silent.
     pub(crate) fn trouble(
@@ -17,7 +17,7 @@ impl Listener<'_> {
         tenure: &GroupLease,
         seat: &RegisteredHolder,
         known: &Registration,
-    ) -> Option<Trouble> {
+    ) -> Option<AgentProblem> {
         if known.gateway || known.standing != (RegistrationState::Live {}) {
             return None;
         }
@@ -25,12 +25,12 @@ impl Listener<'_> {
         let now = |epoch| tenure.active() == Some((&seat.plane, epoch));
         let unwell = known.unwell.as_ref().filter(|unwell| now(unwell.epoch));
         match unwell {
-            Some(unwell) if unwell.stopped => Some(Trouble::Stopped),
+            Some(unwell) if unwell.stopped => Some(AgentProblem::Stopped),
             // A fenced agent sends no renewals either.
             _ if fenced.is_some() => None,
             _ => match self.silence(tenure, seat) {
-                Some(silent) => Some(Trouble::Silent(silent)),
-                None => unwell.map(|_| Trouble::Failing),
+                Some(silent) => Some(AgentProblem::Silent(silent)),
+                None => unwell.map(|_| AgentProblem::Failing),
             },
         }
     }
@@ -58,7 +58,7 @@ impl Listener<'_> {
     }
 
     /// Describes the first problem of an agent on the active plane, if any.
-    pub(crate) fn trouble_where_it_acts(
+    pub(crate) fn trouble_on_active_plane(
         &self,
         ledger: &Ledger,
         group: &GroupName,
@@ -85,11 +85,11 @@ impl Listener<'_> {
         let Some(tenure) = ledger.tenure(group) else { return Vec::new() };
         let mut warnings = Vec::new();
         for (seat, known) in tenure.seats().iter().filter(|(seat, _)| seat.plane != *to) {
-            if let Some(trouble @ Trouble::Silent(_)) = self.trouble(tenure, seat, known) {
+            if let Some(trouble @ AgentProblem::Silent(_)) = self.trouble(tenure, seat, known) {
                 warnings.push(trouble.words(group, &seat.plane, (&seat.holder.name, &known.host)));
             }
         }
-        warnings.extend(nobody_stands_by(tenure, group, to));
+        warnings.extend(missing_standby_agent(tenure, group, to));
         warnings.iter().map(ToString::to_string).collect()
     }
 
@@ -114,7 +114,7 @@ impl Listener<'_> {
                 continue;
             };
             if let Some(to) = tenure.active().and_then(|(plane, _)| config.other_plane(plane))
-                && let Some(text) = nobody_stands_by(tenure, group, to)
+                && let Some(text) = missing_standby_agent(tenure, group, to)
             {
                 all.insert(format!("{group} on {to}"), (group.clone(), text));
             }
@@ -133,7 +133,7 @@ impl Listener<'_> {
 }
 
 /// Returns a warning if the group is run by agents but has none on plane `to`.
-fn nobody_stands_by(tenure: &GroupLease, group: &GroupName, to: &PlaneName) -> Option<Reason> {
+fn missing_standby_agent(tenure: &GroupLease, group: &GroupName, to: &PlaneName) -> Option<Reason> {
     let is_agent =
         |known: &Registration| !known.gateway && known.standing == (RegistrationState::Live {});
     let mut agents = tenure.seats().iter().filter(|(_, known)| is_agent(known)).peekable();

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::guards::guard_words;
+use super::guards::guard_statuses;
 use super::published::View;
 use crate::controller::drill::next::next_freeze;
 use crate::controller::{Explanation, GuardStatus, ObserverExplained, QuestionStatus};
@@ -13,7 +13,7 @@ use crate::domain::{
 };
 use crate::ledger::{self, Cluster};
 use crate::policy::{Facts, Hold, holds};
-use crate::shift::Tried;
+use crate::shift::TrialResult;
 use crate::switchover::{Guards, State};
 
 /// Descriptions of check results, by service, plane and check.
@@ -46,7 +46,7 @@ impl View {
     /// Returns the conditions (guards), with additions that an operator should know before moving
     /// the group.
     fn all_guards(&self, guards: &Guards, group: &GroupName) -> Vec<GuardStatus> {
-        let mut all = guard_words(guards);
+        let mut all = guard_statuses(guards);
         let coming = next_freeze(&self.ledger, group);
         if let (Some(freeze), Some((name, next))) =
             (all.iter_mut().find(|guard| guard.guard == "freeze"), coming)
@@ -72,7 +72,7 @@ impl View {
     /// informational and blocks nothing.
     fn trial_words(&self, group: &GroupName) -> Option<GuardStatus> {
         let tried = self.ledger.groups().get(group)?.tried.as_ref()?;
-        let Tried { shift, plane, at, well, why, .. } = tried.as_ref();
+        let TrialResult { shift, plane, at, well, why, .. } = tried.as_ref();
         let verdict = if *well { "well" } else { "not well" };
         let value = format!("{plane} served users {verdict} on {at}: {why} ({shift})");
         Some(GuardStatus {

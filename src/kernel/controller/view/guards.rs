@@ -9,7 +9,7 @@ use crate::policy::Hold;
 use crate::switchover::Guards;
 
 /// Returns each condition with its value, in order of importance.
-pub(crate) fn guard_words(guards: &Guards) -> Vec<GuardStatus> {
+pub(crate) fn guard_statuses(guards: &Guards) -> Vec<GuardStatus> {
     // Conditions that only block automatic failover do not block an approved one.
     let own = |name: &str, hold: Option<Hold>, otherwise: String| match hold {
         Some(hold) if guards.approved => GuardStatus {

@@ -17,7 +17,7 @@ use crate::switchover::Fencing;
 
 /// A problem with an agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Trouble {
+pub(crate) enum AgentProblem {
     /// The agent stopped its service because its check failed.
     Stopped,
     /// The agent's check fails, but the service keeps running.
@@ -26,7 +26,7 @@ pub(crate) enum Trouble {
     Silent(Duration),
 }
 
-impl Trouble {
+impl AgentProblem {
     /// Returns the name of the problem in the API.
     pub(crate) const fn word(&self) -> &'static str {
         match self {
@@ -180,7 +180,7 @@ impl From<&Fencing> for FencingRecord {
 
 /// Returns an explanation with advice if no agent runs the group, and `None` if one does. Health
 /// checks also pass on a standby, so a healthy plane does not imply a running service.
-pub(crate) fn who_is_missing(group: &GroupName, tenure: &GroupLease) -> Option<String> {
+pub(crate) fn no_running_agent_reason(group: &GroupName, tenure: &GroupLease) -> Option<String> {
     let Some((plane, epoch)) = tenure.active() else {
         let plane = &tenure.fence_standing()?.plane;
         if tenure.awaits_certificate() {
@@ -220,7 +220,7 @@ impl LeaseStatus {
         group: &GroupName,
         settings: &Exclusive,
         tenure: &GroupLease,
-        trouble: impl Fn(&RegisteredHolder, &Registration) -> Option<Trouble>,
+        trouble: impl Fn(&RegisteredHolder, &Registration) -> Option<AgentProblem>,
     ) -> Self {
         let active = tenure.active();
         let millis = whole_ms(tenure.wait());
@@ -241,7 +241,7 @@ impl LeaseStatus {
                 device: config.device_for(group, &known.host).map(|(device, _)| device.clone()),
                 device_asked: tenure.asked(&known.host).is_some()
                     && tenure.fence_standing().is_some_and(|fence| fence.plane == seat.plane),
-                silent_ms: trouble.as_ref().and_then(Trouble::silent_ms),
+                silent_ms: trouble.as_ref().and_then(AgentProblem::silent_ms),
                 trouble: trouble.map(|trouble| trouble.word().to_owned()),
                 acts: active.is_some_and(|(plane, epoch)| {
                     *plane == seat.plane && known.acts == Some(epoch)

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::published::View;
-use crate::controller::member::replacing::Heard;
+use crate::controller::member::replacing::PeerStatus;
 use crate::domain::{Address, Lineage, MemberId, MemberName, Moment, SiteName, WallTime};
 use crate::ledger::{ReplacementStep, Retired};
 
@@ -77,7 +77,7 @@ impl View {
 
     pub(super) fn replacement(&self, now: Moment) -> Option<ReplacementStatus> {
         let change = self.ledger.members().change.as_ref()?;
-        let heard = Heard {
+        let heard = PeerStatus {
             me: self.member,
             now,
             wall: self.wall,

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::distance::SiteRoundTrip;
 use crate::controller::compare::learned::Learned;
 use crate::controller::gateway::shown::GatewaysShown;
-use crate::controller::lease::heard::HoldersHeard;
+use crate::controller::lease::heard::HolderContacts;
 use crate::controller::paths::received::PathReports;
 use crate::controller::paths::wiring::Wiring;
 use crate::controller::shift::shown::SoFar;
@@ -17,7 +17,7 @@ use crate::domain::{
     Endpoint, Epoch, GroupName, MemberId, Moment, PlaneName, Route, ServiceName, ShiftId,
     SwitchoverId, WallTime,
 };
-use crate::health::{Prober, Seen};
+use crate::health::{ObservedChecks, Prober};
 use crate::lease::LeaseEntry;
 use crate::ledger::{Cluster, Ledger, OnSwitch, ProxyProtocol};
 use crate::zone::Zone;
@@ -66,12 +66,12 @@ pub struct View {
     /// The routes and addresses of each group.
     pub wiring: Arc<Wiring>,
     /// The last contact of any member with each agent or gateway that holds a lease.
-    pub holders: Arc<HoldersHeard>,
+    pub holders: Arc<HolderContacts>,
     /// Frequently changing details. Only present in the response to a read.
     pub details: Option<Arc<ReadDetails>>,
     /// Each observer's recent check results for one group. Only filled in the response to an
     /// explain request.
-    pub seen: BTreeMap<MemberId, Arc<Seen>>,
+    pub seen: BTreeMap<MemberId, Arc<ObservedChecks>>,
     /// The running members known to take no part in consensus, possibly including this node.
     pub apart: BTreeSet<MemberId>,
     /// The applied index that each other member last reported.

@@ -1,7 +1,7 @@
 //! Readiness and path checks, as the API shows them.
 
 use super::published::View;
-use crate::controller::lease::heard::Listener;
+use crate::controller::lease::heard::HolderLiveness;
 use crate::controller::limits;
 use crate::controller::paths::readiness::{Inspector, Readiness};
 use crate::controller::paths::report::{CarrierChecks, CarrierReport};
@@ -15,7 +15,7 @@ impl View {
     }
 
     pub(super) fn inspector(&self, now: Moment) -> Option<Inspector<'_>> {
-        let agents = Listener { heard: &self.holders, since: self.started, now };
+        let agents = HolderLiveness { heard: &self.holders, since: self.started, now };
         Some(Inspector::new(self.survey(now)?, agents, self.wall, self.in_quorum))
     }
 

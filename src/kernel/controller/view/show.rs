@@ -6,14 +6,14 @@ mod records;
 use std::collections::BTreeMap;
 
 use super::distance::short_group_timers;
-use super::leases::who_is_missing;
+use super::leases::no_running_agent_reason;
 use super::published::{RouteEntry, RouteTable, View};
 use super::status::{
     GatewayStatus, GroupStatus, LagStatus, MemberStatus, PlaneStatus, ServiceOnPlane,
     ServiceStatus, Status,
 };
 use crate::controller::drill::next::next_drill;
-use crate::controller::lease::heard::Listener;
+use crate::controller::lease::heard::HolderLiveness;
 use crate::controller::member::health::{CardWarnings, card_warnings, days_left};
 use crate::controller::member::participation::{BEHIND, SLOW_DISK};
 use crate::controller::paths::readiness::Inspector;
@@ -23,8 +23,8 @@ use crate::domain::{
 };
 use crate::lease::GroupLease;
 use crate::ledger::{
-    self, AlarmKind, ApprovalRequest, Cluster, Done, Evidence, GoesHome, GroupState, OnSwitch,
-    RestrictionAuthor,
+    self, AlarmKind, ApprovalRequest, Attribution, Cluster, Evidence, GoesHome, GroupState,
+    OnSwitch, RestrictionAuthor,
 };
 use crate::policy::Decision;
 use crate::switchover::{State, Switchover};
@@ -43,7 +43,7 @@ impl View {
             .keys()
             .filter_map(|group| self.group_status(config, group, inspector.as_ref(), now))
             .collect();
-        status.warnings.extend(unseen(&status.groups));
+        status.warnings.extend(unchecked_groups_warning(&status.groups));
         status.warnings.extend(short_group_timers(config, &self.round_trips));
         status.warnings.extend(self.stuck());
         status.warnings.extend(self.waiting());
@@ -116,12 +116,12 @@ impl View {
             let text = "both planes are excluded as targets, so there is no automatic failover (`biplane undrain`)";
             warnings.push(text.to_owned());
         }
-        warnings.extend(self.forbidding());
+        warnings.extend(self.dependency_and_rule_warnings());
         warnings
     }
 
     /// Returns warnings about shared dependencies that are down and rules that are violated.
-    fn forbidding(&self) -> Vec<String> {
+    fn dependency_and_rule_warnings(&self) -> Vec<String> {
         let shared = ledger::shared_down(&self.ledger).into_iter();
         let shared = shared.map(|(service, groups)| {
             let groups: Vec<&str> = groups.into_iter().map(GroupName::as_str).collect();
@@ -174,7 +174,7 @@ impl View {
             warnings.extend(clock.into_iter().chain(certificate).map(|it| it.to_string()));
             let state = self.ledger.observers().get(&id);
             let lost = self.silent(config, id, now) || state.is_some_and(|state| state.lost);
-            let unreached = !lost && self.told_apart(name).is_some();
+            let unreached = !lost && self.apart_alarm_text(name).is_some();
             let role = if self.apart.contains(&id) || unreached {
                 "apart"
             } else if lost {
@@ -205,7 +205,7 @@ impl View {
 
     /// Returns the text of the member's `member-apart` alarm. Only the leader can detect that a
     /// member sends heartbeats but takes no part in consensus.
-    fn told_apart(&self, name: &MemberName) -> Option<String> {
+    fn apart_alarm_text(&self, name: &MemberName) -> Option<String> {
         let alarm = self.ledger.alarms_kept().about(AlarmKind::MemberApart, name.as_str())?;
         Some(alarm.condition.shown_text())
     }
@@ -228,7 +228,7 @@ impl View {
             ))
         } else if silent || state.is_some_and(|state| state.lost) {
             Some(format!("{what} {name} is unreachable: it has stopped responding"))
-        } else if let Some(text) = self.told_apart(&name) {
+        } else if let Some(text) = self.apart_alarm_text(&name) {
             Some(text)
         } else if state.is_some_and(|state| state.isolated) {
             Some(format!("{what} {name} is isolated: its votes do not count"))
@@ -265,7 +265,7 @@ impl View {
         inspector: Option<&Inspector<'_>>,
         now: Moment,
     ) -> Option<GroupStatus> {
-        let listener = Listener { heard: &self.holders, since: self.started, now };
+        let listener = HolderLiveness { heard: &self.holders, since: self.started, now };
         let settings = config.groups.get(name)?;
         let route = self.ledger.routes().get(name)?;
         let state = self.ledger.groups().get(name)?;
@@ -320,11 +320,16 @@ impl View {
     }
 
     /// Describes the decision, with the operator's next step if one is needed.
-    fn because(&self, group: &GroupName, decision: &Decision, listener: &Listener<'_>) -> String {
+    fn because(
+        &self,
+        group: &GroupName,
+        decision: &Decision,
+        listener: &HolderLiveness<'_>,
+    ) -> String {
         let asks = *decision == Decision::Ask;
         let tenure = self.ledger.tenure(group).filter(|_| *decision == Decision::Stay);
-        let trouble = tenure.and_then(|_| listener.trouble_where_it_acts(&self.ledger, group));
-        let missing = || who_is_missing(group, tenure?);
+        let trouble = tenure.and_then(|_| listener.trouble_on_active_plane(&self.ledger, group));
+        let missing = || no_running_agent_reason(group, tenure?);
         let unrouted = || self.users_are_elsewhere(group, tenure?);
         if let Some(missing) = trouble.or_else(unrouted).or_else(missing) {
             return missing;
@@ -415,7 +420,7 @@ impl View {
 
 /// Returns a warning if no observer can check some group on its active plane, so that an outage
 /// would go undetected.
-fn unseen(groups: &[GroupStatus]) -> Option<String> {
+fn unchecked_groups_warning(groups: &[GroupStatus]) -> Option<String> {
     let unseen = |group: &&GroupStatus| {
         group.services.iter().filter(|service| service.critical).any(|service| {
             let here = service.planes.get(&group.plane);
@@ -438,7 +443,7 @@ fn unseen(groups: &[GroupStatus]) -> Option<String> {
 }
 
 /// Describes a denied approval request, and how to move the group anyway.
-pub(crate) fn denied(ask: &ApprovalRequest, done: &Done) -> Reason {
+pub(crate) fn denied(ask: &ApprovalRequest, done: &Attribution) -> Reason {
     let ApprovalRequest { id, group, to, .. } = ask;
     reasons::move_denied(&done.by, &id, &group, &to)
 }

@@ -15,9 +15,9 @@ use crate::domain::{
     LedgerTime, MemberId, MemberName, PlaneName, Reasons, ServiceName, ShiftId, SiteName,
     Verification, WallTime,
 };
-use crate::health::Seen;
+use crate::health::ObservedChecks;
 use crate::ledger::{GoesHome, Mode, RestrictionAuthor};
-use crate::shift::Tried;
+use crate::shift::TrialResult;
 use crate::switchover::{Delay, Hook, KnownLag};
 
 /// The response of `GET /v1/status`.
@@ -161,7 +161,7 @@ pub struct GroupStatus {
     pub drill_overdue: bool,
     /// The result of the last gradual shift that sent real users to the other plane.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub tried: Option<Tried>,
+    pub tried: Option<TrialResult>,
     /// The running drill.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drill: Option<DrillId>,
@@ -507,5 +507,5 @@ pub struct ObserverExplained {
     /// Covers up to fifty services, unhealthy ones first. Absent if the observer did not respond in
     /// time, or in a stale read, which queries no observer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub checks: Option<Seen>,
+    pub checks: Option<ObservedChecks>,
 }

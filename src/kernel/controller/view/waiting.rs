@@ -10,7 +10,9 @@ use crate::controller::compare::shown::Advice;
 use crate::domain::{
     AlarmId, AskId, Epoch, GroupName, LedgerTime, PlaneName, Reasons, SwitchoverId, WallTime,
 };
-use crate::ledger::{Alarm, AlarmKind, ApprovalRequest, AskState, Certifies, Done, Proposal};
+use crate::ledger::{
+    Alarm, AlarmKind, ApprovalRequest, AskState, Attribution, Certifies, Proposal,
+};
 
 /// One approval request: `GET /v1/asks`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -47,7 +49,7 @@ pub struct AskStatus {
     pub left_ms: Option<u64>,
     /// The operator's answer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub answered: Option<Done>,
+    pub answered: Option<Attribution>,
     /// The switchover that carried out the request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub switchover: Option<SwitchoverId>,
@@ -114,7 +116,7 @@ pub struct AlarmStatus {
     pub at: WallTime,
     /// The acknowledgement, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub acknowledged: Option<Done>,
+    pub acknowledged: Option<Attribution>,
     /// The structured form of the text fields.
     #[serde(default, skip_serializing_if = "Reasons::is_empty")]
     pub reasons: Reasons,

@@ -125,7 +125,7 @@ impl World {
         self.prober.ballot(&name(service), seen).unwrap_or_default().into()
     }
 
-    fn words(&self, service: &str, plane: usize) -> String {
+    fn description(&self, service: &str, plane: usize) -> String {
         let words = self.prober.describe(&name(service)).expect("a known service");
         words[plane].values().cloned().collect::<Vec<_>>().join("; ")
     }
@@ -144,13 +144,15 @@ fn shop() -> World {
 fn service_starts_unknown_and_is_up_after_rise_probes() {
     let mut world = shop();
     assert_eq!(world.report("shop"), "??");
-    assert_eq!(world.words("shop", 0), "unknown: not probed yet");
+    assert_eq!(world.description("shop", 0), "unknown: not probed yet");
     world.run(ms(1500));
     assert_eq!(world.report("shop"), "uu");
     assert_eq!(world.changes.reports.len(), 2);
     assert!(world.prober.suspects().is_empty(), "cold start is no suspicion");
-    assert!(world.words("shop", 0).starts_with("up, "), "{}", world.words("shop", 0));
-    assert!(world.words("shop", 0).ends_with(" passed in a row, last 3.0 ms, first byte 1.5 ms"));
+    assert!(world.description("shop", 0).starts_with("up, "), "{}", world.description("shop", 0));
+    assert!(
+        world.description("shop", 0).ends_with(" passed in a row, last 3.0 ms, first byte 1.5 ms")
+    );
 }
 
 #[test]
@@ -160,15 +162,15 @@ fn probe_that_cannot_run_keeps_the_state_and_shows_why() {
     world.fail("east.shop", why.clone());
     world.run(ms(3000));
     assert_eq!(world.report("shop"), "?u");
-    assert_eq!(world.words("shop", 0), "unknown: not probed: no such program");
+    assert_eq!(world.description("shop", 0), "unknown: not probed: no such program");
     world.failing.clear();
     world.run(ms(6000));
-    let up = world.words("shop", 0);
+    let up = world.description("shop", 0);
     assert!(up.starts_with("up, ") && !up.contains("not probed"), "{up}");
     world.fail("east.shop", why);
     world.run(ms(9000));
     assert_eq!(world.report("shop"), "uu");
-    let words = world.words("shop", 0);
+    let words = world.description("shop", 0);
     assert!(words.ends_with("; since then not probed: no such program"), "{words}");
 }
 
@@ -186,7 +188,7 @@ fn outage_is_suspected_and_reported_after_fall_fast_probes() {
     let probes = world.probes_of("east.shop");
     let needed = probes[2].since(probes[0]);
     assert!(needed <= Duration::from_millis(440), "three in {needed:?}");
-    assert!(world.words("shop", 0).starts_with("down: connection refused ("));
+    assert!(world.description("shop", 0).starts_with("down: connection refused ("));
 
     world.failing.clear();
     world.run(ms(20_000));
@@ -349,7 +351,7 @@ fn service_is_degraded_only_if_its_target_stays_slow() {
     world.run(ms(9000));
     assert_eq!(world.report("shop"), "gg");
     assert_eq!(world.ballot("shop", ms(7000)), "gg");
-    assert!(world.words("shop", 0).starts_with("up, but slower than 100.0 ms: "));
+    assert!(world.description("shop", 0).starts_with("up, but slower than 100.0 ms: "));
     world.took = Duration::from_millis(5);
     world.run(ms(13_000));
     assert_eq!(world.report("shop"), "uu");
@@ -462,7 +464,7 @@ proptest! {
                 Event::Hasten => world.prober.hasten(world.now, &[name("all")].into()),
             }
             let mut recount = world.prober.clone();
-            recount.judge_anew();
+            recount.recompute_reports();
             prop_assert_eq!(recount.reports(), world.prober.reports());
             prop_assert_eq!(recount.suspects(), world.prober.suspects());
             prop_assert_eq!(world.prober.queue.len(), 4);

@@ -6,7 +6,7 @@ const HOUR: u64 = 3_600;
 
 #[test]
 fn capacity_is_enough_once_the_plane_has_served_the_forecast() {
-    let mut room = Room::default();
+    let mut room = CapacityTracker::default();
     assert_eq!(room.capacity(1, 0), Capacity::Unknown);
     room.observe(10, 600);
     room.observe(20, 100);
@@ -21,14 +21,14 @@ fn capacity_is_enough_once_the_plane_has_served_the_forecast() {
 
 #[test]
 fn forecast_of_a_steady_load_equals_that_load() {
-    let mut room = Room::default();
+    let mut room = CapacityTracker::default();
     (0..30).for_each(|hour| room.observe(hour * HOUR, 777));
     assert_eq!(room.bound(29 * HOUR), Some(777));
 }
 
 #[test]
 fn forecast_holds_in_about_95_percent_of_hours() {
-    let (mut dice, mut room, mut held) = (Dice::new(1), Room::default(), 0);
+    let (mut dice, mut room, mut held) = (Xorshift::new(1), CapacityTracker::default(), 0);
     for hour in 0..1_100_u64 {
         let rate = (200 + 60 * (hour % 24).abs_diff(12)) * (700 + dice.below(600)) / 1_000;
         held += u32::from(hour >= 100 && room.bound(hour * HOUR).unwrap() >= rate);
@@ -41,7 +41,8 @@ fn forecast_holds_in_about_95_percent_of_hours() {
 #[test]
 fn forecast_is_never_below_the_last_rate() {
     for seed in 1..=50 {
-        let (mut dice, mut room, mut second) = (Dice::new(seed), Room::default(), 0_u64);
+        let (mut dice, mut room, mut second) =
+            (Xorshift::new(seed), CapacityTracker::default(), 0_u64);
         for _ in 0..100 {
             second = if dice.below(60) == 0 {
                 dice.wild()

@@ -48,7 +48,7 @@ fn rises_on_a_call_cycle_do_not_cancel_out() {
 #[test]
 fn in_any_tree_the_one_slow_service_is_the_only_culprit() {
     for seed in 1..=200 {
-        let mut dice = Dice::new(seed);
+        let mut dice = Xorshift::new(seed);
         let callers: Vec<usize> =
             (0..20).map(|service| dice.below(service.max(1)) as usize).collect();
         let slow = dice.below(20) as usize;
@@ -62,7 +62,7 @@ fn in_any_tree_the_one_slow_service_is_the_only_culprit() {
 #[test]
 fn any_input_yields_at_most_three_culprits_with_positive_rises() {
     for seed in 1..=500 {
-        let (mut dice, mut calls) = (Dice::new(seed), Calls::default());
+        let (mut dice, mut calls) = (Xorshift::new(seed), Calls::default());
         for _ in 0..dice.below(20) {
             calls.add(dice.below(8) as usize, dice.below(8) as usize);
             calls.set_rate(dice.below(8) as usize, dice.wild());

@@ -7,7 +7,7 @@ use super::*;
 fn windows_to_find(seed: u64, per_mille: u64) -> usize {
     let mut shop = Shop::learned(seed);
     shop.failing[1][2] = per_mille;
-    let results = shop.run(60, [WELL; 2]);
+    let results = shop.run(60, [HEALTHY; 2]);
     let at = results.iter().position(|result| result.finding().is_some()).unwrap();
     let finding = results[at].finding().unwrap();
     assert_eq!(
@@ -32,9 +32,9 @@ fn one_bad_window_is_ignored_and_findings_clear_on_recovery() {
     let mut shop = Shop::learned(1);
     for (windows, named) in [(1, None), (5, Some(0))] {
         shop.failing[0] = [1_000; 3];
-        assert_eq!(shop.run(windows, [WELL; 2]).last().unwrap().worse_plane(), named);
+        assert_eq!(shop.run(windows, [HEALTHY; 2]).last().unwrap().worse_plane(), named);
         shop.failing[0] = [0; 3];
-        assert!(shop.run(10, [WELL; 2]).iter().all(|result| *result == Assessment::Normal));
+        assert!(shop.run(10, [HEALTHY; 2]).iter().all(|result| *result == Assessment::Normal));
     }
 }
 
@@ -43,8 +43,8 @@ fn failures_on_both_planes_are_shared() {
     for seed in 1..=20 {
         let mut shop = Shop::learned(seed);
         shop.failing = [[0, 50 * seed, 0]; 2];
-        let results = shop.run(60, [WELL; 2]);
-        assert!(names_no_plane(&results) && is_shared(&results), "{seed}: {results:?}");
+        let results = shop.run(60, [HEALTHY; 2]);
+        assert!(blames_no_plane(&results) && is_shared(&results), "{seed}: {results:?}");
     }
 }
 
@@ -52,16 +52,16 @@ fn failures_on_both_planes_are_shared() {
 fn recovery_from_a_learned_failure_rate_blames_no_plane() {
     let mut shop = Shop::new(1);
     shop.failing = [[100; 3], [400; 3]];
-    shop.run(60, [WELL; 2]);
+    shop.run(60, [HEALTHY; 2]);
     shop.failing[1] = [0; 3];
-    assert!(names_no_plane(&shop.run(300, [WELL; 2])));
+    assert!(blames_no_plane(&shop.run(300, [HEALTHY; 2])));
 }
 
 #[test]
 fn slow_plane_is_not_blamed_while_the_other_fails() {
     let mut shop = Shop::learned(1);
     shop.failing[1][2] = 1_000;
-    assert!(is_shared(&shop.run(5, [[10, 60, 30], WELL])));
+    assert!(is_shared(&shop.run(5, [[10, 60, 30], HEALTHY])));
 }
 
 #[test]

@@ -11,10 +11,10 @@ fn times(work: [u64; 3], factor: u64) -> [u64; 3] {
 #[test]
 fn comparison_learns_first_and_restarts_after_forget() {
     let mut shop = Shop::new(1);
-    let results = shop.run(30, [WELL; 2]);
+    let results = shop.run(30, [HEALTHY; 2]);
     assert_eq!(results[28], Assessment::Learning { windows: 29, needed: 30 });
     assert_eq!(results[29], Assessment::Normal);
-    assert_eq!(shop.run(2, [SLOW_CART, WELL])[1].worse_plane(), Some(0));
+    assert_eq!(shop.run(2, [SLOW_CART, HEALTHY])[1].worse_plane(), Some(0));
     shop.comparison.forget();
     assert_eq!(shop.comparison, Comparison::new(3, 30));
 }
@@ -22,7 +22,7 @@ fn comparison_learns_first_and_restarts_after_forget() {
 #[test]
 fn slow_service_is_blamed_after_two_windows_until_it_recovers() {
     for plane in [0, 1] {
-        let (mut shop, mut work) = (Shop::learned(2), [WELL; 2]);
+        let (mut shop, mut work) = (Shop::learned(2), [HEALTHY; 2]);
         work[plane] = SLOW_CART;
         let results = shop.run(5, work);
         assert_eq!(results[0], Assessment::Normal);
@@ -38,74 +38,76 @@ fn slow_service_is_blamed_after_two_windows_until_it_recovers() {
         assert!(
             finding.usual[plane].abs_diff(20_000) < 500 && finding.usual_difference().abs() < 500
         );
-        assert_eq!(shop.run(1, [WELL; 2]), [Assessment::Normal]);
+        assert_eq!(shop.run(1, [HEALTHY; 2]), [Assessment::Normal]);
     }
 }
 
 #[test]
 fn lasting_slowdown_is_reported_over_an_hour_then_becomes_usual() {
     let mut shop = Shop::learned(3);
-    let results = shop.run(1_500, [SLOW_CART, WELL]);
+    let results = shop.run(1_500, [SLOW_CART, HEALTHY]);
     assert!(results[1..500].iter().all(|result| result.worse_plane() == Some(0)));
     assert_eq!(results[1_499], Assessment::Normal);
-    assert!(names_no_plane(&shop.run(100, [WELL; 2])));
+    assert!(blames_no_plane(&shop.run(100, [HEALTHY; 2])));
 }
 
 #[test]
 fn finding_survives_a_stall_and_returns_after_a_shared_slowdown() {
     let mut shop = Shop::learned(3);
-    shop.run(3, [SLOW_CART, WELL]);
-    let stall = [shop.run(1, [SLOW_CART, times(WELL, 4)]), shop.run(10, [SLOW_CART, WELL])];
+    shop.run(3, [SLOW_CART, HEALTHY]);
+    let stall = [shop.run(1, [SLOW_CART, times(HEALTHY, 4)]), shop.run(10, [SLOW_CART, HEALTHY])];
     assert!(stall.concat().iter().all(|result| result.worse_plane() == Some(0)), "{stall:?}");
     assert!(is_shared(&shop.run(10, [[10, 460, 430], [10, 420, 430]])));
-    assert_eq!(shop.run(20, [SLOW_CART, WELL])[19].worse_plane(), Some(0));
+    assert_eq!(shop.run(20, [SLOW_CART, HEALTHY])[19].worse_plane(), Some(0));
 }
 
 #[test]
 fn slowdowns_on_both_planes_are_shared_even_in_different_services() {
-    for work in [[SLOW_CART; 2], [times(WELL, 3); 2], [SLOW_CART, [10, 20, 90]]] {
+    for work in [[SLOW_CART; 2], [times(HEALTHY, 3); 2], [SLOW_CART, [10, 20, 90]]] {
         let results = Shop::learned(4).run(10, work);
-        assert!(names_no_plane(&results) && is_shared(&results), "{work:?}: {results:?}");
+        assert!(blames_no_plane(&results) && is_shared(&results), "{work:?}: {results:?}");
     }
 }
 
 #[test]
 fn slow_service_is_detected_during_a_shared_slowdown() {
     let mut shop = Shop::learned(5);
-    shop.run(5, [times(WELL, 2); 2]);
-    assert_eq!(shop.run(3, [times(WELL, 2), times(SLOW_CART, 2)])[2].worse_plane(), Some(1));
+    shop.run(5, [times(HEALTHY, 2); 2]);
+    assert_eq!(shop.run(3, [times(HEALTHY, 2), times(SLOW_CART, 2)])[2].worse_plane(), Some(1));
 }
 
 #[test]
 fn speedup_of_one_plane_never_blames_the_other() {
     for pause in [1, 3, 10, 50] {
         let mut shop = Shop::learned(6);
-        let mut results = shop.run(pause, [WELL, [5, 10, 15]]);
-        results.extend(shop.run(20, [times(WELL, 2), WELL]));
-        assert!(names_no_plane(&results), "{pause}: {results:?}");
+        let mut results = shop.run(pause, [HEALTHY, [5, 10, 15]]);
+        results.extend(shop.run(20, [times(HEALTHY, 2), HEALTHY]));
+        assert!(blames_no_plane(&results), "{pause}: {results:?}");
     }
     let mut shop = Shop::learned(6);
-    assert!(names_no_plane(&[shop.run(20, [WELL, [5, 10, 15]]), shop.run(60, [WELL; 2])].concat()));
+    assert!(blames_no_plane(
+        &[shop.run(20, [HEALTHY, [5, 10, 15]]), shop.run(60, [HEALTHY; 2])].concat()
+    ));
 }
 
 #[test]
 fn recovery_from_slow_baseline_blames_no_plane_but_relapse_does() {
-    for after in [WELL, times(WELL, 3)] {
+    for after in [HEALTHY, times(HEALTHY, 3)] {
         let mut shop = Shop::new(7);
-        shop.run(60, [WELL, times(WELL, 3)]);
-        assert!(names_no_plane(&shop.run(60, [after; 2])));
+        shop.run(60, [HEALTHY, times(HEALTHY, 3)]);
+        assert!(blames_no_plane(&shop.run(60, [after; 2])));
     }
     let mut shop = Shop::new(7);
-    shop.run(60, [WELL, SLOW_CART]);
-    shop.run(60, [WELL; 2]);
-    assert_eq!(shop.run(3, [WELL, SLOW_CART])[2].worse_plane(), Some(1));
+    shop.run(60, [HEALTHY, SLOW_CART]);
+    shop.run(60, [HEALTHY; 2]);
+    assert_eq!(shop.run(3, [HEALTHY, SLOW_CART])[2].worse_plane(), Some(1));
 }
 
 #[test]
 fn plane_that_remains_the_faster_one_is_not_blamed() {
     let mut shop = Shop::new(8);
-    shop.run(60, [WELL, times(WELL, 5)]);
-    assert!(names_no_plane(&shop.run(20, [SLOW_CART, times(WELL, 5)])));
+    shop.run(60, [HEALTHY, times(HEALTHY, 5)]);
+    assert!(blames_no_plane(&shop.run(20, [SLOW_CART, times(HEALTHY, 5)])));
 }
 
 #[test]
@@ -113,25 +115,25 @@ fn load_is_not_a_fault_but_faults_under_load_are_detected() {
     let mut shop = Shop::new(9);
     for (rate, factor) in [(100, 1), (400, 3), (100, 1), (400, 3)] {
         shop.rate = Some(rate);
-        assert!(names_no_plane(&shop.run(40, [times(WELL, factor), WELL])), "{rate}");
+        assert!(blames_no_plane(&shop.run(40, [times(HEALTHY, factor), HEALTHY])), "{rate}");
     }
-    assert_eq!(shop.run(3, [times(SLOW_CART, 3), WELL])[2].worse_plane(), Some(0));
+    assert_eq!(shop.run(3, [times(SLOW_CART, 3), HEALTHY])[2].worse_plane(), Some(0));
 }
 
 #[test]
 fn finding_survives_an_unfamiliar_load_until_the_fault_ends() {
     let mut shop = Shop::new(9);
     shop.rate = Some(100);
-    shop.run(40, [WELL; 2]);
-    shop.run(3, [SLOW_CART, WELL]);
+    shop.run(40, [HEALTHY; 2]);
+    shop.run(3, [SLOW_CART, HEALTHY]);
     for rate in [Some(400), None, Some(100), Some(900)] {
         shop.rate = rate;
         assert!(
-            shop.run(20, [SLOW_CART, WELL]).iter().all(|it| it.worse_plane() == Some(0)),
+            shop.run(20, [SLOW_CART, HEALTHY]).iter().all(|it| it.worse_plane() == Some(0)),
             "{rate:?}"
         );
     }
-    assert!(names_no_plane(&shop.run(20, [WELL; 2])));
+    assert!(blames_no_plane(&shop.run(20, [HEALTHY; 2])));
 }
 
 #[test]
@@ -141,7 +143,7 @@ fn missing_readings_raise_no_finding_and_let_one_expire() {
     for _ in 0..50 {
         assert_eq!(shop.comparison.observe(&alone, None, &calls), &Assessment::Normal);
     }
-    shop.run(3, [SLOW_CART, WELL]);
+    shop.run(3, [SLOW_CART, HEALTHY]);
     let planes: Vec<_> =
         (0..19).map(|_| shop.comparison.observe(&[], None, &calls).worse_plane()).collect();
     assert_eq!((planes[17], planes[18]), (Some(0), None));

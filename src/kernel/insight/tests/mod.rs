@@ -10,9 +10,9 @@ mod state;
 use super::*;
 
 /// A seeded random number generator (xorshift).
-struct Dice(u64);
+struct Xorshift(u64);
 
-impl Dice {
+impl Xorshift {
     const fn new(seed: u64) -> Self {
         Self(seed.wrapping_mul(0x9E37_79B9_7F4A_7C15) | 1)
     }
@@ -38,25 +38,25 @@ impl Dice {
 /// service is probed 30 times per window.
 struct Shop {
     comparison: Comparison,
-    dice: Dice,
+    dice: Xorshift,
     rate: Option<u64>,
     /// Failures per thousand requests, by plane and service.
     failing: [[u64; 3]; 2],
 }
 
 /// Each service's own processing time on a healthy plane, in milliseconds.
-const WELL: [u64; 3] = [10, 20, 30];
+const HEALTHY: [u64; 3] = [10, 20, 30];
 
 impl Shop {
     fn new(seed: u64) -> Self {
         let comparison = Comparison::new(3, LEARNING_WINDOWS);
-        Self { comparison, dice: Dice::new(seed), rate: None, failing: [[0; 3]; 2] }
+        Self { comparison, dice: Xorshift::new(seed), rate: None, failing: [[0; 3]; 2] }
     }
 
     /// Returns a shop that has run for ten healthy minutes.
     fn learned(seed: u64) -> Self {
         let mut shop = Self::new(seed);
-        shop.run(60, [WELL; 2]);
+        shop.run(60, [HEALTHY; 2]);
         shop
     }
 
@@ -81,7 +81,7 @@ impl Shop {
     }
 }
 
-fn names_no_plane(results: &[Assessment]) -> bool {
+fn blames_no_plane(results: &[Assessment]) -> bool {
     results.iter().all(|result| result.worse_plane().is_none())
 }
 

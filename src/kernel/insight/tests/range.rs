@@ -5,7 +5,7 @@ use super::*;
 const DAY: u64 = 86_400;
 
 /// Returns a range that has seen, on each day, values from 100 to that day's entry in `highs`.
-fn after(highs: &[i64]) -> Range {
+fn range_with_highs(highs: &[i64]) -> Range {
     let mut range = Range::default();
     for (day, high) in (0..).zip(highs) {
         (0..20).for_each(|hour| {
@@ -17,9 +17,10 @@ fn after(highs: &[i64]) -> Range {
 
 #[test]
 fn unusual_needs_two_days_and_a_fifteen_percent_margin() {
-    let side = |value| after(&[200; 2]).observe(2 * DAY, value).map(|unusual| unusual.side);
+    let side =
+        |value| range_with_highs(&[200; 2]).observe(2 * DAY, value).map(|unusual| unusual.side);
     assert_eq!([216, 215, 85, 84].map(side), [Some(Side::High), None, None, Some(Side::Low)]);
-    assert_eq!(after(&[200; 2]).observe(2 * DAY - 1, 9_999), None);
+    assert_eq!(range_with_highs(&[200; 2]).observe(2 * DAY - 1, 9_999), None);
 }
 
 #[test]
@@ -34,19 +35,22 @@ fn constant_signal_gets_a_minimum_range_of_five_percent() {
 
 #[test]
 fn one_extreme_day_is_trimmed_but_two_count_for_28_days() {
-    let found = after(&[200, 900, 200, 200]).observe(4 * DAY, 500).unwrap();
+    let found = range_with_highs(&[200, 900, 200, 200]).observe(4 * DAY, 500).unwrap();
     assert_eq!((found.usual, found.days, found.record), ([100, 200], 4, false));
     for (calm_days, unusual) in [(26, false), (27, true)] {
         let highs = [vec![900; 2], vec![200; calm_days]].concat();
-        assert_eq!(after(&highs).observe(highs.len() as u64 * DAY, 500).is_some(), unusual);
+        assert_eq!(
+            range_with_highs(&highs).observe(highs.len() as u64 * DAY, 500).is_some(),
+            unusual
+        );
     }
-    assert_eq!(after(&[200; 5]).observe(40 * DAY, 500), None);
+    assert_eq!(range_with_highs(&[200; 5]).observe(40 * DAY, 500), None);
 }
 
 #[test]
 fn episode_ends_after_twelve_usual_values() {
     for (quiet, begins) in [(11, false), (12, true)] {
-        let mut range = after(&[200; 3]);
+        let mut range = range_with_highs(&[200; 3]);
         assert!(
             range.observe(3 * DAY, 500).is_some_and(|unusual| unusual.begins && unusual.record)
         );
@@ -59,7 +63,7 @@ fn episode_ends_after_twelve_usual_values() {
 fn unusual_value_always_lies_outside_the_usual_range() {
     let mut unusual = 0;
     for seed in 1..=100 {
-        let (mut dice, mut range, mut second) = (Dice::new(seed), Range::default(), 0_u64);
+        let (mut dice, mut range, mut second) = (Xorshift::new(seed), Range::default(), 0_u64);
         for _ in 0..100 {
             second = if dice.below(100) == 0 {
                 dice.wild()

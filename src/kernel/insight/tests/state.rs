@@ -1,7 +1,7 @@
 //! Tests of windows, the logarithmic scale, and the size and serialisation of the comparison's
 //! state.
 
-use super::super::level::{DOUBLING, level, number};
+use super::super::level::{DOUBLING, from_level, level};
 use super::*;
 
 #[test]
@@ -27,13 +27,13 @@ fn full_window_samples_evenly_over_time_and_observers() {
 
 #[test]
 fn windows_and_levels_are_accurate_to_a_thousandth() {
-    let mut dice = Dice::new(1);
+    let mut dice = Xorshift::new(1);
     for _ in 0..5_000 {
         let (micros, mut window) = (dice.wild().max(1), Window::default());
         window.answer(micros);
         let kept = micros.min(u32::MAX.into());
         assert!(window.take().median_us.unwrap().abs_diff(kept) <= kept / 1_000, "{micros}");
-        assert!(number(level(micros)).abs_diff(micros) <= micros / 1_000, "{micros}");
+        assert!(from_level(level(micros)).abs_diff(micros) <= micros / 1_000, "{micros}");
     }
     assert_eq!(level(1_024), 10 * DOUBLING);
 }
@@ -42,7 +42,7 @@ fn windows_and_levels_are_accurate_to_a_thousandth() {
 fn comparison_is_symmetric_in_the_planes_and_its_state_round_trips() {
     let mut named = 0;
     for seed in 1..=40 {
-        let mut dice = Dice::new(seed);
+        let mut dice = Xorshift::new(seed);
         let (mut one, mut mirror) = (Comparison::new(3, 4), Comparison::new(3, 4));
         let (mut readings, mut rate) = ([[Reading::latency(5_000); 2]; 4], None);
         for _ in 0..200 {

@@ -6,13 +6,13 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::super::entry::LeaseEntry;
-use super::super::renewal::{Answer, Renewal};
+use super::super::renewal::{Renewal, RenewalReply};
 use crate::domain::{Epoch, GroupName, Moment, PlaneName, named};
 use crate::lease::renewal::Unwell;
 
 /// Delay before an agent resends an unanswered request to the controllers, or retries a failed
 /// hook.
-pub(super) const AGAIN: Duration = Duration::from_millis(500);
+pub(super) const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 named! {
     /// The purpose of a hook.
@@ -54,7 +54,7 @@ pub enum AgentInput {
         refused: BTreeSet<GroupName>,
     },
     /// The replies to `Renew`.
-    Renewed(Vec<Answer>),
+    Renewed(Vec<RenewalReply>),
     /// The reply to `Started`.
     StartedTold {
         /// The reported epochs. Each report was accepted or is obsolete, except for those in

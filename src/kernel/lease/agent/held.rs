@@ -6,17 +6,17 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::super::entry::LeaseEntry;
-use super::super::hold::{HeldLease, Order, Phase};
-use super::super::limits::STANDS_BY;
+use super::super::hold::{HeldLease, HolderAction, Phase};
+use super::super::limits::STANDBY_RENEW_FACTOR;
 use super::super::renewal::{Holder, Renewal};
 use super::super::terms::Terms;
-use super::exchange::{AGAIN, AgentOutput, CheckRule, HookKind};
-use super::watch::Watch;
+use super::exchange::{AgentOutput, CheckRule, HookKind, RETRY_INTERVAL};
+use super::watch::WatchdogState;
 use crate::domain::{Epoch, GroupName, Moment, PlaneName};
 use crate::lease::renewal::Unwell;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Held {
+pub(super) struct AgentGroup {
     pub(super) hold: HeldLease,
     pub(super) entry: Option<LeaseEntry>,
     /// Whether the initial `fence` hook has stopped anything that an earlier process left, or that
@@ -64,7 +64,7 @@ pub(super) struct Held {
     pub(super) watched: bool,
 }
 
-impl Held {
+impl AgentGroup {
     /// Creates the state for a new process. `fenced` is the fenced epoch stored on disk.
     pub(super) fn new(
         own: (Holder, GroupName, PlaneName),
@@ -73,7 +73,7 @@ impl Held {
     ) -> Self {
         // A lease length of zero ensures that nothing is held before the real terms are known.
         let (lease, stop) = (Duration::ZERO, patience);
-        let (margin, renew) = (Duration::ZERO, AGAIN);
+        let (margin, renew) = (Duration::ZERO, RETRY_INTERVAL);
         let terms = Terms { lease, stop, margin, renew, drift_ppm: 0, keep: false };
         Self {
             hold: HeldLease::new(own, terms, fenced),
@@ -149,7 +149,7 @@ impl Held {
         &mut self,
         group: &GroupName,
         now: Moment,
-        (patience, watch): (Duration, Option<&Watch>),
+        (patience, watch): (Duration, Option<&WatchdogState>),
         out: &mut VecDeque<AgentOutput>,
     ) {
         if let (Some(watch), Some(entry)) = (watch, &self.entry) {
@@ -171,7 +171,7 @@ impl Held {
         }
         match self.hold.phase() {
             Phase::Starting { .. } | Phase::Acting { .. } => {
-                if let Some(Order::Stop { by, .. }) = self.hold.order(now) {
+                if let Some(HolderAction::Stop { by, .. }) = self.hold.order(now) {
                     self.stop_by = by;
                     self.acts = None;
                     self.unwell = self.unwell.take().filter(|_| self.hold.has_given_up());
@@ -182,7 +182,7 @@ impl Held {
             }
             // Do not start the service until the watchdog can cover it.
             Phase::Stopped {} if free && self.is_covered(watch, now) => {
-                if let Some(Order::Start { epoch, by }) = self.hold.order(now) {
+                if let Some(HolderAction::Start { epoch, by }) = self.hold.order(now) {
                     self.run(group, (HookKind::Activate, Some(epoch)), "it may act", by, out);
                 }
             }
@@ -194,15 +194,20 @@ impl Held {
         {
             self.stop(group, epoch, now, patience, out);
         }
-        self.look(group, now, out);
+        self.run_check_if_due(group, now, out);
     }
 
-    fn is_covered(&self, watch: Option<&Watch>, now: Moment) -> bool {
+    fn is_covered(&self, watch: Option<&WatchdogState>, now: Moment) -> bool {
         let idle = self.hold.granted_until().is_none();
         watch.is_none_or(|watch| idle || !self.watched || watch.covers(&self.hold, now))
     }
 
-    fn look(&mut self, group: &GroupName, now: Moment, out: &mut VecDeque<AgentOutput>) {
+    fn run_check_if_due(
+        &mut self,
+        group: &GroupName,
+        now: Moment,
+        out: &mut VecDeque<AgentOutput>,
+    ) {
         let (Some(rule), Phase::Acting { epoch }) = (self.check, self.hold.phase()) else { return };
         if self.hook.is_none() && self.check_at <= now {
             self.check_at = now + rule.every;
@@ -226,7 +231,7 @@ impl Held {
         } else {
             // Try even after the deadline, because others are waiting for a confirmed stop.
             let in_time = now < self.stop_by;
-            (HookKind::Fence, if in_time { self.stop_by } else { now + stop.max(AGAIN) })
+            (HookKind::Fence, if in_time { self.stop_by } else { now + stop.max(RETRY_INTERVAL) })
         };
         let reason = match () {
             () if self.hold.owed().is_some() => "the group is fenced",
@@ -273,31 +278,33 @@ impl Held {
                 if let Phase::Stopping { epoch } = self.hold.phase()
                     && self.hold.gave_up(epoch)
                 {
-                    self.unwell = Some(self.not_well(epoch, true));
+                    self.unwell = Some(self.unhealthy_report(epoch, true));
                 }
                 self.hold.stopped();
                 self.is_well = None;
                 self.in_good_order = true;
-                self.not_before = now + AGAIN;
+                self.not_before = now + RETRY_INTERVAL;
             }
             (HookKind::Check, well) => {
                 // Ignore a check that was killed by a stop.
                 if let Phase::Acting { epoch } = self.hold.phase() {
-                    self.looked_at(epoch, well);
+                    self.on_check_result(epoch, well);
                 }
             }
             // The graceful stop failed, so use `fence` next.
             (HookKind::Deactivate, false) => self.in_good_order = false,
-            (HookKind::Fence, false) => self.not_before = now + AGAIN,
+            (HookKind::Fence, false) => self.not_before = now + RETRY_INTERVAL,
         }
     }
 
     /// Records the result of a `check` hook. Only changes are reported, because the controllers
     /// assume that a running service is healthy.
-    fn looked_at(&mut self, epoch: Epoch, well: bool) {
+    fn on_check_result(&mut self, epoch: Epoch, well: bool) {
         let was_well = self.is_well.replace(well).unwrap_or(true);
         match (was_well, well) {
-            (true, false) => (self.acts, self.unwell) = (None, Some(self.not_well(epoch, false))),
+            (true, false) => {
+                (self.acts, self.unwell) = (None, Some(self.unhealthy_report(epoch, false)))
+            }
             (false, true) => (self.acts, self.unwell) = (Some(epoch), None),
             _ => {}
         }
@@ -308,23 +315,23 @@ impl Held {
 
     /// Records a successful registration. It may be a new one without the earlier reports, so the
     /// service's state is reported again.
-    pub(super) fn take_seat(&mut self) {
+    pub(super) fn on_registered(&mut self) {
         self.seated = true;
         let epoch = self.entry.as_ref().map(|entry| entry.epoch);
         match self.hold.phase() {
             Phase::Acting { epoch } if self.is_well == Some(false) => {
-                self.unwell = Some(self.not_well(epoch, false));
+                self.unwell = Some(self.unhealthy_report(epoch, false));
             }
             Phase::Acting { epoch } => self.acts = Some(epoch),
             Phase::Stopped {} => {
                 let gave_up = epoch.filter(|epoch| self.hold.gave_up(*epoch));
-                self.unwell = gave_up.map(|epoch| self.not_well(epoch, true));
+                self.unwell = gave_up.map(|epoch| self.unhealthy_report(epoch, true));
             }
             Phase::Starting { .. } | Phase::Stopping { .. } => {}
         }
     }
 
-    fn not_well(&self, epoch: Epoch, stopped: bool) -> Unwell {
+    fn unhealthy_report(&self, epoch: Epoch, stopped: bool) -> Unwell {
         Unwell { plane: self.hold.plane().clone(), epoch, stopped }
     }
 
@@ -339,7 +346,7 @@ impl Held {
 
     pub(super) fn renewal(&mut self, plane: &PlaneName, now: Moment) -> Option<Renewal> {
         let entry = self.entry.as_ref()?;
-        let every = pace(entry, plane);
+        let every = renew_interval(entry, plane);
         let due = self.renewed_at.is_none_or(|at| now.since(at) >= every);
         if !self.cleared || !self.seated || !due {
             return None;
@@ -361,7 +368,7 @@ impl Held {
             due = due.min(self.check_at);
         }
         if let (Some(entry), Some(at), true) = (&self.entry, self.renewed_at, self.seated) {
-            due = due.min(at + pace(entry, plane));
+            due = due.min(at + renew_interval(entry, plane));
         }
         due
     }
@@ -369,6 +376,10 @@ impl Held {
 
 /// Returns the interval between renewals. A standby agent also renews, but less often: the refusal
 /// tells it whether it is still registered.
-fn pace(entry: &LeaseEntry, plane: &PlaneName) -> Duration {
-    if entry.plane.as_ref() == Some(plane) { entry.renew } else { entry.renew * STANDS_BY }
+fn renew_interval(entry: &LeaseEntry, plane: &PlaneName) -> Duration {
+    if entry.plane.as_ref() == Some(plane) {
+        entry.renew
+    } else {
+        entry.renew * STANDBY_RENEW_FACTOR
+    }
 }

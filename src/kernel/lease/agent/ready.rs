@@ -6,9 +6,9 @@
 use std::time::Duration;
 
 use super::super::hold::Phase;
-use super::super::limits::STANDS_BY;
+use super::super::limits::STANDBY_RENEW_FACTOR;
 use super::Agent;
-use super::held::Held;
+use super::held::AgentGroup;
 use crate::domain::{GroupName, Moment, PlaneName};
 
 impl Agent {
@@ -20,7 +20,7 @@ impl Agent {
     }
 }
 
-impl Held {
+impl AgentGroup {
     fn why_not_ready(&self, plane: &PlaneName, now: Moment) -> Option<&'static str> {
         let Some(entry) = &self.entry else { return Some("no controller has sent it this group") };
         let here = entry.plane.as_ref() == Some(plane);
@@ -28,7 +28,7 @@ impl Held {
         // again.
         let fenced = entry.fence.as_ref().is_some_and(|fence| fence.plane == *plane);
         // Allow the lease length plus two standby renewal intervals.
-        let patience = entry.length + entry.renew * (2 * STANDS_BY);
+        let patience = entry.length + entry.renew * (2 * STANDBY_RENEW_FACTOR);
         let lapsed = |since: Moment, for_long: Duration| now.since(since) > for_long;
         match self.hold.phase() {
             _ if !self.cleared => Some("the previous instance has not stopped yet"),

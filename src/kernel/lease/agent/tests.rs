@@ -3,7 +3,7 @@
 use super::super::{GroupLease, LeaseEntry, Proof, RegisteredHolder, Run, answer};
 use super::*;
 use crate::domain::{HolderName, HostName};
-use crate::lease::{Asked, Terms};
+use crate::lease::{DeviceRequestId, Terms};
 
 mod anew;
 mod looked_at;
@@ -43,14 +43,14 @@ struct Bench {
     running: Option<(HookKind, Option<Epoch>, Moment)>,
     ran: Vec<HookKind>,
     kills: usize,
-    kept: Option<Epoch>,
+    persisted_epoch: Option<Epoch>,
     resigned: usize,
     /// The times at which the watchdog was petted.
     pets: Vec<Moment>,
     disarmed: usize,
     /// Whether disk writes complete.
-    writes: bool,
-    reached: bool,
+    disk_works: bool,
+    controllers_reachable: bool,
     wake: Moment,
 }
 
@@ -78,12 +78,12 @@ impl Bench {
             running: None,
             ran: Vec::new(),
             kills: 0,
-            kept: None,
+            persisted_epoch: None,
             resigned: 0,
             pets: Vec::new(),
             disarmed: 0,
-            writes: true,
-            reached: true,
+            disk_works: true,
+            controllers_reachable: true,
             wake: now,
         };
         bench.drain();
@@ -114,7 +114,7 @@ impl Bench {
     }
 
     fn follow(&mut self) {
-        if self.reached {
+        if self.controllers_reachable {
             let entry = LeaseEntry::new(&self.tenure, Duration::ZERO);
             self.put(AgentInput::Followed([(shop(), entry)].into()));
         }
@@ -166,8 +166,8 @@ impl Bench {
                 let (hook, ..) = self.running.take().expect("something runs");
                 self.put(AgentInput::HookEnded { group: shop(), hook, well: false });
             }
-            AgentOutput::Keep { group, epoch } if self.writes => {
-                self.kept = Some(epoch);
+            AgentOutput::Keep { group, epoch } if self.disk_works => {
+                self.persisted_epoch = Some(epoch);
                 self.put(AgentInput::Kept { group, epoch });
             }
             AgentOutput::WaitUntil(at) => self.wake = at,
@@ -177,7 +177,7 @@ impl Bench {
             }
             AgentOutput::Disarm => self.disarmed += 1,
             AgentOutput::Keep { .. } => {}
-            _ if !self.reached => {}
+            _ if !self.controllers_reachable => {}
             AgentOutput::Register(asked) => {
                 self.index += 1;
                 let host = HostName::new("east-1").expect("a name");
@@ -211,7 +211,7 @@ impl Bench {
                 self.put(AgentInput::UnwellTold { told: said, unseated: BTreeSet::new() });
             }
             AgentOutput::Return(fences) => {
-                assert!(self.kept.is_some(), "its disk does not have it");
+                assert!(self.persisted_epoch.is_some(), "its disk does not have it");
                 for fence in fences.values() {
                     assert_eq!(self.tenure.returned(&holder(), &BTreeSet::new(), *fence), Ok(()));
                 }
@@ -253,7 +253,7 @@ fn new_agent_fences_then_registers_then_starts_and_reports() {
 #[test]
 fn agent_without_contact_stops_in_time_and_restarts_on_reconnection() {
     let mut bench = Bench::acting();
-    bench.reached = false;
+    bench.controllers_reachable = false;
     bench.pass(3_400);
     assert!(bench.acts());
     bench.pass(700);
@@ -265,7 +265,7 @@ fn agent_without_contact_stops_in_time_and_restarts_on_reconnection() {
     bench.pass(1_600);
     assert!(bench.kills == 1 && bench.running.is_some_and(|(hook, ..)| hook == HookKind::Fence));
     bench.hook(HookKind::Fence, true);
-    bench.reached = true;
+    bench.controllers_reachable = true;
     bench.follow();
     bench.pass(600);
     bench.hook(HookKind::Activate, true);
@@ -276,7 +276,7 @@ fn agent_without_contact_stops_in_time_and_restarts_on_reconnection() {
 fn fence_is_confirmed_only_after_the_stop_and_disk_write() {
     for disk in [true, false] {
         let mut bench = Bench::acting();
-        bench.writes = disk;
+        bench.disk_works = disk;
         let fence = bench.fence();
         bench.follow();
         assert!(!bench.acts());
@@ -378,7 +378,7 @@ fn exiting_agent_resigns_once_the_service_has_stopped() {
 #[test]
 fn exiting_agent_gives_up_on_unreachable_controllers() {
     let mut bench = Bench::acting();
-    bench.reached = false;
+    bench.controllers_reachable = false;
     bench.put(AgentInput::Leave);
     bench.hook(HookKind::Deactivate, true);
     bench.pass(1_900);
@@ -399,7 +399,7 @@ fn fence_hook_deadline_respects_even_a_short_stop_time() {
         bench.tenure.set_terms(Terms { stop, ..*bench.tenure.terms() });
         bench.follow();
         bench.pass(600);
-        bench.reached = false;
+        bench.controllers_reachable = false;
         while bench.running.is_none_or(|(hook, ..)| hook != HookKind::Fence) {
             assert!(bench.now < Moment::from_micros(60_000_000), "it stops by itself");
             bench.pass(10);
@@ -480,7 +480,7 @@ fn agent_that_missed_the_fence_stops_on_seeing_a_newer_epoch() {
         assert!(bench.acts());
         let fence = bench.fence();
         let host = HostName::new("east-1").expect("a name");
-        let asked = Asked { index: fence + 1, term: 1 };
+        let asked = DeviceRequestId { index: fence + 1, term: 1 };
         assert_eq!(bench.tenure.ask_device(&host, fence, asked), Ok(()));
         assert_eq!(bench.tenure.confirmed(&host, fence, asked), Ok(()));
         assert_eq!(bench.tenure.fence_done(fence, Proof::Accounted), Ok(()));

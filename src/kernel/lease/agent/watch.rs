@@ -17,7 +17,7 @@ use crate::domain::Moment;
 
 /// The agent's view of the watchdog device.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Watch {
+pub(super) struct WatchdogState {
     timeout: Duration,
     /// Whether the device's timer is running.
     armed: bool,
@@ -25,7 +25,7 @@ pub(super) struct Watch {
     pub(super) granted: bool,
 }
 
-impl Watch {
+impl WatchdogState {
     pub(super) const fn new(timeout: Duration) -> Self {
         Self { timeout, armed: false, granted: false }
     }

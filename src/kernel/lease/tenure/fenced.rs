@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 
 use super::GroupLease;
 use crate::domain::{HostName, PlaneName};
-use crate::lease::fenced_by::Asked;
-use crate::lease::tenure_error::{Outcome, TenureError};
+use crate::lease::fenced_by::DeviceRequestId;
+use crate::lease::tenure_error::{TenureError, TenureResult};
 use crate::mutants::{self, Mutant};
 
 impl GroupLease {
@@ -20,7 +20,7 @@ impl GroupLease {
     }
 
     /// Returns the latest device request to cut off `host`.
-    pub fn asked(&self, host: &HostName) -> Option<Asked> {
+    pub fn asked(&self, host: &HostName) -> Option<DeviceRequestId> {
         self.asked.get(host).copied()
     }
 
@@ -29,8 +29,13 @@ impl GroupLease {
     ///
     /// # Errors
     /// If that fence is not in progress, or waits for no holder on that host.
-    pub fn ask_device(&mut self, host: &HostName, fence: u64, asked: Asked) -> Outcome {
-        self.under_way(fence)?;
+    pub fn ask_device(
+        &mut self,
+        host: &HostName,
+        fence: u64,
+        asked: DeviceRequestId,
+    ) -> TenureResult {
+        self.fence_in_progress(fence)?;
         if !self.hosts_waited_for().contains(host) {
             return Err(TenureError::Unknown {});
         }
@@ -44,9 +49,14 @@ impl GroupLease {
     /// # Errors
     /// If that fence is not in progress, if `asked` is not the latest request, or if the fence
     /// waits for no holder on that host.
-    pub fn confirmed(&mut self, host: &HostName, fence: u64, asked: Asked) -> Outcome {
-        let fence = self.mistaken(fence, Mutant::M55AnyAnswerOfDevice);
-        let plane = self.under_way(fence)?.plane.clone();
+    pub fn confirmed(
+        &mut self,
+        host: &HostName,
+        fence: u64,
+        asked: DeviceRequestId,
+    ) -> TenureResult {
+        let fence = self.fence_index_with_mutant(fence, Mutant::M55AnyAnswerOfDevice);
+        let plane = self.fence_in_progress(fence)?.plane.clone();
         if self.asked(host) != Some(asked) && !mutants::active(Mutant::M55AnyAnswerOfDevice) {
             return Err(TenureError::NotAsked {});
         }
@@ -85,7 +95,7 @@ impl GroupLease {
     ) -> Result<(u64, BTreeSet<HostName>), TenureError> {
         let stands = self.fence.as_ref().filter(|fence| fence.plane == *plane);
         let index = stands.ok_or(TenureError::NotFenced {})?.index;
-        self.under_way(named.unwrap_or(index))?;
+        self.fence_in_progress(named.unwrap_or(index))?;
         let hosts: BTreeSet<HostName> = self.hosts_waited_for().into_iter().cloned().collect();
         let nobody = hosts.is_empty() && !self.awaits_certificate();
         if nobody { Err(TenureError::NobodyWaitedFor {}) } else { Ok((index, hosts)) }

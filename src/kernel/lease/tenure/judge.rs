@@ -5,7 +5,7 @@ use crate::lease::renewal::{Refusal, Renewal};
 use crate::lease::terms::Terms;
 
 /// Maximum number of lease registrations that are searched linearly. More are looked up by key.
-const FEW: usize = 16;
+const LINEAR_SEARCH_MAX: usize = 16;
 
 impl GroupLease {
     /// Checks whether `renewal` may be granted in this state.
@@ -36,7 +36,7 @@ impl GroupLease {
 
     fn seat_of(&self, renewal: &Renewal) -> Option<&Registration> {
         let Renewal { plane, holder, .. } = renewal;
-        if self.seats.len() > FEW {
+        if self.seats.len() > LINEAR_SEARCH_MAX {
             return self
                 .seats
                 .get(&RegisteredHolder { plane: plane.clone(), holder: holder.clone() });

@@ -5,20 +5,26 @@ use super::*;
 #[test]
 fn device_confirmation_counts_only_for_its_own_fence_and_request() {
     let mut tenure = tenure();
-    let (host, first, second) =
-        (host("east-1"), Asked { index: 7, term: 1 }, Asked { index: 9, term: 2 });
+    let (host, first, second) = (
+        host("east-1"),
+        DeviceRequestId { index: 7, term: 1 },
+        DeviceRequestId { index: 9, term: 2 },
+    );
     assert_eq!(tenure.fence(6), Ok(()));
     assert_eq!(tenure.ask_device(&host, 6, first), Ok(()));
     // A new leader repeats the request, which invalidates the response to the previous leader.
     assert_eq!(tenure.ask_device(&host, 6, second), Ok(()));
     assert_eq!(tenure.confirmed(&host, 6, first), Err(TenureError::NotAsked {}));
-    let same_entry = Asked { term: 1, ..second };
+    let same_entry = DeviceRequestId { term: 1, ..second };
     assert_eq!(tenure.confirmed(&host, 6, same_entry), Err(TenureError::NotAsked {}));
     // The fence ends by waiting, and the plane is fenced again. Requests for the old fence do not
     // count for the new one.
     assert_eq!(tenure.fence_done(6, Proof::Waited), Ok(()));
     assert_eq!(tenure.activate(plane("east"), epoch(2)), Ok(()));
-    assert_eq!(tenure.register(seat("agent-e", 2, "east"), alone("east-1"), 11), Ok(()));
+    assert_eq!(
+        tenure.register(seat("agent-e", 2, "east"), without_predecessors("east-1"), 11),
+        Ok(())
+    );
     assert_eq!(tenure.fence(12), Ok(()));
     let old = TenureError::OtherFence { named: 6, stands: 12 };
     assert_eq!(tenure.confirmed(&host, 6, second), Err(old));
@@ -30,29 +36,29 @@ fn device_confirmation_counts_only_for_its_own_fence_and_request() {
 fn returns_and_device_confirmations_together_complete_a_fence() {
     let mut tenure = tenure();
     let (one, two) = (seat("one", 7, "east"), seat("two", 8, "east"));
-    assert_eq!(tenure.register(one.clone(), alone("east-2"), 4), Ok(()));
-    assert_eq!(tenure.register(two, alone("east-2"), 5), Ok(()));
+    assert_eq!(tenure.register(one.clone(), without_predecessors("east-2"), 4), Ok(()));
+    assert_eq!(tenure.register(two, without_predecessors("east-2"), 5), Ok(()));
     assert_eq!(tenure.fence(6), Ok(()));
     let at = plane("east");
     let east_1 = tenure.wait_set(&at).find(|holder| holder.name.as_str() == "agent-e");
     let east_1 = east_1.expect("it was registered").clone();
     assert_eq!(tenure.returned(&east_1, &BTreeSet::new(), 6), Ok(()));
     assert_eq!(tenure.hosts_waited_for(), [&host("east-2")].into());
-    let asked = Asked { index: 8, term: 1 };
+    let asked = DeviceRequestId { index: 8, term: 1 };
     assert_eq!(tenure.ask_device(&host("east-2"), 6, asked), Ok(()));
     assert_eq!(tenure.accounted(), Err(TenureError::Unaccounted { left: 2 }));
     assert_eq!(tenure.confirmed(&host("east-2"), 6, asked), Ok(()));
     assert_eq!(tenure.fence_done(6, Proof::Accounted), Ok(()));
     assert_eq!(tenure.activate(plane("west"), epoch(2)), Ok(()));
     // A holder that was cut off comes back and registers like a new one.
-    let back = tenure.register(one, alone("east-2"), 9);
+    let back = tenure.register(one, without_predecessors("east-2"), 9);
     assert_eq!(back, Ok(()));
 }
 
 #[test]
 fn certification_covers_all_hosts_but_only_the_named_fence() {
     let mut tenure = tenure();
-    assert_eq!(tenure.register(seat("one", 7, "east"), alone("east-2"), 4), Ok(()));
+    assert_eq!(tenure.register(seat("one", 7, "east"), without_predecessors("east-2"), 4), Ok(()));
     let none = tenure.may_be_certified(&plane("east"), None);
     assert_eq!(none, Err(TenureError::NotFenced {}));
     assert_eq!(tenure.fence(6), Ok(()));

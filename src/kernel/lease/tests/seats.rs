@@ -19,7 +19,10 @@ fn late_registration_of_a_predecessor_is_refused() {
     let seated = seat("agent-e", 3, "east");
     assert!(tenure.seats().keys().eq([&seated]) && tenure.buried().count() == 0);
     // Between processes with no known succession, the last to register in the log wins.
-    assert_eq!(tenure.register(seat("agent-e", 9, "east"), alone("east-1"), 6), Ok(()));
+    assert_eq!(
+        tenure.register(seat("agent-e", 9, "east"), without_predecessors("east-1"), 6),
+        Ok(())
+    );
     assert_eq!(tenure.buried().count(), 1);
 }
 
@@ -29,14 +32,21 @@ fn removed_keep_holder_can_register_again_unless_superseded() {
     for (keep, back) in [(true, Ok(())), (false, again.clone())] {
         let mut tenure = GroupLease::new(plane("east"), epoch(1), Terms { keep, ..terms() });
         let own = seat("agent-e", 1, "east");
-        assert_eq!(tenure.register(own.clone(), alone("east-1"), 3), Ok(()));
+        assert_eq!(tenure.register(own.clone(), without_predecessors("east-1"), 3), Ok(()));
         assert_eq!(tenure.remove(&own.holder.name, 4), Ok(()));
-        assert_eq!(tenure.register(own.clone(), alone("east-1"), 5), back, "keep: {keep}");
+        assert_eq!(
+            tenure.register(own.clone(), without_predecessors("east-1"), 5),
+            back,
+            "keep: {keep}"
+        );
         assert_eq!(tenure.buried().count(), usize::from(!keep));
         // Once a later process with the same name registers from another disk, the first one cannot
         // come back.
-        assert_eq!(tenure.register(seat("agent-e", 2, "east"), alone("east-2"), 6), Ok(()));
-        assert_eq!(tenure.register(own, alone("east-1"), 7), again, "keep: {keep}");
+        assert_eq!(
+            tenure.register(seat("agent-e", 2, "east"), without_predecessors("east-2"), 6),
+            Ok(())
+        );
+        assert_eq!(tenure.register(own, without_predecessors("east-1"), 7), again, "keep: {keep}");
         assert_eq!(tenure.buried().count(), 1);
     }
 }
@@ -71,7 +81,10 @@ fn fence_waits_for_every_holder_except_those_that_resigned() {
         "its own run only"
     );
     let mut both = tenure.clone();
-    assert_eq!(both.register(seat("agent-x", 4, "east"), alone("east-2"), 3), Ok(()));
+    assert_eq!(
+        both.register(seat("agent-x", 4, "east"), without_predecessors("east-2"), 3),
+        Ok(())
+    );
     for tenure in [&mut tenure, &mut both] {
         assert_eq!(tenure.resign(&holder("agent-e", 1)), Ok(()));
         assert_eq!(tenure.fence(7), Ok(()));

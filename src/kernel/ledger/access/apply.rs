@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::token::{TokenChange, TokenState};
 use crate::domain::{AccessRole, Incarnation, MemberId, PrincipalName, reasons, whole_ms};
-use crate::ledger::author::Done;
+use crate::ledger::author::Attribution;
 use crate::ledger::since::EXPIRED_GO_SINCE;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{Applied, EventKind, Outcome, RefusalReason, limits};
@@ -21,7 +21,7 @@ pub(crate) fn change_token(
         TokenChange::Create { role, .. } => reasons::token_created(&name, &role, &by),
         TokenChange::Revoke {} => reasons::token_revoked(&name, &by),
     };
-    let made = Done { by, at: ledger.wall };
+    let made = Attribution { by, at: ledger.wall };
     let outcome = match change {
         TokenChange::Create { role, groups, hash, expires } => {
             let token = TokenState { role, groups, hash, expires, made, revoked: None };

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::domain::{AccessRole, GroupName, Incarnation, MemberId, PrincipalName, WallTime};
 use crate::ledger::store::store;
-use crate::ledger::{Done, RefusalReason, limits};
+use crate::ledger::{Attribution, RefusalReason, limits};
 
 /// The stored record of a token. It holds a hash, never the secret.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,10 +21,10 @@ pub struct TokenState {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires: Option<WallTime>,
     /// The author and time of the creation.
-    pub made: Done,
+    pub made: Attribution,
     /// The author and time of the revocation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub revoked: Option<Done>,
+    pub revoked: Option<Attribution>,
 }
 
 /// A change to a token.
@@ -73,7 +73,7 @@ impl AccessStore {
     pub(super) fn revoke_token(
         &mut self,
         name: PrincipalName,
-        done: Done,
+        done: Attribution,
     ) -> Result<(), RefusalReason> {
         if done.by == name.as_str() {
             return Err(RefusalReason::Oneself);

@@ -7,7 +7,7 @@ use super::kind::AlarmKind;
 use super::site::covering;
 use super::state::{Alarm, Condition, Notice, Phase};
 use crate::domain::{AlarmId, EventId, NotifyName, reasons};
-use crate::ledger::author::{Done, shortened};
+use crate::ledger::author::{Attribution, shortened};
 use crate::ledger::question::reports::forget_flaps;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::budget::reset_budget;
@@ -50,7 +50,7 @@ fn uncover_alarms(ledger: &mut Ledger, entry: &mut Entry) {
     let left: Vec<Arc<Alarm>> = left.filter_map(|(id, _)| kept.open.get(id)).cloned().collect();
     for alarm in left {
         Arc::make_mut(&mut ledger.alarms.alarms).covered.remove(&alarm.id);
-        tell_alarm(ledger, entry, Phase::Raised, &alarm, None);
+        announce_alarm(ledger, entry, Phase::Raised, &alarm, None);
     }
 }
 
@@ -63,7 +63,7 @@ pub(super) fn raise_alarm(ledger: &mut Ledger, entry: &mut Entry, condition: Con
     if let Some(site) = covering(ledger, &alarm) {
         Arc::make_mut(&mut ledger.alarms.alarms).covered.insert(id, site);
     }
-    tell_alarm(ledger, entry, Phase::Raised, &alarm, None);
+    announce_alarm(ledger, entry, Phase::Raised, &alarm, None);
 }
 
 pub(crate) fn acknowledge(
@@ -73,7 +73,7 @@ pub(crate) fn acknowledge(
     id: AlarmId,
     reason: String,
 ) -> Outcome {
-    let done = Done { by, at: ledger.wall };
+    let done = Attribution { by, at: ledger.wall };
     let known = Arc::make_mut(&mut ledger.alarms.alarms).open.get_mut(&id);
     let Some(alarm) = known.map(Arc::make_mut) else {
         return Outcome::Refused(RefusalReason::NoSuchAlarm(id));
@@ -82,14 +82,14 @@ pub(crate) fn acknowledge(
     if alarm.acknowledged.is_none() {
         alarm.acknowledged = Some(done);
         let alarm = Arc::new(alarm.clone());
-        take_acknowledgement(ledger, entry, &alarm);
-        tell_alarm(ledger, entry, Phase::Acknowledged, &alarm, Some(&shortened(reason)));
+        reset_acknowledged_condition(ledger, entry, &alarm);
+        announce_alarm(ledger, entry, Phase::Acknowledged, &alarm, Some(&shortened(reason)));
     }
     Outcome::Done {}
 }
 
 /// Resets the budget or the flap count if the acknowledged alarm is about one of them.
-fn take_acknowledgement(ledger: &mut Ledger, entry: &mut Entry, alarm: &Alarm) {
+fn reset_acknowledged_condition(ledger: &mut Ledger, entry: &mut Entry, alarm: &Alarm) {
     let Some(group) = &alarm.condition.group else { return };
     match alarm.condition.kind {
         AlarmKind::Budget => reset_budget(ledger, group),
@@ -100,7 +100,7 @@ fn take_acknowledgement(ledger: &mut Ledger, entry: &mut Entry, alarm: &Alarm) {
 }
 
 /// Emits an event for a change of an alarm, and queues a notification for the receivers.
-fn tell_alarm(
+fn announce_alarm(
     ledger: &mut Ledger,
     entry: &mut Entry,
     phase: Phase,
@@ -159,7 +159,7 @@ pub(crate) fn clear_alarm(ledger: &mut Ledger, entry: &mut Entry, id: AlarmId) {
             let condition = &mut Arc::make_mut(&mut alarm).condition;
             condition.text = reasons::site_returned(&condition.subject);
         }
-        tell_alarm(ledger, entry, Phase::Cleared, &alarm, None);
+        announce_alarm(ledger, entry, Phase::Cleared, &alarm, None);
         Arc::make_mut(&mut ledger.alarms.alarms).covered.remove(&id);
     }
 }

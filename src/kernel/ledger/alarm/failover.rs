@@ -22,25 +22,25 @@ use crate::switchover::{FailedCheck, Kind, State, Switchover};
 
 /// Returns whether Biplane started the switchover on its own, as a failover or failback outside a
 /// drill.
-fn unasked(switchover: &Switchover) -> bool {
+fn is_self_initiated(switchover: &Switchover) -> bool {
     let by_itself = switchover.kind == Kind::Automatic || switchover.by == FAILBACK;
     by_itself && switchover.drill.is_none()
 }
 
 /// The source and target planes of a switchover.
-type Way = (PlaneName, PlaneName);
+type PlanePair = (PlaneName, PlaneName);
 
-fn way(switchover: &Switchover) -> Way {
+fn way(switchover: &Switchover) -> PlanePair {
     (switchover.from.clone(), switchover.to.clone())
 }
 
 /// Returns the subject of the shared alarm for failovers in this direction.
-fn subject((from, to): &Way) -> String {
+fn subject((from, to): &PlanePair) -> String {
     format!("{from} to {to}")
 }
 
 /// Returns the first few items, and the number of the rest.
-fn few<T: Field>(all: &[T]) -> Reason {
+fn first_few<T: Field>(all: &[T]) -> Reason {
     let named = all.len().min(limits::FAILOVERS_NAMED);
     let more = (all.len() > named).then_some(all.len() - named);
     reasons::first_names(&&all[..named], &more)
@@ -56,9 +56,9 @@ pub(crate) fn tell_failovers(ledger: &mut Ledger, entry: &mut Entry) {
     }
     end_failovers(ledger, entry);
     let first = SwitchoverId { index: entry.index, nth: 0 };
-    let mut begun: BTreeMap<Way, Vec<Arc<Switchover>>> = BTreeMap::new();
+    let mut begun: BTreeMap<PlanePair, Vec<Arc<Switchover>>> = BTreeMap::new();
     for (_, switchover) in ledger.switchovers().range(first..) {
-        if unasked(switchover) && !switchover.state.ended() {
+        if is_self_initiated(switchover) && !switchover.state.ended() {
             begun.entry(way(switchover)).or_default().push(Arc::clone(switchover));
         }
     }
@@ -69,7 +69,12 @@ pub(crate) fn tell_failovers(ledger: &mut Ledger, entry: &mut Entry) {
 
 /// Raises alarms for new failovers. A few get an alarm each. More share one alarm, which also
 /// covers later failovers in the same direction while it is open.
-fn begin_failovers(ledger: &mut Ledger, entry: &mut Entry, way: &Way, begun: &[Arc<Switchover>]) {
+fn begin_failovers(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    way: &PlanePair,
+    begun: &[Arc<Switchover>],
+) {
     let open = ledger.alarms_kept().of_kind(AlarmKind::Failover);
     let on_way = open.filter(|alarm| alarm.condition.plane.as_ref() == Some(&way.0));
     let (single, shared): (Vec<_>, Vec<_>) =
@@ -84,7 +89,7 @@ fn begin_failovers(ledger: &mut Ledger, entry: &mut Entry, way: &Way, begun: &[A
                 subject: switchover.group.to_string(),
                 group: Some(switchover.group.clone()),
                 plane: Some(switchover.from.clone()),
-                text: begins(ledger, switchover),
+                text: start_text(ledger, switchover),
             };
             raise_alarm(ledger, entry, condition);
         }
@@ -92,7 +97,7 @@ fn begin_failovers(ledger: &mut Ledger, entry: &mut Entry, way: &Way, begun: &[A
     }
     let groups: Vec<&GroupName> = begun.iter().map(|switchover| &switchover.group).collect();
     let (from, to) = way;
-    let text = reasons::failovers_started(&groups.len(), &from, &to, &few(&groups));
+    let text = reasons::failovers_started(&groups.len(), &from, &to, &first_few(&groups));
     let checks = begun.iter().filter_map(|switchover| switchover.impact.failed_checks.first());
     let text =
         text.with_detail(checks.take(limits::FAILED_CHECKS_KEPT).collect::<Vec<_>>().reason());
@@ -102,7 +107,7 @@ fn begin_failovers(ledger: &mut Ledger, entry: &mut Entry, way: &Way, begun: &[A
 }
 
 /// Returns the alarm text for the start of a failover or failback.
-fn begins(ledger: &Ledger, switchover: &Switchover) -> Reason {
+fn start_text(ledger: &Ledger, switchover: &Switchover) -> Reason {
     let Switchover { group, from, to, by, cause, .. } = switchover;
     if by == FAILBACK {
         return reasons::failback_started(&group, &from, &to, &cause);
@@ -127,7 +132,7 @@ fn seen_down(ledger: &Ledger, switchover: &Switchover) -> Option<Reason> {
     let least = down.values().min()?;
     let services: Vec<&ServiceName> = down.keys().copied().collect();
     let (count, observers) = (services.len(), config.all_observers().count());
-    let (services, from) = (few(&services), &switchover.from);
+    let (services, from) = (first_few(&services), &switchover.from);
     let checks = FailedCheck::brief(&switchover.impact.failed_checks);
     Some(reasons::services_down(&services, &count, &from, &least, &observers).with_detail(checks))
 }
@@ -137,8 +142,8 @@ fn end_failovers(ledger: &mut Ledger, entry: &mut Entry) {
         ledger.alarms_kept().of_kind(AlarmKind::Failover).cloned().collect();
     for alarm in open {
         let said = match &alarm.condition.group {
-            Some(group) => ended(ledger, &alarm, group),
-            None => all_ended(ledger, &alarm),
+            Some(group) => end_text(ledger, &alarm, group),
+            None => shared_end_text(ledger, &alarm),
         };
         if let Some(text) = said {
             ledger.alarms.reword(alarm.id, ledger.bounded(text));
@@ -157,7 +162,7 @@ fn switchovers_since<'a>(
 }
 
 /// Returns the closing text for one group's failover, or `None` while it is in progress.
-fn ended(ledger: &Ledger, alarm: &Alarm, group: &GroupName) -> Option<Reason> {
+fn end_text(ledger: &Ledger, alarm: &Alarm, group: &GroupName) -> Option<Reason> {
     let Some(switchover) =
         switchovers_since(ledger, alarm).find(|switchover| switchover.group == *group)
     else {
@@ -173,7 +178,7 @@ fn ended(ledger: &Ledger, alarm: &Alarm, group: &GroupName) -> Option<Reason> {
             Some(found) if found.result == VerificationResult::Unverified => {
                 reasons::failover_done_unverified(&group, &from, &to, &found.unproven)
             }
-            _ => reasons::failover_done(&group, &from, &to, &out_for(ledger, switchover)),
+            _ => reasons::failover_done(&group, &from, &to, &max_outage_ms(ledger, switchover)),
         }),
         State::Undone => Some(reasons::failover_undone(&what, &group, &to, &from, &outcome)),
         State::Stuck => Some(reasons::failover_stuck(&what, &group, &from, &to, &outcome, &id)),
@@ -184,7 +189,7 @@ fn ended(ledger: &Ledger, alarm: &Alarm, group: &GroupName) -> Option<Reason> {
 
 /// Returns an upper bound on the outage in milliseconds: from the earliest time that the fault can
 /// have begun until the new plane was verified.
-fn out_for(ledger: &Ledger, switchover: &Switchover) -> Option<u64> {
+fn max_outage_ms(ledger: &Ledger, switchover: &Switchover) -> Option<u64> {
     let detected = switchover.steps.iter().find(|step| step.step == "detected")?;
     let end = switchover.done_step()?;
     let before = seen_within_ms(ledger, &switchover.group).unwrap_or_default();
@@ -193,9 +198,9 @@ fn out_for(ledger: &Ledger, switchover: &Switchover) -> Option<u64> {
 
 /// Returns the closing text for a shared alarm, or `None` while any of its failovers is in
 /// progress.
-fn all_ended(ledger: &Ledger, alarm: &Alarm) -> Option<Reason> {
+fn shared_end_text(ledger: &Ledger, alarm: &Alarm) -> Option<Reason> {
     let own = |switchover: &&Arc<Switchover>| {
-        unasked(switchover) && alarm.condition.subject == subject(&way(switchover))
+        is_self_initiated(switchover) && alarm.condition.subject == subject(&way(switchover))
     };
     // Search from the newest, which is the most likely to be still running.
     if switchovers_since(ledger, alarm)
@@ -217,21 +222,23 @@ fn all_ended(ledger: &Ledger, alarm: &Alarm) -> Option<Reason> {
                     Some(VerificationResult::Broken) => broken.push(group),
                     Some(VerificationResult::Verified) | None => {}
                 }
-                longest = longest.max(out_for(ledger, switchover));
+                longest = longest.max(max_outage_ms(ledger, switchover));
             }
             State::Stuck => stuck.push(group),
             _ => others.push(group),
         }
     }
     let way = &alarm.condition.subject;
-    let stuck = (!stuck.is_empty()).then(|| reasons::failovers_stuck(&stuck.len(), &few(&stuck)));
-    let unfinished =
-        (!others.is_empty()).then(|| reasons::failovers_unfinished(&others.len(), &few(&others)));
+    let stuck =
+        (!stuck.is_empty()).then(|| reasons::failovers_stuck(&stuck.len(), &first_few(&stuck)));
+    let unfinished = (!others.is_empty())
+        .then(|| reasons::failovers_unfinished(&others.len(), &first_few(&others)));
     if unverified.is_empty() && broken.is_empty() {
         return Some(reasons::failovers_done(&moved.len(), &way, &longest, &stuck, &unfinished));
     }
     let verified = moved.len().saturating_sub(unverified.len() + broken.len());
-    let [unverified, broken] = [unverified, broken].map(|it| (!it.is_empty()).then(|| few(&it)));
+    let [unverified, broken] =
+        [unverified, broken].map(|it| (!it.is_empty()).then(|| first_few(&it)));
     Some(reasons::failovers_not_verified(
         &moved.len(),
         &way,
@@ -250,7 +257,7 @@ mod tests {
     #[test]
     fn names_beyond_the_limit_are_only_counted() {
         let all = [1_u8, 2, 3, 4];
-        assert_eq!(few(&all[..limits::FAILOVERS_NAMED]), "1, 2, 3");
-        assert_eq!(few(&all), "1, 2, 3 and 1 more");
+        assert_eq!(first_few(&all[..limits::FAILOVERS_NAMED]), "1, 2, 3");
+        assert_eq!(first_few(&all), "1, 2, 3 and 1 more");
     }
 }

@@ -9,7 +9,7 @@ use crate::ledger::settings::cluster::{Member, Notify, NotifyKind};
 
 /// Default interval at which open alarms are resent to Alertmanager, which forgets alerts that are
 /// not repeated.
-const REPEATED: Duration = Duration::from_secs(60);
+const DEFAULT_RESEND_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The message format for a receiver.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,11 +30,11 @@ impl Notify {
         if let Some(format) = &self.format {
             return plain(format.clone());
         }
-        let (host, path) = parts(url);
-        if let Some(format) = of_service(&host, path) {
+        let (host, path) = host_and_path(url);
+        if let Some(format) = known_service_format(&host, path) {
             return plain(format);
         }
-        Wording { format: Format::Biplane, chat: of_words(name.as_str(), path) }
+        Wording { format: Format::Biplane, chat: guess_chat_format(name.as_str(), path) }
     }
 
     /// The placeholder for a controller's name in [`Self::console`].
@@ -51,7 +51,7 @@ impl Notify {
     /// Returns the interval between heartbeats to this receiver, or `None` if it gets none.
     pub fn signs(&self, format: &Format) -> Option<Duration> {
         match format {
-            Format::Alertmanager => Some(self.alive.unwrap_or(REPEATED)),
+            Format::Alertmanager => Some(self.alive.unwrap_or(DEFAULT_RESEND_INTERVAL)),
             format if format.for_people() => None,
             _ => self.alive,
         }
@@ -59,7 +59,7 @@ impl Notify {
 }
 
 /// Returns the lower-case host and the path of a URL.
-fn parts(url: &str) -> (String, &str) {
+fn host_and_path(url: &str) -> (String, &str) {
     let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
     let rest = rest.split(['?', '#']).next().unwrap_or_default();
     let (authority, path) = rest.find('/').map_or((rest, ""), |at| rest.split_at(at));
@@ -69,7 +69,7 @@ fn parts(url: &str) -> (String, &str) {
 }
 
 /// Returns the format for a URL that can only belong to a known service.
-fn of_service(host: &str, path: &str) -> Option<Format> {
+fn known_service_format(host: &str, path: &str) -> Option<Format> {
     let below = |domain: &str| {
         host == domain || host.strip_suffix(domain).is_some_and(|rest| rest.ends_with('.'))
     };
@@ -90,7 +90,7 @@ fn of_service(host: &str, path: &str) -> Option<Format> {
 }
 
 /// Returns the chat format that a receiver's name or URL path suggests.
-fn of_words(name: &str, path: &str) -> Option<Format> {
+fn guess_chat_format(name: &str, path: &str) -> Option<Format> {
     let words = || name.split('-').chain(path.split(['/', '-', '_', '.']));
     let is = |word: &str, all: &[&str]| all.iter().any(|known| word.eq_ignore_ascii_case(known));
     if words().any(|word| is(word, &["discord"])) {

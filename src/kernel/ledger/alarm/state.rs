@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::kind::AlarmKind;
 use crate::domain::{AlarmId, EventId, GroupName, NotifyName, PlaneName, Reason, WallTime, named};
-use crate::ledger::author::{Done, shortened};
+use crate::ledger::author::{Attribution, shortened};
 use crate::ledger::store::store;
 use crate::ledger::{Cluster, limits};
 use crate::switchover::WorsePlane;
@@ -39,7 +39,7 @@ pub struct Alarm {
     pub at: WallTime,
     /// The author and time of the acknowledgement.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub acknowledged: Option<Done>,
+    pub acknowledged: Option<Attribution>,
 }
 
 named! {

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use super::apply::end_ask;
 use super::ask::AskState;
 use crate::domain::{AskId, Field, reasons};
-use crate::ledger::author::{Done, shortened};
+use crate::ledger::author::{Attribution, shortened};
 use crate::ledger::lease::device::approve_certificate;
 use crate::ledger::question::apply::close_questions;
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::switchover::admit::{By, admit_switch};
+use crate::ledger::switchover::admit::{Authorization, admit_switch};
 use crate::ledger::switchover::apply::begin_switchover;
 use crate::ledger::{Applied, EventKind, Outcome, Proposal, RefusalReason};
 use crate::mutants::{self, Mutant};
@@ -48,7 +48,7 @@ fn take_answer(
     } else {
         reasons::approval_denied(&id, &by, &reason)
     };
-    let done = Done { by, at: ledger.wall };
+    let done = Attribution { by, at: ledger.wall };
     if let Some(certifies) = ask.certifies.as_ref().filter(|_| approve) {
         return approve_certificate(ledger, entry, &ask, certifies, done, &reason);
     }
@@ -85,7 +85,7 @@ fn approve_proposal(
     entry: &mut Entry,
     id: AskId,
     proposal: &Proposal,
-    done: &Done,
+    done: &Attribution,
 ) -> Outcome {
     let Proposal { switch, config } = proposal;
     if switch.by == done.by && !mutants::active(Mutant::M68SamePersonTwice) {
@@ -93,7 +93,7 @@ fn approve_proposal(
     }
     let current = ledger.config_version();
     let begun = if *config == current {
-        admit_switch(ledger, switch, By::Two)
+        admit_switch(ledger, switch, Authorization::Two)
     } else {
         Err(RefusalReason::StaleConfiguration { base: *config, current })
     };

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::ask::{ApprovalKey, ApprovalRequest, AskState};
 use crate::domain::{AskId, GroupName, QuestionId, Reason, SwitchoverId, reasons};
-use crate::ledger::author::Done;
+use crate::ledger::author::Attribution;
 use crate::ledger::since::DENIALS_SINCE;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::checks::{check_base, check_question};
@@ -19,7 +19,7 @@ use crate::switchover::FailedCheck;
 pub fn denied_ask<'a>(
     ledger: &'a Ledger,
     group: &GroupName,
-) -> Option<(&'a ApprovalRequest, &'a Done)> {
+) -> Option<(&'a ApprovalRequest, &'a Attribution)> {
     let ask = ledger.asks().get(&ledger.groups().get(group)?.ask?)?;
     match &ask.state {
         AskState::Denied { done } => Some((ask, done)),
@@ -70,8 +70,8 @@ fn open_ask(ledger: &mut Ledger, entry: &mut Entry, question: QuestionId, moved:
         plane.map(|at| failed_checks(ledger, &moved.group, at, Evidence::Ballots(question)));
     let cause = from.map_or_else(|| health.clone(), |from| reasons::plane_health(&health, &from));
     let cause = cause.with_detail(FailedCheck::brief(&checks.unwrap_or_default()));
-    let id = AskId { index: entry.index, nth: entry.asked };
-    entry.asked += 1;
+    let id = AskId { index: entry.index, nth: entry.approvals_opened };
+    entry.approvals_opened += 1;
     let Move { group, to, base } = moved;
     if let Some(state) = ledger.groups.approval_mut(&group, ApprovalKey(())) {
         *state.ask = Some(id);

@@ -9,7 +9,7 @@ use crate::domain::{
     AskId, Epoch, GroupName, LedgerTime, PlaneName, Reason, SwitchoverId, WallTime, reasons,
 };
 use crate::ledger::store::store;
-use crate::ledger::{Done, Proposal, SwitchCommand, limits};
+use crate::ledger::{Attribution, Proposal, SwitchCommand, limits};
 
 /// The state of an approval request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,16 +19,16 @@ pub enum AskState {
     Open {},
     /// The request is approved. A later confirmation round decides whether the group moves.
     Approved {
-        done: Done,
+        done: Attribution,
         /// The log index of the approval. Only confirmation rounds opened after it count.
         index: u64,
     },
     /// The request is denied. No new request is opened until it expires.
-    Denied { done: Done },
+    Denied { done: Attribution },
     /// The request was approved and carried out as this switchover.
     Switched { switchover: SwitchoverId },
     /// The certification was approved and has taken effect.
-    Certified { done: Done },
+    Certified { done: Attribution },
     /// The request was closed without a switchover.
     Over { why: Reason },
 }

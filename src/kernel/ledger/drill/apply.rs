@@ -3,8 +3,8 @@
 
 use std::sync::Arc;
 
-use super::command::{DrillCommand, Wanted};
-use super::next::{Next, next_of_drill};
+use super::command::{DrillCommand, DrillParams};
+use super::next::{NextDrillStep, next_of_drill};
 use super::obstacles::{against_drill, drill_obstacles};
 use super::state::DrillKey;
 use super::status::rehearses;
@@ -17,7 +17,7 @@ use crate::ledger::guard::rules::known_rules;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::admit::{admit_home, keep_rules};
 use crate::ledger::switchover::apply::{advance_switchover, begin_switchover};
-use crate::ledger::switchover::step::{Step, aborted};
+use crate::ledger::switchover::step::{Step, abort_event};
 use crate::ledger::{
     Applied, AskState, DRILLS_SINCE, EventKind, MONTHS_SINCE, Move, Outcome, RefusalReason,
 };
@@ -32,19 +32,19 @@ pub(crate) fn start_drill(
 ) -> Outcome {
     let DrillCommand { by, kind, group, goal_ms, stay_ms, overrides, reason, .. } = command;
     let scheduled = None;
-    let wanted = Wanted { by, kind, group, goal_ms, stay_ms, overrides, reason, scheduled };
+    let wanted = DrillParams { by, kind, group, goal_ms, stay_ms, overrides, reason, scheduled };
     begin_drill(ledger, entry, wanted).map(Outcome::Drill).into()
 }
 
 pub(super) fn begin_drill(
     ledger: &mut Ledger,
     entry: &mut Entry,
-    wanted: Wanted,
+    wanted: DrillParams,
 ) -> Result<DrillId, RefusalReason> {
     if ledger.ruleset() < DRILLS_SINCE {
         return Err(RefusalReason::NeedsRuleset(DRILLS_SINCE));
     }
-    let Wanted { by, kind, group, goal_ms, stay_ms, overrides, reason, scheduled } = wanted;
+    let DrillParams { by, kind, group, goal_ms, stay_ms, overrides, reason, scheduled } = wanted;
     known_rules(ledger, &overrides)?;
     let home = ledger.routes().get(&group).map(|route| route.plane.clone());
     let home = home.ok_or_else(|| RefusalReason::NoSuchGroup(group.clone()))?;
@@ -52,8 +52,8 @@ pub(super) fn begin_drill(
     let to = to.ok_or_else(|| RefusalReason::NoSuchPlane(home.clone()))?;
     let controllers = kind == DrillKind::Controllers;
     let to = if controllers { home.clone() } else { to };
-    let id = DrillId { index: entry.index, nth: entry.drilled };
-    entry.drilled += 1;
+    let id = DrillId { index: entry.index, nth: entry.drills_started };
+    entry.drills_started += 1;
     let obstacles = match scheduled {
         None => against_drill(ledger, (&group, kind), &overrides, stay_ms),
         Some(_) => drill_obstacles(ledger, &group, kind, &overrides),
@@ -102,7 +102,7 @@ pub(super) fn begin_drill(
     } else {
         Arc::make_mut(&mut ledger.drills.drills).live.insert(group, id);
         if kind == DrillKind::Switch
-            && let Err(reason) = drill_moves(ledger, entry, id)
+            && let Err(reason) = start_drill_switchover(ledger, entry, id)
         {
             end_drill(ledger, entry, id, Verdict::Refused, reason.reason());
         }
@@ -113,7 +113,11 @@ pub(super) fn begin_drill(
 }
 
 /// Starts the drill's next planned switchover: to the other plane, or back.
-fn drill_moves(ledger: &mut Ledger, entry: &mut Entry, id: DrillId) -> Result<(), RefusalReason> {
+fn start_drill_switchover(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    id: DrillId,
+) -> Result<(), RefusalReason> {
     let Some(drill) = ledger.drills().kept.get(&id).cloned() else { return Ok(()) };
     let homeward = drill.state != State::Leaving;
     let to = if homeward { &drill.home } else { &drill.to };
@@ -237,7 +241,7 @@ fn turn_drill_back(ledger: &mut Ledger, entry: &mut Entry, id: DrillId, by: &Rea
         Some(away) => {
             // If the switchover cannot be aborted, it completes and the group then returns
             // immediately.
-            if let Some(Ok(event)) = ledger.switchovers().get(&away).map(|away| aborted(away)) {
+            if let Some(Ok(event)) = ledger.switchovers().get(&away).map(|away| abort_event(away)) {
                 let note = reasons::operation_aborted(&id, &by);
                 advance_switchover(
                     ledger,
@@ -281,7 +285,7 @@ pub(crate) fn cut_drill_short(ledger: &mut Ledger, entry: &mut Entry, id: DrillI
     let away = drill.away.filter(|_| drill.state == State::Leaving);
     // If the switchover cannot be aborted, it completes and the group then returns immediately.
     if let Some(away) = away
-        && let Some(Ok(event)) = ledger.switchovers().get(&away).map(|away| aborted(away))
+        && let Some(Ok(event)) = ledger.switchovers().get(&away).map(|away| abort_event(away))
     {
         advance_switchover(ledger, entry, away, Step::without_proof(event), Vec::new(), why);
     }
@@ -303,11 +307,11 @@ pub(crate) fn follow_drills(ledger: &mut Ledger, entry: &mut Entry) {
     }
 }
 
-fn take_next(ledger: &mut Ledger, entry: &mut Entry, drill: &Drill, next: Next) {
+fn take_next(ledger: &mut Ledger, entry: &mut Entry, drill: &Drill, next: NextDrillStep) {
     let (id, now, form) = (drill.id, ledger.time, ledger.form());
     let later = now + drill::limits::HOME_PAUSE;
     match next {
-        Next::Arrived(at, skipped) => {
+        NextDrillStep::Arrived(at, skipped) => {
             let away = drill.away.and_then(|away| ledger.switchovers().get(&away));
             let verification = away.and_then(|away| away.impact.verification.as_deref().cloned());
             ledger.drills.advance(id, Event::Arrive);
@@ -332,31 +336,31 @@ fn take_next(ledger: &mut Ledger, entry: &mut Entry, drill: &Drill, next: Next) 
             };
             ledger.emit(entry, EventKind::Drill, Some(drill.group.clone()), text);
         }
-        Next::Troubled(trouble, by_quorum) => ledger.drills.change(id, |drill| {
+        NextDrillStep::Troubled(trouble, by_quorum) => ledger.drills.change(id, |drill| {
             drill.cut_short = Some(form.of(trouble));
             // If the policy will fail the group over, give the quorum time to do so. Otherwise the
             // drill returns it immediately.
             drill.until = Some(if by_quorum { later } else { now });
         }),
-        Next::Late(why) => cut_drill_short(ledger, entry, id, why),
-        Next::Return if mutants::active(Mutant::M57DrillStaysAway) => {
+        NextDrillStep::Late(why) => cut_drill_short(ledger, entry, id, why),
+        NextDrillStep::Return if mutants::active(Mutant::M57DrillStaysAway) => {
             end_drill(ledger, entry, id, Verdict::Succeeded, reasons::drill_stay_over());
         }
-        Next::Return => match drill_moves(ledger, entry, id) {
+        NextDrillStep::Return => match start_drill_switchover(ledger, entry, id) {
             Ok(()) => ledger.drills.advance(id, Event::Return),
-            Err(reason) => missed_home(ledger, entry, drill, reason.reason(), later),
+            Err(reason) => record_failed_return(ledger, entry, drill, reason.reason(), later),
         },
-        Next::Missed(why) => {
+        NextDrillStep::Missed(why) => {
             ledger.drills.advance(id, Event::Miss);
-            missed_home(ledger, entry, drill, why, later);
+            record_failed_return(ledger, entry, drill, why, later);
         }
-        Next::End(verdict, why) => end_drill(ledger, entry, id, verdict, why),
+        NextDrillStep::End(verdict, why) => end_drill(ledger, entry, id, verdict, why),
     }
 }
 
 /// Records a failed attempt to return, and schedules another. The drill fails after `HOME_TRIES`
 /// attempts.
-fn missed_home(
+fn record_failed_return(
     ledger: &mut Ledger,
     entry: &mut Entry,
     drill: &Drill,

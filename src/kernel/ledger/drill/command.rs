@@ -10,7 +10,7 @@ use crate::ledger::RequestKey;
 
 /// The parameters of a drill, from an operator or from a schedule.
 #[derive(Clone, Debug)]
-pub(crate) struct Wanted {
+pub(crate) struct DrillParams {
     pub(crate) by: String,
     pub(crate) kind: DrillKind,
     pub(crate) group: GroupName,

@@ -13,7 +13,7 @@ use crate::switchover::{self, Switchover};
 
 /// The next step of a drill.
 #[derive(Debug)]
-pub(crate) enum Next {
+pub(crate) enum NextDrillStep {
     /// The group has reached the other plane. The fields are the ledger time of the arrival, and
     /// any steps that were skipped.
     Arrived(LedgerTime, Option<Reason>),
@@ -31,19 +31,19 @@ pub(crate) enum Next {
 }
 
 /// Returns the next step of a drill, or `None` while it waits.
-pub(super) fn next_of_drill(ledger: &Ledger, drill: &Drill) -> Option<Next> {
+pub(super) fn next_of_drill(ledger: &Ledger, drill: &Drill) -> Option<NextDrillStep> {
     if drill.state == State::Ended {
         return None;
     }
     let Some(state) = ledger.groups().get(&drill.group) else {
-        return Some(Next::End(Verdict::Interrupted, reasons::group_removed()));
+        return Some(NextDrillStep::End(Verdict::Interrupted, reasons::group_removed()));
     };
     let last = state.switchover.and_then(|id| ledger.switchovers().get(&id));
     let newest = last.filter(|last| last.id.index >= drill.id.index);
     if let Some(other) = newest.filter(|last| last.drill != Some(drill.id)) {
         let Switchover { id, kind, cause, .. } = &**other;
         let why = reasons::interrupted_by_switchover(&id, &kind, &cause);
-        return Some(Next::End(Verdict::Interrupted, why));
+        return Some(NextDrillStep::End(Verdict::Interrupted, why));
     }
     if drill.kind == DrillKind::Controllers {
         return next_of_controllers(ledger, drill);
@@ -66,9 +66,9 @@ fn reported(ledger: &Ledger, drill: &Drill, plane: &PlaneName) -> Option<PlaneSu
 }
 
 /// Returns the next step of an outage drill whose group has not moved yet.
-fn next_of_rehearsed(ledger: &Ledger, drill: &Drill, state: &GroupState) -> Option<Next> {
+fn next_of_rehearsed(ledger: &Ledger, drill: &Drill, state: &GroupState) -> Option<NextDrillStep> {
     let Drill { home, group, .. } = drill;
-    let end = |why| Some(Next::End(Verdict::Interrupted, why));
+    let end = |why| Some(NextDrillStep::End(Verdict::Interrupted, why));
     if let Some(why) = &state.frozen {
         return end(reasons::drill_frozen(&why));
     }
@@ -89,49 +89,50 @@ fn next_of_rehearsed(ledger: &Ledger, drill: &Drill, state: &GroupState) -> Opti
             Some(Decision::Hold(holds)) => reasons::several(&holds),
             _ => reasons::drill_votes_missing(),
         };
-        Next::End(Verdict::Failed, reasons::drill_not_moved(&words))
+        NextDrillStep::End(Verdict::Failed, reasons::drill_not_moved(&words))
     })
 }
 
 /// Returns the next step of a `controllers` drill. The leader must hand over, and the group is then
 /// watched for the length of the stay.
-fn next_of_controllers(ledger: &Ledger, drill: &Drill) -> Option<Next> {
+fn next_of_controllers(ledger: &Ledger, drill: &Drill) -> Option<NextDrillStep> {
     let home = reported(ledger, drill, &drill.home)?;
     if home.down > 0 {
         let why = reasons::drill_home_down(&drill.home, &home.reason());
-        return Some(Next::End(Verdict::Interrupted, why));
+        return Some(NextDrillStep::End(Verdict::Interrupted, why));
     }
     let over = drill.until.is_some_and(|until| until <= ledger.time);
     match drill.state {
         State::Leaving if drill.term.is_some_and(|term| term < ledger.term) => {
-            Some(Next::Arrived(ledger.time, None))
+            Some(NextDrillStep::Arrived(ledger.time, None))
         }
         State::Leaving if over => {
             let why = reasons::drill_no_new_leader();
-            Some(Next::End(Verdict::Failed, why))
+            Some(NextDrillStep::End(Verdict::Failed, why))
         }
         State::Away if over => {
             let (verdict, why) = drill.judged();
-            Some(Next::End(verdict, why))
+            Some(NextDrillStep::End(verdict, why))
         }
         _ => None,
     }
 }
 
 /// Returns `Late` if the outbound switchover takes longer than the group's `abort` table allows.
-fn next_of_late(ledger: &Ledger, drill: &Drill, away: &Switchover) -> Option<Next> {
+fn next_of_late(ledger: &Ledger, drill: &Drill, away: &Switchover) -> Option<NextDrillStep> {
     let within = ledger.settings.group(&drill.group)?.abort.as_ref()?.within?;
     let late = drill.began.at + within <= ledger.time
         && !away.state.ended()
         && !mutants::active(Mutant::M70LateDrillGoesOn);
-    (late && drill.trouble.is_none()).then(|| Next::Late(reasons::drill_late(&drill.to, &within)))
+    (late && drill.trouble.is_none())
+        .then(|| NextDrillStep::Late(reasons::drill_late(&drill.to, &within)))
 }
 
-fn next_of_away(ledger: &Ledger, drill: &Drill, frozen: bool) -> Option<Next> {
+fn next_of_away(ledger: &Ledger, drill: &Drill, frozen: bool) -> Option<NextDrillStep> {
     let (home, to) = (reported(ledger, drill, &drill.home)?, reported(ledger, drill, &drill.to)?);
     if home.down > 0 {
         let why = reasons::drill_home_down(&drill.home, &home.reason());
-        return Some(Next::End(Verdict::Interrupted, why));
+        return Some(NextDrillStep::End(Verdict::Interrupted, why));
     }
     if frozen {
         // A frozen group must not move, so it returns after the thaw.
@@ -140,12 +141,16 @@ fn next_of_away(ledger: &Ledger, drill: &Drill, frozen: bool) -> Option<Next> {
     if to.down > 0 && home.good() && drill.cut_short.is_none() {
         let words = reasons::drill_target_unhealthy(&drill.group, &drill.to, &to.reason());
         let decision = ledger.decision(&drill.group, Evidence::Reports);
-        return Some(Next::Troubled(words, decision == Some(Decision::Switch)));
+        return Some(NextDrillStep::Troubled(words, decision == Some(Decision::Switch)));
     }
-    drill.until.is_some_and(|until| until <= ledger.time).then_some(Next::Return)
+    drill.until.is_some_and(|until| until <= ledger.time).then_some(NextDrillStep::Return)
 }
 
-fn next_of_leaving(drill: &Drill, group: &GroupState, away: &Arc<Switchover>) -> Option<Next> {
+fn next_of_leaving(
+    drill: &Drill,
+    group: &GroupState,
+    away: &Arc<Switchover>,
+) -> Option<NextDrillStep> {
     if away.state == switchover::State::Done {
         // A rule that the drill overrides was skipped on purpose.
         let named = |skip: &&Reason| {
@@ -153,7 +158,7 @@ fn next_of_leaving(drill: &Drill, group: &GroupState, away: &Arc<Switchover>) ->
         };
         let skipped: Vec<&Reason> = away.skipped.iter().filter(|it| !named(it)).collect();
         let skipped = (!skipped.is_empty()).then(|| reasons::drill_steps_skipped(&skipped));
-        return Some(Next::Arrived(verified_at(away), skipped));
+        return Some(NextDrillStep::Arrived(verified_at(away), skipped));
     }
     if !away.state.ended() {
         return None;
@@ -166,28 +171,30 @@ fn next_of_leaving(drill: &Drill, group: &GroupState, away: &Arc<Switchover>) ->
             (Verdict::Failed, why)
         }
     };
-    Some(Next::End(verdict, why))
+    Some(NextDrillStep::End(verdict, why))
 }
 
-fn next_of_returning(drill: &Drill, back: &Switchover) -> Option<Next> {
+fn next_of_returning(drill: &Drill, back: &Switchover) -> Option<NextDrillStep> {
     let changed = |step: &str| matches!(step, "fencing" | "routed");
     match back.state {
-        switchover::State::Done if back.is_broken() && drill.trouble.is_none() => Some(Next::End(
-            Verdict::Failed,
-            reasons::drill_return_ended(&back.state, &back.outcome),
-        )),
+        switchover::State::Done if back.is_broken() && drill.trouble.is_none() => {
+            Some(NextDrillStep::End(
+                Verdict::Failed,
+                reasons::drill_return_ended(&back.state, &back.outcome),
+            ))
+        }
         switchover::State::Done => {
             let (verdict, why) = drill.judged();
-            Some(Next::End(verdict, why))
+            Some(NextDrillStep::End(verdict, why))
         }
         // Retry only if the attempt changed nothing. One that fenced or rerouted has disturbed
         // users, and must not be repeated.
         switchover::State::Undone if !back.steps.iter().any(|step| changed(&step.step)) => {
-            Some(Next::Missed(back.outcome.clone()))
+            Some(NextDrillStep::Missed(back.outcome.clone()))
         }
         state if state.ended() => {
             let why = reasons::drill_return_ended(&state, &back.outcome);
-            Some(Next::End(Verdict::Failed, why))
+            Some(NextDrillStep::End(Verdict::Failed, why))
         }
         _ => None,
     }

@@ -75,7 +75,7 @@ pub fn drill_obstacles(
     obstacles
         .extend(last.filter(open).map(|last| reasons::switchover_in_state(&last.id, &last.state)));
     if kind == DrillKind::Controllers {
-        let holds = crate::policy::still_holds(&facts);
+        let holds = crate::policy::stationary_drill_holds(&facts);
         obstacles.extend(holds.iter().map(Field::reason));
         return obstacles;
     }

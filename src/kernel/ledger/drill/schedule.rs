@@ -1,7 +1,7 @@
 //! Applies scheduled drills. Each scheduled time is handled once, even across changes of leader.
 
 use super::apply::begin_drill;
-use super::command::Wanted;
+use super::command::DrillParams;
 use super::state::DrillKey;
 use crate::domain::{GroupName, Reason, WallTime, reasons, whole_ms};
 use crate::drill::RegularDrill;
@@ -49,7 +49,7 @@ fn begin_regular(
     regular: &RegularDrill,
 ) {
     let RegularDrill { kind, stay, goal, overrides, .. } = regular;
-    let wanted = Wanted {
+    let wanted = DrillParams {
         by: SCHEDULE.to_owned(),
         kind: *kind,
         group: group.clone(),

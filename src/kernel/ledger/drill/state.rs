@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use crate::domain::{DrillId, LedgerTime, SwitchoverId};
 use crate::drill::{self, Drill, Event, State};
-use crate::ledger::kept::Kept;
+use crate::ledger::kept::RecordHistory;
 use crate::ledger::limits;
 use crate::ledger::store::store;
 
-pub type Drills = Kept<DrillId, Drill>;
+pub type Drills = RecordHistory<DrillId, Drill>;
 
 store! {
     /// Running and recent drills.

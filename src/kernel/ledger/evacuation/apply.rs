@@ -5,14 +5,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::command::{AbortEvacuationCommand, EvacuateCommand, Evacuation};
-use super::leaving::{Moved, against_evacuation, groups_of, has_guests, keeps_guests, leaves};
+use super::leaving::{
+    EvacuationProgress, against_evacuation, groups_of, has_guests, keeps_guests, leaves,
+};
 use crate::domain::{EvacuationId, Form, GroupName, Reasons, SwitchoverId, reasons};
 use crate::ledger::author::{OperatorChange, shortened};
 use crate::ledger::facts::is_out;
 use crate::ledger::freeze::drain::place_drain;
 use crate::ledger::guard::rules::{gives_way, goes_before};
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::switchover::admit::unless;
+use crate::ledger::switchover::admit::fail_on_first;
 use crate::ledger::switchover::apply::begin_switchover;
 use crate::ledger::{Applied, EventKind, Outcome, RefusalReason, limits};
 use crate::mutants::{self, Mutant};
@@ -24,7 +26,7 @@ pub(crate) fn begin_evacuation(
     command: EvacuateCommand,
 ) -> Result<EvacuationId, RefusalReason> {
     let EvacuateCommand { by, plane, at_once, reason, .. } = command;
-    unless(against_evacuation(ledger, &plane))?;
+    fail_on_first(against_evacuation(ledger, &plane))?;
     // An entry starts at most one evacuation: it stays in progress until the end of the entry, and
     // blocks any other.
     let id = EvacuationId { index: entry.index, nth: 0 };
@@ -83,23 +85,23 @@ pub(crate) fn abort_evacuation(
 pub(crate) fn follow_evacuation(ledger: &mut Ledger, entry: &mut Entry) {
     while let Some(id) = ledger.evacuating()
         && let Some(evacuation) = ledger.evacuations().get(&id).cloned()
-        && evacuation_goes_on(ledger, entry, id, &evacuation)
+        && step_evacuation(ledger, entry, id, &evacuation)
     {
         entry.applied.push(Applied::Evacuation(id));
     }
 }
 
 /// Settles finished switchovers and starts new ones. Returns whether there was any progress.
-fn evacuation_goes_on(
+fn step_evacuation(
     ledger: &mut Ledger,
     entry: &mut Entry,
     id: EvacuationId,
     evacuation: &Evacuation,
 ) -> bool {
     let over = evacuation.moving.iter().filter_map(|(group, switchover)| {
-        Some((group.clone(), came_of(ledger, evacuation, group, *switchover)?))
+        Some((group.clone(), progress_after_switchover(ledger, evacuation, group, *switchover)?))
     });
-    let over: Vec<(GroupName, Moved)> = over.collect();
+    let over: Vec<(GroupName, EvacuationProgress)> = over.collect();
     let free = usize::try_from(evacuation.at_once).unwrap_or(usize::MAX);
     let free = (free + over.len()).saturating_sub(evacuation.moving.len());
     let next = next_to_leave(ledger, evacuation, free);
@@ -156,29 +158,29 @@ fn leave(
     entry: &mut Entry,
     evacuation: &Evacuation,
     group: &GroupName,
-) -> Moved {
+) -> EvacuationProgress {
     let Evacuation { id, by, reason, plane, .. } = evacuation;
     let cause = reasons::on_behalf_of(&id, &reason);
     match leaves(ledger, group, plane, by, cause) {
         Ok(switchover) => {
             let switchover = Switchover { evacuation: Some(*id), ..switchover };
-            Moved::By(begin_switchover(ledger, entry, switchover))
+            EvacuationProgress::Moving(begin_switchover(ledger, entry, switchover))
         }
         Err(moved) => moved,
     }
 }
 
 /// Returns the result of a group's switchover, or `None` while it is in progress.
-fn came_of(
+fn progress_after_switchover(
     ledger: &Ledger,
     evacuation: &Evacuation,
     group: &GroupName,
     id: SwitchoverId,
-) -> Option<Moved> {
+) -> Option<EvacuationProgress> {
     let there = ledger.routes().get(group).is_some_and(|route| route.plane == evacuation.plane);
     let Some(switchover) = ledger.switchovers().get(&id) else {
-        let gone = || Moved::Stays(reasons::evacuation_switchover_unknown());
-        return Some(if there { gone() } else { Moved::There });
+        let gone = || EvacuationProgress::Stays(reasons::evacuation_switchover_unknown());
+        return Some(if there { gone() } else { EvacuationProgress::Arrived });
     };
     if !switchover.state.ended() {
         return None;
@@ -187,15 +189,15 @@ fn came_of(
     let gone =
         !there && switchover.state != State::Stuck && !mutants::active(Mutant::M88MovedMeansStayed);
     if gone || mutants::active(Mutant::M81EndedMeansLeft) {
-        return Some(Moved::There);
+        return Some(EvacuationProgress::Arrived);
     }
     // The switchover may be an unrelated one that was already running when the group's turn came.
     let own = switchover.evacuation == Some(evacuation.id);
     if !own && there && evacuation.aborted.is_none() {
-        return Some(Moved::Again);
+        return Some(EvacuationProgress::Requeued);
     }
     let Switchover { id, state, outcome, .. } = switchover.as_ref();
-    Some(Moved::Stays(if *state == State::Stuck {
+    Some(EvacuationProgress::Stays(if *state == State::Stuck {
         reasons::evacuation_switchover_stuck(&id, &outcome)
     } else {
         reasons::evacuation_switchover_ended(&id, &state, &outcome)
@@ -203,19 +205,19 @@ fn came_of(
 }
 
 impl Evacuation {
-    fn settle(&mut self, group: GroupName, moved: Moved, form: Form) {
+    fn settle(&mut self, group: GroupName, moved: EvacuationProgress, form: Form) {
         self.moving.remove(&group);
         match moved {
-            Moved::By(switchover) => {
+            EvacuationProgress::Moving(switchover) => {
                 self.moving.insert(group, switchover);
             }
-            Moved::There => {
+            EvacuationProgress::Arrived => {
                 self.moved.insert(group);
             }
-            Moved::Again => {
+            EvacuationProgress::Requeued => {
                 self.waiting.insert(group);
             }
-            Moved::Stays(why) => {
+            EvacuationProgress::Stays(why) => {
                 self.left.insert(group, form.of(why));
             }
         }

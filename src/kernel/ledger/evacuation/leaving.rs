@@ -14,13 +14,13 @@ use crate::switchover::{Kind, Switchover};
 
 /// The progress of one group in an evacuation.
 #[derive(Clone, Debug)]
-pub(crate) enum Moved {
+pub(crate) enum EvacuationProgress {
     /// This switchover is moving the group.
-    By(SwitchoverId),
+    Moving(SwitchoverId),
     /// The other plane serves the group.
-    There,
+    Arrived,
     /// The group must wait for another turn.
-    Again,
+    Requeued,
     /// The group stays, for this reason.
     Stays(Reason),
 }
@@ -61,26 +61,30 @@ pub(super) fn leaves(
     plane: &PlaneName,
     by: &str,
     cause: Reason,
-) -> Result<Switchover, Moved> {
+) -> Result<Switchover, EvacuationProgress> {
     if has_guests(ledger, group, plane) {
         let why = reasons::evacuation_shift_frozen();
-        return Err(Moved::Stays(why));
+        return Err(EvacuationProgress::Stays(why));
     }
     let Some(route) = ledger.routes().get(group).filter(|route| route.plane == *plane) else {
-        return Err(arriving(ledger, group, plane).map_or(Moved::There, Moved::By));
+        return Err(arriving(ledger, group, plane)
+            .map_or(EvacuationProgress::Arrived, EvacuationProgress::Moving));
     };
     let to = ledger.settings.other_plane(&route.plane).cloned();
-    let to = to.ok_or_else(|| Moved::Stays(reasons::no_other_plane()))?;
+    let to = to.ok_or_else(|| EvacuationProgress::Stays(reasons::no_other_plane()))?;
     if takes_two(ledger, group) {
-        return Err(Moved::Stays(RefusalReason::TwoPersons(group.clone()).reason()));
+        return Err(EvacuationProgress::Stays(RefusalReason::TwoPersons(group.clone()).reason()));
     }
     let moved = Move { group: group.clone(), to, base: route.epoch };
     admit(ledger, &moved, Kind::Planned, by, cause).map_err(|why| match why {
         RefusalReason::Held(holds) if holds == [Hold::InFlight] => {
             let last = ledger.groups().get(group).and_then(|state| state.switchover);
-            last.map_or_else(|| Moved::Stays(reasons::evacuation_group_moving()), Moved::By)
+            last.map_or_else(
+                || EvacuationProgress::Stays(reasons::evacuation_group_moving()),
+                EvacuationProgress::Moving,
+            )
         }
-        why => Moved::Stays(why.reason()),
+        why => EvacuationProgress::Stays(why.reason()),
     })
 }
 
@@ -132,8 +136,12 @@ fn why_it_stays(ledger: &Ledger, group: &GroupName, plane: &PlaneName) -> (bool,
             let why = unfit.map(|facts| RefusalReason::TargetNotUp(facts.target.reason()).reason());
             (true, why)
         }
-        Err(Moved::Stays(why)) => (false, Some(why)),
-        Err(Moved::By(_) | Moved::There | Moved::Again) => (true, None),
+        Err(EvacuationProgress::Stays(why)) => (false, Some(why)),
+        Err(
+            EvacuationProgress::Moving(_)
+            | EvacuationProgress::Arrived
+            | EvacuationProgress::Requeued,
+        ) => (true, None),
     }
 }
 

@@ -55,11 +55,11 @@ pub(crate) fn freeze_window(
     if touched.is_empty() {
         return;
     }
-    tell_frozen(ledger, entry, &named, true, CALENDAR, &reason);
+    emit_freeze_events(ledger, entry, &named, true, CALENDAR, &reason);
     for name in &touched {
         set_frozen(ledger, name, Some(&reason), Some(&placed));
     }
-    turn_back(ledger, entry, &touched, CALENDAR, false);
+    abandon_switchovers(ledger, entry, &touched, CALENDAR, false);
     ledger.set_timers();
     entry.applied.push(Applied::Guards);
 }
@@ -134,7 +134,7 @@ pub(crate) fn freeze(
     }
     let OperatorChange { on, reason, for_ms } = wish;
     let reason = ledger.bounded(reason);
-    tell_frozen(ledger, entry, &named, on, &by, &reason);
+    emit_freeze_events(ledger, entry, &named, on, &by, &reason);
     let known = ledger.ruleset() >= ALARMS_SINCE;
     let placed = (on && known).then(|| placed_now(ledger, &by, for_ms));
     let touched: BTreeSet<GroupName> =
@@ -150,7 +150,7 @@ pub(crate) fn freeze(
         }
     }
     if on && known {
-        turn_back(ledger, entry, &touched, &by, abort);
+        abandon_switchovers(ledger, entry, &touched, &by, abort);
     }
     if !on {
         forget_ballots_about(ledger, entry, &touched);
@@ -162,7 +162,7 @@ pub(crate) fn freeze(
 
 /// Abandons the switchovers of these groups that have not changed a route yet. Unless `all` is set,
 /// this affects only those of drills.
-fn turn_back(
+fn abandon_switchovers(
     ledger: &mut Ledger,
     entry: &mut Entry,
     groups: &BTreeSet<GroupName>,
@@ -191,7 +191,7 @@ fn turn_back(
 }
 
 /// Emits one event for each named group, or a single event if the command covers all groups.
-fn tell_frozen(
+fn emit_freeze_events(
     ledger: &mut Ledger,
     entry: &mut Entry,
     named: &BTreeSet<GroupName>,

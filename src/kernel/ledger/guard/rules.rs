@@ -9,7 +9,7 @@ use crate::health::Verdict;
 use crate::ledger::question::verdicts::verdicts;
 use crate::ledger::{Ledger, RefusalReason};
 use crate::mutants::{self, Mutant};
-use crate::policy::{Going, Presence};
+use crate::policy::{Presence, ProposedMove};
 use crate::switchover::{State, Switchover};
 
 /// Returns the rules that moving the group to `to` would break, each with an explanation. `out` is
@@ -31,7 +31,7 @@ pub fn rules_against<'a>(
     let there = ledger.routes().get(group).is_none_or(|route| route.plane == *to);
     let Some(to) = config.plane_index(to).filter(|_| !there) else { return Vec::new() };
     let planes = config.planes.each_ref().map(|plane| &plane.name);
-    let going = Going { group, planes, to, out };
+    let going = ProposedMove { group, planes, to, out };
     let against = config.rules.iter().filter_map(|(name, rule)| {
         Some((name, rule.against(&going, |other| presence(ledger, other))?))
     });

@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::fence::change_lease;
 use crate::domain::{AskId, DeviceName, Field, GroupName, HostName, PlaneName, Reason, reasons};
-use crate::lease::{Asked, FencedBy, GroupLease};
+use crate::lease::{DeviceRequestId, FencedBy, GroupLease};
 use crate::ledger::approval::apply::{end_ask, forget_old_asks, insert_ask};
-use crate::ledger::author::{Done, shortened};
+use crate::ledger::author::{Attribution, shortened};
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{
     Applied, ApprovalRequest, AskState, Certifies, EventKind, Outcome, RefusalReason, Refused,
@@ -20,7 +20,7 @@ pub(crate) type Fences = BTreeMap<GroupName, u64>;
 
 /// The response of a fencing device, or the reason for its failure.
 #[derive(Debug)]
-pub(crate) struct DeviceWord {
+pub(crate) struct DeviceReport {
     pub(crate) device: DeviceName,
     pub(crate) host: HostName,
     /// The index of the `AskDevice` entry.
@@ -37,7 +37,7 @@ pub(crate) fn ask_device(
     host: HostName,
     fences: Fences,
 ) {
-    let asked = Asked { index: entry.index, term: entry.term };
+    let asked = DeviceRequestId { index: entry.index, term: entry.term };
     let mut taken = Fences::new();
     for (group, fence) in fences {
         let known = ledger.config().and_then(|config| config.device_for(&group, &host));
@@ -62,9 +62,9 @@ pub(crate) fn ask_device(
 
 /// Records that a device has cut off a host. This counts only for the logged request, and only from
 /// the leader that made it.
-pub(crate) fn confirm(ledger: &mut Ledger, entry: &mut Entry, word: DeviceWord) {
-    let DeviceWord { device, host, asked, fences, said } = word;
-    let (asked, said) = (Asked { index: asked, term: entry.term }, ledger.bounded(said));
+pub(crate) fn confirm(ledger: &mut Ledger, entry: &mut Entry, word: DeviceReport) {
+    let DeviceReport { device, host, asked, fences, said } = word;
+    let (asked, said) = (DeviceRequestId { index: asked, term: entry.term }, ledger.bounded(said));
     for (group, fence) in fences {
         let done =
             change_lease(ledger, entry, &group, |tenure| tenure.confirmed(&host, fence, asked));
@@ -81,12 +81,12 @@ pub(crate) fn confirm(ledger: &mut Ledger, entry: &mut Entry, word: DeviceWord) 
 }
 
 /// Records that a device has failed to cut off a host, or that the result is unknown.
-pub(crate) fn device_failed(ledger: &mut Ledger, entry: &mut Entry, word: DeviceWord) {
-    let DeviceWord { device, host, asked, fences, said } = word;
+pub(crate) fn device_failed(ledger: &mut Ledger, entry: &mut Entry, word: DeviceReport) {
+    let DeviceReport { device, host, asked, fences, said } = word;
     let said = ledger.bounded(said);
     for group in fences.into_keys() {
         let last = ledger.last_tenure(&group).and_then(|tenure| tenure.asked(&host));
-        if last != Some(Asked { index: asked, term: entry.term }) {
+        if last != Some(DeviceRequestId { index: asked, term: entry.term }) {
             continue;
         }
         let by = FencedBy::Device { device: device.clone() };
@@ -127,8 +127,8 @@ pub(crate) fn certify(
     } else {
         reasons::fence_certified(&by, &hosts, &reason)
     };
-    let id = AskId { index: entry.index, nth: entry.asked };
-    entry.asked += 1;
+    let id = AskId { index: entry.index, nth: entry.approvals_opened };
+    entry.approvals_opened += 1;
     let certifies = Certifies { by: by.to_owned(), plane: plane.clone(), fence };
     let ask = ApprovalRequest {
         id,
@@ -154,7 +154,7 @@ pub(crate) fn approve_certificate(
     entry: &mut Entry,
     ask: &ApprovalRequest,
     certifies: &Certifies,
-    done: Done,
+    done: Attribution,
     reason: &str,
 ) -> Outcome {
     let Certifies { by, plane, fence } = certifies;

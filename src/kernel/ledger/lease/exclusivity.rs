@@ -18,7 +18,7 @@ pub(crate) fn leases_bar(ledger: &Ledger, old: &Cluster, new: &Cluster) -> Optio
         if other && ledger.ruleset() < KINDS_SINCE {
             return Some(RefusalReason::Fixed(reasons::setting_group_kind(&name)));
         }
-        if let Some(why) = goes_on(ledger, name).filter(|_| other) {
+        if let Some(why) = operation_in_progress(ledger, name).filter(|_| other) {
             return Some(RefusalReason::KindHeld(name.clone(), why));
         }
         let begins = was.is_none() || (other && group.exclusive.is_some());
@@ -28,7 +28,7 @@ pub(crate) fn leases_bar(ledger: &Ledger, old: &Cluster, new: &Cluster) -> Optio
 }
 
 /// Returns the group's unfinished or stuck switchover, drill or shift, as a reason.
-fn goes_on(ledger: &Ledger, group: &GroupName) -> Option<Reason> {
+fn operation_in_progress(ledger: &Ledger, group: &GroupName) -> Option<Reason> {
     let last = ledger.last_switchover(group);
     let over = |state: State| matches!(state, State::Done | State::Undone | State::Overtaken);
     let live = last.filter(|last| !over(last.state));

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::proof::FenceProof;
-use super::unreturned::{note_replaced, note_silent, silent};
+use super::unreturned::{note_replaced, note_silent, unconfirmed_agents};
 use crate::domain::{Epoch, GroupName, HolderName, HostName, PlaneName, reasons};
 use crate::lease::{
     GroupLease, Holder, LeaseEntry, Proof, RegisteredHolder, Run, TenureError, Unwell,
@@ -23,7 +23,7 @@ use crate::switchover::Switchover;
 type Refusals = BTreeMap<GroupName, RefusalReason>;
 
 /// The process that registers. The fields are those of `Command::Register`.
-pub(crate) struct Process {
+pub(crate) struct RegisteringProcess {
     pub(crate) host: HostName,
     pub(crate) after: BTreeSet<Run>,
     pub(crate) gateway: bool,
@@ -60,7 +60,7 @@ pub(crate) fn register(
     ledger: &mut Ledger,
     entry: &mut Entry,
     holder: &Holder,
-    Process { ref host, ref after, gateway }: Process,
+    RegisteringProcess { ref host, ref after, gateway }: RegisteringProcess,
     planes: &BTreeSet<PlaneName>,
     groups: BTreeSet<GroupName>,
 ) -> Outcome {
@@ -93,7 +93,7 @@ pub(crate) fn register(
             Some(why) => drop(refused.insert(group.clone(), why)),
             // The new process has stopped anything that its predecessors left on this host.
             None => {
-                ledger.leases.forget_silent(|at, name, of| {
+                ledger.leases.clear_unconfirmed_stops(|at, name, of| {
                     at == host && *name == holder.name && *of == group
                 });
             }
@@ -123,14 +123,14 @@ pub(crate) fn started(
     for (group, said) in unwell {
         let seat = RegisteredHolder { plane: said.plane.clone(), holder: holder.clone() };
         match change_lease(ledger, entry, &group, |t| t.unwell(&seat, &said)) {
-            Ok(()) => tell_unwell(ledger, entry, holder, group, &said),
+            Ok(()) => emit_unhealthy_event(ledger, entry, holder, group, &said),
             Err(why) => drop(refused.insert(group, why)),
         }
     }
     Outcome::Leases { refused }
 }
 
-fn tell_unwell(
+fn emit_unhealthy_event(
     ledger: &mut Ledger,
     entry: &mut Entry,
     holder: &Holder,
@@ -178,7 +178,7 @@ pub(crate) fn remove_holder(
 ) -> Outcome {
     // A lost agent may have been replaced on another host, where it must keep running. The first
     // command therefore only clears the lost one, and a second command removes the live one.
-    if ledger.leases.forget_silent(|_, silent, _| silent == name) {
+    if ledger.leases.clear_unconfirmed_stops(|_, silent, _| silent == name) {
         let reason = shortened(reason);
         let text = reasons::lost_holder_removed(&name, &by, &reason);
         ledger.emit(entry, EventKind::Lease, None, text);
@@ -232,7 +232,7 @@ pub(crate) fn dissolve(
     match done {
         Ok(()) => {
             Arc::make_mut(&mut ledger.leases.tenures).remove(group);
-            ledger.leases.forget_silent(|_, _, of| of == group);
+            ledger.leases.clear_unconfirmed_stops(|_, _, of| of == group);
             void_certificates(ledger, entry, group);
             ledger.routing.revise(entry.index);
             let text = if ledger.groups().contains_key(group) {
@@ -281,7 +281,7 @@ pub(crate) fn open_plane(
         epoch = back.map_or(epoch, |fence| fence.epoch);
     }
     let fenced = tenure.fence_standing().map(|fence| fence.plane.clone());
-    let silent = silent(tenure, proof);
+    let silent = unconfirmed_agents(tenure, proof);
     change_lease(ledger, entry, group, |tenure| {
         tenure.fence_done(fence, proof)?;
         // This cannot fail, because the fence is complete and the epoch is new. The lease is never

@@ -21,7 +21,7 @@ store! {
 impl LeaseStore {
     /// Drops the unconfirmed stops that `over` selects, because those services are considered
     /// stopped. Returns whether there were any.
-    pub(super) fn forget_silent(
+    pub(super) fn clear_unconfirmed_stops(
         &mut self,
         over: impl Fn(&HostName, &HolderName, &GroupName) -> bool,
     ) -> bool {

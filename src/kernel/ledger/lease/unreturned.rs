@@ -12,7 +12,7 @@ use crate::ledger::{DRILLS_SINCE, Ledger, limits};
 
 /// Returns the agents whose service may still be running, if the fence is completed only by
 /// waiting.
-pub(crate) fn silent(tenure: &GroupLease, proof: Proof) -> Vec<(HolderName, HostName)> {
+pub(crate) fn unconfirmed_agents(tenure: &GroupLease, proof: Proof) -> Vec<(HolderName, HostName)> {
     let Some(fence) = tenure.fence_standing().filter(|_| proof == Proof::Waited) else {
         return Vec::new();
     };
@@ -62,7 +62,7 @@ pub(crate) fn missing_stop_reports(
     proof: Option<FenceProof>,
 ) -> Vec<Reason> {
     let tenure = ledger.last_tenure(group).filter(|_| ledger.ruleset() >= DRILLS_SINCE);
-    let left = tenure.zip(proof).map(|(tenure, proof)| silent(tenure, proof.proof));
+    let left = tenure.zip(proof).map(|(tenure, proof)| unconfirmed_agents(tenure, proof.proof));
     let words = |(name, host)| ledger.form().of(reasons::skipped_stop_report(&name, &host));
     left.unwrap_or_default().into_iter().take(limits::UNSAID_NAMED).map(words).collect()
 }

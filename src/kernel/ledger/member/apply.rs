@@ -83,7 +83,9 @@ pub(crate) fn grant(
         MemberWish::Move { file, member } => relocate(ledger, entry, (by, reason), file, member),
         MemberWish::Promote {} => {
             let change = members(ledger).change.as_mut();
-            let change = change.filter(|it| it.step != Step::Cancelling).ok_or_else(none)?;
+            let change = change
+                .filter(|it| it.step != Step::Cancelling)
+                .ok_or_else(no_replacement_refusal)?;
             (change.hold, change.promoted) = (false, true);
             let text = reasons::replacement_promoted(&change.new.name, &by, &reason);
             emit_event(ledger, entry, text);
@@ -93,7 +95,7 @@ pub(crate) fn grant(
     }
 }
 
-fn none() -> RefusalReason {
+fn no_replacement_refusal() -> RefusalReason {
     RefusalReason::Members(reasons::no_replacement())
 }
 
@@ -119,7 +121,7 @@ fn cancel(
     by: &str,
     reason: &str,
 ) -> Result<(), RefusalReason> {
-    let change = members(ledger).change.as_mut().ok_or_else(none)?;
+    let change = members(ledger).change.as_mut().ok_or_else(no_replacement_refusal)?;
     let text = reasons::replacement_cancelled(&change.new.name, &by, &reason);
     match change.step {
         Step::Planned => dismiss(ledger, entry),

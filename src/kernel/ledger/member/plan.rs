@@ -15,7 +15,7 @@ fn refuse<T>(why: Reason) -> Result<T, RefusalReason> {
 /// Returns the active configuration, if `file` is based on it and no replacement is in progress.
 fn based_on<'a>(ledger: &'a Ledger, file: &NewFile) -> Result<&'a Arc<Cluster>, RefusalReason> {
     let config = ledger.config().ok_or(RefusalReason::NotConfigured)?;
-    ledger.members().at_rest().map_err(RefusalReason::Members)?;
+    ledger.members().check_no_replacement().map_err(RefusalReason::Members)?;
     let (base, current) = (file.base, ledger.config_version());
     if base == current {
         Ok(config)

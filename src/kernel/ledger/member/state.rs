@@ -88,7 +88,7 @@ impl Members {
 
     /// Fails if a replacement is in progress. Only one change of the controllers or the
     /// configuration runs at a time.
-    pub(crate) fn at_rest(&self) -> Result<(), Reason> {
+    pub(crate) fn check_no_replacement(&self) -> Result<(), Reason> {
         let change = self.change.as_ref();
         change.map_or(Ok(()), |change| Err(reasons::replacement_under_way(&change.new.name)))
     }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::reports::tell_observer;
+use super::reports::emit_observer_event;
 use super::state::{Question, QuestionKey};
 use super::verdicts::votes_on_health;
 use crate::domain::{
@@ -80,7 +80,7 @@ pub(crate) fn vote(
     isolated: bool,
     states: BTreeMap<ServiceName, StatePair>,
 ) {
-    if !votes_on_health(ledger, observer) || !ledger.votes.is_news(observer, word) {
+    if !votes_on_health(ledger, observer) || !ledger.votes.is_newer_message(observer, word) {
         let reason = RefusalReason::OldNews(observer);
         return entry.refuse(Refused::Ballot, reason);
     }
@@ -93,7 +93,7 @@ pub(crate) fn vote(
     state.incarnation = word.0;
     state.seq = word.1;
     if std::mem::replace(&mut state.lost, false) {
-        tell_observer(ledger, entry, observer, reasons::observer_returned);
+        emit_observer_event(ledger, entry, observer, reasons::observer_returned);
     }
     if !ledger.votes.open().contains(&id) {
         let reason = RefusalReason::QuestionClosed(id);

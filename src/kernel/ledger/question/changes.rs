@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::state::Standing;
+use super::state::RecordedVerdict;
 use super::verdicts::verdicts;
 use crate::domain::{PlaneName, ServiceName, WallTime, reasons, whole_ms};
 use crate::health::Verdict;
@@ -12,13 +12,13 @@ use crate::ledger::{Applied, EventKind, Evidence, HEALTH_SINCE, failed_checks_of
 use crate::switchover::FailedCheck;
 
 /// The default for a service without a recorded verdict.
-const UNSEEN: Standing = Standing { is: Verdict::NoData, since: None, changes: 0 };
+const UNSEEN: RecordedVerdict = RecordedVerdict { is: Verdict::NoData, since: None, changes: 0 };
 
 /// A change of a verdict that gets an event.
-struct Change {
+struct VerdictChange {
     service: ServiceName,
     plane: usize,
-    now: Standing,
+    now: RecordedVerdict,
 }
 
 /// Returns the time at which the verdict from the reports last changed, if that is known.
@@ -55,13 +55,18 @@ pub(crate) fn note_verdicts(ledger: &mut Ledger, entry: &mut Entry, ruleset: u32
     }
     let planes = config.planes.each_ref().map(|plane| &plane.name);
     if changes.len() <= limits::VERDICTS_TOLD {
-        changes.iter().for_each(|change| tell_one(ledger, entry, planes, change));
+        changes.iter().for_each(|change| emit_verdict_change(ledger, entry, planes, change));
     } else {
-        tell_many(ledger, entry, planes, &changes);
+        emit_grouped_changes(ledger, entry, planes, &changes);
     }
 }
 
-fn record(ledger: &mut Ledger, service: &ServiceName, raised: bool, changes: &mut Vec<Change>) {
+fn record(
+    ledger: &mut Ledger,
+    service: &ServiceName,
+    raised: bool,
+    changes: &mut Vec<VerdictChange>,
+) {
     let before = ledger.votes.standing.get(service).copied().unwrap_or([UNSEEN; 2]);
     for (plane, (was, is)) in before.into_iter().zip(verdicts(ledger, service)).enumerate() {
         if was.is == is {
@@ -70,19 +75,24 @@ fn record(ledger: &mut Ledger, service: &ServiceName, raised: bool, changes: &mu
         let lasted = was.since.map_or(u64::MAX, |since| ledger.wall.0.saturating_sub(since.0));
         let earlier = if lasted >= whole_ms(limits::VERDICT_STABLE) { 0 } else { was.changes };
         let since = (!raised).then_some(ledger.wall);
-        let now = Standing { is, since, changes: earlier.saturating_add(1) };
+        let now = RecordedVerdict { is, since, changes: earlier.saturating_add(1) };
         let standing = Arc::make_mut(&mut ledger.votes.standing);
         standing.entry(service.clone()).or_insert([UNSEEN; 2])[plane] = now;
         // A new service that is up needs no event.
         let expected = was == UNSEEN && is == Verdict::Up;
         if !raised && !expected && now.changes <= limits::VERDICT_CHANGES_TOLD + 1 {
-            changes.push(Change { service: service.clone(), plane, now });
+            changes.push(VerdictChange { service: service.clone(), plane, now });
         }
     }
 }
 
-fn tell_one(ledger: &mut Ledger, entry: &mut Entry, planes: [&PlaneName; 2], change: &Change) {
-    let Change { service, plane, now } = change;
+fn emit_verdict_change(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    planes: [&PlaneName; 2],
+    change: &VerdictChange,
+) {
+    let VerdictChange { service, plane, now } = change;
     let checks = failed_checks_of(ledger, service, *plane, Evidence::Reports);
     let plane = planes[*plane];
     let text = match now.is {
@@ -103,14 +113,19 @@ fn tell_one(ledger: &mut Ledger, entry: &mut Entry, planes: [&PlaneName; 2], cha
 
 /// Emits one event per plane and verdict, so that a failing plane cannot push all other events out
 /// of the event log.
-fn tell_many(ledger: &mut Ledger, entry: &mut Entry, planes: [&PlaneName; 2], changes: &[Change]) {
-    let mut alike: BTreeMap<(usize, Verdict), Vec<&Change>> = BTreeMap::new();
+fn emit_grouped_changes(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    planes: [&PlaneName; 2],
+    changes: &[VerdictChange],
+) {
+    let mut alike: BTreeMap<(usize, Verdict), Vec<&VerdictChange>> = BTreeMap::new();
     for change in changes {
         alike.entry((change.plane, change.now.is)).or_default().push(change);
     }
     for ((plane, verdict), all) in alike {
         if let [change] = all[..] {
-            tell_one(ledger, entry, planes, change);
+            emit_verdict_change(ledger, entry, planes, change);
             continue;
         }
         let named: Vec<_> = all.iter().take(limits::VERDICTS_TOLD).map(|it| &it.service).collect();

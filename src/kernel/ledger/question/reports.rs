@@ -25,7 +25,7 @@ pub(crate) fn report(
     let Some(config) = ledger.config().cloned() else {
         return entry.refuse(Refused::Report, RefusalReason::NotConfigured);
     };
-    if !config.is_observer(observer) || !ledger.votes.is_news(observer, word) {
+    if !config.is_observer(observer) || !ledger.votes.is_newer_message(observer, word) {
         return entry.refuse(Refused::Report, RefusalReason::OldNews(observer));
     }
     let known = |service: &ServiceName| config.services.contains_key(service);
@@ -54,7 +54,7 @@ pub(crate) fn report(
     held.extend(states.into_iter().filter(|(service, _)| known(service)));
     note_flaps(ledger, before);
     if was_lost {
-        tell_observer(ledger, entry, observer, reasons::observer_returned);
+        emit_observer_event(ledger, entry, observer, reasons::observer_returned);
     }
     entry.applied.push(Applied::Reported(observer, touched));
 }
@@ -69,11 +69,11 @@ pub(crate) fn observer_lost(
     if state.incarnation == incarnation && !state.lost {
         state.lost = true;
         entry.applied.push(Applied::Lost(observer));
-        tell_observer(ledger, entry, observer, reasons::observer_silent);
+        emit_observer_event(ledger, entry, observer, reasons::observer_silent);
     }
 }
 
-pub(super) fn tell_observer(
+pub(super) fn emit_observer_event(
     ledger: &mut Ledger,
     entry: &mut Entry,
     observer: MemberId,

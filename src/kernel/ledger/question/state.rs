@@ -65,7 +65,7 @@ pub struct Question {
 
 /// The recorded verdict of one service on one plane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Standing {
+pub(crate) struct RecordedVerdict {
     pub(super) is: Verdict,
     /// The time of the last change. `None` if that was before the ruleset that records it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -81,7 +81,7 @@ store! {
         /// The times at which each service went down, by plane.
         pub(super) flaps: Arc<BTreeMap<ServiceName, [Vec<LedgerTime>; 2]>>,
         /// The verdicts of each service that has had one, for each plane. Since ruleset 10.
-        pub(super) standing: Arc<BTreeMap<ServiceName, [Standing; 2]>>,
+        pub(super) standing: Arc<BTreeMap<ServiceName, [RecordedVerdict; 2]>>,
         pub(super) questions: Arc<BTreeMap<QuestionId, Arc<Question>>>,
         /// The open confirmation rounds, oldest first. Derived from `questions`.
         pub(super) open: Vec<QuestionId>,
@@ -90,7 +90,7 @@ store! {
 
 impl VoteStore {
     /// Returns whether this (incarnation, seq) is newer than the observer's last applied message.
-    pub(super) fn is_news(&self, observer: MemberId, word: (Incarnation, u64)) -> bool {
+    pub(super) fn is_newer_message(&self, observer: MemberId, word: (Incarnation, u64)) -> bool {
         self.observers.get(&observer).is_none_or(|state| word > (state.incarnation, state.seq))
     }
 

@@ -77,10 +77,10 @@ pub fn may_configure(ledger: &Ledger, base: u64, new: &Cluster) -> Result<(), Re
     if new.needs_ruleset() > ledger.ruleset() {
         return Err(RefusalReason::NeedsRuleset(new.needs_ruleset()));
     }
-    if let Some(what) = fixed(old, new) {
+    if let Some(what) = changed_fixed_setting(old, new) {
         return Err(RefusalReason::Fixed(what));
     }
-    ledger.members().at_rest().map_err(RefusalReason::Members)?;
+    ledger.members().check_no_replacement().map_err(RefusalReason::Members)?;
     if let Some(id) = new.observers.keys().find(|id| ledger.members().retired.contains_key(id)) {
         let next = ledger.members().next_id(old);
         return Err(RefusalReason::Members(reasons::member_id_used(id, &next)));
@@ -200,7 +200,7 @@ fn names(cluster: &Cluster) -> BTreeMap<&DomainName, (&String, &GroupName)> {
 }
 
 /// Returns the first changed setting that cannot change while the cluster runs, if any.
-fn fixed(old: &Cluster, new: &Cluster) -> Option<Reason> {
+fn changed_fixed_setting(old: &Cluster, new: &Cluster) -> Option<Reason> {
     let planes = |cluster: &Cluster| cluster.planes.clone().map(|plane| plane.name);
     let members = |cluster: &Cluster| -> Vec<_> {
         let of =

@@ -19,13 +19,13 @@ use crate::ledger::since::{
     MONTHS_SINCE, WATCHED_SINCE, WITNESS_SINCE,
 };
 use crate::policy::{ASK_EXPIRES, OutWhen, Policy, Rule};
-use crate::schedule::Written;
+use crate::schedule::ScheduleSpec;
 use crate::switchover::Hooks;
 use crate::zone::ZoneSettings;
 
 /// The health check of a route's public endpoint (front door).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct DoorCheck {
+pub struct PublicEndpointCheck {
     /// The request and the expected response.
     pub kind: ProbeKind,
     pub timeout: Duration,
@@ -155,7 +155,7 @@ pub struct GatewayRoute {
     pub proxy_protocol: Option<ProxyProtocol>,
     /// The check of the public endpoint. If absent, the service's own check is used.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub door_check: Option<Box<DoorCheck>>,
+    pub door_check: Option<Box<PublicEndpointCheck>>,
 }
 
 /// The transport by which a receiver gets alarms.
@@ -216,7 +216,7 @@ impl Device {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FreezeWindow {
     /// The schedule of the start times.
-    pub when: Written,
+    pub when: ScheduleSpec,
     /// The duration of each occurrence.
     pub lasts: Duration,
     /// The affected groups. An empty set means all.

@@ -12,7 +12,7 @@ use super::words::{as_written, key_as_written};
 use crate::ledger::limits::CHANGES_SHOWN;
 
 /// The key of a list whose order matters. It is always shown as changed as a whole.
-const IN_ORDER: &str = "args";
+const ORDERED_LIST_KEY: &str = "args";
 
 /// One difference between two configurations. Values are the JSON form of the cluster file:
 /// durations are strings such as `5s`, endpoints are `HOST:PORT`, and tables are objects. If both
@@ -43,7 +43,7 @@ pub fn changes(old: &Cluster, new: &Cluster) -> (Vec<Change>, usize) {
     let new = with_addresses_of(new.clone(), old);
     let mut found = Vec::new();
     tables("", &as_written(old), &as_written(&new), &mut found);
-    found.extend(in_another_order(old, &new, &found));
+    found.extend(order_only_changes(old, &new, &found));
     found.sort_by(|one, other| one.path.cmp(&other.path));
     let all = found.len();
     found.truncate(CHANGES_SHOWN);
@@ -52,7 +52,7 @@ pub fn changes(old: &Cluster, new: &Cluster) -> (Vec<Change>, usize) {
 
 /// Returns a change for each table in which only the order differs. Order matters for the planes,
 /// and for the servers and names of a zone.
-fn in_another_order(old: &Cluster, new: &Cluster, found: &[Change]) -> Vec<Change> {
+fn order_only_changes(old: &Cluster, new: &Cluster, found: &[Change]) -> Vec<Change> {
     let mut paths = Vec::new();
     if old.planes != new.planes {
         paths.push("planes".to_owned());
@@ -93,7 +93,7 @@ fn holds_tables(value: Option<&Value>) -> bool {
 fn change(path: String, key: &str, was: Option<&Value>, is: Option<&Value>) -> Change {
     let lists = was.and_then(Value::as_array).zip(is.and_then(Value::as_array));
     let (added, removed) = match lists {
-        Some((was, is)) if key != IN_ORDER => elements(was, is),
+        Some((was, is)) if key != ORDERED_LIST_KEY => elements(was, is),
         _ => (Vec::new(), Vec::new()),
     };
     Change { path, was: was.cloned(), is: is.cloned(), added, removed }

@@ -10,8 +10,8 @@ use serde_json::{Map, Value, json};
 use values::{filled, named, put, span, table};
 
 use super::cluster::{
-    Cluster, Device, DoorCheck, FreezeWindow, GatewayRoute, Goals, Group, Member, Notify,
-    NotifyKind, OnSwitch, Timing,
+    Cluster, Device, FreezeWindow, GatewayRoute, Goals, Group, Member, Notify, NotifyKind,
+    OnSwitch, PublicEndpointCheck, Timing,
 };
 use super::comparison::{ComparisonSettings, MetricSource};
 use crate::domain::{
@@ -22,7 +22,7 @@ use crate::health::{Check, Require, Service};
 use crate::lease::{Exclusive, Terms};
 use crate::ledger::alarm::format::Format;
 use crate::policy::{Demand, OutWhen, Policy, Rule, WhenBothDown};
-use crate::schedule::{Window, Written};
+use crate::schedule::{ScheduleSpec, Window};
 use crate::switchover::{HookProgram, Hooks, Replication};
 
 /// Returns the top-level table of the cluster file as JSON. Durations are strings such as `5s`,
@@ -324,8 +324,8 @@ fn regular(drill: &RegularDrill) -> Value {
     words
 }
 
-fn when(when: &Written) -> Value {
-    let Written { at, zone, only, except } = when;
+fn when(when: &ScheduleSpec) -> Value {
+    let ScheduleSpec { at, zone, only, except } = when;
     let some = |windows: &Vec<Window>| (!windows.is_empty()).then(|| json!(windows));
     let mut words = json!({ "at": at, "zone": zone });
     put(&mut words, "only", some(only));
@@ -406,7 +406,7 @@ fn route(route: &GatewayRoute) -> Value {
     let mut words = json!({ "group": group, "upstream": upstream });
     let door = front_door.as_ref().map(|door| match door_check.as_deref() {
         None => json!(door),
-        Some(DoorCheck { kind, timeout }) => {
+        Some(PublicEndpointCheck { kind, timeout }) => {
             let mut words = probe(kind);
             put(&mut words, "endpoint", Some(json!(door)));
             put(&mut words, "timeout", Some(span(*timeout)));

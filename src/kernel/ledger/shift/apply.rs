@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::command::{ShiftCommand, ShiftControl, SteerCommand};
-use super::next::{Next, next_of_shift};
+use super::next::{NextShiftStep, next_of_shift};
 use super::state::ShiftKey;
 use crate::domain::{
     Epoch, Field, GroupName, LedgerTime, Reason, Reasons, ShiftId, Verdict, reasons, whole_ms,
@@ -16,12 +16,14 @@ use crate::ledger::drill::obstacles::drill_obstacles;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::admit::{admit, takes_two};
 use crate::ledger::switchover::apply::{advance_switchover, begin_switchover};
-use crate::ledger::switchover::step::{Step, aborted};
+use crate::ledger::switchover::step::{Step, abort_event};
 use crate::ledger::{
     Applied, DRILLS_SINCE, EventKind, Evidence, MONTHS_SINCE, Move, Outcome, RefusalReason, limits,
 };
 use crate::policy::Hold;
-use crate::shift::{self, Compared, Event, Found, Rung, Shift, State, Tried};
+use crate::shift::{
+    self, Compared, Event, Shift, ShiftStep, State, StepComparisonResult, TrialResult,
+};
 use crate::switchover::{Kind, Switchover};
 
 pub(crate) fn begin_shift(
@@ -38,8 +40,8 @@ pub(crate) fn begin_shift(
     let home = home.ok_or_else(|| RefusalReason::NoSuchGroup(group.clone()))?;
     let to = ledger.settings.other_plane(&home).cloned();
     let to = to.ok_or_else(|| RefusalReason::NoSuchPlane(home.clone()))?;
-    let id = ShiftId { index: entry.index, nth: entry.shifted };
-    entry.shifted += 1;
+    let id = ShiftId { index: entry.index, nth: entry.shifts_started };
+    entry.shifts_started += 1;
     let obstacles = against_shift(ledger, &group, &steps);
     let reason = shortened(reason);
     let text = reasons::shift_started(&id, &group, &home, &to, &by, &reason);
@@ -112,7 +114,7 @@ pub fn against_shift(ledger: &Ledger, group: &GroupName, steps: &[u8]) -> Vec<Re
     }
     // A shift ends with a planned switchover, so it has the same preconditions.
     obstacles.extend(drill_obstacles(ledger, group, DrillKind::Switch, &BTreeSet::new()));
-    obstacles.extend(not_a_ladder(steps));
+    obstacles.extend(invalid_steps_reason(steps));
     obstacles
 }
 
@@ -134,7 +136,7 @@ pub(crate) fn shift_compared(
         return;
     }
     let (found, why) = (compared.found, ledger.bounded(compared.why.clone()));
-    if found == Found::Fit && shift.until.is_some_and(|until| until > ledger.time) {
+    if found == StepComparisonResult::Fit && shift.until.is_some_and(|until| until > ledger.time) {
         return;
     }
     ledger.shifts.change(id, |shift| {
@@ -143,12 +145,12 @@ pub(crate) fn shift_compared(
         }
     });
     match found {
-        Found::Fit => take_next_rung(ledger, entry, id),
-        Found::Worse => {
+        StepComparisonResult::Fit => take_next_rung(ledger, entry, id),
+        StepComparisonResult::Worse => {
             let why = reasons::shift_target_worse(&shift.to, &why);
             turn_shift_back(ledger, entry, id, Verdict::Failed, why);
         }
-        Found::Unsure => pause_shift(ledger, entry, id, why),
+        StepComparisonResult::Unsure => pause_shift(ledger, entry, id, why),
     }
     entry.applied.push(Applied::Shift(id));
     ledger.set_timers();
@@ -165,7 +167,7 @@ fn take_next_rung(ledger: &mut Ledger, entry: &mut Entry, id: ShiftId) {
     if shift.trial {
         let why = reasons::trial_succeeded(&shift.share(), &shift.to);
         let last = shift.rungs.last().and_then(|rung| rung.compared.as_ref());
-        let fit = last.is_some_and(|compared| compared.found == Found::Fit);
+        let fit = last.is_some_and(|compared| compared.found == StepComparisonResult::Fit);
         if !fit && ledger.ruleset() >= MONTHS_SINCE {
             let why = reasons::trial_not_compared();
             return turn_shift_back(ledger, entry, id, Verdict::Interrupted, why);
@@ -197,7 +199,7 @@ fn take_rung(ledger: &mut Ledger, entry: &mut Entry, id: ShiftId, share: u8) {
     let Some(epoch) = send_share(ledger, entry, &group, share, false) else { return };
     let since = ledger.stamp();
     ledger.shifts.change(id, |shift| {
-        shift.rungs.push(Rung { share, epoch, since, compared: None });
+        shift.rungs.push(ShiftStep { share, epoch, since, compared: None });
         let lasts = if shift.state == State::Returning {
             whole_ms(shift::limits::BACK_PACE)
         } else {
@@ -312,7 +314,7 @@ fn steered(
         (ShiftControl::Abort, State::Switching) => {
             let none = || RefusalReason::NoSuchShift(id);
             let last = shift.switchover.ok_or_else(none)?;
-            let event = aborted(ledger.switchovers().get(&last).ok_or_else(none)?)?;
+            let event = abort_event(ledger.switchovers().get(&last).ok_or_else(none)?)?;
             let why = ledger.form().of(reasons::aborted_by(&by));
             let note = reasons::operation_aborted(&id, &by);
             ledger.shifts.change(id, |shift| {
@@ -335,13 +337,13 @@ pub(crate) fn follow_shifts(ledger: &mut Ledger, entry: &mut Entry) {
             && let Some(next) = next_of_shift(ledger, &shift)
         {
             match next {
-                Next::Back { verdict, why, at_once: true } => {
+                NextShiftStep::Back { verdict, why, at_once: true } => {
                     end_shift(ledger, entry, id, verdict, why);
                 }
-                Next::Back { verdict, why, at_once: false } => {
+                NextShiftStep::Back { verdict, why, at_once: false } => {
                     turn_shift_back(ledger, entry, id, verdict, why);
                 }
-                Next::Lower => match shift.lower() {
+                NextShiftStep::Lower => match shift.lower() {
                     Some(share) => {
                         ledger.shifts.advance(id, Event::Lower);
                         take_rung(ledger, entry, id, share);
@@ -352,7 +354,7 @@ pub(crate) fn follow_shifts(ledger: &mut Ledger, entry: &mut Entry) {
                         end_shift(ledger, entry, id, verdict, why);
                     }
                 },
-                Next::End(verdict, why) => end_shift(ledger, entry, id, verdict, why),
+                NextShiftStep::End(verdict, why) => end_shift(ledger, entry, id, verdict, why),
             }
             entry.applied.push(Applied::Shift(id));
             ledger.set_timers();
@@ -384,7 +386,7 @@ pub(crate) fn end_shift(
         let to = ledger.settings.plane_index(&shift.to);
         let out = to.is_some_and(|to| ledger.sum(&shift.group, to, Evidence::Reports).down > 0);
         if let Some(epoch) = send_share(ledger, entry, &shift.group, 0, out) {
-            let rung = Rung { share: 0, epoch, since: stamp, compared: None };
+            let rung = ShiftStep { share: 0, epoch, since: stamp, compared: None };
             ledger.shifts.change(id, |shift| shift.rungs.push(rung));
         }
     }
@@ -405,8 +407,14 @@ fn note_trial(ledger: &mut Ledger, shift: &Shift, verdict: Verdict, why: &Reason
         return;
     }
     let (plane, at) = (shift.to.clone(), ledger.wall);
-    let tried =
-        Tried { shift: shift.id, plane, at, well, why: why.clone(), reasons: Reasons::default() };
+    let tried = TrialResult {
+        shift: shift.id,
+        plane,
+        at,
+        well,
+        why: why.clone(),
+        reasons: Reasons::default(),
+    };
     if let Some(state) = ledger.groups.shift_mut(&shift.group, ShiftKey(())) {
         *state.tried = Some(Arc::new(tried));
     }
@@ -414,7 +422,7 @@ fn note_trial(ledger: &mut Ledger, shift: &Shift, verdict: Verdict, why: &Reason
 
 /// Returns an obstacle unless there are one to `STEPS_MAX` steps, strictly increasing and between 1
 /// and 99.
-fn not_a_ladder(steps: &[u8]) -> Option<Reason> {
+fn invalid_steps_reason(steps: &[u8]) -> Option<Reason> {
     let climbs = steps.is_sorted_by(|low, high| low < high);
     let within = steps.iter().all(|step| (1..100).contains(step));
     let some = (1..=shift::limits::STEPS_MAX).contains(&steps.len());

@@ -9,7 +9,7 @@ use crate::switchover::{self, Switchover};
 
 /// The next step of a shift.
 #[derive(Debug)]
-pub(crate) enum Next {
+pub(crate) enum NextShiftStep {
     /// Return the users: step by step, or all at once if the other plane has failed.
     Back { verdict: Verdict, why: Reason, at_once: bool },
     /// Lower the share by one step.
@@ -20,12 +20,12 @@ pub(crate) enum Next {
 
 /// Returns the next step of a shift, or `None` while it waits for a timer, the leader's comparison
 /// or an operator.
-pub(super) fn next_of_shift(ledger: &Ledger, shift: &Shift) -> Option<Next> {
+pub(super) fn next_of_shift(ledger: &Ledger, shift: &Shift) -> Option<NextShiftStep> {
     if shift.state == State::Ended {
         return None;
     }
     let Some(state) = ledger.groups().get(&shift.group) else {
-        return Some(Next::End(Verdict::Interrupted, reasons::group_removed()));
+        return Some(NextShiftStep::End(Verdict::Interrupted, reasons::group_removed()));
     };
     let last = state.switchover.and_then(|id| ledger.switchovers().get(&id));
     if let Some(last) = last.filter(|last| last.id.index >= shift.id.index) {
@@ -39,26 +39,30 @@ pub(super) fn next_of_shift(ledger: &Ledger, shift: &Shift) -> Option<Next> {
     if shift.state == State::Returning {
         if newer && sum(to).down > 0 && home {
             let (verdict, why) = shift.turned.clone()?;
-            return Some(Next::End(verdict, why));
+            return Some(NextShiftStep::End(verdict, why));
         }
         let due = shift.until.is_none_or(|until| until <= ledger.time);
-        return due.then_some(Next::Lower);
+        return due.then_some(NextShiftStep::Lower);
     }
     if state.frozen.is_some() {
         return None;
     }
     if sum(to).down > 0 && home {
         let why = reasons::shift_target_unhealthy(&shift.group, &shift.to, &sum(to).reason());
-        return Some(Next::Back { verdict: Verdict::Failed, why, at_once: true });
+        return Some(NextShiftStep::Back { verdict: Verdict::Failed, why, at_once: true });
     }
     let drained = ledger.drained().contains_key(&shift.to);
     let why = || reasons::shift_target_drained(&shift.to);
-    drained.then(|| Next::Back { verdict: Verdict::Interrupted, why: why(), at_once: false })
+    drained.then(|| NextShiftStep::Back {
+        verdict: Verdict::Interrupted,
+        why: why(),
+        at_once: false,
+    })
 }
 
 /// Returns the next step after a switchover has started: either the shift's own, or another one,
 /// which takes precedence.
-fn next_of_switched(ledger: &Ledger, shift: &Shift, last: &Switchover) -> Option<Next> {
+fn next_of_switched(ledger: &Ledger, shift: &Shift, last: &Switchover) -> Option<NextShiftStep> {
     if last.state.in_flight() || !last.state.ended() {
         return None;
     }
@@ -67,12 +71,14 @@ fn next_of_switched(ledger: &Ledger, shift: &Shift, last: &Switchover) -> Option
     if own && last.state == switchover::State::Done && there {
         return Some(match last.impact.verification.as_ref().map(|it| it.result) {
             None | Some(VerificationResult::Verified) => {
-                Next::End(Verdict::Succeeded, reasons::shift_complete(&shift.to))
+                NextShiftStep::End(Verdict::Succeeded, reasons::shift_complete(&shift.to))
             }
             Some(VerificationResult::Unverified) => {
-                Next::End(Verdict::Succeeded, last.outcome.clone())
+                NextShiftStep::End(Verdict::Succeeded, last.outcome.clone())
             }
-            Some(VerificationResult::Broken) => Next::End(Verdict::Failed, last.outcome.clone()),
+            Some(VerificationResult::Broken) => {
+                NextShiftStep::End(Verdict::Failed, last.outcome.clone())
+            }
         });
     }
     let Switchover { id, kind, state, outcome, .. } = last;
@@ -81,7 +87,10 @@ fn next_of_switched(ledger: &Ledger, shift: &Shift, last: &Switchover) -> Option
         let (verdict, why) = shift.turned.clone().unwrap_or_else(|| {
             (Verdict::Failed, reasons::shift_switchover_failed(&id, &state, &outcome))
         });
-        return Some(Next::End(verdict, why));
+        return Some(NextShiftStep::End(verdict, why));
     }
-    Some(Next::End(Verdict::Interrupted, reasons::interrupted_by_switchover(&id, &kind, &outcome)))
+    Some(NextShiftStep::End(
+        Verdict::Interrupted,
+        reasons::interrupted_by_switchover(&id, &kind, &outcome),
+    ))
 }

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use crate::domain::{LedgerTime, ShiftId};
-use crate::ledger::kept::Kept;
+use crate::ledger::kept::RecordHistory;
 use crate::ledger::limits;
 use crate::ledger::store::store;
 use crate::shift::{Event, Shift, State};
 
-pub type Shifts = Kept<ShiftId, Shift>;
+pub type Shifts = RecordHistory<ShiftId, Shift>;
 
 store! {
     /// Running and recent shifts.

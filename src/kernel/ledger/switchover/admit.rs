@@ -17,7 +17,7 @@ use crate::switchover::{Kind, State, Switchover, forced_skips};
 
 /// The way in which an operator requests a switchover.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum By {
+pub enum Authorization {
     /// One operator acts alone, and the switchover starts immediately.
     One,
     /// One operator proposes it, and a second must approve.
@@ -25,23 +25,27 @@ pub enum By {
 }
 
 /// Returns the first refusal in `against` as an error, if there is one.
-pub(crate) fn unless(against: Vec<RefusalReason>) -> Result<(), RefusalReason> {
+pub(crate) fn fail_on_first(against: Vec<RefusalReason>) -> Result<(), RefusalReason> {
     against.into_iter().next().map_or(Ok(()), Err)
 }
 
 /// Returns all obstacles to starting or proposing a switchover.
-pub fn against_switch(ledger: &Ledger, command: &SwitchCommand, by: By) -> Vec<RefusalReason> {
+pub fn against_switch(
+    ledger: &Ledger,
+    command: &SwitchCommand,
+    by: Authorization,
+) -> Vec<RefusalReason> {
     let SwitchCommand { moved, kind, overrides, .. } = command;
     let mut against = Vec::new();
     match by {
-        By::One if takes_two(ledger, &moved.group) => {
+        Authorization::One if takes_two(ledger, &moved.group) => {
             against.push(RefusalReason::TwoPersons(moved.group.clone()));
         }
-        By::One => {}
-        By::Two if ledger.ruleset() < KINDS_SINCE => {
+        Authorization::One => {}
+        Authorization::Two if ledger.ruleset() < KINDS_SINCE => {
             against.push(RefusalReason::NeedsRuleset(KINDS_SINCE));
         }
-        By::Two => {
+        Authorization::Two => {
             against
                 .extend(ledger.approvals.proposed_by_another(command).map(RefusalReason::AskOpen));
         }
@@ -69,9 +73,9 @@ fn against_proposer(ledger: &Ledger, command: &SwitchCommand) -> Option<Reason> 
 pub(crate) fn admit_switch(
     ledger: &Ledger,
     command: &SwitchCommand,
-    by: By,
+    by: Authorization,
 ) -> Result<Switchover, RefusalReason> {
-    unless(against_switch(ledger, command, by))?;
+    fail_on_first(against_switch(ledger, command, by))?;
     let SwitchCommand { moved, kind, by, reason, accept_loss, overrides, .. } = command;
     let mut switchover =
         wanted_switchover(ledger, moved, *kind, by, shortened(reason.clone()).into())?;
@@ -109,7 +113,7 @@ pub(crate) fn keep_rules(
     moved: &Move,
     overrides: &BTreeSet<RuleName>,
 ) -> Result<Vec<Reason>, RefusalReason> {
-    unless(against_rules(ledger, moved, overrides))?;
+    fail_on_first(against_rules(ledger, moved, overrides))?;
     Ok(rules_broken(ledger, moved, overrides))
 }
 
@@ -122,7 +126,7 @@ pub(crate) fn admit(
     cause: Reason,
 ) -> Result<Switchover, RefusalReason> {
     let switchover = admit_home(ledger, moved, kind, by, cause)?;
-    unless(against_rules(ledger, moved, &BTreeSet::new()))?;
+    fail_on_first(against_rules(ledger, moved, &BTreeSet::new()))?;
     Ok(switchover)
 }
 
@@ -135,7 +139,7 @@ pub(crate) fn admit_home(
     by: &str,
     cause: Reason,
 ) -> Result<Switchover, RefusalReason> {
-    unless(against_move(ledger, moved, kind))?;
+    fail_on_first(against_move(ledger, moved, kind))?;
     wanted_switchover(ledger, moved, kind, by, cause)
 }
 

@@ -183,11 +183,11 @@ pub(crate) fn advance_switchover(
         s.convert_reasons(form);
     });
     entry.applied.push(Applied::Switchover(id));
-    tell_step(ledger, entry, id);
+    emit_step_event(ledger, entry, id);
 }
 
 /// Emits an event if the switchover has started to roll back or has ended.
-fn tell_step(ledger: &mut Ledger, entry: &mut Entry, id: SwitchoverId) {
+fn emit_step_event(ledger: &mut Ledger, entry: &mut Entry, id: SwitchoverId) {
     let Some(switchover) = ledger.switchovers().get(&id) else { return };
     let Switchover { state, group, outcome, .. } = switchover.as_ref();
     if *state != State::Undoing && !state.ended() {

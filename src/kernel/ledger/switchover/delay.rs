@@ -4,7 +4,7 @@
 //! The reasons are evaluated when the plane fails, and whenever a confirmation round ends without a
 //! move. Many groups that move at once therefore cost one evaluation each.
 
-use super::kept::{KeptBack, SwitchoverKey};
+use super::kept::{FailoverDelay, SwitchoverKey};
 use crate::domain::{Field, GroupName, Reason, Reasons, reasons};
 use crate::ledger::drill::status::rehearsed;
 use crate::ledger::outage::records::keep_delays;
@@ -48,7 +48,7 @@ pub(crate) fn look_at_delays(ledger: &mut Ledger, group: &GroupName) {
         let known =
             state.delays.iter().any(|known| known.until.is_none() && known.why.is_like(&why));
         if !known && state.delays.len() < limits::DELAYS_KEPT {
-            state.delays.push(KeptBack { why: form.of(why), since: now, until: None });
+            state.delays.push(FailoverDelay { why: form.of(why), since: now, until: None });
         }
     }
 }

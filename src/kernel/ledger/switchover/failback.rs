@@ -5,7 +5,7 @@
 use super::admit::admit;
 use super::apply::begin_switchover;
 use super::command::Move;
-use super::kept::{FAILBACK, GoesHome, HomeWell, SwitchoverKey};
+use super::kept::{FAILBACK, FailbackWait, GoesHome, SwitchoverKey};
 use crate::domain::{GroupName, PlaneName, SwitchoverId, WallTime, reasons};
 use crate::ledger::guard::rules::goes_before;
 use crate::ledger::state::{Entry, Ledger};
@@ -15,20 +15,21 @@ use crate::switchover::{Kind, State, Switchover};
 
 /// Returns the pending failback of a group, if it has one.
 pub fn goes_home(ledger: &Ledger, group: &GroupName) -> Option<GoesHome> {
-    let HomeWell { since, due } = ledger.groups().get(group)?.home_well?;
+    let FailbackWait { since, due } = ledger.groups().get(group)?.home_well?;
     let left = due.0.saturating_sub(since.at.0);
-    let (plane, at) = (may_go_home(ledger, group)?, WallTime(since.wall.0.saturating_add(left)));
+    let (plane, at) =
+        (failback_target(ledger, group)?, WallTime(since.wall.0.saturating_add(left)));
     Some(GoesHome { plane, since: since.wall, at })
 }
 
 /// Starts or cancels the wait for a group's failback. Returns whether anything changed.
 pub(crate) fn look_home(ledger: &mut Ledger, group: &GroupName) -> bool {
-    let well = may_go_home(ledger, group).is_some_and(|home| is_well_at(ledger, group, &home));
+    let well = failback_target(ledger, group).is_some_and(|home| is_well_at(ledger, group, &home));
     let known = ledger.groups().get(group).is_some_and(|state| state.home_well.is_some());
     if well == known {
         return false;
     }
-    let home_well = well.then(|| HomeWell {
+    let home_well = well.then(|| FailbackWait {
         since: ledger.stamp(),
         due: ledger.time + failback_after(ledger, group).unwrap_or_default(),
     });
@@ -43,7 +44,7 @@ fn failback_after(ledger: &Ledger, group: &GroupName) -> Option<std::time::Durat
 }
 
 /// Returns the preferred plane, if the group has left it by a failover and has automatic failback.
-fn may_go_home(ledger: &Ledger, group: &GroupName) -> Option<PlaneName> {
+fn failback_target(ledger: &Ledger, group: &GroupName) -> Option<PlaneName> {
     let settings = ledger.settings.group(group)?;
     settings.policy.failback?;
     let route = ledger.routes().get(group)?;
@@ -69,9 +70,9 @@ pub(crate) fn send_home(ledger: &mut Ledger, entry: &mut Entry) {
         return;
     }
     let most = 1 + ledger.groups().len() / limits::FAILBACK_SHARE;
-    let mut free = most.saturating_sub(going_home(ledger));
+    let mut free = most.saturating_sub(failbacks_in_progress(ledger));
     for group in due {
-        let goes = free > 0 && begin_home(ledger, entry, &group).is_some();
+        let goes = free > 0 && begin_failback(ledger, entry, &group).is_some();
         free -= usize::from(goes);
         // Retry soon if the failback could not start. If it starts and rolls back, wait for the
         // full time again.
@@ -85,14 +86,18 @@ pub(crate) fn send_home(ledger: &mut Ledger, entry: &mut Entry) {
 }
 
 /// Returns the number of failbacks in progress.
-fn going_home(ledger: &Ledger) -> usize {
+fn failbacks_in_progress(ledger: &Ledger) -> usize {
     let last =
         ledger.groups().values().filter_map(|state| ledger.switchovers().get(&state.switchover?));
     last.filter(|last| last.by == FAILBACK && !last.state.ended()).count()
 }
 
-fn begin_home(ledger: &mut Ledger, entry: &mut Entry, group: &GroupName) -> Option<SwitchoverId> {
-    let to = may_go_home(ledger, group)?;
+fn begin_failback(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    group: &GroupName,
+) -> Option<SwitchoverId> {
+    let to = failback_target(ledger, group)?;
     let facts = ledger.facts(group, Evidence::Reports)?;
     let free = facts.frozen.is_none() && !facts.target_unstable && facts.mode() == Mode::Auto;
     let busy = ledger.drills().live.contains_key(group) || ledger.shifts().live.contains_key(group);

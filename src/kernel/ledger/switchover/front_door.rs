@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use crate::domain::{Endpoint, PlaneName, ProbeKind, ProbeTarget};
 use crate::health::{Require, Service};
-use crate::ledger::settings::cluster::{Cluster, DoorCheck, GatewayRoute};
+use crate::ledger::settings::cluster::{Cluster, GatewayRoute, PublicEndpointCheck};
 
 /// Minimum timeout when a service's own check is used at the public endpoint, because the path from
 /// outside is longer.
-const PATIENCE: Duration = Duration::from_secs(1);
+const MIN_PUBLIC_CHECK_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Cluster {
     /// Returns the checks of a route's public endpoint while its users are sent to `to`. The
@@ -17,16 +17,16 @@ impl Cluster {
     pub fn door_checks(&self, route: &GatewayRoute, to: &PlaneName) -> Vec<ProbeTarget> {
         let Some(door) = &route.front_door else { return Vec::new() };
         let at_door = |kind, timeout| ProbeTarget { endpoint: door.clone(), kind, timeout };
-        if let Some(DoorCheck { kind, timeout }) = route.door_check.as_deref() {
+        if let Some(PublicEndpointCheck { kind, timeout }) = route.door_check.as_deref() {
             return vec![at_door(kind.for_plane(to), *timeout)];
         }
         let behind = self.checks_behind(route, to);
         if behind.is_empty() {
-            return vec![at_door(ProbeKind::Tcp, PATIENCE)];
+            return vec![at_door(ProbeKind::Tcp, MIN_PUBLIC_CHECK_TIMEOUT)];
         }
         let of = |target: &ProbeTarget| {
-            let patience = target.timeout.max(PATIENCE);
-            let kinds = self.as_users_ask(route, door, target);
+            let patience = target.timeout.max(MIN_PUBLIC_CHECK_TIMEOUT);
+            let kinds = self.with_public_host_names(route, door, target);
             kinds.into_iter().map(move |kind| (kind, patience)).collect::<Vec<_>>()
         };
         behind.into_iter().flat_map(of).map(|(kind, patience)| at_door(kind, patience)).collect()
@@ -64,7 +64,7 @@ impl Cluster {
     /// Adapts a service's check to the public endpoint. A check that sets a host name keeps it.
     /// Otherwise two variants are returned: one with the service's public name, and one with the
     /// plane's own name, which a gateway passes on.
-    fn as_users_ask(
+    fn with_public_host_names(
         &self,
         route: &GatewayRoute,
         door: &Endpoint,
@@ -74,7 +74,7 @@ impl Cluster {
             ProbeKind::Http(http) if http.host.is_empty() => http.tls,
             ProbeKind::Grpc(grpc) if grpc.host.is_empty() => grpc.tls,
             ProbeKind::Tls(tls) if tls.host.is_empty() => true,
-            _ => return vec![by_name(&target.kind, None)],
+            _ => return vec![with_host_name(&target.kind, None)],
         };
         let mut names = self.zones.values().flat_map(|zone| &zone.names);
         let of_group = names.find(|name| name.group == route.group).map(|name| name.name.clone());
@@ -83,13 +83,13 @@ impl Cluster {
             _ => door.authority(tls),
         };
         let planes = target.endpoint.authority(tls);
-        [users, planes].iter().map(|name| by_name(&target.kind, Some(name))).collect()
+        [users, planes].iter().map(|name| with_host_name(&target.kind, Some(name))).collect()
     }
 }
 
 /// Returns the check with its host name replaced by `name`, if given. It drops the minimum
 /// certificate validity, which is irrelevant to whether the endpoint works.
-fn by_name(kind: &ProbeKind, name: Option<&String>) -> ProbeKind {
+fn with_host_name(kind: &ProbeKind, name: Option<&String>) -> ProbeKind {
     let mut kind = kind.clone();
     let host = match &mut kind {
         ProbeKind::Http(http) => &mut http.host,

@@ -9,7 +9,7 @@ pub const FAILBACK: &str = "failback";
 
 /// The wait for a failback: the group is away, and its preferred plane (home) is healthy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct HomeWell {
+pub struct FailbackWait {
     /// The time since which the preferred plane has been continuously healthy.
     pub since: Stamp,
     /// The time of the next failback attempt.
@@ -30,7 +30,7 @@ pub struct GoesHome {
 
 /// One reason that delays a group's failover.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct KeptBack {
+pub struct FailoverDelay {
     /// The reason as it was first recorded.
     pub why: Reason,
     pub since: LedgerTime,
@@ -39,7 +39,7 @@ pub struct KeptBack {
     pub until: Option<LedgerTime>,
 }
 
-impl KeptBack {
+impl FailoverDelay {
     pub(crate) fn ms(&self, now: LedgerTime) -> u64 {
         self.until.unwrap_or(now).0.saturating_sub(self.since.0)
     }

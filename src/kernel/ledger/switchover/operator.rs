@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use super::admit::{By, admit_switch, takes_two};
+use super::admit::{Authorization, admit_switch, takes_two};
 use super::apply::{begin_switchover, take_step};
 use super::command::{InterveneCommand, SwitchCommand};
 use super::hooks::hooks_of;
-use super::step::{Step, aborted};
+use super::step::{Step, abort_event};
 use crate::domain::{Reason, Verdict, reasons};
 use crate::ledger::author::shortened;
 use crate::ledger::drill::apply::end_drill;
@@ -21,7 +21,7 @@ pub(crate) fn switch(ledger: &mut Ledger, entry: &mut Entry, command: SwitchComm
     if let Some(outcome) = repeated(ledger, &command) {
         return outcome;
     }
-    let id = match admit_switch(ledger, &command, By::One) {
+    let id = match admit_switch(ledger, &command, Authorization::One) {
         Ok(switchover) => begin_switchover(ledger, entry, switchover),
         Err(reason) => return Outcome::Refused(reason),
     };
@@ -37,7 +37,7 @@ fn repeated(ledger: &Ledger, command: &SwitchCommand) -> Option<Outcome> {
         return None;
     }
     let (key, body) = command.idempotency.as_ref()?;
-    let (hash, id) = ledger.settled.made(&command.by, key)?;
+    let (hash, id) = ledger.settled.switchover_of_key(&command.by, key)?;
     Some(if hash == body {
         Outcome::Switchover(id, true)
     } else {
@@ -67,7 +67,7 @@ pub(crate) fn intervene(
         }
         Intervention::Skip => (None, reasons::operator_skipped(&by, &reason)),
         Intervention::Abort => {
-            (Some(aborted(&switchover)?), reasons::operator_aborted(&by, &reason))
+            (Some(abort_event(&switchover)?), reasons::operator_aborted(&by, &reason))
         }
         Intervention::Pause => (Some(Event::Pause), reasons::operator_paused(&by, &reason)),
         Intervention::Resume => (Some(Event::Resume), reasons::operator_resumed(&by, &reason)),

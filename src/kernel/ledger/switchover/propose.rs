@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use super::admit::{By, admit_switch, against_switch, unless};
+use super::admit::{Authorization, admit_switch, against_switch, fail_on_first};
 use super::command::{Move, Proposal, SwitchCommand};
 use crate::domain::{AskId, reasons};
 use crate::ledger::access::proposer::is_from_proposer;
@@ -41,7 +41,7 @@ pub(crate) fn propose(
         // The same request again is a retry. A different one replaces the open proposal.
         if known.switch.proposer && !switch.proposer {
             // An operator's request replaces a proposer's, unless it is refused.
-            unless(against_switch(ledger, &switch, By::Two))?;
+            fail_on_first(against_switch(ledger, &switch, Authorization::Two))?;
         } else if rest(&known.switch) == rest(&switch) {
             return Ok(ask);
         }
@@ -49,7 +49,7 @@ pub(crate) fn propose(
         end_ask(ledger, entry, ask, AskState::Over { why });
     }
     // Do not request approval for a switchover that could not start.
-    let wanted = admit_switch(ledger, &switch, By::Two)?;
+    let wanted = admit_switch(ledger, &switch, Authorization::Two)?;
     let reason = shortened(switch.reason.clone());
     let cause = reasons::move_proposed(
         &switch.by,
@@ -60,8 +60,8 @@ pub(crate) fn propose(
     );
     let config = ledger.config().ok_or(RefusalReason::NotConfigured)?;
     let expires = config.groups.get(&group).map_or(ASK_EXPIRES, |it| it.policy.ask_expires);
-    let id = AskId { index: entry.index, nth: entry.asked };
-    entry.asked += 1;
+    let id = AskId { index: entry.index, nth: entry.approvals_opened };
+    entry.approvals_opened += 1;
     let ask = ApprovalRequest {
         id,
         group: group.clone(),
@@ -96,7 +96,7 @@ fn admit_proposer(ledger: &Ledger, switch: &SwitchCommand) -> Result<Option<AskI
     if let Some(ask) = ledger.approvals.proposed_before(switch) {
         return Ok(Some(ask));
     }
-    unless(against_switch(ledger, switch, By::Two))?;
+    fail_on_first(against_switch(ledger, switch, Authorization::Two))?;
     let Move { group, to, base } = &switch.moved;
     let recent = || ledger.approvals.recent_of_proposers(ledger.time);
     for ask in recent().filter(|ask| (&ask.group, &ask.to, &ask.base) == (group, to, base)) {

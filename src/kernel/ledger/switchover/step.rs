@@ -24,7 +24,7 @@ impl Step {
 
 /// Returns the event that aborts a switchover in its current state, or the reason that it cannot be
 /// aborted.
-pub(crate) fn aborted(switchover: &Switchover) -> Result<Event, RefusalReason> {
+pub(crate) fn abort_event(switchover: &Switchover) -> Result<Event, RefusalReason> {
     match (switchover.state, switchover.stuck_in) {
         (State::Prechecking | State::Preparing | State::Paused, _) => Ok(Event::Abandon),
         (State::Fencing | State::Verifying, _) | (State::Stuck, Some(State::Verifying)) => {

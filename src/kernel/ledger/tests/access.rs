@@ -2,19 +2,19 @@
 
 use super::*;
 
-fn book() -> Book {
-    let mut book = Book::new();
+fn book() -> TestLedger {
+    let mut book = TestLedger::new();
     book.log(vec![Command::Raise { ruleset: RULESET }]);
     book
 }
 
-fn settled(book: &mut Book, name: &str, change: TokenChange) -> Outcome {
+fn settled(book: &mut TestLedger, name: &str, change: TokenChange) -> Outcome {
     let command = book.token(name, change);
     book.settle(command)
 }
 
 /// Returns a token with the given expiry.
-fn until(expires: Option<u64>) -> TokenChange {
+fn token_expiring_at(expires: Option<u64>) -> TokenChange {
     let TokenChange::Create { role, groups, hash, .. } = token() else {
         unreachable!("it was just made")
     };
@@ -80,9 +80,15 @@ fn scope_needs_existing_groups_and_is_refused_for_admins() {
 fn tokens_and_revoked_names_have_separate_limits() {
     let mut book = book();
     for number in 0..limits::TOKENS {
-        assert_eq!(settled(&mut book, &format!("t{number}"), until(None)), Outcome::Done {});
+        assert_eq!(
+            settled(&mut book, &format!("t{number}"), token_expiring_at(None)),
+            Outcome::Done {}
+        );
     }
-    assert_eq!(refusal(settled(&mut book, "one-more", until(None))), RefusalReason::TooManyTokens);
+    assert_eq!(
+        refusal(settled(&mut book, "one-more", token_expiring_at(None))),
+        RefusalReason::TooManyTokens
+    );
     assert_eq!(settled(&mut book, "t0", TokenChange::Revoke {}), Outcome::Done {});
     // Names without a token, such as those of certificates, can still be revoked up to their own
     // limit.
@@ -96,16 +102,22 @@ fn tokens_and_revoked_names_have_separate_limits() {
 
 /// Returns a ledger at the token limit. `old`, `older` and the revoked `shut-out` expire soon, and
 /// the others never do.
-fn full(ruleset: u32) -> Book {
-    let mut book = Book::new();
+fn full(ruleset: u32) -> TestLedger {
+    let mut book = TestLedger::new();
     book.log(vec![Command::Raise { ruleset }]);
     let wall = 1_700_000_000_000 + book.at;
     for (name, expires) in [("old", 9_000), ("older", 8_000), ("shut-out", 7_000)] {
-        assert_eq!(settled(&mut book, name, until(Some(wall + expires))), Outcome::Done {});
+        assert_eq!(
+            settled(&mut book, name, token_expiring_at(Some(wall + expires))),
+            Outcome::Done {}
+        );
     }
     assert_eq!(settled(&mut book, "shut-out", TokenChange::Revoke {}), Outcome::Done {});
     for number in 3..limits::TOKENS {
-        assert_eq!(settled(&mut book, &format!("t{number}"), until(None)), Outcome::Done {});
+        assert_eq!(
+            settled(&mut book, &format!("t{number}"), token_expiring_at(None)),
+            Outcome::Done {}
+        );
     }
     book
 }
@@ -113,7 +125,7 @@ fn full(ruleset: u32) -> Book {
 #[test]
 fn long_expired_token_is_deleted_when_room_is_needed() {
     let mut book = full(RULESET);
-    let has = |book: &Book, name: &str| {
+    let has = |book: &TestLedger, name: &str| {
         book.ledger.tokens().contains_key(&PrincipalName::new(name).expect("a good name"))
     };
     book.pass(secs(8) + limits::EXPIRED_FOR - Duration::from_millis(1));
@@ -121,14 +133,14 @@ fn long_expired_token_is_deleted_when_room_is_needed() {
     assert_eq!(refused, RefusalReason::TooManyTokens, "some member may still take it as good");
     assert!(has(&book, "older"));
     book.pass(Duration::from_millis(1));
-    assert_eq!(settled(&mut book, "new", until(None)), Outcome::Done {});
+    assert_eq!(settled(&mut book, "new", token_expiring_at(None)), Outcome::Done {});
     assert!(has(&book, "new") && has(&book, "old") && !has(&book, "older"));
     let told: Vec<String> = book.ledger.events().kept.iter().map(|e| e.text.legacy()).collect();
     let dropped = told.iter().find(|text| text.contains("dropped")).expect("it is told");
     assert!(dropped.starts_with("token of older, expired since 20"), "{dropped}");
     assert!(dropped.ends_with("its place is needed for new"), "{dropped}");
     book.pass(secs(10));
-    assert_eq!(settled(&mut book, "newer", until(None)), Outcome::Done {});
+    assert_eq!(settled(&mut book, "newer", token_expiring_at(None)), Outcome::Done {});
     assert!(!has(&book, "old"));
     // A revoked name is never deleted, or a certificate with that name would be accepted again.
     assert_eq!(refusal(settled(&mut book, "newest", token())), RefusalReason::TooManyTokens);
@@ -145,7 +157,7 @@ fn expired_token_is_not_deleted_under_ruleset_2() {
 
 #[test]
 fn token_command_is_unknown_below_its_ruleset() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     let command = book.token("ci", token());
     let applied = book.log(vec![command]);
     assert!(matches!(

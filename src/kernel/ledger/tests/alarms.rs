@@ -6,13 +6,13 @@ fn pager() -> NotifyName {
     NotifyName::new("pager").expect("a good name")
 }
 
-fn book() -> Book {
-    let mut book = Book::with(asking());
+fn book() -> TestLedger {
+    let mut book = TestLedger::with(asking());
     book.log(vec![Command::Raise { ruleset: 3 }]);
     book
 }
 
-fn raise(book: &mut Book, condition: Condition) -> Option<AlarmId> {
+fn raise(book: &mut TestLedger, condition: Condition) -> Option<AlarmId> {
     let applied = book.log(vec![Command::Alarms { raised: vec![condition], cleared: Vec::new() }]);
     applied.iter().find_map(|change| match change {
         Applied::Alarm(id, Phase::Raised) => Some(*id),
@@ -42,7 +42,7 @@ fn alarm_is_raised_acknowledged_and_cleared_only_once() {
 }
 
 /// Returns a command that raises `count` alarms of one kind for invented subjects.
-fn made_up(kind: AlarmKind, count: usize) -> Command {
+fn raise_many(kind: AlarmKind, count: usize) -> Command {
     let raised = (0..count).map(|number| condition(kind, &format!("edge-{number}"))).collect();
     Command::Alarms { raised, cleared: Vec::new() }
 }
@@ -51,8 +51,8 @@ fn made_up(kind: AlarmKind, count: usize) -> Command {
 fn each_alarm_kind_has_its_own_limit() {
     for beyond in [0, 1, 2_000] {
         let mut book = book();
-        book.log(vec![made_up(AlarmKind::GatewayLost, limits::ALARMS_OF_KIND + beyond)]);
-        let of_kind = |book: &Book, kind| book.ledger.alarms_kept().of_kind(kind).count();
+        book.log(vec![raise_many(AlarmKind::GatewayLost, limits::ALARMS_OF_KIND + beyond)]);
+        let of_kind = |book: &TestLedger, kind| book.ledger.alarms_kept().of_kind(kind).count();
         assert_eq!(of_kind(&book, AlarmKind::GatewayLost), limits::ALARMS_OF_KIND);
         for kind in AlarmKind::ALL {
             let taken = raise(&mut book, condition(kind, "another")).is_some();
@@ -88,9 +88,9 @@ fn overflow_alarm_updates_its_text_without_a_notification() {
 fn flood_of_one_kind_does_not_evict_other_notifications() {
     let mut book = book();
     raise(&mut book, condition(AlarmKind::MemberLost, "c"));
-    let notices = |book: &Book| book.ledger.alarms_kept().notices.len();
+    let notices = |book: &TestLedger| book.ledger.alarms_kept().notices.len();
     while notices(&book) < limits::NOTICES_KEPT {
-        book.log(vec![made_up(AlarmKind::GatewayLost, 100)]);
+        book.log(vec![raise_many(AlarmKind::GatewayLost, 100)]);
         let cleared = book.ledger.alarms_kept().of_kind(AlarmKind::GatewayLost);
         let cleared = cleared.map(|alarm| alarm.id).collect();
         book.log(vec![Command::Alarms { raised: Vec::new(), cleared }]);
@@ -106,7 +106,8 @@ fn notification_is_retained_until_delivered_within_the_limit() {
     let mut book = book();
     raise(&mut book, condition(AlarmKind::Held, "shop"));
     raise(&mut book, condition(AlarmKind::Held, "mail"));
-    let next = |book: &Book| book.ledger.alarms_kept().next_for(&pager()).map(|notice| notice.id);
+    let next =
+        |book: &TestLedger| book.ledger.alarms_kept().next_for(&pager()).map(|notice| notice.id);
     let first = next(&book).expect("nobody was told");
     book.log(vec![Command::Notified { target: pager(), notice: first }]);
     let second = next(&book).expect("one is left");
@@ -147,7 +148,7 @@ fn new_receiver_gets_no_backlog_and_removed_one_is_dropped() {
 
 #[test]
 fn acknowledgement_resets_the_budget_or_the_flap_count() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     book.log(vec![Command::Raise { ruleset: 3 }]);
     for round in ["web=uu", "web=ud", "web=uu", "web=ud", "web=uu"] {
         book.all_report(round);
@@ -161,7 +162,7 @@ fn acknowledgement_resets_the_budget_or_the_flap_count() {
     assert!(applied.contains(&Applied::Guards), "{applied:?}");
     assert!(unstable_planes(&book.ledger).is_empty());
 
-    let (mut book, question) = Book::ready();
+    let (mut book, question) = TestLedger::ready();
     book.log(vec![Command::Raise { ruleset: 3 }]);
     book.decide(question, "shop", "west");
     assert_eq!(book.ledger.groups()[&group("shop")].automatic.len(), 1);
@@ -184,7 +185,7 @@ fn duplicate_report_of_failed_logins_emits_one_event() {
     let chained = book.ledger.audit().count;
     book.log(vec![failed(1, "192.0.2.9")]);
     book.log(vec![failed(1, "192.0.2.9")]);
-    let logins = |book: &Book| {
+    let logins = |book: &TestLedger| {
         let events = &book.ledger.events().kept;
         events.iter().filter(|event| event.kind == EventKind::Login).count()
     };
@@ -196,7 +197,7 @@ fn duplicate_report_of_failed_logins_emits_one_event() {
 
 #[test]
 fn configuration_that_needs_a_newer_ruleset_is_refused() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     book.log(vec![Command::Raise { ruleset: 2 }]);
     assert_eq!(book.configure(asking()), Outcome::Refused(RefusalReason::NeedsRuleset(3)));
     book.log(vec![Command::Raise { ruleset: 3 }]);

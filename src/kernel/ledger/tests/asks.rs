@@ -2,21 +2,21 @@
 
 use super::*;
 
-fn ask_of(book: &Book, id: AskId) -> ApprovalRequest {
+fn ask_of(book: &TestLedger, id: AskId) -> ApprovalRequest {
     book.ledger.asks()[&id].as_ref().clone()
 }
 
-fn frozen(book: &Book) -> bool {
+fn frozen(book: &TestLedger) -> bool {
     book.ledger.groups()[&group("shop")].frozen.is_some()
 }
 
-fn events(book: &Book) -> Vec<String> {
+fn events(book: &TestLedger) -> Vec<String> {
     book.ledger.events().kept.iter().map(|event| event.text.legacy()).collect()
 }
 
 #[test]
 fn approval_is_requested_once_and_only_if_votes_call_for_it() {
-    let (mut book, question, ask) = Book::asked();
+    let (mut book, question, ask) = TestLedger::asked();
     assert_eq!(ask_of(&book, ask).cause, "0 of 1 critical services up; web down on east");
     let moves = vec![book.to("shop", "west")];
     book.log(vec![Command::Ask { question, moves: moves.clone() }]);
@@ -24,7 +24,7 @@ fn approval_is_requested_once_and_only_if_votes_call_for_it() {
 
     // No request is opened if the votes show a healthy plane, or if the confirmation round is
     // closed.
-    let mut other = Book::with(asking());
+    let mut other = TestLedger::with(asking());
     other.log(vec![Command::Raise { ruleset: 3 }]);
     let well = other.ask("shop");
     other.all_vote(well, "web=uu");
@@ -34,14 +34,14 @@ fn approval_is_requested_once_and_only_if_votes_call_for_it() {
     assert!(other.ledger.asks().is_empty());
 
     // An older ruleset refuses the command as unknown.
-    let mut old = Book::with(asking());
+    let mut old = TestLedger::with(asking());
     let applied = old.log(vec![Command::AskOver { ask, why: Reason::default() }]);
     assert!(matches!(refused(&applied)[..], [RefusalReason::Unknown(_)]));
 }
 
 #[test]
 fn approved_move_needs_health_votes_cast_after_the_approval() {
-    let (mut book, question, ask) = Book::asked();
+    let (mut book, question, ask) = TestLedger::asked();
     settle_done(&mut book, ask, true);
     assert!(matches!(ask_of(&book, ask).state, AskState::Approved { .. }));
     // The health votes from before the approval do not count.
@@ -66,7 +66,7 @@ fn approved_move_needs_health_votes_cast_after_the_approval() {
 
 #[test]
 fn approval_overrides_a_freeze_but_not_a_drain() {
-    let (mut book, _, ask) = Book::asked();
+    let (mut book, _, ask) = TestLedger::asked();
     let freeze = book.freeze(true);
     book.log(vec![freeze]);
     settle_done(&mut book, ask, true);
@@ -76,7 +76,7 @@ fn approval_overrides_a_freeze_but_not_a_drain() {
     assert!(book.last("shop").is_some(), "a person stands for it");
 
     // An approval does not override an excluded target.
-    let (mut book, _, ask) = Book::asked();
+    let (mut book, _, ask) = TestLedger::asked();
     settle_done(&mut book, ask, true);
     let drain = book.drain("west", true);
     book.log(vec![drain]);
@@ -89,7 +89,7 @@ fn approval_overrides_a_freeze_but_not_a_drain() {
 
 #[test]
 fn request_closes_on_expiry_recovery_or_another_switchover() {
-    let (mut book, _, ask) = Book::asked();
+    let (mut book, _, ask) = TestLedger::asked();
     book.pass(secs(899));
     assert!(ask_of(&book, ask).state.live());
     book.pass(secs(1));
@@ -105,7 +105,7 @@ fn request_closes_on_expiry_recovery_or_another_switchover() {
     book.log(vec![Command::AskOver { ask: again, why: "well again".into() }]);
     assert_eq!(ask_of(&book, again).state, AskState::Over { why: "well again".into() });
 
-    let (mut book, _, ask) = Book::asked();
+    let (mut book, _, ask) = TestLedger::asked();
     book.all_report("web=uu");
     let Outcome::Switchover(id, _) = book.switch(Kind::Forced, "shop", "west") else {
         panic!("a person may switch at any time")
@@ -118,7 +118,7 @@ fn request_closes_on_expiry_recovery_or_another_switchover() {
 
 #[test]
 fn denial_blocks_new_requests_until_it_expires() {
-    let (mut book, question, ask) = Book::asked();
+    let (mut book, question, ask) = TestLedger::asked();
     settle_done(&mut book, ask, false);
     let moves = vec![book.to("shop", "west")];
     book.log(vec![Command::Ask { question, moves }]);
@@ -137,7 +137,7 @@ fn denial_blocks_new_requests_until_it_expires() {
 
 #[test]
 fn approval_expires_if_health_votes_do_not_confirm_the_failure() {
-    let (mut book, _, ask) = Book::asked();
+    let (mut book, _, ask) = TestLedger::asked();
     settle_done(&mut book, ask, true);
     let anew = book.ask("shop");
     book.all_vote(anew, "web=uu");
@@ -149,7 +149,7 @@ fn approval_expires_if_health_votes_do_not_confirm_the_failure() {
 
 #[test]
 fn closed_approval_requests_are_retained_up_to_the_limit() {
-    let (mut book, _, first) = Book::asked();
+    let (mut book, _, first) = TestLedger::asked();
     for _ in 0..limits::ASKS_KEPT + 1 {
         book.pass(secs(900));
         let (_, ask) = book.request_approval();
@@ -163,7 +163,7 @@ fn closed_approval_requests_are_retained_up_to_the_limit() {
 #[test]
 fn denial_expires_even_if_many_requests_follow_it() {
     for (ruleset, asks_again) in [(10, false), (11, true)] {
-        let mut book = Book::with(asking());
+        let mut book = TestLedger::with(asking());
         book.forms.stop();
         book.log(vec![Command::Raise { ruleset }]);
         book.all_report("web=uu imap=uu");
@@ -184,7 +184,7 @@ fn denial_expires_even_if_many_requests_follow_it() {
 
 #[test]
 fn timed_freeze_and_drain_record_their_author_and_expire() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     book.log(vec![Command::Raise { ruleset: 3 }]);
     let freeze = book.freeze_for(secs(60), false);
     let drain = book.drain_for("west", secs(30));
@@ -211,7 +211,7 @@ fn timed_freeze_and_drain_record_their_author_and_expire() {
 #[test]
 fn thaw_invalidates_health_votes_cast_during_the_freeze() {
     for by_time in [false, true] {
-        let mut book = Book::new();
+        let mut book = TestLedger::new();
         book.log(vec![Command::Raise { ruleset: 3 }]);
         let freeze = book.freeze_for(secs(1), false);
         book.log(vec![freeze]);
@@ -235,7 +235,7 @@ fn thaw_invalidates_health_votes_cast_during_the_freeze() {
 #[test]
 fn freeze_stops_a_running_switchover_only_with_abort() {
     for (abort, ends) in [(false, State::Prechecking), (true, State::Undone)] {
-        let (mut book, question) = Book::ready();
+        let (mut book, question) = TestLedger::ready();
         book.log(vec![Command::Raise { ruleset: 3 }]);
         book.decide(question, "shop", "west");
         let id = book.last("shop").expect("it was decided");
@@ -246,7 +246,7 @@ fn freeze_stops_a_running_switchover_only_with_abort() {
         assert_eq!(book.on("shop"), if abort { "east" } else { "west" });
     }
     // A freeze does not roll back a route that has already changed.
-    let (mut book, question) = Book::ready();
+    let (mut book, question) = TestLedger::ready();
     book.log(vec![Command::Raise { ruleset: 3 }]);
     book.decide(question, "shop", "west");
     let id = book.last("shop").expect("it was decided");
@@ -256,7 +256,7 @@ fn freeze_stops_a_running_switchover_only_with_abort() {
     assert_eq!((book.state(id), book.on("shop").as_str()), (State::Routing, "west"));
 }
 
-fn settle_done(book: &mut Book, ask: AskId, approve: bool) {
+fn settle_done(book: &mut TestLedger, ask: AskId, approve: bool) {
     let answer = book.answer(ask, approve);
     assert_eq!(book.settle(answer), Outcome::Done {});
 }

@@ -5,7 +5,7 @@ use crate::policy::Hold;
 
 #[test]
 fn old_switchovers_are_pruned_except_the_latest_of_each_group() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     let Outcome::Switchover(mail, _) = book.switch(Kind::Forced, "mail", "west") else {
         panic!("accepted")
     };
@@ -31,7 +31,7 @@ fn old_switchovers_are_pruned_except_the_latest_of_each_group() {
 
 #[test]
 fn closed_confirmation_rounds_are_retained_up_to_the_limit() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     let mut asked = Vec::new();
     for _ in 0..limits::QUESTIONS_KEPT {
         asked.push(book.ask("shop"));
@@ -60,13 +60,14 @@ fn confirmation_window_grows_with_each_group_beyond_the_threshold() {
     let (cluster, names) = with_many(limits::ASKED_EASILY + 10);
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     let (easily, further) = names.split_at(limits::ASKED_EASILY);
-    let closed = |book: &Book| book.ledger.questions().values().all(|question| !question.open);
+    let closed =
+        |book: &TestLedger| book.ledger.questions().values().all(|question| !question.open);
     for (ruleset, asked, more) in [
         (4, vec![easily], Duration::ZERO),
         (4, vec![easily, further], limits::ASKED_GROUP * 10),
         (3, vec![easily, further], Duration::ZERO),
     ] {
-        let mut book = Book::with(cluster.clone());
+        let mut book = TestLedger::with(cluster.clone());
         book.log(vec![Command::Raise { ruleset }]);
         asked.iter().for_each(|names| drop(book.log(vec![question(names)])));
         book.pass(secs(5) + more - Duration::from_millis(1));
@@ -80,7 +81,7 @@ fn confirmation_window_grows_with_each_group_beyond_the_threshold() {
 fn rounds_that_close_together_are_all_reported_with_their_groups() {
     let many = limits::QUESTIONS_KEPT + 10;
     let (cluster, names) = with_many(many);
-    let mut book = Book::with(cluster);
+    let mut book = TestLedger::with(cluster);
     let asked: Vec<_> = names.iter().map(|name| book.ask(name)).collect();
     assert_eq!(book.ledger.questions().len(), many, "an open question is never forgotten");
     let applied = book.pass(secs(5));
@@ -107,7 +108,7 @@ fn drain_of(member: u64, counter: u64) -> Command {
 
 #[test]
 fn oldest_outcome_is_evicted_at_the_limit() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     let full = u64::try_from(limits::OUTCOMES_KEPT).expect("a small limit");
     book.log((1..=full).map(|counter| drain_of(2, counter)).collect());
     assert!(book.ledger.outcome(&key(2, 1)).is_some(), "at the limit all are kept");
@@ -122,7 +123,7 @@ fn oldest_outcome_is_evicted_at_the_limit() {
 
 #[test]
 fn outcomes_are_kept_for_a_day() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     book.log(vec![drain_of(1, 1)]);
     book.pass(limits::OUTCOMES_KEPT_FOR);
     assert!(book.ledger.outcome(&key(1, 1)).is_some());
@@ -132,7 +133,7 @@ fn outcomes_are_kept_for_a_day() {
 
 #[test]
 fn flap_times_are_retained_only_up_to_the_flap_limit() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     let downs = 2;
     for _ in 0..5 {
         book.pass(secs(1));
@@ -147,7 +148,7 @@ fn flap_times_are_retained_only_up_to_the_flap_limit() {
 
 #[test]
 fn long_reason_is_truncated_by_characters() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     for (given, kept) in
         [(limits::REASON_MAX, limits::REASON_MAX), (limits::REASON_MAX + 1, limits::REASON_MAX)]
     {
@@ -162,7 +163,7 @@ fn long_reason_is_truncated_by_characters() {
 
 #[test]
 fn latest_audit_links_survive_a_snapshot() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     for _ in 0..40 {
         book.pass(secs(1));
     }
@@ -177,7 +178,7 @@ fn times_of_automatic_switchovers_are_kept_up_to_the_limit() {
     let policy = &mut cluster.groups.get_mut(&group("shop")).expect("a group").policy;
     policy.dwell = Duration::ZERO;
     policy.budget = Some(Budget { switches: u32::MAX, window: secs(3600) });
-    let mut book = Book::with(cluster);
+    let mut book = TestLedger::with(cluster);
     let mut first = LedgerTime(0);
     for made in 1..=limits::AUTOMATIC_TIMES_KEPT + 1 {
         book.pass(secs(5));
@@ -207,9 +208,9 @@ fn enlarged_budget_counts_earlier_switchovers() {
         policy.budget = Some(Budget { switches, window });
     };
     with(&mut cluster, 1);
-    let mut book = Book::with(cluster.clone());
+    let mut book = TestLedger::with(cluster.clone());
     book.log(vec![Command::Raise { ruleset: 3 }]);
-    let decide = |book: &mut Book| {
+    let decide = |book: &mut TestLedger| {
         book.pass(secs(5));
         let question = book.ask("shop");
         book.all_vote(question, "web=du");
@@ -231,11 +232,11 @@ fn enlarged_budget_counts_earlier_switchovers() {
 
 #[test]
 fn leader_change_marks_leave_room_for_switchover_steps() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     let Outcome::Switchover(id, _) = book.switch(Kind::Forced, "shop", "west") else {
         panic!("accepted")
     };
-    let steps = |book: &Book| book.ledger.switchovers()[&id].steps.len();
+    let steps = |book: &TestLedger| book.ledger.switchovers()[&id].steps.len();
     while steps(&book) < limits::STEPS_BEFORE_MARKS {
         let before = steps(&book);
         book.term += 1;
@@ -266,7 +267,7 @@ fn diff_lists_changes_up_to_the_limit_and_counts_all() {
 
 #[test]
 fn address_of_a_failed_login_is_truncated() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     book.log(vec![Command::Raise { ruleset: 3 }]);
     for (seq, given) in [(1, limits::ADDRESS_CHARS), (2, limits::ADDRESS_CHARS + 1)] {
         book.log(vec![Command::LoginsFailed {

@@ -4,27 +4,30 @@ use super::golden::golden;
 use super::*;
 use crate::domain::FreezeName;
 use crate::ledger::{CALENDAR, FreezeWindow, KINDS_SINCE, MONTHS_SINCE};
-use crate::schedule::Written;
+use crate::schedule::ScheduleSpec;
 
 fn release() -> FreezeName {
     FreezeName::new("release").unwrap()
 }
 
 /// Returns a ledger in which `shop` has a daily freeze window of one hour, and the two-person rule.
-fn guarded() -> Book {
+fn guarded() -> TestLedger {
     let mut cluster = cluster();
-    let when =
-        Written { at: "0 18 * * *".to_owned(), zone: "UTC".to_owned(), ..Written::default() };
+    let when = ScheduleSpec {
+        at: "0 18 * * *".to_owned(),
+        zone: "UTC".to_owned(),
+        ..ScheduleSpec::default()
+    };
     let window = FreezeWindow { when, lasts: secs(3_600), groups: [group("shop")].into() };
     cluster.freezes.insert(release(), window);
     cluster.groups.get_mut(&group("shop")).unwrap().two_persons = true;
-    let mut book = Book::with(cluster);
+    let mut book = TestLedger::with(cluster);
     book.log(vec![Command::Raise { ruleset: KINDS_SINCE }]);
     book.all_report("web=uu imap=uu");
     book
 }
 
-fn window_command(book: &Book, after: u64) -> Command {
+fn window_command(book: &TestLedger, after: u64) -> Command {
     let begun = freeze_begun(&book.ledger, &release()).expect("it is configured");
     Command::FreezeWindow {
         name: release(),
@@ -33,17 +36,17 @@ fn window_command(book: &Book, after: u64) -> Command {
     }
 }
 
-fn is_frozen<'a>(book: &'a Book, name: &str) -> Option<&'a str> {
+fn is_frozen<'a>(book: &'a TestLedger, name: &str) -> Option<&'a str> {
     book.ledger.groups()[&group(name)].frozen.as_ref()?.as_text()
 }
 
-fn propose(book: &mut Book, by: &str) -> Outcome {
+fn propose(book: &mut TestLedger, by: &str) -> Outcome {
     let mut command = book.switch_command(Kind::Planned, "shop", "west");
     command.by = by.to_owned();
     book.settle(Command::Propose(command))
 }
 
-fn answered(book: &mut Book, ask: AskId, by: &str) -> Outcome {
+fn answered(book: &mut TestLedger, ask: AskId, by: &str) -> Outcome {
     book.counter += 1;
     let (request, by, reason) = (key(1, book.counter), by.to_owned(), String::new());
     book.settle(Command::Answer { request, by, ask, approve: true, reason })
@@ -139,7 +142,7 @@ fn proposal_starts_when_a_second_operator_approves() {
 
 #[test]
 fn proposal_closes_on_expiry_reconfiguration_or_another_switchover() {
-    let is_over = |book: &Book, ask: AskId, told: &str| {
+    let is_over = |book: &TestLedger, ask: AskId, told: &str| {
         let state = &book.ledger.asks()[&ask].state;
         assert!(
             matches!(state, AskState::Over { why } if why.legacy().contains(told)),
@@ -167,7 +170,7 @@ fn proposal_closes_on_expiry_reconfiguration_or_another_switchover() {
 /// Applies the golden file of each command, and passes its name and bytes to `each`.
 pub(super) fn story_of_freezes(mut each: impl FnMut(&str, Vec<u8>)) {
     let mut book = guarded();
-    let mut take = |book: &mut Book, name: &str, command: Command| {
+    let mut take = |book: &mut TestLedger, name: &str, command: Command| {
         let bytes = golden(&format!("{name}.json"), &book.entry(vec![command]));
         each(name, bytes.clone());
         assert_eq!(refused(&book.log_bytes(&bytes)), Vec::<&RefusalReason>::new(), "{name}");
@@ -182,12 +185,15 @@ pub(super) fn story_of_freezes(mut each: impl FnMut(&str, Vec<u8>)) {
 fn group_added_during_a_window_for_all_groups_is_frozen() {
     for (all, frozen) in [(true, true), (false, false)] {
         let mut cluster = cluster();
-        let when =
-            Written { at: "0 18 * * *".to_owned(), zone: "UTC".to_owned(), ..Written::default() };
+        let when = ScheduleSpec {
+            at: "0 18 * * *".to_owned(),
+            zone: "UTC".to_owned(),
+            ..ScheduleSpec::default()
+        };
         let groups = if all { BTreeSet::new() } else { [group("shop")].into() };
         cluster.freezes.insert(release(), FreezeWindow { when, lasts: secs(3_600), groups });
         let mail = cluster.groups.remove(&group("mail")).expect("it is there");
-        let mut book = Book::with(cluster.clone());
+        let mut book = TestLedger::with(cluster.clone());
         book.log(vec![Command::Raise { ruleset: MONTHS_SINCE }]);
         let window = window_command(&book, 1_800);
         book.log(vec![window]);

@@ -6,8 +6,8 @@ use crate::health::Check;
 use crate::zone::NameServer;
 
 /// Returns a ledger at the newest ruleset, which supports reconfiguration.
-fn book() -> Book {
-    let mut book = Book::new();
+fn book() -> TestLedger {
+    let mut book = TestLedger::new();
     book.log(vec![Command::Raise { ruleset: RULESET }]);
     book
 }
@@ -276,7 +276,7 @@ fn oldest_configuration_texts_are_dropped_beyond_the_limits() {
 
 #[test]
 fn reconfigure_command_is_unknown_below_its_ruleset() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     let before = book.ledger.configs().len();
     let command = book.config_command(1, wider());
     let applied = book.log(vec![Command::Reconfigure(command)]);

@@ -7,7 +7,7 @@ use crate::drill::{self, DrillKind, State};
 
 #[test]
 fn controller_drill_succeeds_after_leader_change_and_stay() {
-    let mut book = Book::practising();
+    let mut book = TestLedger::practising();
     let id = book.start(DrillKind::Controllers, "shop");
     assert_eq!((book.drilled(id).state, book.drilled(id).term), (State::Leaving, Some(book.term)));
     assert_eq!(book.drilled(id).to, book.drilled(id).home, "nobody is moved");
@@ -29,7 +29,7 @@ fn controller_drill_succeeds_after_leader_change_and_stay() {
 
 #[test]
 fn controller_drill_fails_if_handover_is_late_or_never_happens() {
-    let mut book = Book::practising();
+    let mut book = TestLedger::practising();
     let late = book.start(DrillKind::Controllers, "shop");
     book.term += 1;
     book.pass(Duration::from_millis(3_001));
@@ -44,12 +44,12 @@ fn controller_drill_fails_if_handover_is_late_or_never_happens() {
 
 #[test]
 fn freeze_or_outage_stops_controller_drill_but_unhealthy_standby_does_not() {
-    let mut book = Book::practising();
+    let mut book = TestLedger::practising();
     let freeze = book.freeze(true);
     book.log(vec![freeze]);
     let refused = book.start(DrillKind::Controllers, "shop");
     assert_eq!(book.verdict(refused).0, Some(Verdict::Refused), "no drill in a freeze");
-    let mut book = Book::practising();
+    let mut book = TestLedger::practising();
     book.all_report("web=ud imap=ud");
     let id = book.start(DrillKind::Controllers, "shop");
     assert_eq!(book.verdict(id).0, None, "the other plane is not needed");

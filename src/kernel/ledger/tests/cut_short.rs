@@ -7,7 +7,7 @@ use crate::switchover;
 
 #[test]
 fn drill_that_misses_its_time_limit_is_undone_and_fails() {
-    let mut book = Book::practising();
+    let mut book = TestLedger::practising();
     let mut cluster = cluster();
     let within = Some(Duration::from_secs(5));
     let rule = AbortRule { within, losses: None, failed: None, check: None };
@@ -26,7 +26,7 @@ fn drill_that_misses_its_time_limit_is_undone_and_fails() {
 
 #[test]
 fn cut_short_keeps_first_reason_and_ignores_finished_drill() {
-    let mut book = Book::practising();
+    let mut book = TestLedger::practising();
     let id = book.start(DrillKind::Switch, "shop");
     let cut = |why: &str| Command::CutShort { drill: id, why: why.into() };
     book.carry_out("web=uu");

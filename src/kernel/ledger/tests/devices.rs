@@ -38,7 +38,7 @@ pub(super) fn device_failed(name: &str, asked: u64, fence: u64) -> Command {
     }
 }
 
-impl Book {
+impl TestLedger {
     /// Returns a ledger in which `shop` is exclusive, each plane has an agent, and one device can
     /// fence the hosts of `east`.
     pub(super) fn with_device() -> Self {
@@ -78,7 +78,7 @@ impl Book {
 }
 
 fn step_forced(
-    book: &mut Book,
+    book: &mut TestLedger,
     id: SwitchoverId,
     event: Event,
     proof: Option<FenceProof>,
@@ -95,13 +95,13 @@ fn step_forced(
     }])
 }
 
-fn approve_by(book: &mut Book, by: &str, ask: AskId) -> Outcome {
+fn approve_by(book: &mut TestLedger, by: &str, ask: AskId) -> Outcome {
     book.counter += 1;
     let (request, by, reason) = (key(1, book.counter), by.to_owned(), String::new());
     book.settle(Command::Answer { request, by, ask, approve: true, reason })
 }
 
-fn newest(book: &Book) -> &crate::switchover::Switchover {
+fn newest(book: &TestLedger) -> &crate::switchover::Switchover {
     book.ledger.switchovers().values().next_back().expect("there is one")
 }
 
@@ -114,7 +114,7 @@ fn lease_refused(applied: &[Applied]) -> TenureError {
 
 #[test]
 fn device_confirmation_counts_only_for_latest_logged_request() {
-    let mut book = Book::with_device();
+    let mut book = TestLedger::with_device();
     let early = book.log(vec![ask_device("east-1", 4)]);
     assert_eq!(lease_refused(&early), TenureError::NotFenced {});
     let fence = book.fenced();
@@ -155,7 +155,7 @@ fn device_confirmation_counts_only_for_latest_logged_request() {
 
 #[test]
 fn removed_device_gets_no_requests_but_pending_confirmation_counts() {
-    let mut book = Book::with_device();
+    let mut book = TestLedger::with_device();
     let fence = book.fenced();
     let asked = book.log_command(ask_device("east-1", fence));
     assert_eq!(book.configure(exclusive()), Outcome::Configured(2));
@@ -166,7 +166,7 @@ fn removed_device_gets_no_requests_but_pending_confirmation_counts() {
 
 #[test]
 fn fence_certificate_needs_current_fence_and_second_operator() {
-    let mut book = Book::with_device();
+    let mut book = TestLedger::with_device();
     let early = book.certify_command("ann", None);
     let none = Outcome::Refused(RefusalReason::Lease(TenureError::NotFenced {}));
     assert_eq!(book.settle(early), none);
@@ -192,7 +192,7 @@ fn fence_certificate_needs_current_fence_and_second_operator() {
 
 #[test]
 fn expired_or_denied_fence_certificate_does_not_count() {
-    let mut book = Book::with_device();
+    let mut book = TestLedger::with_device();
     let fence = book.fenced();
     let command = book.certify_command("ann", Some(fence));
     let Outcome::Asked(ask) = book.settle(command) else { panic!("asked") };

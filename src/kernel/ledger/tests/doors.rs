@@ -4,7 +4,7 @@
 use super::*;
 use crate::domain::{CheckName, Endpoint, ExecProbe, HttpProbe, ProbeKind, ProbeTarget, TlsProbe};
 use crate::health::Check;
-use crate::ledger::{DoorCheck, GatewayRoute};
+use crate::ledger::{GatewayRoute, PublicEndpointCheck};
 
 fn at(host: &str, port: u16) -> Endpoint {
     Endpoint { host: host.to_owned(), port }
@@ -29,7 +29,7 @@ fn check(port: u16, kind: &ProbeKind) -> Check {
     }
 }
 
-fn with(checks: &[(&str, u16, ProbeKind)], require: Require) -> Cluster {
+fn cluster_with_checks(checks: &[(&str, u16, ProbeKind)], require: Require) -> Cluster {
     let mut cluster = cluster();
     let web = cluster.services.get_mut("web").expect("it is there");
     let named = |(name, port, kind): &(&str, u16, ProbeKind)| {
@@ -87,19 +87,19 @@ fn public_endpoint_inherits_checks_of_its_service() {
         ("e", 9000, page("admin.test")),
     ];
     let door = route(at("203.0.113.80", 443));
-    assert_eq!(kinds(&with(&all, Require::All), &door), [page("www.shop.test")]);
+    assert_eq!(kinds(&cluster_with_checks(&all, Require::All), &door), [page("www.shop.test")]);
     // With `Require::Any` the service is up although some checks fail, so any of them may be the
     // one that passes.
     let any = [page("www.shop.test"), ProbeKind::Tls(tls(0)), ProbeKind::Tcp];
-    assert_eq!(kinds(&with(&all, Require::Any), &door), any);
+    assert_eq!(kinds(&cluster_with_checks(&all, Require::Any), &door), any);
     // Checks that run a program or use another port do not apply, which leaves a plain TCP check.
     let others = [("d", 443, exec), ("e", 9000, page("admin.test"))];
-    assert_eq!(kinds(&with(&others, Require::All), &door), [ProbeKind::Tcp]);
+    assert_eq!(kinds(&cluster_with_checks(&others, Require::All), &door), [ProbeKind::Tcp]);
 }
 
 #[test]
 fn check_without_host_uses_public_name_and_plane_address() {
-    let cluster = with(&[("page", 443, page(""))], Require::All);
+    let cluster = cluster_with_checks(&[("page", 443, page(""))], Require::All);
     let name = cluster
         .zones
         .values()
@@ -113,8 +113,8 @@ fn check_without_host_uses_public_name_and_plane_address() {
 
 #[test]
 fn explicit_public_endpoint_check_takes_precedence_and_needs_ruleset_8() {
-    let mut cluster = with(&[("page", 443, page(""))], Require::All);
-    let own = DoorCheck { kind: page("own.test"), timeout: secs(3) };
+    let mut cluster = cluster_with_checks(&[("page", 443, page(""))], Require::All);
+    let own = PublicEndpointCheck { kind: page("own.test"), timeout: secs(3) };
     let door = GatewayRoute { door_check: Some(Box::new(own)), ..route(at("203.0.113.80", 443)) };
     assert_eq!(kinds(&cluster, &door), [page("own.test")]);
     let none = GatewayRoute { front_door: None, ..door.clone() };

@@ -3,8 +3,8 @@
 use super::months::outage;
 use super::*;
 
-fn under(ruleset: u32) -> Book {
-    let mut book = Book::with(cluster());
+fn under(ruleset: u32) -> TestLedger {
+    let mut book = TestLedger::with(cluster());
     book.forms.stop();
     book.log(vec![Command::Raise { ruleset }]);
     book.all_report("web=uu imap=uu");
@@ -12,14 +12,14 @@ fn under(ruleset: u32) -> Book {
 }
 
 /// Returns the only recorded month, as the API shows it `idle` seconds after the last entry.
-fn month(book: &Book, idle: u64) -> Month {
+fn month(book: &TestLedger, idle: u64) -> Month {
     let months = months_until(&book.ledger, WallTime(book.ledger.wall().0 + idle * 1_000));
     let [month] = months.into_values().collect::<Vec<_>>().try_into().expect("one month");
     month
 }
 
 /// Returns the outage time in seconds, with and without failover.
-fn seconds(book: &Book, idle: u64) -> (u64, u64) {
+fn seconds(book: &TestLedger, idle: u64) -> (u64, u64) {
     let month = month(book, idle);
     let seconds = |ms: Option<u64>| ms.expect("it is counted") / 1_000;
     (seconds(month.with_failover_ms), seconds(month.without_failover_ms))
@@ -95,7 +95,7 @@ fn older_rulesets_store_no_outage_time() {
 }
 
 /// East fails, and the failover gets stuck after 10 s because no gateway follows.
-fn stuck(ruleset: u32) -> (Book, SwitchoverId) {
+fn stuck(ruleset: u32) -> (TestLedger, SwitchoverId) {
     let mut book = under(ruleset);
     book.all_report("web=du");
     let question = book.ask("shop");

@@ -7,7 +7,7 @@ use crate::domain::{DrillId, Verdict};
 use crate::drill::{self, Drill, DrillKind};
 use crate::switchover::Intervention;
 
-impl Book {
+impl TestLedger {
     /// Returns a ledger whose ruleset supports drills and whose planes are both healthy.
     pub(super) fn practising() -> Self {
         let mut book = Self::with(cluster());
@@ -64,7 +64,7 @@ impl Book {
     }
 }
 
-fn abort_command(book: &mut Book, drill: DrillId) -> Command {
+fn abort_command(book: &mut TestLedger, drill: DrillId) -> Command {
     book.counter += 1;
     let (request, by, reason) = (key(1, book.counter), "bob".to_owned(), "enough".to_owned());
     Command::AbortDrill { request, by, drill, reason }
@@ -72,7 +72,7 @@ fn abort_command(book: &mut Book, drill: DrillId) -> Command {
 
 #[test]
 fn switch_drill_moves_group_waits_and_moves_it_back() {
-    let mut book = Book::practising();
+    let mut book = TestLedger::practising();
     let id = book.start(DrillKind::Switch, "shop");
     assert_eq!(book.drilled(id).state, drill::State::Leaving);
     let away = book.carry_out("web=uu");
@@ -105,7 +105,7 @@ fn switch_drill_moves_group_waits_and_moves_it_back() {
 
 #[test]
 fn refused_drill_lists_every_reason_and_moves_nothing() {
-    let mut book = Book::practising();
+    let mut book = TestLedger::practising();
     book.all_report("web=ud");
     let freeze = book.freeze(true);
     book.log(vec![freeze]);
@@ -139,7 +139,7 @@ fn concurrent_drills_are_limited_per_group_and_in_total() {
         cluster.services.insert(service(name), cluster.services[&service("web")].clone());
         cluster.groups.insert(group(name), settings(&[name]));
     }
-    let mut book = Book::with(cluster);
+    let mut book = TestLedger::with(cluster);
     book.log(vec![Command::Raise { ruleset: DRILLS_SINCE }]);
     let said: Vec<String> = names.iter().map(|name| format!("{name}=uu")).collect();
     book.all_report(&said.join(" "));
@@ -154,7 +154,7 @@ fn concurrent_drills_are_limited_per_group_and_in_total() {
 
 #[test]
 fn finished_drills_are_retained_up_to_the_limit() {
-    let mut book = Book::practising();
+    let mut book = TestLedger::practising();
     let first = book.start(DrillKind::DryRun, "shop");
     for _ in 1..limits::DRILLS_KEPT {
         book.start(DrillKind::DryRun, "shop");
@@ -167,7 +167,7 @@ fn finished_drills_are_retained_up_to_the_limit() {
 
 #[test]
 fn automatic_failover_interrupts_drill() {
-    let mut book = Book::practising();
+    let mut book = TestLedger::practising();
     let id = book.start(DrillKind::Switch, "shop");
     book.carry_out("web=uu");
     let question = book.ask("shop");
@@ -181,7 +181,7 @@ fn automatic_failover_interrupts_drill() {
 
 #[test]
 fn drill_returns_early_if_group_is_unhealthy_on_target() {
-    let mut book = Book::practising();
+    let mut book = TestLedger::practising();
     let id = book.start(DrillKind::Switch, "shop");
     book.carry_out("web=uu");
     book.all_report("web=ud");
@@ -198,7 +198,7 @@ fn drill_returns_early_if_group_is_unhealthy_on_target() {
 
 #[test]
 fn drill_in_ask_mode_returns_unhealthy_group_without_approval() {
-    let mut book = Book::with(asking());
+    let mut book = TestLedger::with(asking());
     book.log(vec![Command::Raise { ruleset: DRILLS_SINCE }]);
     book.all_report("web=uu imap=uu");
     let id = book.start(DrillKind::Switch, "shop");
@@ -215,7 +215,7 @@ fn drill_in_ask_mode_returns_unhealthy_group_without_approval() {
 #[test]
 fn undone_or_aborted_drill_return_is_not_retried() {
     for stopped in [false, true] {
-        let mut book = Book::practising();
+        let mut book = TestLedger::practising();
         let id = book.start(DrillKind::Switch, "shop");
         book.carry_out("web=uu");
         book.pass(secs(60));
@@ -241,11 +241,11 @@ fn undone_or_aborted_drill_return_is_not_retried() {
 #[test]
 fn real_outage_after_outage_drill_gets_new_approval_request() {
     for denied in [false, true] {
-        let mut book = Book::with(asking());
+        let mut book = TestLedger::with(asking());
         book.log(vec![Command::Raise { ruleset: DRILLS_SINCE }]);
         book.all_report("web=uu imap=uu");
         let id = book.start(DrillKind::Outage, "shop");
-        let request_approval = |book: &mut Book, said: &str| {
+        let request_approval = |book: &mut TestLedger, said: &str| {
             let question = book.ask("shop");
             book.all_vote(question, said);
             let moves = vec![book.to("shop", "west")];
@@ -271,7 +271,7 @@ fn real_outage_after_outage_drill_gets_new_approval_request() {
 
 #[test]
 fn drill_does_not_return_group_to_failed_plane() {
-    let mut book = Book::practising();
+    let mut book = TestLedger::practising();
     let id = book.start(DrillKind::Switch, "shop");
     book.carry_out("web=uu");
     book.all_report("web=du");
@@ -285,7 +285,7 @@ fn drill_does_not_return_group_to_failed_plane() {
 
 #[test]
 fn drill_return_is_retried_a_limited_number_of_times() {
-    let mut book = Book::practising();
+    let mut book = TestLedger::practising();
     let id = book.start(DrillKind::Switch, "shop");
     book.carry_out("web=uu");
     book.pass(secs(60));
@@ -304,7 +304,7 @@ fn drill_return_is_retried_a_limited_number_of_times() {
 
 #[test]
 fn freeze_or_excluded_plane_delays_drill_return() {
-    let mut book = Book::practising();
+    let mut book = TestLedger::practising();
     let id = book.start(DrillKind::Switch, "shop");
     book.carry_out("web=uu");
     let freeze = book.freeze(true);
@@ -324,7 +324,7 @@ fn freeze_or_excluded_plane_delays_drill_return() {
 #[test]
 fn aborted_drill_leaves_group_on_original_plane() {
     // Abort before the group has moved.
-    let mut book = Book::practising();
+    let mut book = TestLedger::practising();
     let id = book.start(DrillKind::Switch, "shop");
     let abort = abort_command(&mut book, id);
     assert_eq!(book.settle(abort), Outcome::Done {});
@@ -348,7 +348,7 @@ fn aborted_drill_leaves_group_on_original_plane() {
 
 #[test]
 fn outage_drill_needs_quorum_and_does_not_count_as_real_outage() {
-    let mut book = Book::practising();
+    let mut book = TestLedger::practising();
     let id = book.start(DrillKind::Outage, "shop");
     assert_eq!(rehearsed(&book.ledger, &group("shop")), Some(id));
     assert_eq!(rehearsed(&book.ledger, &group("mail")), None);
@@ -377,10 +377,10 @@ fn failover_needs_approval_unless_drill_requirement_is_met() {
         group.policy.license = Some(license);
     }
     assert_eq!(licensed.needs_ruleset(), DRILLS_SINCE);
-    let mut book = Book::with(licensed);
+    let mut book = TestLedger::with(licensed);
     book.log(vec![Command::Raise { ruleset: DRILLS_SINCE }]);
     book.all_report("web=uu imap=uu");
-    let decision = |book: &mut Book| {
+    let decision = |book: &mut TestLedger| {
         let question = book.ask("shop");
         book.all_vote(question, "web=du");
         let decision = book.ledger.decision(&group("shop"), Evidence::Ballots(question));
@@ -409,7 +409,7 @@ fn failover_needs_approval_unless_drill_requirement_is_met() {
 
 #[test]
 fn real_outage_during_outage_drill_counts_as_real() {
-    let mut book = Book::practising();
+    let mut book = TestLedger::practising();
     let id = book.start(DrillKind::Outage, "shop");
     let question = book.ask("shop");
     book.all_vote(question, "web=du");
@@ -422,7 +422,7 @@ fn real_outage_during_outage_drill_counts_as_real() {
 
 #[test]
 fn freeze_ends_outage_drill_before_group_moves() {
-    let mut book = Book::practising();
+    let mut book = TestLedger::practising();
     let id = book.start(DrillKind::Outage, "shop");
     let question = book.ask("shop");
     book.all_vote(question, "web=uu");
@@ -435,7 +435,7 @@ fn freeze_ends_outage_drill_before_group_moves() {
 
 #[test]
 fn outage_drill_without_decision_times_out() {
-    let mut book = Book::practising();
+    let mut book = TestLedger::practising();
     let id = book.start(DrillKind::Outage, "shop");
     book.pass(drill::limits::DECIDED_WITHIN - Duration::from_millis(1));
     assert_eq!(book.verdict(id).0, None);
@@ -448,7 +448,7 @@ fn outage_drill_without_decision_times_out() {
 }
 
 /// Like [`Book::carry_out`], but uses the votes already cast in `question`.
-fn carry_out_on(book: &mut Book, question: QuestionId) -> SwitchoverId {
+fn carry_out_on(book: &mut TestLedger, question: QuestionId) -> SwitchoverId {
     let id = book.last("shop").expect("a switchover");
     for event in [Event::Route, Event::Verify, Event::Verified] {
         let step = advance(id, event, Some(question));
@@ -459,9 +459,9 @@ fn carry_out_on(book: &mut Book, question: QuestionId) -> SwitchoverId {
 
 /// Applies each kind of command of ruleset 5 from its golden file, and passes the name and bytes to
 /// `each`. Commands that only set the scene have no file.
-pub(super) fn story_5(mut each: impl FnMut(&str, Vec<u8>)) -> Book {
-    let mut book = Book::new();
-    let mut take = |book: &mut Book, name: &str, command: Command| {
+pub(super) fn story_5(mut each: impl FnMut(&str, Vec<u8>)) -> TestLedger {
+    let mut book = TestLedger::new();
+    let mut take = |book: &mut TestLedger, name: &str, command: Command| {
         let bytes = golden(&format!("{name}.json"), &book.entry(vec![command]));
         each(name, bytes.clone());
         let applied = book.log_bytes(&bytes);

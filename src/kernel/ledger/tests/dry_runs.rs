@@ -31,7 +31,7 @@ fn both() -> RuleName {
 
 /// Returns a random ledger. `shop` may be exclusive, groups may need two operators to move, and a
 /// rule may bind both groups.
-fn drawn(dice: &mut Dice, round: usize) -> Book {
+fn random_book(dice: &mut Dice, round: usize) -> TestLedger {
     let exclusive = dice.chance(30);
     let mut cluster = if exclusive { leases::exclusive() } else { cluster() };
     for settings in cluster.groups.values_mut() {
@@ -50,7 +50,7 @@ fn drawn(dice: &mut Dice, round: usize) -> Book {
         let of = if matches!(demand, Demand::Gate { .. }) { [group("shop")].into() } else { of };
         cluster.rules.insert(both(), Rule { demand, of, on: None });
     }
-    let mut book = Book::empty();
+    let mut book = TestLedger::empty();
     // Comparing both stored forms of reasons is slow, so only the first rounds do it.
     if round >= 40 {
         book.forms.stop();
@@ -59,13 +59,13 @@ fn drawn(dice: &mut Dice, round: usize) -> Book {
     book.log(vec![Command::Configure(Box::new(cluster))]);
     book.all_report("web=uu imap=uu");
     for _ in 0..dice.next() % 6 {
-        happens(&mut book, dice);
+        apply_random_event(&mut book, dice);
     }
     book
 }
 
 /// Applies one random operator command or health report.
-fn happens(book: &mut Book, dice: &mut Dice) {
+fn apply_random_event(book: &mut TestLedger, dice: &mut Dice) {
     let (name, at) = (dice.pick(&["shop", "mail"]), dice.pick(&["east", "west"]));
     let kind = dice.pick(&[Kind::Planned, Kind::Forced]);
     match dice.next() % 9 {
@@ -121,7 +121,7 @@ fn names(dice: &mut Dice) -> BTreeSet<RuleName> {
 fn dry_run_predicts_switchover_refusals() {
     let (mut dice, mut refused) = (Dice(8), 0);
     for round in 0..3_000 {
-        let mut book = drawn(&mut dice, round);
+        let mut book = random_book(&mut dice, round);
         let name = dice.pick(&["shop", "shop", "mail"]);
         let kind = dice.pick(&[Kind::Planned, Kind::Forced]);
         let mut command = book.switch_command(kind, name, dice.pick(&["east", "west", "west"]));
@@ -129,11 +129,11 @@ fn dry_run_predicts_switchover_refusals() {
         if dice.chance(5) {
             command.moved.base.counter += 1;
         }
-        for by in [By::One, By::Two] {
+        for by in [Authorization::One, Authorization::Two] {
             let said = against_switch(&book.ledger, &command, by);
             let real = match by {
-                By::One => Command::Switch(command.clone()),
-                By::Two => Command::Propose(command.clone()),
+                Authorization::One => Command::Switch(command.clone()),
+                Authorization::Two => Command::Propose(command.clone()),
             };
             let came = refusal(book.clone().settle(real));
             assert_eq!(said.first(), came.as_ref(), "round {round}, {by:?}: {command:?}");
@@ -147,7 +147,7 @@ fn dry_run_predicts_switchover_refusals() {
 fn dry_run_predicts_drill_shift_and_evacuation_refusals() {
     let mut dice = Dice(9);
     for round in 0..1_500 {
-        let mut book = drawn(&mut dice, round);
+        let mut book = random_book(&mut dice, round);
         let name = dice.pick(&["shop", "mail"]);
         let kind = dice.pick(&DrillKind::ALL);
         let mut command = book.drill_command(kind, name);
@@ -179,7 +179,7 @@ fn dry_run_predicts_drill_shift_and_evacuation_refusals() {
 
 /// Checks an evacuation against its dry run. A group predicted to stay must stay for that reason,
 /// wait for its turn, or have a target that is not up. No other group may stay.
-fn evacuation(book: &mut Book, dice: &mut Dice, round: usize) {
+fn evacuation(book: &mut TestLedger, dice: &mut Dice, round: usize) {
     let left = plane(dice.pick(&["east", "west"]));
     let said = against_evacuation(&book.ledger, &left);
     let plan = evacuation_plan(&book.ledger, &left);
@@ -212,7 +212,7 @@ fn evacuation(book: &mut Book, dice: &mut Dice, round: usize) {
 #[test]
 fn manual_switchover_reports_and_records_overridden_freeze() {
     for (ruleset, kept) in [(7, false), (8, true), (RULESET, true)] {
-        let mut book = Book::with(cluster());
+        let mut book = TestLedger::with(cluster());
         book.log(vec![Command::Raise { ruleset }]);
         book.all_report("web=uu imap=uu");
         let Command::Freeze { request, groups, on, reason, for_ms, abort, .. } = book.freeze(true)

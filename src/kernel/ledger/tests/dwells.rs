@@ -7,14 +7,14 @@ const NOW: u32 = RULESET;
 
 /// Returns a ledger in which `shop` has two critical services, `web` and `cart`, and has not moved
 /// yet.
-fn book(ruleset: u32) -> Book {
+fn book(ruleset: u32) -> TestLedger {
     let mut cluster = cluster();
     cluster.services.insert(service("cart"), cluster.services[&service("web")].clone());
     let shop = cluster.groups.get_mut(&group("shop")).expect("a group");
     shop.services.push(service("cart"));
     shop.policy.dwell = secs(60);
     shop.policy.budget = Some(Budget { switches: 10, window: secs(3600) });
-    let mut book = Book::with(cluster);
+    let mut book = TestLedger::with(cluster);
     book.log(vec![Command::Raise { ruleset }]);
     book.all_report("web=uu cart=uu imap=uu");
     book
@@ -22,7 +22,7 @@ fn book(ruleset: u32) -> Book {
 
 /// Completes the last switchover of `shop`. If no confirmation round is open, it runs one with the
 /// votes in `said`.
-fn carry(book: &mut Book, said: &str) {
+fn carry(book: &mut TestLedger, said: &str) {
     let id = book.last("shop").expect("a switchover");
     if book.ledger.groups()[&group("shop")].question.is_none() {
         let question = book.ask("shop");
@@ -36,7 +36,7 @@ fn carry(book: &mut Book, said: &str) {
 
 /// Attempts a failover of `shop` to `to` and returns the holds that block it. If there are none, it
 /// completes the failover.
-fn quorum(book: &mut Book, to: &str, said: &str) -> Vec<Hold> {
+fn try_failover(book: &mut TestLedger, to: &str, said: &str) -> Vec<Hold> {
     // Let the previous confirmation round close.
     book.pass(secs(6));
     let question = book.ask("shop");
@@ -62,7 +62,7 @@ fn planned_switchover_starts_no_cooldown() {
         assert_eq!(any_dwell_runs(&book.ledger), held);
         // Only one service fails, because a group may leave a completely failed plane during the
         // cooldown.
-        let holds = quorum(&mut book, "east", "web=ud cart=uu");
+        let holds = try_failover(&mut book, "east", "web=ud cart=uu");
         assert_eq!(matches!(holds[..], [Hold::Dwell { .. }]), held, "{holds:?}");
         assert_eq!(book.on("shop"), if held { "west" } else { "east" });
     }
@@ -71,35 +71,35 @@ fn planned_switchover_starts_no_cooldown() {
 #[test]
 fn cooldown_is_waived_once_and_only_for_total_failure() {
     let mut book = book(NOW);
-    assert_eq!(quorum(&mut book, "west", "web=du cart=uu"), []);
-    let sick = quorum(&mut book, "east", "web=ud cart=uu");
+    assert_eq!(try_failover(&mut book, "west", "web=du cart=uu"), []);
+    let sick = try_failover(&mut book, "east", "web=ud cart=uu");
     assert!(matches!(sick[..], [Hold::Dwell { .. }]), "{sick:?}");
-    assert_eq!(quorum(&mut book, "east", "web=ud cart=ud"), []);
+    assert_eq!(try_failover(&mut book, "east", "web=ud cart=ud"), []);
     let back = book.last("shop").expect("it was moved");
     let guards = book.ledger.switchovers()[&back].guards.clone().expect("they are kept");
     assert!(guards.dwell_waived && guards.dwell_left_ms == 0, "{guards:?}");
-    let again = quorum(&mut book, "west", "web=du cart=du");
+    let again = try_failover(&mut book, "west", "web=du cart=du");
     assert!(matches!(again[..], [Hold::Dwell { .. }]), "{again:?}");
     book.pass(secs(36));
-    assert_eq!(quorum(&mut book, "west", "web=du cart=du"), [], "a minute after the first");
+    assert_eq!(try_failover(&mut book, "west", "web=du cart=du"), [], "a minute after the first");
 }
 
 #[test]
 fn manual_switchover_ends_cooldown() {
     let mut book = book(NOW);
-    assert_eq!(quorum(&mut book, "west", "web=du cart=uu"), []);
+    assert_eq!(try_failover(&mut book, "west", "web=du cart=uu"), []);
     assert!(any_dwell_runs(&book.ledger));
     book.pass(secs(6));
     assert!(matches!(book.switch(Kind::Planned, "shop", "east"), Outcome::Switchover(..)));
     carry(&mut book, "web=uu cart=uu");
     assert!(!any_dwell_runs(&book.ledger));
-    assert_eq!(quorum(&mut book, "west", "web=du cart=uu"), []);
+    assert_eq!(try_failover(&mut book, "west", "web=du cart=uu"), []);
 }
 
 #[test]
 fn ruleset_7_does_not_waive_cooldown_for_total_failure() {
     let mut book = book(7);
-    assert_eq!(quorum(&mut book, "west", "web=du cart=du"), []);
-    let dead = quorum(&mut book, "east", "web=ud cart=ud");
+    assert_eq!(try_failover(&mut book, "west", "web=du cart=du"), []);
+    let dead = try_failover(&mut book, "east", "web=ud cart=ud");
     assert!(matches!(dead[..], [Hold::Dwell { .. }]), "{dead:?}");
 }

@@ -5,15 +5,15 @@ use super::golden::golden;
 use super::*;
 use crate::domain::EvacuationId;
 use crate::ledger::MONTHS_SINCE;
-use crate::shift::Found;
+use crate::shift::StepComparisonResult;
 
-fn evacuate_command(book: &mut Book, at_once: u32) -> EvacuateCommand {
+fn evacuate_command(book: &mut TestLedger, at_once: u32) -> EvacuateCommand {
     book.counter += 1;
     let (request, by) = (key(1, book.counter), "ann".to_owned());
     EvacuateCommand { request, by, plane: plane("east"), at_once, reason: "fire".to_owned() }
 }
 
-fn evacuate(book: &mut Book, at_once: u32) -> EvacuationId {
+fn evacuate(book: &mut TestLedger, at_once: u32) -> EvacuationId {
     let command = evacuate_command(book, at_once);
     match book.settle(Command::Evacuate(command)) {
         Outcome::Evacuation(id) => id,
@@ -21,18 +21,18 @@ fn evacuate(book: &mut Book, at_once: u32) -> EvacuationId {
     }
 }
 
-fn abort_evacuation_command(book: &mut Book) -> Command {
+fn abort_evacuation_command(book: &mut TestLedger) -> Command {
     book.counter += 1;
     let (request, by, reason) = (key(1, book.counter), "bob".to_owned(), "no fire".to_owned());
     Command::AbortEvacuation(AbortEvacuationCommand { request, by, reason })
 }
 
-fn evacuation_of(book: &Book, id: EvacuationId) -> &Evacuation {
+fn evacuation_of(book: &TestLedger, id: EvacuationId) -> &Evacuation {
     &book.ledger.evacuations()[&id]
 }
 
 /// Drives a group's switchover to its end, as a leader would.
-fn goes(book: &mut Book, name: &str, said: &str) {
+fn complete_switchover(book: &mut TestLedger, name: &str, said: &str) {
     let id = book.last(name).expect("a switchover");
     let question = book.ask(name);
     book.all_vote(question, said);
@@ -47,14 +47,14 @@ fn names<'a>(groups: impl IntoIterator<Item = &'a GroupName>) -> Vec<&'a str> {
 
 #[test]
 fn evacuation_moves_groups_in_turn_and_leaves_plane_excluded() {
-    let mut book = Book::practising();
+    let mut book = TestLedger::practising();
     let id = evacuate(&mut book, 1);
     assert!(book.ledger.drained().contains_key(&plane("east")));
     assert_eq!(names(evacuation_of(&book, id).moving.keys()), ["mail"]);
     assert_eq!(names(&evacuation_of(&book, id).waiting), ["shop"], "one at a time");
-    goes(&mut book, "mail", "imap=uu");
+    complete_switchover(&mut book, "mail", "imap=uu");
     assert_eq!(names(evacuation_of(&book, id).moving.keys()), ["shop"]);
-    goes(&mut book, "shop", "web=uu");
+    complete_switchover(&mut book, "shop", "web=uu");
     let over = evacuation_of(&book, id);
     assert!(over.ended.is_some() && over.left.is_empty(), "{over:?}");
     assert_eq!(names(&over.moved), ["mail", "shop"]);
@@ -68,7 +68,7 @@ fn evacuation_moves_groups_in_turn_and_leaves_plane_excluded() {
 
 #[test]
 fn group_that_cannot_move_is_recorded_and_does_not_block_evacuation() {
-    let mut book = Book::practising();
+    let mut book = TestLedger::practising();
     let drain = book.drain("west", true);
     book.log(vec![drain]);
     let id = evacuate(&mut book, 5);
@@ -79,7 +79,7 @@ fn group_that_cannot_move_is_recorded_and_does_not_block_evacuation() {
 
 #[test]
 fn group_with_stuck_switchover_does_not_count_as_evacuated() {
-    let mut book = Book::practising();
+    let mut book = TestLedger::practising();
     let id = evacuate(&mut book, 5);
     let last = book.last("shop").expect("a switchover");
     let question = book.ask("shop");
@@ -92,7 +92,7 @@ fn group_with_stuck_switchover_does_not_count_as_evacuated() {
 
 #[test]
 fn second_evacuation_is_refused_and_abort_starts_no_more_moves() {
-    let mut book = Book::practising();
+    let mut book = TestLedger::practising();
     let id = evacuate(&mut book, 1);
     let second = evacuate_command(&mut book, 1);
     assert_eq!(
@@ -102,7 +102,7 @@ fn second_evacuation_is_refused_and_abort_starts_no_more_moves() {
     let abort = abort_evacuation_command(&mut book);
     assert_eq!(book.settle(abort), Outcome::Done {});
     assert!(evacuation_of(&book, id).ended.is_none(), "mail is on its way");
-    goes(&mut book, "mail", "imap=uu");
+    complete_switchover(&mut book, "mail", "imap=uu");
     let over = evacuation_of(&book, id);
     assert_eq!((names(&over.moved), over.ended.is_some()), (vec!["mail"], true));
     assert!(over.left[&group("shop")].legacy().contains("aborted by bob: no fire"));
@@ -112,7 +112,7 @@ fn second_evacuation_is_refused_and_abort_starts_no_more_moves() {
 
 #[test]
 fn evacuation_waits_for_switchover_in_progress() {
-    let mut book = Book::practising();
+    let mut book = TestLedger::practising();
     book.switch(Kind::Planned, "mail", "west");
     let id = evacuate(&mut book, 5);
     assert_eq!(names(evacuation_of(&book, id).moving.keys()), ["mail", "shop"]);
@@ -120,8 +120,8 @@ fn evacuation_waits_for_switchover_in_progress() {
     let other = book.last("mail").expect("it was ordered");
     book.advance(other, Event::Abandon);
     assert_ne!(book.last("mail"), Some(other));
-    goes(&mut book, "mail", "imap=uu");
-    goes(&mut book, "shop", "web=uu");
+    complete_switchover(&mut book, "mail", "imap=uu");
+    complete_switchover(&mut book, "shop", "web=uu");
     assert_eq!(names(&evacuation_of(&book, id).moved), ["mail", "shop"]);
 }
 
@@ -133,11 +133,11 @@ fn evacuation_concurrency_and_history_are_bounded() {
         cluster.services.insert(service(name), cluster.services[&service("web")].clone());
         cluster.groups.insert(group(name), settings(&[name]));
     }
-    let mut book = Book::with(cluster);
+    let mut book = TestLedger::with(cluster);
     book.log(vec![Command::Raise { ruleset: DRILLS_SINCE }]);
     let first = evacuate(&mut book, u32::MAX);
     assert_eq!(evacuation_of(&book, first).moving.len(), 500);
-    let mut book = Book::practising();
+    let mut book = TestLedger::practising();
     let drain = book.drain("west", true);
     book.log(vec![drain]);
     let first = evacuate(&mut book, 1);
@@ -152,8 +152,8 @@ fn evacuation_concurrency_and_history_are_bounded() {
 
 /// Applies each evacuation command from its golden file, and passes the name and bytes to `each`.
 pub(super) fn story_of_evacuations(mut each: impl FnMut(&str, Vec<u8>)) {
-    let mut book = Book::practising();
-    let mut take = |book: &mut Book, name: &str, command: Command| {
+    let mut book = TestLedger::practising();
+    let mut take = |book: &mut TestLedger, name: &str, command: Command| {
         let bytes = golden(&format!("{name}.json"), &book.entry(vec![command]));
         each(name, bytes.clone());
         assert_eq!(refused(&book.log_bytes(&bytes)), Vec::<&RefusalReason>::new(), "{name}");
@@ -170,7 +170,7 @@ pub(super) fn story_of_evacuations(mut each: impl FnMut(&str, Vec<u8>)) {
 #[test]
 fn evacuation_moves_shifted_users_back_unless_group_is_frozen() {
     for frozen in [false, true] {
-        let mut book = Book::practising();
+        let mut book = TestLedger::practising();
         book.log(vec![Command::Raise { ruleset: MONTHS_SINCE }]);
         let Outcome::Shift(shift) = ({
             let command = book.shift_command("shop");
@@ -178,7 +178,7 @@ fn evacuation_moves_shifted_users_back_unless_group_is_frozen() {
         }) else {
             panic!("a shift")
         };
-        book.compare(shift, Found::Fit, 60);
+        book.compare(shift, StepComparisonResult::Fit, 60);
         if frozen {
             let freeze = book.freeze(true);
             book.log(vec![freeze]);

@@ -4,7 +4,7 @@ use super::*;
 use crate::ledger::{FAILBACK, KINDS_SINCE};
 
 /// Returns a cluster in which `shop` and `mail` fail back after a minute.
-fn homing() -> Cluster {
+fn cluster_with_failback() -> Cluster {
     let mut cluster = cluster();
     for group in cluster.groups.values_mut() {
         group.policy.failback = Some(secs(60));
@@ -14,8 +14,8 @@ fn homing() -> Cluster {
 }
 
 /// Returns a ledger in which these groups have failed over to `west`. `east` is still down.
-fn moved(names: &[(&str, &str)]) -> Book {
-    let mut book = Book::with(homing());
+fn moved(names: &[(&str, &str)]) -> TestLedger {
+    let mut book = TestLedger::with(cluster_with_failback());
     book.log(vec![Command::Raise { ruleset: KINDS_SINCE }]);
     book.all_report("web=uu imap=uu");
     for (name, said) in names {
@@ -33,7 +33,7 @@ fn moved(names: &[(&str, &str)]) -> Book {
 }
 
 /// Returns the group's last switchover if it is a failback.
-fn goes_home(book: &Book, name: &str) -> Option<SwitchoverId> {
+fn goes_home(book: &TestLedger, name: &str) -> Option<SwitchoverId> {
     book.last(name).filter(|id| book.ledger.switchovers()[id].by == FAILBACK)
 }
 

@@ -5,7 +5,7 @@ use crate::ledger::{FAILBACK, MONTHS_SINCE, WATCHED_SINCE};
 
 /// Returns a ledger with a notification target and automatic failover for `shop`, `mail` and `more`
 /// further groups.
-fn crowd(ruleset: u32, more: usize) -> Book {
+fn book_with_groups(ruleset: u32, more: usize) -> TestLedger {
     let mut cluster = Cluster { notify: asking().notify, ..cluster() };
     for name in (0..more).map(|number| format!("g{number}")) {
         let served = Service {
@@ -17,7 +17,7 @@ fn crowd(ruleset: u32, more: usize) -> Book {
         cluster.services.insert(service(&name), served);
         cluster.groups.insert(group(&name), settings(&[&name]));
     }
-    let mut book = Book::with(cluster);
+    let mut book = TestLedger::with(cluster);
     book.log(vec![Command::Raise { ruleset }]);
     book
 }
@@ -27,7 +27,7 @@ fn names(more: usize) -> Vec<String> {
 }
 
 /// Fails these groups over to `west` in a single decision.
-fn flee(book: &mut Book, names: &[String]) -> Vec<SwitchoverId> {
+fn fail_over_groups(book: &mut TestLedger, names: &[String]) -> Vec<SwitchoverId> {
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     let index = book.ledger.index() + 1;
     book.log(vec![question(&names)]);
@@ -40,14 +40,14 @@ fn flee(book: &mut Book, names: &[String]) -> Vec<SwitchoverId> {
     names.iter().map(|name| book.last(name).expect("it is decided")).collect()
 }
 
-fn arrive(book: &mut Book, id: SwitchoverId) {
+fn arrive(book: &mut TestLedger, id: SwitchoverId) {
     for event in [Event::Route, Event::Verify, Event::Verified] {
         assert!(refused(&book.advance(id, event)).is_empty(), "{event}");
     }
 }
 
 /// Returns the phase and text of each failover notification.
-fn notices(book: &Book) -> Vec<(&'static str, String)> {
+fn notices(book: &TestLedger) -> Vec<(&'static str, String)> {
     let notices = book.ledger.alarms_kept().notices.iter();
     let failovers = notices.filter(|notice| notice.alarm.condition.kind == AlarmKind::Failover);
     let said = |notice: &std::sync::Arc<Notice>| {
@@ -58,7 +58,7 @@ fn notices(book: &Book) -> Vec<(&'static str, String)> {
 
 #[test]
 fn failover_is_notified_at_start_and_end() {
-    let mut book = crowd(WATCHED_SINCE, 0);
+    let mut book = book_with_groups(WATCHED_SINCE, 0);
     let question = book.ask("shop");
     let ballots = [(1, "web=du"), (2, "web=du"), (3, "web=uu")];
     let ballots = ballots.map(|(observer, said)| book.ballot(question, observer, said));
@@ -80,12 +80,12 @@ fn failover_is_notified_at_start_and_end() {
 
 #[test]
 fn no_failover_notification_for_manual_switchover_or_older_ruleset() {
-    let mut book = crowd(WATCHED_SINCE, 0);
+    let mut book = book_with_groups(WATCHED_SINCE, 0);
     book.all_report("web=uu imap=uu");
     book.switch(Kind::Planned, "shop", "west");
     assert_eq!(notices(&book), []);
-    let mut book = crowd(MONTHS_SINCE, 1);
-    let ids = flee(&mut book, &names(1));
+    let mut book = book_with_groups(MONTHS_SINCE, 1);
+    let ids = fail_over_groups(&mut book, &names(1));
     arrive(&mut book, ids[0]);
     assert_eq!(notices(&book), []);
 }
@@ -93,19 +93,19 @@ fn no_failover_notification_for_manual_switchover_or_older_ruleset() {
 #[test]
 fn failovers_beyond_the_limit_share_one_notification() {
     let few = limits::FAILOVERS_TOLD;
-    let mut book = crowd(WATCHED_SINCE, few);
-    for id in flee(&mut book, &names(few)) {
+    let mut book = book_with_groups(WATCHED_SINCE, few);
+    for id in fail_over_groups(&mut book, &names(few)) {
         arrive(&mut book, id);
     }
     assert_eq!(notices(&book).len(), 2 * few);
 
-    let mut book = crowd(WATCHED_SINCE, 500);
-    let ids = flee(&mut book, &names(500)[..400]);
+    let mut book = book_with_groups(WATCHED_SINCE, 500);
+    let ids = fail_over_groups(&mut book, &names(500)[..400]);
     let [(phase, text)] = &notices(&book)[..] else { panic!("{:?}", notices(&book)) };
     assert!(*phase == "raised" && text.contains("400 groups"), "{text}");
     assert!(text.contains("g0, g1, g2 and 397 more"), "{text}");
     // Later failovers join the combined notification, which clears when the last one ends.
-    let later = flee(&mut book, &names(500)[400..]);
+    let later = fail_over_groups(&mut book, &names(500)[400..]);
     ids.iter().for_each(|id| arrive(&mut book, *id));
     assert_eq!(notices(&book).len(), 1);
     book.advance(later[0], Event::Abandon);
@@ -119,17 +119,17 @@ fn failovers_beyond_the_limit_share_one_notification() {
 #[test]
 fn successive_failovers_beyond_the_limit_share_one_notification() {
     let few = limits::FAILOVERS_TOLD;
-    let mut book = crowd(WATCHED_SINCE, few + 3);
+    let mut book = book_with_groups(WATCHED_SINCE, few + 3);
     for name in names(few + 3) {
-        flee(&mut book, &[name]);
+        fail_over_groups(&mut book, &[name]);
     }
     assert_eq!(notices(&book).len(), few + 1);
 }
 
 #[test]
 fn stuck_failover_notification_says_what_to_do() {
-    let mut book = crowd(WATCHED_SINCE, 1);
-    let id = flee(&mut book, &names(1))[0];
+    let mut book = book_with_groups(WATCHED_SINCE, 1);
+    let id = fail_over_groups(&mut book, &names(1))[0];
     book.advance(id, Event::Route);
     book.advance(id, Event::Verify);
     let (proof, converging, question) = (None, Vec::new(), None);
@@ -155,7 +155,7 @@ fn automatic_failback_is_notified() {
         group.policy.failback = Some(secs(60));
         group.policy.flap_limit = None;
     }
-    let mut book = Book::with(cluster);
+    let mut book = TestLedger::with(cluster);
     book.log(vec![Command::Raise { ruleset: WATCHED_SINCE }]);
     book.all_report("web=du imap=uu");
     let question = book.ask("shop");
@@ -174,7 +174,7 @@ fn automatic_failback_is_notified() {
 #[test]
 fn failover_record_names_cause_of_significant_delay() {
     let delayed = |ruleset: u32, waits: u64| {
-        let mut book = crowd(ruleset, 0);
+        let mut book = book_with_groups(ruleset, 0);
         book.all_report("web=uu imap=uu");
         let freeze = book.freeze(true);
         book.log(vec![freeze]);
@@ -202,7 +202,7 @@ fn failover_record_names_cause_of_significant_delay() {
 
 #[test]
 fn stored_delay_reasons_are_bounded() {
-    let mut book = crowd(WATCHED_SINCE, 0);
+    let mut book = book_with_groups(WATCHED_SINCE, 0);
     book.all_report("web=uu imap=uu");
     book.all_report("web=du");
     for number in 1..=limits::DELAYS_KEPT + 1 {

@@ -4,8 +4,8 @@ use super::golden::golden;
 use super::*;
 use crate::domain::CheckName;
 
-fn with_ruleset(ruleset: u32) -> Book {
-    let mut book = Book::new();
+fn with_ruleset(ruleset: u32) -> TestLedger {
+    let mut book = TestLedger::new();
     book.log(vec![Command::Raise { ruleset }]);
     book.all_report("web=uu imap=uu");
     book
@@ -19,7 +19,7 @@ fn saw(observer: u64, text: &str) -> Command {
     Command::Faults { observer: MemberId(observer), faults }
 }
 
-fn fail(book: &mut Book, observer: u64, text: &str) {
+fn fail(book: &mut TestLedger, observer: u64, text: &str) {
     book.log(vec![saw(observer, text)]);
     book.report(observer, "web=du");
 }
@@ -28,7 +28,7 @@ fn results(outage: &Outage) -> Vec<(&str, usize)> {
     outage.failed_checks.iter().map(|it| (it.saw.as_str(), it.observers.len())).collect()
 }
 
-fn newest(book: &Book) -> Outage {
+fn newest(book: &TestLedger) -> Outage {
     outages(&book.ledger).next().unwrap()
 }
 

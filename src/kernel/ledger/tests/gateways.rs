@@ -10,14 +10,14 @@ fn edge() -> GatewayName {
     GatewayName::new("edge-1").expect("a good name")
 }
 
-fn watched() -> Book {
-    let mut book = Book::with(cluster());
+fn watched() -> TestLedger {
+    let mut book = TestLedger::with(cluster());
     book.log(vec![Command::Raise { ruleset: WATCHED_SINCE }]);
     book.all_report("web=uu imap=uu");
     book
 }
 
-fn remove_gateway(book: &mut Book) -> Command {
+fn remove_gateway(book: &mut TestLedger) -> Command {
     book.counter += 1;
     let (request, by) = (key(1, book.counter), "ann".to_owned());
     Command::RemoveGateway { request, by, name: edge(), reason: "sold".to_owned() }
@@ -76,11 +76,12 @@ fn outrank_is_refused_beyond_limit_during_switchover_or_when_unhealthy() {
 
 #[test]
 fn older_ruleset_refuses_gateway_removal_and_outrank() {
-    let mut book = Book::with(cluster());
+    let mut book = TestLedger::with(cluster());
     book.log(vec![Command::Raise { ruleset: WATCHED_SINCE - 1 }]);
     book.all_report("web=uu imap=uu");
     let (remove, raise) = (remove_gateway(&mut book), above(book.epoch("shop"), 4));
-    let digest = |book: &Book| (book.ledger.routes().clone(), book.ledger.events().kept.len());
+    let digest =
+        |book: &TestLedger| (book.ledger.routes().clone(), book.ledger.events().kept.len());
     let before = digest(&book);
     assert_eq!(refused(&book.log(vec![remove, raise])).len(), 2);
     assert_eq!(digest(&book), before);

@@ -31,7 +31,7 @@ pub(super) fn golden(name: &str, now: &[u8]) -> Vec<u8> {
 fn story() -> Vec<(&'static str, Command)> {
     let asked = QuestionId { term: 1, index: 6 };
     let decided = SwitchoverId { index: 8, nth: 0 };
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     vec![
         ("configure", Command::Configure(Box::new(cluster()))),
         ("tick", Command::Tick {}),
@@ -80,7 +80,7 @@ fn story() -> Vec<(&'static str, Command)> {
 
 /// Like `story`, for ruleset 2, which the first entry enables.
 fn story_2() -> Vec<(&'static str, Command)> {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     book.counter = 10;
     vec![
         ("raise-2", Command::Raise { ruleset: 2 }),
@@ -97,9 +97,9 @@ fn story_2() -> Vec<(&'static str, Command)> {
 /// Applies the commands of ruleset 3 from their golden files, and passes each name and its bytes to
 /// `each`. The cluster is in `ask` mode and has a notification target. Commands that only set the
 /// scene have no file.
-fn story_3(mut each: impl FnMut(&str, Vec<u8>)) -> Book {
-    let mut book = Book::with(asking());
-    let mut take = |book: &mut Book, name: &str, command: Command| {
+fn story_3(mut each: impl FnMut(&str, Vec<u8>)) -> TestLedger {
+    let mut book = TestLedger::with(asking());
+    let mut take = |book: &mut TestLedger, name: &str, command: Command| {
         let bytes = golden(&format!("{name}.json"), &book.entry(vec![command]));
         each(name, bytes.clone());
         let applied = book.log_bytes(&bytes);
@@ -138,9 +138,9 @@ fn story_3(mut each: impl FnMut(&str, Vec<u8>)) -> Book {
 }
 
 /// Like `story_3`, for ruleset 4, in a cluster with an exclusive group.
-fn story_4(mut each: impl FnMut(&str, Vec<u8>)) -> Book {
-    let mut book = Book::empty();
-    let mut take = |book: &mut Book, name: &str, command: Command| {
+fn story_4(mut each: impl FnMut(&str, Vec<u8>)) -> TestLedger {
+    let mut book = TestLedger::empty();
+    let mut take = |book: &mut TestLedger, name: &str, command: Command| {
         let bytes = golden(&format!("{name}.json"), &book.entry(vec![command]));
         each(name, bytes.clone());
         let applied = book.log_bytes(&bytes);
@@ -203,10 +203,10 @@ fn story_4(mut each: impl FnMut(&str, Vec<u8>)) -> Book {
 }
 
 /// Like `story_3`, for fencing devices and fence certificates.
-fn story_of_devices(mut each: impl FnMut(&str, Vec<u8>)) -> Book {
-    let mut book = Book::with_device();
+fn story_of_devices(mut each: impl FnMut(&str, Vec<u8>)) -> TestLedger {
+    let mut book = TestLedger::with_device();
     let fence = book.fenced();
-    let mut take = |book: &mut Book, name: &str, command: Command| {
+    let mut take = |book: &mut TestLedger, name: &str, command: Command| {
         let bytes = golden(&format!("{name}.json"), &book.entry(vec![command]));
         each(name, bytes.clone());
         let applied = book.log_bytes(&bytes);
@@ -223,8 +223,8 @@ fn story_of_devices(mut each: impl FnMut(&str, Vec<u8>)) -> Book {
 }
 
 /// Applies the golden files of `story`. The other two observers vote like the first.
-fn applied_story() -> Book {
-    let mut book = Book::new();
+fn applied_story() -> TestLedger {
+    let mut book = TestLedger::new();
     book.ledger = Ledger::default();
     for (name, command) in story() {
         let bytes = golden(&format!("{name}.json"), &book.entry(vec![command.clone()]));
@@ -357,7 +357,7 @@ fn golden_snapshot_round_trips_and_accepts_further_entries() {
     // The compressor's output may change, so only check that the old file still decompresses.
     let packed = golden("snapshot.lz4", &book.ledger.pack());
     assert_eq!(Ledger::from_bytes(&packed), Ok(ledger.clone()));
-    let (mut old, mut new) = (Book { ledger, ..book.clone() }, book);
+    let (mut old, mut new) = (TestLedger { ledger, ..book.clone() }, book);
     for book in [&mut old, &mut new] {
         book.report(2, "web=uu imap=dd");
     }
@@ -396,7 +396,7 @@ fn ruleset_3_snapshot_round_trips_and_keeps_timers() {
 fn ruleset_4_snapshot_round_trips() {
     let book = story_4(|_, _| {});
     assert!(book.ledger.tenures().is_empty(), "the last command was the end of the last lease");
-    let (mut book, ..) = Book::fencing();
+    let (mut book, ..) = TestLedger::fencing();
     book.at = 2_000;
     let bytes = golden("snapshot-4.json", &book.ledger.to_bytes());
     let ledger = Ledger::from_bytes(&bytes).expect("a golden snapshot");
@@ -405,7 +405,7 @@ fn ruleset_4_snapshot_round_trips() {
 
 #[test]
 fn unknown_fields_are_ignored() {
-    let book = Book::new();
+    let book = TestLedger::new();
     let text = String::from_utf8(book.entry(vec![question(&["shop"])])).expect("JSON is text");
     let text = text.replacen('{', r#"{"tenant":{"a":[1]},"#, 1);
     let text = text.replace(r#""why":"#, r#""severity":3,"why":"#);
@@ -416,7 +416,7 @@ fn unknown_fields_are_ignored() {
 
 #[test]
 fn unknown_command_is_refused_and_rest_of_entry_is_applied() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     book.ledger = Ledger::default();
     let known = [
         Command::Configure(Box::new(cluster())),
@@ -434,7 +434,7 @@ fn unknown_command_is_refused_and_rest_of_entry_is_applied() {
 
 #[test]
 fn malformed_entry_is_refused_but_added_to_audit_log() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     let before = book.ledger.audit().count;
     for bytes in [&b"\xff\xfe"[..], b"{}", b"[]", br#"{"format":1,"commands":7}"#] {
         let applied = book.log_bytes(bytes);
@@ -445,7 +445,7 @@ fn malformed_entry_is_refused_but_added_to_audit_log() {
 
 #[test]
 fn newer_or_malformed_snapshot_is_refused() {
-    let text = String::from_utf8(Book::new().ledger.to_bytes()).expect("JSON is text");
+    let text = String::from_utf8(TestLedger::new().ledger.to_bytes()).expect("JSON is text");
     let newer = text.replacen(r#""format":1"#, r#""format":2"#, 1);
     assert_eq!(Ledger::from_bytes(newer.as_bytes()), Err(SnapshotError::Newer(2)));
     for bytes in [&b""[..], b"{}", br#"{"format":1}"#, br#"{"format":1,"ledger":[]}"#] {
@@ -456,9 +456,9 @@ fn newer_or_malformed_snapshot_is_refused() {
 /// Returns a longer log of ruleset 1 with outages, refusals, leader changes and moves back, as
 /// pairs of term and entry.
 fn log_of_this_ruleset() -> Vec<(u64, Vec<u8>)> {
-    let mut log = vec![(1, Book::new().entry(vec![Command::Configure(Box::new(cluster()))]))];
-    let mut book = Book::new();
-    let mut take = |book: &mut Book, command: Command| {
+    let mut log = vec![(1, TestLedger::new().entry(vec![Command::Configure(Box::new(cluster()))]))];
+    let mut book = TestLedger::new();
+    let mut take = |book: &mut TestLedger, command: Command| {
         let bytes = book.entry(vec![command]);
         log.push((book.term, bytes.clone()));
         book.log_bytes(&bytes);

@@ -6,21 +6,21 @@ use super::*;
 use crate::lease::Proof;
 use crate::ledger::{FenceProof, KINDS_SINCE};
 
-fn acts(book: &Book, name: &str) -> Option<(String, u64)> {
+fn acts(book: &TestLedger, name: &str) -> Option<(String, u64)> {
     let tenure = book.ledger.tenure(&group(name))?;
     tenure.active().map(|(plane, epoch)| (plane.to_string(), epoch.counter))
 }
 
 /// Returns a ledger whose ruleset allows a group to change its kind.
-fn changing() -> Book {
-    let mut book = Book::practising();
+fn changing() -> TestLedger {
+    let mut book = TestLedger::practising();
     book.log(vec![Command::Raise { ruleset: KINDS_SINCE }]);
     book
 }
 
 /// Makes the shared group `shop`, which is on `east`, exclusive. Returns the ledger, the switchover
 /// that activates `east`, and the index of its fence.
-fn made_exclusive() -> (Book, SwitchoverId, u64) {
+fn made_exclusive() -> (TestLedger, SwitchoverId, u64) {
     let mut book = changing();
     assert_eq!(book.configure(exclusive()), Outcome::Configured(2));
     let id = book.last("shop").expect("it is opened by a switchover");

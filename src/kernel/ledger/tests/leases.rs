@@ -28,7 +28,7 @@ pub(super) fn holder(name: &str, run: u128) -> Holder {
     Holder { name: HolderName::new(name).expect("a good name"), run: Run(run) }
 }
 
-impl Book {
+impl TestLedger {
     /// Returns a ledger under ruleset 4 in which `shop` is exclusive and each plane has an agent.
     pub(super) fn exclusive() -> Self {
         let mut book = Self::empty();
@@ -147,7 +147,7 @@ impl Book {
     }
 }
 
-fn give_back(book: &mut Book, holder: &Holder, fence: u64) -> Outcome {
+fn give_back(book: &mut TestLedger, holder: &Holder, fence: u64) -> Outcome {
     let command = book.return_command(holder, fence);
     book.settle(command)
 }
@@ -159,7 +159,7 @@ fn lease_refused(outcome: &Outcome) -> Option<&RefusalReason> {
 
 #[test]
 fn exclusive_switchover_fences_then_activates_then_routes() {
-    let (mut book, id, fence) = Book::fencing();
+    let (mut book, id, fence) = TestLedger::fencing();
     let (east, west) = (holder("agent-e", 1), holder("agent-w", 2));
     assert_eq!(book.state(id), State::Fencing);
     assert!(
@@ -193,7 +193,7 @@ fn exclusive_switchover_fences_then_activates_then_routes() {
 
 #[test]
 fn exclusive_group_cannot_skip_fencing_and_shared_group_cannot_fence() {
-    let mut book = Book::exclusive();
+    let mut book = TestLedger::exclusive();
     let Outcome::Switchover(shop, _) = book.switch(Kind::Forced, "shop", "west") else {
         panic!("accepted")
     };
@@ -209,7 +209,7 @@ fn exclusive_group_cannot_skip_fencing_and_shared_group_cannot_fence() {
 
 #[test]
 fn failover_rechecks_target_health_before_activation() {
-    let mut book = Book::exclusive();
+    let mut book = TestLedger::exclusive();
     let question = book.ask("shop");
     book.all_vote(question, "web=du");
     book.decide(question, "shop", "west");
@@ -238,7 +238,7 @@ fn failover_rechecks_target_health_before_activation() {
 
 #[test]
 fn undo_is_refused_once_target_may_have_written() {
-    let (mut book, id, fence) = Book::fencing();
+    let (mut book, id, fence) = TestLedger::fencing();
     book.all_report("web=uu");
     let proof = Some(FenceProof { fence, proof: Proof::Waited });
     for (event, proof) in [(Event::Activate, proof), (Event::Route, None), (Event::Verify, None)] {
@@ -262,7 +262,7 @@ fn undo_is_refused_once_target_may_have_written() {
 
 #[test]
 fn next_switchover_fences_target_of_stuck_switchover() {
-    let (mut book, id, fence) = Book::fencing();
+    let (mut book, id, fence) = TestLedger::fencing();
     let proof = Some(FenceProof { fence, proof: Proof::Waited });
     assert!(refused(&book.step(id, Event::Activate, proof)).is_empty());
     assert!(refused(&book.step(id, Event::Strand, None)).is_empty());
@@ -284,7 +284,7 @@ fn next_switchover_fences_target_of_stuck_switchover() {
 
 #[test]
 fn removed_exclusive_group_is_fenced_before_its_name_is_reused() {
-    let mut book = Book::exclusive();
+    let mut book = TestLedger::exclusive();
     let with = exclusive();
     let mut without = exclusive();
     without.groups.remove(&group("shop"));
@@ -316,7 +316,7 @@ fn removed_exclusive_group_is_fenced_before_its_name_is_reused() {
 
 #[test]
 fn holder_requests_are_per_group_idempotent_and_need_ruleset_4() {
-    let mut book = Book::exclusive();
+    let mut book = TestLedger::exclusive();
     let other = holder("agent-x", 9);
     let request = book.next_key();
     let host = HostName::new("east-2").expect("a good name");
@@ -344,7 +344,7 @@ fn holder_requests_are_per_group_idempotent_and_need_ruleset_4() {
     assert_eq!(super::refused(&book.log(vec![forget(since - 1)])).len(), 1);
     assert!(super::refused(&book.log(vec![forget(since)])).is_empty());
     // A ruleset without leases refuses the command as unknown.
-    let mut old = Book::new();
+    let mut old = TestLedger::new();
     old.log(vec![Command::Raise { ruleset: LEASES_SINCE - 1 }]);
     let early = Command::RemoveHolder {
         request: old.next_key(),
@@ -357,8 +357,8 @@ fn holder_requests_are_per_group_idempotent_and_need_ruleset_4() {
 
 #[test]
 fn fence_and_replaced_holder_start_lease_wait() {
-    let (book, _, fence) = Book::fencing();
-    let mut again = Book::exclusive();
+    let (book, _, fence) = TestLedger::fencing();
+    let mut again = TestLedger::exclusive();
     let Outcome::Switchover(id, _) = again.switch(Kind::Forced, "shop", "west") else {
         panic!("accepted")
     };
@@ -380,7 +380,7 @@ fn fence_and_replaced_holder_start_lease_wait() {
 #[test]
 fn only_forced_switchover_may_activate_either_plane_during_fencing() {
     for target in ["east", "west"] {
-        let (mut book, old, fence) = Book::fencing();
+        let (mut book, old, fence) = TestLedger::fencing();
         assert!(matches!(book.switch(Kind::Planned, "shop", target), Outcome::Refused(_)));
         let Outcome::Switchover(new, _) = book.switch(Kind::Forced, "shop", target) else {
             panic!("accepted")
@@ -397,7 +397,7 @@ fn only_forced_switchover_may_activate_either_plane_during_fencing() {
         assert!(matches!(refused(&applied)[..], [RefusalReason::NotNow(State::Overtaken)]));
     }
     // Without a fence, a switchover to the active plane is refused as usual.
-    let mut book = Book::exclusive();
+    let mut book = TestLedger::exclusive();
     let there = book.switch(Kind::Forced, "shop", "east");
     assert_eq!(there, Outcome::Refused(RefusalReason::AlreadyThere(plane("east"))));
 }
@@ -406,7 +406,7 @@ fn only_forced_switchover_may_activate_either_plane_during_fencing() {
 /// `east`, and must not fall back to `west`.
 #[test]
 fn undo_is_refused_to_plane_that_was_never_routed() {
-    let (mut book, first, fence) = Book::fencing();
+    let (mut book, first, fence) = TestLedger::fencing();
     book.all_report("web=uu");
     let proof = Some(FenceProof { fence, proof: Proof::Waited });
     assert!(refused(&book.step(first, Event::Activate, proof)).is_empty());
@@ -425,7 +425,7 @@ fn undo_is_refused_to_plane_that_was_never_routed() {
 /// A client must not be able to fill the state by naming groups that do not exist.
 #[test]
 fn response_with_too_many_refusals_is_not_stored() {
-    let (mut book, ..) = Book::fencing();
+    let (mut book, ..) = TestLedger::fencing();
     for many in [limits::REFUSALS_KEPT, limits::REFUSALS_KEPT + 1] {
         let mut command = book.register_command(&holder("agent-x", 7), "west");
         let Command::Register { request, groups, .. } = &mut command else { unreachable!() };
@@ -441,7 +441,7 @@ fn response_with_too_many_refusals_is_not_stored() {
 /// anyway.
 #[test]
 fn undo_is_refused_if_earlier_switchover_activated_target() {
-    let (mut book, first, fence) = Book::fencing();
+    let (mut book, first, fence) = TestLedger::fencing();
     let proof = Some(FenceProof { fence, proof: Proof::Waited });
     assert!(refused(&book.step(first, Event::Activate, proof)).is_empty());
     assert!(refused(&book.step(first, Event::Strand, None)).is_empty());
@@ -458,7 +458,7 @@ fn undo_is_refused_if_earlier_switchover_activated_target() {
 
 #[test]
 fn plane_whose_holder_resigned_is_fenced_without_waiting() {
-    let mut book = Book::exclusive();
+    let mut book = TestLedger::exclusive();
     let east = holder("agent-e", 1);
     let other = book.resign_command(&holder("agent-e", 7));
     let unknown = RefusalReason::Lease(TenureError::Unknown {});

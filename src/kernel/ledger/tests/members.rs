@@ -6,18 +6,18 @@ use crate::domain::{Address, SiteName};
 const OLD: MemberId = MemberId(3);
 
 /// A test ledger with helpers for membership requests.
-struct MemberBook(Book);
+struct MemberBook(TestLedger);
 
 impl std::ops::Deref for MemberBook {
-    type Target = Book;
+    type Target = TestLedger;
 
-    fn deref(&self) -> &Book {
+    fn deref(&self) -> &TestLedger {
         &self.0
     }
 }
 
 impl std::ops::DerefMut for MemberBook {
-    fn deref_mut(&mut self) -> &mut Book {
+    fn deref_mut(&mut self) -> &mut TestLedger {
         &mut self.0
     }
 }
@@ -26,7 +26,7 @@ impl MemberBook {
     /// Returns a ledger under ruleset 9 in which members 1 and 2 have reported, and member 3 never
     /// has.
     fn without_three() -> Self {
-        let mut book = Book::new();
+        let mut book = TestLedger::new();
         book.forms.stop();
         book.log(vec![Command::Raise { ruleset: MEMBERS_SINCE }]);
         for observer in [1, 2] {

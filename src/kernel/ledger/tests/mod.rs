@@ -92,7 +92,7 @@ fn key(member: u64, counter: u64) -> RequestKey {
 /// A test fixture: a ledger, with the term, time and counters that a leader would add to each
 /// entry.
 #[derive(Clone, Debug)]
-struct Book {
+struct TestLedger {
     ledger: Ledger,
     pub(super) term: u64,
     at: u64,
@@ -101,7 +101,7 @@ struct Book {
     forms: BothForms,
 }
 
-impl Book {
+impl TestLedger {
     /// Returns a configured ledger without any health reports.
     fn new() -> Self {
         Self::with(cluster())

@@ -9,15 +9,15 @@ use crate::ledger::MONTHS_SINCE;
 use crate::policy::{Demand, Rule};
 
 /// Returns a healthy ledger whose ruleset keeps monthly statistics.
-fn counting() -> Book {
-    let mut book = Book::with(cluster());
+fn book_with_monthly_stats() -> TestLedger {
+    let mut book = TestLedger::with(cluster());
     book.log(vec![Command::Raise { ruleset: MONTHS_SINCE }]);
     book.all_report("web=uu imap=uu");
     book
 }
 
 /// Fails `shop` over to `to` with the votes in `said`. Verification ends `after` seconds later.
-pub(super) fn outage(book: &mut Book, said: &str, to: &str, after: u64) -> SwitchoverId {
+pub(super) fn outage(book: &mut TestLedger, said: &str, to: &str, after: u64) -> SwitchoverId {
     let question = book.ask("shop");
     book.all_vote(question, said);
     let applied = book.decide(question, "shop", to);
@@ -30,14 +30,14 @@ pub(super) fn outage(book: &mut Book, said: &str, to: &str, after: u64) -> Switc
     id
 }
 
-fn reached(book: &Book, id: SwitchoverId) -> Vec<(&str, u64)> {
+fn reached(book: &TestLedger, id: SwitchoverId) -> Vec<(&str, u64)> {
     let steps = &book.ledger.switchovers()[&id].steps;
     steps.iter().take(3).map(|step| (step.step.as_str(), step.at.0)).collect()
 }
 
 #[test]
 fn outage_is_detected_at_first_report_and_located_at_quorum() {
-    let mut book = counting();
+    let mut book = book_with_monthly_stats();
     book.pass(secs(9));
     book.report(1, "web=du");
     book.pass(secs(2));
@@ -50,7 +50,7 @@ fn outage_is_detected_at_first_report_and_located_at_quorum() {
 
 #[test]
 fn long_standing_minority_report_does_not_set_detection_time() {
-    let mut book = counting();
+    let mut book = book_with_monthly_stats();
     book.report(1, "web=du");
     book.pass(secs(61));
     book.report(2, "web=du");
@@ -60,10 +60,10 @@ fn long_standing_minority_report_does_not_set_detection_time() {
 
 #[test]
 fn outages_are_counted_monthly_against_goals_then_in_force() {
-    let mut book = counting();
+    let mut book = book_with_monthly_stats();
     book.all_report("web=du");
     outage(&mut book, "web=du", "west", 700);
-    let months = |book: &Book| book.ledger.months().clone().into_iter().collect::<Vec<_>>();
+    let months = |book: &TestLedger| book.ledger.months().clone().into_iter().collect::<Vec<_>>();
     let [(month, counts)] = months(&book).try_into().expect("one month");
     assert_eq!(month, "2023-11");
     assert_eq!((counts.outages, counts.detected_in_time, counts.located_in_time), (1, 1, 1));
@@ -84,8 +84,8 @@ fn outages_are_counted_monthly_against_goals_then_in_force() {
 
 #[test]
 fn oldest_month_is_dropped_at_the_limit() {
-    let mut book = counting();
-    let months = |book: &Book| book.ledger.months().keys().cloned().collect::<Vec<_>>();
+    let mut book = book_with_monthly_stats();
+    let months = |book: &TestLedger| book.ledger.months().keys().cloned().collect::<Vec<_>>();
     for month in 0..=limits::MONTHS_KEPT {
         assert_eq!(months(&book).len(), month);
         assert_eq!(months(&book).first().map_or("2023-11", String::as_str), "2023-11");
@@ -101,7 +101,7 @@ fn oldest_month_is_dropped_at_the_limit() {
 
 #[test]
 fn retried_failover_counts_as_one_outage() {
-    let mut book = counting();
+    let mut book = book_with_monthly_stats();
     book.all_report("web=du");
     let question = book.ask("shop");
     book.all_vote(question, "web=du");
@@ -118,7 +118,7 @@ fn retried_failover_counts_as_one_outage() {
 
 #[test]
 fn outage_without_failover_is_counted() {
-    let mut book = counting();
+    let mut book = book_with_monthly_stats();
     let freeze = book.freeze(true);
     book.log(vec![freeze]);
     book.all_report("web=du");
@@ -133,7 +133,7 @@ fn outage_without_failover_is_counted() {
 
 #[test]
 fn evacuation_does_not_use_budget() {
-    let mut book = counting();
+    let mut book = book_with_monthly_stats();
     book.counter += 1;
     let (request, by) = (key(1, book.counter), "ann".to_owned());
     let (at_once, reason) = (10, String::new());
@@ -151,10 +151,10 @@ pub(super) fn story_of_months(mut each: impl FnMut(&str, Vec<u8>)) {
     let (demand, of) = (Demand::AtLeast { count: 2 }, [group("shop"), group("mail")].into());
     let both = RuleName::new("both").expect("a good name");
     cluster.rules.insert(both.clone(), Rule { demand, of, on: None });
-    let mut book = Book::with(cluster);
+    let mut book = TestLedger::with(cluster);
     book.log(vec![Command::Raise { ruleset: MONTHS_SINCE }]);
     book.all_report("web=uu imap=uu");
-    let mut take = |book: &mut Book, name: &str, command: Command| {
+    let mut take = |book: &mut TestLedger, name: &str, command: Command| {
         let bytes = golden(&format!("{name}.json"), &book.entry(vec![command]));
         each(name, bytes.clone());
         assert_eq!(refused(&book.log_bytes(&bytes)), Vec::<&RefusalReason>::new(), "{name}");
@@ -170,7 +170,7 @@ pub(super) fn story_of_months(mut each: impl FnMut(&str, Vec<u8>)) {
 
 #[test]
 fn ruleset_7_snapshot_round_trips() {
-    let mut book = counting();
+    let mut book = book_with_monthly_stats();
     book.all_report("web=du");
     outage(&mut book, "web=du", "west", 3);
     let bytes = golden("snapshot-7.json", &book.ledger.to_bytes());

@@ -4,15 +4,15 @@
 use super::*;
 use crate::switchover::AcceptedLoss;
 
-fn raised(cluster: Cluster, ruleset: u32) -> Book {
-    let mut book = Book::with(cluster);
+fn raised(cluster: Cluster, ruleset: u32) -> TestLedger {
+    let mut book = TestLedger::with(cluster);
     book.forms.stop();
     book.log(vec![Command::Raise { ruleset }]);
     book.all_report("web=uu imap=uu");
     book
 }
 
-fn book() -> Book {
+fn book() -> TestLedger {
     raised(cluster(), PROPOSER_SINCE)
 }
 
@@ -21,17 +21,17 @@ fn proposer_token() -> TokenChange {
     TokenChange::Create { role, groups, hash, expires: None }
 }
 
-fn wish(book: &mut Book, by: &str, name: &str) -> SwitchCommand {
+fn wish(book: &mut TestLedger, by: &str, name: &str) -> SwitchCommand {
     let switch = book.switch_command(Kind::Planned, name, "west");
     SwitchCommand { by: by.to_owned(), proposer: true, ..switch }
 }
 
-fn propose(book: &mut Book, by: &str, name: &str) -> Outcome {
+fn propose(book: &mut TestLedger, by: &str, name: &str) -> Outcome {
     let switch = wish(book, by, name);
     book.settle(Command::Propose(switch))
 }
 
-fn answer_as(book: &mut Book, by: &str, ask: AskId, approve: bool) -> Outcome {
+fn answer_as(book: &mut TestLedger, by: &str, ask: AskId, approve: bool) -> Outcome {
     book.counter += 1;
     let (request, by) = (key(1, book.counter), by.to_owned());
     book.settle(Command::Answer { request, by, ask, approve, reason: String::new() })
@@ -51,7 +51,7 @@ fn assert_refused(outcome: &Outcome, words: &str) {
     );
 }
 
-fn state(book: &Book, ask: AskId) -> &'static str {
+fn state(book: &TestLedger, ask: AskId) -> &'static str {
     book.ledger.asks()[&ask].state.word()
 }
 

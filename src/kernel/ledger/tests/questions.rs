@@ -5,17 +5,17 @@ use super::*;
 use crate::domain::HealthState;
 use crate::health::Verdict;
 
-fn voice(book: &Book, question: QuestionId, observer: u64) -> HealthState {
+fn voice(book: &TestLedger, question: QuestionId, observer: u64) -> HealthState {
     book.ledger.voice(MemberId(observer), &service("web"), 0, Evidence::Ballots(question))
 }
 
-fn open(book: &Book, question: QuestionId) -> bool {
+fn open(book: &TestLedger, question: QuestionId) -> bool {
     book.ledger.questions()[&question].open
 }
 
 #[test]
 fn older_vote_never_replaces_newer_vote() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     let q = book.ask("shop");
     book.log(vec![ballot(q, 1, (2, 7), false, "web=du")]);
     for word in [(2, 7), (2, 6), (1, 99)] {
@@ -29,7 +29,7 @@ fn older_vote_never_replaces_newer_vote() {
 
 #[test]
 fn votes_accumulate_until_observer_restarts() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     let q = book.ask("shop");
     book.log(vec![ballot(q, 1, (1, 1), false, "web=du")]);
     book.log(vec![ballot(q, 1, (1, 2), false, "stats=du")]);
@@ -40,7 +40,7 @@ fn votes_accumulate_until_observer_restarts() {
 
 #[test]
 fn isolated_and_lost_observers_do_not_count_until_they_are_back() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     let q = book.ask("shop");
     book.log(vec![ballot(q, 1, (1, 1), true, "web=du"), ballot(q, 2, (1, 1), false, "web=du")]);
     assert_eq!(voice(&book, q, 1), HealthState::Unknown);
@@ -62,7 +62,7 @@ fn isolated_and_lost_observers_do_not_count_until_they_are_back() {
 
 #[test]
 fn returning_observer_counts_as_reporting_all_its_services() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     book.log(vec![report(1, (1, 1), true, "web=du stats=uu")]);
     let applied = book.log(vec![report(1, (1, 2), false, "")]);
     let all = vec![service("stats"), service("web")];
@@ -74,7 +74,7 @@ fn returning_observer_counts_as_reporting_all_its_services() {
 
 #[test]
 fn vote_ignores_services_outside_the_round() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     let q = book.ask("shop");
     book.log(vec![ballot(q, 1, (1, 1), false, "web=du imap=du unheard-of=dd")]);
     let held = &book.ledger.questions()[&q].ballots[&MemberId(1)].states;
@@ -83,7 +83,7 @@ fn vote_ignores_services_outside_the_round() {
 
 #[test]
 fn unknown_observer_cannot_vote_or_report() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     let q = book.ask("shop");
     let applied =
         book.log(vec![ballot(q, 9, (1, 1), false, "web=du"), report(9, (1, 2), false, "web=du")]);
@@ -93,7 +93,7 @@ fn unknown_observer_cannot_vote_or_report() {
 
 #[test]
 fn vote_for_closed_round_is_refused() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     let q = book.ask("shop");
     book.pass(secs(5));
     let applied = book.log(vec![ballot(q, 1, (1, 1), false, "web=du")]);
@@ -102,7 +102,7 @@ fn vote_for_closed_round_is_refused() {
 
 #[test]
 fn empty_entry_of_higher_term_closes_round() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     let q = book.ask("shop");
     assert!(open(&book, q));
     book.term = 2;
@@ -116,7 +116,7 @@ fn empty_entry_of_higher_term_closes_round() {
 
 #[test]
 fn round_closes_exactly_at_end_of_window() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     let q = book.ask("shop");
     book.pass(Duration::from_millis(4_999));
     assert!(open(&book, q));
@@ -126,7 +126,7 @@ fn round_closes_exactly_at_end_of_window() {
 
 #[test]
 fn lost_observers_do_not_close_round() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     book.all_report("web=uu");
     let q = book.ask("shop");
     for observer in [1, 2, 3] {
@@ -138,7 +138,7 @@ fn lost_observers_do_not_close_round() {
 
 #[test]
 fn group_has_one_open_round_at_a_time() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     let first = book.ask("shop");
     let index = book.ledger.index() + 1;
     book.log(vec![question(&["shop", "mail", "nothing"])]);
@@ -150,7 +150,7 @@ fn group_has_one_open_round_at_a_time() {
 
 #[test]
 fn log_order_decides_race_between_freeze_and_decision() {
-    let (book, question) = Book::ready();
+    let (book, question) = TestLedger::ready();
     for freeze_first in [true, false] {
         let mut book = book.clone();
         let freeze = book.freeze(true);
@@ -163,7 +163,7 @@ fn log_order_decides_race_between_freeze_and_decision() {
 
 #[test]
 fn decision_in_entry_that_closes_its_round_is_refused() {
-    let (mut book, question) = Book::ready();
+    let (mut book, question) = TestLedger::ready();
     book.at += 5_000;
     let applied = book.decide(question, "shop", "west");
     assert_eq!(refused(&applied), [&RefusalReason::QuestionClosed(question)]);
@@ -171,7 +171,7 @@ fn decision_in_entry_that_closes_its_round_is_refused() {
 
 #[test]
 fn ledger_time_never_goes_back() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     book.pass(secs(60));
     let then = book.ledger.time();
     book.at = 5;

@@ -159,7 +159,7 @@ proptest! {
 
     #[test]
     fn random_logs_yield_same_state_on_every_replica(log in entries()) {
-        let mut book = Book::new();
+        let mut book = TestLedger::new();
         book.forms.stop();
         let mut other = book.ledger.clone();
         let mut from_snapshot = book.ledger.clone();
@@ -188,7 +188,7 @@ proptest! {
         flip in any::<prop::sample::Index>(),
         commands in prop::collection::vec(command(), 1..3),
     ) {
-        let mut book = Book::new();
+        let mut book = TestLedger::new();
         book.forms.stop();
         book.log_bytes(&bytes);
         let mut entry = book.entry(commands);
@@ -206,7 +206,7 @@ proptest! {
     /// The test ledger compares the legacy and structured forms of reasons after each entry.
     #[test]
     fn random_logs_decide_alike_with_legacy_and_structured_reasons(log in entries()) {
-        let mut book = Book::new();
+        let mut book = TestLedger::new();
         book.all_report("web=uu imap=uu");
         for (passed, new_term, commands) in log {
             book.at += passed;

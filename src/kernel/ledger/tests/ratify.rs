@@ -12,10 +12,10 @@ fn only_hold(applied: &[Applied]) -> Hold {
     }
 }
 
-fn with_policy(change: impl FnOnce(&mut Policy)) -> (Book, QuestionId) {
+fn with_policy(change: impl FnOnce(&mut Policy)) -> (TestLedger, QuestionId) {
     let mut cluster = cluster();
     change(&mut cluster.groups.get_mut(&group("shop")).expect("a group").policy);
-    let mut book = Book::with(cluster);
+    let mut book = TestLedger::with(cluster);
     let question = book.ask("shop");
     book.all_vote(question, "web=du");
     (book, question)
@@ -23,7 +23,7 @@ fn with_policy(change: impl FnOnce(&mut Policy)) -> (Book, QuestionId) {
 
 #[test]
 fn failover_is_ratified_when_all_conditions_are_met() {
-    let (mut book, question) = Book::ready();
+    let (mut book, question) = TestLedger::ready();
     let applied = book.decide(question, "shop", "west");
     assert!(refused(&applied).is_empty(), "{applied:?}");
     let id = book.last("shop").expect("a switchover");
@@ -43,7 +43,7 @@ fn failover_is_ratified_when_all_conditions_are_met() {
 
 #[test]
 fn stale_epoch_is_refused() {
-    let (mut book, question) = Book::ready();
+    let (mut book, question) = TestLedger::ready();
     let mut moved = book.to("shop", "west");
     for counter in [0, 2] {
         moved.base.counter = counter;
@@ -54,7 +54,7 @@ fn stale_epoch_is_refused() {
 
 #[test]
 fn decision_on_closed_round_is_refused() {
-    let (mut book, question) = Book::ready();
+    let (mut book, question) = TestLedger::ready();
     book.pass(secs(5));
     let applied = book.decide(question, "shop", "west");
     assert_eq!(refused(&applied), [&RefusalReason::QuestionClosed(question)]);
@@ -62,7 +62,7 @@ fn decision_on_closed_round_is_refused() {
 
 #[test]
 fn decision_on_unknown_round_or_round_of_other_group_is_refused() {
-    let (mut book, question) = Book::ready();
+    let (mut book, question) = TestLedger::ready();
     let other = book.ask("mail");
     book.all_vote(other, "web=du imap=du");
     let applied = book.decide(other, "shop", "west");
@@ -74,7 +74,7 @@ fn decision_on_unknown_round_or_round_of_other_group_is_refused() {
 
 #[test]
 fn round_for_other_configuration_version_is_not_opened() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     let groups = BTreeSet::from([group("shop")]);
     let applied = book.log(vec![Command::Question { groups, config: 2, why: "test".into() }]);
     assert_eq!(refused(&applied), [&RefusalReason::OtherConfiguration(2)]);
@@ -84,7 +84,7 @@ fn round_for_other_configuration_version_is_not_opened() {
 
 #[test]
 fn decision_on_round_of_older_configuration_is_refused() {
-    let (mut book, question) = Book::ready();
+    let (mut book, question) = TestLedger::ready();
     let state = String::from_utf8(book.ledger.to_bytes()).expect("JSON");
     let state = state.replace(r#""config_version":1"#, r#""config_version":2"#);
     book.ledger = Ledger::from_bytes(state.as_bytes()).expect("a snapshot");
@@ -94,7 +94,7 @@ fn decision_on_round_of_older_configuration_is_refused() {
 
 #[test]
 fn freeze_blocks_failover_until_thawed() {
-    let (mut book, question) = Book::ready();
+    let (mut book, question) = TestLedger::ready();
     let freeze = book.freeze(true);
     book.log(vec![freeze]);
     let applied = book.decide(question, "shop", "west");
@@ -106,7 +106,7 @@ fn freeze_blocks_failover_until_thawed() {
 
 #[test]
 fn excluded_target_blocks_failover() {
-    let (mut book, question) = Book::ready();
+    let (mut book, question) = TestLedger::ready();
     let drain = book.drain("west", true);
     book.log(vec![drain]);
     let applied = book.decide(question, "shop", "west");
@@ -115,7 +115,7 @@ fn excluded_target_blocks_failover() {
 
 #[test]
 fn cooldown_and_then_budget_block_failover() {
-    let (mut book, question) = Book::ready();
+    let (mut book, question) = TestLedger::ready();
     let mut question = question;
     let mut decided = 0;
     for (from, to) in [("east", "west"), ("west", "east")] {
@@ -156,7 +156,7 @@ fn large_budget_is_enforced_exactly() {
     let policy = &mut cluster.groups.get_mut(&group("shop")).expect("a group").policy;
     policy.dwell = Duration::ZERO;
     policy.budget = Some(Budget { switches, window: secs(3600) });
-    let mut book = Book::with(cluster);
+    let mut book = TestLedger::with(cluster);
     for turn in 0..=switches {
         let (to, said) = if turn % 2 == 0 { ("west", "web=du") } else { ("east", "web=ud") };
         let question = book.ask("shop");
@@ -177,7 +177,7 @@ fn large_budget_is_enforced_exactly() {
 
 #[test]
 fn flapping_target_blocks_failover_until_stable() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     book.all_report("web=uu");
     for said in ["web=ud", "web=uu", "web=ud", "web=uu"] {
         book.all_report(said);
@@ -194,7 +194,7 @@ fn flapping_target_blocks_failover_until_stable() {
 
 #[test]
 fn observer_restarts_do_not_count_as_flapping() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     for observer in [1, 2] {
         book.report(observer, "web=ud");
     }
@@ -220,7 +220,7 @@ fn down_votes_from_one_site_are_not_enough() {
     cluster.members.get_mut(&MemberId(4)).expect("a member").site = site;
     let third = cluster.members.get_mut(&MemberId(5)).expect("a member");
     third.site = SiteName::new("third").expect("a good name");
-    let mut book = Book::with(cluster);
+    let mut book = TestLedger::with(cluster);
     let question = book.ask("shop");
     // Three of five observers are a majority, but all of them are at the target's site.
     for observer in [2, 3, 4] {
@@ -239,7 +239,7 @@ fn unhealthy_target_blocks_failover() {
     for (said, hold) in
         [("web=dd", Hold::BothDown), ("web=dg", Hold::TargetNotGood(Reason::default()))]
     {
-        let mut book = Book::new();
+        let mut book = TestLedger::new();
         let question = book.ask("shop");
         book.all_vote(question, said);
         let applied = book.decide(question, "shop", "west");
@@ -258,7 +258,7 @@ fn ask_and_observe_modes_block_automatic_failover() {
 
 #[test]
 fn switchover_in_flight_blocks_second_move_in_same_command() {
-    let (mut book, question) = Book::ready();
+    let (mut book, question) = TestLedger::ready();
     let moved = book.to("shop", "west");
     let moves = vec![moved.clone(), moved];
     let applied = book.log(vec![Command::Decide { question, moves }]);
@@ -268,7 +268,7 @@ fn switchover_in_flight_blocks_second_move_in_same_command() {
 
 #[test]
 fn failover_needs_majority_of_configured_observers() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     let question = book.ask("shop");
     let said = book.ballot(question, 3, "web=du");
     book.log(vec![said]);
@@ -284,7 +284,7 @@ fn failover_needs_majority_of_configured_observers() {
 
 #[test]
 fn move_to_active_plane_or_of_unknown_group_is_refused() {
-    let (mut book, question) = Book::ready();
+    let (mut book, question) = TestLedger::ready();
     let applied = book.decide(question, "shop", "east");
     assert_eq!(refused(&applied), [&RefusalReason::AlreadyThere(plane("east"))]);
     let moved = Move { group: group("nothing"), ..book.to("shop", "west") };

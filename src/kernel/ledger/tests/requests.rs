@@ -3,7 +3,7 @@
 use super::*;
 use crate::policy::{Hold, WhenBothDown};
 
-fn keyed(book: &mut Book, by: &str, body: &str) -> Command {
+fn keyed(book: &mut TestLedger, by: &str, body: &str) -> Command {
     let command = book.switch_command(Kind::Forced, "shop", "west");
     let idempotency = Some(("k".to_owned(), body.to_owned()));
     Command::Switch(SwitchCommand { by: by.to_owned(), idempotency, ..command })
@@ -11,7 +11,7 @@ fn keyed(book: &mut Book, by: &str, body: &str) -> Command {
 
 #[test]
 fn duplicate_request_gets_same_outcome_and_runs_once() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     let command = Command::Switch(book.switch_command(Kind::Forced, "shop", "west"));
     let first = book.settle(command.clone());
     let id = book.last("shop").expect("a switchover");
@@ -33,7 +33,7 @@ fn duplicate_request_gets_same_outcome_and_runs_once() {
 
 #[test]
 fn idempotency_key_replays_same_body_and_refuses_other_body() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     let command = keyed(&mut book, "ann", "body");
     let Outcome::Switchover(id, false) = book.settle(command) else { panic!("accepted") };
     book.advance(id, Event::Route);
@@ -45,7 +45,7 @@ fn idempotency_key_replays_same_body_and_refuses_other_body() {
 
 #[test]
 fn idempotency_keys_are_scoped_to_principal() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     let command = keyed(&mut book, "ann", "body");
     assert!(matches!(book.settle(command), Outcome::Switchover(_, false)));
     let command = keyed(&mut book, "bob", "body");
@@ -55,7 +55,7 @@ fn idempotency_keys_are_scoped_to_principal() {
 
 #[test]
 fn refused_request_does_not_consume_idempotency_key() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     let Command::Switch(mut command) = keyed(&mut book, "ann", "body") else { panic!("a switch") };
     command.moved.base.counter = 9;
     let stale = book.settle(Command::Switch(command));
@@ -66,7 +66,7 @@ fn refused_request_does_not_consume_idempotency_key() {
 
 #[test]
 fn invalid_switch_requests_are_refused_with_reason() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     let outcome = book.switch(Kind::Planned, "shop", "east");
     assert_eq!(outcome, Outcome::Refused(RefusalReason::AlreadyThere(plane("east"))));
     let outcome = book.switch(Kind::Forced, "shop", "north");
@@ -84,7 +84,7 @@ fn invalid_switch_requests_are_refused_with_reason() {
 
 #[test]
 fn freeze_naming_unknown_group_freezes_nothing() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     let Command::Freeze { request, by, on, reason, .. } = book.freeze(true) else {
         panic!("a freeze")
     };
@@ -104,7 +104,7 @@ fn freeze_naming_unknown_group_freezes_nothing() {
 
 #[test]
 fn freeze_and_switch_are_refused_before_configuration() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     book.ledger = Ledger::default();
     let freeze = book.freeze(true);
     assert_eq!(book.settle(freeze), Outcome::Refused(RefusalReason::NotConfigured));
@@ -129,7 +129,7 @@ fn freeze_and_switch_are_refused_before_configuration() {
 
 #[test]
 fn second_configuration_is_refused() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     let before = book.ledger.routes().clone();
     let applied = book.log(vec![Command::Configure(Box::new(cluster()))]);
     assert_eq!(refused(&applied), [&RefusalReason::AlreadyConfigured]);
@@ -143,7 +143,7 @@ fn policy_can_refuse_planned_switch_when_both_planes_are_down() {
         for settings in cluster.groups.values_mut() {
             settings.policy.when_both_down = rule;
         }
-        let mut book = Book::with(cluster);
+        let mut book = TestLedger::with(cluster);
         book.all_report("web=dd");
         let planned = book.switch(Kind::Planned, "shop", "west");
         let held = Outcome::Refused(RefusalReason::Held(vec![Hold::BothDown]));
@@ -157,7 +157,7 @@ fn forced_switch_is_accepted_when_both_planes_are_down() {
     for settings in cluster.groups.values_mut() {
         settings.policy.when_both_down = WhenBothDown::Refuse;
     }
-    let mut book = Book::with(cluster);
+    let mut book = TestLedger::with(cluster);
     book.all_report("web=dd");
     assert!(matches!(book.switch(Kind::Forced, "shop", "west"), Outcome::Switchover(..)));
 }

@@ -29,7 +29,7 @@ fn restore_of(backup: &Ledger, generation: u32) -> Restore {
 }
 
 /// Replaces the ledger with the restored state, read back from a snapshot as members would read it.
-fn go_on_restored(book: &mut Book, restore: &Restore) -> AuditRecord {
+fn go_on_restored(book: &mut TestLedger, restore: &Restore) -> AuditRecord {
     let (ledger, record) = restore.apply(&book.ledger).expect("it fits");
     book.ledger = Ledger::from_bytes(&ledger.pack()).expect("a snapshot");
     assert_eq!(book.ledger, ledger);
@@ -38,7 +38,7 @@ fn go_on_restored(book: &mut Book, restore: &Restore) -> AuditRecord {
     record
 }
 
-fn certify_restore(book: &mut Book, by: &str) -> AskId {
+fn certify_restore(book: &mut TestLedger, by: &str) -> AskId {
     book.counter += 1;
     let (request, by, reason) = (key(1, book.counter), by.to_owned(), String::new());
     let (group, plane) = (group("shop"), plane("west"));
@@ -50,8 +50,8 @@ fn certify_restore(book: &mut Book, by: &str) -> AskId {
 
 /// Returns a ledger with a token, an excluded plane, a freeze, a finished and a running switchover,
 /// an open confirmation round and an alarm.
-fn busy() -> Book {
-    let mut book = Book::empty();
+fn busy() -> TestLedger {
+    let mut book = TestLedger::empty();
     book.log(vec![Command::Raise { ruleset: 8 }]);
     book.log(vec![Command::Configure(Box::new(cluster()))]);
     book.all_report("web=uu imap=uu");
@@ -104,17 +104,17 @@ fn restore_keeps_operator_decisions_and_ends_work_in_progress() {
 
 #[test]
 fn restore_ends_drills_shifts_evacuations_and_approval_requests() {
-    let mut arranged = Book::practising();
+    let mut arranged = TestLedger::practising();
     arranged.start(crate::drill::DrillKind::Switch, "mail");
     let shift = arranged.shift_command("shop");
     arranged.settle(Command::Shift(shift));
     assert_eq!((arranged.ledger.drills().live.len(), arranged.ledger.shifts().live.len()), (1, 1));
-    let mut evacuating = Book::practising();
+    let mut evacuating = TestLedger::practising();
     let (request, by, reason) = (key(1, 99), "ann".to_owned(), String::new());
     let evacuate = EvacuateCommand { request, by, plane: plane("east"), at_once: 1, reason };
     evacuating.settle(Command::Evacuate(evacuate));
     assert!(evacuating.ledger.evacuating().is_some());
-    for mut book in [arranged, evacuating, Book::asked().0] {
+    for mut book in [arranged, evacuating, TestLedger::asked().0] {
         let restore = restore_of(&book.ledger, 2);
         go_on_restored(&mut book, &restore);
         book.all_report("web=uu imap=uu");
@@ -174,12 +174,12 @@ fn restore_inconsistent_with_backup_is_refused() {
 
 #[test]
 fn restored_exclusive_group_needs_two_operators_then_lease_wait() {
-    let mut book = Book::exclusive();
+    let mut book = TestLedger::exclusive();
     let restore = restore_of(&book.ledger, 2);
     go_on_restored(&mut book, &restore);
     let (id, fence) = (book.last("shop").expect("it waits to open"), book.ledger.index());
     assert!(refused(&book.step(id, Event::Fence, None)).is_empty());
-    let open = |book: &mut Book, fence, proof| {
+    let open = |book: &mut TestLedger, fence, proof| {
         let applied = book.step(id, Event::Activate, Some(FenceProof { fence, proof }));
         refused(&applied).first().map(|why| (*why).clone())
     };
@@ -207,7 +207,7 @@ fn restored_exclusive_group_needs_two_operators_then_lease_wait() {
 
 #[test]
 fn downgrade_restore_keeps_old_format_and_activates_no_plane() {
-    let mut book = Book::exclusive();
+    let mut book = TestLedger::exclusive();
     let restore = Restore { keep_ruleset: true, ..restore_of(&book.ledger, 2) };
     go_on_restored(&mut book, &restore);
     let ledger = &book.ledger;
@@ -222,7 +222,7 @@ fn downgrade_restore_keeps_old_format_and_activates_no_plane() {
 
 #[test]
 fn store_replay_includes_uncommitted_entries() {
-    let mut book = Book::empty();
+    let mut book = TestLedger::empty();
     let commands = [Command::Configure(Box::new(cluster())), book.freeze(true)];
     let mut store = Recovered::default();
     for (index, command) in (1..).zip(commands) {

@@ -8,11 +8,11 @@ use crate::ledger::KINDS_SINCE;
 use crate::policy::{Demand, Hold, Rule};
 
 /// Returns a ledger in which `shop` and `mail` are on `east` and this rule is configured.
-fn ruled(demand: Demand, of: &[&str]) -> Book {
+fn book_with_rule(demand: Demand, of: &[&str]) -> TestLedger {
     let mut cluster = cluster();
     let of = of.iter().map(|name| group(name)).collect();
     cluster.rules.insert(name(), Rule { demand, of, on: None });
-    let mut book = Book::with(cluster);
+    let mut book = TestLedger::with(cluster);
     book.log(vec![Command::Raise { ruleset: KINDS_SINCE }]);
     book.all_report("web=uu imap=uu");
     book
@@ -27,7 +27,7 @@ fn forbids(outcome: &Outcome) -> bool {
 }
 
 /// Completes the switchover that `outcome` began.
-fn arrive(book: &mut Book, outcome: &Outcome) {
+fn arrive(book: &mut TestLedger, outcome: &Outcome) {
     let Outcome::Switchover(id, _) = outcome else { panic!("accepted, not {outcome:?}") };
     for event in [Event::Route, Event::Verify, Event::Verified] {
         assert!(refused(&book.advance(*id, event)).is_empty(), "{event}");
@@ -40,7 +40,7 @@ fn at_most_one(yields: &[&str]) -> Demand {
 
 #[test]
 fn move_that_breaks_rule_needs_override_which_is_recorded() {
-    let mut book = ruled(at_most_one(&["mail"]), &["shop", "mail"]);
+    let mut book = book_with_rule(at_most_one(&["mail"]), &["shop", "mail"]);
     let first = book.switch(Kind::Forced, "mail", "west");
     // A moving group counts on both planes, because its switchover may still be undone.
     assert!(forbids(&book.switch(Kind::Forced, "shop", "west")));
@@ -66,7 +66,7 @@ fn move_that_breaks_rule_needs_override_which_is_recorded() {
 #[test]
 fn rule_does_not_block_failover_unless_group_yields() {
     for (first, then, held) in [("mail", "shop", false), ("shop", "mail", true)] {
-        let mut book = ruled(at_most_one(&["mail"]), &["shop", "mail"]);
+        let mut book = book_with_rule(at_most_one(&["mail"]), &["shop", "mail"]);
         let there = book.switch(Kind::Forced, first, "west");
         arrive(&mut book, &there);
         let said = if then == "shop" { "web=du imap=uu" } else { "web=uu imap=du" };
@@ -88,7 +88,7 @@ fn rule_does_not_block_failover_unless_group_yields() {
 
 #[test]
 fn dependent_groups_cannot_be_drilled_at_the_same_time() {
-    let mut book = ruled(Demand::Gate { groups: [group("mail")].into() }, &["shop"]);
+    let mut book = book_with_rule(Demand::Gate { groups: [group("mail")].into() }, &["shop"]);
     book.start(DrillKind::Outage, "mail");
     let obstacles =
         drill_obstacles(&book.ledger, &group("shop"), DrillKind::Controllers, &BTreeSet::new());
@@ -100,7 +100,7 @@ fn failed_shared_dependency_blocks_failover() {
     for (said, held) in [("web=du imap=dd", true), ("web=du imap=uu", false)] {
         let mut cluster = cluster();
         cluster.groups.get_mut(&group("shop")).unwrap().shared = vec![service("imap")];
-        let mut book = Book::with(cluster);
+        let mut book = TestLedger::with(cluster);
         book.log(vec![Command::Raise { ruleset: KINDS_SINCE }]);
         book.all_report(said);
         let question = book.ask("shop");
@@ -113,14 +113,14 @@ fn failed_shared_dependency_blocks_failover() {
 
 #[test]
 fn at_least_rule_retains_group_and_gate_rule_orders_moves() {
-    let mut book = ruled(Demand::AtLeast { count: 1 }, &["shop", "mail"]);
+    let mut book = book_with_rule(Demand::AtLeast { count: 1 }, &["shop", "mail"]);
     let first = book.switch(Kind::Forced, "mail", "west");
     arrive(&mut book, &first);
     assert!(forbids(&book.switch(Kind::Forced, "shop", "west")));
     let back = book.switch(Kind::Forced, "mail", "east");
     assert!(forbids(&back), "one is to stay on west, too: {back:?}");
 
-    let mut book = ruled(Demand::Gate { groups: [group("mail")].into() }, &["shop"]);
+    let mut book = book_with_rule(Demand::Gate { groups: [group("mail")].into() }, &["shop"]);
     assert!(forbids(&book.switch(Kind::Forced, "shop", "west")));
     let first = book.switch(Kind::Forced, "mail", "west");
     assert!(forbids(&book.switch(Kind::Forced, "shop", "west")), "it has not arrived");
@@ -132,14 +132,14 @@ fn at_least_rule_retains_group_and_gate_rule_orders_moves() {
 #[test]
 fn switch_drill_can_override_named_rule_and_records_it() {
     let both = Demand::AtLeast { count: 2 };
-    let mut book = ruled(both, &["shop", "mail"]);
+    let mut book = book_with_rule(both, &["shop", "mail"]);
     let refusal = book.start(DrillKind::Switch, "shop");
     assert!(
         book.drilled(refusal).why.legacy().contains("rule `both`"),
         "{}",
         book.drilled(refusal).why
     );
-    let with = |book: &mut Book, kind, rule: &str| {
+    let with = |book: &mut TestLedger, kind, rule: &str| {
         let mut command = book.drill_command(kind, "shop");
         command.overrides.insert(RuleName::new(rule).unwrap());
         match book.settle(Command::Drill(command)) {

@@ -4,24 +4,24 @@
 use super::golden::golden;
 use super::*;
 
-fn raised(cluster: Cluster) -> Book {
-    let mut book = Book::with(cluster);
+fn raised(cluster: Cluster) -> TestLedger {
+    let mut book = TestLedger::with(cluster);
     book.forms.stop();
     book.log(vec![Command::Raise { ruleset: 10 }]);
     book
 }
 
-fn health(book: &Book) -> Vec<String> {
+fn health(book: &TestLedger) -> Vec<String> {
     let events = book.ledger.events().kept.iter().filter(|it| it.kind == EventKind::Health);
     events.map(|event| event.text.to_string()).collect()
 }
 
-fn since(book: &Book, plane: usize) -> Option<WallTime> {
+fn since(book: &TestLedger, plane: usize) -> Option<WallTime> {
     verdict_since(&book.ledger, &service("web"), plane)
 }
 
 /// Returns a freeze or thaw command with an idempotency key. `on` also serves as the request body.
-fn keyed_freeze(book: &mut Book, who: &str, key: &str, on: bool) -> Command {
+fn keyed_freeze(book: &mut TestLedger, who: &str, key: &str, on: bool) -> Command {
     let mut command = book.freeze(on);
     if let Command::Freeze { request, .. } = &mut command {
         request.client = Some(ClientKey::new(who, key, &[u8::from(on)]));
@@ -29,7 +29,7 @@ fn keyed_freeze(book: &mut Book, who: &str, key: &str, on: bool) -> Command {
     command
 }
 
-fn frozen(book: &Book) -> bool {
+fn frozen(book: &TestLedger) -> bool {
     book.ledger.groups()[&group("shop")].frozen.is_some()
 }
 
@@ -67,7 +67,7 @@ fn lost_observers_change_verdicts_too() {
 
 #[test]
 fn verdict_predating_ruleset_10_has_no_time_or_event() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     book.log(vec![Command::Raise { ruleset: 9 }]);
     book.all_report("web=du");
     assert!(!String::from_utf8_lossy(&book.ledger.to_bytes()).contains("verdicts"));
@@ -137,7 +137,7 @@ fn events_name_their_author_and_their_switchover() {
     let Outcome::Switchover(id, _) = book.switch(Kind::Forced, "shop", "west") else {
         panic!("a forced switch is accepted");
     };
-    let about = |book: &Book| {
+    let about = |book: &TestLedger| {
         let newest = book.ledger.events().kept.iter().rfind(|it| it.kind != EventKind::Route);
         *newest.expect("an event").shown().about.expect("it is structured")
     };
@@ -154,7 +154,7 @@ fn events_name_their_author_and_their_switchover() {
 
 #[test]
 fn golden_log_of_ruleset_10_ends_in_its_golden_snapshot() {
-    let (mut book, mut written) = (Book::empty(), Vec::new());
+    let (mut book, mut written) = (TestLedger::empty(), Vec::new());
     let mut commands = vec![
         Command::Raise { ruleset: 9 },
         Command::Configure(Box::new(cluster())),

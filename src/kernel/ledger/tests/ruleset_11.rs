@@ -21,7 +21,7 @@ fn comparison_settings_need_ruleset_11() {
 
 #[test]
 fn golden_log_of_ruleset_11_ends_in_its_golden_snapshot() {
-    let (mut book, mut written) = (Book::empty(), Vec::new());
+    let (mut book, mut written) = (TestLedger::empty(), Vec::new());
     let finding = reasons::plane_slow(
         &"web",
         &"east",
@@ -38,7 +38,7 @@ fn golden_log_of_ruleset_11_ends_in_its_golden_snapshot() {
         plane: Some(plane("east")),
         text: reasons::plane_worse(&"shop", &finding, &"web", &""),
     };
-    let mut log = |book: &mut Book, command| {
+    let mut log = |book: &mut TestLedger, command| {
         let entry = book.entry(vec![command]);
         book.ledger.apply(book.ledger.index() + 1, 1, &entry);
         written.extend(entry.into_iter().chain([b'\n']));

@@ -5,8 +5,8 @@ use super::*;
 use crate::domain::reasons;
 
 fn story() -> Vec<u8> {
-    let (mut book, mut log) = (Book::empty(), Vec::new());
-    let mut take = |make: &dyn Fn(&mut Book) -> Command| {
+    let (mut book, mut log) = (TestLedger::empty(), Vec::new());
+    let mut take = |make: &dyn Fn(&mut TestLedger) -> Command| {
         let command = make(&mut book);
         let entry = book.entry(vec![command]);
         assert!(refused(&book.log_bytes(&entry)).is_empty());

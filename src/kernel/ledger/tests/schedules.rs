@@ -7,22 +7,22 @@ use crate::drill::{DrillKind, RegularDrill};
 use crate::lease::Proof;
 use crate::ledger::SCHEDULE;
 use crate::ledger::lease::unreturned::{missing_stop_reports, note_silent};
-use crate::schedule::Written;
+use crate::schedule::ScheduleSpec;
 
 pub(super) fn regular() -> RegularDrill {
     let (at, zone) = ("0 3 * * tue".to_owned(), "Europe/Berlin".to_owned());
-    let when = Written { at, zone, ..Written::default() };
+    let when = ScheduleSpec { at, zone, ..ScheduleSpec::default() };
     let (kind, stay, late) = (DrillKind::DryRun, Duration::ZERO, Duration::from_secs(60));
     RegularDrill { when, kind, stay, goal: None, late, overrides: BTreeSet::new() }
 }
 
 #[test]
 fn scheduled_time_is_handled_once_and_new_schedule_restarts() {
-    let mut book = Book::practising();
+    let mut book = TestLedger::practising();
     let mut scheduled = cluster();
     scheduled.groups.get_mut(&group("shop")).expect("it is there").drill = Some(regular());
     book.configure(scheduled.clone());
-    let done = |book: &Book| book.ledger.groups()[&group("shop")].scheduled;
+    let done = |book: &TestLedger| book.ledger.groups()[&group("shop")].scheduled;
     let began = done(&book).expect("it has one");
     let due = |after: u64, skip: Option<&str>| Command::Scheduled {
         group: group("shop"),
@@ -54,7 +54,7 @@ fn scheduled_time_is_handled_once_and_new_schedule_restarts() {
 
 #[test]
 fn lists_of_agents_without_stop_report_are_bounded() {
-    let mut book = Book::exclusive();
+    let mut book = TestLedger::exclusive();
     book.log(vec![Command::Raise { ruleset: DRILLS_SINCE }]);
     let (shop, east) = (group("shop"), plane("east"));
     for n in 0..limits::UNSAID_NAMED {

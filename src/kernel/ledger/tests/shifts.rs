@@ -5,9 +5,9 @@ use super::*;
 use crate::domain::{ShiftId, Verdict};
 use crate::drill::DrillKind;
 use crate::policy::Hold;
-use crate::shift::{self, Compared, Found, Seen, Shift};
+use crate::shift::{self, Compared, PlaneTrafficSummary, Shift, StepComparisonResult};
 
-impl Book {
+impl TestLedger {
     pub(super) fn shift_command(&mut self, name: &str) -> ShiftCommand {
         self.counter += 1;
         ShiftCommand {
@@ -24,14 +24,14 @@ impl Book {
     }
 
     /// Logs the leader's comparison of the planes, `after` seconds later.
-    pub(super) fn compare(&mut self, shift: ShiftId, found: Found, after: u64) {
+    pub(super) fn compare(&mut self, shift: ShiftId, found: StepComparisonResult, after: u64) {
         self.at += after * 1_000;
         let command = compared_command(self, shift, found);
         self.log(vec![command]);
     }
 }
 
-fn start_shift(book: &mut Book, name: &str) -> ShiftId {
+fn start_shift(book: &mut TestLedger, name: &str) -> ShiftId {
     let command = book.shift_command(name);
     match book.settle(Command::Shift(command)) {
         Outcome::Shift(id) => id,
@@ -39,51 +39,55 @@ fn start_shift(book: &mut Book, name: &str) -> ShiftId {
     }
 }
 
-fn steer_command(book: &mut Book, shift: ShiftId, what: ShiftControl) -> Command {
+fn steer_command(book: &mut TestLedger, shift: ShiftId, what: ShiftControl) -> Command {
     book.counter += 1;
     let (request, by, reason) = (key(1, book.counter), "bob".to_owned(), "a look".to_owned());
     Command::Steer(SteerCommand { request, by, shift, what, reason })
 }
 
-fn compared_command(book: &Book, shift: ShiftId, found: Found) -> Command {
-    let why = if found == Found::Fit { String::new() } else { "9 of 600 failed".to_owned() };
+fn compared_command(book: &TestLedger, shift: ShiftId, found: StepComparisonResult) -> Command {
+    let why = if found == StepComparisonResult::Fit {
+        String::new()
+    } else {
+        "9 of 600 failed".to_owned()
+    };
     let compared = Compared {
         reasons: Reasons::default(),
         found,
         why: why.into(),
-        home: Seen::default(),
-        to: Seen::default(),
+        home: PlaneTrafficSummary::default(),
+        to: PlaneTrafficSummary::default(),
     };
     let epoch = book.ledger.routes()[&shifted(book, shift).group].epoch;
     Command::Compared { shift, epoch, compared }
 }
 
-fn shifted(book: &Book, id: ShiftId) -> &Shift {
+fn shifted(book: &TestLedger, id: ShiftId) -> &Shift {
     &book.ledger.shifts().kept[&id]
 }
 
 /// Returns the active plane of `shop` and the percentage of its users on the other plane.
-fn share_of(book: &Book) -> (&str, u8) {
+fn share_of(book: &TestLedger) -> (&str, u8) {
     let route = &book.ledger.routes()[&group("shop")];
     (route.plane.as_str(), route.share)
 }
 
-fn shares_of(book: &Book, id: ShiftId) -> Vec<u8> {
+fn shares_of(book: &TestLedger, id: ShiftId) -> Vec<u8> {
     shifted(book, id).rungs.iter().map(|rung| rung.share).collect()
 }
 
 #[test]
 fn shift_goes_up_step_by_step_and_ends_with_a_switchover() {
-    let mut book = Book::practising();
+    let mut book = TestLedger::practising();
     let id = start_shift(&mut book, "shop");
     assert_eq!(share_of(&book), ("east", 5));
     let first = book.ledger.routes()[&group("shop")].epoch;
-    book.compare(id, Found::Fit, 59);
+    book.compare(id, StepComparisonResult::Fit, 59);
     assert_eq!(share_of(&book), ("east", 5), "the step is not over");
-    book.compare(id, Found::Fit, 1);
+    book.compare(id, StepComparisonResult::Fit, 1);
     assert_eq!(share_of(&book), ("east", 50));
     assert!(book.ledger.routes()[&group("shop")].epoch > first, "gateways count anew");
-    book.compare(id, Found::Fit, 60);
+    book.compare(id, StepComparisonResult::Fit, 60);
     assert_eq!(shifted(&book, id).state, shift::State::Switching);
     let switchover = book.carry_out("web=uu");
     assert_eq!(book.ledger.switchovers()[&switchover].shift, Some(id));
@@ -98,10 +102,10 @@ fn shift_goes_up_step_by_step_and_ends_with_a_switchover() {
 
 #[test]
 fn shift_rolls_back_stepwise_if_target_is_worse() {
-    let mut book = Book::practising();
+    let mut book = TestLedger::practising();
     let id = start_shift(&mut book, "shop");
-    book.compare(id, Found::Fit, 60);
-    book.compare(id, Found::Worse, 1);
+    book.compare(id, StepComparisonResult::Fit, 60);
+    book.compare(id, StepComparisonResult::Worse, 1);
     assert_eq!(share_of(&book), ("east", 5), "the first of them at once");
     assert!(book.ledger.next_timer().is_some(), "the rest has its time");
     book.pass(secs(9));
@@ -116,11 +120,11 @@ fn shift_rolls_back_stepwise_if_target_is_worse() {
 
 #[test]
 fn inconclusive_comparison_pauses_shift_for_operator() {
-    let mut book = Book::practising();
+    let mut book = TestLedger::practising();
     let id = start_shift(&mut book, "shop");
-    book.compare(id, Found::Unsure, 60);
+    book.compare(id, StepComparisonResult::Unsure, 60);
     assert_eq!((shifted(&book, id).state, share_of(&book)), (shift::State::Paused, ("east", 5)));
-    book.compare(id, Found::Fit, 60);
+    book.compare(id, StepComparisonResult::Fit, 60);
     assert_eq!(share_of(&book), ("east", 5), "it waits");
     for (what, state) in [
         (ShiftControl::Resume, shift::State::Comparing),
@@ -147,9 +151,9 @@ fn inconclusive_comparison_pauses_shift_for_operator() {
 
 #[test]
 fn shift_rolls_back_at_once_if_target_fails() {
-    let mut book = Book::practising();
+    let mut book = TestLedger::practising();
     let id = start_shift(&mut book, "shop");
-    book.compare(id, Found::Fit, 60);
+    book.compare(id, StepComparisonResult::Fit, 60);
     book.all_report("web=ud");
     assert_eq!((share_of(&book), shifted(&book, id).verdict), (("east", 0), Some(Verdict::Failed)));
     assert!(book.ledger.groups()[&group("shop")].cut, "nobody serves who is still there");
@@ -157,11 +161,11 @@ fn shift_rolls_back_at_once_if_target_fails() {
 
 #[test]
 fn freeze_holds_shift_and_excluded_target_rolls_it_back() {
-    let mut book = Book::practising();
+    let mut book = TestLedger::practising();
     let id = start_shift(&mut book, "shop");
     let freeze = book.freeze(true);
     book.log(vec![freeze]);
-    book.compare(id, Found::Fit, 60);
+    book.compare(id, StepComparisonResult::Fit, 60);
     book.all_report("web=ud");
     assert_eq!(share_of(&book), ("east", 5), "nothing moves in a freeze");
     book.all_report("web=uu");
@@ -175,7 +179,7 @@ fn freeze_holds_shift_and_excluded_target_rolls_it_back() {
 
 #[test]
 fn failover_from_active_plane_interrupts_shift() {
-    let mut book = Book::practising();
+    let mut book = TestLedger::practising();
     let id = start_shift(&mut book, "shop");
     let question = book.ask("shop");
     book.all_vote(question, "web=du");
@@ -193,12 +197,12 @@ fn failover_from_active_plane_interrupts_shift() {
 
 #[test]
 fn trial_shift_rolls_back_after_last_step_and_succeeds() {
-    let mut book = Book::practising();
+    let mut book = TestLedger::practising();
     let command = ShiftCommand { trial: true, ..book.shift_command("shop") };
     let Outcome::Shift(id) = book.settle(Command::Shift(command)) else { panic!("it begins") };
-    book.compare(id, Found::Fit, 60);
+    book.compare(id, StepComparisonResult::Fit, 60);
     assert_eq!(share_of(&book), ("east", 50));
-    book.compare(id, Found::Fit, 60);
+    book.compare(id, StepComparisonResult::Fit, 60);
     assert_eq!(share_of(&book), ("east", 5), "they go home a step at a time");
     book.pass(secs(10));
     let shift = shifted(&book, id);
@@ -209,7 +213,7 @@ fn trial_shift_rolls_back_after_last_step_and_succeeds() {
 
 #[test]
 fn shift_cannot_be_steered_during_another_switchover() {
-    let mut book = Book::practising();
+    let mut book = TestLedger::practising();
     let id = start_shift(&mut book, "shop");
     let Outcome::Switchover(forced, _) = book.switch(Kind::Forced, "shop", "west") else {
         panic!("accepted")
@@ -228,10 +232,10 @@ fn shift_cannot_be_steered_during_another_switchover() {
 
 #[test]
 fn abort_of_final_switchover_returns_all_shifted_users() {
-    let mut book = Book::practising();
+    let mut book = TestLedger::practising();
     let id = start_shift(&mut book, "shop");
-    book.compare(id, Found::Fit, 60);
-    book.compare(id, Found::Fit, 60);
+    book.compare(id, StepComparisonResult::Fit, 60);
+    book.compare(id, StepComparisonResult::Fit, 60);
     let abort = steer_command(&mut book, id, ShiftControl::Abort);
     assert_eq!(book.settle(abort), Outcome::Done {});
     assert_eq!(
@@ -242,7 +246,7 @@ fn abort_of_final_switchover_returns_all_shifted_users() {
 
 #[test]
 fn shift_that_cannot_begin_is_refused_with_reason() {
-    let mut book = Book::practising();
+    let mut book = TestLedger::practising();
     book.start(DrillKind::Switch, "shop");
     let id = start_shift(&mut book, "shop");
     assert_eq!(
@@ -272,7 +276,7 @@ fn concurrent_shifts_are_limited_per_group_and_in_total() {
         cluster.services.insert(service(name), cluster.services[&service("web")].clone());
         cluster.groups.insert(group(name), settings(&[name]));
     }
-    let mut book = Book::with(cluster);
+    let mut book = TestLedger::with(cluster);
     book.log(vec![Command::Raise { ruleset: DRILLS_SINCE }]);
     let said: Vec<String> = names.iter().map(|name| format!("{name}=uu")).collect();
     book.all_report(&said.join(" "));
@@ -288,7 +292,7 @@ fn concurrent_shifts_are_limited_per_group_and_in_total() {
 
 #[test]
 fn finished_shifts_are_retained_up_to_the_limit() {
-    let mut book = Book::practising();
+    let mut book = TestLedger::practising();
     book.all_report("web=ud");
     let first = start_shift(&mut book, "shop");
     for _ in 1..limits::SHIFTS_KEPT {
@@ -301,9 +305,9 @@ fn finished_shifts_are_retained_up_to_the_limit() {
 }
 
 /// Applies each shift command from its golden file, and passes the name and bytes to `each`.
-pub(super) fn story_of_shifts(mut each: impl FnMut(&str, Vec<u8>)) -> Book {
-    let mut book = Book::practising();
-    let mut take = |book: &mut Book, name: &str, command: Command| {
+pub(super) fn story_of_shifts(mut each: impl FnMut(&str, Vec<u8>)) -> TestLedger {
+    let mut book = TestLedger::practising();
+    let mut take = |book: &mut TestLedger, name: &str, command: Command| {
         let bytes = golden(&format!("{name}.json"), &book.entry(vec![command]));
         each(name, bytes.clone());
         assert_eq!(refused(&book.log_bytes(&bytes)), Vec::<&RefusalReason>::new(), "{name}");
@@ -311,7 +315,7 @@ pub(super) fn story_of_shifts(mut each: impl FnMut(&str, Vec<u8>)) -> Book {
     let command = book.shift_command("shop");
     take(&mut book, "shift", Command::Shift(command));
     let id = book.ledger.shifts().live[&group("shop")];
-    let command = compared_command(&book, id, Found::Unsure);
+    let command = compared_command(&book, id, StepComparisonResult::Unsure);
     take(&mut book, "compared", command);
     let command = steer_command(&mut book, id, ShiftControl::Skip);
     take(&mut book, "steer", command);
@@ -329,8 +333,8 @@ fn snapshot_with_shift_round_trips() {
 
 #[test]
 fn trial_result_is_stored_with_the_group() {
-    for (found, well) in [(Found::Fit, true), (Found::Worse, false)] {
-        let mut book = Book::practising();
+    for (found, well) in [(StepComparisonResult::Fit, true), (StepComparisonResult::Worse, false)] {
+        let mut book = TestLedger::practising();
         book.log(vec![Command::Raise { ruleset: MONTHS_SINCE }]);
         let mut command = book.shift_command("shop");
         (command.trial, command.steps) = (true, vec![5]);
@@ -344,7 +348,7 @@ fn trial_result_is_stored_with_the_group() {
 
 #[test]
 fn trial_with_skipped_step_is_interrupted_and_stores_no_result() {
-    let mut book = Book::practising();
+    let mut book = TestLedger::practising();
     book.log(vec![Command::Raise { ruleset: MONTHS_SINCE }]);
     let mut command = book.shift_command("shop");
     (command.trial, command.steps) = (true, vec![5]);

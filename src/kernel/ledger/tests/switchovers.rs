@@ -3,8 +3,8 @@
 use super::*;
 
 /// Returns a forced switchover of `shop` that has been routed and is being verified.
-fn verifying() -> (Book, SwitchoverId) {
-    let mut book = Book::new();
+fn verifying() -> (TestLedger, SwitchoverId) {
+    let mut book = TestLedger::new();
     let Outcome::Switchover(id, _) = book.switch(Kind::Forced, "shop", "west") else {
         panic!("accepted")
     };
@@ -48,7 +48,7 @@ fn undo_needs_healthy_source_and_raises_epoch() {
 
 #[test]
 fn planned_route_needs_open_round_confirming_healthy_target() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     let Outcome::Switchover(id, _) = book.switch(Kind::Planned, "shop", "west") else {
         panic!("accepted")
     };
@@ -65,7 +65,7 @@ fn planned_route_needs_open_round_confirming_healthy_target() {
 
 #[test]
 fn automatic_route_is_refused_when_the_source_came_back_meanwhile() {
-    let (mut book, question) = Book::ready();
+    let (mut book, question) = TestLedger::ready();
     book.decide(question, "shop", "west");
     let id = book.last("shop").expect("a switchover");
     book.all_vote(question, "web=uu");
@@ -76,7 +76,7 @@ fn automatic_route_is_refused_when_the_source_came_back_meanwhile() {
 
 #[test]
 fn new_leader_cannot_route_on_votes_of_earlier_term() {
-    let (mut book, question) = Book::ready();
+    let (mut book, question) = TestLedger::ready();
     book.decide(question, "shop", "west");
     let id = book.last("shop").expect("a switchover");
     book.term = 2;
@@ -91,7 +91,7 @@ fn new_leader_cannot_route_on_votes_of_earlier_term() {
 
 #[test]
 fn steps_of_an_unknown_switchover_are_refused() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     let id = SwitchoverId { index: 77, nth: 0 };
     let applied = book.log(vec![advance(id, Event::Route, None)]);
     assert_eq!(refused(&applied), [&RefusalReason::NoSuchSwitchover(id)]);
@@ -99,9 +99,10 @@ fn steps_of_an_unknown_switchover_are_refused() {
 
 #[test]
 fn serial_grows_by_one_with_each_entry_that_changes_its_zone() {
-    let (mut book, question) = Book::ready();
-    let serials =
-        |book: &Book| (book.ledger.serials()["shop.test"], book.ledger.serials()["mail.test"]);
+    let (mut book, question) = TestLedger::ready();
+    let serials = |book: &TestLedger| {
+        (book.ledger.serials()["shop.test"], book.ledger.serials()["mail.test"])
+    };
     assert_eq!(serials(&book), (1, 1));
     book.decide(question, "shop", "west");
     let shop = book.last("shop").expect("a switchover");
@@ -129,7 +130,7 @@ fn change_of_leader_in_mid_switch_is_marked_in_the_record() {
     let (mut book, id) = verifying();
     book.term += 1;
     book.log(vec![Command::Tick {}]);
-    let steps = |book: &Book| -> Vec<String> {
+    let steps = |book: &TestLedger| -> Vec<String> {
         book.ledger.switchovers()[&id].steps.iter().map(|step| step.step.clone()).collect()
     };
     assert_eq!(steps(&book).last().map(String::as_str), Some("leader-changed"));
@@ -152,14 +153,14 @@ fn change_of_leader_in_mid_switch_is_marked_in_the_record() {
 /// configuration.
 #[test]
 fn record_keeps_conditions_as_they_were_at_decision() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     book.log(vec![Command::Raise { ruleset: GUARDS_SINCE }]);
     let question = book.ask("shop");
     book.all_vote(question, "web=du");
     let moves = vec![book.to("shop", "west")];
     book.log(vec![Command::Decide { question, moves }]);
     let id = book.last("shop").expect("decided");
-    let guards = |book: &Book| book.ledger.switchovers()[&id].guards.clone().expect("kept");
+    let guards = |book: &TestLedger| book.ledger.switchovers()[&id].guards.clone().expect("kept");
     let then = guards(&book);
     assert_eq!((then.ruleset, then.config, then.mode.as_str()), (GUARDS_SINCE, 1, "auto"));
     assert!(then.source_out && then.target_good && then.two_sites_voted, "{then:?}");
@@ -195,7 +196,7 @@ fn record_keeps_conditions_as_they_were_at_decision() {
 /// Versions without the `guards` field must reach the same state as versions with it.
 #[test]
 fn older_ruleset_records_no_conditions() {
-    let (mut book, question) = Book::ready();
+    let (mut book, question) = TestLedger::ready();
     assert!(book.ledger.ruleset() < GUARDS_SINCE);
     let moves = vec![book.to("shop", "west")];
     book.log(vec![Command::Decide { question, moves }]);
@@ -206,7 +207,7 @@ fn older_ruleset_records_no_conditions() {
 
 #[test]
 fn manual_switchover_records_conditions_that_would_block_failover() {
-    let mut book = Book::new();
+    let mut book = TestLedger::new();
     book.log(vec![Command::Raise { ruleset: GUARDS_SINCE }]);
     let (freeze, drain) = (book.freeze(true), book.drain("west", true));
     book.log(vec![freeze, drain]);

@@ -52,7 +52,7 @@ fn outage(policy: &Policy) -> Facts<'_> {
     }
 }
 
-fn held(facts: &Facts<'_>, reason: &Hold) {
+fn assert_held(facts: &Facts<'_>, reason: &Hold) {
     match decide(facts) {
         Decision::Hold(reasons) => assert!(reasons.contains(reason), "{reasons:?}"),
         other => panic!("{other:?}, expected to hold for {reason:?}"),
@@ -63,7 +63,7 @@ fn held(facts: &Facts<'_>, reason: &Hold) {
 fn mode_selects_decision_for_outage_with_healthy_target() {
     assert_eq!(decide(&outage(&policy(Mode::Auto))), Decision::Switch);
     assert_eq!(decide(&outage(&policy(Mode::Ask))), Decision::Ask);
-    held(&outage(&policy(Mode::Observe)), &Hold::Observed);
+    assert_held(&outage(&policy(Mode::Observe)), &Hold::Observed);
 }
 
 #[test]
@@ -80,35 +80,38 @@ fn inconclusive_source_health_blocks_failover_with_reason() {
         (Verdict::NoData, Hold::NoData),
         (Verdict::Degraded, Hold::Degraded),
     ] {
-        held(&Facts { source: sum(verdict), ..outage(&policy) }, &reason);
+        assert_held(&Facts { source: sum(verdict), ..outage(&policy) }, &reason);
     }
     let not_enough = Facts { out_when: OutWhen::AtLeast(2), ..outage(&policy) };
-    held(&not_enough, &Hold::NotEnoughDown);
+    assert_held(&not_enough, &Hold::NotEnoughDown);
 }
 
 #[test]
 fn each_condition_alone_blocks_failover() {
     let policy = policy(Mode::Auto);
     let base = || outage(&policy);
-    held(&Facts { target: sum(Verdict::Down), ..base() }, &Hold::BothDown);
-    held(
+    assert_held(&Facts { target: sum(Verdict::Down), ..base() }, &Hold::BothDown);
+    assert_held(
         &Facts { target: sum(Verdict::NoData), ..base() },
         &Hold::TargetNotGood(reasons::service_not_up(&0_u8, &1_u8, &"web", &"no-data")),
     );
-    held(
+    assert_held(
         &Facts { target_drained: Some(&"works".into()), ..base() },
         &Hold::TargetDrained("works".into()),
     );
-    held(&Facts { target_unstable: true, ..base() }, &Hold::TargetUnstable);
-    held(&Facts { frozen: Some(&"release".into()), ..base() }, &Hold::Frozen("release".into()));
-    held(&Facts { in_flight: true, ..base() }, &Hold::InFlight);
-    held(&Facts { member_sites: 2, ..base() }, &Hold::TooFewSites);
-    held(&Facts { two_sites_voted: false, ..base() }, &Hold::OneSiteVoted);
+    assert_held(&Facts { target_unstable: true, ..base() }, &Hold::TargetUnstable);
+    assert_held(
+        &Facts { frozen: Some(&"release".into()), ..base() },
+        &Hold::Frozen("release".into()),
+    );
+    assert_held(&Facts { in_flight: true, ..base() }, &Hold::InFlight);
+    assert_held(&Facts { member_sites: 2, ..base() }, &Hold::TooFewSites);
+    assert_held(&Facts { two_sites_voted: false, ..base() }, &Hold::OneSiteVoted);
     let ldap = ServiceName::new("ldap").expect("a good name");
-    held(&Facts { shared_down: Some(&ldap), ..base() }, &Hold::SharedDown(ldap.clone()));
+    assert_held(&Facts { shared_down: Some(&ldap), ..base() }, &Hold::SharedDown(ldap.clone()));
     let rule = RuleName::new("small-west").expect("a good name");
     let hold = Hold::Rule(rule.clone(), "full".into());
-    held(&Facts { rules: vec![(&rule, "full".into())], ..base() }, &hold);
+    assert_held(&Facts { rules: vec![(&rule, "full".into())], ..base() }, &hold);
 }
 
 /// Returns a plane on which one of two critical services is down.
@@ -123,7 +126,7 @@ fn cooldown_blocks_until_its_last_millisecond() {
     let policy = policy(Mode::Auto);
     let half = || Facts { source: half_down(), ..outage(&policy) };
     let changed_at = Some(LedgerTime(10_000_000 - 59_999));
-    held(&Facts { changed_at, ..half() }, &Hold::Dwell { left_ms: 1 });
+    assert_held(&Facts { changed_at, ..half() }, &Hold::Dwell { left_ms: 1 });
     let changed_at = Some(LedgerTime(10_000_000 - 60_000));
     assert_eq!(decide(&Facts { changed_at, ..half() }), Decision::Switch);
 }
@@ -141,9 +144,12 @@ fn total_failure_waives_cooldown_only_once() {
     assert_eq!(decide(&dead(&moved[1..])), Decision::Switch);
     assert!(dead(&moved[1..]).dwell_waived());
     // The group has already moved there and back, so the fault may follow the traffic.
-    held(&dead(&moved), &Hold::Dwell { left_ms: 10_000 });
+    assert_held(&dead(&moved), &Hold::Dwell { left_ms: 10_000 });
     // Rulesets below 8 never waive the cooldown.
-    held(&Facts { left_at_once: false, ..dead(&moved[1..]) }, &Hold::Dwell { left_ms: 51_000 });
+    assert_held(
+        &Facts { left_at_once: false, ..dead(&moved[1..]) },
+        &Hold::Dwell { left_ms: 51_000 },
+    );
 }
 
 #[test]
@@ -151,7 +157,10 @@ fn budget_counts_only_its_window() {
     let policy = policy(Mode::Auto);
     let now = 10_000_000;
     let used = [LedgerTime(now - 3_600_000 + 5), LedgerTime(now - 100_000)];
-    held(&Facts { automatic: &used, ..outage(&policy) }, &Hold::Budget { used: 2, left_ms: 5 });
+    assert_held(
+        &Facts { automatic: &used, ..outage(&policy) },
+        &Hold::Budget { used: 2, left_ms: 5 },
+    );
     let one_left = [LedgerTime(now - 3_600_000), LedgerTime(now - 100_000)];
     assert_eq!(decide(&Facts { automatic: &one_left, ..outage(&policy) }), Decision::Switch);
 }

@@ -28,7 +28,7 @@ fn gate(of: &[&str], first: &[&str]) -> Rule {
 }
 
 /// Returns a placement with these groups on `west` and all others on `east`.
-fn but(on_west: &'static [&'static str]) -> impl Fn(&GroupName) -> Presence {
+fn placed_on_west(on_west: &'static [&'static str]) -> impl Fn(&GroupName) -> Presence {
     move |group| {
         let west = on_west.contains(&group.as_str());
         Presence([!west, west])
@@ -44,34 +44,34 @@ fn against(
     let planes = planes();
     let group = group(name);
     let to = usize::from(presence(&group).0[0]);
-    rule.against(&Going { group: &group, planes: planes.each_ref(), to, out }, presence)
+    rule.against(&ProposedMove { group: &group, planes: planes.each_ref(), to, out }, presence)
         .map(|why| why.legacy())
 }
 
 #[test]
 fn each_kind_of_rule_says_what_a_move_would_break() {
     let full = at_most(1, &["a", "b"], &["b"]);
-    assert_eq!(against(&full, "a", false, but(&[])), None);
-    let told = against(&full, "a", false, but(&["b"])).unwrap();
+    assert_eq!(against(&full, "a", false, placed_on_west(&[])), None);
+    let told = against(&full, "a", false, placed_on_west(&["b"])).unwrap();
     assert_eq!(told, "at most 1 of a, b may be on west, and b is");
     // In a failover `a` moves anyway, but `b`, which yields, does not.
-    assert_eq!(against(&full, "a", true, but(&["b"])), None);
-    assert!(against(&full, "b", true, but(&["a"])).is_some());
+    assert_eq!(against(&full, "a", true, placed_on_west(&["b"])), None);
+    assert!(against(&full, "b", true, placed_on_west(&["a"])).is_some());
     let stay = Rule { demand: Demand::AtLeast { count: 1 }, of: groups(&["a", "b"]), on: None };
-    assert_eq!(against(&stay, "a", false, but(&[])), None);
-    let told = against(&stay, "a", false, but(&["b"])).unwrap();
+    assert_eq!(against(&stay, "a", false, placed_on_west(&[])), None);
+    let told = against(&stay, "a", false, placed_on_west(&["b"])).unwrap();
     assert_eq!(told, "0 of a, b would be left on east, and 1 have to stay");
     assert_eq!(
-        against(&stay, "a", true, but(&["b"])),
+        against(&stay, "a", true, placed_on_west(&["b"])),
         None,
         "nobody is kept on a plane that is out"
     );
     let order = gate(&["a"], &["b"]);
-    assert_eq!(against(&order, "a", false, but(&[])).unwrap(), "b goes to west first");
-    assert_eq!(against(&order, "a", false, but(&["b"])), None);
-    assert_eq!(against(&order, "a", true, but(&[])), None);
+    assert_eq!(against(&order, "a", false, placed_on_west(&[])).unwrap(), "b goes to west first");
+    assert_eq!(against(&order, "a", false, placed_on_west(&["b"])), None);
+    assert_eq!(against(&order, "a", true, placed_on_west(&[])), None);
     assert_eq!(
-        against(&order, "b", false, but(&[])),
+        against(&order, "b", false, placed_on_west(&[])),
         None,
         "whoever is waited for waits for nobody"
     );
@@ -89,7 +89,7 @@ fn moving_group_counts_on_both_planes() {
 fn against_to_west(rule: &Rule, presence: impl Fn(&GroupName) -> Presence) -> Option<String> {
     let planes = planes();
     rule.against(
-        &Going { group: &group("a"), planes: planes.each_ref(), to: 1, out: false },
+        &ProposedMove { group: &group("a"), planes: planes.each_ref(), to: 1, out: false },
         presence,
     )
     .map(|why| why.legacy())
@@ -99,19 +99,23 @@ fn against_to_west(rule: &Rule, presence: impl Fn(&GroupName) -> Presence) -> Op
 fn rule_applies_only_to_its_plane_and_describes_violation() {
     let [east, west] = planes();
     let only_west = Rule { on: Some(west.clone()), ..at_most(0, &["a"], &["a"]) };
-    assert!(against(&only_west, "a", false, but(&[])).is_some());
-    assert_eq!(against(&only_west, "a", false, but(&["a"])), None, "the way back is open");
-    assert_eq!(only_west.broken([&east, &west], but(&[])), None);
-    let told = only_west.broken([&east, &west], but(&["a"])).unwrap();
+    assert!(against(&only_west, "a", false, placed_on_west(&[])).is_some());
+    assert_eq!(
+        against(&only_west, "a", false, placed_on_west(&["a"])),
+        None,
+        "the way back is open"
+    );
+    assert_eq!(only_west.broken([&east, &west], placed_on_west(&[])), None);
+    let told = only_west.broken([&east, &west], placed_on_west(&["a"])).unwrap();
     assert_eq!(told, "1 of a are on west, and at most 0 may be");
     let stay = Rule {
         demand: Demand::AtLeast { count: 1 },
         of: groups(&["a", "b"]),
         on: Some(west.clone()),
     };
-    assert_eq!(stay.broken([&east, &west], but(&["b"])), None);
+    assert_eq!(stay.broken([&east, &west], placed_on_west(&["b"])), None);
     assert_eq!(
-        stay.broken([&east, &west], but(&[])).unwrap(),
+        stay.broken([&east, &west], placed_on_west(&[])).unwrap(),
         "0 of a, b are on west, and 1 have to be"
     );
 }
@@ -143,7 +147,7 @@ fn trapping_rule_is_reported_with_example() {
 /// Tries every order in which groups can leave the plane `from`. Returns whether some order leaves
 /// a group blocked by a rule to which it does not yield. `on_west` is a bit set of the groups that
 /// start on `west`.
-fn somebody_is_trapped(
+fn some_group_is_trapped(
     rules: &BTreeMap<RuleName, Rule>,
     out: bool,
     (from, on_west): (usize, u32),
@@ -164,7 +168,8 @@ fn somebody_is_trapped(
         let (mut trapped, mut went) = (false, false);
         for (n, name) in GROUPS.iter().enumerate().filter(|(n, _)| at[*n] == from) {
             let group = group(name);
-            let going = Going { group: &group, planes: planes.each_ref(), to: 1 - from, out };
+            let going =
+                ProposedMove { group: &group, planes: planes.each_ref(), to: 1 - from, out };
             let against: Vec<&Rule> =
                 rules.values().filter(|rule| rule.against(&going, presence).is_some()).collect();
             if against.is_empty() {
@@ -227,7 +232,7 @@ proptest! {
         let least = Rule { demand: Demand::AtLeast { count }, of, on };
         let rules = named(full.into_iter().chain(others).chain([least]).collect());
         let states = (0..2).flat_map(|from| (0..32).map(move |on_west| (from, on_west)));
-        let trapped = states.into_iter().any(|state| somebody_is_trapped(&rules, true, state));
+        let trapped = states.into_iter().any(|state| some_group_is_trapped(&rules, true, state));
         prop_assert_eq!(refused, trapped);
     }
 
@@ -237,7 +242,7 @@ proptest! {
     ) {
         let (planes, rules) = (planes(), named(rules));
         let refused = !traps(&rules, planes.each_ref()).is_empty();
-        let trapped = [(0, 0), (1, 31)].into_iter().any(|all| somebody_is_trapped(&rules, false, all));
+        let trapped = [(0, 0), (1, 31)].into_iter().any(|all| some_group_is_trapped(&rules, false, all));
         prop_assert_eq!(refused, trapped);
     }
 }

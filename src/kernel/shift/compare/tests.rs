@@ -30,7 +30,7 @@ impl Dice {
 
 /// The failure model of a plane: a base rate of `of` in 10,000, plus occasional bursts.
 #[derive(Clone, Copy, Default)]
-struct Fails {
+struct FailureModel {
     of: u64,
     /// Probability per tick that a burst begins, in millionths.
     bursts: u64,
@@ -41,7 +41,7 @@ struct Fails {
     left: u64,
 }
 
-impl Fails {
+impl FailureModel {
     const fn one_by_one(of: u64) -> Self {
         Self { of, bursts: 0, last: 0, hit: 0, left: 0 }
     }
@@ -62,7 +62,11 @@ const WINDOW: u64 = 20;
 
 /// Simulates a shift of four steps with interim checks. The source gets more of the connections in
 /// early steps. Returns the step in which the shift was rolled back, if any.
-fn shifted(dice: &mut Dice, fails: (Fails, Fails), later: u8) -> Option<usize> {
+fn simulate_shift(
+    dice: &mut Dice,
+    fails: (FailureModel, FailureModel),
+    later: u8,
+) -> Option<usize> {
     (0..4).find(|step| {
         let stay = [9, 9, 3, 1][*step];
         let (mut home, mut target) = (Tally::default(), Tally::default());
@@ -79,14 +83,16 @@ fn shifted(dice: &mut Dice, fails: (Fails, Fails), later: u8) -> Option<usize> {
                 windows.add(home, target);
                 before = now;
             }
-            if answered % 50 == 0 && worse(&home, &target, &windows, Look::Early).is_some() {
+            if answered % 50 == 0
+                && worse(&home, &target, &windows, ComparisonStage::Early).is_some()
+            {
                 return true;
             }
-            if answered >= needed(1_000, &home) {
+            if answered >= required_answers(1_000, &home) {
                 break;
             }
         }
-        worse(&home, &target, &windows, Look::Last).is_some()
+        worse(&home, &target, &windows, ComparisonStage::Last).is_some()
     })
 }
 
@@ -100,18 +106,18 @@ fn even() -> Windows {
 /// Returns how many of 1,000 shifts are rolled back, counting only the first step if `at_once`.
 /// Runs with a high failure rate are slow, so only 100 of those are simulated and the count is
 /// scaled.
-fn turned_back(fails: (u64, u64), later: u8, at_once: bool) -> usize {
+fn rollbacks_per_thousand(fails: (u64, u64), later: u8, at_once: bool) -> usize {
     let mut dice = Dice(7);
     let each = if fails.0 < 100 { 1 } else { 10 };
-    let fails = (Fails::one_by_one(fails.0), Fails::one_by_one(fails.1));
-    let runs = (0..1_000 / each).map(|_| shifted(&mut dice, fails, later));
+    let fails = (FailureModel::one_by_one(fails.0), FailureModel::one_by_one(fails.1));
+    let runs = (0..1_000 / each).map(|_| simulate_shift(&mut dice, fails, later));
     runs.filter(|turned| turned.is_some_and(|step| step == 0 || !at_once)).count() * each
 }
 
 #[test]
 fn shifts_between_equal_planes_are_rarely_rolled_back() {
     for fails in [0, 20, 100, 500] {
-        let turned = turned_back((fails, fails), 0, false);
+        let turned = rollbacks_per_thousand((fails, fails), 0, false);
         assert!(turned <= 50, "{fails} of 10,000 fail: {turned}");
     }
 }
@@ -120,9 +126,10 @@ fn shifts_between_equal_planes_are_rarely_rolled_back() {
 #[test]
 fn bursty_failures_on_equal_planes_rarely_cause_rollback() {
     for (bursts, last, hit) in [(1_000, 5, 10_000), (1_000, 20, 10_000), (300, 20, 6_000)] {
-        let fails = Fails { of: 5, bursts, last, hit, left: 0 };
+        let fails = FailureModel { of: 5, bursts, last, hit, left: 0 };
         let mut dice = Dice(9);
-        let turned = (0..200).filter(|_| shifted(&mut dice, (fails, fails), 0).is_some()).count();
+        let turned =
+            (0..200).filter(|_| simulate_shift(&mut dice, (fails, fails), 0).is_some()).count();
         assert!(turned <= 6, "{bursts} of a million, {last} long: {turned}");
     }
 }
@@ -136,7 +143,7 @@ fn interim_check_detects_target_that_degrades_during_step() {
         home.answered += 100;
         (target.answered, target.failed) = (target.answered + 100 - failed, target.failed + failed);
         windows.add((100, 0), (100, failed));
-        worse(&home, &target, &windows, Look::Early).is_some()
+        worse(&home, &target, &windows, ComparisonStage::Early).is_some()
     });
     assert!(turned.is_some_and(|second| (65..150).contains(&second)), "{turned:?}");
 }
@@ -144,7 +151,7 @@ fn interim_check_detects_target_that_degrades_during_step() {
 #[test]
 fn two_percent_more_failures_are_detected_in_first_step() {
     for fails in [0, 20, 100, 500] {
-        let turned = turned_back((fails, fails + 200), 0, true);
+        let turned = rollbacks_per_thousand((fails, fails + 200), 0, true);
         assert!(turned >= 950, "{fails} of 10,000 fail: {turned}");
     }
 }
@@ -152,7 +159,7 @@ fn two_percent_more_failures_are_detected_in_first_step() {
 #[test]
 fn thirty_percent_more_latency_is_detected_in_first_step() {
     // Three buckets equal 30 %.
-    let turned = turned_back((20, 20), 3, true);
+    let turned = rollbacks_per_thousand((20, 20), 3, true);
     assert!(turned >= 950, "{turned}");
 }
 
@@ -164,7 +171,7 @@ fn small_differences_are_tolerated_at_any_sample_size() {
         Tally { answered: 10_000_000, failed, waits }
     };
     let home = plane(10_000, 60);
-    for look in [Look::Early, Look::Last] {
+    for look in [ComparisonStage::Early, ComparisonStage::Last] {
         assert_eq!(worse(&home, &plane(30_000, 61), &even(), look), None);
         assert!(worse(&home, &plane(80_000, 60), &even(), look).is_some());
         assert!(worse(&home, &plane(10_000, 63), &even(), look).is_some());
@@ -179,7 +186,7 @@ fn negligible_latencies_count_as_equal() {
         (0..10_000).for_each(|n| tally.waits.add(Duration::from_micros(us + n % 100)));
         tally
     };
-    for look in [Look::Early, Look::Last] {
+    for look in [ComparisonStage::Early, ComparisonStage::Last] {
         assert_eq!(worse(&plane(300), &plane(1_800), &even(), look), None);
         assert!(worse(&plane(300), &plane(4_000), &even(), look).is_some());
     }
@@ -189,12 +196,12 @@ fn negligible_latencies_count_as_equal() {
 fn dead_plane_is_detected_at_minimum_failure_count() {
     let home = Tally { answered: 100, ..Tally::default() };
     let dead = |failed| Tally { failed, ..Tally::default() };
-    assert_eq!(worse(&home, &dead(4), &even(), Look::Last), None);
-    assert!(worse(&home, &dead(5), &even(), Look::Last).is_some());
-    assert_eq!(worse(&home, &dead(9), &even(), Look::Early), None);
-    assert!(worse(&home, &dead(10), &even(), Look::Early).is_some());
+    assert_eq!(worse(&home, &dead(4), &even(), ComparisonStage::Last), None);
+    assert!(worse(&home, &dead(5), &even(), ComparisonStage::Last).is_some());
+    assert_eq!(worse(&home, &dead(9), &even(), ComparisonStage::Early), None);
+    assert!(worse(&home, &dead(10), &even(), ComparisonStage::Early).is_some());
     assert_eq!(
-        worse(&Tally::default(), &dead(10), &even(), Look::Last),
+        worse(&Tally::default(), &dead(10), &even(), ComparisonStage::Last),
         None,
         "nothing to compare with"
     );
@@ -209,6 +216,6 @@ fn reason_for_slower_target_states_its_median() {
         target.waits.add(Duration::from_millis(20 + ms % 7));
     }
     (home.answered, target.answered) = (1_000, 1_000);
-    let why = worse(&home, &target, &even(), Look::Last).expect("it is twice as late");
+    let why = worse(&home, &target, &even(), ComparisonStage::Last).expect("it is twice as late");
     assert!(why.legacy().contains("up to 23 ms") || why.legacy().contains("up to 24 ms"), "{why}");
 }

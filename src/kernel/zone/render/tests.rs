@@ -19,7 +19,7 @@ fn route(to: &str, counter: u64) -> Route {
     Route::whole(plane(to), Epoch { generation: 1, counter })
 }
 
-fn follows(name: &str, of: &str, east: &[&str], west: &[&str]) -> ZoneName {
+fn routed_name(name: &str, of: &str, east: &[&str], west: &[&str]) -> ZoneName {
     let parse = |all: &[&str]| all.iter().map(|text| text.parse().unwrap()).collect();
     let addresses = [(plane("east"), parse(east)), (plane("west"), parse(west))].into();
     ZoneName { name: name.into(), group: group(of), addresses, aliases: BTreeMap::new() }
@@ -58,7 +58,7 @@ type Routes = BTreeMap<GroupName, Route>;
 
 #[test]
 fn name_has_addresses_of_active_plane_and_epoch_record() {
-    let all = settings(vec![follows(
+    let all = settings(vec![routed_name(
         "shop.biplane.test",
         "shop",
         &["10.0.0.1", "2001:db8::1"],
@@ -90,7 +90,7 @@ fn apex_lists_name_servers_and_only_in_zone_ones_get_addresses() {
 
 #[test]
 fn apex_that_follows_a_route_keeps_its_ns() {
-    let all = settings(vec![follows("biplane.test", "shop", &["10.0.0.1"], &["10.0.0.2"])]);
+    let all = settings(vec![routed_name("biplane.test", "shop", &["10.0.0.1"], &["10.0.0.2"])]);
     let east: Routes = [(group("shop"), route("east", 1))].into();
     let west: Routes = [(group("shop"), route("west", 2))].into();
     let before = render(&all, 1, |g| east.get(g));
@@ -104,7 +104,8 @@ fn apex_that_follows_a_route_keeps_its_ns() {
 
 #[test]
 fn intermediate_names_exist_as_empty_non_terminals() {
-    let all = settings(vec![follows("a.b.c.biplane.test", "shop", &["10.0.0.1"], &["10.0.0.2"])]);
+    let all =
+        settings(vec![routed_name("a.b.c.biplane.test", "shop", &["10.0.0.1"], &["10.0.0.2"])]);
     let routes: Routes = [(group("shop"), route("east", 1))].into();
     let zone = render(&all, 1, |g| routes.get(g));
     for between in ["b.c.biplane.test", "c.biplane.test"] {
@@ -116,11 +117,11 @@ fn intermediate_names_exist_as_empty_non_terminals() {
 #[test]
 fn name_without_route_or_addresses_or_outside_zone_is_omitted() {
     let all = settings(vec![
-        follows("a.biplane.test", "none", &["10.0.0.1"], &["10.0.0.2"]),
-        follows("x.b.biplane.test", "shop", &[], &["10.0.0.2"]),
-        follows("shop.other.test", "shop", &["10.0.0.1"], &["10.0.0.2"]),
-        follows("notbiplane.test", "shop", &["10.0.0.1"], &["10.0.0.2"]),
-        follows("ns1.biplane.test", "shop", &["10.0.0.1"], &["10.0.0.2"]),
+        routed_name("a.biplane.test", "none", &["10.0.0.1"], &["10.0.0.2"]),
+        routed_name("x.b.biplane.test", "shop", &[], &["10.0.0.2"]),
+        routed_name("shop.other.test", "shop", &["10.0.0.1"], &["10.0.0.2"]),
+        routed_name("notbiplane.test", "shop", &["10.0.0.1"], &["10.0.0.2"]),
+        routed_name("ns1.biplane.test", "shop", &["10.0.0.1"], &["10.0.0.2"]),
     ]);
     let routes: Routes = [(group("shop"), route("east", 1))].into();
     let zone = render(&all, 1, |g| routes.get(g));
@@ -140,7 +141,7 @@ fn subdomain_check_respects_label_boundaries() {
 #[test]
 fn addresses_are_deduplicated_and_sorted() {
     let twice = ["10.0.0.9", "10.0.0.1", "10.0.0.9"];
-    let all = settings(vec![follows("a.biplane.test", "shop", &twice, &["10.0.0.2"])]);
+    let all = settings(vec![routed_name("a.biplane.test", "shop", &twice, &["10.0.0.2"])]);
     let routes: Routes = [(group("shop"), route("east", 1))].into();
     let a = shown(&render(&all, 1, |g| routes.get(g)), "a.biplane.test").a;
     assert_eq!(a, [Ipv4Addr::new(10, 0, 0, 1), Ipv4Addr::new(10, 0, 0, 9)]);
@@ -149,7 +150,7 @@ fn addresses_are_deduplicated_and_sorted() {
 #[test]
 fn incremental_render_shares_unchanged_record_sets() {
     let name = |i: usize| {
-        follows(&format!("n{i}.biplane.test"), &format!("g{i}"), &["10.0.0.1"], &["10.0.0.2"])
+        routed_name(&format!("n{i}.biplane.test"), &format!("g{i}"), &["10.0.0.1"], &["10.0.0.2"])
     };
     let all = settings((0..1000).map(name).collect());
     let mut routes: Routes =
@@ -181,7 +182,7 @@ fn some_settings() -> impl Strategy<Value = ZoneSettings> {
         let named = |(path, (g, east, west)): (Vec<&str>, (usize, usize, usize))| {
             let name: String = path.iter().map(|label| format!("{label}.")).collect();
             let name = format!("{name}biplane.test");
-            let mut name = follows(&name, LABELS[g], lists[east], lists[west]);
+            let mut name = routed_name(&name, LABELS[g], lists[east], lists[west]);
             let aliased =
                 [("east", east), ("west", west)].into_iter().filter(|(_, list)| *list == 3);
             name.aliases = aliased.map(|(at, _)| (plane(at), "lb.example".to_owned())).collect();
@@ -256,7 +257,8 @@ proptest! {
 
 #[test]
 fn shifted_route_adds_standby_addresses_until_share_is_zero() {
-    let all = settings(vec![follows("shop.biplane.test", "shop", &["10.0.0.1"], &["10.0.0.2"])]);
+    let all =
+        settings(vec![routed_name("shop.biplane.test", "shop", &["10.0.0.1"], &["10.0.0.2"])]);
     let whole = render(&all, 1, |_| None);
     assert!(whole.shares.is_empty());
     let route = Route { share: 25, ..route("east", 7) };

@@ -2,8 +2,10 @@
 //! outsiders, through its API, its DNS server or the public endpoint.
 
 use super::Verb;
-use crate::action::{Action, Outsider, Rough};
-use crate::scenario::words::{both, for_word, micros, node, thousandths, time, until, who_word};
+use crate::action::{Action, LinkQuality, Outsider};
+use crate::scenario::words::{
+    both, for_word, micros, node, split_duration, thousandths, time, who_word,
+};
 
 pub(super) const VERB: Verb = Verb {
     usage: "shut WHO to OUTSIDER [for TIME] · open WHO to OUTSIDER · \
@@ -20,11 +22,11 @@ fn read(words: &[&str]) -> Option<Result<Action, String>> {
     let rough = |who, from, lost, twice, late| {
         let way = both(both(node(who), outsider(from)), both(both(lost, twice), late));
         way.map(|((who, from), ((lost, twice), late))| {
-            let rough = Rough { lost, twice, late };
+            let rough = LinkQuality { lost, twice, late };
             Action::RoughApi { who, from, rough }
         })
     };
-    let (way, span) = until(words);
+    let (way, span) = split_duration(words);
     Some(match words {
         ["open", who, "to", from] => cut(who, from, false, Ok(None)),
         ["roughen", who, "to", from, "by", lost, "lost", "within", late] => {
@@ -64,10 +66,10 @@ fn write(action: &Action) -> Option<String> {
             let verb = if *on { "shut" } else { "open" };
             format!("{verb} {} to {}{}", who_word(*who), word_of(*from), for_word(*span))
         }
-        Action::RoughApi { who, from, rough } if *rough == Rough::default() => {
+        Action::RoughApi { who, from, rough } if *rough == LinkQuality::default() => {
             format!("smooth {} to {}", who_word(*who), word_of(*from))
         }
-        Action::RoughApi { who, from, rough: Rough { lost, twice, late } } => {
+        Action::RoughApi { who, from, rough: LinkQuality { lost, twice, late } } => {
             let way = format!("{} to {}", who_word(*who), word_of(*from));
             let twice = if *twice > 0 { format!("{twice} twice ") } else { String::new() };
             format!("roughen {way} by {lost} lost {twice}within {}", time(*late))

@@ -6,8 +6,8 @@ use biplane_kernel::ledger::ShiftControl;
 use biplane_kernel::switchover::{AcceptedLoss, Intervention};
 
 use super::Verb;
-use crate::action::{Action, Who};
-use crate::client::Wish;
+use crate::action::{Action, ProcessSelector};
+use crate::client::ClientOperation;
 use crate::queue::{MS, Micros, SECOND};
 use crate::scenario::words::{
     agent, both, group, micros, node, number, plane_name, time, who_word,
@@ -25,7 +25,7 @@ pub(super) const VERB: Verb = Verb {
 
 fn read(words: &[&str]) -> Option<Result<Action, String>> {
     Some(match words {
-        ["read", name] => node(name).map(|who| Action::Ask { who, wish: Wish::Read }),
+        ["read", name] => node(name).map(|who| Action::Ask { who, wish: ClientOperation::Read }),
         ["ask", name, rest @ ..] => {
             let wish = read_wish(rest).unwrap_or_else(|| {
                 Err(format!(
@@ -35,11 +35,11 @@ fn read(words: &[&str]) -> Option<Result<Action, String>> {
             });
             both(node(name), wish).map(|(who, wish)| Action::Ask { who, wish })
         }
-        _ => read_wish(words)?.map(|wish| Action::Ask { who: Who::Follower, wish }),
+        _ => read_wish(words)?.map(|wish| Action::Ask { who: ProcessSelector::Follower, wish }),
     })
 }
 
-fn read_wish(words: &[&str]) -> Option<Result<Wish, String>> {
+fn read_wish(words: &[&str]) -> Option<Result<ClientOperation, String>> {
     let (words, loss) = match words {
         [rest @ .., "losing", loss] => match loss.parse::<AcceptedLoss>() {
             Ok(loss) => (rest, Some(loss)),
@@ -60,56 +60,58 @@ fn read_wish(words: &[&str]) -> Option<Result<Wish, String>> {
     if let [word] = words
         && let Ok(what) = word.parse::<Intervention>()
     {
-        return Some(Ok(Wish::Intervene { what, loss }));
+        return Some(Ok(ClientOperation::Intervene { what, loss }));
     }
     let freeze = |name: &str, on| {
         let groups =
             if name == "all" { Ok(Vec::new()) } else { group(name).map(|name| vec![name]) };
-        groups.map(|groups| Wish::Freeze { groups, on })
+        groups.map(|groups| ClientOperation::Freeze { groups, on })
     };
-    let drain = |name: &str, on| plane_name(name).map(|plane| Wish::Drain { plane, on });
+    let drain = |name: &str, on| plane_name(name).map(|plane| ClientOperation::Drain { plane, on });
     Some(match words {
-        ["switch", name] => group(name).map(|group| Wish::Switch { group, to: None, forced, loss }),
+        ["switch", name] => {
+            group(name).map(|group| ClientOperation::Switch { group, to: None, forced, loss })
+        }
         ["switch", name, "to", to] => both(group(name), plane_name(to))
-            .map(|(group, to)| Wish::Switch { group, to: Some(to), forced, loss }),
+            .map(|(group, to)| ClientOperation::Switch { group, to: Some(to), forced, loss }),
         ["freeze", name] => freeze(name, true),
         ["thaw", name] => freeze(name, false),
         ["drain", name] => drain(name, true),
         ["undrain", name] => drain(name, false),
         ["drill", rest @ ..] => drill(rest),
-        ["abort", "drill"] => Ok(Wish::AbortDrill),
-        ["evacuate", name] => plane_name(name).map(Wish::Evacuate),
+        ["abort", "drill"] => Ok(ClientOperation::AbortDrill),
+        ["evacuate", name] => plane_name(name).map(ClientOperation::Evacuate),
         ["shift", name, "for", span] => both(group(name), micros(span))
-            .map(|(group, bake)| Wish::Shift { group, bake_ms: bake / MS }),
+            .map(|(group, bake)| ClientOperation::Shift { group, bake_ms: bake / MS }),
         [what, "shift"] => {
             let known = ShiftControl::ALL.into_iter().find(|steer| steer.as_str() == *what);
             known
-                .map(Wish::Steer)
+                .map(ClientOperation::Steer)
                 .ok_or_else(|| "write pause, resume, skip or abort shift".to_owned())
         }
-        ["propose", name] => group(name).map(|group| Wish::Propose { group, to: None }),
+        ["propose", name] => group(name).map(|group| ClientOperation::Propose { group, to: None }),
         ["propose", name, "to", to] => both(group(name), plane_name(to))
-            .map(|(group, to)| Wish::Propose { group, to: Some(to) }),
+            .map(|(group, to)| ClientOperation::Propose { group, to: Some(to) }),
         ["approve", rest @ ..] => answer(true, rest),
         ["deny", rest @ ..] => answer(false, rest),
-        ["remove", "agent", which] => agent(which).map(Wish::Remove),
-        ["configure", which] => number(which).map(Wish::Configure),
-        ["read"] => Ok(Wish::Read),
+        ["remove", "agent", which] => agent(which).map(ClientOperation::Remove),
+        ["configure", which] => number(which).map(ClientOperation::Configure),
+        ["read"] => Ok(ClientOperation::Read),
         _ => return None,
     })
 }
 
 /// Parses the rest of `approve` or `deny`. With `own`, the requester answers their own request.
-fn answer(approve: bool, words: &[&str]) -> Result<Wish, String> {
+fn answer(approve: bool, words: &[&str]) -> Result<ClientOperation, String> {
     match words {
-        [] => Ok(Wish::Answer { approve, own: false }),
-        ["own"] => Ok(Wish::Answer { approve, own: true }),
+        [] => Ok(ClientOperation::Answer { approve, own: false }),
+        ["own"] => Ok(ClientOperation::Answer { approve, own: true }),
         _ => Err("write approve or deny, and add `own` if the requester answers".to_owned()),
     }
 }
 
 /// Parses `GROUP [KIND] [for TIME]`.
-fn drill(words: &[&str]) -> Result<Wish, String> {
+fn drill(words: &[&str]) -> Result<ClientOperation, String> {
     let (words, stay) = match words {
         [rest @ .., "for", span] => (rest, micros(span)?),
         _ => (words, STAY),
@@ -121,47 +123,53 @@ fn drill(words: &[&str]) -> Result<Wish, String> {
         [_, "dry-run"] => DrillKind::DryRun,
         _ => return Err("write drill GROUP [outage|controllers|dry-run] [for TIME]".to_owned()),
     };
-    Ok(Wish::Drill { group: group(words[0])?, kind, stay_ms: stay / MS })
+    Ok(ClientOperation::Drill { group: group(words[0])?, kind, stay_ms: stay / MS })
 }
 
 fn write(action: &Action) -> Option<String> {
     let Action::Ask { who, wish } = action else { return None };
     let wish = match wish {
         // These requests come from verbs of their own.
-        Wish::Members(_) | Wish::Certify { .. } | Wish::FinishUpgrade => return None,
-        Wish::Read => "read".to_owned(),
-        Wish::Intervene { what, loss } => format!("{what}{}", losing(*loss)),
-        Wish::Switch { group, to, forced, loss } => {
+        ClientOperation::Members(_)
+        | ClientOperation::Certify { .. }
+        | ClientOperation::FinishUpgrade => return None,
+        ClientOperation::Read => "read".to_owned(),
+        ClientOperation::Intervene { what, loss } => format!("{what}{}", losing(*loss)),
+        ClientOperation::Switch { group, to, forced, loss } => {
             let to = to.as_ref().map_or_else(String::new, |to| format!(" to {to}"));
             let forced = if *forced { " forced" } else { "" };
             format!("switch {group}{to}{forced}{}", losing(*loss))
         }
-        Wish::Freeze { groups, on } => {
+        ClientOperation::Freeze { groups, on } => {
             let verb = if *on { "freeze" } else { "thaw" };
             format!("{verb} {}", groups.first().map_or("all", |group| group.as_str()))
         }
-        Wish::Answer { approve, own } => {
+        ClientOperation::Answer { approve, own } => {
             let word = if *approve { "approve" } else { "deny" };
             format!("{word}{}", if *own { " own" } else { "" })
         }
-        Wish::Propose { group, to } => {
+        ClientOperation::Propose { group, to } => {
             let to = to.as_ref().map_or_else(String::new, |to| format!(" to {to}"));
             format!("propose {group}{to}")
         }
-        Wish::Drill { group, kind, stay_ms } => {
+        ClientOperation::Drill { group, kind, stay_ms } => {
             let kind = match kind {
                 DrillKind::Switch => String::new(),
                 kind => format!(" {kind}"),
             };
             format!("drill {group}{kind} for {}", time(stay_ms * MS))
         }
-        Wish::AbortDrill => "abort drill".to_owned(),
-        Wish::Shift { group, bake_ms } => format!("shift {group} for {}", time(bake_ms * MS)),
-        Wish::Evacuate(plane) => format!("evacuate {plane}"),
-        Wish::Steer(what) => format!("{} shift", what.as_str()),
-        Wish::Remove(which) => format!("remove agent {}", which + 1),
-        Wish::Configure(which) => format!("configure {which}"),
-        Wish::Drain { plane, on } => format!("{} {plane}", if *on { "drain" } else { "undrain" }),
+        ClientOperation::AbortDrill => "abort drill".to_owned(),
+        ClientOperation::Shift { group, bake_ms } => {
+            format!("shift {group} for {}", time(bake_ms * MS))
+        }
+        ClientOperation::Evacuate(plane) => format!("evacuate {plane}"),
+        ClientOperation::Steer(what) => format!("{} shift", what.as_str()),
+        ClientOperation::Remove(which) => format!("remove agent {}", which + 1),
+        ClientOperation::Configure(which) => format!("configure {which}"),
+        ClientOperation::Drain { plane, on } => {
+            format!("{} {plane}", if *on { "drain" } else { "undrain" })
+        }
     };
     Some(format!("ask {} {wish}", who_word(*who)))
 }

@@ -3,7 +3,7 @@
 use super::Verb;
 use crate::action::Action;
 use crate::certificates::{CertificateAction, Hosts};
-use crate::scenario::words::{for_word, place, place_word, until};
+use crate::scenario::words::{for_word, place, place_word, split_duration};
 
 pub(super) const VERB: Verb = Verb {
     usage: "rotate-ca · renew certificates [for TIME] · copy ca to MEMBER|gateways|agents|all · copy certificate to MEMBER|all",
@@ -14,7 +14,7 @@ pub(super) const VERB: Verb = Verb {
 fn read(words: &[&str]) -> Option<Result<Action, String>> {
     let members =
         |word| if word == "all" { Ok(Hosts::All) } else { place(word).map(Hosts::Member) };
-    let action = match (words, until(words)) {
+    let action = match (words, split_duration(words)) {
         (["rotate-ca"], _) => Ok(CertificateAction::Rotate),
         (_, (["renew", "certificates"], lifetime)) => lifetime.map(CertificateAction::Renew),
         (["copy", "ca", "to", "gateways"], _) => Ok(CertificateAction::CopyBundle(Hosts::Gateways)),

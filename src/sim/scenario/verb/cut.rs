@@ -2,7 +2,7 @@
 
 use super::Verb;
 use crate::action::{Action, Ways};
-use crate::scenario::words::{both, for_word, place, place_word, until, who, who_word};
+use crate::scenario::words::{both, for_word, place, place_word, split_duration, who, who_word};
 
 pub(super) const VERB: Verb = Verb {
     usage: "cut off WHO [in|out] [for TIME] · cut MEMBER from MEMBER [for TIME] · cut MEMBER to MEMBER [for TIME] · heal",
@@ -11,7 +11,7 @@ pub(super) const VERB: Verb = Verb {
 };
 
 fn read(words: &[&str]) -> Option<Result<Action, String>> {
-    let (words, span) = until(words);
+    let (words, span) = split_duration(words);
     let off = |node, ways| {
         both(who(node), span.clone()).map(|(who, span)| Action::CutOff { who, ways, span })
     };

@@ -2,7 +2,7 @@
 //! of at a time.
 
 use super::Verb;
-use crate::action::{Action, Doom};
+use crate::action::{Action, CrashPoint};
 use crate::scenario::words::{both, micros, node, number, time, who_word};
 
 pub(super) const VERB: Verb = Verb {
@@ -13,10 +13,10 @@ pub(super) const VERB: Verb = Verb {
 
 fn read(words: &[&str]) -> Option<Result<Action, String>> {
     let (name, doom, down) = match words {
-        ["doom", name, "after", "vote", "for", down] => (name, Ok(Doom::AfterVote), down),
-        ["doom", name, "in", "write", "for", down] => (name, Ok(Doom::InWrite), down),
+        ["doom", name, "after", "vote", "for", down] => (name, Ok(CrashPoint::AfterVote), down),
+        ["doom", name, "in", "write", "for", down] => (name, Ok(CrashPoint::InWrite), down),
         ["doom", name, "after", count, "outputs", "for", down] => {
-            (name, number(count).map(Doom::AfterOutputs), down)
+            (name, number(count).map(CrashPoint::AfterOutputs), down)
         }
         _ => return None,
     };
@@ -27,9 +27,9 @@ fn read(words: &[&str]) -> Option<Result<Action, String>> {
 fn write(action: &Action) -> Option<String> {
     let Action::Doom { who, doom, down } = action else { return None };
     let when = match doom {
-        Doom::AfterVote => "after vote".to_owned(),
-        Doom::InWrite => "in write".to_owned(),
-        Doom::AfterOutputs(count) => format!("after {count} outputs"),
+        CrashPoint::AfterVote => "after vote".to_owned(),
+        CrashPoint::InWrite => "in write".to_owned(),
+        CrashPoint::AfterOutputs(count) => format!("after {count} outputs"),
     };
     Some(format!("doom {} {when} for {}", who_word(*who), time(*down)))
 }

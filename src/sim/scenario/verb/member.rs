@@ -1,7 +1,7 @@
 //! The verbs for losing a disk and replacing a controller.
 
 use super::Verb;
-use crate::action::{Action, MemberAction, Who};
+use crate::action::{Action, MemberAction, ProcessSelector};
 use crate::scenario::words::{node, who_word};
 
 pub(super) const VERB: Verb = Verb {
@@ -12,7 +12,7 @@ pub(super) const VERB: Verb = Verb {
 
 fn read(words: &[&str]) -> Option<Result<Action, String>> {
     let one = |name| match node(name)? {
-        Who::All => Err("name one controller".to_owned()),
+        ProcessSelector::All => Err("name one controller".to_owned()),
         who => Ok(who),
     };
     let action = match words {

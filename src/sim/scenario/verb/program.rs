@@ -4,7 +4,7 @@ use biplane_kernel::switchover::{Hook, lag_in_words, parse_lag};
 
 use super::Verb;
 use crate::action::Action;
-use crate::programs::Does;
+use crate::programs::HookBehaviour;
 
 pub(super) const VERB: Verb = Verb {
     usage: "program before|replication|after passes|fails|hangs · program replication lags TIME",
@@ -13,15 +13,19 @@ pub(super) const VERB: Verb = Verb {
 };
 
 const HOOKS: [Hook; 3] = [Hook::Before, Hook::Replication, Hook::After];
-const WORDS: [(&str, Does); 3] =
-    [("passes", Does::Passes), ("fails", Does::Fails), ("hangs", Does::Hangs)];
+const WORDS: [(&str, HookBehaviour); 3] = [
+    ("passes", HookBehaviour::Passes),
+    ("fails", HookBehaviour::Fails),
+    ("hangs", HookBehaviour::Hangs),
+];
 
 fn read(words: &[&str]) -> Option<Result<Action, String>> {
     if let ["program", "replication", "lags", span] = words {
         let lag = parse_lag(span).ok_or_else(|| format!("`{span}` is not a duration"));
-        return Some(
-            lag.map(|lag| Action::Program { hook: Hook::Replication, does: Does::Lags(lag) }),
-        );
+        return Some(lag.map(|lag| Action::Program {
+            hook: Hook::Replication,
+            does: HookBehaviour::Lags(lag),
+        }));
     }
     let ["program", hook, does] = words else { return None };
     let hook = HOOKS.into_iter().find(|known| known.as_str() == *hook)?;
@@ -31,7 +35,7 @@ fn read(words: &[&str]) -> Option<Result<Action, String>> {
 
 fn write(action: &Action) -> Option<String> {
     let Action::Program { hook, does } = action else { return None };
-    if let Does::Lags(lag) = does {
+    if let HookBehaviour::Lags(lag) = does {
         return Some(format!("program {hook} lags {}", lag_in_words((*lag).into())));
     }
     let (word, _) = WORDS.into_iter().find(|(_, known)| known == does)?;

@@ -5,7 +5,7 @@ use super::Verb;
 use crate::action::Action;
 use crate::cluster::PLANES;
 use crate::scenario::words::{
-    both, for_word, micros, plane, thousandths, time, until, who, who_word,
+    both, for_word, micros, plane, split_duration, thousandths, time, who, who_word,
 };
 
 pub(super) const VERB: Verb = Verb {
@@ -20,7 +20,7 @@ fn read(words: &[&str]) -> Option<Result<Action, String>> {
         let way = both(way(node, name), both(lost, late));
         way.map(|((who, plane), (lost, late))| Action::RoughSight { who, plane, lost, late })
     };
-    let (way_only, span) = until(words);
+    let (way_only, span) = split_duration(words);
     Some(match words {
         ["see", node, "to", name] => {
             way(node, name).map(|(who, plane)| Action::Blind { who, plane, on: false, span: None })

@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use super::{Script, Theme};
-use crate::action::{Action, AgentTrouble, Frames, Who};
-use crate::client::Wish;
+use crate::action::{Action, AgentTrouble, Frames, ProcessSelector};
+use crate::client::ClientOperation;
 use crate::cluster::{PLANES, group};
 use crate::frame::Kind;
 use crate::holders::AGENTS;
@@ -46,7 +46,13 @@ impl Script<'_> {
         Micros::try_from(lease.as_micros()).unwrap_or(SECOND)
     }
 
-    fn befall(&mut self, at: Micros, which: usize, trouble: AgentTrouble, span: Micros) {
+    fn inject_agent_fault(
+        &mut self,
+        at: Micros,
+        which: usize,
+        trouble: AgentTrouble,
+        span: Micros,
+    ) {
         self.put(at, Action::Agent { which, trouble, span });
     }
 
@@ -59,8 +65,8 @@ impl Script<'_> {
         let plane = rng.place(PLANES.len());
         for which in (plane..AGENTS).step_by(PLANES.len()) {
             if which == plane || rng.chance(500) {
-                self.befall(at - rng.small(30 * MS), which, AgentTrouble::CutOff, span);
-                self.ask_leader(at + rng.small(30 * MS), Wish::Remove(which));
+                self.inject_agent_fault(at - rng.small(30 * MS), which, AgentTrouble::CutOff, span);
+                self.ask_leader(at + rng.small(30 * MS), ClientOperation::Remove(which));
             }
         }
         self.fence(fenced, &group("shop"));
@@ -72,17 +78,23 @@ impl Script<'_> {
     pub(super) fn strike_restarted(&mut self, rng: &mut Rng, at: Micros) -> Micros {
         let lease = self.lease();
         for which in (rng.place(PLANES.len())..AGENTS).step_by(PLANES.len()) {
-            self.befall(at, which, AgentTrouble::CutOff, 2 * lease);
+            self.inject_agent_fault(at, which, AgentTrouble::CutOff, 2 * lease);
         }
         self.fence(at + rng.between(MS, 50 * MS), &group("shop"));
         for nth in 0..self.params.log_entries as u64 + 8 {
             let plane = self.plane_name(0);
-            self.ask_leader(at + (150 + 12 * nth) * MS, Wish::Drain { plane, on: false });
+            self.ask_leader(
+                at + (150 + 12 * nth) * MS,
+                ClientOperation::Drain { plane, on: false },
+            );
         }
         let dies = at + rng.between(400 * MS, 900 * MS);
         for node in 0..self.cluster.members.len() {
             let down = Some(rng.between(MS, 20 * MS));
-            self.put(dies + rng.below(3 * MS), Action::Crash { who: Who::Node(node), down });
+            self.put(
+                dies + rng.below(3 * MS),
+                Action::Crash { who: ProcessSelector::Node(node), down },
+            );
         }
         2 * lease + rng.between(2 * SECOND, 4 * SECOND)
     }
@@ -92,10 +104,10 @@ impl Script<'_> {
     pub(super) fn strike_slow_fence(&mut self, rng: &mut Rng, at: Micros) -> Micros {
         let span = self.lease() + 3 * SECOND;
         if self.params.drift_ppm == AT_BOUND {
-            self.put(at, Action::ClockRate { who: Who::All, ppm: AT_BOUND });
+            self.put(at, Action::ClockRate { who: ProcessSelector::All, ppm: AT_BOUND });
         }
         for which in 0..PLANES.len() {
-            self.befall(at, which, AgentTrouble::CutOff, span);
+            self.inject_agent_fault(at, which, AgentTrouble::CutOff, span);
         }
         self.switch(at + MS);
         if rng.chance(600) {
@@ -117,7 +129,7 @@ impl Script<'_> {
         let which = *rng.pick(&[0, 2]);
         let fenced = SILENT + self.lease() + rng.between(SECOND, 3 * SECOND);
         let span = fenced + rng.between(2 * SECOND, 4 * SECOND);
-        self.befall(at, which, AgentTrouble::CutOff, span);
+        self.inject_agent_fault(at, which, AgentTrouble::CutOff, span);
         self.fence(at + fenced, &group("shop"));
         span + rng.between(SECOND, 3 * SECOND)
     }

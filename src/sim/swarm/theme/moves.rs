@@ -7,13 +7,13 @@ use biplane_kernel::policy::{Demand, Rule};
 use biplane_kernel::switchover::Hook;
 
 use super::{Script, Theme};
-use crate::action::{Action, Frames, Outsider, Who};
-use crate::client::Wish;
+use crate::action::{Action, Frames, Outsider, ProcessSelector};
+use crate::client::ClientOperation;
 use crate::cluster::group;
-use crate::disk::Pace;
+use crate::disk::DiskLatency;
 use crate::frame::Kind;
 use crate::plane::ServiceState;
-use crate::programs::Does;
+use crate::programs::HookBehaviour;
 use crate::queue::{MS, Micros, SECOND};
 use crate::rng::Rng;
 use crate::world::Params;
@@ -29,12 +29,12 @@ impl Theme {
     pub(super) fn settle_moves(self, params: &mut Params, rng: &mut Rng) {
         let shape = &mut params.shape;
         match self {
-            Self::Around => {
+            Self::ChangesDuringDecision => {
                 // Slow writes leave time for other requests between a decision and its log entry.
-                params.pace = Pace { min: 5 * MS, spread: 60 * MS, ..Pace::FAIR };
+                params.pace = DiskLatency { min: 5 * MS, spread: 60 * MS, ..DiskLatency::FAIR };
                 shape.dwell = Duration::ZERO;
             }
-            Self::Doors => params.gateways = if rng.chance(500) { 2 } else { 1 },
+            Self::FailedVerification => params.gateways = if rng.chance(500) { 2 } else { 1 },
             Self::Evacuated => (shape.two_groups, shape.hooks) = (true, rng.chance(500)),
             Self::Ruled => {
                 shape.two_groups = true;
@@ -44,9 +44,9 @@ impl Theme {
                 let demand = Demand::AtMost { count: 1, yields };
                 shape.rule = Some(Rule { demand, of, on: None });
             }
-            Self::Shared => shape.arranged.shared = true,
+            Self::SharedDependency => shape.arranged.shared = true,
             Self::Isolated => (shape.observers, shape.references) = (2, true),
-            Self::Told => {
+            Self::PendingHooksAndAlarms => {
                 (shape.hooks, shape.two_groups) = (true, rng.chance(700));
                 params.log_entries = usize::try_from(rng.between(4, 40)).unwrap_or(40);
             }
@@ -70,11 +70,11 @@ impl Script<'_> {
         let (what, other) = (rng.below(4), self.plane_name(1 - plane));
         let change = |plan: &mut Self, at, on: bool| {
             let wish = match what {
-                0 => Wish::Freeze { groups: shop(), on },
-                1 => Wish::Drain { plane: other.clone(), on },
+                0 => ClientOperation::Freeze { groups: shop(), on },
+                1 => ClientOperation::Drain { plane: other.clone(), on },
                 // Configuration 4 selects mode `ask`, and 5 a longer cooldown.
-                2 => Wish::Configure(if on { 4 } else { 0 }),
-                _ => Wish::Configure(if on { 5 } else { 0 }),
+                2 => ClientOperation::Configure(if on { 4 } else { 0 }),
+                _ => ClientOperation::Configure(if on { 5 } else { 0 }),
             };
             plan.ask_leader(at, wish);
         };
@@ -99,11 +99,11 @@ impl Script<'_> {
         let within = rng.between(SECOND, 3 * SECOND);
         self.put(at - 100 * MS, Action::Double { frames, twice: 1000, within });
         let plane = rng.place(2);
-        let drain = |plan: &Self, on| Wish::Drain { plane: plan.plane_name(plane), on };
+        let drain = |plan: &Self, on| ClientOperation::Drain { plane: plan.plane_name(plane), on };
         self.ask_leader(at, drain(self, true));
         let (group, to) = (group("shop"), Some(self.plane_name(plane)));
-        let wish = Wish::Switch { group, to, forced: false, loss: None };
-        self.ask(at + rng.between(100 * MS, 300 * MS), Who::Follower, wish);
+        let wish = ClientOperation::Switch { group, to, forced: false, loss: None };
+        self.ask(at + rng.between(100 * MS, 300 * MS), ProcessSelector::Follower, wish);
         self.ask_leader(at + rng.between(400 * MS, 700 * MS), drain(self, false));
         self.put(at + 4 * SECOND, Action::Double { frames, twice: 0, within: 0 });
         rng.between(4_200 * MS, 6 * SECOND)
@@ -113,7 +113,8 @@ impl Script<'_> {
     /// gateways are unreachable. The source plane may also fail meanwhile.
     pub(super) fn strike_doors(&mut self, rng: &mut Rng, at: Micros) -> Micros {
         let lasts = rng.between(500 * MS, 6 * SECOND);
-        let shut = |from| Action::CutApi { who: Who::All, from, on: true, span: Some(lasts) };
+        let shut =
+            |from| Action::CutApi { who: ProcessSelector::All, from, on: true, span: Some(lasts) };
         let before = at - rng.between(10 * MS, 300 * MS);
         match rng.below(4) {
             0 => self.put(before, shut(Outsider::Door)),
@@ -136,17 +137,17 @@ impl Script<'_> {
     pub(super) fn strike_evacuated(&mut self, rng: &mut Rng, at: Micros) -> Micros {
         let plane = rng.place(2);
         if rng.chance(500) {
-            let (who, from, span) = (Who::All, Outsider::Door, Some(4 * SECOND));
+            let (who, from, span) = (ProcessSelector::All, Outsider::Door, Some(4 * SECOND));
             self.put(at - 10 * MS, Action::CutApi { who, from, on: true, span });
         } else if self.params.shape.hooks {
             let hook = Hook::Before;
-            self.put(at - 10 * MS, Action::Program { hook, does: Does::Fails });
-            self.put(at + 2 * SECOND, Action::Program { hook, does: Does::Passes });
+            self.put(at - 10 * MS, Action::Program { hook, does: HookBehaviour::Fails });
+            self.put(at + 2 * SECOND, Action::Program { hook, does: HookBehaviour::Passes });
         }
-        self.ask_leader(at, Wish::Evacuate(self.plane_name(plane)));
+        self.ask_leader(at, ClientOperation::Evacuate(self.plane_name(plane)));
         let over = at + rng.between(4 * SECOND, 7 * SECOND);
         let plane = self.plane_name(plane);
-        self.ask_leader(over, Wish::Drain { plane, on: false });
+        self.ask_leader(over, ClientOperation::Drain { plane, on: false });
         over - at + rng.between(300 * MS, 2 * SECOND)
     }
 
@@ -175,7 +176,7 @@ impl Script<'_> {
     /// Cuts the observer at the second plane's site off from all but that site's member, and then
     /// fails a plane.
     pub(super) fn strike_isolated(&mut self, rng: &mut Rng, at: Micros) -> Micros {
-        self.put(at, Action::Retire { who: Who::Leader, down: 200 * MS });
+        self.put(at, Action::Retire { who: ProcessSelector::Leader, down: 200 * MS });
         let cut = at + 2 * SECOND;
         let span = Some(5 * SECOND);
         for to in [0, 2, NEAR - 1] {
@@ -190,24 +191,24 @@ impl Script<'_> {
     /// are pending.
     pub(super) fn strike_told(&mut self, rng: &mut Rng, at: Micros) -> Micros {
         let hook = Hook::After;
-        self.put(at - 10 * MS, Action::Program { hook, does: Does::Hangs });
-        self.put(at + 2 * SECOND, Action::Program { hook, does: Does::Passes });
+        self.put(at - 10 * MS, Action::Program { hook, does: HookBehaviour::Hangs });
+        self.put(at + 2 * SECOND, Action::Program { hook, does: HookBehaviour::Passes });
         if rng.chance(400) {
             // Notifications pile up while their receivers are unreachable.
-            let (who, from, span) = (Who::All, Outsider::Clients, Some(3 * SECOND));
+            let (who, from, span) = (ProcessSelector::All, Outsider::Clients, Some(3 * SECOND));
             self.put(at, Action::CutApi { who, from, on: true, span });
             self.dies(at + 20 * MS, (rng.place(2), None), 3 * SECOND);
         } else {
             self.switch(at);
             // These extra entries push the switchover into the snapshots.
             for (after, on) in [(250 * MS, true), (350 * MS, false)] {
-                self.ask_leader(at + after, Wish::Freeze { groups: Vec::new(), on });
+                self.ask_leader(at + after, ClientOperation::Freeze { groups: Vec::new(), on });
             }
         }
         let dies = at + rng.between(150 * MS, 2 * SECOND);
         // A surviving node remembers the pending hook. If all nodes restart, their snapshots must
         // record it.
-        let who = *rng.pick(&[Who::Leader, Who::All]);
+        let who = *rng.pick(&[ProcessSelector::Leader, ProcessSelector::All]);
         self.kill(rng, dies, who);
         rng.between(5 * SECOND, 7 * SECOND)
     }

@@ -8,11 +8,11 @@ use biplane_kernel::ledger::ShiftControl;
 use biplane_kernel::switchover::{Hook, Intervention};
 
 use super::{Script, Theme};
-use crate::action::{Action, Outsider, Who};
-use crate::client::Wish;
+use crate::action::{Action, Outsider, ProcessSelector};
+use crate::client::ClientOperation;
 use crate::cluster::group;
 use crate::plane::ServiceState;
-use crate::programs::Does;
+use crate::programs::HookBehaviour;
 use crate::queue::{MS, Micros, SECOND};
 use crate::rng::Rng;
 use crate::world::Params;
@@ -26,11 +26,11 @@ impl Theme {
         let shape = &mut params.shape;
         shape.two_groups = rng.chance(400);
         match self {
-            Self::Late => {
+            Self::SlowDrills => {
                 shape.arranged.abort = Some(ms(rng.between(600, 2_000)));
                 shape.hooks = true;
             }
-            Self::Persons => shape.arranged.two_persons = true,
+            Self::TwoPersonRule => shape.arranged.two_persons = true,
             Self::Licensed => shape.arranged.license = Some(ms(rng.between(4_000, 8_000))),
             Self::Calendar => {
                 shape.arranged.drills = rng.chance(500);
@@ -39,7 +39,7 @@ impl Theme {
                     (!shape.arranged.drills || rng.chance(700)).then_some(lasts);
                 params.ahead = MINUTE_AT - rng.between(9 * SECOND, 24 * SECOND);
             }
-            Self::Steps => shape.hooks = true,
+            Self::Interventions => shape.hooks = true,
             _ => {}
         }
     }
@@ -50,11 +50,11 @@ impl Script<'_> {
     pub(super) fn strike_drill(&mut self, rng: &mut Rng, at: Micros) -> Micros {
         let kind = *rng.pick(&[DrillKind::Switch, DrillKind::Switch, DrillKind::Outage]);
         let stay_ms = rng.between(0, 3_000);
-        self.ask_leader(at, Wish::Drill { group: group("shop"), kind, stay_ms });
+        self.ask_leader(at, ClientOperation::Drill { group: group("shop"), kind, stay_ms });
         let within = at + rng.below((stay_ms + 2_000) * MS);
         match rng.below(10) {
-            0..2 => self.kill(rng, within, Who::Leader),
-            2 => self.ask_leader(within, Wish::AbortDrill),
+            0..2 => self.kill(rng, within, ProcessSelector::Leader),
+            2 => self.ask_leader(within, ClientOperation::AbortDrill),
             3 => self.sicken(rng, within),
             _ => {}
         }
@@ -76,13 +76,13 @@ impl Script<'_> {
         let lasts = rng.between(2 * SECOND, 3 * SECOND);
         if rng.chance(500) {
             let hook = Hook::Before;
-            self.put(at - 10 * MS, Action::Program { hook, does: Does::Hangs });
-            self.put(at + lasts, Action::Program { hook, does: Does::Passes });
+            self.put(at - 10 * MS, Action::Program { hook, does: HookBehaviour::Hangs });
+            self.put(at + lasts, Action::Program { hook, does: HookBehaviour::Passes });
         } else {
-            let (who, from, span) = (Who::All, Outsider::Door, Some(lasts));
+            let (who, from, span) = (ProcessSelector::All, Outsider::Door, Some(lasts));
             self.put(at - 10 * MS, Action::CutApi { who, from, on: true, span });
         }
-        self.ask_leader(at, Wish::Drill { group: group("shop"), kind, stay_ms: 500 });
+        self.ask_leader(at, ClientOperation::Drill { group: group("shop"), kind, stay_ms: 500 });
         rng.between(6 * SECOND, 9 * SECOND)
     }
 
@@ -91,9 +91,9 @@ impl Script<'_> {
     pub(super) fn strike_shift(&mut self, rng: &mut Rng, at: Micros) -> Micros {
         let bake_ms = rng.between(1_400, 2_200);
         if rng.chance(700) {
-            self.ask_leader(at - 300 * MS, Wish::Steer(ShiftControl::Abort));
+            self.ask_leader(at - 300 * MS, ClientOperation::Steer(ShiftControl::Abort));
         }
-        self.ask_leader(at, Wish::Shift { group: group("shop"), bake_ms });
+        self.ask_leader(at, ClientOperation::Shift { group: group("shop"), bake_ms });
         let within = at + rng.below(5 * SECOND);
         match rng.below(10) {
             0..4 => {
@@ -110,8 +110,8 @@ impl Script<'_> {
                     self.put(at + 10 * SECOND, Action::Gateway { which, up: true });
                 }
             }
-            7 => self.ask_leader(within, Wish::Steer(*rng.pick(&ShiftControl::ALL))),
-            8 => self.kill(rng, within, Who::Leader),
+            7 => self.ask_leader(within, ClientOperation::Steer(*rng.pick(&ShiftControl::ALL))),
+            8 => self.kill(rng, within, ProcessSelector::Leader),
             _ => {}
         }
         rng.between(9 * SECOND, 13 * SECOND)
@@ -123,21 +123,25 @@ impl Script<'_> {
         let shop = group("shop");
         match rng.below(10) {
             0..6 => {
-                self.ask_leader(at, Wish::Propose { group: shop, to: None });
+                self.ask_leader(at, ClientOperation::Propose { group: shop, to: None });
                 let own = rng.chance(400);
                 let answered = at + rng.between(100 * MS, SECOND);
-                self.ask_leader(answered, Wish::Answer { approve: rng.chance(900), own });
+                self.ask_leader(
+                    answered,
+                    ClientOperation::Answer { approve: rng.chance(900), own },
+                );
             }
             6 => self.switch(at),
             7 => {
-                let wish = Wish::Switch { group: shop, to: None, forced: true, loss: None };
+                let wish =
+                    ClientOperation::Switch { group: shop, to: None, forced: true, loss: None };
                 self.ask_leader(at, wish);
             }
             8 => {
                 let plane = rng.place(2);
-                self.ask_leader(at, Wish::Evacuate(self.plane_name(plane)));
+                self.ask_leader(at, ClientOperation::Evacuate(self.plane_name(plane)));
                 let plane = self.plane_name(plane);
-                self.ask_leader(at + SECOND, Wish::Drain { plane, on: false });
+                self.ask_leader(at + SECOND, ClientOperation::Drain { plane, on: false });
             }
             _ => self.sicken(rng, at),
         }
@@ -150,7 +154,7 @@ impl Script<'_> {
         let license = self.params.shape.arranged.license.unwrap_or_default();
         let license = Micros::try_from(license.as_micros()).unwrap_or(SECOND);
         let kind = DrillKind::Switch;
-        self.ask_leader(at, Wish::Drill { group: group("shop"), kind, stay_ms: 0 });
+        self.ask_leader(at, ClientOperation::Drill { group: group("shop"), kind, stay_ms: 0 });
         let over = at + 3 * SECOND;
         let dies = over + rng.between(license / 2, license + 2 * SECOND);
         let lasts = rng.between(2 * SECOND, 4 * SECOND);
@@ -158,7 +162,7 @@ impl Script<'_> {
         self.put(dies + lasts, Action::Plane { plane: 0, service: None, state: ServiceState::Up });
         // Bring the group home in case it failed over.
         let (home, group) = (Some(self.plane_name(0)), group("shop"));
-        let back = Wish::Switch { group, to: home, forced: false, loss: None };
+        let back = ClientOperation::Switch { group, to: home, forced: false, loss: None };
         self.ask_leader(dies + lasts + 3 * SECOND, back);
         self.struck += 1;
         dies + lasts + 4 * SECOND - at
@@ -169,11 +173,11 @@ impl Script<'_> {
         let groups = if rng.chance(500) { Vec::new() } else { vec![group("shop")] };
         match rng.below(6) {
             0..4 => {
-                self.ask_leader(at, Wish::Freeze { groups: groups.clone(), on: true });
+                self.ask_leader(at, ClientOperation::Freeze { groups: groups.clone(), on: true });
                 let later = at + rng.between(6 * SECOND, 30 * SECOND);
-                self.ask_leader(later, Wish::Freeze { groups, on: false });
+                self.ask_leader(later, ClientOperation::Freeze { groups, on: false });
             }
-            4 => self.kill(rng, at, Who::Leader),
+            4 => self.kill(rng, at, ProcessSelector::Leader),
             _ => self.sicken(rng, at),
         }
         rng.between(2 * SECOND, 6 * SECOND)
@@ -181,15 +185,15 @@ impl Script<'_> {
 
     /// Pauses a switchover during its `before` hook, and then applies a random intervention.
     pub(super) fn strike_steps(&mut self, rng: &mut Rng, at: Micros) -> Micros {
-        let intervene = |what| Wish::Intervene { what, loss: None };
+        let intervene = |what| ClientOperation::Intervene { what, loss: None };
         let hook = Hook::Before;
-        self.put(at - 10 * MS, Action::Program { hook, does: Does::Hangs });
+        self.put(at - 10 * MS, Action::Program { hook, does: HookBehaviour::Hangs });
         self.switch(at);
         self.ask_leader(at + rng.between(200 * MS, 1_500 * MS), intervene(Intervention::Pause));
         let mended = at + 1_800 * MS;
-        self.put(mended, Action::Program { hook, does: Does::Passes });
+        self.put(mended, Action::Program { hook, does: HookBehaviour::Passes });
         if rng.chance(300) {
-            self.kill(rng, mended, Who::Leader);
+            self.kill(rng, mended, ProcessSelector::Leader);
         }
         let what = *rng.pick(&Intervention::ALL);
         self.ask_leader(mended + rng.between(100 * MS, 3 * SECOND), intervene(what));

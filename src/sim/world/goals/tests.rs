@@ -9,14 +9,19 @@ use biplane_kernel::ledger::FORMAT;
 use bytes::Bytes;
 
 use super::*;
-use crate::action::{Action, Ways, Who};
+use crate::action::{Action, ProcessSelector, Ways};
 use crate::cluster::{group, plane};
 use crate::plane::ServiceState;
 use crate::queue::SECOND;
 use crate::world::{Params, World};
 
-fn switch() -> Wish {
-    Wish::Switch { group: group("shop"), to: Some(plane("west")), forced: true, loss: None }
+fn switch() -> ClientOperation {
+    ClientOperation::Switch {
+        group: group("shop"),
+        to: Some(plane("west")),
+        forced: true,
+        loss: None,
+    }
 }
 
 fn seen(world: &World, class: Class) -> u64 {
@@ -28,11 +33,11 @@ fn seen(world: &World, class: Class) -> u64 {
 fn asked(cut: bool) -> World {
     let mut world = World::new(Params::fair(3));
     if cut {
-        let (who, ways) = (Who::Leader, Ways::Both);
+        let (who, ways) = (ProcessSelector::Leader, Ways::Both);
         world.act_at(6 * SECOND, Action::CutOff { who, ways, span: None });
     }
-    for wish in [Wish::Read, switch()] {
-        world.act_at(6 * SECOND + 1, Action::Ask { who: Who::Leader, wish });
+    for wish in [ClientOperation::Read, switch()] {
+        world.act_at(6 * SECOND + 1, Action::Ask { who: ProcessSelector::Leader, wish });
     }
     world.run_until(12 * SECOND, |_| {});
     assert_eq!(world.violation(), None);
@@ -96,7 +101,7 @@ fn counts_stale_route_table_at_gateway() {
     let mut world = World::new(Params::fair(3));
     world.run_until(5 * SECOND, |_| {});
     let before = world.view(0).expect("it lives").clone();
-    world.act_at(6 * SECOND, Action::Ask { who: Who::Leader, wish: switch() });
+    world.act_at(6 * SECOND, Action::Ask { who: ProcessSelector::Leader, wish: switch() });
     world.run_until(9 * SECOND, |_| {});
     let after = world.view(0).expect("it lives").clone();
     assert_eq!(seen(&world, Class::OldLeaderFenced), 0);
@@ -130,7 +135,7 @@ fn counts_leader_crash_between_decision_and_route_change() {
 #[test]
 fn counts_suppressed_duplicate_switchover_once() {
     let mut world = World::new(Params::fair(3));
-    world.act_at(6 * SECOND, Action::Ask { who: Who::Leader, wish: switch() });
+    world.act_at(6 * SECOND, Action::Ask { who: ProcessSelector::Leader, wish: switch() });
     world.run_until(9 * SECOND, |_| {});
     assert_eq!(seen(&world, Class::DuplicateSuppressed), 0);
     let view = Arc::clone(world.view(0).expect("it lives"));
@@ -159,7 +164,7 @@ fn counts_mid_switch_snapshot_only_during_a_switchover() {
     };
     world.run_until(5 * SECOND, |_| {});
     assert_eq!(taken(&mut world), 0);
-    world.act_at(6 * SECOND, Action::Ask { who: Who::Leader, wish: switch() });
+    world.act_at(6 * SECOND, Action::Ask { who: ProcessSelector::Leader, wish: switch() });
     let mut moves = false;
     world.run_until(9 * SECOND, |world| {
         if world.env.watch.moves() && !moves {

@@ -7,8 +7,8 @@ use biplane_kernel::switchover::{Hook, Intervention};
 
 use super::*;
 use crate::action::Outsider;
-use crate::cluster::Arranged;
-use crate::programs::Does;
+use crate::cluster::OptionalPolicies;
+use crate::programs::HookBehaviour;
 
 /// Returns the view at the next index, with its ledger edited as JSON.
 fn changed(view: &View, how: impl FnOnce(&mut serde_json::Value)) -> View {
@@ -34,14 +34,14 @@ fn world_of(shape: Shape, actions: impl IntoIterator<Item = (Micros, Action)>) -
     world
 }
 
-fn switch() -> Wish {
-    Wish::Switch { group: group("shop"), to: None, forced: false, loss: None }
+fn switch() -> ClientOperation {
+    ClientOperation::Switch { group: group("shop"), to: None, forced: false, loss: None }
 }
 
 #[test]
 fn detects_paused_switchover_that_continues() {
-    let hangs = Action::Program { hook: Hook::Before, does: Does::Hangs };
-    let pause = Wish::Intervene { what: Intervention::Pause, loss: None };
+    let hangs = Action::Program { hook: Hook::Before, does: HookBehaviour::Hangs };
+    let pause = ClientOperation::Intervene { what: Intervention::Pause, loss: None };
     let shape = Shape { hooks: true, ..Shape::default() };
     let done = [(5_900, hangs), (6_000, ask(0, switch())), (7_000, ask(0, pause))];
     let world = world_of(shape, done);
@@ -58,8 +58,8 @@ fn detects_paused_switchover_that_continues() {
         });
         oracle.published(&world.env.book, 0, 0, &view)
     };
-    finds(goes_on("routed"), "continued to `routed`");
-    finds(goes_on("resumed"), "operators resumed it 0 times");
+    assert_violation(goes_on("routed"), "continued to `routed`");
+    assert_violation(goes_on("resumed"), "operators resumed it 0 times");
 }
 
 /// Returns the effect that runs the `after` hook of the only switchover.
@@ -88,22 +88,28 @@ fn detects_switchover_that_ignores_its_hooks() {
     let mut oracle = plain("programs");
     assert_eq!(oracle.performed(0, Some(&view), &after_hook(&view)), Ok(()));
     assert_eq!(oracle.published(&world.env.book, 0, 0, &view), Ok(()));
-    finds(plain("programs").published(&world.env.book, 0, 0, &view), "neither run nor queued");
+    assert_violation(
+        plain("programs").published(&world.env.book, 0, 0, &view),
+        "neither run nor queued",
+    );
     let queued =
         changed(&view, |ledger| only(&mut ledger["switchovers"])["owes_after"] = true.into());
     assert_eq!(plain("programs").published(&world.env.book, 0, 0, &queued), Ok(()));
     let failed = changed(&view, |ledger| {
         only(&mut ledger["switchovers"])["hooks"]["before"]["passed"] = false.into();
     });
-    finds(plain("programs").published(&world.env.book, 0, 0, &failed), "had not succeeded");
+    assert_violation(
+        plain("programs").published(&world.env.book, 0, 0, &failed),
+        "had not succeeded",
+    );
 }
 
 #[test]
 fn detects_switchover_without_second_operator() {
-    let arranged = Arranged { two_persons: true, ..Arranged::default() };
+    let arranged = OptionalPolicies { two_persons: true, ..OptionalPolicies::default() };
     let shape = Shape { arranged, ..Shape::default() };
-    let propose = Wish::Propose { group: group("shop"), to: None };
-    let approve = Wish::Answer { approve: true, own: false };
+    let propose = ClientOperation::Propose { group: group("shop"), to: None };
+    let approve = ClientOperation::Answer { approve: true, own: false };
     let world = world_of(shape, [(6_000, ask(0, propose)), (7_000, ask(0, approve))]);
     let view = view_of(&world, 0);
     assert_eq!(view.routes[&group("shop")].plane, plane("west"));
@@ -119,25 +125,25 @@ fn detects_switchover_without_second_operator() {
         }
         assert_eq!(oracle.committed(&world.env.book, &entry), Ok(()));
     }
-    finds(oracle.published(&world.env.book, 0, 0, &view), "without a second person");
+    assert_violation(oracle.published(&world.env.book, 0, 0, &view), "without a second person");
 }
 
 #[test]
 fn detects_rollback_to_unhealthy_plane() {
-    let (who, from) = (Who::All, Outsider::Door);
+    let (who, from) = (ProcessSelector::All, Outsider::Door);
     let shut = Action::CutApi { who, from, on: true, span: None };
     let mut world = world_of(Shape::default(), [(5_900, shut), (6_000, ask(0, switch()))]);
     let view = view_of(&world, 0);
     let back = |world: &World| plain("way_back").published(&world.env.book, 0, 0, &view);
     assert_eq!(back(&world), Ok(()));
     world.env.book.reports = oracle::Reports::default();
-    finds(back(&world), "which is not up");
+    assert_violation(back(&world), "which is not up");
 }
 
 #[test]
 fn detects_incorrect_evacuation_record() {
     let shape = Shape { two_groups: true, ..Shape::default() };
-    let world = world_of(shape, [(6_000, ask(0, Wish::Evacuate(plane("east"))))]);
+    let world = world_of(shape, [(6_000, ask(0, ClientOperation::Evacuate(plane("east"))))]);
     let view = view_of(&world, 0);
     let mut oracle = plain("evacuations");
     assert_eq!(oracle.published(&world.env.book, 0, 0, &view), Ok(()));
@@ -145,23 +151,29 @@ fn detects_incorrect_evacuation_record() {
         let moved = only(&mut ledger["evacuations"])["moved"].as_array_mut().expect("a list");
         assert_eq!(moved.pop(), Some("shop".into()));
     });
-    finds(oracle.published(&world.env.book, 0, 0, &forgets), "has forgotten shop");
+    assert_violation(oracle.published(&world.env.book, 0, 0, &forgets), "has forgotten shop");
     let stays = changed(&view, |ledger| {
         let evacuation = only(&mut ledger["evacuations"]);
         evacuation["moved"] = serde_json::json!(["mail"]);
         evacuation["left"] = serde_json::json!({ "shop": "no reason" });
     });
-    finds(plain("evacuations").published(&world.env.book, 0, 0, &stays), "says that shop stayed");
+    assert_violation(
+        plain("evacuations").published(&world.env.book, 0, 0, &stays),
+        "says that shop stayed",
+    );
     let mut there = view;
     let routes = Arc::make_mut(&mut there.routes);
     routes.get_mut(&group("mail")).expect("it is there").plane = plane("east");
-    finds(plain("evacuations").published(&world.env.book, 0, 0, &there), "and it is there");
+    assert_violation(
+        plain("evacuations").published(&world.env.book, 0, 0, &there),
+        "and it is there",
+    );
 }
 
 #[test]
 fn detects_lost_notification() {
     // The alarm's receivers are unreachable.
-    let (who, from) = (Who::All, Outsider::Clients);
+    let (who, from) = (ProcessSelector::All, Outsider::Clients);
     let shut = Action::CutApi { who, from, on: true, span: None };
     let world = world_of(
         Shape { dwell: Duration::ZERO, ..Shape::default() },
@@ -177,7 +189,10 @@ fn detects_lost_notification() {
     });
     let mut oracle = plain("delivered");
     assert_eq!(oracle.published(&world.env.book, 0, 0, &view), Ok(()));
-    finds(oracle.published(&world.env.book, 0, 0, &told), "never received the notification");
+    assert_violation(
+        oracle.published(&world.env.book, 0, 0, &told),
+        "never received the notification",
+    );
     let mut oracle = plain("delivered");
     assert_eq!(oracle.published(&world.env.book, 0, 0, &view), Ok(()));
     for notice in waiting {
@@ -187,12 +202,12 @@ fn detects_lost_notification() {
     let gone = changed(&view, |ledger| ledger["alarms"]["notices"] = serde_json::json!([]));
     let mut oracle = plain("delivered");
     assert_eq!(oracle.published(&world.env.book, 0, 0, &view), Ok(()));
-    finds(oracle.published(&world.env.book, 0, 0, &gone), "no longer queued");
+    assert_violation(oracle.published(&world.env.book, 0, 0, &gone), "no longer queued");
 }
 
 #[test]
 fn detects_dns_answers_that_differ_from_route() {
-    let shift = Wish::Shift { group: group("shop"), bake_ms: 60_000 };
+    let shift = ClientOperation::Shift { group: group("shop"), bake_ms: 60_000 };
     let world = world_of(Shape::default(), [(6_000, ask(0, shift))]);
     let view = view_of(&world, 0);
     assert_eq!(view.routes[&group("shop")].share, 10);
@@ -202,13 +217,13 @@ fn detects_dns_answers_that_differ_from_route() {
         how(Arc::make_mut(&mut view.routes).get_mut(&group("shop")).expect("it is there"));
         plain("weights").published(&world.env.book, 0, 0, &view)
     };
-    finds(with(|route| route.share = 0), "are sent elsewhere, and its route says 0 %");
-    finds(with(|route| route.plane = plane("west")), "does not lead to west");
+    assert_violation(with(|route| route.share = 0), "are sent elsewhere, and its route says 0 %");
+    assert_violation(with(|route| route.plane = plane("west")), "does not lead to west");
 }
 
 #[test]
 fn detects_scheduled_drill_started_twice_or_missed() {
-    let arranged = Arranged { drills: true, ..Arranged::default() };
+    let arranged = OptionalPolicies { drills: true, ..OptionalPolicies::default() };
     let shape = Shape { arranged, ..Shape::default() };
     let mut world = World::new(Params { shape, ahead: 32 * SECOND, ..Params::fair(3) });
     world.run_until(40 * SECOND, |_| {});
@@ -225,19 +240,19 @@ fn detects_scheduled_drill_started_twice_or_missed() {
         drill["id"] = other.clone().into();
         drills.insert(other, drill);
     });
-    finds(oracle.published(&world.env.book, 0, 0, &twice), "both began for");
+    assert_violation(oracle.published(&world.env.book, 0, 0, &twice), "both began for");
     let never = changed(&view, |ledger| ledger["groups"]["shop"]["scheduled"] = 1.into());
-    finds(oracle.ended(&world.env.book, &end(&never)), "was passed over");
+    assert_violation(oracle.ended(&world.env.book, &end(&never)), "was passed over");
 }
 
 #[test]
 fn detects_drill_that_returns_too_early() {
     let (kind, stay_ms) = (DrillKind::Switch, 2_000);
-    let drill = Wish::Drill { group: group("shop"), kind, stay_ms };
+    let drill = ClientOperation::Drill { group: group("shop"), kind, stay_ms };
     let world = world_of(Shape::default(), [(6_000, ask(0, drill))]);
     let view = view_of(&world, 0);
     assert_eq!(show(plain("drills").as_mut(), &world, &view), Ok(()));
     let early =
         changed(&view, |ledger| only(&mut ledger["drills"]["kept"])["stay_ms"] = 9_000.into());
-    finds(show(plain("drills").as_mut(), &world, &early), "did not stay away");
+    assert_violation(show(plain("drills").as_mut(), &world, &early), "did not stay away");
 }

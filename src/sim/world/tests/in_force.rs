@@ -27,25 +27,28 @@ pub(super) fn under(world: &mut World, cluster: Cluster) {
 
 #[test]
 fn detects_cooldown_and_budget_violations() {
-    let mut world = moved();
+    let mut world = world_after_two_failovers();
     let view = view_of(&world, 0);
     assert_eq!(show(plain("bounded").as_mut(), &world, &view), Ok(()));
     let strict = Shape { dwell: Duration::from_secs(60), ..Shape::default() };
     under(&mut world, cluster(&strict));
-    finds(show(plain("bounded").as_mut(), &world, &view), "dwell");
+    assert_violation(show(plain("bounded").as_mut(), &world, &view), "dwell");
     let budget = Budget { switches: 1, window: Duration::from_secs(60) };
     let strict = Shape { dwell: Duration::ZERO, budget: Some(budget), ..Shape::default() };
     under(&mut world, cluster(&strict));
-    finds(show(plain("bounded").as_mut(), &world, &view), "budget");
+    assert_violation(show(plain("bounded").as_mut(), &world, &view), "budget");
 }
 
 #[test]
 fn detects_automatic_failover_in_ask_mode() {
-    let mut world = moved();
+    let mut world = world_after_two_failovers();
     let view = view_of(&world, 0);
     assert_eq!(show(plain("permitted").as_mut(), &world, &view), Ok(()));
     under(&mut world, cluster(&Shape { mode: Mode::Ask, ..Shape::default() }));
-    finds(show(plain("permitted").as_mut(), &world, &view), "although it needs approval");
+    assert_violation(
+        show(plain("permitted").as_mut(), &world, &view),
+        "although it needs approval",
+    );
 }
 
 #[test]
@@ -55,31 +58,37 @@ fn detects_leader_without_majority_of_votes() {
     book.nodes.iter_mut().zip(1..).for_each(|(node, id)| node.id = id);
     let own = Vote { voter: 1, candidate: 2, term: 4 };
     assert_eq!(oracle.voted(&book, own), Ok(()));
-    finds(oracle.led(&book, 1, 4), "leads term 4 by 1 votes of 3 members");
+    assert_violation(oracle.led(&book, 1, 4), "leads term 4 by 1 votes of 3 members");
     assert_eq!(oracle.voted(&book, Vote { term: 5, ..own }), Ok(()));
     assert_eq!(oracle.voted(&book, Vote { voter: 0, candidate: 2, term: 5 }), Ok(()));
     assert_eq!(oracle.voted(&book, Vote { voter: 2, candidate: 3, term: 5 }), Ok(()));
     assert_eq!(oracle.led(&book, 1, 5), Ok(()));
-    finds(oracle.led(&book, 2, 5), "by 1 votes");
+    assert_violation(oracle.led(&book, 2, 5), "by 1 votes");
 }
 
 #[test]
 fn detects_switchover_done_before_half_of_dns_servers_follow() {
-    let mut world = moved();
+    let mut world = world_after_two_failovers();
     let mut oracle = plain("verified");
-    doors_open(oracle.as_mut(), &world);
+    report_endpoints_open(oracle.as_mut(), &world);
     shown_at_once(oracle.as_mut(), &world, &[0]);
-    finds(show(oracle.as_mut(), &world, &view_of(&world, 0)), "1 of 3 DNS servers had shown");
+    assert_violation(
+        show(oracle.as_mut(), &world, &view_of(&world, 0)),
+        "1 of 3 DNS servers had shown",
+    );
     // The same holds for a group without DNS names.
     let mut nameless = cluster(&Shape::default());
     nameless.zones.clear();
     under(&mut world, nameless);
     let mut oracle = plain("verified");
-    doors_open(oracle.as_mut(), &world);
+    report_endpoints_open(oracle.as_mut(), &world);
     shown_at_once(oracle.as_mut(), &world, &[0]);
-    finds(show(oracle.as_mut(), &world, &view_of(&world, 0)), "1 of 3 DNS servers had shown");
+    assert_violation(
+        show(oracle.as_mut(), &world, &view_of(&world, 0)),
+        "1 of 3 DNS servers had shown",
+    );
     let mut oracle = plain("verified");
-    doors_open(oracle.as_mut(), &world);
+    report_endpoints_open(oracle.as_mut(), &world);
     shown_at_once(oracle.as_mut(), &world, &[0, 2]);
     assert_eq!(show(oracle.as_mut(), &world, &view_of(&world, 0)), Ok(()));
 }
@@ -88,7 +97,7 @@ fn detects_switchover_done_before_half_of_dns_servers_follow() {
 fn detects_configuration_that_differs_from_log() {
     let mut world = World::new(Params::fair(3));
     for (at, which) in [(6, 2), (7, 5)] {
-        world.act_at(at * SECOND, ask(0, Wish::Configure(which)));
+        world.act_at(at * SECOND, ask(0, ClientOperation::Configure(which)));
     }
     world.run_until(9 * SECOND, |_| {});
     assert_eq!(world.violation(), None);
@@ -111,19 +120,19 @@ fn detects_configuration_that_differs_from_log() {
     assert_eq!(whole.shown(1, &view), Ok(()));
     let in_force = |index| whole.at(index).map(|cluster| cluster.timing.verify_timeout);
     assert!(in_force(0).is_none() && in_force(1) < in_force(view.applied));
-    finds(of_log(2).shown(1, &view), "configuration 3 is shown, and no entry brings it");
+    assert_violation(of_log(2).shown(1, &view), "configuration 3 is shown, and no entry brings it");
     let other = Arc::new(cluster(&Shape::default()));
-    finds(
+    assert_violation(
         of_log(9).shown(1, &View { cluster: Some(other), ..view.clone() }),
         "another configuration 3",
     );
     let early = View { applied: 2, ..view };
-    finds(whole.shown(2, &early), "shows configuration 3 at index 2");
+    assert_violation(whole.shown(2, &early), "shows configuration 3 at index 2");
 }
 
 #[test]
 fn detects_incomplete_or_contradictory_switchover_record() {
-    let world = moved();
+    let world = world_after_two_failovers();
     let view = view_of(&world, 0);
     assert_eq!(show(plain("explained").as_mut(), &world, &view), Ok(()));
     let with = |change: fn(&mut Switchover)| {
@@ -137,15 +146,15 @@ fn detects_incomplete_or_contradictory_switchover_record() {
         view.ledger = Arc::new(serde_json::from_value(ledger).expect("as it was written"));
         show(plain("explained").as_mut(), &world, &view)
     };
-    finds(with(|s| s.cause.clear()), "who made it and why");
-    finds(with(|s| s.ballots.clear()), "which question and ballots");
-    finds(with(|s| s.guards = None), "what the guards said");
-    finds(with(|s| s.outcome.clear()), "how it ended");
-    finds(
+    assert_violation(with(|s| s.cause.clear()), "who made it and why");
+    assert_violation(with(|s| s.ballots.clear()), "which question and ballots");
+    assert_violation(with(|s| s.guards = None), "what the guards said");
+    assert_violation(with(|s| s.outcome.clear()), "how it ended");
+    assert_violation(
         with(|s| Arc::make_mut(s.guards.as_mut().expect("it has them")).config += 1),
         "made by configuration 2",
     );
-    finds(
+    assert_violation(
         with(|s| Arc::make_mut(s.guards.as_mut().expect("it has them")).target_good = false),
         "spoke against it",
     );
@@ -155,7 +164,7 @@ fn detects_incomplete_or_contradictory_switchover_record() {
 fn group_that_is_added_again_starts_a_new_history() {
     let mut world = World::new(Params::fair(3));
     for (at, which) in [(6, 3), (7, 1), (8, 0), (9, 3)] {
-        world.act_at(at * SECOND, ask(0, Wish::Configure(which)));
+        world.act_at(at * SECOND, ask(0, ClientOperation::Configure(which)));
     }
     world.run_until(11 * SECOND, |_| {});
     assert_eq!(world.violation(), None);
@@ -171,7 +180,7 @@ fn group_that_is_added_again_starts_a_new_history() {
 
 #[test]
 fn detects_external_effect_not_justified_by_log() {
-    let world = moved();
+    let world = world_after_two_failovers();
     let view = view_of(&world, 0);
     let performed = |effect: &Effect| {
         let mut oracle = plain("intent");
@@ -182,23 +191,26 @@ fn detects_external_effect_not_justified_by_log() {
     let (name, server) =
         ("shop.biplane.test".to_owned(), "10.1.0.1:53".to_owned().try_into().expect("fixed"));
     let ask = Effect::AskDns { member: MemberId(1), server, name };
-    finds(performed(&ask), "no switchover whose group has the name shop.biplane.test is verified");
+    assert_violation(
+        performed(&ask),
+        "no switchover whose group has the name shop.biplane.test is verified",
+    );
     let route = world.env.cluster.routes.values().next().expect("there is one");
     let endpoint = route.front_door.clone().expect("it has one");
     let knock = Effect::KnockFrontDoor { endpoint, checks: Vec::new() };
-    finds(performed(&knock), "no switchover with the front door");
+    assert_violation(performed(&knock), "no switchover with the front door");
     let (target, settings) = world.env.cluster.notify.iter().next().expect("somebody is told");
     let id = Some(EventId { index: 9_999, nth: 0 });
     let told = |id| {
         let (target, settings) = (target.clone(), settings.clone());
         Effect::Notify { target, settings, id, body: String::new() }
     };
-    finds(performed(&told(id)), "which is not in the ledger");
+    assert_violation(performed(&told(id)), "which is not in the ledger");
     assert_eq!(performed(&told(None)), Ok(()));
     // A view published in the same turn could justify the effect, but this one does not.
     let mut oracle = plain("intent");
     assert_eq!(oracle.performed(0, None, &ask), Ok(()));
-    finds(oracle.published(&world.env.book, world.env.now, 0, &view), "is verified");
+    assert_violation(oracle.published(&world.env.book, world.env.now, 0, &view), "is verified");
 }
 
 /// Returns the view with `change` applied to its routes.
@@ -215,27 +227,33 @@ fn other_plane(route: &mut Route) {
 
 #[test]
 fn detects_epoch_routed_differently_from_its_switchover() {
-    let world = moved();
+    let world = world_after_two_failovers();
     let view = view_of(&world, 0);
     assert_eq!(show(plain("resumable").as_mut(), &world, &view), Ok(()));
     let wrong = leading(&view, other_plane);
-    finds(show(plain("resumable").as_mut(), &world, &wrong), "leads to west, not to east");
+    assert_violation(
+        show(plain("resumable").as_mut(), &world, &wrong),
+        "leads to west, not to east",
+    );
 }
 
 #[test]
 fn detects_dns_and_gateways_using_unpublished_routes() {
-    let world = moved();
+    let world = world_after_two_failovers();
     let view = view_of(&world, 0);
     let shop = view.routes.keys().next().expect("a group").clone();
     let mut oracle = plain("fail_static");
     assert_eq!(show(oracle.as_mut(), &world, &view), Ok(()));
     assert_eq!(oracle.answered(0, &shop, Some(0)), Ok(()));
-    finds(oracle.answered(0, &shop, Some(1)), "sends shop to west, and its node shows east");
+    assert_violation(
+        oracle.answered(0, &shop, Some(1)),
+        "sends shop to west, and its node shows east",
+    );
     let mut gateway = world.gateways.all[0].clone();
     assert_eq!(oracle.gateway(0, &gateway), Ok(()));
     gateway.take(&leading(&view, |route| {
         route.epoch = route.epoch.next();
         other_plane(route);
     }));
-    finds(oracle.gateway(0, &gateway), "the controllers showed only");
+    assert_violation(oracle.gateway(0, &gateway), "the controllers showed only");
 }

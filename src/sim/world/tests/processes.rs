@@ -4,9 +4,9 @@ use super::*;
 
 #[test]
 fn every_kind_of_crash_trigger_kills_a_process() {
-    for doom in [Doom::AfterOutputs(3), Doom::InWrite, Doom::AfterVote] {
+    for doom in [CrashPoint::AfterOutputs(3), CrashPoint::InWrite, CrashPoint::AfterVote] {
         let mut world = World::new(Params::fair(5));
-        world.act_at(SECOND / 100, Action::Doom { who: Who::All, doom, down: SECOND });
+        world.act_at(SECOND / 100, Action::Doom { who: ProcessSelector::All, doom, down: SECOND });
         world.run_until(5 * SECOND, |_| {});
         assert!(world.counts().of(Class::Crash) >= 1, "{doom:?}");
         assert_eq!(world.violation(), None);
@@ -16,7 +16,7 @@ fn every_kind_of_crash_trigger_kills_a_process() {
 #[test]
 fn failover_succeeds_when_leader_pauses_after_reading_its_clock() {
     let mut world = World::new(Params::fair(6));
-    let pause = Action::Pause { who: Who::Leader, span: 3 * SECOND, after_read: true };
+    let pause = Action::Pause { who: ProcessSelector::Leader, span: 3 * SECOND, after_read: true };
     world.act_at(6 * SECOND, pause);
     world.act_at(7 * SECOND, sick(0, ServiceState::Dead));
     world.run_until(30 * SECOND, |_| {});
@@ -57,5 +57,5 @@ fn replay_detects_outputs_that_differ_from_recording() {
         }
     }
     assert_eq!(faithful.replay(), Ok(()));
-    finds(forgetful.replay(), "other outputs");
+    assert_violation(forgetful.replay(), "other outputs");
 }

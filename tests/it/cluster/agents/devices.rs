@@ -78,7 +78,7 @@ fn with_agents(world: World) -> (World, Storage, [Running; 2]) {
             .unwrap();
         agent
     });
-    storage.is_written_by("east");
+    storage.wait_for_writes("east");
     (world, storage, agents)
 }
 
@@ -105,9 +105,9 @@ fn device_fences_paused_agent_without_waiting_for_lease() {
     let (mut world, storage, agents) = with_device("stop", "well");
     agents[0].signal(Signal::STOP);
     world.kill_plane(EAST);
-    storage.is_written_by("west");
-    world.users_are_on(WEST);
-    let record = super::super::only_automatic(&world, 1);
+    storage.wait_for_writes("west");
+    world.wait_for_users_on(WEST);
+    let record = super::super::assert_last_was_failover(&world, 1);
     assert!(waited(&record) < LEASE_MS / 4, "{record:#}");
     let fencing = &record["fencing"][0];
     assert!(fencing["done"] == true && fencing["device"] == "rack", "{record:#}");
@@ -125,10 +125,10 @@ fn device_fences_paused_agent_without_waiting_for_lease() {
     world.start_plane(EAST);
     let agent = start(&world.file("agent-east.toml"));
     std::fs::write(world.file("east.agent"), format!("{}\n", agent.pid())).unwrap();
-    world.is_well(WEST);
+    world.wait_until_healthy(WEST);
     let (code, said) = world.biplane(&["switch", "shop", "--to", "east", "--reason", "back home"]);
     assert!(code == Some(0), "{said}");
-    storage.is_written_by("east");
+    storage.wait_for_writes("east");
     let (_, explained) = world.biplane(&["explain", "shop"]);
     assert!(explained.contains("ACTIVE  FENCED BY") && explained.contains("rack"), "{explained}");
 }
@@ -157,9 +157,9 @@ fn on_loss_keep_blocks_failover_until_device_succeeds() {
     assert_eq!(last(&world)["state"], "fencing");
     assert_eq!(storage.turns(), ["east"], "what the agent left writes on");
     std::fs::write(world.file("manner"), "well").unwrap();
-    storage.is_written_by("west");
-    world.users_are_on(WEST);
-    let record = super::super::only_automatic(&world, 1);
+    storage.wait_for_writes("west");
+    world.wait_for_users_on(WEST);
+    let record = super::super::assert_last_was_failover(&world, 1);
     let fencing = record["fencing"].as_array().expect("a list");
     assert!(
         fencing.len() >= 3 && fencing.last().is_some_and(|last| last["done"] == true),
@@ -210,9 +210,9 @@ fn failover_proceeds_after_two_operators_certify_fencing() {
     assert!(code == Some(1) && said.contains("biplane pending"), "{said}");
     let (code, said) = world.biplane(&["approve", &ask, "--reason", "I saw it"]);
     assert!(code == Some(0) && said.contains("the confirmation is now valid"), "{said}");
-    storage.is_written_by("west");
-    world.users_are_on(WEST);
-    let record = super::super::only_automatic(&world, 1);
+    storage.wait_for_writes("west");
+    world.wait_for_users_on(WEST);
+    let record = super::super::assert_last_was_failover(&world, 1);
     let fencing = &record["fencing"][0];
     assert!(fencing["certified_by"] == "night" && fencing["done"] == true, "{record:#}");
     assert!(fencing["approved_by"].is_string() && fencing["approved_by"] != "night", "{record:#}");

@@ -44,7 +44,7 @@ fn agent_stops_service_while_packet_filter_fence_fails() {
     let world = World::steady_of(exclusive);
     let storage = Storage(world.file("storage"));
     let _agent = start(&with_gate(&world, &storage));
-    storage.is_written_by("east");
+    storage.wait_for_writes("east");
     assert_eq!(gate_of_east(&world), "open");
     assert!(asked(&world, "east", "/metrics").contains("biplane_kernel_gate_failures_total 0"));
 
@@ -61,10 +61,10 @@ fn agent_stops_service_while_packet_filter_fence_fails() {
     });
     // The `fence` hook has the rest of the lease to finish.
     std::thread::sleep(Duration::from_millis(500));
-    storage.is_written_by_nobody(Duration::from_secs(1));
+    storage.assert_no_writes_for(Duration::from_secs(1));
 
     std::fs::remove_file(world.file("fails")).unwrap();
-    storage.is_written_by("east");
+    storage.wait_for_writes("east");
     assert_eq!(gate_of_east(&world), "open");
 }
 

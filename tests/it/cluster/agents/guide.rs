@@ -26,12 +26,12 @@ fn commands(from: &str, to: &str) -> String {
 }
 
 /// A temporary directory in which the example runs.
-struct Try {
+struct ExampleDir {
     dir: TempDir,
     shell: Option<u32>,
 }
 
-impl Try {
+impl ExampleDir {
     fn sh(&self, script: &str) -> Command {
         let mut command = Command::new("sh");
         let beside = Path::new(BIPLANE).parent().expect("it is a file").display();
@@ -58,7 +58,7 @@ impl Try {
     }
 }
 
-impl Drop for Try {
+impl Drop for ExampleDir {
     fn drop(&mut self) {
         let group = self.shell.and_then(|pid| Pid::from_raw(i32::try_from(pid).ok()?));
         if let Some(group) = group {
@@ -73,8 +73,8 @@ fn exclusive_group_example_behaves_as_the_guide_says() {
     let _turn = alone();
     let block = Block::claim();
     let dir = tempfile::tempdir().expect("a directory");
-    let mut example = Try { dir, shell: None };
-    let script = block.moved(&commands("**All of it on one host**", "Some seconds later"));
+    let mut example = ExampleDir { dir, shell: None };
+    let script = block.remap_ports(&commands("**All of it on one host**", "Some seconds later"));
     let log = std::fs::File::create(example.dir.path().join("log")).expect("it is mine");
     let mut command = example.sh(&format!("{script}\nwait"));
     command.process_group(0).stdout(log.try_clone().expect("a file")).stderr(log);

@@ -29,7 +29,7 @@ fn slow_agent(world: &World, storage: &Storage, kill_by: &str, detached: bool) {
     std::fs::write(&file, format!("kill_hooks_by = \"{kill_by}\"\n{text}")).unwrap();
 }
 
-fn an_orphan_starts_nothing(world: &World, storage: &Storage, kill_by: &str, detached: bool) {
+fn assert_orphaned_hook_is_killed(world: &World, storage: &Storage, kill_by: &str, detached: bool) {
     let file = world.file("agent-east.toml");
     slow_agent(world, storage, kill_by, detached);
     std::fs::write(world.file("slow"), "").unwrap();
@@ -43,12 +43,12 @@ fn an_orphan_starts_nothing(world: &World, storage: &Storage, kill_by: &str, det
     agent.kill();
     std::fs::remove_file(world.file("slow")).unwrap();
     let mut next = start(&file);
-    storage.is_written_by("east");
+    storage.wait_for_writes("east");
     // Wait longer than the orphaned hook would have needed to finish.
     std::thread::sleep(Duration::from_millis(2_500));
     let trace = std::fs::read_to_string(world.file("trace")).unwrap_or_default();
     assert_eq!(trace, "", "by {kill_by}: an activate of an agent that was killed went on");
-    let said = next.says("an earlier agent left this hook running: it was killed", LIMIT);
+    let said = next.wait_for_line("an earlier agent left this hook running: it was killed", LIMIT);
     assert!(said.contains("activate"), "{said}");
     next.signal(rustix::process::Signal::TERM);
     assert!(next.ended(LIMIT).success());
@@ -59,11 +59,11 @@ fn new_agent_kills_orphaned_activate_hook_before_fencing() {
     let _turn = alone();
     let world = World::steady_of(exclusive);
     let storage = Storage(world.file("storage"));
-    an_orphan_starts_nothing(&world, &storage, "process-group", false);
+    assert_orphaned_hook_is_killed(&world, &storage, "process-group", false);
     // Probe for cgroup support: without a usable cgroup, this agent refuses to start.
     slow_agent(&world, &storage, "cgroup", true);
     let mut probe = start(&world.file("agent-east.toml"));
-    if !probe.says_or_ends("hooks are killed as a cgroup", LIMIT) {
+    if !probe.wait_for_line_or_exit("hooks are killed as a cgroup", LIMIT) {
         let said = probe.said.join("\n");
         assert!(said.contains("kill_hooks_by = \"process-group\""), "{said}");
         println!("SKIPPED: hooks in cgroups: {said}");
@@ -71,6 +71,6 @@ fn new_agent_kills_orphaned_activate_hook_before_fencing() {
     }
     probe.signal(rustix::process::Signal::TERM);
     assert!(probe.ended(LIMIT).success());
-    an_orphan_starts_nothing(&world, &storage, "cgroup", true);
+    assert_orphaned_hook_is_killed(&world, &storage, "cgroup", true);
     assert!(Path::new(&world.file("agent-east")).join("running.json").exists());
 }

@@ -15,7 +15,7 @@ use super::{Storage, agent_file, exclusive, start};
 /// Starts a cluster with agents and a `replication` program. The program prints the file `lag`, and
 /// appends the switchover's id to the file `asked`. The agents' `activate` hooks fail while the
 /// file `fails` exists.
-fn behind(lag: &str) -> (World, Storage, [Running; 2]) {
+fn cluster_with_lag(lag: &str) -> (World, Storage, [Running; 2]) {
     let edit = |text: String| {
         // Short enough for a switchover to get stuck soon, but long enough for a hook that
         // succeeds.
@@ -44,7 +44,7 @@ fn behind(lag: &str) -> (World, Storage, [Running; 2]) {
         fs::write(&file, text.replacen(shell, &format!("{shell}{fails}"), 1)).unwrap();
         start(&file)
     });
-    storage.is_written_by("east");
+    storage.wait_for_writes("east");
     (world, storage, agents)
 }
 
@@ -72,7 +72,7 @@ fn is_asked(world: &World, id: &str, times: usize) {
 #[test]
 fn lagging_target_needs_accepted_loss_and_failed_start_needs_retry() {
     let _turn = alone();
-    let (world, storage, _agents) = behind("12s");
+    let (world, storage, _agents) = cluster_with_lag("12s");
     let does = |args: &[&str]| {
         let (exit, said) = world.biplane(args);
         assert_eq!(exit, Some(0), "{args:?}: {said}");
@@ -93,7 +93,7 @@ fn lagging_target_needs_accepted_loss_and_failed_start_needs_retry() {
         assert!(said.contains(words), "{words} is not in\n{said}");
     }
     last_is(&world, "undone");
-    storage.is_written_by("east");
+    storage.wait_for_writes("east");
     assert_eq!(storage.turns(), ["east"]);
     // A forced switchover that accepts less loss than the lag keeps waiting, with neither plane
     // active.
@@ -108,8 +108,8 @@ fn lagging_target_needs_accepted_loss_and_failed_start_needs_retry() {
     let done = last_is(&world, "done");
     assert_eq!(id(&done), id(&forced));
     assert!(done["skipped"].to_string().contains("a loss of 12s is accepted"), "{done:#}");
-    storage.is_written_by("west");
-    world.is_well(WEST);
+    storage.wait_for_writes("west");
+    world.wait_until_healthy(WEST);
     // There is no lag, but the service fails to start on the target.
     fs::write(world.file("lag"), "0s").unwrap();
     fs::write(world.file("fails"), "").unwrap();
@@ -119,10 +119,10 @@ fn lagging_target_needs_accepted_loss_and_failed_start_needs_retry() {
     (0..NODES.len()).for_each(|node| world.by_dns(node).is(WEST).unwrap());
     fs::remove_file(world.file("fails")).unwrap();
     // The agent retries on its own, but users follow only after an operator's `retry`.
-    storage.is_written_by("east");
+    storage.wait_for_writes("east");
     assert_eq!(id(&last_is(&world, "stuck")), id(&stuck));
     does(&["switchover", "retry", id(&stuck)]);
     last_is(&world, "done");
-    world.is_well(EAST);
+    world.wait_until_healthy(EAST);
     assert_eq!(storage.turns(), ["east", "west", "east"]);
 }

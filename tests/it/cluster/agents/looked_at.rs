@@ -44,7 +44,7 @@ fn failing_check_is_reported_and_stops_service_only_if_configured() {
     let check = format!("{check}\ncheck_interval = \"200ms\"");
     amend(&world, "east", "", &check);
     let mut agent = start(&file);
-    storage.is_written_by("east");
+    storage.wait_for_writes("east");
     check_is(&world, Some("well"));
     let metrics = || asked(&world, "east", "/metrics");
     let shows = |line: &str| assert!(metrics().lines().any(|has| has == line), "{}", metrics());
@@ -56,8 +56,8 @@ fn failing_check_is_reported_and_stops_service_only_if_configured() {
     let failures = "biplane_agent_hook_failures_total{group=\"shop\",hook=\"check\"} ";
     let counted = metrics().lines().find_map(|line| line.strip_prefix(failures)?.parse().ok());
     assert!(counted.is_some_and(|failed: u64| failed > 0), "{}", metrics());
-    agent.says("the hook failed", LIMIT);
-    storage.is_written_by("east");
+    agent.wait_for_line("the hook failed", LIMIT);
+    storage.wait_for_writes("east");
     std::fs::remove_file(&sick).unwrap();
     check_is(&world, Some("well"));
     agent.signal(Signal::TERM);
@@ -66,7 +66,7 @@ fn failing_check_is_reported_and_stops_service_only_if_configured() {
     std::fs::write(&file, plain).unwrap();
     amend(&world, "east", "", &format!("{check}\non_check_failure = \"stop\""));
     let _agent = start(&file);
-    storage.is_written_by("east");
+    storage.wait_for_writes("east");
     std::fs::write(&sick, "").unwrap();
     until(LIMIT, || match may_act(&world, "east") {
         told if told["phase"] == "stopped" => Ok(()),
@@ -74,7 +74,7 @@ fn failing_check_is_reported_and_stops_service_only_if_configured() {
     });
     check_is(&world, None);
     std::fs::remove_file(&sick).unwrap();
-    storage.is_written_by_nobody(Duration::from_secs(5));
+    storage.assert_no_writes_for(Duration::from_secs(5));
 }
 
 /// Makes the group exclusive, with lease timers that leave room for a watchdog timeout in whole
@@ -103,7 +103,7 @@ impl Device {
         &self.1
     }
 
-    fn is_set(&mut self, times: usize) {
+    fn wait_for_pets(&mut self, times: usize) {
         let more = self.written().len() + times;
         until(LIMIT, || match self.written().len() {
             many if many >= more => Ok(()),
@@ -137,8 +137,8 @@ fn watchdog_is_petted_on_renewal_and_disarmed_when_service_stops() {
     let watchdog = |at: &str| format!("watchdog = \"{at}\"\nwatchdog_timeout = \"4s\"");
     amend(&world, "east", &watchdog(&path.display().to_string()), "");
     let mut agent = start(&file);
-    storage.is_written_by("east");
-    device.is_set(5);
+    storage.wait_for_writes("east");
+    device.wait_for_pets(5);
     let stands = status(&world, "east");
     assert_eq!(stands["watchdog"]["state"], "open", "{stands}");
     assert_eq!(stands["groups"][0]["watched"], true, "{stands}");
@@ -157,13 +157,13 @@ fn watchdog_is_petted_on_renewal_and_disarmed_when_service_stops() {
     for node in 0..3 {
         world.signal_node(node, Signal::CONT);
     }
-    storage.is_written_by("east");
-    device.is_set(2);
+    storage.wait_for_writes("east");
+    device.wait_for_pets(2);
     // A killed agent leaves the watchdog armed.
     agent.kill();
     assert_eq!(device.written().last(), Some(&0));
     let mut agent = start(&file);
-    device.is_set(2);
+    device.wait_for_pets(2);
     agent.signal(Signal::TERM);
     assert!(agent.ended(LIMIT).success());
     assert_eq!(device.written().last(), Some(&b'V'));
@@ -176,7 +176,7 @@ fn watchdog_is_petted_on_renewal_and_disarmed_when_service_stops() {
     std::fs::write(&file, plain).unwrap();
     amend(&world, "east", &watchdog(real), "");
     let mut agent = start(&file);
-    storage.is_written_by("east");
+    storage.wait_for_writes("east");
     let state = || std::fs::read_to_string("/sys/class/watchdog/watchdog0/state").unwrap();
     assert_eq!(state().trim(), "active");
     agent.signal(Signal::TERM);
@@ -227,10 +227,10 @@ fn switchover_skips_lease_wait_after_clean_agent_shutdown() {
     let (world, storage, mut agents) = with_agents();
     agents[0].signal(Signal::TERM);
     assert!(agents[0].ended(LIMIT).success());
-    storage.is_written_by_nobody(Duration::from_millis(300));
+    storage.assert_no_writes_for(Duration::from_millis(300));
     let (code, said) = world.biplane(&["switch", "shop", "--to", "west", "--reason", "an upgrade"]);
     assert_eq!(code, Some(0), "{said}");
-    storage.is_written_by("west");
+    storage.wait_for_writes("west");
     let last = world.last_ended();
     let waited = step(&last, "fenced") - step(&last, "fencing");
     assert!(waited < WAIT_MS, "it had said that it ends: {last:#}");

@@ -35,7 +35,7 @@ fn agent_setup_mistakes_are_reported_with_remedies() {
     fs::write(&bad, "bp_mistaken").unwrap();
     fs::write(&file, good.replacen("gateway.token", "bad.token", 1)).unwrap();
     let mut agent = start(&file);
-    let said = agent.says("lost a controller: it answers 401", LIMIT);
+    let said = agent.wait_for_line("lost a controller: it answers 401", LIMIT);
     assert!(said.contains(&format!("{} (`token` in agent.toml)", bad.display())), "{said}");
     agent.kill();
     let (exit, said) = Client::with_token(&world, "bp_mistaken").run(&["status"]);
@@ -48,7 +48,7 @@ fn agent_setup_mistakes_are_reported_with_remedies() {
     let other = "[groups.shap]\nactivate = [\"/bin/true\"]\nfence = [\"/bin/true\"]\n";
     fs::write(&file, fails + other).unwrap();
     let mut agent = start(&file);
-    agent.says("the cluster has no exclusive group shap", LIMIT);
+    agent.wait_for_line("the cluster has no exclusive group shap", LIMIT);
     let groups = status(&world, "east")["groups"].clone();
     let problem = |name: &str| {
         let group = groups.as_array().unwrap().iter().find(|group| group["group"] == name);
@@ -62,6 +62,6 @@ fn agent_setup_mistakes_are_reported_with_remedies() {
     // Restore the correct configuration.
     fs::write(&file, good).unwrap();
     let _agent = start(&file);
-    storage.is_written_by("east");
+    storage.wait_for_writes("east");
     status_says(&world, "the active plane is healthy [");
 }

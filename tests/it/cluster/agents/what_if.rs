@@ -14,8 +14,8 @@ fn replay_waits_for_lease_of_lost_agent() {
     let pid = pid.trim().parse().ok().and_then(rustix::process::Pid::from_raw).unwrap();
     rustix::process::kill_process(pid, rustix::process::Signal::KILL).unwrap();
     world.kill_plane(EAST);
-    storage.is_written_by("west");
-    world.users_are_on(WEST);
+    storage.wait_for_writes("west");
+    world.wait_for_users_on(WEST);
     last(1);
     let journal = journal(&mut world);
     let (recorded, same) = courses(&world, &journal, &["--set", "mode=auto"]);

@@ -28,7 +28,7 @@ fn quiet_world() -> World {
 /// Creates a token, and waits until every controller knows it.
 fn token(world: &World, name: &str, role: &str) -> String {
     let token = admin(world, &["token", "create", name, "--role", role]);
-    for node in world.living() {
+    for node in world.running_nodes() {
         crate::process::until(crate::world::LIMIT, || world.api_of(node).get("/v1/tokens"));
     }
     token

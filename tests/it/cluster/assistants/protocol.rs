@@ -175,10 +175,10 @@ fn assistant_reads_and_proposes_but_only_operator_approves() {
     let (code, said) = proposer.run(&["approve", ask]);
     assert!(code == Some(1) && said.contains("`bot` has the role proposer"), "{said}");
     assert!(world.switchovers().is_empty());
-    world.users_are_on(EAST);
+    world.wait_for_users_on(EAST);
     let (code, said) = world.biplane(&["approve", ask]);
     assert_eq!(code, Some(0), "{said}");
-    world.users_are_on(WEST);
+    world.wait_for_users_on(WEST);
     let (text, record) = session.succeeds("explain", &json!({ "subject": "last" }));
     assert!(
         record["by"] == "bot, approved by admin" && record["cause"] == wish["reason"],

@@ -24,7 +24,7 @@ fn official_client_calls_every_tool_with_both_protocol_versions() {
     for (mode, version, from, to) in
         [("auto", "2026-07-28", WEST, EAST), ("legacy", "2025-11-25", EAST, WEST)]
     {
-        world.is_well(from);
+        world.wait_until_healthy(from);
         let values = json!({ "group": "shop", "subject": "shop", "reason": format!("by {mode}") });
         let mut command = Command::new(&python);
         command.args(["-c", include_str!("client.py"), mode, &values.to_string(), BIPLANE]);
@@ -54,9 +54,9 @@ fn official_client_calls_every_tool_with_both_protocol_versions() {
             assert!(result["json"].pointer(field).is_some(), "{tool}: {result}");
             assert!(text.to_lowercase().contains(words), "{tool}: {text}");
         }
-        world.users_are_on(from);
+        world.wait_for_users_on(from);
         admin(&world, &["approve", results["propose_switch"]["json"]["ask"].as_str().unwrap()]);
-        world.users_are_on(to);
+        world.wait_for_users_on(to);
         assert_eq!(world.last_ended()["cause"], values["reason"]);
     }
 }

@@ -115,5 +115,5 @@ fn viewer_changes_nothing_and_proposer_only_requests_approval() {
     );
     assert_eq!(until(LIMIT, || world.api().get("/v1/asks")).as_array().unwrap().len(), 1);
     assert_eq!(world.switchovers(), [json!(null); 0]);
-    world.users_are_on(EAST);
+    world.wait_for_users_on(EAST);
 }

@@ -13,7 +13,7 @@ use super::super::super::process::until;
 use super::super::super::world::{LIMIT, NODES, World};
 use super::super::access::admin;
 use super::super::alone;
-use super::{FAR, authority, install, patient, read, start_agent, write};
+use super::{FAR, authority, install, read, start_agent, with_tolerant_timers, write};
 
 /// Returns the date in ten days, as `YYYY-MM-DD`.
 fn soon() -> String {
@@ -65,7 +65,7 @@ fn alarms_are(world: &World, subjects: &[&str]) -> String {
 #[test]
 fn expiring_credentials_and_rejected_files_raise_alarms_until_replaced() {
     let _turn = alone();
-    let world = World::steady_of_prepared(patient, tokens_expire);
+    let world = World::steady_of_prepared(with_tolerant_timers, tokens_expire);
     // Use a follower, so that the leader must learn of the problems from another controller.
     let follower = (world.leader() + 1) % NODES.len();
     write(&world, "east.token", "bp_host");

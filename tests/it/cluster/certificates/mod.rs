@@ -49,7 +49,7 @@ pub(super) fn with_observer(text: String) -> String {
 
 /// Makes the group exclusive, with checks, elections and leases that tolerate a busy machine. Only
 /// a bug in Biplane can then cause a failover.
-pub(super) fn patient(text: String) -> String {
+pub(super) fn with_tolerant_timers(text: String) -> String {
     let lease = "{ length = \"15s\", stop = \"300ms\", renew = \"500ms\", start = \"5s\" }";
     let changes = [
         ("fall = 2", "fall = 10".to_owned()),
@@ -96,7 +96,7 @@ pub(super) fn start_agent(world: &World, plane: &str) -> Running {
     let file = format!("agent-{plane}.toml");
     write(world, &file, &text);
     let mut agent = Running::biplane(&["agent", world.file(&file).to_str().unwrap()]);
-    agent.says("the agent has started", LIMIT);
+    agent.wait_for_line("the agent has started", LIMIT);
     agent
 }
 
@@ -132,7 +132,7 @@ fn presents(world: &World, node: usize, certificate: &str) {
 }
 
 /// Waits until the status shows exactly `count` certificates whose remaining validity is in `days`.
-fn days_are(world: &World, count: usize, days: std::ops::RangeInclusive<i64>) {
+fn wait_for_certificate_days(world: &World, count: usize, days: std::ops::RangeInclusive<i64>) {
     until(LIMIT, || {
         let status = world.api().get("/v1/status")?;
         let members = status["members"].as_array().ok_or("no members")?;

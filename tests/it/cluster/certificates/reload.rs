@@ -9,8 +9,8 @@ use super::super::super::world::{EAST, LIMIT, World};
 use super::super::access::admin;
 use super::super::alone;
 use super::{
-    FAR, PAST, authority, days_are, east_is_active, install, of_member, own_ca_for_gateway,
-    patient, presents, read, start_agent, with_observer, write,
+    FAR, PAST, authority, east_is_active, install, of_member, own_ca_for_gateway, presents, read,
+    start_agent, wait_for_certificate_days, with_observer, with_tolerant_timers, write,
 };
 
 #[test]
@@ -32,7 +32,7 @@ fn controller_and_observer_reload_only_valid_certificates() {
     ] {
         write(&world, "a/member.crt", text);
         world.signal_node(0, Signal::HUP);
-        let line = world.node_mut(0).says(why, LIMIT);
+        let line = world.node_mut(0).wait_for_line(why, LIMIT);
         assert!(line.contains("the old ones stay in use") && line.contains("member.crt"), "{line}");
         presents(&world, 0, &old);
     }
@@ -44,19 +44,19 @@ fn controller_and_observer_reload_only_valid_certificates() {
     write(&world, "a/member.key", &windows(&new.key));
     presents(&world, 0, &new.certificate);
 
-    days_are(&world, 4, 3_600..=3_650 * 10);
+    wait_for_certificate_days(&world, 4, 3_600..=3_650 * 10);
     install(&world, "probe/observer", &ours.issue_observer("world", "other", FAR).unwrap());
     world.observer("probe").signal(Signal::HUP);
-    world.observer("probe").says("is not a certificate for probe.observer", LIMIT);
+    world.observer("probe").wait_for_line("is not a certificate for probe.observer", LIMIT);
     install(&world, "probe/observer", &ours.issue_observer("world", "probe", FAR).unwrap());
-    days_are(&world, 2, 3_651..=3_650 * 10);
-    world.is_well(EAST);
+    wait_for_certificate_days(&world, 2, 3_651..=3_650 * 10);
+    world.wait_until_healthy(EAST);
 }
 
 #[test]
 fn agent_and_gateway_ignore_ca_that_would_lock_them_out() {
     let _turn = alone();
-    let mut world = World::steady_of_prepared(patient, own_ca_for_gateway);
+    let mut world = World::steady_of_prepared(with_tolerant_timers, own_ca_for_gateway);
     let mut agent = start_agent(&world, "east");
     let hooks = east_is_active(&world);
     let (ours, theirs) = (read(&world, "ca.crt"), Authority::create("world").unwrap().issued);
@@ -64,19 +64,19 @@ fn agent_and_gateway_ignore_ca_that_would_lock_them_out() {
     write(&world, "gateway-ca.crt", &theirs.certificate);
     agent.signal(Signal::HUP);
     world.gateway_process().signal(Signal::HUP);
-    agent.says("give no access to a controller", LIMIT);
-    world.gateway_process_mut().says("its changed `ca` gives no access", LIMIT);
+    agent.wait_for_line("give no access to a controller", LIMIT);
+    world.gateway_process_mut().wait_for_line("its changed `ca` gives no access", LIMIT);
 
     let token = admin(&world, &["token", "create", "second", "--role", "gateway"]);
     write(&world, "east.token", &token);
     write(&world, "east-ca.crt", &ours);
-    agent.says("authorities and token reloaded", LIMIT);
+    agent.wait_for_line("authorities and token reloaded", LIMIT);
     until(LIMIT, || world.seen_on(EAST));
     write(&world, "gateway-ca.crt", &format!("{}{ours}", theirs.certificate));
-    world.gateway_process_mut().says("reloaded", LIMIT);
+    world.gateway_process_mut().wait_for_line("reloaded", LIMIT);
 
     assert_eq!(read(&world, "east.hooks"), hooks, "the service never stopped");
     let locked_out = |line: &&String| line.contains("lost a controller") && line.contains("TLS");
-    assert_eq!(agent.heard().iter().find(locked_out), None);
-    assert_eq!(world.gateway_process_mut().heard().iter().find(locked_out), None);
+    assert_eq!(agent.output_so_far().iter().find(locked_out), None);
+    assert_eq!(world.gateway_process_mut().output_so_far().iter().find(locked_out), None);
 }

@@ -6,7 +6,9 @@ use std::process::Command;
 use super::super::super::process::BIPLANE;
 use super::super::super::world::{EAST, LIMIT, NODES, World};
 use super::super::alone;
-use super::{PAST, authority, days_are, done, install, of_member, read, with_observer};
+use super::{
+    PAST, authority, done, install, of_member, read, wait_for_certificate_days, with_observer,
+};
 
 #[test]
 fn renew_revives_running_cluster_after_all_certificates_expired() {
@@ -17,12 +19,12 @@ fn renew_revives_running_cluster_after_all_certificates_expired() {
     for (node, name) in NODES.iter().enumerate() {
         install(&world, &format!("{name}/member"), &of_member(&ours, name, PAST));
         world.start_node(node);
-        world.node_mut(node).says("member.crt has expired", LIMIT);
-        world.node_mut(node).says("node started", LIMIT);
+        world.node_mut(node).wait_for_line("member.crt has expired", LIMIT);
+        world.node_mut(node).wait_for_line("node started", LIMIT);
     }
     install(&world, "probe/observer", &ours.issue_observer("world", "probe", PAST).unwrap());
     world.start_observer("probe");
-    world.observer("probe").says("observer started", LIMIT);
+    world.observer("probe").wait_for_line("observer started", LIMIT);
     let (code, said) = world.biplane(&["status"]);
     assert!(code == Some(3) && said.contains("`biplane certificate renew`"), "{said}");
 
@@ -34,8 +36,8 @@ fn renew_revives_running_cluster_after_all_certificates_expired() {
     assert_eq!(read(&world, "c/member.crt"), expired);
     world.leader();
     done(&world, &[&renew[..], &["c", "probe"]].concat());
-    days_are(&world, 4, 398..=400);
-    world.is_well(EAST);
+    wait_for_certificate_days(&world, 4, 398..=400);
+    world.wait_until_healthy(EAST);
     assert_eq!(world.switchovers(), Vec::<serde_json::Value>::new());
 }
 

@@ -15,8 +15,8 @@ use super::super::super::world::{EAST, LIMIT, NODES, World};
 use super::super::alone;
 use super::super::load::{Stop, answered, as_user, load};
 use super::{
-    FAR, authority, connect, done, east_is_active, install, own_ca_for_gateway, patient, presents,
-    read, start_agent, with_observer, write,
+    FAR, authority, connect, done, east_is_active, install, own_ca_for_gateway, presents, read,
+    start_agent, with_observer, with_tolerant_timers, write,
 };
 
 /// Every copy of `ca.crt`, with the party that uses it.
@@ -41,7 +41,7 @@ fn full_cluster() -> (World, [Running; 2]) {
         let rest = &rest[rest.find('[').unwrap()..];
         format!("{before}[members.c]\n{member}role = \"witness\"\n{rest}")
     };
-    let edit = |text| with_observer(patient(with_witness(text)));
+    let edit = |text| with_observer(with_tolerant_timers(with_witness(text)));
     let mut world = World::steady_of_prepared(edit, own_ca_for_gateway);
     world.start_observer("probe");
     let agents = ["east", "west"].map(|plane| start_agent(&world, plane));
@@ -73,7 +73,7 @@ fn passes_with(world: &World, name: &str, more: &[&str]) {
 
 /// Waits until the step `name` is refused because of exactly these parties, and asserts that the
 /// CA's files are unchanged.
-fn waits_for(world: &World, name: &str, parties: &[&str], why: &str) {
+fn assert_step_blocked_by(world: &World, name: &str, parties: &[&str], why: &str) {
     let before = (read(world, "safe/ca.crt"), read(world, "safe/ca.key"));
     until(LIMIT, || {
         let (code, said) = step(world, name, &["--wait", "0"]);
@@ -140,7 +140,7 @@ fn rotation_steps_name_lagging_parties_and_retire_old_ca() {
         }
         said => Err(said),
     });
-    waits_for(&world, "prepare", &["observer probe"], "has not reported");
+    assert_step_blocked_by(&world, "prepare", &["observer probe"], "has not reported");
     world.start_observer("probe");
     passes(&world, "prepare");
     let prepared = read(&world, "safe/ca.crt");
@@ -149,23 +149,38 @@ fn rotation_steps_name_lagging_parties_and_retire_old_ca() {
     let (code, said) = step(&world, "finish", &[]);
     assert!(code == Some(1) && said.contains("is `issue`"), "{said}");
 
-    waits_for(&world, "issue", &BUNDLES.map(|(_, party)| party), "does not trust the new");
+    assert_step_blocked_by(
+        &world,
+        "issue",
+        &BUNDLES.map(|(_, party)| party),
+        "does not trust the new",
+    );
     let late = ["c/ca.crt", "west-ca.crt"];
     for (file, _) in BUNDLES.iter().filter(|(file, _)| !late.contains(file)) {
         hand_out_bundle(&world, file);
     }
-    waits_for(&world, "issue", &["controller c", "agent agent-west"], "does not trust the new");
+    assert_step_blocked_by(
+        &world,
+        "issue",
+        &["controller c", "agent agent-west"],
+        "does not trust the new",
+    );
     late.iter().for_each(|file| hand_out_bundle(&world, file));
     passes(&world, "issue");
 
     STEMS[..2].iter().for_each(|stem| hand_out_certificate(&world, stem));
     let old = "presents a certificate of the old";
-    waits_for(&world, "finish", &["controller c", "observer probe", "client ann"], old);
+    assert_step_blocked_by(
+        &world,
+        "finish",
+        &["controller c", "observer probe", "client ann"],
+        old,
+    );
     STEMS[2..].iter().for_each(|stem| hand_out_certificate(&world, stem));
     passes_with(&world, "finish", &["--ignore", "ann"]);
     let keys = std::fs::read_dir(world.file("safe")).unwrap().flatten();
     assert_eq!(keys.filter(|file| file.path().is_file()).count(), 2, "only ca.crt and ca.key");
-    waits_for(&world, "prepare", &BUNDLES.map(|(_, party)| party)[..7], "trusts");
+    assert_step_blocked_by(&world, "prepare", &BUNDLES.map(|(_, party)| party)[..7], "trusts");
 
     BUNDLES.iter().for_each(|(file, _)| hand_out_bundle(&world, file));
     until(LIMIT, || match watch.read(&mut [0; 4096]) {
@@ -174,7 +189,7 @@ fn rotation_steps_name_lagging_parties_and_retire_old_ca() {
         _ => Err("the watch of ann is still open".to_owned()),
     });
     assert!(as_ann(&world).is_err());
-    world.is_well(EAST);
+    world.wait_until_healthy(EAST);
 }
 
 #[test]
@@ -259,6 +274,6 @@ fn ca_rotation_under_load_fails_no_request() {
     assert_eq!(read(&world, "east.hooks"), hooks, "the service never stopped");
     for node in 0..NODES.len() {
         let wrong = |line: &&String| line.contains("two processes") || line.contains("TLS");
-        assert_eq!(world.node_mut(node).heard().iter().find(wrong), None);
+        assert_eq!(world.node_mut(node).output_so_far().iter().find(wrong), None);
     }
 }

@@ -1,6 +1,6 @@
 //! Tests of static records, wildcards, aliases and delegations.
 
-use biplane_kernel::zone::CNAMES;
+use biplane_kernel::zone::MAX_CNAME_CHAIN;
 
 use super::*;
 
@@ -89,7 +89,7 @@ fn cname_chain_is_followed_in_zone_with_rcode_of_last_name() {
         ("alias.example", AAAA, NOERROR, [1, 2, 1, 0]),
         ("lost.example", A, NXDOMAIN, [1, 1, 1, 0]),
         ("away.example", A, NOERROR, [1, 1, 0, 0]),
-        ("circle.example", A, NOERROR, [1, u16::try_from(CNAMES).unwrap(), 0, 0]),
+        ("circle.example", A, NOERROR, [1, u16::try_from(MAX_CNAME_CHAIN).unwrap(), 0, 0]),
     ];
     for (name, qtype, code, expected) in table {
         let answer = ask(&query(name, qtype));
@@ -122,7 +122,7 @@ fn plane_with_host_name_is_answered_as_cname_also_during_shift() {
         let zones = Arc::new([("biplane.test".to_owned(), zone)].into());
         let published = Published { zones, ..Published::default() };
         let address = IpAddr::from([10, 9, 0, from]);
-        let asker = Asker { address, ..Asker::plain(Transport::Udp) };
+        let asker = QueryContext { address, ..QueryContext::plain(Transport::Udp) };
         let mut out = Vec::new();
         answer(&published, Instant::now(), &query("www.biplane.test", A), &asker, &mut out);
         answers(&out).join(";")
@@ -143,7 +143,7 @@ fn awaited_zone_gets_servfail_instead_of_refused() {
         [("www.shop.test", SERVFAIL), ("shop.test", SERVFAIL), ("workshop.test", REFUSED)]
     {
         let mut out = Vec::new();
-        let asker = Asker::plain(Transport::Udp);
+        let asker = QueryContext::plain(Transport::Udp);
         answer(&starting, Instant::now(), &query(name, A), &asker, &mut out);
         assert_eq!(rcode(&out), code, "{name}");
     }
@@ -154,7 +154,7 @@ fn cookie_without_question_gets_server_cookie() {
     let cookie = [0, 10, 0, 8, 1, 2, 3, 4, 5, 6, 7, 8];
     let greeting = [header(0, [0, 0, 0, 1]), opt(1232, 0, false, &cookie)].concat();
     let identity = Identity { name: "a".to_owned(), secret: [7; 16], wall: 1 };
-    let asker = Asker { server: Some(&identity), ..Asker::plain(Transport::Udp) };
+    let asker = QueryContext { server: Some(&identity), ..QueryContext::plain(Transport::Udp) };
     let mut out = Vec::new();
     answer(&published(), Instant::now(), &greeting, &asker, &mut out);
     assert_eq!((rcode(&out), counts(&out), out.len()), (NOERROR, [0, 0, 0, 1], 12 + 11 + 4 + 24));

@@ -69,7 +69,8 @@ fn server_cookie_is_valid_only_for_its_address_and_lifetime() {
         let cookie = domain::base::opt::Cookie::parse(&mut parser).unwrap();
         let address = address.parse().unwrap();
         let server = Some(&identity);
-        Asker { address, wall, server, ..Asker::plain(Transport::Udp) }.shows(&cookie)
+        QueryContext { address, wall, server, ..QueryContext::plain(Transport::Udp) }
+            .is_valid_cookie(&cookie)
     };
     let now = identity.wall;
     assert!(shows("127.0.0.1", &first, now) && shows("127.0.0.1", &first, now + 3_600));
@@ -100,12 +101,12 @@ fn cookie_of_invalid_length_gets_formerr() {
 fn rate_limited_response_is_truncated_unless_cookie_is_valid() {
     let identity = identity();
     let address = "192.0.2.7".parse().unwrap();
-    let limited = Asker {
+    let limited = QueryContext {
         address,
         wall: identity.wall,
         server: Some(&identity),
         limited: true,
-        ..Asker::plain(Transport::Udp)
+        ..QueryContext::plain(Transport::Udp)
     };
     let ask = |octets: &[u8]| {
         let mut out = Vec::new();

@@ -49,8 +49,8 @@ fn record(trio: &Trio) -> SwitchoverRecord {
 /// Starts a switchover away from a silent holder. Returns the time from the fence to the first
 /// device request.
 fn until_asked(trio: &mut Trio, kind: SwitchKind) -> Duration {
-    go(trio, "west", kind);
-    trio.run_until("the fence", |t| took(t, "fencing"));
+    start_switch(trio, "west", kind);
+    trio.run_until("the fence", |t| has_taken_step(t, "fencing"));
     let fenced = trio.now;
     trio.run_until("a request to the device", |t| asked(t) > 0);
     trio.now.since(fenced)
@@ -68,9 +68,9 @@ fn cutting_off_silent_host_opens_target_before_lease_expires() {
         trio.run(ms(300));
         assert_eq!((trio.last_state().as_str(), asked(&trio)), ("fencing", 1));
         trio.answer_device(Ok("chassis power is off"));
-        let opened = until(&mut trio, &mut [&mut west], "fenced");
+        let opened = run_until_step(&mut trio, &mut [&mut west], "fenced");
         assert!(opened < ms(200), "{opened:?}");
-        until(&mut trio, &mut [&mut west], "verified");
+        run_until_step(&mut trio, &mut [&mut west], "verified");
         assert!(west.acts(trio.now) && trio.all_on("west"));
         let fencing = &record(&trio).fencing[..];
         assert_eq!(fencing.len(), 1);
@@ -81,8 +81,8 @@ fn cutting_off_silent_host_opens_target_before_lease_expires() {
 #[test]
 fn holder_that_confirmed_stop_is_not_cut_off() {
     let (mut trio, mut east, mut west) = with_device(Mode::Ask, true);
-    go(&mut trio, "west", SwitchKind::Forced);
-    until(&mut trio, &mut [&mut east, &mut west], "verified");
+    start_switch(&mut trio, "west", SwitchKind::Forced);
+    run_until_step(&mut trio, &mut [&mut east, &mut west], "verified");
     trio.run(secs(5));
     assert_eq!(asked(&trio), 0);
 }
@@ -96,11 +96,11 @@ fn planned_switch_uses_device_only_after_lease_time() {
     // Allow for the granularity of the test's clock steps.
     assert!(after + ms(50) >= terms().wait() && after < terms().wait() + ms(600), "{after:?}");
     trio.answer_device(Ok(""));
-    until(&mut trio, &mut [&mut west], "verified");
+    run_until_step(&mut trio, &mut [&mut west], "verified");
 
     let (mut trio, _silent, mut west) = with_device(Mode::Ask, false);
-    go(&mut trio, "west", SwitchKind::Planned);
-    until(&mut trio, &mut [&mut west], "verified");
+    start_switch(&mut trio, "west", SwitchKind::Planned);
+    run_until_step(&mut trio, &mut [&mut west], "verified");
     assert_eq!(asked(&trio), 0, "the lease has ended by itself");
 }
 
@@ -111,7 +111,7 @@ fn host_with_target_agent_is_not_cut_off_and_alarms() {
     let (mut trio, _silent, _west) = with_device(Mode::Ask, true);
     let copied = Agent::new("agent-copied", 9, "west");
     assert!(copied.register_on(&mut trio, HostName::new("host-1").expect("a good name")));
-    go(&mut trio, "west", SwitchKind::Forced);
+    start_switch(&mut trio, "west", SwitchKind::Forced);
     trio.run_until("an alarm", |t| {
         let kept = t.view(1).ledger.alarms_kept().clone();
         let told = kept.of_kind(AlarmKind::DeviceFailed).next();
@@ -126,8 +126,8 @@ fn host_with_target_agent_is_not_cut_off_and_alarms() {
 #[test]
 fn no_host_is_cut_off_while_the_target_is_down() {
     let (mut trio, _silent, _west) = with_device(Mode::Ask, true);
-    go(&mut trio, "west", SwitchKind::Planned);
-    trio.run_until("the fence", |t| took(t, "fencing"));
+    start_switch(&mut trio, "west", SwitchKind::Planned);
+    trio.run_until("the fence", |t| has_taken_step(t, "fencing"));
     trio.set_plane("east", false);
     trio.set_plane("west", false);
     trio.run(secs(20));
@@ -160,7 +160,7 @@ fn failing_device_raises_alarm_and_is_retried_with_backoff() {
     let failed = record(&trio).fencing;
     assert!(failed.len() == 7 && failed.iter().all(|fencing| !fencing.done), "{failed:?}");
     trio.answer_device(Ok("off"));
-    until(&mut trio, &mut [&mut west], "verified");
+    run_until_step(&mut trio, &mut [&mut west], "verified");
     trio.run(secs(10));
     let kept = trio.view(1).ledger.alarms_kept().clone();
     assert_eq!(kept.of_kind(AlarmKind::DeviceFailed).count(), 0);
@@ -208,7 +208,7 @@ fn device_response_after_deadline_does_not_count() {
     assert_eq!(trio.last_state(), "fencing", "that was given up");
     trio.devices_asked.push(second);
     trio.answer_device(Ok("off"));
-    until(&mut trio, &mut [&mut west], "fenced");
+    run_until_step(&mut trio, &mut [&mut west], "fenced");
 }
 
 #[test]
@@ -228,14 +228,14 @@ fn device_response_to_deposed_leader_does_not_count() {
     assert_eq!(trio.last_state(), "fencing");
     trio.devices_asked.push(new);
     trio.answer_device(Ok("off"));
-    until(&mut trio, &mut [&mut west], "fenced");
+    run_until_step(&mut trio, &mut [&mut west], "fenced");
 }
 
 #[test]
 fn certifying_fence_requires_two_operators() {
     let (mut trio, _silent, mut west) = with_agents(Mode::Ask, Terms { keep: true, ..terms() });
-    go(&mut trio, "west", SwitchKind::Forced);
-    trio.run_until("the fence", |t| took(t, "fencing"));
+    start_switch(&mut trio, "west", SwitchKind::Forced);
+    trio.run_until("the fence", |t| has_taken_step(t, "fencing"));
     let certify = |plane_name: &str, fence| Action::Certify {
         group: group("shop"),
         plane: plane(plane_name),
@@ -271,7 +271,7 @@ fn certifying_fence_requires_two_operators() {
     );
     let second = trio.ask_action_by("another", 3, approve(ask));
     assert!(matches!(second, Response::Done), "{second:?}");
-    until(&mut trio, &mut [&mut west], "verified");
+    run_until_step(&mut trio, &mut [&mut west], "verified");
     let fencing = record(&trio).fencing.pop().expect("it is in the record");
     assert_eq!(fencing.certified_by.as_deref(), Some("operator"));
     assert_eq!(fencing.approved_by.as_deref(), Some("another"));
@@ -283,14 +283,14 @@ fn certifying_fence_requires_two_operators() {
 #[test]
 fn pending_certification_is_void_once_fence_ends() {
     let (mut trio, mut east, mut west) = with_agents(Mode::Ask, Terms { keep: true, ..terms() });
-    go(&mut trio, "west", SwitchKind::Forced);
-    trio.run_until("the fence", |t| took(t, "fencing"));
+    start_switch(&mut trio, "west", SwitchKind::Forced);
+    trio.run_until("the fence", |t| has_taken_step(t, "fencing"));
     let (group, plane, reason) = (group("shop"), plane("east"), String::new());
     let certify = Action::Certify { group, plane, fence: None, reason };
     let Response::Asked { ask } = trio.ask_action(2, certify.clone()) else { panic!("asked") };
     let Response::Asked { ask: again } = trio.ask_action(2, certify) else { panic!("asked") };
     assert_eq!(ask, again, "said twice by the same person");
-    until(&mut trio, &mut [&mut east, &mut west], "verified");
+    run_until_step(&mut trio, &mut [&mut east, &mut west], "verified");
     let answer = Action::Answer { ask, approve: true, reason: String::new() };
     let late = trio.ask_action_by("another", 3, answer);
     assert!(matches!(&late, Response::Refused(_)), "{late:?}");
@@ -304,20 +304,20 @@ fn device_is_called_again_for_adopted_fence() {
     until_asked(&mut trio, SwitchKind::Forced);
     trio.answer_device(Err("no answer"));
     trio.run_until("its failure in the log", |t| !record(t).fencing.is_empty());
-    go(&mut trio, "west", SwitchKind::Forced);
+    start_switch(&mut trio, "west", SwitchKind::Forced);
     trio.run_until("another request", |t| asked(t) > 0);
     trio.answer_device(Ok(""));
-    until(&mut trio, &mut [&mut west], "verified");
+    run_until_step(&mut trio, &mut [&mut west], "verified");
 }
 
 /// Undoing also uses the device if leases never expire, and raises an alarm meanwhile.
 #[test]
 fn undo_uses_device_if_leases_never_expire() {
     let (mut trio, _silent, _west) = with_device(Mode::Ask, true);
-    go(&mut trio, "west", SwitchKind::Planned);
-    trio.run_until("the fence", |t| took(t, "fencing"));
+    start_switch(&mut trio, "west", SwitchKind::Planned);
+    trio.run_until("the fence", |t| has_taken_step(t, "fencing"));
     assert!(matches!(intervene(&mut trio, Intervention::Abort, None), Response::Done));
-    trio.run_until("the way back", |t| took(t, "undoing"));
+    trio.run_until("the way back", |t| has_taken_step(t, "undoing"));
     trio.run_until("an alarm", |t| {
         let view = t.view(1);
         let mut open = view.ledger.alarms_kept().open.values();

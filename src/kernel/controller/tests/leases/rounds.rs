@@ -26,7 +26,7 @@ fn one_read_round_serves_all_waiting_renewals() {
         let granted = |trio: &Trio, id: u64| {
             let reply = trio.replies.get(&id);
             reply.is_some_and(|reply| {
-                matches!(reply, Response::Renewed(answers) if matches!(answers[..], [Answer::Granted(_)]))
+                matches!(reply, Response::Renewed(answers) if matches!(answers[..], [RenewalReply::Granted(_)]))
             })
         };
         trio.run_until("all grants", |t| (first..first + 40).all(|id| granted(t, id)));

@@ -43,7 +43,7 @@ fn stands_by(trio: &mut Trio, agent: &Agent) {
     assert!(matches!(reply, Response::Renewed(_)), "{reply:?}");
 }
 
-fn says(trio: &mut Trio, agent: &Agent, stopped: bool) {
+fn report_unhealthy(trio: &mut Trio, agent: &Agent, stopped: bool) {
     let epoch = trio.view(1).routes[&group("shop")].epoch;
     let unwell = Unwell { plane: agent.plane.clone(), epoch, stopped };
     let (holder, unwell) = (agent.holder.clone(), [(group("shop"), unwell)].into());
@@ -56,7 +56,7 @@ fn says(trio: &mut Trio, agent: &Agent, stopped: bool) {
 fn service_stopped_by_agent_shows_as_inactive_and_alarms() {
     let (mut trio, mut east, west) = with_agents(Mode::Ask, terms());
     assert_eq!(because(&trio), "the active plane is healthy");
-    says(&mut trio, &east, false);
+    report_unhealthy(&mut trio, &east, false);
     assert!(
         because(&trio).contains("check of agent agent-e on host-1 fails"),
         "{}",
@@ -64,7 +64,7 @@ fn service_stopped_by_agent_shows_as_inactive_and_alarms() {
     );
     let lease = |trio: &Trio| trio.view(1).status(trio.now).groups[0].lease.clone().expect("one");
     assert!(lease(&trio).words().contains("1 of agent-e running"));
-    says(&mut trio, &east, true);
+    report_unhealthy(&mut trio, &east, true);
     let said = because(&trio);
     assert!(
         said.starts_with("agent agent-e on host-1 has stopped shop, because its check failed"),
@@ -83,7 +83,7 @@ fn service_stopped_by_agent_shows_as_inactive_and_alarms() {
     // The alarm ends with the next epoch.
     east.hold.leave();
     east.turn(&mut trio, 2);
-    go(&mut trio, "west", SwitchKind::Planned);
+    start_switch(&mut trio, "west", SwitchKind::Planned);
     trio.run_until("the alarm is over", |t| alarms(t).is_empty());
 }
 
@@ -120,8 +120,8 @@ fn dead_agent_is_reported_until_it_returns_or_is_removed() {
             "{warnings:?}"
         );
         trio.run_until("an alarm", |t| alarms(t).len() == 1);
-        go(&mut trio, "west", SwitchKind::Planned);
-        until(&mut trio, &mut [&mut west], "verified");
+        start_switch(&mut trio, "west", SwitchKind::Planned);
+        run_until_step(&mut trio, &mut [&mut west], "verified");
         let never = |trio: &Trio| {
             alarms(trio)
                 .iter()

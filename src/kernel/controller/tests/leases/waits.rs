@@ -25,13 +25,13 @@ fn leader_death_during_lease_wait_adds_no_noticeable_delay() {
         let (mut trio, mut east, mut west) = with_agents_of(fast(terms), terms);
         east.turn(&mut trio, 2);
         trio.set_plane("east", false);
-        trio.run_until("the fence", |t| took(t, "fencing"));
+        trio.run_until("the fence", |t| has_taken_step(t, "fencing"));
         let fenced = trio.now;
         trio.run(ms(300 * step));
         let leader = trio.leader().expect("a leader");
         trio.kill(leader);
         trio.run_until("another leader", |t| t.leader().is_some());
-        while !took(&trio, "fenced") {
+        while !has_taken_step(&trio, "fenced") {
             assert!(trio.now.since(fenced) < secs(20), "{}", trio.trace.join("\n"));
             trio.run(ms(10));
         }
@@ -49,11 +49,11 @@ fn leader_death_during_lease_wait_adds_no_noticeable_delay() {
 fn users_routed_to_inactive_plane_raise_alarm() {
     let (mut trio, mut east, mut west) = with_agents(Mode::Ask, terms());
     west.able = false;
-    go(&mut trio, "west", SwitchKind::Planned);
-    until(&mut trio, &mut [&mut east, &mut west], "stuck");
+    start_switch(&mut trio, "west", SwitchKind::Planned);
+    run_until_step(&mut trio, &mut [&mut east, &mut west], "stuck");
     trio.set_plane("west", false);
     trio.run(secs(3));
-    go(&mut trio, "west", SwitchKind::Planned);
+    start_switch(&mut trio, "west", SwitchKind::Planned);
     trio.run_until("the end", |t| t.last_state() == "undone");
     trio.run_until("an alarm", |t| {
         let view = t.view(1);
@@ -68,17 +68,17 @@ fn users_routed_to_inactive_plane_raise_alarm() {
 fn undo_waiting_for_holders_yields_only_to_forced_switch() {
     let kept = Terms { keep: true, ..terms() };
     let (mut trio, mut east, mut west) = with_agents(Mode::Ask, kept);
-    go(&mut trio, "west", SwitchKind::Planned);
-    trio.run_until("the fence", |t| took(t, "fencing"));
+    start_switch(&mut trio, "west", SwitchKind::Planned);
+    trio.run_until("the fence", |t| has_taken_step(t, "fencing"));
     let switchover = *trio.view(1).ledger.switchovers().keys().next_back().expect("there is one");
     assert!(matches!(intervene(&mut trio, Intervention::Abort, None), Response::Done));
-    trio.run_until("the way back", |t| took(t, "undoing"));
+    trio.run_until("the way back", |t| has_taken_step(t, "undoing"));
     trio.run(secs(10));
     assert_eq!(trio.last_state(), "undoing");
     let planned = trio.ask(1, switch("shop", Some("west"), SwitchKind::Planned));
     assert!(matches!(&planned, Response::Refused(_)), "{planned:?}");
-    go(&mut trio, "west", SwitchKind::Forced);
-    until(&mut trio, &mut [&mut east, &mut west], "verified");
+    start_switch(&mut trio, "west", SwitchKind::Forced);
+    run_until_step(&mut trio, &mut [&mut east, &mut west], "verified");
     assert!(west.acts(trio.now) && !east.acts(trio.now) && trio.all_on("west"));
     assert_eq!(trio.view(1).ledger.switchovers()[&switchover].state, State::Overtaken);
 }

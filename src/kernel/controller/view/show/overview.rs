@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use crate::controller::drill::next::next_drill;
-use crate::controller::lease::heard::Listener;
+use crate::controller::lease::heard::HolderLiveness;
 use crate::controller::paths::readiness::Inspector;
 use crate::controller::view::overview::{
     Counts, GatewayRow, GoalsShown, GroupOrder, GroupPage, GroupRow, OpenAsk, Overview, PlaneHealth,
@@ -52,7 +52,7 @@ impl View {
         };
         overview.warnings.extend(self.evacuating().into_iter().chain(self.obstacles(now)));
         overview.warnings.truncate(limits::OVERVIEW_ITEMS);
-        let survey = Survey { view: self, config, inspector: self.inspector(now), now };
+        let survey = OverviewBuilder { view: self, config, inspector: self.inspector(now), now };
         overview.gateways = survey.gateways(counts);
         overview.asks = survey.asks(counts);
         overview.alarms = survey.alarms(counts);
@@ -63,14 +63,14 @@ impl View {
 }
 
 /// The inputs for building an overview: a configured view at one moment.
-struct Survey<'a> {
+struct OverviewBuilder<'a> {
     view: &'a View,
     config: &'a Cluster,
     inspector: Option<Inspector<'a>>,
     now: Moment,
 }
 
-impl Survey<'_> {
+impl OverviewBuilder<'_> {
     fn gateways(&self, counts: &mut Counts) -> Vec<GatewayRow> {
         let View { gateways, routes, .. } = self.view;
         let rows = gateways.iter().map(|(name, (groups, at))| GatewayRow {
@@ -188,7 +188,10 @@ impl Survey<'_> {
         let idle = ledger.tenure(name).is_some_and(|tenure| {
             let (heard, since, now) = (&self.view.holders, self.view.started, self.now);
             let runs = tenure.active().is_some_and(|(on, epoch)| tenure.acting(on, epoch).1 > 0);
-            !runs || Listener { heard, since, now }.trouble_where_it_acts(ledger, name).is_some()
+            !runs
+                || HolderLiveness { heard, since, now }
+                    .trouble_on_active_plane(ledger, name)
+                    .is_some()
         });
         Some((bad[active] || idle, bad[1 - active]))
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::controller::compare::advice;
-use crate::controller::view::guards::guard_words;
+use crate::controller::view::guards::guard_statuses;
 use crate::controller::view::published::View;
 use crate::controller::{
     DecisionRecord, FencingRecord, HandoverRecord, HookRecord, ImpactRecord, LagStatus, StepRecord,
@@ -66,7 +66,7 @@ impl View {
             decided: DecisionRecord {
                 ruleset: s.guards.as_ref().map(|guards| guards.ruleset),
                 config_version: s.guards.as_ref().map(|guards| guards.config),
-                guards: s.guards.as_ref().map(|guards| guard_words(guards)).unwrap_or_default(),
+                guards: s.guards.as_ref().map(|guards| guard_statuses(guards)).unwrap_or_default(),
             },
             handover: self.handover(s),
             drill: s.drill,

@@ -3,7 +3,7 @@
 use super::*;
 
 /// Advances time until a probe of the east plane starts, and leaves that probe in flight.
-fn hanging(world: &mut World) -> (ProbeOrder, Moment) {
+fn start_hanging_probe(world: &mut World) -> (ProbeOrder, Moment) {
     loop {
         world.now = world.now.max(world.prober.next_due());
         let Some(order) = world.prober.poll(world.now) else { continue };
@@ -34,7 +34,7 @@ fn orders(world: &mut World, until: Moment) -> Vec<(ProbeOrder, Moment)> {
 fn confirmation_round_starts_a_new_probe_alongside_a_hanging_one() {
     let mut world = shop();
     world.run(ms(5000));
-    let (old, began) = hanging(&mut world);
+    let (old, began) = start_hanging_probe(&mut world);
     let asked = began + Duration::from_millis(300);
     world.now = asked;
     world.prober.question(asked, &[name("shop")].into());
@@ -56,7 +56,7 @@ fn confirmation_round_starts_a_new_probe_alongside_a_hanging_one() {
 fn older_probe_is_ignored_if_the_newer_one_finishes_first() {
     let mut world = shop();
     world.run(ms(5000));
-    let (old, began) = hanging(&mut world);
+    let (old, began) = start_hanging_probe(&mut world);
     let asked = began + Duration::from_millis(250);
     world.now = asked;
     world.prober.question(asked, &[name("shop")].into());
@@ -71,7 +71,7 @@ fn older_probe_is_ignored_if_the_newer_one_finishes_first() {
 fn parallel_probe_respects_fast_interval_and_hints_start_none() {
     let mut world = shop();
     world.run(ms(5000));
-    let (_, began) = hanging(&mut world);
+    let (_, began) = start_hanging_probe(&mut world);
     world.now = began + Duration::from_millis(50);
     world.prober.hasten(world.now, &[name("shop")].into());
     let until = began + Duration::from_millis(240);
@@ -81,7 +81,7 @@ fn parallel_probe_respects_fast_interval_and_hints_start_none() {
 
     let mut world = shop();
     world.run(ms(5000));
-    let (_, began) = hanging(&mut world);
+    let (_, began) = start_hanging_probe(&mut world);
     world.now = began + Duration::from_millis(50);
     world.prober.question(world.now, &[name("shop")].into());
     let fresh = orders(&mut world, began + Duration::from_millis(240));

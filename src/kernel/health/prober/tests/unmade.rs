@@ -22,7 +22,7 @@ fn check_that_cannot_run_becomes_unknown_and_recovers() {
     assert_eq!(world.report("shop"), "?u");
     assert_eq!(world.changes.reports, [name("shop")], "it is told once");
     assert!(world.prober.suspects().is_empty(), "nothing speaks against it");
-    assert_eq!(world.words("shop", 0), "unknown: not probed: out of sockets");
+    assert_eq!(world.description("shop", 0), "unknown: not probed: out of sockets");
     assert_eq!(unmade(&world, 9), ["shop 0 web"]);
     let [east, west] = world.prober.seen(&name("shop"), world.now).expect("a known service");
     let of = |seen: &BTreeMap<CheckName, CheckSeen>| {

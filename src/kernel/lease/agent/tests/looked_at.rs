@@ -68,12 +68,12 @@ fn failed_check_stops_the_service_until_a_newer_epoch_if_configured() {
 fn unhealthy_report_is_resent_after_a_new_registration() {
     let mut bench = Bench::acting_with(checks(true));
     bench.pass(1_000);
-    bench.reached = false;
+    bench.controllers_reachable = false;
     bench.hook(HookKind::Check, false);
     bench.hook(HookKind::Deactivate, true);
     bench.pass(1_000);
     assert_eq!(bench.unwell(), None);
-    bench.reached = true;
+    bench.controllers_reachable = true;
     bench.pass(600);
     assert_eq!(bench.unwell(), Some(true), "it was said again until it was heard");
     assert_eq!(bench.tenure.resign(&holder()), Ok(()));
@@ -88,7 +88,7 @@ fn unhealthy_report_is_resent_after_a_new_registration() {
         lease: ms(5_000),
         keep: false,
     };
-    bench.put(AgentInput::Renewed(vec![Answer::Refused(renewal, refused)]));
+    bench.put(AgentInput::Renewed(vec![RenewalReply::Refused(renewal, refused)]));
     assert_eq!((bench.tenure.seats().len(), bench.unwell()), (1, Some(true)));
 }
 
@@ -124,7 +124,7 @@ fn watchdog_is_armed_before_start_and_petted_only_on_grants() {
     // Without grants, the agent stops petting. Either the service stops first, or the host is reset
     // before the lease ends.
     let sent = bench.pets[10];
-    bench.reached = false;
+    bench.controllers_reachable = false;
     bench.pass(4_100);
     assert_eq!(bench.pets.last(), Some(&sent));
     assert!(!bench.acts() && bench.now < sent + ms(4_500), "there is time to stop before");
@@ -135,7 +135,7 @@ fn watchdog_is_armed_before_start_and_petted_only_on_grants() {
     bench.hook(HookKind::Fence, true);
     assert_eq!(bench.disarmed, 1);
     // The next start arms the watchdog again.
-    bench.reached = true;
+    bench.controllers_reachable = true;
     bench.follow();
     bench.pass(1_100);
     bench.hook(HookKind::Activate, true);
@@ -152,12 +152,12 @@ fn service_does_not_start_if_watchdog_timeout_outlasts_the_lease() {
     bench.follow();
     bench.hook(HookKind::Activate, false);
     bench.hook(HookKind::Fence, true);
-    bench.reached = false;
+    bench.controllers_reachable = false;
     // The current lease ends in 4,400 ms, before the watchdog would reset the host. The start
     // therefore waits for the next grant.
     bench.pass(600);
     assert_eq!(bench.running, None);
-    bench.reached = true;
+    bench.controllers_reachable = true;
     bench.pass(1_000);
     assert!(matches!(bench.running, Some((HookKind::Activate, ..))));
     assert!(bench.pets.last().is_some_and(|at| *at + ms(1_000) > bench.now));
@@ -204,7 +204,7 @@ fn agent_is_ready_if_its_service_is_healthy_or_could_start() {
     bench.follow();
     bench.pass(60_000);
     assert_eq!(ready(&bench), Ok(()));
-    bench.reached = false;
+    bench.controllers_reachable = false;
     bench.pass(14_000);
     assert_eq!(ready(&bench), Ok(()));
     bench.pass(6_500);
@@ -214,7 +214,7 @@ fn agent_is_ready_if_its_service_is_healthy_or_could_start() {
 #[test]
 fn active_agent_without_a_grant_is_not_ready() {
     let mut bench = Bench::acting();
-    bench.reached = false;
+    bench.controllers_reachable = false;
     bench.pass(4_100);
     assert_eq!(bench.agent.readiness(&shop(), bench.now), Some(Err("it is being stopped")));
     bench.hook(HookKind::Fence, true);
