@@ -11,7 +11,7 @@ use biplane::sim::rng::Stream;
 
 use super::api::{Api, Tls};
 use super::files::GROUPS;
-use super::history::{Ask, History, Operation, Told};
+use super::history::{AdminRequest, AdminResponse, History, Operation};
 
 /// Number of concurrent operators.
 pub(crate) const ADMINS: usize = 3;
@@ -61,16 +61,16 @@ impl Admin {
         match self.rng.below(100) {
             0..45 => self.look(group),
             45..60 => {
-                self.ask(Ask::Planes);
+                self.ask(AdminRequest::Planes);
             }
             60..84 => self.switch(group),
             84..94 => {
                 // Freeze only briefly, because a frozen group does not fail over.
-                self.turn(|on, reason| Ask::Freeze { group, on, reason });
+                self.turn(|on, reason| AdminRequest::Freeze { group, on, reason });
             }
             _ => {
                 let plane = self.rng.place(2);
-                self.turn(|on, reason| Ask::Drain { plane, on, reason });
+                self.turn(|on, reason| AdminRequest::Drain { plane, on, reason });
             }
         }
         self.rest(40, 250);
@@ -85,7 +85,7 @@ impl Admin {
         format!("c{}-{:05}", self.number, self.asked)
     }
 
-    fn ask(&mut self, ask: Ask) -> Told {
+    fn ask(&mut self, ask: AdminRequest) -> AdminResponse {
         let node = self.rng.place(self.apis.len());
         let call = self.history.now();
         let told = self.apis[node].ask(&ask);
@@ -96,7 +96,7 @@ impl Admin {
     }
 
     fn look(&mut self, group: usize) {
-        if let Told::Group { epoch, plane, .. } = self.ask(Ask::Group { group }) {
+        if let AdminResponse::Group { epoch, plane, .. } = self.ask(AdminRequest::Group { group }) {
             self.known[group] = (epoch, usize::from(plane == "west"));
         }
     }
@@ -108,10 +108,10 @@ impl Admin {
         }
         let (base, plane) = self.known[group];
         let (reason, forced) = (self.reason(), self.rng.chance(150));
-        self.ask(Ask::Switch { group, base, to: 1 - plane, forced, reason });
+        self.ask(AdminRequest::Switch { group, base, to: 1 - plane, forced, reason });
     }
 
-    fn turn(&mut self, make: impl Fn(bool, String) -> Ask) {
+    fn turn(&mut self, make: impl Fn(bool, String) -> AdminRequest) {
         let reason = self.reason();
         self.ask(make(true, reason));
         self.rest(50, 400);
@@ -119,7 +119,7 @@ impl Admin {
         // everything after it.
         for _ in 0..10 {
             let reason = self.reason();
-            if matches!(self.ask(make(false, reason)), Told::Done)
+            if matches!(self.ask(make(false, reason)), AdminResponse::Done)
                 || self.stop.load(Ordering::Relaxed)
             {
                 return;

@@ -14,7 +14,7 @@ use biplane_harness::wait::block_on;
 use serde_json::Value;
 
 use super::files::GROUPS;
-use super::history::{Ask, Told};
+use super::history::{AdminRequest, AdminResponse};
 use super::world::api;
 
 /// The TLS configuration of the cluster's clients.
@@ -69,30 +69,32 @@ impl Api {
     }
 
     /// Sends a request, and returns its outcome.
-    pub(crate) fn ask(&self, ask: &Ask) -> Told {
+    pub(crate) fn ask(&self, ask: &AdminRequest) -> AdminResponse {
         self.tried(ask).unwrap_or_else(|error| match error {
-            ApiError::Problem(problem) => Told::Refused(problem.status, problem.to_string()),
-            ApiError::Unreachable(tried) => Told::NotSent(format!("{tried:?}")),
-            ApiError::BadRequest(why) => Told::NotSent(why),
+            ApiError::Problem(problem) => {
+                AdminResponse::Refused(problem.status, problem.to_string())
+            }
+            ApiError::Unreachable(tried) => AdminResponse::NotSent(format!("{tried:?}")),
+            ApiError::BadRequest(why) => AdminResponse::NotSent(why),
             other @ (ApiError::UnknownOutcome { .. } | ApiError::BadAnswer { .. }) => {
-                Told::Unknown(other.to_string())
+                AdminResponse::Unknown(other.to_string())
             }
         })
     }
 
-    fn tried(&self, ask: &Ask) -> Result<Told, ApiError> {
+    fn tried(&self, ask: &AdminRequest) -> Result<AdminResponse, ApiError> {
         match ask {
-            Ask::Group { group } => {
+            AdminRequest::Group { group } => {
                 let shown = self.get(&format!("/v1/groups/{}", GROUPS[*group].0))?;
                 Ok(told_group(&shown))
             }
-            Ask::Planes => {
+            AdminRequest::Planes => {
                 let shown = self.get("/v1/planes")?;
                 let drained =
                     |plane: usize| shown[plane]["drained"].as_str().map(ToOwned::to_owned);
-                Ok(Told::Planes([drained(0), drained(1)]))
+                Ok(AdminResponse::Planes([drained(0), drained(1)]))
             }
-            Ask::Switch { group, base, to, forced, reason } => {
+            AdminRequest::Switch { group, base, to, forced, reason } => {
                 let body = SwitchBody {
                     to: Some(PlaneName::new(PLANES[*to]).expect("a short word")),
                     kind: if *forced { SwitchKind::Forced } else { SwitchKind::Planned },
@@ -107,26 +109,26 @@ impl Api {
                     &tag,
                     Some(reason.as_str()),
                 );
-                block_on(sent).map(|answer| Told::Accepted(answer.body.switchover))
+                block_on(sent).map(|answer| AdminResponse::Accepted(answer.body.switchover))
             }
-            Ask::Freeze { group, on, reason } => {
+            AdminRequest::Freeze { group, on, reason } => {
                 self.turn(&format!("/v1/groups/{}/freeze", GROUPS[*group].0), *on, reason)
             }
-            Ask::Drain { plane, on, reason } => {
+            AdminRequest::Drain { plane, on, reason } => {
                 self.turn(&format!("/v1/planes/{}/drain", PLANES[*plane]), *on, reason)
             }
         }
     }
 
-    fn turn(&self, path: &str, on: bool, reason: &str) -> Result<Told, ApiError> {
+    fn turn(&self, path: &str, on: bool, reason: &str) -> Result<AdminResponse, ApiError> {
         let body = serde_json::json!({ "on": on, "reason": reason });
-        block_on(self.client.post_json::<_, ()>(path, &body, None)).map(|_| Told::Done)
+        block_on(self.client.post_json::<_, ()>(path, &body, None)).map(|_| AdminResponse::Done)
     }
 }
 
 /// Parses a group's resource.
-pub(crate) fn told_group(shown: &Value) -> Told {
-    Told::Group {
+pub(crate) fn told_group(shown: &Value) -> AdminResponse {
+    AdminResponse::Group {
         epoch: counter(&shown["epoch"]).unwrap_or(0),
         plane: shown["plane"].as_str().unwrap_or_default().to_owned(),
         frozen: shown["frozen"].as_str().map(ToOwned::to_owned),

@@ -6,12 +6,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use biplane_harness::cluster::PLANES;
 use serde_json::Value;
 
-use super::admin_model::{DrainOp, Fate, Group, GroupOp, Truth, check_drain, check_group};
+use super::admin_model::{
+    DrainOp, Group, GroupOp, GroupRecords, SwitchoverOutcome, check_drain, check_group,
+};
 use super::api::counter;
 use super::files::GROUPS;
-use super::history::{Ask, Operation, Told};
+use super::history::{AdminRequest, AdminResponse, Operation};
 use super::linear::Timed;
-use super::users::{Shown, teller};
+use super::users::{ReportedRoute, source_name};
 use super::witness::Claim;
 
 /// The cluster's records at the end of a run.
@@ -27,9 +29,9 @@ pub(crate) struct Records {
 
 impl Records {
     /// Reconstructs the epochs and switchovers of a group.
-    pub(crate) fn truth(&self, group: usize) -> Result<Truth, String> {
+    pub(crate) fn truth(&self, group: usize) -> Result<GroupRecords, String> {
         let name = GROUPS[group].0;
-        let mut truth = Truth::default();
+        let mut truth = GroupRecords::default();
         let (epoch, plane) = &self.first[group];
         truth.planes.insert(*epoch, plane.clone());
         for event in self.of("route").filter(|event| event["group"] == name) {
@@ -47,7 +49,7 @@ impl Records {
         }
         for record in self.switchovers.iter().filter(|record| record["group"] == name) {
             let id = record["id"].as_str().unwrap_or_default().to_owned();
-            let fate = Fate {
+            let fate = SwitchoverOutcome {
                 base: counter(&record["base"]).ok_or("a record without a base")?,
                 to: record["to"].as_str().unwrap_or_default().to_owned(),
                 made: counter(&record["epoch"]),
@@ -94,8 +96,10 @@ impl Records {
 
 /// Returns all findings in the history.
 pub(crate) fn audit(operations: &[Operation], records: &Records) -> Vec<String> {
-    let mut findings: Vec<String> =
-        operations.iter().filter_map(|operation| kept(operation, records)).collect();
+    let mut findings: Vec<String> = operations
+        .iter()
+        .filter_map(|operation| check_acknowledgement(operation, records))
+        .collect();
     for (group, (name, ..)) in GROUPS.iter().enumerate() {
         let of_group = |operation: &Operation| group_op(operation, group, records);
         let history = timed(operations, of_group);
@@ -117,17 +121,17 @@ pub(crate) fn audit(operations: &[Operation], records: &Records) -> Vec<String> 
 /// is in them.
 fn check_acknowledgement(operation: &Operation, records: &Records) -> Option<String> {
     let (reason, found) = match &operation.ask {
-        Ask::Switch { reason, .. } => (reason, records.switchover(reason).is_some()),
-        Ask::Freeze { reason, .. } | Ask::Drain { reason, .. } => {
+        AdminRequest::Switch { reason, .. } => (reason, records.switchover(reason).is_some()),
+        AdminRequest::Freeze { reason, .. } | AdminRequest::Drain { reason, .. } => {
             (reason, records.carried_out(reason))
         }
-        Ask::Group { .. } | Ask::Planes => return None,
+        AdminRequest::Group { .. } | AdminRequest::Planes => return None,
     };
     match &operation.told {
-        Told::Accepted(_) | Told::Done if !found => {
+        AdminResponse::Accepted(_) | AdminResponse::Done if !found => {
             Some(format!("acknowledged and lost ({reason}): {}", operation.words()))
         }
-        Told::Refused(..) | Told::NotSent(_) if found => {
+        AdminResponse::Refused(..) | AdminResponse::NotSent(_) if found => {
             Some(format!("refused and done ({reason}): {}", operation.words()))
         }
         _ => None,
@@ -151,27 +155,31 @@ fn timed<O>(
 /// if it reveals nothing about the group.
 fn group_op(operation: &Operation, group: usize, records: &Records) -> Option<(GroupOp, bool)> {
     match (&operation.ask, &operation.told) {
-        (Ask::Group { group: of }, Told::Group { epoch, plane, frozen }) if *of == group => {
+        (AdminRequest::Group { group: of }, AdminResponse::Group { epoch, plane, frozen })
+            if *of == group =>
+        {
             let (plane, frozen) = (plane.clone(), frozen.clone());
             Some((GroupOp::Read { epoch: *epoch, plane, frozen }, true))
         }
-        (Ask::Switch { group: of, base, to, reason, .. }, told) if *of == group => {
+        (AdminRequest::Switch { group: of, base, to, reason, .. }, told) if *of == group => {
             let (base, to) = (*base, PLANES[*to].to_owned());
             match told {
-                Told::Accepted(id) => Some((GroupOp::Switched { base, to, id: id.clone() }, true)),
+                AdminResponse::Accepted(id) => {
+                    Some((GroupOp::Switched { base, to, id: id.clone() }, true))
+                }
                 // The records show that the request took effect, but not when.
-                Told::Unknown(_) => {
+                AdminResponse::Unknown(_) => {
                     let id = records.switchover(reason)?.to_owned();
                     Some((GroupOp::Switched { base, to, id }, false))
                 }
-                Told::Refused(412, _) => Some((GroupOp::Stale { base }, true)),
-                Told::Refused(409, why) if why.contains("already") => {
+                AdminResponse::Refused(412, _) => Some((GroupOp::Stale { base }, true)),
+                AdminResponse::Refused(409, why) if why.contains("already") => {
                     Some((GroupOp::There { base, to }, true))
                 }
                 _ => None,
             }
         }
-        (Ask::Freeze { group: of, on, reason }, told) if *of == group => {
+        (AdminRequest::Freeze { group: of, on, reason }, told) if *of == group => {
             let op = GroupOp::Freeze { reason: on.then(|| reason.clone()) };
             set(op, told, reason, records)
         }
@@ -181,26 +189,28 @@ fn group_op(operation: &Operation, group: usize, records: &Records) -> Option<(G
 
 fn drain_op(operation: &Operation, plane: usize, records: &Records) -> Option<(DrainOp, bool)> {
     match (&operation.ask, &operation.told) {
-        (Ask::Planes, Told::Planes(drained)) => Some((DrainOp::Read(drained[plane].clone()), true)),
-        (Ask::Drain { plane: of, on, reason }, told) if *of == plane => {
+        (AdminRequest::Planes, AdminResponse::Planes(drained)) => {
+            Some((DrainOp::Read(drained[plane].clone()), true))
+        }
+        (AdminRequest::Drain { plane: of, on, reason }, told) if *of == plane => {
             set(DrainOp::Set(on.then(|| reason.clone())), told, reason, records)
         }
         _ => None,
     }
 }
 
-fn set<O>(op: O, told: &Told, reason: &str, records: &Records) -> Option<(O, bool)> {
+fn set<O>(op: O, told: &AdminResponse, reason: &str, records: &Records) -> Option<(O, bool)> {
     match told {
-        Told::Done => Some((op, true)),
-        Told::Unknown(_) if records.carried_out(reason) => Some((op, false)),
+        AdminResponse::Done => Some((op, true)),
+        AdminResponse::Unknown(_) if records.carried_out(reason) => Some((op, false)),
         _ => None,
     }
 }
 
 /// Returns a finding for each route that a DNS server or the gateway served, but that is not in the
 /// records.
-pub(crate) fn shown(all: &[Shown], records: &Records) -> Vec<String> {
-    let truths: Vec<Truth> =
+pub(crate) fn shown(all: &[ReportedRoute], records: &Records) -> Vec<String> {
+    let truths: Vec<GroupRecords> =
         (0..GROUPS.len()).filter_map(|group| records.truth(group).ok()).collect();
     let wrong = all.iter().filter(|(_, group, epoch, plane)| {
         let known = truths.get(*group).and_then(|truth| truth.planes.get(epoch));
@@ -208,7 +218,7 @@ pub(crate) fn shown(all: &[Shown], records: &Records) -> Vec<String> {
     });
     let told: BTreeSet<String> = wrong
         .map(|(who, group, epoch, plane)| {
-            format!("{} showed {} on {plane} at epoch {epoch}", teller(*who), GROUPS[*group].0)
+            format!("{} showed {} on {plane} at epoch {epoch}", source_name(*who), GROUPS[*group].0)
         })
         .collect();
     told.into_iter().collect()
@@ -219,10 +229,13 @@ pub(crate) fn tally(operations: &[Operation]) -> BTreeMap<&'static str, u64> {
     let mut counts = BTreeMap::new();
     for operation in operations {
         let word = match operation.told {
-            Told::Group { .. } | Told::Planes(_) | Told::Accepted(_) | Told::Done => "ok",
-            Told::Refused(..) => "refused",
-            Told::NotSent(_) => "unreached",
-            Told::Unknown(_) => "unknown",
+            AdminResponse::Group { .. }
+            | AdminResponse::Planes(_)
+            | AdminResponse::Accepted(_)
+            | AdminResponse::Done => "ok",
+            AdminResponse::Refused(..) => "refused",
+            AdminResponse::NotSent(_) => "unreached",
+            AdminResponse::Unknown(_) => "unknown",
         };
         *counts.entry(word).or_default() += 1;
     }

@@ -10,7 +10,7 @@ use rustix::process::{Pid, test_kill_process};
 use serde_json::Value;
 
 use super::schedule::Kind;
-use super::{ROUND, Wish};
+use super::{CampaignOptions, ROUND};
 
 /// The prefix of a run's directory. The campaign's process id and the seed follow it.
 const NAME: &str = "biplane-chaos";
@@ -46,7 +46,7 @@ struct Sums {
 }
 
 /// Runs the campaign, and returns whether it passed.
-pub(crate) fn run(wish: &Wish) -> bool {
+pub(crate) fn run(wish: &CampaignOptions) -> bool {
     sweep();
     let began = Instant::now();
     let mut sums = Sums::default();
@@ -84,7 +84,7 @@ pub(crate) fn run(wish: &Wish) -> bool {
 }
 
 /// Executes one run in a process with its own mounts.
-fn one(wish: &Wish, seed: u64, dir: &Path) -> Result<Value, String> {
+fn one(wish: &CampaignOptions, seed: u64, dir: &Path) -> Result<Value, String> {
     let words = [ROUND, &seed.to_string(), &wish.seconds.to_string()];
     result_of(Isolation::MOUNTS.command(&words, dir)?.arg(&wish.biplane))
 }
@@ -139,7 +139,7 @@ impl Sums {
         findings.map(|finding| finding.as_str().unwrap_or_default().to_owned()).collect()
     }
 
-    fn tell(&self, wish: &Wish, seconds: u64) -> bool {
+    fn tell(&self, wish: &CampaignOptions, seconds: u64) -> bool {
         println!("\n{:<24} {:>6} {:>6}", "KIND", "BEGUN", "SEEN");
         let mut never = Vec::new();
         for kind in Kind::ALL {

@@ -21,20 +21,20 @@ pub(crate) fn take(world: &World, apis: &[Api]) -> Result<(), String> {
     let mut tell = |title: &str, said: String| {
         let _ = writeln!(text, "=== {title}\n{said}");
     };
-    tell("filter", words(on_hub().args(["nft", "list", "ruleset"])));
-    tell("hub", words(on_hub().args(["sh", "-c", "ip neigh; ip -s link; ip route"])));
+    tell("filter", command_output(on_hub().args(["nft", "list", "ruleset"])));
+    tell("hub", command_output(on_hub().args(["sh", "-c", "ip neigh; ip -s link; ip route"])));
     let hosts = (0..PLANES.len())
         .map(|plane| (PLANES[plane], Host::Plane(plane)))
         .chain((0..NODES.len()).map(|node| (NODES[node], Host::Node(node))))
         .chain([("gateway", Host::Gateway)]);
     for (name, host) in hosts {
         let look = "ip neigh; ss -tanp | head -400";
-        tell(name, words(Network::command(host).args(["sh", "-c", look])));
+        tell(name, command_output(Network::command(host).args(["sh", "-c", look])));
     }
     for (name, pid) in world.pids() {
         let look = "cat /proc/$1/stat /proc/$1/wchan /proc/$1/stack; ls /proc/$1/fd | wc -l";
         let pid = pid.to_string();
-        tell(name, words(Command::new("sh").args(["-c", look, "sh", &pid])));
+        tell(name, command_output(Command::new("sh").args(["-c", look, "sh", &pid])));
     }
     for (api, node) in apis.iter().zip(NODES) {
         for (group, ..) in GROUPS {
@@ -52,7 +52,7 @@ fn command_output(command: &mut Command) -> String {
     match command.output() {
         Ok(ended) => {
             let all = [ended.stdout, ended.stderr].concat();
-            String::from_utf8_lossy(&all[..all.len().min(KEPT)]).into_owned()
+            String::from_utf8_lossy(&all[..all.len().min(MAX_OUTPUT_BYTES)]).into_owned()
         }
         Err(error) => error.to_string(),
     }

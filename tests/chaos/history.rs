@@ -44,8 +44,8 @@ pub(crate) struct Operation {
     pub(crate) node: usize,
     pub(crate) call: u64,
     pub(crate) end: u64,
-    pub(crate) ask: Ask,
-    pub(crate) told: Told,
+    pub(crate) ask: AdminRequest,
+    pub(crate) told: AdminResponse,
 }
 
 impl Operation {

@@ -49,9 +49,6 @@ use biplane_harness::round::report;
 /// The subcommand with which a campaign invokes this program for a single run.
 pub(crate) const ROUND: &str = "one-round";
 
-/// The subcommand that starts a campaign.
-const CAMPAIGN: &str = "campaign";
-
 /// The command-line options of a campaign.
 #[derive(Clone, Debug)]
 pub(crate) struct CampaignOptions {
@@ -63,16 +60,11 @@ pub(crate) struct CampaignOptions {
     pub(crate) keep: bool,
 }
 
-fn parse_options(words: &[String]) -> Option<Wish> {
+fn parse_options(words: &[String]) -> Option<CampaignOptions> {
     let biplane = PathBuf::from(env!("CARGO_BIN_EXE_biplane"));
-    let mut wish = Wish { rounds: 300, seconds: 60, seed: 1, biplane, keep: false };
+    let mut wish = CampaignOptions { rounds: 300, seconds: 60, seed: 1, biplane, keep: false };
     let mut numbers = Vec::new();
-    let mut words = words.iter().filter(|word| *word != "--bench");
-    // A plain `cargo bench` runs every bench target. Requiring the subcommand prevents it from
-    // starting a six-hour campaign by accident.
-    if words.next()? != CAMPAIGN {
-        return None;
-    }
+    let mut words = words.iter();
     while let Some(word) = words.next() {
         match word.as_str() {
             "--seed" => wish.seed = words.next()?.parse().ok()?,
@@ -92,7 +84,7 @@ fn parse_options(words: &[String]) -> Option<Wish> {
 
 /// Runs the subcommand `resolver [SECONDS] [BIPLANE]`.
 fn ask_a_resolver(words: &[String]) -> ExitCode {
-    let mut words = words.iter().filter(|word| *word != "--bench");
+    let mut words = words.iter();
     let seconds = words.next().map_or(Ok(120), |word| word.parse());
     let own = || PathBuf::from(env!("CARGO_BIN_EXE_biplane"));
     let biplane = words.next().map_or_else(own, PathBuf::from);
@@ -148,7 +140,7 @@ fn main() -> ExitCode {
     if words.first().is_some_and(|word| word == resolver::RESOLVER) {
         return ask_a_resolver(&words[1..]);
     }
-    let Some(wish) = wish(&words) else {
+    let Some(wish) = parse_options(&words) else {
         eprintln!(
             "usage: tests/campaign chaos [ROUNDS] [SECONDS] [--seed N] [--biplane FILE] [--keep]"
         );

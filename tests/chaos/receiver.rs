@@ -23,7 +23,7 @@ struct ReceivedIds {
 }
 
 #[derive(Debug)]
-pub(crate) struct Receiver(Arc<Mutex<Heard>>);
+pub(crate) struct Receiver(Arc<Mutex<ReceivedIds>>);
 
 /// Returns the webhook's address, which is on the clients' host.
 pub(crate) fn address() -> SocketAddr {
@@ -40,7 +40,7 @@ impl Receiver {
         std::thread::spawn(move || {
             for stream in listener.incoming().flatten() {
                 let heard = Arc::clone(&all);
-                std::thread::spawn(move || answer(stream, &heard, seed % FIRST));
+                std::thread::spawn(move || answer(stream, &heard, seed % REJECT_AMONG_FIRST));
             }
         });
         Ok(Self(heard))
@@ -67,7 +67,7 @@ impl Receiver {
     }
 }
 
-fn answer(mut stream: TcpStream, heard: &Mutex<Heard>, refuses: u64) {
+fn answer(mut stream: TcpStream, heard: &Mutex<ReceivedIds>, refuses: u64) {
     let Some(message) = read(&stream) else { return };
     let mut heard = heard.lock().unwrap_or_else(PoisonError::into_inner);
     let status = match message["id"].as_str() {
@@ -88,7 +88,7 @@ fn answer(mut stream: TcpStream, heard: &Mutex<Heard>, refuses: u64) {
 }
 
 fn read(stream: &TcpStream) -> Option<Value> {
-    stream.set_read_timeout(Some(PATIENCE)).ok()?;
+    stream.set_read_timeout(Some(READ_TIMEOUT)).ok()?;
     let mut reader = BufReader::new(stream);
     let mut length = 0;
     loop {

@@ -21,7 +21,7 @@ use biplane_harness::wait::block_on;
 
 use super::api::{Api, Tls};
 use super::files::{Files, address, name};
-use super::history::{Ask, Told};
+use super::history::{AdminRequest, AdminResponse};
 use super::strike::fill;
 use super::verdict::until;
 use super::world::{World, dns};
@@ -64,7 +64,7 @@ pub(crate) fn run(seconds: u64, biplane: &Path) -> Result<bool, String> {
 struct Run {
     world: World,
     apis: Vec<Api>,
-    asked: Arc<Mutex<Vec<Asked>>>,
+    asked: Arc<Mutex<Vec<QueryRecord>>>,
     /// For each switch, when it was confirmed and which plane the group left.
     left: Vec<(Instant, usize)>,
     /// When each switch was first requested. DNS may show a switch before its request returns.
@@ -80,7 +80,7 @@ pub(crate) fn inside(seconds: u64, dir: PathBuf, biplane: PathBuf) -> Result<Vec
     let token = std::fs::read_to_string(world.files.cluster().join("token"));
     let token = token.map_err(|error| error.to_string())?.trim().to_owned();
     let apis: Vec<Api> = (0..NODES.len()).map(|node| Api::new(node, &tls, &token)).collect();
-    until(LIMIT, || super::round::well(&apis[0]))?;
+    until(LIMIT, || super::round::check_healthy(&apis[0]))?;
     let mut resolver = unbound(&dir)?;
     let (asked, stop) = (Arc::default(), Arc::new(AtomicBool::new(false)));
     let asker = {
@@ -178,9 +178,10 @@ impl Run {
     /// Returns the newest epoch that the nodes `by` show, and the index of its plane.
     fn route(&self, by: &[usize]) -> Result<(u64, usize), String> {
         let (epoch, plane) = until(LIMIT, || {
-            let told = by.iter().map(|node| self.apis[*node].ask(&Ask::Group { group: 0 }));
+            let told =
+                by.iter().map(|node| self.apis[*node].ask(&AdminRequest::Group { group: 0 }));
             let shown = told.filter_map(|told| match told {
-                Told::Group { epoch, plane, .. } => Some((epoch, plane)),
+                AdminResponse::Group { epoch, plane, .. } => Some((epoch, plane)),
                 _ => None,
             });
             shown.max_by_key(|(epoch, _)| *epoch).ok_or_else(|| "no answer".to_owned())
@@ -197,8 +198,13 @@ impl Run {
             if epoch > base {
                 return Ok(());
             }
-            let ask =
-                Ask::Switch { group: 0, base, to: 1 - from, forced: false, reason: reason.clone() };
+            let ask = AdminRequest::Switch {
+                group: 0,
+                base,
+                to: 1 - from,
+                forced: false,
+                reason: reason.clone(),
+            };
             let told = by.iter().map(|node| self.apis[*node].ask(&ask)).collect::<Vec<_>>();
             Err(format!("{told:?}"))
         })?;
@@ -244,12 +250,12 @@ impl Run {
 }
 
 /// Queries the resolver ten times a second, without waiting for earlier answers.
-fn ask(asked: &Arc<Mutex<Vec<Asked>>>, stop: &AtomicBool) {
+fn ask(asked: &Arc<Mutex<Vec<QueryRecord>>>, stop: &AtomicBool) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.expect("a process has descriptors");
-    let one = |asked: Arc<Mutex<Vec<Asked>>>| async move {
+    let one = |asked: Arc<Mutex<Vec<QueryRecord>>>| async move {
         let (at, server) = (Instant::now(), LISTENS.parse().expect("an address"));
-        let told = ask_addresses(server, &name(0), PATIENCE).await;
+        let told = ask_addresses(server, &name(0), QUERY_TIMEOUT).await;
         let told = told.and_then(|told| {
             let plane = (0..PLANES.len()).find(|plane| told == [IpAddr::from(address(*plane))]);
             plane.ok_or_else(|| format!("{told:?}"))
@@ -288,6 +294,6 @@ fn unbound(dir: &Path) -> Result<Child, String> {
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
     let child = command.spawn().map_err(|error| format!("unbound: {error}"))?;
     let server = LISTENS.parse().expect("an address");
-    until(LIMIT, || block_on(ask_addresses(server, &name(0), PATIENCE)))?;
+    until(LIMIT, || block_on(ask_addresses(server, &name(0), QUERY_TIMEOUT)))?;
     Ok(child)
 }

@@ -18,10 +18,10 @@ use super::api::Api;
 use super::books::tally;
 use super::distance::Distance;
 use super::files::{Files, GROUPS};
-use super::history::{Ask, History, Told};
+use super::history::{AdminRequest, AdminResponse, History};
 use super::receiver::Receiver;
 use super::schedule::Schedule;
-use super::strike::Strikes;
+use super::strike::FaultInjector;
 use super::users;
 use super::verdict::{Evidence, judge, until};
 use super::watchers;
@@ -58,22 +58,23 @@ pub(crate) fn run(plan: &Plan) -> Result<Value, String> {
     let admin = std::fs::read_to_string(world.files.cluster().join("token"));
     let admin = admin.map_err(|error| error.to_string())?.trim().to_owned();
     let first_apis: Vec<Api> = (0..NODES.len()).map(|node| Api::new(node, &tls, &admin)).collect();
-    until(START, || well(&first_apis[0]))?;
+    until(START, || check_healthy(&first_apis[0]))?;
     let tokens = (0..ADMINS)
         .map(|number| new_token(&first_apis[0], &format!("c{number}")))
         .collect::<Result<Vec<_>, _>>()?;
-    events_are_kept(&first_apis[0])?;
+    wait_until_events_are_stored(&first_apis[0])?;
     let first = [first_state(&first_apis[0], 0)?, first_state(&first_apis[0], 1)?];
 
     world.began = Instant::now();
     let history = History::new(world.began);
-    let (seen, watched) = (users::AllSeen::default(), watchers::AllWatched::default());
+    let (seen, watched) = (users::SharedObservations::default(), watchers::AllWatched::default());
     let stop = Arc::new(AtomicBool::new(false));
     let mut threads = watchers::start(world.began, &tls, &admin, &watched, &stop);
     threads.extend(users::start(world.began, &world.lives, &seen, &stop));
     threads.extend(admins::start(plan.seed, &tls, &tokens, &history, &stop));
     let (watched_too, history_too) = (Arc::clone(&watched), history.clone());
-    let mut strikes = Strikes::new(world, watched_too, history_too, tls.clone(), admin.clone());
+    let mut strikes =
+        FaultInjector::new(world, watched_too, history_too, tls.clone(), admin.clone());
     trouble(&mut strikes, &schedule, length)?;
     sleep(AFTER);
     halt(&stop, threads, &mut strikes);
@@ -154,7 +155,7 @@ fn new_token(api: &Api, name: &str) -> Result<String, String> {
 fn wait_until_events_are_stored(api: &Api) -> Result<(), String> {
     until(START, || {
         for on in [true, false] {
-            api.ask(&Ask::Freeze { group: 0, on, reason: "the beginning".to_owned() });
+            api.ask(&AdminRequest::Freeze { group: 0, on, reason: "the beginning".to_owned() });
         }
         let kept = api.get("/v1/events").map_err(|error| error.to_string())?;
         let some = kept["events"]
@@ -165,14 +166,14 @@ fn wait_until_events_are_stored(api: &Api) -> Result<(), String> {
 }
 
 fn first_state(api: &Api, group: usize) -> Result<(u64, String), String> {
-    until(START, || match api.ask(&Ask::Group { group }) {
-        Told::Group { epoch, plane, frozen: None } => Ok((epoch, plane)),
+    until(START, || match api.ask(&AdminRequest::Group { group }) {
+        AdminResponse::Group { epoch, plane, frozen: None } => Ok((epoch, plane)),
         other => Err(format!("{other:?}")),
     })
 }
 
 /// Injects the faults of the schedule, and ends all of them before it returns.
-fn trouble(strikes: &mut Strikes, schedule: &Schedule, length: u64) -> Result<(), String> {
+fn trouble(strikes: &mut FaultInjector, schedule: &Schedule, length: u64) -> Result<(), String> {
     let mut next = 0;
     loop {
         let now = strikes.world.now();
@@ -183,7 +184,7 @@ fn trouble(strikes: &mut Strikes, schedule: &Schedule, length: u64) -> Result<()
             strikes.begin(next, trouble)?;
             next += 1;
         }
-        strikes.go_on()?;
+        strikes.advance_drifting_clocks()?;
         let ended = strikes.world.ended();
         if !ended.is_empty() {
             strikes.findings.extend(ended);
@@ -196,13 +197,13 @@ fn trouble(strikes: &mut Strikes, schedule: &Schedule, length: u64) -> Result<()
     }
 }
 
-fn heal(strikes: &mut Strikes) -> Result<(), String> {
+fn heal(strikes: &mut FaultInjector) -> Result<(), String> {
     strikes.due(u64::MAX).into_iter().try_for_each(|number| strikes.end(number))?;
     strikes.healed = strikes.world.now();
     Ok(())
 }
 
-fn halt(stop: &AtomicBool, threads: Vec<JoinHandle<()>>, strikes: &mut Strikes) {
+fn halt(stop: &AtomicBool, threads: Vec<JoinHandle<()>>, strikes: &mut FaultInjector) {
     stop.store(true, Ordering::Relaxed);
     for thread in threads {
         if thread.join().is_err() {

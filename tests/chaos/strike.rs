@@ -14,7 +14,7 @@ use super::api::{Api, Tls, told_group};
 use super::bulk::{self, Configured};
 use super::cuts::{cuts, ways_to_planes};
 use super::files::GROUPS;
-use super::history::{Ask, History, Operation, Told};
+use super::history::{AdminRequest, AdminResponse, History, Operation};
 use super::revoke::{self, Revoked};
 use super::schedule::{Kind, Trouble};
 use super::watchers::AllWatched;
@@ -59,7 +59,7 @@ pub(crate) struct FaultInjector {
     pub(crate) counts: BTreeMap<Kind, (u64, u64)>,
     /// The periods in which a fault was being injected or ended, sampled every 10 ms.
     pub(crate) changes: Vec<u64>,
-    held: BTreeMap<usize, (Trouble, Held)>,
+    held: BTreeMap<usize, (Trouble, FaultState)>,
     watched: AllWatched,
     history: History,
     tls: Tls,
@@ -67,7 +67,7 @@ pub(crate) struct FaultInjector {
     token: String,
 }
 
-impl Strikes {
+impl FaultInjector {
     pub(crate) fn new(
         world: World,
         watched: AllWatched,
@@ -114,7 +114,7 @@ impl Strikes {
         over.map(|(number, _)| *number).collect()
     }
 
-    fn strike(&mut self, number: usize, trouble: &Trouble) -> Result<Held, String> {
+    fn strike(&mut self, number: usize, trouble: &Trouble) -> Result<FaultState, String> {
         let Trouble { kind, node, plane, amount, .. } = *trouble;
         let now = self.world.now();
         match kind {
@@ -312,7 +312,7 @@ impl Strikes {
     }
 
     /// Requests a switch from the leader, and kills the leader as soon as it accepts.
-    fn kill_leader(&mut self, number: usize) -> Held {
+    fn kill_leader(&mut self, number: usize) -> FaultState {
         for node in 0..NODES.len() {
             let api = Api::new(node, &self.tls, &self.token);
             let Ok(status) = api.get("/v1/status") else { continue };
@@ -320,14 +320,14 @@ impl Strikes {
             let Some(leader) = leader else { continue };
             let api = Api::new(leader, &self.tls, &self.token);
             for shown in status["groups"].as_array().into_iter().flatten() {
-                let Told::Group { epoch, plane, .. } = told_group(shown) else { continue };
+                let AdminResponse::Group { epoch, plane, .. } = told_group(shown) else { continue };
                 let group = usize::from(shown["name"] != GROUPS[0].0);
                 let reason = format!("c9-{number:04}{group}");
                 let to = usize::from(plane == PLANES[0]);
-                let ask = Ask::Switch { group, base: epoch, to, forced: false, reason };
+                let ask = AdminRequest::Switch { group, base: epoch, to, forced: false, reason };
                 let call = self.history.now();
                 let told = api.ask(&ask);
-                let accepted = matches!(told, Told::Accepted(_));
+                let accepted = matches!(told, AdminResponse::Accepted(_));
                 if accepted {
                     self.world.kill_node(leader);
                 }

@@ -15,8 +15,8 @@ use biplane_harness::wait::block_on;
 
 use super::api::counter;
 use super::files::{GROUPS, address, name};
-use super::witness::Answer;
-use super::world::{GATEWAY, Lives, dns, front_door};
+use super::witness::GatewayResponse;
+use super::world::{GATEWAY, KillCounts, dns, front_door};
 
 /// Timeout for a user's request.
 const USER_TIMEOUT: Duration = Duration::from_millis(800);
@@ -40,24 +40,24 @@ pub(crate) struct UserObservations {
     /// The number of successful epoch queries to DNS servers and the gateway.
     pub(crate) resolved: u64,
     /// The reported routes, without consecutive duplicates.
-    pub(crate) shown: Vec<Shown>,
+    pub(crate) shown: Vec<ReportedRoute>,
     /// Responses through the gateway, each with the epoch that the gateway followed at the time.
-    pub(crate) answers: Vec<Answer>,
+    pub(crate) answers: Vec<GatewayResponse>,
     /// Violated invariants.
     pub(crate) faults: Vec<String>,
 }
 
-pub(crate) type SharedObservations = Arc<Mutex<Seen>>;
+pub(crate) type SharedObservations = Arc<Mutex<UserObservations>>;
 
-fn note(seen: &AllSeen, how: impl FnOnce(&mut Seen)) {
+fn note(seen: &SharedObservations, how: impl FnOnce(&mut UserObservations)) {
     how(&mut seen.lock().unwrap_or_else(PoisonError::into_inner));
 }
 
 /// Sends one request through the gateway on a new connection, and returns the plane that responded.
 pub(crate) fn fetch(group: usize) -> Result<usize, String> {
     let ask = || -> std::io::Result<String> {
-        let mut stream = TcpStream::connect_timeout(&front_door(group), PATIENCE)?;
-        stream.set_read_timeout(Some(PATIENCE))?;
+        let mut stream = TcpStream::connect_timeout(&front_door(group), USER_TIMEOUT)?;
+        stream.set_read_timeout(Some(USER_TIMEOUT))?;
         stream.write_all(b"GET / HTTP/1.1\r\nhost: shop\r\nconnection: close\r\n\r\n")?;
         let mut text = String::new();
         stream.take(64 * 1024).read_to_string(&mut text)?;
@@ -73,14 +73,14 @@ pub(crate) fn fetch(group: usize) -> Result<usize, String> {
 
 /// Queries a node's DNS server for a group's epoch and plane.
 pub(crate) fn resolve(node: usize, group: usize) -> Result<(u64, String), String> {
-    let shown = block_on(ask_epoch(dns(node), &name(group), PATIENCE))?;
+    let shown = block_on(ask_epoch(dns(node), &name(group), USER_TIMEOUT))?;
     Ok((shown.epoch.counter, shown.plane.to_string()))
 }
 
 /// Returns the plane whose address a node's DNS server gives for a group's name.
 pub(crate) fn resolve_address(node: usize, group: usize) -> Result<usize, String> {
     let server: SocketAddr = dns(node);
-    let found = block_on(ask_addresses(server, &name(group), PATIENCE))?;
+    let found = block_on(ask_addresses(server, &name(group), USER_TIMEOUT))?;
     let is = |plane: &usize| found == [std::net::IpAddr::from(address(*plane))];
     (0..PLANES.len()).find(is).ok_or_else(|| format!("{found:?}"))
 }
@@ -88,8 +88,8 @@ pub(crate) fn resolve_address(node: usize, group: usize) -> Result<usize, String
 /// Starts the users' threads. `lives` counts how often each node and the gateway were killed.
 pub(crate) fn start(
     began: Instant,
-    lives: &Lives,
-    seen: &AllSeen,
+    lives: &KillCounts,
+    seen: &SharedObservations,
     stop: &Arc<AtomicBool>,
 ) -> Vec<JoinHandle<()>> {
     let mut threads = Vec::new();
@@ -106,7 +106,7 @@ pub(crate) fn start(
     threads
 }
 
-fn fetches(group: usize, seen: &AllSeen, stop: &AtomicBool) {
+fn fetches(group: usize, seen: &SharedObservations, stop: &AtomicBool) {
     let mut last = Instant::now();
     while !stop.load(Ordering::Relaxed) {
         match fetch(group) {
@@ -142,7 +142,7 @@ impl<'a> NeverOlder<'a> {
     fn look(
         &mut self,
         group: usize,
-        seen: &AllSeen,
+        seen: &SharedObservations,
         ask: impl FnOnce() -> Result<(u64, String), String>,
     ) {
         let before = self.life.load(Ordering::SeqCst);
@@ -157,7 +157,7 @@ impl<'a> NeverOlder<'a> {
                 let (name, newest) = (GROUPS[group].0, newest.1);
                 seen.faults.push(format!(
                     "P3: {} showed epoch {epoch} of {name} after {newest}, in one life",
-                    teller(who)
+                    source_name(who)
                 ));
             }
             if *newest != (before, epoch) {
@@ -173,7 +173,7 @@ pub(crate) fn source_name(who: usize) -> String {
     if who == GATEWAY { "the gateway".to_owned() } else { format!("DNS of {}", NODES[who]) }
 }
 
-fn resolves(node: usize, life: &AtomicU64, seen: &AllSeen, stop: &AtomicBool) {
+fn resolves(node: usize, life: &AtomicU64, seen: &SharedObservations, stop: &AtomicBool) {
     let mut shown = NeverOlder::new(node, life);
     while !stop.load(Ordering::Relaxed) {
         for group in 0..GROUPS.len() {
@@ -185,7 +185,7 @@ fn resolves(node: usize, life: &AtomicU64, seen: &AllSeen, stop: &AtomicBool) {
 
 /// Polls the routes on the gateway's admin listener, and records which plane serves users under
 /// each epoch.
-fn follows(began: Instant, life: &AtomicU64, seen: &AllSeen, stop: &AtomicBool) {
+fn follows(began: Instant, life: &AtomicU64, seen: &SharedObservations, stop: &AtomicBool) {
     Network::enter(Host::Gateway).expect("its namespace was made");
     let mut shown = NeverOlder::new(GATEWAY, life);
     let now = || u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
@@ -196,7 +196,13 @@ fn follows(began: Instant, life: &AtomicU64, seen: &AllSeen, stop: &AtomicBool) 
             let after = gateway_route(name);
             if let (Ok((epoch, _)), Ok(plane), true) = (&after, answer, before == after) {
                 note(seen, |seen| {
-                    seen.answers.push(Answer { group, epoch: *epoch, sent, received, plane })
+                    seen.answers.push(GatewayResponse {
+                        group,
+                        epoch: *epoch,
+                        sent,
+                        received,
+                        plane,
+                    })
                 });
             }
             shown.look(group, seen, || gateway_route(name));
@@ -207,8 +213,8 @@ fn follows(began: Instant, life: &AtomicU64, seen: &AllSeen, stop: &AtomicBool) 
 
 fn gateway_route(name: &str) -> Result<(u64, String), String> {
     let ask = || -> std::io::Result<String> {
-        let mut stream = TcpStream::connect_timeout(&GATEWAY_ADMIN.into(), PATIENCE)?;
-        stream.set_read_timeout(Some(PATIENCE))?;
+        let mut stream = TcpStream::connect_timeout(&GATEWAY_ADMIN.into(), USER_TIMEOUT)?;
+        stream.set_read_timeout(Some(USER_TIMEOUT))?;
         stream.write_all(b"GET /routes HTTP/1.1\r\nhost: gateway\r\n\r\n")?;
         let mut text = String::new();
         stream.take(64 * 1024).read_to_string(&mut text)?;

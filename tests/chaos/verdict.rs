@@ -15,11 +15,11 @@ use super::books::{Records, audit, shown};
 use super::bulk;
 use super::diagnosis;
 use super::files::GROUPS;
-use super::history::{Ask, Told};
+use super::history::{AdminRequest, AdminResponse};
 use super::receiver::Receiver;
 use super::revoke::is_refusal;
-use super::strike::Strikes;
-use super::users::{self, AllSeen};
+use super::strike::FaultInjector;
+use super::users::{self, SharedObservations};
 use super::watchers::AllWatched;
 use super::witness::false_claims;
 use super::world::World;
@@ -38,11 +38,11 @@ pub(crate) fn until<T>(
 
 /// The inputs of the final checks.
 pub(crate) struct Evidence<'a> {
-    pub(crate) strikes: &'a mut Strikes,
+    pub(crate) strikes: &'a mut FaultInjector,
     pub(crate) tls: &'a Tls,
     /// The initial admin token.
     pub(crate) token: &'a str,
-    pub(crate) seen: &'a AllSeen,
+    pub(crate) seen: &'a SharedObservations,
     pub(crate) watched: &'a AllWatched,
     pub(crate) first: [(u64, String); 2],
     pub(crate) operations: Vec<super::history::Operation>,
@@ -121,11 +121,16 @@ pub(crate) fn judge(evidence: Evidence<'_>) -> Verdict {
 /// Lifts every freeze and drain.
 fn released(apis: &[Api]) -> Result<(), String> {
     let reason = || "the end".to_owned();
-    let freezes = (0..GROUPS.len()).map(|group| Ask::Freeze { group, on: false, reason: reason() });
-    let drains = (0..PLANES.len()).map(|plane| Ask::Drain { plane, on: false, reason: reason() });
+    let freezes =
+        (0..GROUPS.len()).map(|group| AdminRequest::Freeze { group, on: false, reason: reason() });
+    let drains =
+        (0..PLANES.len()).map(|plane| AdminRequest::Drain { plane, on: false, reason: reason() });
     for ask in freezes.chain(drains) {
         until(LIMIT, || {
-            let told = apis.iter().map(|api| api.ask(&ask)).find(|told| matches!(told, Told::Done));
+            let told = apis
+                .iter()
+                .map(|api| api.ask(&ask))
+                .find(|told| matches!(told, AdminResponse::Done));
             told.map(|_| ()).ok_or_else(|| format!("{ask:?}"))
         })?;
     }
@@ -271,7 +276,7 @@ fn causeless(record: &Value, world: &World, watched: &AllWatched, halted: u64) -
     // A switchover that no watcher saw must have started after the watchers stopped.
     let seen = watched.begun.get(id).copied().unwrap_or(halted);
     let from = PLANES.iter().position(|plane| record["from"] == *plane)?;
-    if world.harm.excuses(from, seen) {
+    if world.harm.justifies_failover(from, seen) {
         return None;
     }
     let (group, cause) = (&record["group"], &record["cause"]);
@@ -295,7 +300,7 @@ fn panics(world: &World) -> Vec<String> {
 
 /// Kills every node and replays its journal. Returns the number of successful replays and the
 /// errors of the others. Replays nothing if the binary has no `replay` command.
-fn replays(strikes: &mut Strikes, biplane: &Path) -> (usize, Vec<String>) {
+fn replays(strikes: &mut FaultInjector, biplane: &Path) -> (usize, Vec<String>) {
     let known = Command::new(biplane).args(["replay", "--help"]).output();
     if !known.is_ok_and(|known| known.status.success()) {
         return (0, Vec::new());

@@ -12,7 +12,7 @@ use biplane_harness::preload::{self, Preload};
 use biplane_harness::process::{Process, run_words};
 use rustix::process::Signal;
 
-use super::blame::Harm;
+use super::blame::InjectedFaults;
 use super::files::{Files, GROUPS, port};
 
 /// The plane that hosts the name server that all hosts use.
@@ -31,7 +31,7 @@ pub(crate) struct World {
     pub(crate) files: Files,
     pub(crate) network: Network,
     /// The record of faults on the planes and on the links to them.
-    pub(crate) harm: Harm,
+    pub(crate) harm: InjectedFaults,
     pub(crate) nodes: [Option<Process>; 3],
     pub(crate) planes: [Option<Process>; 2],
     pub(crate) gateway: Option<Process>,
@@ -41,7 +41,7 @@ pub(crate) struct World {
     name_server: Option<Process>,
     /// For each node, the control of its preloaded library.
     pub(crate) preloads: Vec<Preload>,
-    pub(crate) lives: Lives,
+    pub(crate) lives: KillCounts,
     /// The only node whose clocks are manipulated.
     odd: usize,
     biplane: PathBuf,
@@ -90,7 +90,7 @@ impl World {
             began: Instant::now(),
             files,
             network,
-            harm: Harm::default(),
+            harm: InjectedFaults::default(),
             nodes: [const { None }; 3],
             planes: [const { None }; 2],
             gateway: None,

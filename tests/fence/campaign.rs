@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
-use super::in_own_world;
+use super::run_isolated;
 
 /// The totals of all rounds with one kind of enforcement.
 #[derive(Debug, Default)]
@@ -23,7 +23,7 @@ pub(crate) fn run(first: u64, rounds: u64) -> bool {
     let (mut sums, mut troubles) = (BTreeMap::<String, Sum>::new(), BTreeMap::<String, u64>::new());
     let mut failed = Vec::new();
     for number in first..first.saturating_add(rounds) {
-        let result = match in_own_world("campaign", number) {
+        let result = match run_isolated("campaign", number) {
             Ok(result) => result,
             Err(why) => {
                 println!("round {number}: {why}");

@@ -4,12 +4,12 @@ use biplane_harness::cluster::{API, MEMBER};
 use biplane_harness::network::{Cut, Host};
 
 use super::files::CHECKED;
-use super::trouble::{Struck, Trouble};
+use super::trouble::{FaultTargets, Trouble};
 use super::world::World;
 
 /// Returns the packet-filter rules that inject a fault. The list is empty if the fault does not
 /// affect the network.
-pub(crate) fn cuts(world: &World, trouble: Trouble, struck: &Struck) -> Vec<Cut> {
+pub(crate) fn cuts(world: &World, trouble: Trouble, struck: &FaultTargets) -> Vec<Cut> {
     let leader = Host::Node(struck.leader);
     let holder = holder(world, struck);
     let (writes, store) = way_to_store(world, struck);
@@ -46,13 +46,13 @@ pub(crate) fn cuts(world: &World, trouble: Trouble, struck: &Struck) -> Vec<Cut>
     }
 }
 
-fn holder(world: &World, struck: &Struck) -> Host {
+fn holder(world: &World, struck: &FaultTargets) -> Host {
     if world.shape.gateway { Host::Gateway } else { Host::Plane(struck.from) }
 }
 
 /// Returns the source and destination of the writes to the active plane's store. The source is the
 /// gateway if there is one, and otherwise the plane itself.
-fn way_to_store(world: &World, struck: &Struck) -> (Host, Host) {
+fn way_to_store(world: &World, struck: &FaultTargets) -> (Host, Host) {
     if world.shape.gateway {
         (Host::Gateway, Host::Plane(struck.from))
     } else {

@@ -44,7 +44,7 @@ pub(crate) fn admit(world: &mut World, node: usize) -> Result<(), String> {
     is_listed(world, node, "lost")?;
     let (out, authority) = (path(world, "replaced"), world.files.cluster().display().to_string());
     let options = ["--hold", "--no-wait", "--authority", &authority, "--out", &out];
-    insist(world, &[&["member", "replace", NODES[node]], &options[..]].concat())?;
+    retry_command(world, &[&["member", "replace", NODES[node]], &options[..]].concat())?;
     world.homes[node] = out.into();
     world.start_node(node)?;
     is_listed(world, node, "learner")
@@ -52,7 +52,7 @@ pub(crate) fn admit(world: &mut World, node: usize) -> Result<(), String> {
 
 /// Promotes the learner to a voter. The command returns once the old controller has left.
 pub(crate) fn promote(world: &World, node: usize) -> Result<(), String> {
-    insist(world, &["member", "promote", NODES[node]]).map(drop)
+    retry_command(world, &["member", "promote", NODES[node]]).map(drop)
 }
 
 /// Creates a token for a second operator, and then a backup that includes it.
@@ -63,8 +63,11 @@ pub(crate) fn back_up(world: &World) -> Result<(), String> {
         let copied = std::fs::copy(world.files.cluster().join(file), ann.join(file));
         copied.map_err(|error| format!("{file}: {error}"))?;
     }
-    write(&ann.join("token"), &insist(world, &["token", "create", "ann", "--role", "operator"])?)?;
-    insist(world, &["backup", &path(world, "backup")]).map(drop)
+    write(
+        &ann.join("token"),
+        &retry_command(world, &["token", "create", "ann", "--role", "operator"])?,
+    )?;
+    retry_command(world, &["backup", &path(world, "backup")]).map(drop)
 }
 
 /// Destroys all disks, and restores the cluster with the route on plane `to`. No holder knows of
@@ -83,19 +86,19 @@ pub(crate) fn restore(world: &mut World, to: usize) -> Result<(), String> {
 /// fault.
 pub(crate) fn reopen(world: &World, to: usize, known: usize) -> Result<(), String> {
     let certify = ["switch", "db", "--certify-fenced", PLANES[1 - to], "--no-wait"];
-    insist(world, &[&certify[..], &["--reason", "their disks are gone"]].concat())?;
+    retry_command(world, &[&certify[..], &["--reason", "their disks are gone"]].concat())?;
     let ask = try_until(LIMIT, || {
         let pending = world.json(&["pending"])?;
         pending[0]["id"].as_str().map(str::to_owned).ok_or_else(|| pending.to_string())
     })?;
     let approved = now();
-    insist(world, &["--dir", &path(world, "ann"), "approve", &ask])?;
-    world.is_written_by(to)?;
+    retry_command(world, &["--dir", &path(world, "ann"), "approve", &ask])?;
+    world.wait_for_writes(to)?;
     let taken = world.taken();
     let first = taken[known..].iter().find(|write| write.plane == PLANES[to]);
     let waited = Duration::from_nanos(first.map_or(0, |write| write.at.saturating_sub(approved)));
     if waited < LEASE {
         return Err(format!("{} was written to {waited:?} after the approval", PLANES[to]));
     }
-    insist(world, &["thaw", "--all"]).map(drop)
+    retry_command(world, &["thaw", "--all"]).map(drop)
 }

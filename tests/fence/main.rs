@@ -42,8 +42,7 @@ pub(crate) const BIPLANE: &str = env!("CARGO_BIN_EXE_biplane");
 const ROUND: &str = "one-round";
 
 fn main() -> ExitCode {
-    let words: Vec<String> =
-        std::env::args().skip(1).filter(|word| !word.starts_with("--")).collect();
+    let words: Vec<String> = std::env::args().skip(1).collect();
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
     if let Some(code) = parts::play(&words) {
         return code;

@@ -24,7 +24,7 @@ pub(crate) enum NftCommand {
     Close,
 }
 
-impl Told {
+impl NftCommand {
     const ALL: [Self; 4] = [Self::Make, Self::Arm, Self::Grant, Self::Close];
 
     fn of(text: &str) -> Option<Self> {
@@ -63,7 +63,7 @@ impl Stop {
 /// A completed command: one line of the wrapper's log.
 #[derive(Clone, Debug)]
 pub(crate) struct NftLogEntry {
-    pub(crate) told: Told,
+    pub(crate) told: NftCommand,
     pub(crate) holder: String,
     /// The way (the index of a fenced route in its process) and the slot, if the command concerns
     /// one.
@@ -76,7 +76,7 @@ pub(crate) struct NftLogEntry {
 #[derive(Clone, Debug)]
 pub(crate) struct NftWrapper(pub(crate) PathBuf);
 
-impl Wrapped {
+impl NftWrapper {
     /// Writes the wrapper script, and returns the handle and the script's path.
     pub(crate) fn make(dir: &Path) -> Result<(Self, PathBuf), String> {
         let file = dir.join("nft");
@@ -92,7 +92,7 @@ impl Wrapped {
     /// `way`.
     pub(crate) fn stop_at(
         &self,
-        told: Told,
+        told: NftCommand,
         stop: Stop,
         holder: &str,
         way: usize,
@@ -110,14 +110,14 @@ impl Wrapped {
     }
 
     /// Returns all completed commands, in order.
-    pub(crate) fn done(&self) -> Vec<Done> {
+    pub(crate) fn done(&self) -> Vec<NftLogEntry> {
         let text = std::fs::read_to_string(self.0.join("nft.log")).unwrap_or_default();
         let line = |line: &str| {
             let words: Vec<&str> = line.split(' ').collect();
             let [at, told, holder, way, slot] = words[..] else { return None };
             let told = NftCommand::ALL.into_iter().find(|known| known.word() == told)?;
             let slot = way.parse().ok().zip(slot.parse().ok());
-            Some(Done { told, holder: holder.to_owned(), slot, at: at.parse().ok()? })
+            Some(NftLogEntry { told, holder: holder.to_owned(), slot, at: at.parse().ok()? })
         };
         text.lines().filter_map(line).collect()
     }
@@ -169,7 +169,7 @@ pub(crate) fn play(dir: &Path, args: &[&str]) -> ExitCode {
     }
     let (told, holder) = (NftCommand::of(&text), holder(&text).unwrap_or_default());
     let slots = slots(&text);
-    let stop = asked(dir, told, &holder, &slots);
+    let stop = requested_stop(dir, told, &holder, &slots);
     let caller = std::os::unix::process::parent_id();
     if matches!(stop, Some(Stop::Before | Stop::Held)) {
         signal_to(caller, Signal::STOP);
@@ -193,7 +193,7 @@ pub(crate) fn play(dir: &Path, args: &[&str]) -> ExitCode {
 /// that `Hangs` applies until `let_go`.
 fn requested_stop(
     dir: &Path,
-    told: Option<Told>,
+    told: Option<NftCommand>,
     holder: &str,
     slots: &[(usize, usize)],
 ) -> Option<Stop> {
@@ -224,7 +224,7 @@ fn act(args: &[&str], text: &str) -> bool {
     child.wait().is_ok_and(|status| status.success())
 }
 
-fn note(dir: &Path, told: Told, holder: &str, slots: &[(usize, usize)]) {
+fn note(dir: &Path, told: NftCommand, holder: &str, slots: &[(usize, usize)]) {
     let mut lines = String::new();
     let at = now();
     for (way, slot) in slots {

@@ -44,7 +44,7 @@ struct WriteLog {
     refuses: bool,
 }
 
-impl Ledger {
+impl WriteLog {
     /// Appends a line with the time, the protocol, `plane epoch seq`, the size, and whether the
     /// write was accepted.
     fn take(&mut self, how: &str, line: &str) {
@@ -58,7 +58,7 @@ impl Ledger {
 
 fn store(address: SocketAddr, file: &str, refuses: bool) {
     let file = OpenOptions::new().create(true).append(true).open(file).expect("a directory");
-    let ledger = Arc::new(Mutex::new(Ledger { file, newest: 0, refuses }));
+    let ledger = Arc::new(Mutex::new(WriteLog { file, newest: 0, refuses }));
     let datagrams = UdpSocket::bind(address).expect("a free port");
     let for_datagrams = Arc::clone(&ledger);
     spawn(move || {

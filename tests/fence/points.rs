@@ -14,12 +14,12 @@ use rustix::process::Signal;
 use serde_json::{Value, json};
 
 use super::files::{Files, STORE, Shape};
-use super::in_own_world;
 use super::judge::Write;
-use super::nft::{Stop, Told, Wrapped};
+use super::nft::{NftCommand, NftWrapper, Stop};
 use super::parts::now;
 use super::round::TIMING;
-use super::trouble::{DRIFT_PPM, is_quiet};
+use super::run_isolated;
+use super::trouble::{DRIFT_PPM, wait_until_stopped};
 use super::world::{LIMIT, World};
 
 /// The length of the holders' leases (D).
@@ -35,7 +35,7 @@ const HOLDERS: u64 = 2;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Point {
     /// At an `nft` command, by the wrapper.
-    Nft(Told, Stop),
+    Nft(NftCommand, Stop),
     /// This many milliseconds after it armed the fence.
     After(u64),
     /// After it sent a renewal request. The grant arrives while the holder is paused.
@@ -51,14 +51,14 @@ fn points(gateway: bool) -> Vec<Point> {
     // A gateway checks its clock before it forwards each chunk, so retransmission is the case for
     // which it needs the fence.
     let mut all = if gateway { vec![Point::Undelivered] } else { Vec::new() };
-    let mut told = vec![Told::Arm, Told::Grant, Told::Close];
+    let mut told = vec![NftCommand::Arm, NftCommand::Grant, NftCommand::Close];
     if !gateway {
-        told.push(Told::Make);
+        told.push(NftCommand::Make);
     }
     for told in told {
         all.extend([Stop::Before, Stop::Held, Stop::After].map(|stop| Point::Nft(told, stop)));
     }
-    all.extend([Told::Arm, Told::Grant].map(|told| Point::Nft(told, Stop::Hangs)));
+    all.extend([NftCommand::Arm, NftCommand::Grant].map(|told| Point::Nft(told, Stop::Hangs)));
     all.extend(SWEEP_MS.iter().map(|millis| Point::After(*millis)));
     all.extend([Point::Unanswered, Point::LateGrant]);
     all
@@ -69,7 +69,7 @@ fn points(gateway: bool) -> Vec<Point> {
 pub(crate) fn run(step: u64) -> bool {
     let (began, mut well) = (Instant::now(), true);
     for holder in 0..HOLDERS {
-        match in_own_world("points", holder + HOLDERS * step) {
+        match run_isolated("points", holder + HOLDERS * step) {
             Ok(result) => {
                 for found in result["findings"].as_array().into_iter().flatten() {
                     well = false;
@@ -100,7 +100,7 @@ pub(crate) fn run(step: u64) -> bool {
 pub(crate) fn one(number: u64, dir: &Path) -> Result<Value, String> {
     let gateway = number % HOLDERS == 1;
     let step = usize::try_from(number / HOLDERS).unwrap_or(1).max(1);
-    let (nft, program) = Wrapped::make(dir)?;
+    let (nft, program) = NftWrapper::make(dir)?;
     let lease = format!(
         "{{ length = \"2s\", stop = \"300ms\", renew = \"150ms\", timeout = \"100ms\", start = \"20s\", \
          max_clock_drift_ppm = {DRIFT_PPM}, enforcement = \"strong\" }}"
@@ -143,7 +143,7 @@ pub(crate) fn one(number: u64, dir: &Path) -> Result<Value, String> {
 
 struct Trial {
     world: World,
-    nft: Wrapped,
+    nft: NftWrapper,
     /// The smallest margin between an old plane's last write and the end of its lease, in
     /// microseconds.
     nearest_us: u64,
@@ -172,13 +172,13 @@ impl Trial {
     /// arrived after the lease, and the number of packets that the fence dropped.
     fn stopped_at(&mut self, point: Point) -> Result<(usize, u64), String> {
         let from = self.world.active()?;
-        self.world.is_held(from)?;
+        self.world.wait_for_holder_writes(from)?;
         let (began, held) = (self.world.taken().len(), self.world.held_back(self.host(from)));
         // Wait again, so that the writes after `began` include some from within the lease.
-        self.world.is_held(from)?;
+        self.world.wait_for_holder_writes(from)?;
         self.bring_to(point, from)?;
         self.world.order(1 - from)?;
-        self.world.is_written_by(1 - from)?;
+        self.world.wait_for_writes(1 - from)?;
         if point == Point::Undelivered {
             self.world.network.mend(1)?;
             try_until(LIMIT, || {
@@ -191,16 +191,16 @@ impl Trial {
         sleep(Duration::from_millis(200));
         self.world.network.mend(1)?;
         signal_to(self.pid(from)?, Signal::CONT);
-        self.world.is_written_by(1 - from)?;
+        self.world.wait_for_writes(1 - from)?;
         sleep(Duration::from_millis(300));
-        if let Point::Nft(Told::Make, _) = point {
+        if let Point::Nft(NftCommand::Make, _) = point {
             // An agent that could not close its fence in time does not start. Restart it, as its
             // service manager would.
             self.world.agents[from].take().into_iter().for_each(Process::kill);
             self.world.start_agent(from)?;
         }
         if self.world.shape.agents {
-            is_quiet(&self.world, from)?;
+            wait_until_stopped(&self.world, from)?;
         }
         let late = self.judge(&self.world.taken()[began..], from)?;
         Ok((late, held))
@@ -213,30 +213,30 @@ impl Trial {
             Point::Nft(told, stop) => {
                 self.nft.stop_at(told, stop, &holder, way)?;
                 match told {
-                    Told::Make => {
+                    NftCommand::Make => {
                         self.world.agents[from].take().into_iter().for_each(Process::kill);
                         self.world.start_agent(from)?;
                     }
                     // A switchover fences the holder, which then issues the close command.
-                    Told::Close => self.world.order(1 - from)?,
-                    Told::Arm | Told::Grant => {}
+                    NftCommand::Close => self.world.order(1 - from)?,
+                    NftCommand::Arm | NftCommand::Grant => {}
                 }
                 if stop != Stop::Hangs {
-                    self.stands(from)?;
+                    self.wait_until_paused(from)?;
                 }
             }
             Point::After(millis) => {
                 self.armed_next(&holder, way)?;
                 sleep(Duration::from_millis(millis));
                 signal_to(self.pid(from)?, Signal::STOP);
-                self.stands(from)?;
+                self.wait_until_paused(from)?;
             }
             Point::Unanswered => {
                 self.deafen(from)?;
                 self.armed_next(&holder, way)?;
                 sleep(Duration::from_millis(30));
                 signal_to(self.pid(from)?, Signal::STOP);
-                self.stands(from)?;
+                self.wait_until_paused(from)?;
                 self.world.network.mend(1)?;
             }
             Point::LateGrant => self.deafen(from)?,
@@ -247,7 +247,7 @@ impl Trial {
                 // Give the gateway's clients time to write.
                 sleep(Duration::from_millis(50));
                 signal_to(self.pid(from)?, Signal::STOP);
-                self.stands(from)?;
+                self.wait_until_paused(from)?;
             }
         }
         Ok(())
@@ -270,7 +270,7 @@ impl Trial {
         try_until(LIMIT, || {
             let armed = self.nft.done().into_iter().rev().any(|done| {
                 let is_way = done.slot.is_some_and(|slot| slot.0 == way);
-                done.told == Told::Arm && done.holder == holder && is_way && done.at > began
+                done.told == NftCommand::Arm && done.holder == holder && is_way && done.at > began
             });
             if armed { Ok(()) } else { Err("it does not arm".to_owned()) }
         })

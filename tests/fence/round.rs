@@ -40,7 +40,7 @@ pub(crate) enum Enforcement {
     Agents,
 }
 
-impl Way {
+impl Enforcement {
     pub(crate) const ALL: [Self; 4] =
         [Self::StoreRefuses, Self::KernelGate, Self::Gateway, Self::Agents];
 
@@ -109,7 +109,7 @@ pub(crate) fn run(number: u64, dir: &Path) -> Result<Value, String> {
         let began = std::mem::replace(&mut before, taken.len());
         if way == Enforcement::Gateway {
             let span = let_through(&taken[began..], from);
-            if span > ONE_PIECE {
+            if span > MAX_LATE_SPAN {
                 let why = format!(
                     "{trouble:?}: a gateway let its users through to the old plane for {span:?} more"
                 );
@@ -138,7 +138,7 @@ pub(crate) fn run(number: u64, dir: &Path) -> Result<Value, String> {
 /// Selects the distinct faults of a round. Fences and stores exist to handle pauses longer than a
 /// lease, so every round pauses a holder and the leader. The third fault replaces a controller or
 /// restores the cluster, alternating so that eight rounds test both with each kind of enforcement.
-fn drawn(way: Way, number: u64) -> Vec<Trouble> {
+fn drawn(way: Enforcement, number: u64) -> Vec<Trouble> {
     let replaces = (number + number / 4).is_multiple_of(2);
     let third = if replaces { Trouble::ReplaceLeader } else { Trouble::Restore };
     let mut troubles = vec![Trouble::StopHolder, Trouble::StopLeader, third];

@@ -13,9 +13,9 @@ use biplane_harness::wait::try_until;
 use serde_json::{Value, json};
 
 use super::files::{Files, Shape};
-use super::in_own_world;
 use super::parts::now;
-use super::trouble::is_quiet;
+use super::run_isolated;
+use super::trouble::wait_until_stopped;
 use super::world::{LIMIT, World};
 
 /// The lease lengths to measure, in milliseconds.
@@ -51,7 +51,7 @@ pub(crate) fn run(rounds: u64) -> bool {
     let mut well = true;
     for length in LENGTHS {
         // Encode the lease length and the number of rounds in one argument.
-        match in_own_world("times", length * 1_000 + rounds) {
+        match run_isolated("times", length * 1_000 + rounds) {
             Ok(result) => {
                 tell(length, &result);
                 for found in result["findings"].as_array().into_iter().flatten() {
@@ -155,7 +155,7 @@ pub(crate) fn one(number: u64, dir: &Path) -> Result<Value, String> {
 
 fn one_death(world: &mut World, death: Death, length: u64) -> Result<Value, String> {
     let from = world.active()?;
-    world.is_written_by(from)?;
+    world.wait_for_writes(from)?;
     world.is_up()?;
     let leader = world.leader()?;
     let epoch = world.taken().iter().map(|write| write.epoch).max().unwrap_or(0);
@@ -250,14 +250,14 @@ fn heal(world: &mut World, from: usize) -> Result<(), String> {
         world.start_answers(from)?;
     }
     try_until(LIMIT, || world.is_up())?;
-    is_quiet(world, from)
+    wait_until_stopped(world, from)
 }
 
 /// Kills the leader, and returns the longest gap between writes until all leases that it granted
 /// have ended.
 fn leader_alone(world: &mut World, lease: Duration) -> Result<Duration, String> {
     let from = world.active()?;
-    world.is_written_by(from)?;
+    world.wait_for_writes(from)?;
     let leader = world.leader()?;
     let began = now();
     world.nodes[leader].take().into_iter().for_each(Process::kill);

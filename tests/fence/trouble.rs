@@ -139,8 +139,8 @@ pub(crate) struct FaultTargets {
 /// Returns once the old plane has stopped.
 pub(crate) fn strike(world: &mut World, trouble: Trouble) -> Result<(), String> {
     let from = world.active()?;
-    world.is_held(from)?;
-    let struck = Struck { from, leader: world.leader()? };
+    world.wait_for_holder_writes(from)?;
+    let struck = FaultTargets { from, leader: world.leader()? };
     let told = |what: &str| format!("{trouble:?} from {}, {what}", PLANES[from]);
     let known = world.taken().len();
     begin(world, trouble, &struck).map_err(|why| told(&why))?;
@@ -153,7 +153,7 @@ pub(crate) fn strike(world: &mut World, trouble: Trouble) -> Result<(), String> 
         _ => world.order(1 - from),
     };
     ordered.map_err(|why| told(&why))?;
-    world.is_written_by(1 - from).map_err(|why| told(&why))?;
+    world.wait_for_writes(1 - from).map_err(|why| told(&why))?;
     if trouble.stops() {
         // The other plane may have started long before the lease would end, because a reachable
         // holder reports that it has stopped.
@@ -163,17 +163,17 @@ pub(crate) fn strike(world: &mut World, trouble: Trouble) -> Result<(), String> 
     sleep(Duration::from_millis(100));
     end(world, trouble, &struck).map_err(|why| told(&why))?;
     sleep(Duration::from_millis(400));
-    is_quiet(world, from).map_err(|why| told(&why))
+    wait_until_stopped(world, from).map_err(|why| told(&why))
 }
 
-fn signal_holder(world: &World, struck: &Struck, signal: Signal) {
+fn signal_holder(world: &World, struck: &FaultTargets, signal: Signal) {
     match &world.gateway {
         Some(gateway) => gateway.signal(signal),
         None => world.signal_agent(struck.from, signal),
     }
 }
 
-fn kill_holder(world: &mut World, struck: &Struck) {
+fn kill_holder(world: &mut World, struck: &FaultTargets) {
     let process =
         if world.shape.gateway { world.gateway.take() } else { world.agents[struck.from].take() };
     if let Some(process) = process {
@@ -181,7 +181,7 @@ fn kill_holder(world: &mut World, struck: &Struck) {
     }
 }
 
-fn begin(world: &mut World, trouble: Trouble, struck: &Struck) -> Result<(), String> {
+fn begin(world: &mut World, trouble: Trouble, struck: &FaultTargets) -> Result<(), String> {
     let (from, leader) = (struck.from, struck.leader);
     match trouble {
         Trouble::StopHolder => signal_holder(world, struck, Signal::STOP),
@@ -206,7 +206,7 @@ fn begin(world: &mut World, trouble: Trouble, struck: &Struck) -> Result<(), Str
         Trouble::ReplaceLeader => {
             lifecycle::admit(world, leader)?;
             // The holder's lease may have ended during the election.
-            world.is_held(from)?;
+            world.wait_for_holder_writes(from)?;
         }
         Trouble::Restore => {
             signal_holder(world, struck, Signal::STOP);
@@ -289,7 +289,7 @@ fn are_shifted(world: &World, from: usize, leader: usize) -> Result<(), String> 
     Ok(())
 }
 
-fn end(world: &mut World, trouble: Trouble, struck: &Struck) -> Result<(), String> {
+fn end(world: &mut World, trouble: Trouble, struck: &FaultTargets) -> Result<(), String> {
     let (from, leader) = (struck.from, struck.leader);
     match trouble {
         Trouble::StopHolder | Trouble::Restore => signal_holder(world, struck, Signal::CONT),

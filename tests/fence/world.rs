@@ -83,7 +83,7 @@ impl World {
             world.others.push(second);
             (0..GATEWAYS.len()).try_for_each(|gateway| world.start_user(gateway))?;
         }
-        world.is_written_by(0)?;
+        world.wait_for_writes(0)?;
         Ok(world)
     }
 
@@ -223,13 +223,13 @@ impl World {
 
     /// Waits until the store accepts new writes of a plane, from any writer.
     pub(crate) fn wait_for_writes(&self, plane: usize) -> Result<(), String> {
-        self.comes(plane, |_| true)
+        self.wait_for_matching_writes(plane, |_| true)
     }
 
     /// Waits until the store accepts new writes of a plane under the holder that faults affect: the
     /// plane's agent, or the first gateway.
     pub(crate) fn wait_for_holder_writes(&self, plane: usize) -> Result<(), String> {
-        self.comes(plane, |write| self.is_of_holder(write))
+        self.wait_for_matching_writes(plane, |write| self.is_of_holder(write))
     }
 
     /// Returns whether a write was made under the holder that faults affect.

@@ -17,7 +17,7 @@ use biplane::kernel::ledger::{
 };
 use biplane::kernel::switchover::{Event, Kind, State as Saga};
 
-use super::shelf::{Known, Shelf};
+use super::shelf::{Interner, Memo};
 
 /// The lease-holding processes of the model.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -30,7 +30,7 @@ pub(crate) enum HolderProcess {
     West,
 }
 
-impl Who {
+impl HolderProcess {
     pub(crate) const ALL: [Self; 3] = [Self::East, Self::EastAgain, Self::West];
 
     /// Returns the index of the process's plane.
@@ -52,9 +52,9 @@ impl Who {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum ModelEntry {
     /// A process registers as a holder.
-    Register(Who),
+    Register(HolderProcess),
     /// A process reports that it has stopped for the fence at this log index.
-    Return(Who, u8),
+    Return(HolderProcess, u8),
     /// A switchover to the inactive plane starts, and fences the active one.
     Fence,
     /// The target plane is activated, with a proof for the fence at this log index.
@@ -129,17 +129,17 @@ pub(crate) const fn epoch(counter: u8) -> Epoch {
 /// Interns every ledger state that the model reaches, and caches the transitions between them.
 #[derive(Debug)]
 pub(crate) struct LedgerCache {
-    pages: Shelf<Page>,
+    pages: Interner<Page>,
     /// One representative ledger for each page.
-    ledgers: Known<u32, &'static Ledger>,
-    known: Known<(u32, Said), u32>,
+    ledgers: Memo<u32, &'static Ledger>,
+    known: Memo<(u32, ModelEntry), u32>,
 }
 
-impl Book {
+impl LedgerCache {
     /// Returns the cache and the number of the initial page: all services are up, the first plane
     /// is active, and a process is registered on each plane.
     pub(crate) fn new(terms: Terms) -> (Self, u32) {
-        let book = Self { pages: Shelf::new(), ledgers: Known::new(), known: Known::new() };
+        let book = Self { pages: Interner::new(), ledgers: Memo::new(), known: Memo::new() };
         let mut ledger = Ledger::default();
         log(&mut ledger, vec![Command::Raise { ruleset: LEASES_SINCE }]);
         log(&mut ledger, vec![Command::Configure(Box::new(cluster(terms)))]);
@@ -176,7 +176,7 @@ impl Book {
 
     /// Returns the page after one more entry, or 0 if the entry changes only the index. The model
     /// leaves such entries out.
-    pub(crate) fn after(&self, page: u32, said: Said) -> u32 {
+    pub(crate) fn after(&self, page: u32, said: ModelEntry) -> u32 {
         self.known.get((page, said), || {
             let before = self.page(page);
             let mut ledger =
@@ -199,7 +199,7 @@ const fn key(counter: u64) -> RequestKey {
     RequestKey::new(MemberId(1), Incarnation(1), counter)
 }
 
-fn register(who: Who, counter: u64) -> Command {
+fn register(who: HolderProcess, counter: u64) -> Command {
     let host = HostName::new(["rack-e", "rack-w"][who.plane()]).expect("a good name");
     let after = if who == HolderProcess::EastAgain {
         [HolderProcess::East.holder().run].into()
@@ -211,7 +211,7 @@ fn register(who: Who, counter: u64) -> Command {
     Command::Register { request, holder, host, planes, groups, after, gateway }
 }
 
-fn commands(page: &Page, said: Said) -> Vec<Command> {
+fn commands(page: &Page, said: ModelEntry) -> Vec<Command> {
     let next = page.index + 1;
     let step = |switchover, event, proof| Command::Advance {
         switchover,

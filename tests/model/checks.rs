@@ -2,7 +2,7 @@
 
 use stateright::{Model, Property};
 
-use super::moves::{Leases, Move, Seen};
+use super::moves::{CoverageGoal, Leases, Move};
 use super::state::State;
 
 /// The name of the invariant that at most one plane is active.
@@ -31,26 +31,28 @@ impl Model for Leases {
             Property::always(ONE_ACTS, Self::one_acts),
             Property::always(FENCED_IS_OVER, Self::fenced_is_over),
             Property::sometimes("the other plane was opened after a wait", |model, _| {
-                model.seen(Seen::OpenedAfterWait) > 0
+                model.seen(CoverageGoal::OpenedAfterWait) > 0
             }),
             Property::sometimes("the other plane was opened when all had returned", |model, _| {
-                model.seen(Seen::OpenedAfterReturns) > 0
+                model.seen(CoverageGoal::OpenedAfterReturns) > 0
             }),
             Property::sometimes("the plane that was fenced was opened again", |model, _| {
-                model.seen(Seen::WayBack) > 0
+                model.seen(CoverageGoal::WayBack) > 0
             }),
-            Property::sometimes("a renewal was refused", |model, _| model.seen(Seen::Refused) > 0),
+            Property::sometimes("a renewal was refused", |model, _| {
+                model.seen(CoverageGoal::Refused) > 0
+            }),
         ];
         if self.bounds.changes > 0 {
             properties.push(Property::sometimes(
                 "the leader changed while a fence stood",
-                |model: &Self, _| model.seen(Seen::ChangedWhileFencing) > 0,
+                |model: &Self, _| model.seen(CoverageGoal::ChangedWhileFencing) > 0,
             ));
         }
         if self.bounds.restart && self.bounds.renewals[1] > 0 {
             properties.push(Property::sometimes(
                 "a process that was started again acts",
-                |model: &Self, _| model.seen(Seen::CameBack) > 0,
+                |model: &Self, _| model.seen(CoverageGoal::CameBack) > 0,
             ));
         }
         properties

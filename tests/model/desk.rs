@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use biplane::kernel::domain::Moment;
 use biplane::kernel::lease::{
-    FenceTimes, GroupLease, HeldLease, Order, Phase, Proof, Renewal, Terms,
+    FenceTimes, GroupLease, HeldLease, HolderAction, Phase, Proof, Renewal, Terms,
 };
 
-use super::book::{Who, epoch, group, plane, small};
-use super::shelf::{Known, NOW, Shelf, older};
+use super::book::{HolderProcess, epoch, group, plane, small};
+use super::shelf::{Interner, Memo, NOW, older};
 
 /// An event at a holder. The actions that the holder orders in response happen immediately.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -18,7 +18,7 @@ pub(crate) enum HolderEvent {
     Renews(u8),
     /// The holder receives a grant for a renewal, given by process, sequence number and epoch. It
     /// may be another process's renewal.
-    Granted(Who, u8, u8),
+    Granted(HolderProcess, u8, u8),
     /// The holder learns of a fence, given by epoch and log index.
     Fenced(u8, u8),
     /// The holder learns that its plane has no pending fence.
@@ -48,11 +48,11 @@ pub(crate) struct HolderStatus {
 #[derive(Debug)]
 pub(crate) struct LeaseStateCache {
     terms: Terms,
-    holds: Shelf<HeldLease>,
-    stands: Known<u32, Stand>,
-    happened: Known<(u32, Happens), u32>,
-    notes: Shelf<FenceTimes>,
-    noted: Known<(u32, Noted), u32>,
+    holds: Interner<HeldLease>,
+    stands: Memo<u32, HolderStatus>,
+    happened: Memo<(u32, HolderEvent), u32>,
+    notes: Interner<FenceTimes>,
+    noted: Memo<(u32, FenceTimesEvent), u32>,
 }
 
 /// An event that changes a member's fence times.
@@ -72,22 +72,22 @@ const fn tenths(count: u8) -> Duration {
     Duration::from_millis(100 * count as u64)
 }
 
-impl Desk {
+impl LeaseStateCache {
     pub(crate) fn new(terms: Terms) -> Self {
-        let (holds, notes) = (Shelf::new(), Shelf::new());
-        let (stands, happened, noted) = (Known::new(), Known::new(), Known::new());
+        let (holds, notes) = (Interner::new(), Interner::new());
+        let (stands, happened, noted) = (Memo::new(), Memo::new(), Memo::new());
         Self { terms, holds, stands, happened, notes, noted }
     }
 
     /// Returns the state of a new process whose disk says that epochs up to `kept` are fenced.
-    pub(crate) fn starts(&self, who: Who, kept: u8) -> u32 {
+    pub(crate) fn starts(&self, who: HolderProcess, kept: u8) -> u32 {
         let own = (who.holder(), group(), plane(who.plane()));
         let fenced = (kept > 0).then(|| epoch(kept));
         self.holds.put(HeldLease::new(own, self.terms, fenced))
     }
 
     /// Reconstructs a renewal as its holder sent it.
-    pub(crate) fn renewal(&self, who: Who, seq: u8, at: u8) -> Renewal {
+    pub(crate) fn renewal(&self, who: HolderProcess, seq: u8, at: u8) -> Renewal {
         let Terms { lease, keep, .. } = self.terms;
         let (group, plane) = (group(), plane(who.plane()));
         Renewal {
@@ -102,7 +102,7 @@ impl Desk {
     }
 
     /// Returns the holder's state after an event.
-    pub(crate) fn then(&self, hold: u32, happens: Happens) -> u32 {
+    pub(crate) fn then(&self, hold: u32, happens: HolderEvent) -> u32 {
         self.happened.get((hold, happens), || {
             let mut hold = HeldLease::clone(&self.holds.get(hold));
             match happens {
@@ -125,7 +125,7 @@ impl Desk {
     }
 
     /// Returns the facts about a holder's state.
-    pub(crate) fn stand(&self, hold: u32) -> Stand {
+    pub(crate) fn stand(&self, hold: u32) -> HolderStatus {
         self.stands.get(hold, || {
             let hold = self.holds.get(hold);
             let runs = hold.ends().is_some_and(|ends| NOW < ends);
@@ -142,7 +142,7 @@ impl Desk {
                 hold.right(NOW).is_none() || at.is_some(),
                 "a right outlasts its lease: {hold:?}"
             );
-            Stand {
+            HolderStatus {
                 may_act: at,
                 stopping: matches!(hold.phase(), Phase::Stopping { .. }),
                 answers: hold.owed().filter(|_| still).map(small),
@@ -157,7 +157,12 @@ impl Desk {
     }
 
     /// Returns a member's fence times after an event.
-    pub(crate) fn noted(&self, notes: u32, what: Noted, page: Option<&super::book::Page>) -> u32 {
+    pub(crate) fn noted(
+        &self,
+        notes: u32,
+        what: FenceTimesEvent,
+        page: Option<&super::book::Page>,
+    ) -> u32 {
         self.noted.get((notes, what), || {
             let mut notes = FenceTimes::clone(&self.notes.get(notes));
             match (what, page) {
@@ -203,8 +208,8 @@ fn apply(notes: &mut FenceTimes, tenure: &GroupLease, index: u64) {
 fn turn(hold: &mut HeldLease) {
     loop {
         match hold.order(NOW) {
-            Some(Order::Start { .. }) => hold.started(),
-            Some(Order::Stop { .. } | Order::Return { .. }) | None => {}
+            Some(HolderAction::Start { .. }) => hold.started(),
+            Some(HolderAction::Stop { .. } | HolderAction::Return { .. }) | None => {}
         }
         let killed = matches!(hold.phase(), Phase::Stopping { .. })
             && hold.ends().unwrap_or(Moment::ZERO) <= NOW;

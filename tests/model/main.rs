@@ -1,4 +1,4 @@
-//! A bounded model check of leases: `cargo bench --bench model -- [SECONDS] [--quick] [--mutant
+//! A bounded model check of leases: `tests/campaign model [SECONDS] [--quick] [--mutant
 //! M41|M42|M43]`.
 //!
 //! It explores every order of events breadth-first, within bounds. Holders renew, stop, acknowledge
@@ -37,7 +37,7 @@ mod state;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> std::process::ExitCode {
-    match run::Wanted::read(std::env::args().skip(1)) {
+    match run::RunOptions::read(std::env::args().skip(1)) {
         Ok(wanted) => run::run(&wanted),
         Err(why) => {
             eprintln!("{why}\n{}", run::USAGE);

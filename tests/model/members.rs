@@ -6,9 +6,9 @@
 use biplane::kernel::lease::Proof;
 use biplane::kernel::switchover::State as Saga;
 
-use super::book::{Said, small};
-use super::desk::Noted;
-use super::moves::{Leases, Seen};
+use super::book::{ModelEntry, small};
+use super::desk::FenceTimesEvent;
+use super::moves::{CoverageGoal, Leases};
 use super::state::{Fenced, State};
 
 impl Leases {
@@ -18,7 +18,7 @@ impl Leases {
         state.appended == 0 && state.ahead() < self.bounds.behind
     }
 
-    pub(crate) fn log(&self, state: &mut State, said: Said) -> Option<()> {
+    pub(crate) fn log(&self, state: &mut State, said: ModelEntry) -> Option<()> {
         let page = self.has_room(state).then(|| self.book.after(state.last(), said))?;
         (page > 0).then(|| state.commit(page))
     }
@@ -29,9 +29,9 @@ impl Leases {
             return None;
         }
         self.book.page(state.last()).active()?;
-        state.appended = self.book.after(state.last(), Said::Fence);
+        state.appended = self.book.after(state.last(), ModelEntry::Fence);
         let notes = &mut state.notes[usize::from(state.leader)];
-        *notes = self.desk.noted(*notes, Noted::Appended, None);
+        *notes = self.desk.noted(*notes, FenceTimesEvent::Appended, None);
         (state.appended > 0).then_some(())
     }
 
@@ -46,7 +46,7 @@ impl Leases {
 
     /// Activates a plane if the leader's own state and fence times prove that the fence is
     /// complete. Every member then ratifies the entry.
-    pub(crate) fn open(&self, state: &mut State, how: fn(u8, Proof) -> Said) -> Option<()> {
+    pub(crate) fn open(&self, state: &mut State, how: fn(u8, Proof) -> ModelEntry) -> Option<()> {
         let leader = usize::from(state.leader);
         let page = self.page(state, leader);
         let stands = page.saga.as_ref().is_some_and(|(_, saga, ..)| *saga == Saga::Fencing);
@@ -54,9 +54,9 @@ impl Leases {
             stands.then(|| self.desk.proof(state.notes[leader], &page.tenure))??;
         self.log(state, how(fence, proof))?;
         self.saw(match (how(fence, proof), proof) {
-            (Said::WayBack(..), _) => Seen::WayBack,
-            (_, Proof::Waited) => Seen::OpenedAfterWait,
-            (_, Proof::Accounted) => Seen::OpenedAfterReturns,
+            (ModelEntry::WayBack(..), _) => CoverageGoal::WayBack,
+            (_, Proof::Waited) => CoverageGoal::OpenedAfterWait,
+            (_, Proof::Accounted) => CoverageGoal::OpenedAfterReturns,
         });
         Some(())
     }
@@ -67,7 +67,7 @@ impl Leases {
         let number = state.page_of(member);
         let page = self.book.page(number);
         let notes = &mut state.notes[member];
-        *notes = self.desk.noted(*notes, Noted::Applied(number), Some(&page));
+        *notes = self.desk.noted(*notes, FenceTimesEvent::Applied(number), Some(&page));
         state.trim();
         Some(())
     }
@@ -84,7 +84,7 @@ impl Leases {
         state.changes += 1;
         state.leader = 1 - state.leader;
         if self.book.page(state.last()).fence().is_some() {
-            self.saw(Seen::ChangedWhileFencing);
+            self.saw(CoverageGoal::ChangedWhileFencing);
         }
         Some(())
     }

@@ -2,11 +2,11 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use biplane::kernel::lease::{Answer, Terms, answer};
+use biplane::kernel::lease::{RenewalReply, Terms, answer};
 
-use super::book::{Book, Page, Said, Who, small};
-use super::desk::{Desk, Happens, Noted};
-use super::state::{Bounds, Round, Sent, State};
+use super::book::{HolderProcess, LedgerCache, ModelEntry, Page, small};
+use super::desk::{FenceTimesEvent, HolderEvent, LeaseStateCache};
+use super::state::{Bounds, InFlightRenewal, Round, State};
 
 /// A transition of the model. Members and planes are numbered 0 and 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,12 +17,12 @@ pub(crate) enum Move {
     /// the leader immediately, or later as an `Ask`.
     Renew { plane: usize, shown_by: usize },
     /// A renewal reaches the leader late or again, and starts a read round.
-    Ask { who: Who, seq: u8 },
+    Ask { who: HolderProcess, seq: u8 },
     /// The member that started the read round has applied the round's index, and responds to the
     /// renewal.
-    Answer { who: Who },
+    Answer { who: HolderProcess },
     /// A grant reaches the process on a plane.
-    Hear { plane: usize, of: Who, seq: u8 },
+    Hear { plane: usize, of: HolderProcess, seq: u8 },
     /// The process on a plane learns of a fence.
     Fenced { plane: usize, nth: usize },
     /// The service on a plane has stopped. If that acknowledges a fence, the process reports it and
@@ -33,7 +33,7 @@ pub(crate) enum Move {
     /// The process on a plane learns that its plane has no pending fence, and is registered.
     Register { plane: usize },
     /// A `Return`, a holder's acknowledgement of a fence, is logged.
-    LogReturn { who: Who, nth: usize },
+    LogReturn { who: HolderProcess, nth: usize },
     /// The leader appends a switchover to the inactive plane, with its fence.
     Append,
     /// The entry that the leader appended is committed.
@@ -69,8 +69,8 @@ pub(crate) enum CoverageGoal {
 #[derive(Debug)]
 pub(crate) struct Leases {
     pub(crate) bounds: Bounds,
-    pub(crate) book: Book,
-    pub(crate) desk: Desk,
+    pub(crate) book: LedgerCache,
+    pub(crate) desk: LeaseStateCache,
     first: u32,
     seen: [AtomicU64; 6],
 }
@@ -81,8 +81,8 @@ impl Leases {
         let (lease, stop, margin) = (ticks(bounds.lease), ticks(bounds.stop), ticks(0));
         // The drift bound is 10%, because each clock runs either 10% slow or 10% fast.
         let terms = Terms { lease, stop, margin, renew: ticks(1), drift_ppm: 100_000, keep: false };
-        let (book, first) = Book::new(terms);
-        Self { bounds, book, desk: Desk::new(terms), first, seen: Default::default() }
+        let (book, first) = LedgerCache::new(terms);
+        Self { bounds, book, desk: LeaseStateCache::new(terms), first, seen: Default::default() }
     }
 
     /// Returns the initial state for this choice of fast clocks.
@@ -97,7 +97,7 @@ impl Leases {
             applied: [0; 2],
             appended: 0,
             notes: [self.desk.no_notes(); 2],
-            holds: [Who::East, Who::West].map(|who| self.desk.starts(who, 0)),
+            holds: [HolderProcess::East, HolderProcess::West].map(|who| self.desk.starts(who, 0)),
             again: false,
             kept: 0,
             sent: Default::default(),
@@ -108,11 +108,11 @@ impl Leases {
     }
 
     /// Returns how often a situation was reached.
-    pub(crate) fn seen(&self, what: Seen) -> u64 {
+    pub(crate) fn seen(&self, what: CoverageGoal) -> u64 {
         self.seen[what as usize].load(Ordering::Relaxed)
     }
 
-    pub(crate) fn saw(&self, what: Seen) {
+    pub(crate) fn saw(&self, what: CoverageGoal) {
         self.seen[what as usize].fetch_add(1, Ordering::Relaxed);
     }
 
@@ -133,11 +133,12 @@ impl Leases {
                 fences.filter(|(_, fence)| fence.is_some_and(|f| usize::from(f.plane) == plane));
             moves.extend(mine.map(|(nth, _)| Move::Fenced { plane, nth }));
             // A grant for the previous process may reach its successor.
-            for of in Who::ALL.into_iter().filter(|of| of.plane() == plane && *of <= who) {
+            for of in HolderProcess::ALL.into_iter().filter(|of| of.plane() == plane && *of <= who)
+            {
                 moves.extend(seqs(state, of, true).map(|seq| Move::Hear { plane, of, seq }));
             }
         }
-        for who in Who::ALL {
+        for who in HolderProcess::ALL {
             moves.extend(seqs(state, who, false).map(|seq| Move::Ask { who, seq }));
             moves.push(Move::Answer { who });
             for (nth, fence) in state.fences.iter().enumerate() {
@@ -161,7 +162,7 @@ impl Leases {
             Move::Answer { who } => self.answer(&mut state, who)?,
             Move::Hear { plane, of, seq } => {
                 let sent = state.sent[of as usize][usize::from(seq) - 1]?;
-                self.happens(&mut state, plane, Happens::Granted(of, seq, sent.epoch));
+                self.happens(&mut state, plane, HolderEvent::Granted(of, seq, sent.epoch));
                 if plane == 0 && state.again && self.desk.stand(state.holds[0]).may_act.is_some() {
                     self.saw(CoverageGoal::CameBack);
                 }
@@ -169,33 +170,33 @@ impl Leases {
             Move::Fenced { plane, nth } => {
                 let fence = state.fences[nth]?;
                 let applied = (0..2).map(|member| self.page(&state, member).index).max()?;
-                let heard = Happens::Fenced(fence.epoch, fence.entry);
+                let heard = HolderEvent::Fenced(fence.epoch, fence.entry);
                 (applied >= fence.entry.into()).then(|| self.happens(&mut state, plane, heard))?;
             }
             Move::Stopped { plane } => {
                 let stopping = self.desk.stand(state.holds[plane]).stopping;
-                stopping.then(|| self.happens(&mut state, plane, Happens::Stopped))?;
+                stopping.then(|| self.happens(&mut state, plane, HolderEvent::Stopped))?;
             }
             Move::Restart => {
                 (self.bounds.restart && !state.again).then_some(())?;
                 state.again = true;
-                state.holds[0] = self.desk.starts(Who::EastAgain, state.kept);
+                state.holds[0] = self.desk.starts(HolderProcess::EastAgain, state.kept);
                 // Renewals of the first process that are not granted yet never get a response.
-                state.rounds[Who::East as usize] = None;
-                let sent = &mut state.sent[Who::East as usize];
+                state.rounds[HolderProcess::East as usize] = None;
+                let sent = &mut state.sent[HolderProcess::East as usize];
                 sent.iter_mut().for_each(|sent| *sent = sent.filter(|sent| sent.granted));
             }
             Move::Register { plane } => {
-                self.log(&mut state, Said::Register(before.who(plane)))?;
-                self.happens(&mut state, plane, Happens::Told);
+                self.log(&mut state, ModelEntry::Register(before.who(plane)))?;
+                self.happens(&mut state, plane, HolderEvent::Told);
             }
             Move::LogReturn { who, nth } => {
-                self.log(&mut state, Said::Return(who, before.fences[nth]?.entry))?;
+                self.log(&mut state, ModelEntry::Return(who, before.fences[nth]?.entry))?;
             }
             Move::Append => self.append(&mut state)?,
             Move::Commit => self.commit(&mut state)?,
-            Move::Activate => self.open(&mut state, Said::Activate)?,
-            Move::WayBack => self.open(&mut state, Said::WayBack)?,
+            Move::Activate => self.open(&mut state, ModelEntry::Activate)?,
+            Move::WayBack => self.open(&mut state, ModelEntry::WayBack)?,
             Move::Apply { member } => self.apply(&mut state, member)?,
             Move::Elect { keeps } => self.elect(&mut state, keeps)?,
         }
@@ -215,7 +216,7 @@ impl Leases {
         }
     }
 
-    fn happens(&self, state: &mut State, plane: usize, what: Happens) {
+    fn happens(&self, state: &mut State, plane: usize, what: HolderEvent) {
         state.holds[plane] = self.desk.then(state.holds[plane], what);
         let stand = self.desk.stand(state.holds[plane]);
         let who = state.who(plane);
@@ -230,13 +231,13 @@ impl Leases {
     }
 
     fn tick(&self, state: &mut State) {
-        state.lose_the_old(self.bounds.under_way);
+        state.expire_renewals(self.bounds.under_way);
         let clocks = state.clocks;
         let rate = |clock: usize| if clocks & 1 << clock > 0 { 11 } else { 9 };
         for one in 0..2 {
-            self.happens(state, one, Happens::Passes(rate(one)));
+            self.happens(state, one, HolderEvent::Passes(rate(one)));
             state.notes[one] =
-                self.desk.noted(state.notes[one], Noted::Passes(rate(2 + one)), None);
+                self.desk.noted(state.notes[one], FenceTimesEvent::Passes(rate(2 + one)), None);
         }
     }
 
@@ -253,17 +254,17 @@ impl Leases {
         let fenced = self.desk.stand(state.holds[plane]).fenced;
         // A holder sends no renewal at an epoch that it knows to be fenced.
         if epoch > fenced {
-            state.sent[who as usize][seq] = Some(Sent { epoch, granted: false, age: 0 });
+            state.sent[who as usize][seq] = Some(InFlightRenewal { epoch, granted: false, age: 0 });
             state.renewals[who as usize] += 1;
         }
-        self.happens(state, plane, Happens::Renews(epoch));
+        self.happens(state, plane, HolderEvent::Renews(epoch));
         let _ = self.ask(state, who, small(seq as u64) + 1);
         Some(())
     }
 
     /// Starts a read round for a renewal. An earlier round can grant more than a later one, so only
     /// a new leader restarts the round.
-    fn ask(&self, state: &mut State, who: Who, seq: u8) -> Option<()> {
+    fn ask(&self, state: &mut State, who: HolderProcess, seq: u8) -> Option<()> {
         let sent = state.sent[who as usize][usize::from(seq) - 1].is_some();
         let (member, round) = (state.leader, state.rounds[who as usize]);
         if !sent || round.is_some_and(|round| (round.seq, round.member) == (seq, member)) {
@@ -274,7 +275,7 @@ impl Leases {
         Some(())
     }
 
-    fn answer(&self, state: &mut State, who: Who) -> Option<()> {
+    fn answer(&self, state: &mut State, who: HolderProcess) -> Option<()> {
         let round = state.rounds[who as usize]?;
         let page = self.page(state, round.member.into());
         if page.index < round.index.into() {
@@ -283,9 +284,9 @@ impl Leases {
         let sent = state.sent[who as usize][usize::from(round.seq) - 1].as_mut()?;
         let renewal = self.desk.renewal(who, round.seq, sent.epoch);
         match answer([renewal], |_| Some(&page.tenure)).pop()? {
-            Answer::Granted(_) => sent.granted = true,
+            RenewalReply::Granted(_) => sent.granted = true,
             // Ignore the fence in a refusal, because the holder may learn of it at any time anyway.
-            Answer::Refused(..) => self.saw(CoverageGoal::Refused),
+            RenewalReply::Refused(..) => self.saw(CoverageGoal::Refused),
         }
         state.rounds[who as usize] = None;
         Some(())
@@ -294,7 +295,7 @@ impl Leases {
 
 /// Returns the sequence numbers of a process's renewals in flight that are granted, or not granted,
 /// as `granted` says.
-fn seqs(state: &State, who: Who, granted: bool) -> impl Iterator<Item = u8> {
+fn seqs(state: &State, who: HolderProcess, granted: bool) -> impl Iterator<Item = u8> {
     let sent = state.sent[who as usize];
     let of = move |place: &usize| sent[*place].is_some_and(|sent| sent.granted == granted);
     (0..sent.len()).filter(of).map(|place| small(place as u64) + 1)

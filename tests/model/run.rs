@@ -11,7 +11,7 @@ use super::moves::{Leases, Move};
 use super::state::{Bounds, State};
 
 pub(crate) const USAGE: &str =
-    "usage: cargo bench --bench model -- [SECONDS] [--quick] [--mutant M41|M42|M43]";
+    "usage: tests/campaign model [SECONDS] [--quick] [--mutant M41|M42|M43]";
 
 /// The worst case: slow holders and fast members. A set bit makes a clock fast. From bit 0: the
 /// first and second plane's host, the first and second member.
@@ -75,7 +75,7 @@ pub(crate) struct RunOptions {
     mutant: Option<Mutant>,
 }
 
-impl Wanted {
+impl RunOptions {
     /// Parses the command line.
     ///
     /// # Errors
@@ -84,8 +84,6 @@ impl Wanted {
         let mut wanted = Self { limit: Duration::from_secs(600), bounds: &BOUNDS, mutant: None };
         while let Some(word) = words.next() {
             match word.as_str() {
-                // `cargo bench` adds this flag.
-                "--bench" => {}
                 "--quick" => wanted.bounds = &BOUNDS[..QUICK],
                 "--mutant" => {
                     let name = words.next().unwrap_or_default();
@@ -112,7 +110,7 @@ fn must_show(mutant: Mutant) -> &'static str {
 /// Runs the check within the time limit. It succeeds if all states were explored without a
 /// violation and every coverage goal was reached. With a planted fault, it succeeds if the fault
 /// was found.
-pub(crate) fn run(wanted: &Wanted) -> ExitCode {
+pub(crate) fn run(wanted: &RunOptions) -> ExitCode {
     if let Some(mutant) = wanted.mutant
         && !biplane::kernel::mutants::plant(mutant)
     {

@@ -12,7 +12,7 @@ use serde_json::Value;
 
 /// Assigns a number to each distinct value. Numbers start at 1, so 0 can mean "none".
 #[derive(Debug)]
-pub(crate) struct Interner<T>(RwLock<Kept<T>>);
+pub(crate) struct Interner<T>(RwLock<InternedValues<T>>);
 
 #[derive(Debug)]
 struct InternedValues<T> {
@@ -20,9 +20,9 @@ struct InternedValues<T> {
     values: Vec<Arc<T>>,
 }
 
-impl<T: Eq + Hash> Shelf<T> {
+impl<T: Eq + Hash> Interner<T> {
     pub(crate) fn new() -> Self {
-        Self(RwLock::new(Kept { numbers: HashMap::new(), values: Vec::new() }))
+        Self(RwLock::new(InternedValues { numbers: HashMap::new(), values: Vec::new() }))
     }
 
     /// Interns a value and returns its number.
@@ -55,7 +55,7 @@ impl<T: Eq + Hash> Shelf<T> {
 #[derive(Debug)]
 pub(crate) struct Memo<K, V>(RwLock<HashMap<K, V>>);
 
-impl<K: Eq + Hash, V: Copy> Known<K, V> {
+impl<K: Eq + Hash, V: Copy> Memo<K, V> {
     pub(crate) fn new() -> Self {
         Self(RwLock::new(HashMap::new()))
     }

@@ -1,6 +1,6 @@
 //! The model's state and its bounds.
 
-use super::book::Who;
+use super::book::HolderProcess;
 
 /// Maximum number of distinct renewals of one process.
 pub(crate) const RENEWALS: usize = 4;
@@ -99,7 +99,7 @@ pub(crate) struct State {
     /// The highest fenced epoch that is stored on the first plane's disk.
     pub(crate) kept: u8,
     /// The renewals in flight, by process.
-    pub(crate) sent: [[Option<Sent>; RENEWALS]; 3],
+    pub(crate) sent: [[Option<InFlightRenewal>; RENEWALS]; 3],
     /// The number of renewals that each process has sent.
     pub(crate) renewals: [u8; 3],
     /// The pending read round of each process.
@@ -110,11 +110,11 @@ pub(crate) struct State {
 
 impl State {
     /// Returns the process that runs on a plane.
-    pub(crate) const fn who(&self, plane: usize) -> Who {
+    pub(crate) const fn who(&self, plane: usize) -> HolderProcess {
         match (plane, self.again) {
-            (0, false) => Who::East,
-            (0, true) => Who::EastAgain,
-            _ => Who::West,
+            (0, false) => HolderProcess::East,
+            (0, true) => HolderProcess::EastAgain,
+            _ => HolderProcess::West,
         }
     }
 

@@ -11,7 +11,7 @@ use std::time::Duration;
 use biplane_harness::process::run;
 
 use super::clients::now;
-use super::network::{Host, MOVED};
+use super::network::{FLOATING_ADDRESS, Host};
 
 /// Interval between polls.
 const LOOK: Duration = Duration::from_millis(5);
@@ -19,7 +19,7 @@ const LOOK: Duration = Duration::from_millis(5);
 /// Checks once whether a plane has the floating address.
 pub(crate) fn held_by(plane: u8) -> Result<(), String> {
     let mut list = Host::Plane(plane).command();
-    let said = run(list.args(["ip", "-o", "addr", "show", "to", &MOVED.to_string()]))?;
+    let said = run(list.args(["ip", "-o", "addr", "show", "to", &FLOATING_ADDRESS.to_string()]))?;
     if !said.is_empty() {
         return Ok(());
     }
@@ -31,11 +31,12 @@ pub(crate) fn held_by(plane: u8) -> Result<(), String> {
 /// Adds or removes the floating address on the host where the commands from `host` run. After
 /// adding it, sends gratuitous ARP.
 pub(crate) fn hold(host: impl Fn(&str) -> Command, holds: bool) {
-    let (address, verb) = (format!("{MOVED}/32"), if holds { "add" } else { "del" });
+    let (address, verb) = (format!("{FLOATING_ADDRESS}/32"), if holds { "add" } else { "del" });
     let _ = host("ip").args(["addr", verb, &address, "dev", "eth0"]).status();
     if holds {
         let mut tell = host("arping");
-        tell.args(["-U", "-c", "3", "-I", "eth0", &MOVED.to_string()]).stdout(Stdio::null());
+        tell.args(["-U", "-c", "3", "-I", "eth0", &FLOATING_ADDRESS.to_string()])
+            .stdout(Stdio::null());
         // Wait in the background, because `arping` takes two seconds.
         let _ = tell.spawn().map(|mut told| spawn(move || told.wait()));
     }
@@ -69,6 +70,6 @@ pub(crate) fn watch() -> Arc<AtomicU64> {
 fn has(table: &mut File) -> bool {
     let mut text = String::new();
     let read = table.rewind().and_then(|()| table.read_to_string(&mut text));
-    let (_, rest) = text.split_once(&format!("-- {MOVED}\n")).unwrap_or_default();
+    let (_, rest) = text.split_once(&format!("-- {FLOATING_ADDRESS}\n")).unwrap_or_default();
     read.is_ok() && rest.trim_start().starts_with("/32 host LOCAL")
 }

@@ -80,7 +80,7 @@ pub(crate) fn start(dir: &Path) -> Result<Running, String> {
         held_by(0).map_err(|_| format!("{said:?}"))
     })?;
     Ok(Running {
-        doors: Running::moved_address(),
+        endpoints: Running::moved_address(),
         oneway: vec![(SITES[0], ARBITRATOR)],
         partition: apart(&[SITES[0]], &[SITES[1], ARBITRATOR]),
         site: Vec::new(),

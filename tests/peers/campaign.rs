@@ -7,8 +7,8 @@ use std::time::Instant;
 
 use serde_json::Value;
 
-use super::in_own_world;
 use super::peer::{Fault, Peer};
+use super::run_isolated;
 
 /// Maximum gap between the requests of a client, which should send one every 10 ms. A longer gap
 /// means that the machine was overloaded, and invalidates the round.
@@ -46,7 +46,7 @@ pub(crate) fn run(peers: &[Peer], rounds: u32, at_once: u32) -> bool {
     let mut all = Vec::new();
     for number in 0..rounds {
         for fault in Fault::ALL {
-            let befallen = peers.iter().filter(|peer| fault.befalls(**peer));
+            let befallen = peers.iter().filter(|peer| fault.applies_to(**peer));
             all.extend(befallen.map(|peer| (*peer, fault, number)));
         }
     }
@@ -80,7 +80,7 @@ pub(crate) fn run(peers: &[Peer], rounds: u32, at_once: u32) -> bool {
         all.len(),
         began.elapsed().as_secs()
     );
-    missing == 0 && counted.iter().chain(&idle).all(Round::keeps_its_word)
+    missing == 0 && counted.iter().chain(&idle).all(Round::meets_guarantees)
 }
 
 /// Runs a round, and repeats it if it failed or the clients were starved of CPU. Returns all
@@ -88,7 +88,7 @@ pub(crate) fn run(peers: &[Peer], rounds: u32, at_once: u32) -> bool {
 fn measured(peer: Peer, fault: Fault, number: u32) -> Vec<Round> {
     let mut rounds = Vec::new();
     for _ in 0..TRIES {
-        let told = in_own_world(peer, fault, number);
+        let told = run_isolated(peer, fault, number);
         let words = told.as_ref().map_or_else(Clone::clone, Value::to_string);
         println!("{} {} {number}: {words}", peer.name(), fault.name());
         let Ok(result) = told else { continue };

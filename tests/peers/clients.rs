@@ -37,7 +37,7 @@ pub(crate) fn now() -> u64 {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RequestLog(Arc<Mutex<Vec<Request>>>);
 
-impl Asked {
+impl RequestLog {
     pub(crate) fn all(&self) -> Vec<Request> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
@@ -109,7 +109,7 @@ async fn head(stream: &mut TcpStream) -> std::io::Result<String> {
 }
 
 /// Starts both clients, each with its own endpoint from `doors`.
-pub(crate) fn ask(doors: [SocketAddr; 2]) -> Asked {
+pub(crate) fn ask(doors: [SocketAddr; 2]) -> RequestLog {
     let asked = RequestLog::default();
     for (number, door) in (0..).zip(doors) {
         let asked = asked.clone();
@@ -120,7 +120,7 @@ pub(crate) fn ask(doors: [SocketAddr; 2]) -> Asked {
                 let asked = asked.clone();
                 tokio::spawn(async move {
                     let began = now();
-                    let answer = tokio::time::timeout(PATIENCE, fetch(door)).await;
+                    let answer = tokio::time::timeout(REQUEST_TIMEOUT, fetch(door)).await;
                     let answer = answer.ok().and_then(Result::ok).flatten();
                     asked.note(Request { client: number.into(), asked: began, answer });
                 });
@@ -129,7 +129,7 @@ pub(crate) fn ask(doors: [SocketAddr; 2]) -> Asked {
     }
     spawn(|| {
         for client in [0, 1].into_iter().cycle() {
-            sleep(FORGETS / 2);
+            sleep(ARP_FLUSH_INTERVAL / 2);
             let mut forget = Host::Client(client).command();
             // Errors are ignored, because the cache may be empty.
             let _ = run(forget.args(["ip", "neigh", "flush", "dev", "eth0"]));

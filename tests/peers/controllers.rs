@@ -99,7 +99,7 @@ pub(crate) fn start(fault: Fault, dir: &Path) -> Result<Running, String> {
     let members: Vec<Host> = HOSTS.into_iter().filter(|node| *node != leader).collect();
     let far = [&members[..], &[Host::Edge(1), Host::Plane(1)]].concat();
     Ok(Running {
-        doors: [0, 1].map(|edge| (Host::Edge(edge).address(), PORT).into()),
+        endpoints: [0, 1].map(|edge| (Host::Edge(edge).address(), PORT).into()),
         oneway: vec![(leader, Host::Plane(0))],
         partition: apart(&[leader, Host::Edge(0)], &members),
         site: apart(&[leader, Host::Edge(0), Host::Plane(0)], &far),

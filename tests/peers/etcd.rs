@@ -31,7 +31,7 @@ pub(crate) fn start(dir: &Path) -> Result<Running, String> {
     agent(1)?;
     let east = Host::Plane(0);
     Ok(Running {
-        doors: Running::moved_address(),
+        endpoints: Running::moved_address(),
         oneway: vec![(east, NODES[0])],
         partition: apart(&[east], &[NODES[0], NODES[1], NODES[2], Host::Plane(1)]),
         site: Vec::new(),

@@ -6,7 +6,7 @@ use std::path::Path;
 use biplane_harness::cluster::write;
 use biplane_harness::process::Process;
 
-use super::network::{Host, MOVED, between};
+use super::network::{FLOATING_ADDRESS, Host, between};
 use super::peer::Running;
 
 /// Returns a plane's configuration: an advertisement every 100 ms, and a check every second (the
@@ -18,7 +18,7 @@ fn settings(plane: u8) -> String {
          vrrp_script serves {{\n script \"/usr/bin/curl -fsS -o /dev/null -m 0.3 http://127.0.0.1/health\"\n \
          interval 1\n timeout 1\n fall 1\n rise 2\n}}\n\
          vrrp_instance shop {{\n state {state}\n interface eth0\n virtual_router_id 51\n priority {priority}\n \
-         advert_int 0.1\n virtual_ipaddress {{\n  {MOVED}/32 dev eth0\n }}\n track_script {{\n  serves\n }}\n}}\n"
+         advert_int 0.1\n virtual_ipaddress {{\n  {FLOATING_ADDRESS}/32 dev eth0\n }}\n track_script {{\n  serves\n }}\n}}\n"
     )
 }
 
@@ -39,7 +39,7 @@ pub(crate) fn start(dir: &Path) -> Result<Running, String> {
     let holder = start(0)?;
     start(1)?;
     Ok(Running {
-        doors: Running::moved_address(),
+        endpoints: Running::moved_address(),
         // West receives nothing from east, but east still receives from west.
         oneway: vec![(Host::Plane(0), Host::Plane(1))],
         partition: between(Host::Plane(0), Host::Plane(1)).into(),

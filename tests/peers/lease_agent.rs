@@ -119,7 +119,7 @@ impl Agent {
                 Ok(text) => text,
                 Err(error) => error.to_string(),
             };
-            if began.elapsed() + PATIENCE > TRIES {
+            if began.elapsed() + ATTEMPT_TIMEOUT > TRIES {
                 return Err(format!("{what}: {why}"));
             }
             self.member = (self.member + 1) % 3;
@@ -131,8 +131,9 @@ impl Agent {
 /// Sends a request with HTTP/1.0, so that the end of the connection marks the end of the response.
 fn post(member: u8, what: &str, body: &Value) -> std::io::Result<TcpStream> {
     let member = SocketAddr::from((Host::Node(member).address(), CLIENTS));
-    let (mut stream, body) = (TcpStream::connect_timeout(&member, PATIENCE)?, body.to_string());
-    stream.set_read_timeout(Some(PATIENCE))?;
+    let (mut stream, body) =
+        (TcpStream::connect_timeout(&member, ATTEMPT_TIMEOUT)?, body.to_string());
+    stream.set_read_timeout(Some(ATTEMPT_TIMEOUT))?;
     let length = body.len();
     write!(stream, "POST /v3/{what} HTTP/1.0\r\ncontent-length: {length}\r\n\r\n{body}")?;
     Ok(stream)
@@ -142,8 +143,8 @@ fn post(member: u8, what: &str, body: &Value) -> std::io::Result<TcpStream> {
 fn serves() -> bool {
     let ask = || -> std::io::Result<bool> {
         let service = SocketAddr::from((Ipv4Addr::LOCALHOST, PORT));
-        let mut stream = TcpStream::connect_timeout(&service, PATIENCE)?;
-        stream.set_read_timeout(Some(PATIENCE))?;
+        let mut stream = TcpStream::connect_timeout(&service, ATTEMPT_TIMEOUT)?;
+        stream.set_read_timeout(Some(ATTEMPT_TIMEOUT))?;
         stream.write_all(b"GET /health HTTP/1.1\r\nhost: shop\r\n\r\n")?;
         let mut text = String::new();
         stream.read_to_string(&mut text)?;

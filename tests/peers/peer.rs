@@ -8,7 +8,7 @@ use std::time::Duration;
 use biplane_harness::process::Process;
 use rustix::process::{Pid, Signal, kill_process_group};
 
-use super::network::{Host, MOVED};
+use super::network::{FLOATING_ADDRESS, Host};
 use super::{booth, controllers, etcd, keepalived};
 
 /// The plane on which the clients start.
@@ -117,7 +117,7 @@ pub(crate) struct Running {
 impl Running {
     /// Returns the clients' endpoints for the peers that move the floating address.
     pub(crate) fn moved_address() -> [SocketAddr; 2] {
-        [(MOVED, super::clients::PORT).into(); 2]
+        [(FLOATING_ADDRESS, super::clients::PORT).into(); 2]
     }
 
     pub(crate) fn strike(&self, fault: Fault) -> Result<(), String> {

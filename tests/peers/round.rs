@@ -10,7 +10,7 @@ use biplane_harness::process;
 use biplane_harness::wait::try_until;
 use serde_json::{Value, json};
 
-use super::clients::{self, PATIENCE, now};
+use super::clients::{self, REQUEST_TIMEOUT, now};
 use super::figures::judge;
 use super::peer::{ACTIVE, Fault, Peer};
 use super::{addresses, network};
@@ -29,7 +29,7 @@ pub(crate) fn run(peer: Peer, fault: Fault, number: u32, dir: &Path) -> Result<V
     network::build()?;
     clients::serve();
     let running = peer.start(fault, dir)?;
-    let asked = clients::ask(running.doors);
+    let asked = clients::ask(running.endpoints);
     try_until(LIMIT, || asked.are_on(ACTIVE))?;
     // Spread the start of the fault over the peer's cycle of checks or renewals.
     sleep(peer.turn() * (number % 20) / 20);
@@ -39,7 +39,7 @@ pub(crate) fn run(peer: Peer, fault: Fault, number: u32, dir: &Path) -> Result<V
     sleep(peer.watched());
     let (ended, held) = (now(), held.load(Ordering::Relaxed) / 1_000_000);
     // Wait until every pending request has completed or timed out.
-    sleep(PATIENCE * 2);
+    sleep(REQUEST_TIMEOUT * 2);
     let figures = judge(&asked.all(), began, ended, ACTIVE);
     Ok(json!({
         "elsewhere": figures.elsewhere, "both_ms": figures.both_ms, "held_ms": held, "worst_ms": figures.worst_ms,
