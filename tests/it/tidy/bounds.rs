@@ -36,10 +36,11 @@ pub(super) struct Bound {
 pub(super) fn bounds(source: &Source) -> Vec<Bound> {
     let Source { path, .. } = source;
     let outside = path.starts_with("src/sim/") || path == CONFIGURATION || path.contains("/tests");
-    if outside {
+    if outside || path.ends_with("/compat.rs") {
         return Vec::new();
     }
-    let module = path.trim_start_matches("src/").trim_end_matches(".rs").trim_end_matches("/mod");
+    let module = path.trim_start_matches("src/").trim_end_matches(".rs");
+    let module = module.trim_end_matches("/mod").trim_end_matches("/lib");
     let all_of_it = path.ends_with("/limits.rs");
     let (mut found, mut doc, mut in_limits) = (Vec::new(), Vec::new(), false);
     let mut in_default = false;
@@ -48,7 +49,9 @@ pub(super) fn bounds(source: &Source) -> Vec<Bound> {
     {
         match line {
             "pub mod limits {" => in_limits = true,
-            "impl Default for Limits {" => in_default = true,
+            _ if line.starts_with("impl Default for ") && line.ends_with("Limits {") => {
+                in_default = true;
+            }
             "}" => (in_limits, in_default) = (false, false),
             _ => {}
         }

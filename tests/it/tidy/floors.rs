@@ -1,12 +1,10 @@
-//! Checks the layers (floors) of the crate: which module may import which.
+//! Checks the layers of the workspace: which module may import which.
 
 use super::source::Source;
 
 /// The layers, from the bottom up. Modules in the same layer may not import each other.
 const LAYERS: &[&[&str]] = &[
-    &["derive"],
-    &["wire"],
-    &["kernel::enums", "kernel::schema"],
+    &["kernel::enums"],
     // Planted faults, which are off in every release build. Code that contains one queries this
     // module for whether it is on.
     &["kernel::mutants"],
@@ -22,7 +20,7 @@ const LAYERS: &[&[&str]] = &[
     &["kernel::drill", "kernel::policy", "kernel::shift", "kernel::switchover"],
     &["kernel::ledger"],
     &["kernel::controller"],
-    &["edge::schema", "edge::stream", "edge::task"],
+    &["edge::schema", "edge::stream"],
     // The rest of `edge` shares these modules to resolve names, run programs and check
     // certificates.
     &["edge::identity", "edge::names", "edge::program"],
@@ -69,17 +67,22 @@ fn layer_of(module: &str) -> Option<(usize, &'static str)> {
 }
 
 /// Converts a file path to a module path: `src/kernel/policy/guard.rs` → `kernel::policy::guard`.
-pub(super) fn module_of(path: &str) -> String {
+fn module_of(path: &str) -> String {
     let path = path.strip_prefix("src/").unwrap_or(path).trim_end_matches(".rs");
-    path.trim_end_matches("/mod").replace('/', "::")
+    path.trim_end_matches("/mod").trim_end_matches("/lib").replace('/', "::")
+}
+
+/// Returns whether `module` holds the deprecated aliases of a crate.
+fn is_compat(module: &str) -> bool {
+    module == "compat" || module.split("::").nth(1) == Some("compat")
 }
 
 /// Returns an error for each import of this file that breaks the layering.
 pub(crate) fn faults(source: &Source) -> Vec<String> {
     let module = module_of(&source.path);
-    // `kernel` and `edge` only declare submodules. The binary and the crate roots are above all
-    // layers.
-    if matches!(module.as_str(), "lib" | "main" | "kernel" | "edge") || module.ends_with("::lib") {
+    // The roots of `kernel` and `edge` only declare submodules. The root crate is above all layers,
+    // and `compat` re-exports items of any layer under their former paths.
+    if matches!(module.as_str(), "lib" | "main" | "kernel" | "edge") || is_compat(&module) {
         return Vec::new();
     }
     let Some((floor, home)) = layer_of(&module) else {
@@ -104,13 +107,18 @@ pub(crate) fn faults(source: &Source) -> Vec<String> {
     faults
 }
 
-/// Returns every `crate::…` and `super::…` path with its byte offset, resolved to a module path.
-pub(super) fn imports(source: &Source, module: &str) -> Vec<(usize, String)> {
+/// Returns every `crate::…`, `biplane_*::…` and `super::…` path with its byte offset, resolved to a
+/// module path that begins with the crate's directory.
+fn imports(source: &Source, module: &str) -> Vec<(usize, String)> {
     let code = source.code();
     let mut found = Vec::new();
-    for (at, _) in source.words().filter(|(_, word)| *word == "crate") {
-        if let Some(rest) = code[at + "crate".len()..].strip_prefix("::") {
-            expand(rest, "", 0, &mut |path| found.push((at, path)));
+    let own_crate = module.split("::").next();
+    for (at, word) in source.words() {
+        let krate = if word == "crate" { own_crate } else { word.strip_prefix("biplane_") };
+        if let Some(krate) = krate
+            && let Some(rest) = code[at + word.len()..].strip_prefix("::")
+        {
+            expand(rest, krate, 0, &mut |path| found.push((at, path)));
         }
     }
     for (at, _) in source.words().filter(|(_, word)| *word == "super") {
@@ -136,7 +144,7 @@ pub(super) fn imports(source: &Source, module: &str) -> Vec<(usize, String)> {
 }
 
 /// Returns the inline modules that enclose the byte offset `at`, outermost first.
-pub(super) fn inline_modules(code: &str, at: usize) -> Vec<&str> {
+fn inline_modules(code: &str, at: usize) -> Vec<&str> {
     let mut around: Vec<Option<&str>> = Vec::new();
     let mut pending = None;
     let mut word = "";
@@ -167,12 +175,7 @@ pub(super) fn inline_modules(code: &str, at: usize) -> Vec<&str> {
 
 /// Calls `found` with each path of a use tree: `a::{b, c::d}` → `a::b`, `a::c::d`. Returns the
 /// number of bytes consumed.
-pub(super) fn expand(
-    text: &str,
-    base: &str,
-    depth: usize,
-    found: &mut impl FnMut(String),
-) -> usize {
+fn expand(text: &str, base: &str, depth: usize, found: &mut impl FnMut(String)) -> usize {
     assert!(depth < 16, "a use tree is too deep");
     let join = |base: &str, word: &str| {
         if base.is_empty() { word.to_owned() } else { format!("{base}::{word}") }
@@ -225,8 +228,7 @@ mod tests {
 
     #[test]
     fn import_from_higher_layer_is_detected() {
-        let found =
-            faults_of("src/kernel/policy/x.rs", "//! x\nuse crate::kernel::ledger::Ledger;\n");
+        let found = faults_of("src/kernel/policy/x.rs", "//! x\nuse crate::ledger::Ledger;\n");
         assert_eq!(
             found,
             ["src/kernel/policy/x.rs:2: kernel::policy imports from above: kernel::ledger"]
@@ -234,12 +236,20 @@ mod tests {
     }
 
     #[test]
+    fn import_from_higher_crate_is_detected_except_in_compat() {
+        let text = "use biplane_runtime::clock::Clock;";
+        let found = faults_of("src/config/lib.rs", text);
+        assert_eq!(found, ["src/config/lib.rs:1: config imports from above: runtime"]);
+        assert_eq!(faults_of("src/config/compat.rs", text), Vec::<String>::new());
+    }
+
+    #[test]
     fn import_within_one_layer_is_detected() {
         for (path, text) in [
-            ("src/kernel/health/x.rs", "use crate::kernel::zone::Zone;"),
-            ("src/edge/dns/x.rs", "use crate::edge::api::Backend;"),
-            ("src/runtime/x.rs", "use crate::sim::World;"),
-            ("src/kernel/policy/x.rs", "fn f() { crate::kernel::switchover::go() }"),
+            ("src/kernel/health/x.rs", "use crate::zone::Zone;"),
+            ("src/edge/dns/x.rs", "use crate::api::Backend;"),
+            ("src/runtime/x.rs", "use biplane_sim::World;"),
+            ("src/kernel/policy/x.rs", "fn f() { crate::switchover::go() }"),
         ] {
             let found = faults_of(path, text);
             assert!(found.len() == 1 && found[0].contains("strangers"), "{path}: {found:?}");
@@ -249,11 +259,11 @@ mod tests {
     #[test]
     fn imports_in_nested_groups_and_super_paths_are_detected() {
         for text in [
-            "use crate::{kernel::{domain::Epoch, ledger::Ledger}};",
-            "use crate::kernel::{\n    domain::{Epoch, Moment},\n    ledger::*,\n};",
+            "use crate::{domain::{Epoch, time::{Moment}}, ledger::Ledger};",
+            "use crate::{\n    domain::{Epoch, Moment},\n    ledger::*,\n};",
             "use super::super::ledger::Ledger;",
             "mod tests {\n    use super::super::super::ledger::Ledger;\n}",
-            "pub(in crate::kernel::ledger) fn f() {}",
+            "pub(in crate::ledger) fn f() {}",
         ] {
             let found = faults_of("src/kernel/policy/x.rs", text);
             assert!(found.len() == 1 && found[0].contains("kernel::ledger"), "{text}: {found:?}");
@@ -270,11 +280,11 @@ mod tests {
 
     #[test]
     fn imports_from_lower_layers_and_own_module_are_allowed() {
-        let text = "use crate::kernel::{domain::Epoch, health::Service};\nuse super::guard::Hold;\n\
-                    use crate::kernel::policy::Mode; // crate::cli\nmod tests { use super::*; }";
+        let text = "use crate::{domain::Epoch, health::Service};\nuse super::guard::Hold;\n\
+                    use crate::policy::Mode; // biplane_cli::run\nmod tests { use super::*; }";
         assert_eq!(faults_of("src/kernel/policy/x.rs", text), Vec::<String>::new());
         assert_eq!(
-            faults_of("src/cli/x.rs", "use crate::runtime::clock::Clock;"),
+            faults_of("src/cli/x.rs", "use biplane_runtime::clock::Clock;"),
             Vec::<String>::new()
         );
     }
@@ -283,7 +293,7 @@ mod tests {
     fn module_without_a_layer_is_detected() {
         let found = faults_of("src/magic/x.rs", "//! x");
         assert!(found[0].contains("stands on no floor"), "{found:?}");
-        let found = faults_of("src/cli/x.rs", "use crate::kernel::magic::Wand;");
+        let found = faults_of("src/cli/x.rs", "use biplane_kernel::magic::Wand;");
         assert!(found[0].contains("stands on no floor"), "{found:?}");
     }
 }

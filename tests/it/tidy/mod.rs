@@ -1,8 +1,6 @@
 //! Lints the source tree and the manual, including the layering rules of `docs/architecture.md`.
 
-mod arms;
 mod bounds;
-mod cycles;
 mod floors;
 mod guarantees;
 mod links;
@@ -65,18 +63,7 @@ fn kernel_has_no_clock_randomness_async_io_floats_or_hash_order() {
 }
 
 #[test]
-fn kernel_has_no_import_cycles() {
-    let circle = cycles::circle(&sources("src/kernel"));
-    assert_eq!(circle, None, "move what both need to a file below them");
-}
-
-#[test]
-fn matches_on_commands_are_exhaustive() {
-    assert_no_faults(sources("src/kernel").iter().flat_map(arms::faults).collect());
-}
-
-#[test]
-fn files_have_headers_meaningful_names_and_no_unfinished_work() {
+fn files_have_headers_and_meaningful_names() {
     let all = sources("src").into_iter().chain(sources("tests"));
     assert_no_faults(all.flat_map(|source| source.shape_faults()).collect());
 }

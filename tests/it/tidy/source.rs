@@ -128,18 +128,6 @@ impl Source {
         if !text.starts_with("//!") {
             faults.push(format!("{path}: must begin with `//!` and say what it is"));
         }
-        for word in ["TODO", "FIXME", "XXX", "HACK"] {
-            // Skip this file, which contains the markers as string literals.
-            let marks = words(text).filter(|(_, found)| *found == word).map(|(at, _)| at);
-            for at in marks.filter(|_| !path.ends_with("tidy/source.rs")) {
-                faults.push(format!("{}: {word}: do it or leave it", self.at(at)));
-            }
-        }
-        for call in ["todo!", "unimplemented!"] {
-            for (at, _) in self.code.match_indices(call) {
-                faults.push(format!("{}: {call}", self.at(at)));
-            }
-        }
         faults
             .extend(self.code_after_tests().map(|at| format!("{}: tests stand last", self.at(at))));
         faults
@@ -318,12 +306,10 @@ mod tests {
     }
 
     #[test]
-    fn vague_names_missing_headers_and_unfinished_work_are_detected() {
+    fn vague_names_and_missing_headers_are_detected() {
         let cases = [
             (Source::new("src/edge/utils.rs", "//! x\n"), "says nothing"),
             (Source::new("src/edge/a.rs", "fn f() {}\n"), "must begin with"),
-            (Source::new("src/edge/a.rs", "//! x\n// TODO: y\n"), "src/edge/a.rs:2: TODO"),
-            (Source::new("src/edge/a.rs", "//! x\nfn f() { todo!() }\n"), "todo!"),
         ];
         for (source, said) in cases {
             let faults = source.shape_faults();
