@@ -200,11 +200,9 @@ fn killed_demo_leaves_no_child_processes() {
 }
 
 #[test]
+#[ignore = "needs dig and curl"]
 fn commands_printed_by_demo_work_verbatim() {
-    if ["dig", "curl"].iter().any(|tool| !runs(tool)) {
-        println!("SKIPPED: the demo's printed lines (dig and curl are missing)");
-        return;
-    }
+    crate::process::require_programs(&["dig", "curl"]);
     let _turn = alone();
     let keep = tempfile::tempdir().unwrap();
     let dir = keep.path().to_str().unwrap();
@@ -238,15 +236,6 @@ fn commands_printed_by_demo_work_verbatim() {
     assert!(status.success(), "{status}: Ctrl-C is how it is meant to end");
     assert_eq!(children_of(demo.pid()), Vec::<String>::new());
     replays(keep.path());
-}
-
-fn runs(tool: &str) -> bool {
-    Command::new("sh")
-        .args(["-c", &format!("command -v {tool}")])
-        .output()
-        .unwrap()
-        .status
-        .success()
 }
 
 /// Runs the lines `run` in a shell, after the `export` lines of `lines`, and returns their output.

@@ -169,3 +169,11 @@ pub(crate) fn children_of(pid: u32) -> Vec<String> {
     }
     found
 }
+
+/// Fails the test unless each of `programs` is installed. Tests that call this are `#[ignore]`d.
+pub(crate) fn require_programs(programs: &[&str]) {
+    for program in programs {
+        let found = Command::new("sh").args(["-c", "command -v \"$0\"", program]).output().unwrap();
+        assert!(found.status.success(), "this test needs {program}, which is not installed");
+    }
+}

@@ -10,7 +10,7 @@ const INSIDE: &str = "BIPLANE_TEST_ROOM";
 
 /// Runs the calling test in new namespaces, by re-executing the test binary there for this test
 /// alone. `body` must be the test's whole body, and the test's name is taken from the closure's
-/// type. Skips the test if namespaces are unavailable.
+/// type. Fails if namespaces are unavailable, so the test must be `#[ignore]`d.
 pub(crate) fn in_own_namespaces(body: impl FnOnce()) {
     if std::env::var_os(INSIDE).is_some() {
         return body();
@@ -27,19 +27,17 @@ pub(crate) fn in_own_namespaces(body: impl FnOnce()) {
         .args(unshare.get_args())
         .args(["ip", "link", "set", "lo", "up"])
         .output();
-    if !works.as_ref().is_ok_and(|ended| ended.status.success()) {
-        return println!("SKIPPED: {name}: this system gives no namespaces ({works:?})");
-    }
+    let is_available = works.as_ref().is_ok_and(|ended| ended.status.success());
+    assert!(is_available, "this test needs namespaces, unshare and ip: {works:?}");
     let ended = unshare
         .args(["sh", "-c", "ip link set lo up && mount -t tmpfs room /mnt && exec \"$@\"", "sh"])
         .arg(std::env::current_exe().unwrap())
-        .args(["--exact", name, "--nocapture", "--test-threads=1"])
+        .args(["--exact", name, "--include-ignored", "--nocapture", "--test-threads=1"])
         .envs([(INSIDE, "1"), ("TMPDIR", "/mnt")])
         .output()
         .unwrap();
     let said = String::from_utf8_lossy(&ended.stdout) + String::from_utf8_lossy(&ended.stderr);
     assert!(ended.status.success() && said.contains("1 passed"), "in the room of {name}:\n{said}");
-    said.lines().filter(|line| line.contains("SKIPPED")).for_each(|line| println!("{line}"));
 }
 
 /// Replaces the contents of the file at `path`, inside the namespaces only. A second call rewrites
@@ -56,6 +54,7 @@ pub(crate) fn override_system_file(path: &str, text: &str) {
 }
 
 #[test]
+#[ignore = "needs namespaces"]
 fn isolated_test_has_its_own_files_and_ports() {
     let host = std::fs::read_to_string("/etc/hosts").unwrap_or_default();
     in_own_namespaces(|| {

@@ -79,6 +79,7 @@ fn agent_unit_allows_graceful_stop_and_does_not_sandbox_hooks() {
 }
 
 #[test]
+#[ignore = "needs systemd-analyze"]
 fn systemd_analyze_accepts_every_unit() {
     let temp = tempfile::tempdir().unwrap();
     for unit in UNITS.map(|(unit, _)| unit).into_iter().chain(["biplane-gateway.socket"]) {
@@ -87,10 +88,8 @@ fn systemd_analyze_accepts_every_unit() {
         let text = text.replace("/usr/bin/biplane ", "/bin/true ").replace("Documentation=", "#");
         let copy = temp.path().join(unit);
         std::fs::write(&copy, text).unwrap();
-        let Ok(ended) = Command::new("systemd-analyze").arg("verify").arg(&copy).output() else {
-            println!("SKIPPED: the units as systemd reads them (wants systemd-analyze)");
-            return;
-        };
+        let ended = Command::new("systemd-analyze").arg("verify").arg(&copy).output();
+        let ended = ended.expect("this test needs systemd-analyze");
         let said = String::from_utf8_lossy(&ended.stderr);
         assert!(ended.status.success() && !said.contains(unit), "{said}");
     }

@@ -196,11 +196,9 @@ fn dashboard_declares_its_variables() {
 }
 
 #[test]
+#[ignore = "needs promtool"]
 fn promtool_parses_every_query_of_the_dashboard() {
-    if Command::new("promtool").arg("--version").output().is_err() {
-        println!("SKIPPED: {FILE} by promtool (promtool is missing)");
-        return;
-    }
+    crate::process::require_programs(&["promtool"]);
     // Write a rules file as JSON, which is valid YAML. Each query has its own group, so that an
     // error names the panel.
     let mut groups = Vec::new();

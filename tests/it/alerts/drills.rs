@@ -1,16 +1,14 @@
 //! Tests a drill whose abort condition is a query to a real Prometheus.
 
-use super::prometheus::{Prometheus, free_address, is_installed};
+use super::prometheus::{Prometheus, free_address};
 use crate::cluster::alone;
 use crate::process::until;
 use crate::world::{EAST, LIMIT, World};
 
 #[test]
+#[ignore = "needs prometheus"]
 fn drill_fails_and_returns_when_prometheus_abort_check_fails() {
-    if !is_installed() {
-        println!("SKIPPED: a drill that a query ends (prometheus is missing)");
-        return;
-    }
+    crate::process::require_programs(&["prometheus"]);
     let _turn = alone();
     let address = free_address();
     // The switchover raises the epoch to 2, so the abort check fails as soon as the group has

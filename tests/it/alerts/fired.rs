@@ -10,7 +10,7 @@ use rustix::process::Signal;
 use serde_json::json;
 
 use super::fake::{FAKED, FakeExporter};
-use super::prometheus::{Prometheus, is_installed};
+use super::prometheus::Prometheus;
 use super::rules::rules;
 use crate::cluster::alone;
 use crate::hostile::wire::{connect, connect_tls, exchange, idle};
@@ -239,13 +239,9 @@ fn each_alert_is_covered_by_the_firing_test() {
 }
 
 #[test]
+#[ignore = "needs prometheus, and takes 90 s"]
 fn each_alert_fires_in_a_real_prometheus() {
-    if std::env::var_os("BIPLANE_ALERTS").is_none() || !is_installed() {
-        println!(
-            "SKIPPED: each alert fired (wants Prometheus and BIPLANE_ALERTS; tests/run --all)"
-        );
-        return;
-    }
+    crate::process::require_programs(&["prometheus"]);
     let _turn = alone();
     let mut world = world();
     let fake = FakeExporter::start();

@@ -127,11 +127,9 @@ fn every_alert_has_severity_annotations_and_unit_test() {
 }
 
 #[test]
+#[ignore = "needs promtool"]
 fn promtool_accepts_the_alerts_and_each_fires_when_it_should() {
-    if Command::new("promtool").arg("--version").output().is_err() {
-        println!("SKIPPED: docs/alerts.yml by promtool (promtool is missing)");
-        return;
-    }
+    crate::process::require_programs(&["promtool"]);
     for args in [["check", "rules", "docs/alerts.yml"], ["test", "rules", UNIT_TESTS]] {
         let ended = Command::new("promtool").args(args).current_dir(path("")).output().unwrap();
         assert!(ended.status.success(), "{args:?}: {ended:?}");

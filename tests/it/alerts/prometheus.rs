@@ -23,12 +23,6 @@ pub(super) struct Prometheus {
     pub(super) fired: BTreeSet<String>,
 }
 
-/// Returns whether `prometheus` is installed.
-pub(super) fn is_installed() -> bool {
-    let asked = Command::new("prometheus").arg("--version").output();
-    asked.is_ok_and(|ended| ended.status.success())
-}
-
 /// Returns a loopback address whose port is currently free.
 pub(super) fn free_address() -> SocketAddr {
     let free = TcpListener::bind("127.0.0.1:0").unwrap();

@@ -54,16 +54,9 @@ fn openmetrics() -> String {
     text + "# EOF\n"
 }
 
-/// Starts a Prometheus with the history from `openmetrics`, and returns it with its URL. Returns
-/// `None` if it is not installed.
-fn prometheus(dir: &Path) -> Option<(Running, String)> {
-    if ["prometheus", "promtool"]
-        .iter()
-        .any(|tool| Command::new(tool).arg("--version").output().is_err())
-    {
-        println!("SKIPPED: backtests over a Prometheus (prometheus or promtool is missing)");
-        return None;
-    }
+/// Starts a Prometheus with the history from `openmetrics`, and returns it with its URL.
+fn prometheus(dir: &Path) -> (Running, String) {
+    crate::process::require_programs(&["prometheus", "promtool"]);
     fs::write(dir.join("history.txt"), openmetrics()).unwrap();
     fs::write(dir.join("prometheus.yml"), "").unwrap();
     let made = Command::new("promtool")
@@ -94,7 +87,7 @@ fn prometheus(dir: &Path) -> Option<(Running, String)> {
         .current_dir(dir);
     let mut process = Running::start(&mut command);
     process.wait_for_line("Server is ready to receive web requests", Duration::from_secs(60));
-    Some((process, format!("http://{address}/prom/")))
+    (process, format!("http://{address}/prom/"))
 }
 
 /// Returns the plane, signal, first culprit and step of each alarm.
@@ -107,9 +100,10 @@ fn alarms(said: &Value) -> Value {
 }
 
 #[test]
+#[ignore = "needs prometheus and promtool"]
 fn history_is_read_from_prometheus_in_pages() {
     let dir = tempfile::tempdir().unwrap();
-    let Some((mut process, url)) = prometheus(dir.path()) else { return };
+    let (mut process, url) = prometheus(dir.path());
     let end = (START + (STEPS - 1) * 20).to_string();
     let long = ["--prometheus", &url, "--step", "20s", "--from", "2024-01-01", "--to", &end];
     let said = report(&[&long[..], &["--query", "orders{shop=\"a&b\"}"]].concat());

@@ -1,5 +1,5 @@
 //! Tests the detection rules on recorded data in `../shared/insight`. The data is not part of the
-//! repository, and the tests are skipped without it.
+//! repository, so the tests are ignored by default.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -8,17 +8,16 @@ use serde_json::{Value, json};
 
 use super::{beginnings, list, report};
 
-fn data(name: &str) -> Option<PathBuf> {
+fn data(name: &str) -> PathBuf {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../shared/insight").join(name);
-    if !path.exists() {
-        println!("SKIPPED: the backtest of {name} was not run (../shared/insight is missing)");
-    }
-    path.exists().then_some(path)
+    assert!(path.exists(), "this test needs the public data set {}", path.display());
+    path
 }
 
 #[test]
+#[ignore = "needs the public data sets in ../shared/insight"]
 fn unusual_values_find_14_of_23_anomalies_with_at_most_9_false_alarms() {
-    let Some(dir) = data("signals") else { return };
+    let dir = data("signals");
     let (mut anomalies, mut found, mut false_alarms, mut weeks) = (0, 0, 0, Vec::new());
     for file in fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path()) {
         let (text, said) = (fs::read_to_string(&file).unwrap(), report(&[file.to_str().unwrap()]));
@@ -45,8 +44,9 @@ fn unusual_values_find_14_of_23_anomalies_with_at_most_9_false_alarms() {
 }
 
 #[test]
+#[ignore = "needs the public data sets in ../shared/insight"]
 fn culprit_ranks_first_in_8_failure_and_6_latency_incidents_of_8() {
-    let Some(file) = data("services.json") else { return };
+    let file = data("services.json");
     let said = report(&[file.to_str().unwrap()]);
     println!("{}", said["score"]);
     assert_eq!(said["score"]["failed"], json!({ "incidents": 8, "first": 8, "among_three": 8 }));
@@ -59,8 +59,9 @@ fn culprit_ranks_first_in_8_failure_and_6_latency_incidents_of_8() {
 }
 
 #[test]
+#[ignore = "needs the public data sets in ../shared/insight"]
 fn comparison_blames_only_the_slowed_plane() {
-    let Some(file) = data("planes.csv") else { return };
+    let file = data("planes.csv");
     let (text, said) = (
         fs::read_to_string(&file).unwrap(),
         report(&[file.to_str().unwrap(), "--calls", "web=cart"]),

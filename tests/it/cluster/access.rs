@@ -130,11 +130,9 @@ fn assert_restarted_node_refuses_revoked_token(world: &mut World) {
     asking.join().expect("he is turned away");
 }
 
-#[test]
-fn client_certificate_authenticates_until_its_name_is_revoked() {
-    let _turn = alone();
-    let world = World::steady();
-    let client = Client::of(&world, "certificate = \"ann.crt\"\nkey = \"ann.key\"\n");
+/// Returns a client that logs in as the operator `ann`, with a new certificate.
+fn operator_with_certificate(world: &World) -> Client {
+    let client = Client::of(world, "certificate = \"ann.crt\"\nkey = \"ann.key\"\n");
     let made = Command::new(BIPLANE)
         .args(["certificate", "ann", "--role", "operator", "--cluster", "world", "--authority"])
         .arg(world.cluster_dir())
@@ -142,6 +140,14 @@ fn client_certificate_authenticates_until_its_name_is_revoked() {
         .output()
         .unwrap();
     assert!(made.status.success(), "{made:?}");
+    client
+}
+
+#[test]
+fn client_certificate_authenticates_until_its_name_is_revoked() {
+    let _turn = alone();
+    let world = World::steady();
+    let client = operator_with_certificate(&world);
     let (code, said) = client.run(&["status"]);
     assert!(code == Some(0) && said.contains("shop"), "{said}");
     let (code, said) =
@@ -150,7 +156,6 @@ fn client_certificate_authenticates_until_its_name_is_revoked() {
     assert_eq!(world.last_ended()["by"], "ann");
     let (code, said) = client.run(&["token", "list"]);
     assert!(code == Some(1) && said.contains("`ann` has the role operator"), "{said}");
-    assert_cross_site_request_is_refused(&world, &client);
     admin(&world, &["token", "revoke", "ann"]);
     until(LIMIT, || {
         let (code, said) = client.run(&["status"]);
@@ -161,25 +166,26 @@ fn client_certificate_authenticates_until_its_name_is_revoked() {
 
 /// Checks the CSRF protection. A browser sends its client certificate with every request, including
 /// those that another site triggers.
-fn assert_cross_site_request_is_refused(world: &World, client: &Client) {
+#[test]
+#[ignore = "needs curl"]
+fn cross_site_request_with_client_certificate_is_refused() {
+    crate::process::require_programs(&["curl"]);
+    let _turn = alone();
+    let world = World::steady();
+    let client = operator_with_certificate(&world);
     let evacuate = |headers: &[&str]| {
         let url = format!("https://{}/v1/planes/west/evacuate", world.api_address(0));
         let mut command = Command::new("curl");
         command.args(["-sS", "-X", "POST", "--data", "", "-o", "answer", "-w", "%{http_code}"]);
         command.args(["--cacert", "ca.crt", "--cert", "ann.crt", "--key", "ann.key"]);
         headers.iter().for_each(|header| _ = command.args(["-H", header]));
-        match command.arg(url).current_dir(client.dir.path()).output() {
-            Ok(ended) => Some(String::from_utf8_lossy(&ended.stdout).into_owned()),
-            Err(_) => None,
-        }
+        let ended = command.arg(url).current_dir(client.dir.path()).output().unwrap();
+        String::from_utf8_lossy(&ended.stdout).into_owned()
     };
     let foreign = ["Origin: https://elsewhere.example", "Sec-Fetch-Site: cross-site"];
-    let Some(status) = evacuate(&foreign) else {
-        return println!("SKIPPED: a request of a foreign page: curl is missing");
-    };
-    assert_eq!(status, "403");
-    assert_eq!(evacuate(&foreign[..1]).as_deref(), Some("403"), "an older browser");
-    assert_eq!(evacuate(&[]).as_deref(), Some("202"), "a program means it");
+    assert_eq!(evacuate(&foreign), "403");
+    assert_eq!(evacuate(&foreign[..1]), "403", "an older browser");
+    assert_eq!(evacuate(&[]), "202", "a program means it");
 }
 
 /// A certificate from another CA is rejected with an explanation, and is recorded as a failed

@@ -220,9 +220,7 @@ fn compare(path: &str, old: &Value, new: &Value, faults: &mut Vec<String>) {
 
 /// Runs the checks that all archives share, and then `more`.
 fn opens(name: &str, more: impl FnOnce(&Released)) {
-    if ["curl", "xz"].iter().any(|tool| run(Command::new(tool).arg("--version")).is_err()) {
-        return println!("SKIPPED: released data directories, {name} (wants curl and xz)");
-    }
+    crate::process::require_programs(&["curl", "xz"]);
     let released = Released::unpack(name);
     released.check_replay();
     let mut nodes = released.start();
@@ -238,18 +236,21 @@ fn opens(name: &str, more: impl FnOnce(&Released)) {
 }
 
 #[test]
+#[ignore = "needs namespaces, curl and xz"]
 fn opens_released_data_of_fresh_cluster() {
     let _turn = alone();
     in_own_namespaces(|| opens("fresh", |_| {}));
 }
 
 #[test]
+#[ignore = "needs namespaces, curl and xz"]
 fn opens_released_data_of_killed_busy_cluster() {
     let _turn = alone();
     in_own_namespaces(|| opens("busy", Released::check_tokens));
 }
 
 #[test]
+#[ignore = "needs namespaces, curl and xz"]
 fn opens_released_data_with_snapshot_after_ten_thousand_entries() {
     let _turn = alone();
     in_own_namespaces(|| {

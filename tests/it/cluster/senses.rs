@@ -5,7 +5,7 @@ use std::fs;
 use std::net::{SocketAddr, TcpListener};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 use rustix::process::Signal;
 use serde_json::Value;
@@ -54,16 +54,8 @@ pub(crate) struct Prometheus {
 }
 
 impl Prometheus {
-    pub(crate) fn start(dir: &Path, target: Option<SocketAddr>) -> Option<Self> {
-        let asked = Command::new("prometheus")
-            .arg("--version")
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .status();
-        if !asked.is_ok_and(|status| status.success()) {
-            println!("SKIPPED: checks of kind prometheus (prometheus is missing)");
-            return None;
-        }
+    pub(crate) fn start(dir: &Path, target: Option<SocketAddr>) -> Self {
+        crate::process::require_programs(&["prometheus"]);
         let free = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = free.local_addr().unwrap();
         drop(free);
@@ -83,7 +75,7 @@ impl Prometheus {
             .arg(format!("--storage.tsdb.path={}", dir.join("tsdb").display()));
         let mut process = Running::start(&mut command);
         process.wait_for_line("Server is ready to receive web requests", LIMIT);
-        Some(Self { _process: process, address })
+        Self { _process: process, address }
     }
 }
 
@@ -175,6 +167,16 @@ fn says(world: &World, node: usize, check: &str, beginning: &str, part: &str) {
 
 #[test]
 fn tls_dns_grpc_prometheus_and_exec_checks_work_against_real_targets() {
+    exercise_checks(false);
+}
+
+#[test]
+#[ignore = "needs prometheus"]
+fn prometheus_check_follows_a_real_server() {
+    exercise_checks(true);
+}
+
+fn exercise_checks(with_prometheus: bool) {
     let _turn = alone();
     let mut world = World::steady_prepared(&[], |world| {
         write_program(world);
@@ -182,7 +184,7 @@ fn tls_dns_grpc_prometheus_and_exec_checks_work_against_real_targets() {
     });
     let health = Health::start();
     health.set(ServingStatus::Serving);
-    let prometheus = Prometheus::start(&world.file("."), None);
+    let prometheus = with_prometheus.then(|| Prometheus::start(&world.file("."), None));
     let file = with_senses(&world, &health, prometheus.as_ref());
     until(LIMIT, || match world.biplane(&["config", "apply", &file]) {
         (Some(0), _) => Ok(()),

@@ -100,24 +100,19 @@ fn guide(name: &str) -> String {
     commands.join("\n")
 }
 
-/// Returns whether these tests can run here, and prints `SKIPPED` if not.
-fn systemd_is_available() -> bool {
+/// Fails the test unless this machine can boot systemd in namespaces.
+fn require_systemd() {
     let runs = |script: &str| Command::new("sh").args(["-c", script]).status().unwrap().success();
-    let can = std::env::var_os("BIPLANE_SYSTEMD").is_some()
-        && getuid().is_root()
+    let can = getuid().is_root()
         && runs("test -x /lib/systemd/systemd && command -v unshare nsenter useradd >/dev/null")
         && runs("grep -q overlay /proc/filesystems");
-    if !can {
-        println!("SKIPPED: a unit under systemd (wants root and BIPLANE_SYSTEMD; tests/run --all)");
-    }
-    can
+    assert!(can, "this test needs root, systemd, unshare, nsenter, useradd and overlayfs");
 }
 
 #[test]
+#[ignore = "needs root, systemd and overlayfs"]
 fn node_unit_is_sandboxed_and_restarts_after_hang() {
-    if !systemd_is_available() {
-        return;
-    }
+    require_systemd();
     let _turn = alone();
     let mut world = World::steady();
     world.kill_node(0);
@@ -160,10 +155,9 @@ fn node_unit_is_sandboxed_and_restarts_after_hang() {
 const WRITER: &str = "[Service]\nExecStart=/bin/sleep infinity\n";
 
 #[test]
+#[ignore = "needs root, systemd and overlayfs"]
 fn agent_unit_controls_another_unit_and_restarts_after_hang() {
-    if !systemd_is_available() {
-        return;
-    }
+    require_systemd();
     let _turn = alone();
     let world = World::steady_of(super::agents::exclusive);
     let hook = |does: &str| format!("[\"/usr/bin/systemctl\", \"{does}\", \"writer\"]");
@@ -209,10 +203,9 @@ fn agent_unit_controls_another_unit_and_restarts_after_hang() {
 }
 
 #[test]
+#[ignore = "needs root, systemd and overlayfs"]
 fn driver_unit_writes_files_only_where_drop_in_allows() {
-    if !systemd_is_available() {
-        return;
-    }
+    require_systemd();
     let _turn = alone();
     let world = World::steady();
     let seed = tempfile::tempdir().unwrap();

@@ -8,8 +8,9 @@ use crate::process::until;
 use crate::world::{EAST, LIMIT, WEST, World};
 
 #[test]
+#[ignore = "needs chromium and BIPLANE_AXE"]
 fn failover_is_approved_on_phone_and_its_timeline_is_shared() {
-    let Some(mut page) = Page::open(DESKTOP) else { return };
+    let mut page = Page::open(DESKTOP);
     let mut world = World::steady_of(cluster);
     run(&world, &["switch", "cart", "--reason", "new release"]);
     page.log_in(world.api_address(2), &token(&world, "ann", &["operator"]));
@@ -69,8 +70,9 @@ fn failover_is_approved_on_phone_and_its_timeline_is_shared() {
 }
 
 #[test]
+#[ignore = "needs chromium and BIPLANE_AXE"]
 fn switches_drills_and_settings_show_their_dry_run_first() {
-    let Some(mut page) = Page::open(DESKTOP) else { return };
+    let mut page = Page::open(DESKTOP);
     let world = World::steady_of(cluster);
     page.log_in(world.api_address(0), &admin(&world));
     a_switch_by_keyboard(&mut page, &world);

@@ -84,11 +84,10 @@ fn says(world: &World, command: &[&str], texts: &[&str]) {
 }
 
 #[test]
+#[ignore = "needs prometheus, chromium and BIPLANE_AXE"]
 fn slow_service_is_reported_everywhere_and_finding_survives_restart() {
     let (dir, slow) = (tempfile::tempdir().unwrap(), Arc::new(AtomicBool::new(false)));
-    let Some(prometheus) = Prometheus::start(dir.path(), Some(mesh(Arc::clone(&slow)))) else {
-        return;
-    };
+    let prometheus = Prometheus::start(dir.path(), Some(mesh(Arc::clone(&slow))));
     let mut world = World::steady_of(|text| settings(text, prometheus.address));
     says(&world, &["status"], &["plane comparison: 1 group still learning"]);
     result(&world, "usual");
@@ -125,17 +124,17 @@ fn slow_service_is_reported_everywhere_and_finding_survives_restart() {
                 .ok_or_else(|| line.to_owned())
         });
     }
-    if let Some(mut page) = Page::open(PHONE) {
-        page.log_in(world.api_address(0), &admin(&world));
-        page.shows("shop is worse than usual on east");
-        page.shows(finding);
-        page.is_accessible("a finding");
-        page.view("group/shop", "Comparison of the planes");
-        page.shows(capacity);
-        page.is_accessible("the measurements");
-        page.picture("console-comparison");
-        page.logged_no_error(false);
-    }
+    let mut page = Page::open(PHONE);
+    page.log_in(world.api_address(0), &admin(&world));
+    page.shows("shop is worse than usual on east");
+    page.shows(finding);
+    page.is_accessible("a finding");
+    page.view("group/shop", "Comparison of the planes");
+    page.shows(capacity);
+    page.is_accessible("the measurements");
+    page.picture("console-comparison");
+    page.logged_no_error(false);
+    drop(page);
 
     // The baseline must survive a restart. A controller that learned it again would consider the
     // slow service normal.

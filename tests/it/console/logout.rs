@@ -23,8 +23,9 @@ const SLOW: &str = "{
 }; 0";
 
 #[test]
+#[ignore = "needs chromium and BIPLANE_AXE"]
 fn logout_causes_no_failed_login_and_failed_logout_keeps_session() {
-    let Some(mut page) = Page::open(DESKTOP) else { return };
+    let mut page = Page::open(DESKTOP);
     let world = World::steady_of(cluster);
     page.log_in(world.api_address(0), &token(&world, "vic", &["viewer"]));
 

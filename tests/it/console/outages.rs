@@ -7,8 +7,9 @@ use super::{admin, cluster, run};
 use crate::world::{EAST, WEST, World};
 
 #[test]
+#[ignore = "needs chromium and BIPLANE_AXE"]
 fn stale_page_disables_actions_and_session_works_on_other_controllers() {
-    let Some(mut page) = Page::open(PHONE) else { return };
+    let mut page = Page::open(PHONE);
     let mut world = World::steady_of(cluster);
     let said = run(&world, &["console"]);
     let link = said.lines().next().unwrap();
@@ -65,8 +66,9 @@ fn stale_page_disables_actions_and_session_works_on_other_controllers() {
 }
 
 #[test]
+#[ignore = "needs chromium and BIPLANE_AXE"]
 fn outage_and_switchover_pages_show_health_check_errors() {
-    let Some(mut page) = Page::open(PHONE) else { return };
+    let mut page = Page::open(PHONE);
     let mut world = World::steady();
     world.kill_plane(EAST);
     world.wait_for_users_on(WEST);
@@ -91,8 +93,9 @@ fn outage_and_switchover_pages_show_health_check_errors() {
 }
 
 #[test]
+#[ignore = "needs chromium and BIPLANE_AXE"]
 fn broken_path_is_shown_in_readiness_and_switchover() {
-    let Some(mut page) = Page::open(PHONE) else { return };
+    let mut page = Page::open(PHONE);
     let world = World::steady_of(|text| {
         // Give west a DNS address on which nothing listens.
         cluster(text).replace("west = [\"127.0.0.12\"]", "west = [\"127.0.0.13\"]")

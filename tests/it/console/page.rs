@@ -23,17 +23,14 @@ const FIND: &str = "words => [...(document.querySelector('dialog[open]') ?? docu
 pub(crate) struct Page(pub(crate) Tab);
 
 impl Page {
-    /// Starts a browser that accepts any certificate. Returns `None` if no browser is installed.
-    pub(crate) fn open(size: (u32, u32)) -> Option<Self> {
-        let Some(program) = chromium::installed() else {
-            println!("SKIPPED: the console in a browser: chromium is not installed");
-            return None;
-        };
+    /// Starts a browser that accepts any certificate.
+    pub(crate) fn open(size: (u32, u32)) -> Self {
+        let program = chromium::installed().expect("this test needs chromium");
         let mut tab = Tab::open(program, size.0, size.1);
         tab.call("Security.setIgnoreCertificateErrors", json!({ "ignore": true }));
         tab.call("Emulation.setFocusEmulationEnabled", json!({ "enabled": true }));
         tab.watch_errors();
-        Some(Self(tab))
+        Self(tab)
     }
 
     pub(crate) fn visit(&mut self, url: &str) {
@@ -153,9 +150,7 @@ impl Page {
         let wider = "[document.documentElement, ...document.querySelectorAll('dialog')].map(it => it.scrollWidth - it.clientWidth)";
         let wider = self.0.value(&format!("Math.max(...{wider})"));
         assert_eq!(wider, 0, "{what} scrolls sideways");
-        let Some(axe) = std::env::var_os("BIPLANE_AXE") else {
-            return println!("SKIPPED: axe-core: tests/run --all installs it");
-        };
+        let axe = std::env::var_os("BIPLANE_AXE").expect("this test needs BIPLANE_AXE=axe.min.js");
         if self.0.value("!window.axe") == true {
             self.0.value(&(std::fs::read_to_string(axe).unwrap() + ";0"));
         }

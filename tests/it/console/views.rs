@@ -60,8 +60,9 @@ fn views() -> [(String, String); 9] {
 }
 
 #[test]
+#[ignore = "needs chromium and BIPLANE_AXE"]
 fn every_view_is_accessible_at_both_sizes_and_shows_markup_as_text() {
-    let Some(mut page) = Page::open(DESKTOP) else { return };
+    let mut page = Page::open(DESKTOP);
     let world = marked_up_world();
     page.visit(&format!("https://{}/", world.api_address(1)));
     page.shows("Log in to Biplane");

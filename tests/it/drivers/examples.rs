@@ -12,18 +12,16 @@ const EXAMPLES: [(&str, &[&str]); 3] = [
 ];
 
 #[test]
+#[ignore = "needs root and the servers of the examples"]
 fn example_programs_switch_real_servers() {
-    if !rustix::process::geteuid().is_root() {
-        return println!("SKIPPED: the example programs were not run (their servers need root)");
-    }
+    assert!(rustix::process::geteuid().is_root(), "this test needs root");
     in_own_namespaces(|| {
         run("mount -t tmpfs room /run");
         let script = shipped("tests/it/drivers/examples.py");
         std::thread::scope(|scope| {
             for (name, programs) in EXAMPLES {
-                if let Some(missing) = programs.iter().find(|program| find(program).is_none()) {
-                    println!("SKIPPED: the example for {name} was not run (wants {missing})");
-                    continue;
+                for program in programs.iter() {
+                    assert!(find(program).is_some(), "the example for {name} needs {program}");
                 }
                 let command = format!("/usr/bin/python3 {script} {name}");
                 scope.spawn(move || assert_eq!(output(&command).unwrap(), "passed\n"));

@@ -57,13 +57,16 @@ fn chosen() -> Vec<&'static Entry> {
     let only = std::env::var("BIPLANE_DRIVERS").ok();
     let named =
         |entry: &&Entry| only.as_ref().is_none_or(|it| it.split(',').any(|it| it == entry.0));
-    let installed = |(name, programs, _): &&Entry| {
-        let missing = programs.iter().find(|program| server::find(program).is_none());
-        missing
-            .inspect(|it| println!("SKIPPED: the driver for {name} was not run (wants {it})"))
-            .is_none()
-    };
-    SERVERS.iter().filter(named).filter(installed).collect()
+    let chosen: Vec<_> = SERVERS.iter().filter(named).collect();
+    for (name, programs, _) in &chosen {
+        for program in *programs {
+            assert!(
+                server::find(program).is_some(),
+                "the driver for {name} needs {program}; BIPLANE_DRIVERS selects other drivers"
+            );
+        }
+    }
+    chosen
 }
 
 /// Adds a group and a route for each name to the cluster file. The verification timeout is raised,
@@ -87,10 +90,9 @@ fn with_groups(text: &str, names: &[&str]) -> String {
 }
 
 #[test]
+#[ignore = "needs root and the servers of the drivers"]
 fn every_driver_passes_the_suite_against_its_server() {
-    if !rustix::process::geteuid().is_root() {
-        return println!("SKIPPED: the drivers were not run against their servers (needs root)");
-    }
+    assert!(rustix::process::geteuid().is_root(), "this test needs root");
     in_own_namespaces(|| {
         // Servers keep sockets and locks in `/run`.
         run("mount -t tmpfs room /run");

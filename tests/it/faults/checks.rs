@@ -178,6 +178,7 @@ fn holds(dir: &Path, bytes: &[u8]) -> Option<std::path::PathBuf> {
 }
 
 #[test]
+#[ignore = "needs namespaces"]
 fn check_secret_is_sent_but_never_shown_or_stored() {
     in_own_namespaces(|| {
         let secrets = std::env::temp_dir().join("secrets");
@@ -242,6 +243,7 @@ fn zombies(parent: &str) -> usize {
 }
 
 #[test]
+#[ignore = "needs namespaces"]
 fn node_as_pid_1_reaps_timed_out_checks() {
     in_own_namespaces(|| {
         let checks = std::env::temp_dir().join("checks");

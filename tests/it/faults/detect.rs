@@ -118,6 +118,7 @@ fn dead_gateway_raises_alarm_until_operator_removes_it() {
 
 /// One node's data directory is on a small tmpfs.
 #[test]
+#[ignore = "needs namespaces"]
 fn node_exits_for_restart_once_full_disk_has_space() {
     in_own_namespaces(|| {
         let small = 1;

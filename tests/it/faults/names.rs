@@ -174,6 +174,7 @@ impl Member {
 }
 
 #[test]
+#[ignore = "needs namespaces"]
 fn dead_dual_stack_service_is_down_on_host_without_ipv6() {
     in_own_namespaces(|| {
         std::fs::write("/proc/sys/net/ipv6/conf/all/disable_ipv6", "1").unwrap();
@@ -190,6 +191,7 @@ fn dead_dual_stack_service_is_down_on_host_without_ipv6() {
 }
 
 #[test]
+#[ignore = "needs namespaces"]
 fn short_name_is_still_checked_when_name_servers_fail() {
     in_own_namespaces(|| {
         let (silent, zone) = (Zone::default(), Zone::default());
@@ -216,6 +218,7 @@ fn short_name_is_still_checked_when_name_servers_fail() {
 }
 
 #[test]
+#[ignore = "needs namespaces"]
 fn check_and_gateway_follow_change_in_hosts_file() {
     in_own_namespaces(|| {
         override_system_file("/etc/resolv.conf", "");

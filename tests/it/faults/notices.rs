@@ -172,12 +172,10 @@ fn active(address: SocketAddr) -> Result<Vec<String>, String> {
 }
 
 #[test]
+#[ignore = "needs prometheus-alertmanager"]
 fn real_alertmanager_receives_alarm_and_its_resolution() {
     const PROGRAM: &str = "prometheus-alertmanager";
-    if Command::new(PROGRAM).arg("--version").output().is_err() {
-        println!("SKIPPED: alarms at a real Alertmanager (prometheus-alertmanager is missing)");
-        return;
-    }
+    crate::process::require_programs(&[PROGRAM]);
     let _turn = alone();
     let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
     let dir = tempfile::tempdir().unwrap();

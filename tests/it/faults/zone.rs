@@ -104,16 +104,14 @@ fn ask(from: &str, at: &str, name: &str, rtype: Rtype) -> Result<Vec<String>, St
 }
 
 #[test]
+#[ignore = "needs namespaces and IPv6"]
 fn wildcard_listener_responds_from_the_queried_address() {
     in_own_namespaces(|| {
         for (listen, pairs) in [
             ("0.0.0.0:53", &[("127.0.0.1", "127.0.0.9")][..]),
             ("[::]:53", &[("127.0.0.1", "127.0.0.9"), ("::1", "::1")]),
         ] {
-            if UdpSocket::bind(listen).is_err() {
-                println!("SKIPPED: {listen}: this system has no such addresses");
-                continue;
-            }
+            assert!(UdpSocket::bind(listen).is_ok(), "this test needs to listen on {listen}");
             let _site = Site::start(listen);
             for (from, at) in pairs {
                 let shown = until(STEP_TIMEOUT, || ask(from, at, "shop.test", Rtype::A));
@@ -124,6 +122,7 @@ fn wildcard_listener_responds_from_the_queried_address() {
 }
 
 #[test]
+#[ignore = "needs namespaces"]
 fn names_switch_between_cname_and_address_while_static_records_stay() {
     in_own_namespaces(|| {
         let site = Site::start("127.0.0.1:53");

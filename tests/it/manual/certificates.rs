@@ -28,6 +28,7 @@ pub(super) const TOUR: &[&[Step]] = &[&[
 ]];
 
 #[test]
+#[ignore = "needs namespaces"]
 fn certificates_guide_works_on_real_cluster() {
     let _turn = alone();
     in_own_namespaces(|| run_tour(TOUR, &[]));

@@ -60,6 +60,7 @@ const SWITCH: &[Step] = &[
 ];
 
 #[test]
+#[ignore = "needs namespaces, python3, dig, BIND, PowerDNS and unbound"]
 fn dns_servers_and_resolvers_follow_a_switchover() {
     let _turn = alone();
     let tools = ["python3", "dig", "nsupdate", "named", "pdnsutil", "pdns_recursor", "unbound"];
@@ -91,6 +92,7 @@ pub(super) const ROUTE_53: &[&[Step]] = &[&[
 ]];
 
 #[test]
+#[ignore = "needs namespaces, aws, moto_server, curl and jq"]
 fn route_53_command_creates_the_documented_records() {
     in_own_namespaces(|| run_tour(ROUTE_53, &["aws", "moto_server", "curl", "jq"]));
 }

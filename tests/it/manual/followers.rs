@@ -2,8 +2,6 @@
 //! one cluster through a switchover, a paused leader, a gradual shift, their own restart, a
 //! controller that leaves consensus, and the loss of the quorum.
 
-use std::process::Command;
-
 use super::super::cluster::alone;
 use super::super::room::in_own_namespaces;
 use super::tour::Step::{self, Await, Do, InputOf, Page, Run, Until};
@@ -137,15 +135,11 @@ const NO_QUORUM: &[Step] = &[
 ];
 
 #[test]
+#[ignore = "needs namespaces, traefik, envoy, haproxy and three DNS servers"]
 fn proxies_and_secondaries_follow_the_cluster_through_faults() {
     let _turn = alone();
     in_own_namespaces(|| {
-        for tool in ["traefik", "envoy"] {
-            let found = Command::new("sh").args(["-c", "command -v \"$0\"", tool]).output();
-            if !found.unwrap().status.success() {
-                println!("SKIPPED: examples of the manual that need {tool} (tests/run --all)");
-            }
-        }
+        crate::process::require_programs(&["traefik", "envoy"]);
         // The number of seconds for which the servers are stopped. It is passed in a file, because
         // the tour's shell does not inherit the test's environment.
         let away = std::env::var("BIPLANE_AWAY").unwrap_or_else(|_| "1".to_owned());

@@ -225,6 +225,7 @@ const MEMBERS: &[Step] = &[
 ];
 
 #[test]
+#[ignore = "needs namespaces, python3, curl, dig, openssl and jq"]
 fn guide_commands_work_on_real_cluster() {
     let _turn = alone();
     in_own_namespaces(|| run_tour(TOUR, &["python3", "curl", "dig", "openssl", "jq"]));

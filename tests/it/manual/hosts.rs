@@ -21,10 +21,9 @@ pub(super) const SSH: &[&[Step]] = &[&[
 ]];
 
 #[test]
+#[ignore = "needs root, ssh, sshd and curl"]
 fn tutorial_starts_controller_over_ssh() {
-    if !getuid().is_root() {
-        return println!("SKIPPED: examples of the manual with ssh (as root; tests/run --all)");
-    }
+    assert!(getuid().is_root(), "this test needs root");
     in_own_namespaces(|| run_tour(SSH, &["ssh", "sshd", "curl"]));
 }
 
@@ -67,12 +66,9 @@ const OPERATE: &[Step] = &[
 ];
 
 #[test]
+#[ignore = "needs root, systemd, python3 and curl"]
 fn guides_install_controller_gateway_and_observer_under_systemd() {
-    if !getuid().is_root() || std::env::var_os("BIPLANE_SYSTEMD").is_none() {
-        return println!(
-            "SKIPPED: examples of the manual with systemd (as root, with BIPLANE_SYSTEMD; tests/run --all)"
-        );
-    }
+    assert!(getuid().is_root(), "this test needs root");
     let _turn = alone();
     in_own_namespaces(|| {
         run_tour(SYSTEMD, &["/lib/systemd/systemd", "nsenter", "useradd", "python3", "curl"])

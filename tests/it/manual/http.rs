@@ -39,6 +39,7 @@ pub(super) const TOUR: &[Step] = &[
 ];
 
 #[test]
+#[ignore = "needs namespaces, python3, curl, jq, nginx and openssl"]
 fn no_request_fails_during_certificate_change_takeover_or_switchover() {
     let _turn = alone();
     in_own_namespaces(|| run_tour(&[TOUR], &["python3", "curl", "jq", "nginx", "openssl"]));

@@ -70,6 +70,7 @@ const FAILOVER: &[Step] = &[
 const NO_QUORUM: &[Step] = &[Do("kill -9 $b $c"), Page("troubleshooting"), Fails("NO QUORUM")];
 
 #[test]
+#[ignore = "needs namespaces, python3, curl, openssl and jq"]
 fn faults_cause_the_messages_that_the_guides_show() {
     let _turn = alone();
     in_own_namespaces(|| run_tour(TOUR, &["python3", "curl", "openssl", "jq"]));

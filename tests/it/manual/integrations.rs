@@ -22,6 +22,7 @@ pub(super) const TOUR: &[&[Step]] = &[&[
 ]];
 
 #[test]
+#[ignore = "needs namespaces, promtool, amtool and python3"]
 fn promtool_and_amtool_accept_the_snippets() {
     in_own_namespaces(|| run_tour(TOUR, &["promtool", "amtool", "python3"]));
 }

@@ -56,6 +56,7 @@ const CHECKS: &[Step] = &[
 ];
 
 #[test]
+#[ignore = "needs namespaces and python3"]
 fn commands_without_a_cluster_print_what_the_pages_show() {
     in_own_namespaces(|| run_tour(TOUR, &["python3"]));
 }

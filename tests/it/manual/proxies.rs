@@ -40,6 +40,7 @@ pub(super) const HAPROXY: &[&[Step]] = &[&[
 ]];
 
 #[test]
+#[ignore = "needs namespaces, haproxy, curl and openssl"]
 fn haproxy_follows_switchover_and_receives_client_address() {
     let _turn = alone();
     in_own_namespaces(|| run_tour(HAPROXY, &["haproxy", "curl", "openssl"]));
@@ -70,6 +71,7 @@ pub(super) const NGINX: &[&[Step]] = &[&[
 ]];
 
 #[test]
+#[ignore = "needs namespaces, nginx, curl and openssl"]
 fn nginx_follows_switchover_and_receives_client_address() {
     let _turn = alone();
     in_own_namespaces(|| run_tour(NGINX, &["nginx", "curl", "openssl"]));

@@ -147,6 +147,7 @@ const RESTORE: &[Step] = &[
 ];
 
 #[test]
+#[ignore = "needs namespaces, python3 and curl"]
 fn recovery_and_restore_work_without_moving_traffic() {
     let _turn = alone();
     in_own_namespaces(|| run_tour(TOUR, &["python3", "curl"]));

@@ -55,12 +55,12 @@ pub(super) fn resolve<'a>(
     tour.concat().into_iter().map(with_block).collect()
 }
 
-/// Runs a tour, or skips it if one of `tools` is missing. The test must run in its own namespaces.
+/// Runs a tour, or fails if one of `tools` is missing. The test must run in its own namespaces.
 /// Panics at the first step that fails.
 pub(super) fn run_tour(tour: &[&[Step]], tools: &[&str]) {
     let mut shell = Shell::start();
     if let Some(tool) = tools.iter().find(|tool| shell.run(&format!("command -v {tool}")).0 != 0) {
-        return println!("SKIPPED: examples of the manual that need {tool} (tests/run --all)");
+        panic!("this test needs {tool}, which is not installed");
     }
     if let Err(fault) = follow(&mut shell, &Manual::read(), tour) {
         let (_, state) = shell.run("biplane status; tail -n 15 *.log");
@@ -130,6 +130,7 @@ fn attempt(shell: &mut Shell, entry: &Entry<'_>, expected: u8) -> Result<(), Str
 }
 
 #[test]
+#[ignore = "needs namespaces"]
 fn tour_fails_on_failed_command_or_wrong_output() {
     in_own_namespaces(|| {
         let mut shell = Shell::start();

@@ -26,6 +26,7 @@ pub(super) const TOUR: &[&[Step]] = &[&[
 ]];
 
 #[test]
+#[ignore = "needs namespaces, python3, curl and dig"]
 fn tutorial_leads_through_failover_and_back() {
     let _turn = alone();
     in_own_namespaces(|| run_tour(TOUR, &["python3", "curl", "dig"]));

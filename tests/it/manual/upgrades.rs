@@ -31,6 +31,7 @@ pub(super) const TOUR: &[&[Step]] = &[&[
 ]];
 
 #[test]
+#[ignore = "needs namespaces and xz"]
 fn upgrade_waits_for_all_members_finishes_and_can_be_rolled_back() {
     let _turn = alone();
     in_own_namespaces(|| run_tour(TOUR, &["xz"]));

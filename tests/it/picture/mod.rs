@@ -16,12 +16,9 @@ use crate::process::{BIPLANE, until};
 
 const PAGE_TIMEOUT: Duration = Duration::from_secs(60);
 
-fn browser() -> Option<Tab> {
-    let Some(program) = chromium::installed() else {
-        println!("SKIPPED: the page of a run in a browser: chromium is not installed");
-        return None;
-    };
-    Some(Tab::open(program, 1280, 720))
+fn browser() -> Tab {
+    let program = chromium::installed().expect("this test needs chromium");
+    Tab::open(program, 1280, 720)
 }
 
 fn written(dir: &Path) -> std::path::PathBuf {
@@ -71,8 +68,9 @@ fn settled_position(tab: &mut Tab, of: &str) -> (f64, f64) {
 }
 
 #[test]
+#[ignore = "needs chromium"]
 fn trace_page_shows_routes_and_supports_search_and_zoom() {
-    let Some(mut tab) = browser() else { return };
+    let mut tab = browser();
     let dir = tempfile::tempdir().unwrap();
     tab.load(&written(dir.path()));
 
@@ -169,8 +167,9 @@ const MANY: u64 = 100_000;
 const BYTES_MAX: usize = 25_000_000;
 
 #[test]
+#[ignore = "needs chromium"]
 fn page_with_100_000_events_loads_quickly_and_escapes_markup() {
-    let Some(mut tab) = browser() else { return };
+    let mut tab = browser();
     let hostile = "</script><script>window.broken = 1</script><!--<script>\u{2028}<img src=x onerror='broken = 1'>";
     let mut recorder = Recorder::new(&cluster(&Shape::default()), &[hostile]);
     for number in 0..MANY {

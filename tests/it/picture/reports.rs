@@ -26,8 +26,9 @@ fn shows(world: &World, tab: &mut super::Tab, args: &[&str], words: &[&str]) {
 }
 
 #[test]
+#[ignore = "needs chromium"]
 fn drill_and_outage_reports_are_self_contained_pages() {
-    let Some(mut tab) = browser() else { return };
+    let mut tab = browser();
     let _turn = alone();
     let mut world = World::steady();
     let (code, said) = world.biplane(&["drill", "start", "shop", "--stay", "1s", "--goal", "10s"]);

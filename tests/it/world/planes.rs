@@ -3,7 +3,6 @@
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use std::sync::Once;
 
 use biplane_harness::cluster::{PLANES, nginx};
 use rustix::process::{Pid, Signal, kill_process};
@@ -29,8 +28,6 @@ impl Plane {
             nginx(&mut command, plane, &addresses, dir).unwrap();
             command
         } else {
-            static SAID: Once = Once::new();
-            SAID.call_once(|| println!("SKIPPED: planes of nginx (nginx is missing)"));
             demo_plane(plane, addresses)
         };
         // The demo's plane runs only while its standard input is open. nginx ignores it.

@@ -98,10 +98,9 @@ fn oversized_running_hooks_file_is_rejected_with_remedy() {
     );
 }
 
-/// Creates cgroups for the hooks of one test. If that is not permitted, prints a skip notice and
-/// returns `None`.
-fn cgroups(dir: &Path) -> Option<Cgroups> {
-    Cgroups::make(dir).inspect_err(|why| println!("SKIPPED: hooks in cgroups: {why}")).ok()
+/// Creates cgroups for the hooks of one test.
+fn cgroups(dir: &Path) -> Cgroups {
+    Cgroups::make(dir).unwrap_or_else(|why| panic!("this test needs a writable cgroup: {why}"))
 }
 
 fn within(cgroups: &Cgroups, hook: HookKind, script: &str) -> HookRun {
@@ -116,9 +115,10 @@ fn detach_script(file: &Path) -> String {
 }
 
 #[tokio::test]
+#[ignore = "needs a writable cgroup"]
 async fn failed_hook_kills_detached_process_in_its_cgroup() {
     let dir = tempfile::tempdir().expect("a directory");
-    let Some(cgroups) = cgroups(dir.path()) else { return };
+    let cgroups = cgroups(dir.path());
     let file = |name: &str| dir.path().join(name);
     // The shell exits before the detached process has started its program. Both are still in the
     // hook's cgroup.
@@ -142,9 +142,10 @@ async fn failed_hook_kills_detached_process_in_its_cgroup() {
 }
 
 #[tokio::test]
+#[ignore = "needs a writable cgroup"]
 async fn service_in_cgroup_survives_failed_deactivate_but_not_failed_fence() {
     let dir = tempfile::tempdir().expect("a directory");
-    let Some(cgroups) = cgroups(dir.path()) else { return };
+    let cgroups = cgroups(dir.path());
     let file = dir.path().join("service");
     let never = CancellationToken::new;
     assert!(
@@ -161,9 +162,10 @@ async fn service_in_cgroup_survives_failed_deactivate_but_not_failed_fence() {
 }
 
 #[tokio::test]
+#[ignore = "needs a writable cgroup"]
 async fn next_agent_kills_cgroup_of_unfinished_activate() {
     let dir = tempfile::tempdir().expect("a directory");
-    let Some(cgroups) = cgroups(dir.path()) else { return };
+    let cgroups = cgroups(dir.path());
     let file = dir.path().join("detached");
     let run = within(&cgroups, HookKind::Activate, &format!("{} sleep 600", detach_script(&file)));
     let waiting = WaitingHook::begin(run).expect("a shell");

@@ -68,32 +68,33 @@ fn answers() -> Vec<(String, bool)> {
     ]
 }
 
-/// Runs `curl` and returns its output, or `Some(None)` if it rejects the response. Returns `None`
-/// if `curl` is not installed.
-async fn curl(address: SocketAddr) -> Option<Option<Vec<u8>>> {
+/// Runs `curl` and returns its output, or `None` if it rejects the response.
+async fn curl(address: SocketAddr) -> Option<Vec<u8>> {
     let mut curl = tokio::process::Command::new("curl");
     curl.args(["--silent", "--noproxy", "*", "--max-time", "20"]).arg(format!("http://{address}/"));
-    let output = curl.output().await.ok()?;
-    Some(output.status.success().then_some(output.stdout))
+    let output = curl.output().await.expect("this test needs curl");
+    output.status.success().then_some(output.stdout)
+}
+
+#[tokio::test]
+#[ignore = "needs curl"]
+async fn recorded_verdicts_match_installed_curl() {
+    for (answer, taken) in answers() {
+        let shown: String = answer.chars().take(200).collect();
+        let output = curl(server(answer).await).await;
+        assert_eq!(output.as_deref(), taken.then_some(&b"ok"[..]), "{shown:?}");
+    }
 }
 
 #[tokio::test]
 async fn check_accepts_same_responses_as_curl() {
     let mut probing = probing();
-    let mut judges = true;
     for (answer, taken) in answers() {
         let shown: String = answer.chars().take(200).collect();
         let address = server(answer).await;
-        match curl(address).await {
-            Some(output) => assert_eq!(output.as_deref(), taken.then_some(&b"ok"[..]), "{shown:?}"),
-            None => judges = false,
-        }
         let probe = HttpProbe { body_contains: "ok".to_owned(), ..get() };
         let outcome = probing.patiently(at(address), ProbeKind::Http(probe)).await;
         assert_eq!(outcome.is_ok(), taken, "{shown:?}: {outcome:?}");
-    }
-    if !judges {
-        println!("SKIPPED: curl's own word on the answers (curl is missing)");
     }
 }
 
@@ -124,22 +125,21 @@ async fn non_http_greeting_fails_without_waiting_for_timeout() {
     assert!(said.starts_with("no HTTP answer: it begins with `J"), "{said}");
 }
 
-/// Runs `openssl` in `dir`. Returns `false` if it is not installed.
-fn openssl(dir: &std::path::Path, args: &str) -> bool {
+/// Runs `openssl` in `dir`.
+fn openssl(dir: &std::path::Path, args: &str) {
     let mut openssl = std::process::Command::new("openssl");
-    let Ok(output) = openssl.args(args.split(' ')).current_dir(dir).output() else { return false };
+    let output = openssl.args(args.split(' ')).current_dir(dir).output();
+    let output = output.expect("this test needs openssl");
     assert!(output.status.success(), "{args}: {}", String::from_utf8_lossy(&output.stderr));
-    true
 }
 
 #[tokio::test]
+#[ignore = "needs openssl"]
 async fn certificates_generated_by_openssl_are_verified() {
     let home = tempfile::tempdir().expect("a directory");
     let dir = home.path();
     let key = "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes";
-    if !openssl(dir, &format!("req -x509 {key} -keyout ca.key -out ca.pem -subj /CN=own -days 9")) {
-        return println!("SKIPPED: certificates of openssl (it is missing)");
-    }
+    openssl(dir, &format!("req -x509 {key} -keyout ca.key -out ca.pem -subj /CN=own -days 9"));
     std::fs::write(
         dir.join("policy"),
         "certificatePolicies=critical,1.2.3.4\nsubjectAltName=DNS:shop.test\n",

@@ -60,15 +60,27 @@ fn new_agent_kills_orphaned_activate_hook_before_fencing() {
     let world = World::steady_of(exclusive);
     let storage = Storage(world.file("storage"));
     assert_orphaned_hook_is_killed(&world, &storage, "process-group", false);
-    // Probe for cgroup support: without a usable cgroup, this agent refuses to start.
+}
+
+#[test]
+#[ignore = "needs a writable cgroup"]
+fn new_agent_kills_cgroup_of_orphaned_activate_hook_before_fencing() {
+    let _turn = alone();
+    let world = World::steady_of(exclusive);
+    let storage = Storage(world.file("storage"));
+    // Without a usable cgroup, this agent refuses to start.
     slow_agent(&world, &storage, "cgroup", true);
     let mut probe = start(&world.file("agent-east.toml"));
-    if !probe.wait_for_line_or_exit("hooks are killed as a cgroup", LIMIT) {
-        let said = probe.said.join("\n");
-        assert!(said.contains("kill_hooks_by = \"process-group\""), "{said}");
-        println!("SKIPPED: hooks in cgroups: {said}");
-        return;
-    }
+    let has_cgroup = probe.wait_for_line_or_exit("hooks are killed as a cgroup", LIMIT);
+    assert!(
+        has_cgroup,
+        "this test needs a writable cgroup:
+{}",
+        probe.said.join(
+            "
+"
+        )
+    );
     probe.signal(rustix::process::Signal::TERM);
     assert!(probe.ended(LIMIT).success());
     assert_orphaned_hook_is_killed(&world, &storage, "cgroup", true);

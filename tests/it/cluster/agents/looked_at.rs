@@ -237,12 +237,10 @@ fn switchover_skips_lease_wait_after_clean_agent_shutdown() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn may_act_script_runs_command_only_within_the_lease() {
     let _turn = alone();
-    if Command::new("curl").arg("--version").output().is_err() {
-        println!("SKIPPED: the example that asks an agent (wants curl)");
-        return;
-    }
+    crate::process::require_programs(&["curl"]);
     let (world, _storage, _agents) = with_agents();
     let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("config/may-act.sh");
     let runs = |plane: &str, command: &str| {

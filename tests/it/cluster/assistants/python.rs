@@ -11,10 +11,10 @@ use crate::process::BIPLANE;
 use crate::world::{EAST, WEST};
 
 #[test]
+#[ignore = "needs BIPLANE_MCP_PYTHON, a Python with the package mcp"]
 fn official_client_calls_every_tool_with_both_protocol_versions() {
-    let Some(python) = std::env::var_os("BIPLANE_MCP_PYTHON") else {
-        return println!("SKIPPED: the Python client of MCP is not installed (tests/run --all)");
-    };
+    let python = std::env::var_os("BIPLANE_MCP_PYTHON")
+        .expect("this test needs BIPLANE_MCP_PYTHON, a Python with the package mcp");
     let _turn = alone();
     let world = quiet_world();
     // `report` needs a switchover, and `drills` shows a drill.
