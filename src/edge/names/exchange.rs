@@ -65,7 +65,7 @@ async fn receive(socket: &UdpSocket, query: &Octets, most: usize) -> io::Result<
 }
 
 /// Queries over TCP. The length prefix limits the response to 64 KiB.
-pub(super) async fn by_tcp(server: SocketAddr, query: &Octets) -> io::Result<Octets> {
+async fn by_tcp(server: SocketAddr, query: &Octets) -> io::Result<Octets> {
     let mut stream = TcpStream::connect(server).await?;
     let length = u16::try_from(query.as_slice().len()).map_err(io::Error::other)?;
     let framed = [&length.to_be_bytes(), query.as_slice()].concat();

@@ -72,7 +72,8 @@ struct State {
 impl Files {
     /// Creates the loader without reading any file yet.
     pub(super) fn new(hosts: PathBuf, resolv: PathBuf, port: u16) -> Self {
-        let (hosts, resolv) = (Watched::new(hosts), Watched::new(resolv));
+        let hosts = Watched::new(hosts);
+        let resolv = Watched::new(resolv);
         Self { state: Mutex::new(State { hosts, resolv, looked: None, setup: None }), port }
     }
 

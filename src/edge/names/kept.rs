@@ -37,7 +37,8 @@ impl Names {
             turn.tick().await;
             let known = self.known();
             if known != kept {
-                let (file, text) = (file.clone(), to_text(&known));
+                let file = file.clone();
+                let text = to_text(&known);
                 // A failed write is retried at the next tick, since a full disk may have room
                 // again.
                 let done = tokio::task::spawn_blocking(move || write(&file, &text)).await;

@@ -16,17 +16,12 @@ pub const SERVERS: usize = 3;
 pub const SEARCH: usize = 32;
 /// Maximum bytes of `/etc/hosts` and of `/etc/resolv.conf` that are read. Later lines are ignored.
 pub const FILE_BYTES: u64 = 16 << 20;
-/// Buffer for a UDP answer, in bytes. Without EDNS a name server sends at most 512 bytes by UDP,
-/// and the rest by TCP.
-pub const UDP_BYTES: u16 = 1_232;
 /// Longest time for which addresses are used without a new query, even if their TTL is longer.
 pub const TTL_MOST: Duration = Duration::from_secs(10);
 /// Shortest time for which addresses are used without a new query, even if their TTL is shorter.
 pub const TTL_LEAST: Duration = Duration::from_secs(1);
 /// A name server that has not answered within this time counts as silent.
 pub const SERVER: Duration = Duration::from_secs(2);
-/// Time after which a UDP query is repeated. The wait doubles with each repetition.
-pub const RETRANSMIT: Duration = Duration::from_millis(100);
 /// Time after which the next name server is queried too if one has not answered.
 pub const NEXT_SERVER: Duration = Duration::from_millis(250);
 /// Time for which a silent name server is queried only after the others. Afterwards it is tried

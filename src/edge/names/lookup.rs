@@ -2,16 +2,16 @@
 //! families.
 
 use std::net::IpAddr;
-use std::str::FromStr as _;
 use std::time::Duration;
 
-use domain::base::{Name, Rtype};
 use futures_util::future::{Either, select};
+use hickory_resolver::proto::rr::{Name, RecordType};
 use tokio::time::timeout;
 
+use super::client::ServerReply;
 use super::files::Setup;
 use super::limits;
-use super::servers::{LookupPermit, ServerReply};
+use super::servers::LookupPermit;
 
 /// Addresses by family. A family is `None` if no name server answered for it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,10 +43,13 @@ pub(super) async fn look_up(
     place: &LookupPermit,
     early: &(dyn Fn(ResolvedAddresses) + Send + Sync),
 ) -> Resolution {
-    let (mut exists, mut all_sure, mut tried, mut failed) = (false, true, false, None);
+    let mut exists = false;
+    let mut all_sure = true;
+    let mut tried = false;
+    let mut failed = None;
     for candidate in setup.conf.candidates(name) {
         // With a long search domain, a name may become too long.
-        let Ok(full) = Name::from_str(&format!("{candidate}.")) else { continue };
+        let Ok(full) = Name::from_labels(candidate.split('.').map(str::as_bytes)) else { continue };
         tried = true;
         match both(setup, &full, place, early).await {
             CandidateResult::Found(found) => return Resolution::Found(found),
@@ -78,16 +81,17 @@ enum CandidateResult {
 /// Queries both families at once. IPv4 addresses count even if the IPv6 query fails.
 async fn both(
     setup: &Setup,
-    name: &Name<Vec<u8>>,
+    name: &Name,
     place: &LookupPermit,
     early: &(dyn Fn(ResolvedAddresses) + Send + Sync),
 ) -> CandidateResult {
-    let four = setup.servers.ask(name, Rtype::A, place);
+    let four = setup.servers.ask(name, RecordType::A, place);
     if setup.conf.no_aaaa {
         return joined(four.await, Some(ServerReply::No { whole: false, sure: true }));
     }
-    let six = setup.servers.ask(name, Rtype::AAAA, place);
-    let (four, six) = (std::pin::pin!(four), std::pin::pin!(six));
+    let six = setup.servers.ask(name, RecordType::AAAA, place);
+    let four = std::pin::pin!(four);
+    let six = std::pin::pin!(six);
     match select(four, six).await {
         Either::Left((found @ ServerReply::Found(..), mut six)) => {
             if let Ok(six) = timeout(limits::OTHER_FAMILY, &mut six).await {

@@ -6,8 +6,11 @@
 //! change. Only a negative answer from a name server counts against a name. While no name server
 //! responds, the last known addresses are used, however old they are, including those that an
 //! earlier process stored.
+//!
+//! `hickory-resolver` sends the queries and interprets the responses; see `client`.
 
 mod book;
+mod client;
 mod connect;
 mod exchange;
 mod files;

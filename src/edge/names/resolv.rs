@@ -29,50 +29,36 @@ impl ResolvConf {
     /// Parses `resolv.conf`. Servers listen at `port`. `host` is this machine's name, whose domain
     /// is the default search domain. Invalid lines are skipped, as the C library does.
     pub(super) fn read(text: &str, port: u16, host: &str) -> Self {
-        let mut conf = Self { servers: Vec::new(), ..Self::of_servers(Vec::new()) };
-        let mut search: Option<Vec<String>> = None;
-        for line in text.trim_start_matches('\u{feff}').lines() {
-            // A keyword must start its line.
-            let (keyword, rest) = line.split_once([' ', '\t']).unwrap_or((line, ""));
-            let mut words = rest.split_whitespace();
-            match keyword {
-                "nameserver" => {
-                    conf.servers.extend(words.next().and_then(|word| hosts::address(word, port)));
-                }
-                // The last `domain` or `search` line wins.
-                "domain" => search = Some(words.take(1).map(str::to_owned).collect()),
-                "search" => search = Some(words.map(str::to_owned).collect()),
-                "options" => words.for_each(|word| conf.take_option(word)),
-                _ => {}
-            }
+        let text = text.trim_start_matches('\u{feff}');
+        let (file, _invalid_lines) = resolv_conf::Config::parse_with_errors(text.as_bytes());
+
+        let addresses =
+            file.nameservers.iter().filter_map(|ip| hosts::address(&ip.to_string(), port));
+        let mut servers: Vec<SocketAddr> = addresses.take(limits::SERVERS).collect();
+        if servers.is_empty() {
+            servers.push((Ipv4Addr::LOCALHOST, port).into());
         }
-        let own_domain = || host.split_once('.').map(|(_, domain)| domain.to_owned());
-        let search = search.unwrap_or_else(|| own_domain().into_iter().collect());
-        let search = search.iter().map(|domain| domain.trim_matches('.').to_ascii_lowercase());
-        conf.search = search.take(limits::SEARCH).collect();
-        conf.servers.truncate(limits::SERVERS);
-        if conf.servers.is_empty() {
-            conf.servers.push((Ipv4Addr::LOCALHOST, port).into());
+
+        let mut domains: Vec<&str> = file.get_last_search_or_domain().map(String::as_str).collect();
+        if file.get_search().is_none() && file.get_domain().is_none() {
+            domains.extend(host.split_once('.').map(|(_, domain)| domain));
         }
-        conf
+        let search = domains.iter().map(|domain| domain.trim_matches('.').to_ascii_lowercase());
+
+        Self {
+            servers,
+            search: search.take(limits::SEARCH).collect(),
+            ndots: usize::try_from(file.ndots).map_or(NDOTS, |ndots| ndots.min(NDOTS)),
+            rotate: file.rotate,
+            by_tcp: file.use_vc,
+            no_aaaa: file.no_aaaa,
+        }
     }
 
     /// Creates settings with these servers and no search list.
     pub(super) const fn of_servers(servers: Vec<SocketAddr>) -> Self {
         let search = Vec::new();
         Self { servers, search, ndots: 1, rotate: false, by_tcp: false, no_aaaa: false }
-    }
-
-    fn take_option(&mut self, word: &str) {
-        match word.split_once(':') {
-            Some(("ndots", count)) => {
-                self.ndots = count.parse().map_or(self.ndots, |count: usize| count.min(NDOTS));
-            }
-            None if word == "rotate" => self.rotate = true,
-            None if word == "use-vc" => self.by_tcp = true,
-            None if word == "no-aaaa" => self.no_aaaa = true,
-            _ => {}
-        }
     }
 
     /// Returns the fully qualified candidates for a name, in the order in which they are tried.

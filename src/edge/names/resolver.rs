@@ -131,7 +131,8 @@ impl Names {
     /// Prefetches a name, because the first connection has little time and the name servers may be
     /// down by then.
     pub fn prepare(&self, endpoint: &Endpoint) {
-        let (names, endpoint) = (self.clone(), endpoint.clone());
+        let names = self.clone();
+        let endpoint = endpoint.clone();
         tokio::spawn(async move { names.addresses(&endpoint, Instant::now()).await });
     }
 
@@ -286,7 +287,8 @@ fn interleave_families(found: &[SocketAddr], port: u16) -> Vec<SocketAddr> {
     let mut v6 = found.iter().filter(|address| address.is_ipv6());
     let mut all = Vec::new();
     while all.len() < limits::ADDRESSES {
-        let (four, six) = (v4.next(), v6.next());
+        let four = v4.next();
+        let six = v6.next();
         if four.is_none() && six.is_none() {
             break;
         }

@@ -1,21 +1,17 @@
 //! Queries this host's name servers, and tracks which of them respond.
 
 use std::collections::BTreeMap;
-use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
 
-use domain::base::iana::{Class, Rcode};
-use domain::base::{MessageBuilder, Name, Rtype};
-use domain::rdata::{A, Aaaa};
 use futures_util::StreamExt as _;
 use futures_util::future::{BoxFuture, FutureExt as _};
 use futures_util::stream::FuturesUnordered;
+use hickory_resolver::proto::rr::{Name, RecordType};
 use tokio::sync::OwnedSemaphorePermit;
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{Instant, sleep_until};
 
-use super::exchange::{self, Octets, exchange};
+use super::client::{Client, ServerReply};
 use super::limits;
 use super::resolv::ResolvConf;
 
@@ -24,38 +20,15 @@ use super::resolv::ResolvConf;
 #[derive(Debug)]
 pub(super) struct Servers {
     all: Vec<Arc<Server>>,
-    by_tcp: bool,
     /// With `options rotate`, the index of the server at which the next query starts.
     rotate: Option<AtomicUsize>,
 }
 
 #[derive(Debug)]
 struct Server {
-    address: SocketAddr,
+    client: Client,
     /// If the server is silent, the time of its last timeout or retry.
     away: Mutex<Option<Instant>>,
-}
-
-/// The name servers' reply for one name and one address family.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum ServerReply {
-    /// The addresses and their TTL.
-    Found(Vec<IpAddr>, Duration),
-    /// The name has no address of this family.
-    No {
-        /// The name does not exist at all (NXDOMAIN).
-        whole: bool,
-        /// False if an earlier server in the list failed to answer, since that one might know the
-        /// name.
-        sure: bool,
-    },
-    /// No server gave a usable answer.
-    Unknown {
-        /// Whether any server timed out.
-        silent: bool,
-        /// Each server's reason.
-        why: String,
-    },
 }
 
 /// A permit for one lookup, held until the last server has responded or timed out.
@@ -63,36 +36,34 @@ pub(super) type LookupPermit = Arc<OwnedSemaphorePermit>;
 
 impl Servers {
     pub(super) fn new(conf: &ResolvConf) -> Self {
-        let server =
-            |address: &SocketAddr| Arc::new(Server { address: *address, away: Mutex::default() });
+        let server = |&address| {
+            Arc::new(Server { client: Client::new(address, conf.by_tcp), away: Mutex::default() })
+        };
         let all = conf.servers.iter().map(server).collect();
-        Self { all, by_tcp: conf.by_tcp, rotate: conf.rotate.then(AtomicUsize::default) }
+        Self { all, rotate: conf.rotate.then(AtomicUsize::default) }
     }
 
     /// Queries the servers in turn. The next one is queried as soon as the previous one fails or is
     /// slow.
     pub(super) async fn ask(
         &self,
-        name: &Name<Vec<u8>>,
-        record: Rtype,
+        name: &Name,
+        record: RecordType,
         place: &LookupPermit,
     ) -> ServerReply {
-        let query = match query(name, record) {
-            Ok(query) => Arc::new(query),
-            Err(why) => return ServerReply::Unknown { silent: false, why },
-        };
         let ask = |rank: usize, server: &Arc<Server>| -> BoxFuture<'static, (usize, ServerReply)> {
-            let (server, query, by_tcp) = (Arc::clone(server), Arc::clone(&query), self.by_tcp);
-            if record != Rtype::A {
+            let server = Arc::clone(server);
+            let name = name.clone();
+            if record != RecordType::A {
                 // Some firewalls drop AAAA queries, so their timeouts do not mark the server as
                 // silent.
-                return async move { (rank, server.ask(&query, by_tcp).await) }.boxed();
+                return async move { (rank, server.client.query(name, record).await) }.boxed();
             }
             // The task continues even if another server was faster, to learn whether this one
             // responds.
             let place = Arc::clone(place);
             let asked = tokio::spawn(async move {
-                let said = server.ask(&query, by_tcp).await;
+                let said = server.client.query(name, record).await;
                 server.answered(!matches!(said, ServerReply::Unknown { silent: true, .. }));
                 drop(place);
                 said
@@ -101,7 +72,7 @@ impl Servers {
                 || ServerReply::Unknown { silent: false, why: "this node is stopping".to_owned() };
             async move { (rank, asked.await.unwrap_or_else(|_| lost())) }.boxed()
         };
-        let mut round = Round::new(self.in_order(), record == Rtype::A);
+        let mut round = Round::new(self.in_order(), record == RecordType::A);
         let mut under_way = FuturesUnordered::new();
         for rank in round.tried_again() {
             under_way.push(ask(rank, &round.asked(rank)));
@@ -162,7 +133,8 @@ impl Round {
             let away = server.away().is_some();
             (server, away)
         });
-        let (asked, said) = (BTreeMap::new(), BTreeMap::new());
+        let asked = BTreeMap::new();
+        let said = BTreeMap::new();
         Self { servers: servers.collect(), thorough, asked, said }
     }
 
@@ -210,7 +182,9 @@ impl Round {
             None => !self.thorough,
         };
         let has_no = self.no().is_some();
-        let (mut sure, mut silence, mut reasons) = (true, false, Vec::new());
+        let mut sure = true;
+        let mut silence = false;
+        let mut reasons = Vec::new();
         for (rank, (_, away)) in self.servers.iter().enumerate() {
             match self.said.get(&rank) {
                 Some(ServerReply::No { whole, .. }) => {
@@ -251,65 +225,4 @@ impl Server {
         let mut away = self.away.lock().unwrap_or_else(PoisonError::into_inner);
         *away = if answers { None } else { Some(Instant::now()) };
     }
-
-    async fn ask(&self, query: &Octets, by_tcp: bool) -> ServerReply {
-        let (server, ip) = (self.address, self.address.ip());
-        let exchanged = async {
-            if by_tcp {
-                return exchange::by_tcp(server, query).await;
-            }
-            exchange(server, query, limits::RETRANSMIT, limits::UDP_BYTES).await
-        };
-        let unknown = |silent: bool, why: String| ServerReply::Unknown { silent, why };
-        match timeout(limits::SERVER, exchanged).await {
-            Err(_) => unknown(true, format!("{ip} does not answer")),
-            Ok(Err(error)) => unknown(false, format!("{ip}: {error}")),
-            Ok(Ok(answer)) => {
-                read(&answer).unwrap_or_else(|why| unknown(false, format!("{ip} says {why}")))
-            }
-        }
-    }
-}
-
-/// Builds a query with a random id. It has no EDNS, because some servers reject that.
-fn query(name: &Name<Vec<u8>>, record: Rtype) -> Result<Octets, String> {
-    let mut id = [0; 2];
-    getrandom::fill(&mut id).map_err(|error| error.to_string())?;
-    let mut builder = MessageBuilder::new_vec();
-    builder.header_mut().set_id(u16::from_be_bytes(id));
-    builder.header_mut().set_rd(true);
-    let mut question = builder.question();
-    question.push((name, record, Class::IN)).map_err(|error| error.to_string())?;
-    Ok(question.into_message())
-}
-
-/// Parses a response, including the addresses behind a CNAME. Fails if it says nothing about the
-/// name.
-fn read(answer: &Octets) -> Result<ServerReply, String> {
-    let (header, counts) = (answer.header(), answer.header_counts());
-    match header.rcode() {
-        Rcode::NOERROR => {}
-        Rcode::NXDOMAIN => return Ok(ServerReply::No { whole: true, sure: true }),
-        rcode => return Err(rcode.to_string()),
-    }
-    let broken = |error: domain::base::wire::ParseError| format!("something unreadable: {error}");
-    let (mut found, mut good_for) = (Vec::new(), limits::TTL_MOST);
-    for record in answer.answer().map_err(broken)? {
-        let record = record.map_err(broken)?;
-        good_for = good_for.min(record.ttl().into_duration());
-        if let Some(record) = record.to_record::<A>().map_err(broken)? {
-            found.push(IpAddr::from(record.data().addr()));
-        } else if let Some(record) = record.to_record::<Aaaa>().map_err(broken)? {
-            found.push(IpAddr::from(record.data().addr()));
-        }
-    }
-    if !found.is_empty() {
-        return Ok(ServerReply::Found(found, good_for.max(limits::TTL_LEAST)));
-    }
-    // An empty response from a server that is neither authoritative nor recursive. Try another
-    // server, as the C library does.
-    if counts.ancount() == 0 && counts.arcount() == 0 && !header.aa() && !header.ra() {
-        return Err("that others know it".to_owned());
-    }
-    Ok(ServerReply::No { whole: false, sure: true })
 }

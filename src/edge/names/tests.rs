@@ -120,7 +120,8 @@ fn answer(query: &Message<Vec<u8>>, name: &str, record: Rtype, reply: Reply) -> 
 /// name.
 async fn servers<const COUNT: usize>() -> (u16, [Server; COUNT]) {
     let sockets = 'free: loop {
-        let (mut port, mut sockets) = (0, Vec::new());
+        let mut port = 0;
+        let mut sockets = Vec::new();
         for place in 0..u8::try_from(COUNT).expect("a few") {
             let Ok(socket) =
                 UdpSocket::bind(SocketAddr::from(([127, 0, 0, 2 + place], port))).await

@@ -147,7 +147,8 @@ async fn localhost_resolves_without_name_server() {
 async fn stored_addresses_are_used_after_restart_without_name_server() {
     let (port, [server]) = servers().await;
     server.reply(|_, _| is("192.0.2.7"));
-    let (etc, dir) = (Etc::new("", &nameservers(1)), tempfile::tempdir().unwrap());
+    let etc = Etc::new("", &nameservers(1));
+    let dir = tempfile::tempdir().unwrap();
     let first = etc.names(port);
     let keeps = tokio::spawn(first.clone().keep_in(dir.path().to_owned()));
     assert_eq!(found(&first, "web.test").await, "192.0.2.7");

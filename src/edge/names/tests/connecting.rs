@@ -29,7 +29,9 @@ async fn race_error(ends: &[Option<Errno>]) -> io::Error {
 
 #[tokio::test]
 async fn most_informative_error_wins_in_any_order() {
-    let (refused, own, no_route) = (Errno::CONNREFUSED, Errno::ADDRNOTAVAIL, Errno::NETUNREACH);
+    let refused = Errno::CONNREFUSED;
+    let own = Errno::ADDRNOTAVAIL;
+    let no_route = Errno::NETUNREACH;
     for ends in [
         [Some(refused), Some(own), None],
         [Some(own), None, Some(refused)],
