@@ -7,6 +7,8 @@ use tracing_subscriber::EnvFilter;
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 
+use super::log_targets::with_current_targets;
+
 /// The format of log lines.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -63,7 +65,9 @@ fn parse(filter: &str) -> Result<EnvFilter, LoggingError> {
             return Err(wrong(format!("`{level}` is not a level")));
         }
     }
-    EnvFilter::builder().parse(filter).map_err(|error| wrong(error.to_string()))
+    EnvFilter::builder()
+        .parse(with_current_targets(filter))
+        .map_err(|error| wrong(error.to_string()))
 }
 
 type Registry<F> = tracing_subscriber::layer::Layered<F, tracing_subscriber::Registry>;

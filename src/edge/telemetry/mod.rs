@@ -8,6 +8,7 @@
 
 mod comparison;
 mod event;
+mod log_targets;
 mod logging;
 mod metrics;
 pub mod names;

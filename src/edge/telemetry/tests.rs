@@ -60,7 +60,8 @@ fn finished_switchover_is_counted_by_result() {
 }
 
 fn status(groups: usize) -> Status {
-    let (east, west) = (PlaneName::new("east").unwrap(), PlaneName::new("west").unwrap());
+    let east = PlaneName::new("east").unwrap();
+    let west = PlaneName::new("west").unwrap();
     let site = SiteName::new("north").unwrap();
     let plane = |name: &PlaneName| PlaneStatus {
         reasons: Reasons::default(),
@@ -218,7 +219,8 @@ fn visit(folder: &Path, see: &mut dyn FnMut(&Path, &str)) {
 #[test]
 fn every_metric_in_sources_is_in_table() {
     let known: BTreeSet<_> = METRICS.iter().map(|row| row.name).collect();
-    let (mut seen, mut strangers) = (0, Vec::new());
+    let mut seen = 0;
+    let mut strangers = Vec::new();
     visit(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../../src"), &mut |path, text| {
         for name in quoted_names(text) {
             seen += 1;
