@@ -1,20 +1,56 @@
-//! Biplane: a dual-plane failover controller.
+//! Biplane is a failover controller for services that run in two places (planes). Three controllers
+//! watch both planes, and switch DNS and traffic by quorum.
 //!
-//! The modules stand in the order in which a decision travels; see `docs/architecture.md`.
-//! Below the glass floor (everything in [`kernel`]) there is no clock, randomness, async, I/O,
-//! float or hash order: time and effects are values.
+//! Most users need only the `biplane` binary and its HTTP API. This library holds their code.
+//!
+//! # For other programs
+//!
+//! | Task | Start at |
+//! |---|---|
+//! | Read and validate configuration | [`config::parse_cluster`] and the other parsers in [`config`] |
+//! | Call a cluster's API | [`edge::api::client::ApiClient`] |
+//! | Build requests and read responses | the bodies in [`edge::api`], documents such as [`kernel::controller::Status`], and the names in [`kernel::domain`] |
+//! | Simulate failures | [`sim::scenario::Scenario`] for one run, [`sim::campaign`] for many seeds |
+//!
+//! This example simulates the loss of a plane, in virtual time and without a network:
+//!
+//! ```
+//! use biplane::sim::scenario::Scenario;
+//!
+//! let text = "
+//! seed 1
+//! at 10s plane east dead
+//! run 40s
+//! must hold shop on west
+//! ";
+//! let scenario = Scenario::parse(text).expect("the scenario is valid");
+//! assert!(scenario.run(false).passed());
+//! ```
+//!
+//! # Internal
+//!
+//! Everything else is public only so that Biplane's own crates and tests can use it, and its
+//! signatures and fields change between versions. A renamed item keeps its former path as a hidden
+//! alias. Depend on `biplane`, not on the `biplane-*` crates, which have no such aliases.
+//!
+//! - [`kernel`] makes all decisions. It is deterministic: time and effects are values.
+//! - [`edge`] does the I/O: sockets, disks and processes.
+//! - [`gateway`] proxies users' traffic to the active plane.
+//! - [`runtime`] runs the kernel with real clocks and I/O.
+//! - [`twin`] replays a controller's journal.
+//! - [`cli`] is the command line.
+//!
+//! `docs/architecture.md` describes these layers.
 
-pub use biplane_kernel as kernel;
+// The documentation links to the crates themselves. Compiled code gets the same items through
+// `compat`, which adds their former names.
+#[cfg(not(doc))]
+mod compat;
 
-pub use biplane_edge as edge;
-
-pub use biplane_gateway as gateway;
-
-pub use biplane_config as config;
-
-pub use biplane_runtime as runtime;
-pub use biplane_sim as sim;
-
-pub use biplane_twin as twin;
-
-pub use biplane_cli as cli;
+#[cfg(not(doc))]
+pub use compat::{cli, config, edge, gateway, kernel, runtime, sim, twin};
+#[cfg(doc)]
+pub use {
+    biplane_cli as cli, biplane_config as config, biplane_edge as edge, biplane_gateway as gateway,
+    biplane_kernel as kernel, biplane_runtime as runtime, biplane_sim as sim, biplane_twin as twin,
+};

@@ -27,6 +27,7 @@ mod peers;
 mod picture;
 mod process;
 mod reference;
+mod released_paths;
 mod room;
 mod simulate;
 mod tidy;
