@@ -32,7 +32,8 @@ pub fn date_time(text: &str) -> Option<f64> {
 /// Parses `H:MM` or `H:MM:SS.fff` into seconds since midnight.
 fn of_day(clock: &str) -> Option<f64> {
     let mut parts = clock.splitn(3, ':');
-    let (hours, minutes) = (parts.next()?.parse::<u8>().ok()?, parts.next()?.parse::<u8>().ok()?);
+    let hours = parts.next()?.parse::<u8>().ok()?;
+    let minutes = parts.next()?.parse::<u8>().ok()?;
     let seconds =
         parts.next().map_or(Some(0.0), |part| part.replace(',', ".").parse::<f64>().ok())?;
     (hours < 24 && minutes < 60 && seconds < 61.0)

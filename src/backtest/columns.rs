@@ -73,7 +73,8 @@ pub(super) fn history(
         let series = |Column { name, values }| Series { name, points: points(&values) };
         return Ok(History::Signals(columns.into_iter().map(series).collect(), labels));
     }
-    let (mut figures, mut rates) = (BTreeMap::new(), Vec::new());
+    let mut figures = BTreeMap::new();
+    let mut rates = Vec::new();
     // The highest failure count of any row is a lower bound for the number of requests.
     let failed =
         columns.iter().filter(|column| matches!(parts(&column.name), Some((_, _, Unit::Failed))));

@@ -114,7 +114,9 @@ pub(super) fn rank(text: &str) -> Result<Report, Failure> {
                 score.first += usize::from(rank == Some(1));
                 score.among_three += usize::from(rank.is_some());
             }
-            let (set, signal, known) = (set.to_owned(), issue.worse.clone(), issue.culprit.clone());
+            let set = set.to_owned();
+            let signal = issue.worse.clone();
+            let known = issue.culprit.clone();
             report.incidents.push(Ranked {
                 set,
                 issue: place,

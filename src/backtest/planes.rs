@@ -224,8 +224,11 @@ impl Planes {
         steps.sort_by(f64::total_cmp);
         let step = steps.get(steps.len() / 2).copied().unwrap_or(1.0);
         let mut comparison = Comparison::new(self.services.len(), learn);
-        let (mut episodes, mut judged, mut last) = (Vec::<Episode>::new(), 0, None);
-        let (mut silences, mut onset) = (Silences::new(self.services.len()), None::<Onset>);
+        let mut episodes = Vec::<Episode>::new();
+        let mut judged = 0;
+        let mut last = None;
+        let mut silences = Silences::new(self.services.len());
+        let mut onset = None::<Onset>;
         let uncompared: Vec<String> = (self.services.iter().zip(&self.feeds))
             .filter(|(_, feeds)| !comparable(feeds))
             .map(|(service, _)| service.clone())

@@ -12,7 +12,8 @@ pub(super) const LEARNING_SECONDS: f64 = 2.0 * 86_400.0;
 
 /// Returns the difference between the latest and the earliest time, or 0 if there are none.
 pub(super) fn span(seconds: impl Iterator<Item = f64> + Clone) -> f64 {
-    let (first, last) = (seconds.clone().reduce(f64::min), seconds.reduce(f64::max));
+    let first = seconds.clone().reduce(f64::min);
+    let last = seconds.reduce(f64::max);
     first.zip(last).map_or(0.0, |(first, last)| last - first)
 }
 
@@ -64,7 +65,9 @@ impl Labels {
         }
         let mut anomalies = self.anomalies.clone();
         anomalies.sort_by(|a, b| a.0.total_cmp(&b.0));
-        let (mut found, mut inside, mut counted) = (0, 0, 0);
+        let mut found = 0;
+        let mut inside = 0;
+        let mut counted = 0;
         for (from, to) in anomalies {
             let first = alarms.partition_point(|alarm| alarm.second.0 < from);
             let end = alarms.partition_point(|alarm| alarm.second.0 <= to);
@@ -113,7 +116,8 @@ pub struct Report {
 pub(super) fn judge(all: Vec<Series>, labels: &Labels, notes: &mut Vec<String>) -> Report {
     let mut report =
         Report { series: all.len(), values: 0, weeks: 0.0, alarms: Vec::new(), score: None };
-    let (mut missing, mut longest) = (0, 0.0_f64);
+    let mut missing = 0;
+    let mut longest = 0.0_f64;
     for mut series in all {
         missing += series.points.extract_if(.., |(_, value)| !value.is_finite()).count();
         // Sorted by value too, so that the order of the lines never matters.
@@ -142,7 +146,9 @@ impl Report {
     fn add(&mut self, Series { name, points }: &Series, judged_from: f64) {
         let Some(&(start, _)) = points.first() else { return };
         let scale = Scale::of(points.iter().map(|(_, value)| *value));
-        let (mut range, mut last, mut open) = (Range::default(), start, false);
+        let mut range = Range::default();
+        let mut last = start;
+        let mut open = false;
         for &(second, value) in points {
             let unusual = range.observe((second - start) as u64, scale.whole(value));
             let judged = second >= judged_from && range.usual().is_some();
@@ -151,7 +157,9 @@ impl Report {
             let Some(unusual) = unusual.filter(|_| judged) else { continue };
             if unusual.begins {
                 let [usual_low, usual_high] = unusual.usual.map(|end| scale.back(end));
-                let (second, series, side) = (Second(second), name.clone(), unusual.side);
+                let second = Second(second);
+                let series = name.clone();
+                let side = unusual.side;
                 self.alarms.push(Alarm {
                     second,
                     until: second,

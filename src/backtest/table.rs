@@ -198,7 +198,8 @@ impl<'a> Rows<'a> {
         if self.separator == ',' {
             return Ok(());
         }
-        let (mut pointed, mut whole) = (BTreeMap::new(), BTreeSet::new());
+        let mut pointed = BTreeMap::new();
+        let mut whole = BTreeSet::new();
         for (number, cells) in self.cells() {
             for (at, cell) in cells.into_iter().enumerate().skip(self.time_cells) {
                 if cell.contains('.') && Mark::Point.number(cell).is_some() {
@@ -293,7 +294,8 @@ impl<'a> Rows<'a> {
             let rows: Vec<_> =
                 self.cells().map(|(number, cells)| (number, labels(cells))).collect();
             let differ = |pair: &[usize]| {
-                let (a, b) = (&rows[pair[0]], &rows[pair[1]]);
+                let a = &rows[pair[0]];
+                let b = &rows[pair[1]];
                 let at = a.1.iter().zip(&b.1).position(|(a, b)| a != b)?;
                 Some((a.0, b.0, quoted(&text_columns[at].1)))
             };
@@ -448,7 +450,8 @@ mod tests {
             "# anomaly 1 ",
             "\0",
         ];
-        let (mut rng, mut accepted) = (Rng::stream(1, Stream::Requests), 0);
+        let mut rng = Rng::stream(1, Stream::Requests);
+        let mut accepted = 0;
         for _ in 0..5_000 {
             let text: String = (0..rng.between(1, 14)).map(|_| *rng.pick(&parts)).collect();
             let Ok(table) = read(&decode(text.as_bytes()), &mut Vec::new()) else { continue };

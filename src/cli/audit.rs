@@ -14,9 +14,9 @@ use biplane_runtime::clock::Clock;
 use file::{ExportWriter, FORMAT, Footer, Header};
 use judge::{Verified, judge};
 
-use super::exit::{Exit, Failure};
-use super::reach::Reach;
-use super::{Context, block_on, output, print, print_json, say};
+use crate::client::reach::Reach;
+use crate::exit::{Exit, Failure};
+use crate::{Context, block_on, output, print, print_json, say};
 
 /// Commands on the audit log.
 #[derive(Debug, clap::Subcommand)]
@@ -86,7 +86,8 @@ struct Exported {
 
 impl Exported {
     fn words(&self, file: &Path) -> String {
-        let (first, last) = (self.first.unwrap_or_default(), self.last.unwrap_or_default());
+        let first = self.first.unwrap_or_default();
+        let last = self.last.unwrap_or_default();
         let mut text = format!(
             "{} entries, {first} to {last}, written to {}\nhead {}\n",
             self.entries,
@@ -225,7 +226,8 @@ fn verify(file: &Path, noted: &[String], context: &Context) -> Result<Exit, Fail
     if context.shared.json {
         print_json(&verified)?;
     } else {
-        let (first, last) = (verified.first.unwrap_or_default(), verified.last.unwrap_or_default());
+        let first = verified.first.unwrap_or_default();
+        let last = verified.last.unwrap_or_default();
         for fault in &verified.faults {
             print(&format!("{fault}\n"));
         }

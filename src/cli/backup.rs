@@ -9,9 +9,9 @@ use biplane_kernel::domain::spoken_span;
 use biplane_kernel::ledger::{Backup, BackupHeader};
 use biplane_runtime::clock::Clock;
 
-use super::exit::{Exit, Failure};
-use super::reach::Reach;
-use super::{Context, block_on, print, print_exactly, print_json};
+use crate::client::reach::Reach;
+use crate::exit::{Exit, Failure};
+use crate::{Context, block_on, print, print_exactly, print_json};
 
 /// Arguments of `biplane backup`.
 #[derive(Debug, clap::Args)]

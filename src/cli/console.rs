@@ -2,9 +2,9 @@
 
 use biplane_edge::api::LoginLink;
 
-use super::exit::{Exit, Failure};
-use super::reach::Reach;
-use super::{Context, block_on, print, print_json, say};
+use crate::client::reach::Reach;
+use crate::exit::{Exit, Failure};
+use crate::{Context, block_on, print, print_json, say};
 
 /// Requests a one-time login link from any controller. Returns the URL and its lifetime in minutes.
 pub(super) async fn link(reach: &Reach) -> Result<(String, u64), Failure> {

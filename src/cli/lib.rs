@@ -7,60 +7,28 @@
     reason = "programs for people: they print, and they wait on real clocks"
 )]
 
-mod agent;
-mod approvals;
 mod audit;
 mod backtest;
 mod backup;
-mod capture;
 mod certificate;
-mod check_files;
-mod client_dir;
-mod compare;
-mod config;
-mod config_check;
+mod client;
 mod console;
 pub mod demo;
-mod drill;
-mod driver;
-mod evacuate;
-mod events;
 pub mod exit;
-pub mod explain;
-mod follow;
-mod freeze;
-mod gateway;
-mod holder;
-pub mod init;
-mod known_generation;
+pub mod inspect;
 mod man_pages;
 mod mcp;
 mod member;
-mod member_text;
-mod new_cluster;
-mod node;
 mod notify;
-mod observer;
-mod page;
-mod parent;
-mod programs;
-mod reach;
-mod ready;
-mod remove_gateway;
-mod render;
+pub mod operate;
+mod output;
 mod replay;
 mod report;
 mod restore;
-mod shift;
-mod show;
+mod serve;
+pub mod setup;
 pub mod simulate;
-mod status;
-pub mod switch;
-mod switchover;
-mod tls_files;
 mod token;
-mod toml_values;
-mod trouble;
 mod typed;
 mod upgrade;
 
@@ -107,40 +75,40 @@ pub enum Command {
     /// Run a demo cluster on this machine and fail one plane
     Demo(demo::DemoArgs),
     /// Create the files for a new cluster: configuration, certificates, keys and the first token
-    Init(new_cluster::InitArgs),
+    Init(setup::new_cluster::InitArgs),
     /// Run a controller
-    Node(node::NodeArgs),
+    Node(serve::node::NodeArgs),
     /// Run a standalone observer: it checks the planes and votes on their health
-    Observer(observer::ObserverArgs),
+    Observer(serve::observer::ObserverArgs),
     /// Run a gateway: a TCP proxy to the active plane. Or remove one that is gone
-    Gateway(gateway::GatewayArgs),
+    Gateway(serve::gateway::GatewayArgs),
     /// Run an agent: it starts and stops the service of an exclusive group
-    Agent(agent::AgentArgs),
+    Agent(serve::agent::AgentArgs),
     /// Run a driver: it writes routes to your own DNS servers, proxies and routers
-    Driver(driver::DriverArgs),
+    Driver(serve::driver::DriverArgs),
     /// Check configuration files; show, compare and change a cluster's configuration
     #[command(subcommand)]
-    Config(config::ConfigCommand),
+    Config(setup::config::ConfigCommand),
     /// Show the cluster: groups, planes, health, controllers and gateways
-    Status(status::StatusArgs),
+    Status(inspect::status::StatusArgs),
     /// Print a link that opens the web console, logged in with your token. It works once
     Console,
     /// Serve an AI assistant over the Model Context Protocol, on standard input and output
     Mcp,
     /// Switch a group to the other plane, and follow the switchover until it ends
-    Switch(switch::SwitchArgs),
+    Switch(operate::switch::SwitchArgs),
     /// Retry, skip, abort, pause or resume a switchover
     #[command(subcommand)]
-    Switchover(switchover::SwitchoverCommand),
+    Switchover(operate::switchover::SwitchoverCommand),
     /// Manage the agents of exclusive groups
     #[command(subcommand)]
-    Holder(holder::HolderCommand),
+    Holder(operate::holder::HolderCommand),
     /// Run a failover drill: switch to the other plane and back, and report the result
     #[command(subcommand)]
-    Drill(drill::DrillCommand),
+    Drill(operate::drill::DrillCommand),
     /// Shift traffic to the other plane in steps, and roll back if that plane does worse
     #[command(subcommand)]
-    Shift(shift::ShiftCommand),
+    Shift(operate::shift::ShiftCommand),
     /// List, replace and move controllers
     #[command(subcommand)]
     Member(member::MemberCommand),
@@ -150,38 +118,38 @@ pub enum Command {
     /// Issue a certificate for a client or an observer. Or list and renew certificates, and replace the CA
     Certificate(certificate::CertificateArgs),
     /// List pending approval requests
-    Pending(approvals::PendingArgs),
+    Pending(operate::approvals::PendingArgs),
     /// Approve a pending request. A failover then starts if fresh health checks still support it
-    Approve(approvals::ApproveArgs),
+    Approve(operate::approvals::ApproveArgs),
     /// Deny a pending request: the group stays where it is
-    Deny(approvals::DenyArgs),
+    Deny(operate::approvals::DenyArgs),
     /// List open alarms
-    Alarms(approvals::AlarmsArgs),
+    Alarms(operate::approvals::AlarmsArgs),
     /// Acknowledge an alarm
-    Ack(approvals::AckArgs),
+    Ack(operate::approvals::AckArgs),
     /// Test the receivers of alarms
     #[command(subcommand)]
     Notify(notify::NotifyCommand),
     /// Suspend automatic switchovers of a group; manual ones still work
-    Freeze(freeze::FreezeArgs),
+    Freeze(operate::freeze::FreezeArgs),
     /// Resume automatic switchovers of a group
-    Thaw(freeze::ThawArgs),
+    Thaw(operate::freeze::ThawArgs),
     /// Exclude a plane as a switchover target; groups on it stay
-    Drain(freeze::DrainArgs),
+    Drain(operate::freeze::DrainArgs),
     /// Allow a plane as a switchover target again
-    Undrain(freeze::UndrainArgs),
+    Undrain(operate::freeze::UndrainArgs),
     /// Switch every group away from a plane, and exclude it as a target
-    Evacuate(evacuate::EvacuateArgs),
+    Evacuate(operate::evacuate::EvacuateArgs),
     /// Show whether groups could fail over right now, and what to do if not
-    Ready(ready::ReadyArgs),
+    Ready(inspect::ready::ReadyArgs),
     /// Explain why a group switched or did not, or show one switchover with its votes and steps
-    Explain(explain::ExplainArgs),
+    Explain(inspect::explain::ExplainArgs),
     /// Compare the planes: which is slower or fails more than usual, the likely culprit, and capacity
-    Compare(compare::CompareArgs),
+    Compare(inspect::compare::CompareArgs),
     /// Write an incident report for a switchover or an outage: user impact, and recovery times against your goals
     Report(report::ReportArgs),
     /// Show cluster events, or follow them
-    Events(events::EventsArgs),
+    Events(inspect::events::EventsArgs),
     /// Export and verify the audit log
     #[command(subcommand)]
     Audit(audit::AuditCommand),
@@ -230,7 +198,8 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     };
     let Cli { shared, command } = cli;
     let json = shared.json;
-    let act = || parent::bind(shared.parent).and_then(|()| run(command, &Context { shared }));
+    let act =
+        || serve::parent::bind(shared.parent).and_then(|()| run(command, &Context { shared }));
     // After a panic only the exit code is needed, so unwind safety does not matter. The panic hook
     // has printed the panic or, in the simulator, recorded it.
     match std::panic::catch_unwind(std::panic::AssertUnwindSafe(act)) {
@@ -303,40 +272,40 @@ fn parse(args: impl IntoIterator<Item = OsString>) -> Result<Cli, clap::Error> {
 fn run(command: Command, context: &Context) -> Result<Exit, Failure> {
     match command {
         Command::Demo(args) => demo::run(args, context),
-        Command::Init(args) => new_cluster::run(args, context),
-        Command::Node(args) => node::run(&args),
-        Command::Observer(args) => observer::run(&args),
-        Command::Gateway(args) => gateway::run(&args, context),
-        Command::Agent(args) => agent::run(&args),
-        Command::Driver(args) => driver::run(&args, context),
-        Command::Config(command) => config::run(command, context),
-        Command::Status(args) => status::run(&args, context),
+        Command::Init(args) => setup::new_cluster::run(args, context),
+        Command::Node(args) => serve::node::run(&args),
+        Command::Observer(args) => serve::observer::run(&args),
+        Command::Gateway(args) => serve::gateway::run(&args, context),
+        Command::Agent(args) => serve::agent::run(&args),
+        Command::Driver(args) => serve::driver::run(&args, context),
+        Command::Config(command) => setup::config::run(command, context),
+        Command::Status(args) => inspect::status::run(&args, context),
         Command::Console => console::run(context),
         Command::Mcp => mcp::run(context),
-        Command::Switch(args) => switch::run(args, context),
-        Command::Switchover(command) => switchover::run(command, context),
-        Command::Holder(command) => holder::run(command, context),
-        Command::Drill(command) => drill::run(command, context),
-        Command::Shift(command) => shift::run(command, context),
+        Command::Switch(args) => operate::switch::run(args, context),
+        Command::Switchover(command) => operate::switchover::run(command, context),
+        Command::Holder(command) => operate::holder::run(command, context),
+        Command::Drill(command) => operate::drill::run(command, context),
+        Command::Shift(command) => operate::shift::run(command, context),
         Command::Member(command) => member::run(command, context),
         Command::Token(command) => token::run(command, context),
         Command::Certificate(args) => certificate::run(&args, context),
-        Command::Pending(args) => approvals::pending(&args, context),
-        Command::Approve(args) => approvals::approve(&args, context),
-        Command::Deny(args) => approvals::deny(&args, context),
-        Command::Alarms(args) => approvals::alarms(&args, context),
-        Command::Ack(args) => approvals::acknowledge(&args, context),
+        Command::Pending(args) => operate::approvals::pending(&args, context),
+        Command::Approve(args) => operate::approvals::approve(&args, context),
+        Command::Deny(args) => operate::approvals::deny(&args, context),
+        Command::Alarms(args) => operate::approvals::alarms(&args, context),
+        Command::Ack(args) => operate::approvals::acknowledge(&args, context),
         Command::Notify(command) => notify::run(command, context),
-        Command::Freeze(args) => freeze::freeze(args, context),
-        Command::Thaw(args) => freeze::thaw(args, context),
-        Command::Drain(args) => freeze::drain(args, context),
-        Command::Undrain(args) => freeze::undrain(args, context),
-        Command::Evacuate(args) => evacuate::run(args, context),
-        Command::Explain(args) => explain::run(&args, context),
-        Command::Ready(args) => ready::run(&args, context),
-        Command::Compare(args) => compare::run(&args, context),
+        Command::Freeze(args) => operate::freeze::freeze(args, context),
+        Command::Thaw(args) => operate::freeze::thaw(args, context),
+        Command::Drain(args) => operate::freeze::drain(args, context),
+        Command::Undrain(args) => operate::freeze::undrain(args, context),
+        Command::Evacuate(args) => operate::evacuate::run(args, context),
+        Command::Explain(args) => inspect::explain::run(&args, context),
+        Command::Ready(args) => inspect::ready::run(&args, context),
+        Command::Compare(args) => inspect::compare::run(&args, context),
         Command::Report(args) => report::run(args, context),
-        Command::Events(args) => events::run(&args, context),
+        Command::Events(args) => inspect::events::run(&args, context),
         Command::Audit(command) => audit::run(command, context),
         Command::Backup(args) => backup::run(&args, context),
         Command::Restore(args) => restore::run(&args, context),
@@ -394,7 +363,7 @@ fn print(text: &str) {
 
 /// Prints a line to standard error, without control characters.
 fn say(text: &str) {
-    if capture::collect(|printed| printed.err.extend([text, "\n"])) {
+    if output::capture::collect(|printed| printed.err.extend([text, "\n"])) {
         return;
     }
     // A closed standard error is ignored.
@@ -416,7 +385,7 @@ fn try_print(text: &str) -> bool {
 }
 
 fn write_out(text: &str) -> bool {
-    if capture::collect(|printed| printed.out.push_str(text)) {
+    if output::capture::collect(|printed| printed.out.push_str(text)) {
         return true;
     }
     let mut out = std::io::stdout().lock();
@@ -460,7 +429,7 @@ fn print_json<T: Serialize>(value: &T) -> Result<(), Failure> {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use crate::*;
 
     #[test]
     fn clap_definition_is_valid() {

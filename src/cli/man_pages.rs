@@ -4,8 +4,8 @@ use std::path::PathBuf;
 
 use clap_complete::Shell;
 
-use super::exit::{Exit, Failure};
-use super::{command_line, print_exactly};
+use crate::exit::{Exit, Failure};
+use crate::{command_line, print_exactly};
 
 /// Arguments of `biplane completions`.
 #[derive(Clone, Debug, clap::Args)]

@@ -7,13 +7,14 @@ use biplane_config::parse_node;
 use biplane_edge::notify::Notification;
 use biplane_kernel::domain::{EventId, NotifyName, whole_ms};
 use biplane_kernel::ledger::{Format, Notify, NotifyKind};
-use biplane_runtime::node_parts::notifier;
+use biplane_runtime::node::parts::notifier;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::exit::{Exit, Failure};
-use super::node::read_cluster;
-use super::{Context, block_on, print, print_json, reach};
+use crate::client::reach;
+use crate::exit::{Exit, Failure};
+use crate::serve::node::read_cluster;
+use crate::{Context, block_on, print, print_json};
 
 /// Commands on the receivers of alarms.
 #[derive(Debug, clap::Subcommand)]

@@ -11,9 +11,9 @@ use biplane_kernel::domain::WallTime;
 use biplane_twin::{Outcome, ReplayedEvent, Report, SegmentReport, replay};
 use serde_json::{Value, json};
 
-use super::exit::{Exit, Failure};
-use super::render::{Table, printable};
-use super::{Context, print, print_json};
+use crate::exit::{Exit, Failure};
+use crate::output::render::{Table, printable};
+use crate::{Context, print, print_json};
 
 /// Arguments.
 #[derive(Clone, Debug, clap::Args)]
@@ -166,7 +166,8 @@ fn sentence(report: &Report) -> String {
     let of = |outcome| report.segments.iter().filter(move |segment| segment.outcome == outcome);
     let inputs: u64 = report.segments.iter().map(|segment| segment.inputs).sum();
     let segments = report.segments.len();
-    let (differ, unreadable) = (of(Outcome::Differs).count(), of(Outcome::Unreadable).count());
+    let differ = of(Outcome::Differs).count();
+    let unreadable = of(Outcome::Unreadable).count();
     let gaps = report.segments.iter().filter(|segment| segment.gap.is_some()).count();
     let gaps = if gaps == 0 {
         String::new()

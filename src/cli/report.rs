@@ -17,11 +17,11 @@ use biplane_kernel::ledger::{Goals, Outage};
 use clap::ValueEnum;
 use incident::{Incident, Month};
 
-use super::exit::{Exit, Failure};
-use super::freeze::span;
-use super::reach::Reach;
-use super::trouble::{self, Trouble};
-use super::{Context, block_on, print, print_json};
+use crate::client::reach::Reach;
+use crate::exit::{Exit, Failure};
+use crate::inspect::trouble::{self, Trouble};
+use crate::operate::freeze::span;
+use crate::{Context, block_on, print, print_json};
 
 /// Arguments of `biplane report`.
 #[derive(Clone, Debug, clap::Args)]
@@ -189,7 +189,9 @@ mod tests {
     #[test]
     fn goals_must_be_three_non_decreasing_durations() {
         let minutes = |minutes: u64| Duration::from_secs(60 * minutes);
-        let (detect, locate, recover) = (minutes(1), minutes(5), minutes(10));
+        let detect = minutes(1);
+        let locate = minutes(5);
+        let recover = minutes(10);
         assert_eq!(goals("1m,5m,10m"), Ok(Goals { detect, locate, recover, drill: None }));
         for bad in ["1m", "1m,5m", "5m,1m,10m", "1m,5m,4m", "a,b,c", "1m,5m,10m,20m"] {
             assert!(goals(bad).is_err(), "{bad}");

@@ -10,10 +10,10 @@ use biplane_runtime::clock::Clock;
 use clap::Subcommand;
 use serde::Serialize;
 
-use super::exit::{Exit, Failure};
-use super::reach::Reach;
-use super::render::Table;
-use super::{Context, block_on, output, print, print_json, say, typed};
+use crate::client::reach::Reach;
+use crate::exit::{Exit, Failure};
+use crate::output::render::Table;
+use crate::{Context, block_on, output, print, print_json, say, typed};
 
 const DAY_MS: u64 = 86_400_000;
 

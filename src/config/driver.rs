@@ -79,7 +79,8 @@ fn read_targets(
         let write = format!("write 1 to {most} tables [targets.NAME]");
         top.fault(&top.place_of("targets"), "targets", what, &write);
     }
-    let (mut targets, mut places) = (Vec::new(), BTreeMap::new());
+    let mut targets = Vec::new();
+    let mut places = BTreeMap::new();
     for (name, section) in sections {
         let route =
             section.parsed("route", "the name of a route in the cluster file", ServiceName::new);

@@ -20,7 +20,8 @@ const DIGITS: usize = 9;
 /// means a month elsewhere.
 pub fn duration(text: &str) -> Option<Duration> {
     let mut rest = text.trim();
-    let (mut nanos, mut next_unit) = (0_u64, 0);
+    let mut nanos = 0_u64;
+    let mut next_unit = 0;
     while !rest.is_empty() {
         let end = rest.find(|c: char| !c.is_ascii_digit() && c != '.')?;
         let (number, after) = rest.split_at(end);

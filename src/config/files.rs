@@ -173,7 +173,8 @@ pub fn parse_node(file: &Path, text: &str) -> Result<NodeSettings, Faults> {
         let key = at(top, "key", "the path of the controller's key");
         let tokens = at(top, "tokens", "the path of the file with hashed tokens");
         let listen = |key| top.parsed_or_none(key, "ADDRESS:PORT", super::cluster::socket);
-        let (member_listen, api_listen) = (listen("member_listen"), listen("api_listen"));
+        let member_listen = listen("member_listen");
+        let api_listen = listen("api_listen");
         let dns_listen = listen("dns_listen");
         let mut taken = ListenAddresses::on_one_host();
         for (key, address) in [
@@ -192,7 +193,8 @@ pub fn parse_node(file: &Path, text: &str) -> Result<NodeSettings, Faults> {
         let exec = read_exec(top);
         let secrets = read_secrets(top);
         let log = read_log(top);
-        let (backup, raise) = (read_backup(file, top), read_raise(top));
+        let backup = read_backup(file, top);
+        let raise = read_raise(top);
         Some(NodeSettings {
             member: member?,
             cluster: cluster?,

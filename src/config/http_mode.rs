@@ -39,7 +39,8 @@ pub(super) fn read_http(file: &Path, listen: &Section<'_>) -> Option<HttpMode> {
     };
     let certificates = tables(listen, "certificates", &limits::LISTEN_CERTIFICATES);
     if listen.has("certificates") && listen.is_empty("certificates") {
-        let (what, place) = ("is empty".to_owned(), listen.place_of("certificates"));
+        let what = "is empty".to_owned();
+        let place = listen.place_of("certificates");
         listen.fault(
             &place,
             "certificates",
@@ -66,7 +67,8 @@ fn tables<'a>(listen: &Section<'a>, key: &'static str, limit: &NumberLimit) -> V
 }
 
 fn read_rules(listen: &Section<'_>) -> Vec<Rule> {
-    let (mut rules, mut lines) = (Vec::new(), BTreeMap::new());
+    let mut rules = Vec::new();
+    let mut lines = BTreeMap::new();
     for table in tables(listen, "rules", &limits::LISTEN_RULES) {
         let host = table.parsed_or_none("host", "a host name, or *.NAME", host_pattern);
         let path = table.parsed_or_none("path", "the start of a path, such as /api", str::parse);

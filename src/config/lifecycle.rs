@@ -37,7 +37,8 @@ pub(super) fn read_raise(top: &Section<'_>) -> Raise {
     let words = [("delayed", delayed), ("by-hand", Raise::ByHand), ("at-once", Raise::AtOnce)];
     let raise = section.choice("raise", &words);
     if raise != delayed && section.has("delay") {
-        let (what, write) = ("has no effect".to_owned(), "remove it, or write raise = \"delayed\"");
+        let what = "has no effect".to_owned();
+        let write = "remove it, or write raise = \"delayed\"";
         section.fault(&section.place_of("delay"), "delay", what, write);
     }
     section.finish();

@@ -14,7 +14,8 @@ use super::taken::ListenAddresses;
 
 /// Reads the listeners of a gateway, each with its address and routes.
 pub(super) fn read_listen(file: &Path, top: &Section<'_>, admin: SocketAddr) -> Vec<Listen> {
-    let (mut listen, mut taken) = (Vec::new(), ListenAddresses::on_one_host());
+    let mut listen = Vec::new();
+    let mut taken = ListenAddresses::on_one_host();
     // Reserve the admin address, even if it is only the default.
     taken.take(top, "admin", "", admin.into());
     let entries = top.tables("listen");

@@ -45,7 +45,8 @@ pub(super) fn read_pull(top: &Section<'_>, taken: &mut ListenAddresses) -> Optio
 /// Reads the networks under `allow`. The result is empty if the key is absent.
 pub(super) fn read_allow(section: &Section<'_>) -> Vec<Network> {
     let write = "a list of addresses or networks, for example [\"192.0.2.0/24\"]";
-    let (list, place) = (section.list("allow", write), section.place_of("allow"));
+    let list = section.list("allow", write);
+    let place = section.place_of("allow");
     let most = limits::ALLOWED_NETWORKS.max;
     if u64::try_from(list.len()).unwrap_or(u64::MAX) > most {
         let what = format!("names {} networks; the limit is {most}", list.len());

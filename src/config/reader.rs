@@ -57,7 +57,8 @@ impl Reader {
         let breaks = text.bytes().enumerate().filter(|(_, byte)| *byte == b'\n');
         let reader = Self { breaks: breaks.map(|(at, _)| at).collect(), ..Self::default() };
         let value = reader.read_text(text, read);
-        let (faults, unlisted) = (reader.faults.into_inner(), reader.unlisted.get());
+        let faults = reader.faults.into_inner();
+        let unlisted = reader.unlisted.get();
         let idle = reader.idle.into_inner();
         match value {
             Some(value) if faults.is_empty() => {
@@ -128,7 +129,8 @@ impl<'a> Section<'a> {
     /// Records a key that has no effect here. Released versions accepted it, so a controller does
     /// too, but `config check` rejects it.
     pub(super) fn idle(&self, key: &'static str, what: &str, write: &str) {
-        let (place, path) = (self.place_of(key), self.path_of(key));
+        let place = self.place_of(key);
+        let path = self.path_of(key);
         let mut idle = self.reader.idle.borrow_mut();
         if idle.len() < FAULTS {
             idle.push(Fault { place, path, what: what.to_owned(), write: write.to_owned() });
@@ -232,7 +234,8 @@ impl<'a> Section<'a> {
     /// Reads an optional decimal number. It is never converted to a float, so no digit is lost.
     pub(super) fn decimal_or_none(&self, key: &'static str, write: &str) -> Option<Decimal> {
         let value = self.find(key)?;
-        let (whole, broken) = (value.get_ref().as_integer(), value.get_ref().as_float());
+        let whole = value.get_ref().as_integer();
+        let broken = value.get_ref().as_float();
         let digits = match (whole, broken) {
             (Some(whole), _) if whole.radix() == 10 => whole.as_str(),
             (_, Some(broken)) => broken.as_str(),

@@ -50,7 +50,8 @@ pub(super) fn read_secondaries(
             section.fault(&section.place, "", what, "write `key`, `allow`, or both");
         }
         section.finish();
-        let (key, zones) = (key.flatten(), zones.into_iter().collect());
+        let key = key.flatten();
+        let zones = zones.into_iter().collect();
         all.insert(name.value.to_string(), SecondarySettings { notify, allow, key, zones });
     }
     at_most(top, "secondaries", all.len(), limits::SECONDARIES.max);

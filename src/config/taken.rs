@@ -60,7 +60,8 @@ impl ListenAddresses {
             section.fault(&place, key, what, "write another port or address");
         }
         let line = if section.has(key) { section.line_of(&place) } else { 0 };
-        let (of, path) = (of.to_owned(), section.path.clone());
+        let of = of.to_owned();
+        let path = section.path.clone();
         self.owners.push(Owner { address, key, of, path, line });
     }
 }

@@ -314,7 +314,8 @@ fn ten_thousand_services_parse_unless_probe_load_is_too_high() {
     let with = |endpoints: u32| {
         let mut text = EXAMPLE.to_owned();
         for n in 0..10_000 {
-            let (high, low) = (n % endpoints / 250, n % endpoints % 250);
+            let high = n % endpoints / 250;
+            let low = n % endpoints % 250;
             let _ = writeln!(
                 text,
                 "[services.s{n}]\nendpoints = {{ east = \"10.1.{high}.{low}:80\", west = \"10.2.{high}.{low}:80\" }}\n\

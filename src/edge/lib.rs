@@ -11,6 +11,8 @@ pub mod actuate;
 pub mod agent;
 pub mod api;
 pub mod audit;
+#[doc(hidden)]
+pub mod compat;
 pub mod device;
 pub mod dns;
 pub mod identity;

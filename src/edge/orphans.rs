@@ -56,7 +56,9 @@ impl Process {
         let mut fields = rest.rsplit_once(") ")?.1.split(' ');
         let ended = fields.next()? == "Z";
         let mut number = || fields.next()?.parse().ok();
-        let (parent, group, session) = (number()?, number()?, number()?);
+        let parent = number()?;
+        let group = number()?;
+        let session = number()?;
         Some(Self { pid: pid.parse().ok()?, ended, parent, group, session })
     }
 

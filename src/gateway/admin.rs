@@ -236,7 +236,8 @@ fn ready(shared: &GatewayState) -> Response<Full<Bytes>> {
 fn routes(shared: &GatewayState) -> Response<Full<Bytes>> {
     let routes = Arc::clone(&shared.routes.borrow());
     let shown = routes.iter().map(|(name, route)| {
-        let (entry, lanes) = (route.entry.borrow().clone(), route.lanes());
+        let entry = route.entry.borrow().clone();
+        let lanes = route.lanes();
         let open = |lane: &Arc<Lane>| Some((lane.plane.clone(), lane.open()?));
         let requests =
             |lane: &Arc<Lane>| Some((lane.plane.clone(), lane.recent(Instant::now())?.into()));
@@ -257,7 +258,8 @@ fn routes(shared: &GatewayState) -> Response<Full<Bytes>> {
         };
         (name, shown)
     });
-    let (settings, source) = (shared.settings.load(), shared.source());
+    let settings = shared.settings.load();
+    let source = shared.source();
     let shown = RoutesShown {
         gateway: &settings.name,
         unconfirmed_s: source.age().map(|age| age.as_secs()),

@@ -79,7 +79,8 @@ pub(super) async fn identify(
     let refuse = |result, why: &dyn std::fmt::Display| {
         route.refused(result);
         if route.told.should_log() {
-            let (route, at) = (&route.name, listen.address);
+            let route = &route.name;
+            let at = listen.address;
             let from = own.source.ip();
             tracing::warn!(%route, %at, %from, "refused a connection: {why}");
         }

@@ -91,7 +91,8 @@ async fn open(
     'anew: while let Some(entry) = link::current(route).await {
         let (first, other) = link::planes(route, &entry, &client);
         for plane in std::iter::once(first).chain(other) {
-            let (lane, mut counter) = (route.lane(plane), shared.counts.of(&entry, plane));
+            let lane = route.lane(plane);
+            let mut counter = shared.counts.of(&entry, plane);
             match link::open(shared, (route, &entry), &lane, &client).await {
                 Ok(link) => {
                     counter.connected(link.began);
@@ -121,7 +122,8 @@ async fn copy(
         Permission::Lease(_) => Passing::Guarded(&allows),
         Permission::Shared { .. } => Passing::Free(&shared.pipes),
     };
-    let (mut there, mut back) = (Relay::new(passing), Relay::new(passing));
+    let mut there = Relay::new(passing);
+    let mut back = Relay::new(passing);
     let revoked = pin!(link::revoked(shared, route, (&lane.plane, *epoch), right));
     let mut revoked = WhenWoken::new(revoked);
     let mut young = pin!(Some(sleep(limits::KEEP_ALIVE_FROM)));

@@ -27,7 +27,8 @@ pub(super) struct Gate {
 
 impl Gate {
     fn new() -> Self {
-        let (turns, inside) = (watch::Sender::new(0), watch::Sender::new(0));
+        let turns = watch::Sender::new(0);
+        let inside = watch::Sender::new(0);
         Self { until: AtomicU64::new(0), turns, inside, guests: watch::Sender::new(0) }
     }
 

@@ -14,7 +14,8 @@ pub struct Network {
 impl Network {
     /// Returns whether the network contains `address`. An IPv4-mapped IPv6 address counts as IPv4.
     pub fn contains(&self, address: IpAddr) -> bool {
-        let (own, other) = (self.address, address.to_canonical());
+        let own = self.address;
+        let other = address.to_canonical();
         own.is_ipv4() == other.is_ipv4() && (wide(own) ^ wide(other)) & self.mask() == 0
     }
 

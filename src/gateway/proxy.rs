@@ -115,7 +115,8 @@ fn parse_v1(line: &[u8]) -> Result<Option<Ends>, &'static str> {
         return Err("its addresses are not of its family");
     };
     let mut port = || words.next().and_then(port_of).ok_or("it has no port from 0 to 65535");
-    let (from, to) = (port()?, port()?);
+    let from = port()?;
+    let to = port()?;
     match words.next() {
         Some(_) => Err("it has more than two ports"),
         None => Ok(Some(Ends {
@@ -229,7 +230,8 @@ pub(super) fn header(version: ProxyProtocol, ends: Option<Ends>) -> Vec<u8> {
 fn header_v1(ends: Option<(SocketAddr, SocketAddr)>) -> Vec<u8> {
     let Some((source, destination)) = ends else { return b"PROXY UNKNOWN\r\n".to_vec() };
     let family = if source.is_ipv4() { "TCP4" } else { "TCP6" };
-    let (from, to) = (source.port(), destination.port());
+    let from = source.port();
+    let to = destination.port();
     format!("PROXY {family} {} {} {from} {to}\r\n", source.ip(), destination.ip()).into_bytes()
 }
 

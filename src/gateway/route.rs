@@ -39,7 +39,8 @@ const REFUSALS: [&str; 3] = ["sender", "no-header", "tls"];
 
 impl CarriedRoute {
     pub(super) fn new(name: ServiceName) -> Self {
-        let (entry, lanes) = (watch::Sender::new(None), Mutex::default());
+        let entry = watch::Sender::new(None);
+        let lanes = Mutex::default();
         let route =
             Self { name, entry, lanes, silent: Mutex::default(), told: LogThrottle::default() };
         // Initialise the counters, so that a rate includes the first refusal.
@@ -112,7 +113,8 @@ mod tests {
     fn skipped_plane_is_retried_by_one_client_per_period() {
         let route = CarriedRoute::new(ServiceName::new("web").expect("a good name"));
         let plane = |name| PlaneName::new(name).expect("a good name");
-        let (east, west) = (plane("east"), plane("west"));
+        let east = plane("east");
+        let west = plane("west");
         let epoch = |counter| Epoch { generation: 1, counter };
         let now = Instant::now();
         let passes = |counter, now| route.should_skip(&east, epoch(counter), || now);

@@ -138,7 +138,9 @@ impl Gateway {
         self.doors.change(&settings.listeners)?;
         self.shared.listen_for(&settings.listeners);
         let before = self.shared.settings.load_full();
-        let (name, incarnation, admin) = (before.name.clone(), before.incarnation, before.admin);
+        let name = before.name.clone();
+        let incarnation = before.incarnation;
+        let admin = before.admin;
         let settings = GatewaySettings { name, incarnation, admin, ..settings };
         self.shared.settings.store(Arc::new(settings));
         self.doors.begin(&self.shared);
@@ -195,10 +197,11 @@ impl Gateway {
         plane: &PlaneName,
         check: PathCheck,
     ) -> Option<BoxFuture<'static, (PathResult, Option<IpAddr>)>> {
-        let (entry, dialing) =
-            (self.shared.route(route)?.entry.borrow().clone()?, self.doors.dialing(route)?);
-        let (shared, prober, plane) =
-            (Arc::clone(&self.shared), Arc::clone(&self.prober), plane.clone());
+        let entry = self.shared.route(route)?.entry.borrow().clone()?;
+        let dialing = self.doors.dialing(route)?;
+        let shared = Arc::clone(&self.shared);
+        let prober = Arc::clone(&self.prober);
+        let plane = plane.clone();
         Some(Box::pin(async move {
             path_check::check(&shared, &prober, &entry, &plane, &dialing, &check).await
         }))
@@ -315,7 +318,8 @@ fn open_admin(address: SocketAddr, given: &mut Sockets) -> Result<Arc<TcpListene
         return Ok(Arc::new(socket));
     }
     let socket = bind(address, Bind::default()).map_err(|source| {
-        let (what, key) = ("its admin page".to_owned(), "`admin`".to_owned());
+        let what = "its admin page".to_owned();
+        let key = "`admin`".to_owned();
         GatewayError::Bind { address, what, key, source }
     })?;
     Ok(Arc::new(socket))
@@ -323,14 +327,16 @@ fn open_admin(address: SocketAddr, given: &mut Sockets) -> Result<Arc<TcpListene
 
 /// Applies each route table as it arrives.
 async fn follow(shared: Arc<GatewayState>, mut table: watch::Receiver<Arc<RouteTable>>) {
-    let (mut followed, mut routes) = (Followed::default(), shared.routes.subscribe());
+    let mut followed = Followed::default();
+    let mut routes = shared.routes.subscribe();
     loop {
         let mine = Arc::clone(&routes.borrow_and_update());
         followed.carry(mine.keys());
         let now = Arc::clone(&table.borrow_and_update());
         let news = followed.take(&now);
         if news.older > 0 {
-            let (entries, revision) = (news.older, now.revision);
+            let entries = news.older;
+            let revision = now.revision;
             tracing::info!(
                 entries,
                 revision,
@@ -342,7 +348,9 @@ async fn follow(shared: Arc<GatewayState>, mut table: watch::Receiver<Arc<RouteT
         }
         for (name, entry) in news.names.iter().zip(news.entries) {
             let Some(route) = mine.get(name) else { continue };
-            let (plane, epoch, share) = (&entry.plane, entry.epoch, entry.share);
+            let plane = &entry.plane;
+            let epoch = entry.epoch;
+            let share = entry.share;
             tracing::info!(route = %name, %plane, %epoch, share, "follows");
             shared.counts.follow(&entry);
             entry.upstream.values().for_each(|endpoint| shared.names.prepare(endpoint));

@@ -92,9 +92,11 @@ mod tests {
     async fn inherited_socket_is_found_by_address_or_name() {
         let socket = || std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
         let everywhere = std::net::TcpListener::bind("[::]:0").expect("a port");
-        let (first, second) = (socket(), socket());
+        let first = socket();
+        let second = socket();
         let at = |socket: &std::net::TcpListener| socket.local_addr().expect("an address");
-        let (one, all) = (at(&first), at(&everywhere));
+        let one = at(&first);
+        let all = at(&everywhere);
         let elsewhere: SocketAddr = "192.0.2.1:80".parse().expect("an address");
         let given = vec![
             ("web".to_owned(), second),

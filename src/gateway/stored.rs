@@ -2,12 +2,12 @@
 //! Only shared groups are stored: an exclusive group needs a lease, which a file cannot grant.
 
 use std::fs::{File, OpenOptions};
-use std::io::{self, Read as _, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use biplane_edge::identity::{Fingerprint, Trust};
+use biplane_edge::storage::write_through;
 use biplane_kernel::controller::RouteTable;
 use biplane_kernel::domain::bits::hex;
 use serde::{Deserialize, Serialize};
@@ -114,15 +114,11 @@ impl StoredRoutes {
     /// Fails on an I/O error. The file then holds either the old or the new routes.
     pub fn write(&self, table: RouteTable) -> io::Result<()> {
         std::fs::create_dir_all(&self.dir)?;
-        let (cluster, authorities) = (self.cluster.clone(), self.authorities.clone());
+        let cluster = self.cluster.clone();
+        let authorities = self.authorities.clone();
         let held = RoutesFile { format: FORMAT, cluster, authorities, table: shared(table) };
         let new = self.dir.join(format!("{NAME}.new"));
-        let mut options = OpenOptions::new();
-        let mut to = options.write(true).create(true).truncate(true).mode(0o600).open(&new)?;
-        to.write_all(&serde_json::to_vec(&held)?)?;
-        to.sync_all()?;
-        std::fs::rename(&new, self.file())?;
-        File::open(&self.dir)?.sync_all()
+        write_through(&self.file(), &new, &serde_json::to_vec(&held)?)
     }
 
     /// Records that a controller has just confirmed the routes, as the file's modification time.
@@ -207,7 +203,8 @@ mod tests {
     fn stored_routes_survive_each_step_of_ca_rotation() {
         let dir = tempfile::tempdir().expect("a directory");
         let create = || biplane_edge::identity::Authority::create("shop").expect("a key").issued;
-        let (old, new) = (create().certificate, create().certificate);
+        let old = create().certificate;
+        let new = create().certificate;
         let under = |bundle: &str| StoredRoutes::new(dir.path(), bundle.as_bytes());
         let both = under(&format!("{old}{new}"));
         under(&old).write(table(&["web"])).expect("a disk");

@@ -64,7 +64,8 @@ mod tests {
 
     #[test]
     fn inner_future_is_polled_initially_and_after_each_wake() {
-        let (polls, waker) = (Cell::new(0), RefCell::new(None));
+        let polls = Cell::new(0);
+        let waker = RefCell::new(None);
         let mut future = WhenWoken::new(std::future::poll_fn(|context| {
             polls.set(polls.get() + 1);
             waker.replace(Some(context.waker().clone()));

@@ -23,3 +23,6 @@ pub mod switchover;
 pub mod ledger;
 
 pub mod controller;
+
+#[doc(hidden)]
+pub mod compat;

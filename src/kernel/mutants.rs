@@ -237,6 +237,40 @@ impl Mutant {
 /// Whether this build includes the mutants.
 pub const PLANTABLE: bool = cfg!(any(feature = "mutants", debug_assertions));
 
+/// The identity and wall clock of the node that applies an entry. Correct code never depends on
+/// them. The type is empty in a build without mutants.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct ApplyingNode([NodeFacts; PLANTABLE as usize]);
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct NodeFacts {
+    process: u64,
+    wall: u64,
+}
+
+impl ApplyingNode {
+    pub(crate) const fn new(process: u64, wall: u64) -> Self {
+        Self([NodeFacts { process, wall }; PLANTABLE as usize])
+    }
+
+    /// Returns the wall time of the log. With M35, returns the node's own if that is later.
+    pub(crate) fn wall_clock(&self, logged: u64) -> u64 {
+        match self.0.first() {
+            Some(node) if active(Mutant::M35OwnClockInApply) => logged.max(node.wall),
+            _ => logged,
+        }
+    }
+
+    /// With M36, reverses `list` on some nodes, to imitate the order of a randomly seeded hash map.
+    pub(crate) fn reorder<T>(&self, mut list: Vec<T>) -> Vec<T> {
+        let odd = self.0.first().is_some_and(|node| !node.process.is_multiple_of(2));
+        if active(Mutant::M36OwnOrderInApply) && odd {
+            list.reverse();
+        }
+        list
+    }
+}
+
 /// The number of the planted mutant, or 0 for none.
 static CHOSEN: AtomicU8 = AtomicU8::new(0);
 

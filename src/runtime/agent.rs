@@ -28,12 +28,12 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use unheld::UnholdableGroups;
 
-use super::clock::Clock;
-use super::holder_client::{HolderClient, LastRequestError};
-use super::kernel_gate;
-use super::limits::{AGENT_ANSWER, AGENT_INPUTS, AGENT_POLL_EVERY, LEASE_ANSWER};
-use super::previous_runs::PreviousRuns;
-use super::service;
+use crate::clock::Clock;
+use crate::holder_client::{HolderClient, LastRequestError};
+use crate::kernel_gate;
+use crate::limits::{AGENT_ANSWER, AGENT_INPUTS, AGENT_POLL_EVERY, LEASE_ANSWER};
+use crate::previous_runs::PreviousRuns;
+use crate::service;
 
 /// An error that prevents an agent from starting.
 #[derive(Debug, thiserror::Error)]
@@ -80,7 +80,7 @@ pub fn run(
     settings: AgentSettings,
     metrics: Option<Metrics>,
     stop: CancellationToken,
-) -> super::Process<'static, AgentError> {
+) -> crate::Process<'static, AgentError> {
     Box::pin(run_until_stopped(settings, metrics, stop))
 }
 
@@ -153,9 +153,10 @@ impl RunningAgent {
         let machine = machine(&settings, &kept, &holder, now);
         let machine = Arc::new(Mutex::new(machine));
         let (into, inputs) = mpsc::channel(AGENT_INPUTS);
-        let (tasks, end) = (TaskTracker::new(), CancellationToken::new());
-        let (unheld, unheard) =
-            (Arc::new(UnholdableGroups::default()), LastRequestError::default());
+        let tasks = TaskTracker::new();
+        let end = CancellationToken::new();
+        let unheld = Arc::new(UnholdableGroups::default());
+        let unheard = LastRequestError::default();
         let told = AgentResponder {
             machine: Arc::clone(&machine),
             name: settings.name.clone(),
@@ -307,9 +308,11 @@ impl RunningAgent {
             .groups
             .get(&group)
             .is_none_or(|hooks| hook == HookKind::Deactivate && hooks.deactivate.is_empty());
-        let (kill, into) = (CancellationToken::new(), self.input_sender.clone());
+        let kill = CancellationToken::new();
+        let into = self.input_sender.clone();
         self.kills.insert(group.clone(), kill.clone());
-        let (hands, name) = (Arc::clone(&self.hooks), group.clone());
+        let hands = Arc::clone(&self.hooks);
+        let name = group.clone();
         let stops = matches!(hook, HookKind::Deactivate | HookKind::Fence);
         let gate = self.gate.clone().filter(|_| stops);
         let way = (group.clone(), self.settings.plane.clone());
@@ -333,11 +336,13 @@ impl RunningAgent {
     /// Persists the fenced epoch, retrying until it succeeds. The stop is not reported to the
     /// controllers before that.
     fn persist_fenced_epoch(&self, group: GroupName, epoch: Epoch) {
-        let (kept, into) = (Arc::clone(&self.kept), self.input_sender.clone());
+        let kept = Arc::clone(&self.kept);
+        let into = self.input_sender.clone();
         let end = self.end.clone();
         self.tasks.spawn(end.run_until_cancelled_owned(async move {
             loop {
-                let (kept, name) = (Arc::clone(&kept), group.clone());
+                let kept = Arc::clone(&kept);
+let name = group.clone();
                 let write = move || locked(&kept).keep(&name, epoch);
                 match tokio::task::spawn_blocking(write).await {
                     Ok(Ok(())) => break,
@@ -354,9 +359,11 @@ impl RunningAgent {
 
     /// Sends a request to the controllers. The state machine repeats requests that get no response.
     fn send_to_controllers(&self, said: AgentOutput) {
-        let (speaker, into, end) =
-            (Arc::clone(&self.holder_client), self.input_sender.clone(), self.end.clone());
-        let (settings, earlier) = (Arc::clone(&self.settings), Arc::clone(&self.earlier));
+        let speaker = Arc::clone(&self.holder_client);
+        let into = self.input_sender.clone();
+        let end = self.end.clone();
+        let settings = Arc::clone(&self.settings);
+        let earlier = Arc::clone(&self.earlier);
         self.tasks.spawn(end.run_until_cancelled_owned(async move {
             let plane = &settings.plane;
             if let Some(input) = speaker.send_request(plane, said).await {

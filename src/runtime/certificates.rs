@@ -6,8 +6,8 @@ use biplane_edge::identity::{
     ApiTls, Current, IdentityError, MemberTls, OwnCertificate, TlsFiles, key_is_exposed,
 };
 
-use super::clock::Clock;
-use super::reload::{Reload, off_thread};
+use crate::clock::Clock;
+use crate::reload::{Reload, off_thread};
 
 /// The current TLS settings. Clones share them.
 #[derive(Clone, Debug)]
@@ -70,7 +70,8 @@ impl Certificates {
         if own == *self.own.get() {
             return Ok(());
         }
-        let (certificate, key) = (self.files.certificate.display(), self.files.key.display());
+        let certificate = self.files.certificate.display();
+        let key = self.files.key.display();
         if let Some(name) = self.names.iter().find(|name| !own.is_for(name)) {
             return Err(format!(
                 "{certificate} is not a certificate for {name}: copy the one that `biplane certificate renew` made for this process. If its address has changed, renew with the current cluster file: --cluster-file FILE"
@@ -84,7 +85,8 @@ impl Certificates {
         self.member.set(tls.member);
         self.api.set(tls.api);
         self.follow.set(tls.follow);
-        let (until, authorities) = (own.until(), own.trust().fingerprints().len());
+        let until = own.until();
+        let authorities = own.trust().fingerprints().len();
         let signer = own.signer();
         self.own.set(Arc::new(own));
         tracing::info!(

@@ -31,8 +31,8 @@ fn warn_if_too_low((who, needed): (&str, u64), may_have: Option<u64>) {
 
 #[cfg(test)]
 mod tests {
-    use super::super::limits::DESCRIPTORS;
     use super::*;
+    use crate::limits::DESCRIPTORS;
 
     /// Runs in a child process, because the limit applies to the whole process.
     #[test]

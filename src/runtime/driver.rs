@@ -27,12 +27,12 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use super::clock::Clock;
-use super::gateway_ties::upkeep;
-use super::limits::REPORT_EVERY;
-use super::path_checks::carrier;
-use super::path_checks::target::TargetCarrier;
-use super::service;
+use crate::clock::Clock;
+use crate::gateway::ties::upkeep;
+use crate::limits::REPORT_EVERY;
+use crate::path_checks::carrier;
+use crate::path_checks::target::TargetCarrier;
+use crate::service;
 
 /// The epoch reported for a target that is not known to serve any route, or that the driver may not
 /// write to. It is lower than every route's.
@@ -51,7 +51,7 @@ pub fn run(
     settings: DriverSettings,
     metrics: Metrics,
     stop: CancellationToken,
-) -> super::Process<'static, DriverError> {
+) -> crate::Process<'static, DriverError> {
     Box::pin(run_until_stopped(Arc::new(settings), metrics, stop))
 }
 
@@ -69,11 +69,14 @@ async fn run_until_stopped(
         ))
     })?;
     let (names, incarnation) = (Names::of_system(), Incarnation(Clock.wall().0));
-    let (mut tasks, mut routes, mut statuses) = (JoinSet::new(), Routes::new(), Vec::new());
+    let mut tasks = JoinSet::new();
+    let mut routes = Routes::new();
+    let mut statuses = Vec::new();
     for (target, client) in settings.targets.iter().zip(&clients) {
         let wanted = routes.entry(target.route.clone()).or_default().subscribe();
         let (status, shown) = watch::channel(Status::default());
-        let (driver, own) = (target.open(&settings.data_dir, &names), target.clone());
+        let driver = target.open(&settings.data_dir, &names);
+        let own = target.clone();
         tasks.spawn(async move { drive(&own.name, &*driver, own.timing, wanted, status).await });
         tasks.spawn(report(Arc::clone(client), target.gateway.clone(), incarnation, shown.clone()));
         let paths = TargetCarrier::new(target, incarnation, shown.clone(), names.clone());

@@ -83,7 +83,8 @@ fn shop(home: PlaneName) -> Group {
 /// Returns a cluster of three members at three sites, with short timings. It has one service and
 /// one group, which prefers `east` and fails over to `west` automatically.
 pub(super) fn cluster(addresses: &[SocketAddr; 3]) -> Cluster {
-    let (east, west) = (name(PlaneName::new("east")), name(PlaneName::new("west")));
+    let east = name(PlaneName::new("east"));
+    let west = name(PlaneName::new("west"));
     let site = |site: &str| name(SiteName::new(site));
     let member = |id: u8, at: &str| {
         let member_address = addresses[usize::from(id) - 1];

@@ -1,6 +1,13 @@
 //! Connects a gateway to the cluster: it follows the route table of any live controller, and
 //! reports its observations to the controllers.
 
+pub(crate) mod lease;
+pub mod life;
+pub(crate) mod parts;
+pub(crate) mod relay;
+pub(crate) mod stored;
+pub(crate) mod ties;
+
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -10,9 +17,9 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use super::clock::Clock;
-use super::gateway_lease::{GatewayLeases, GatewayLocation};
-pub use super::gateway_parts::{GatewayParts, GatewayStartError};
+use self::lease::{GatewayLeases, GatewayLocation};
+use crate::clock::Clock;
+pub use crate::gateway::parts::{GatewayParts, GatewayStartError};
 use std::collections::BTreeSet;
 
 use biplane_edge::agent::AgentStoreError;
@@ -22,16 +29,17 @@ use biplane_gateway::{Gateway, GatewayError, Sockets, Successor};
 use biplane_kernel::controller::RouteTable;
 use biplane_kernel::domain::{GroupName, Incarnation};
 
-use super::gateway_ties::{CancellableTask, follow, forward_hints, render, report, upkeep};
-use super::holder_client::HolderClient;
-use super::limits::{
+use self::relay::{NameTableReceiver, Relay, relay_to_controller};
+use self::stored as gateway_stored;
+use self::ties::{CancellableTask, follow, forward_hints, render, report, upkeep};
+use crate::holder_client::HolderClient;
+use crate::limits::{
     DEREGISTER_TIMEOUT, HINT_ANSWER, HINTS, LEASE_ANSWER, REPORT_ANSWER, REPORT_CONNECT,
     WATCH_SILENCE,
 };
-use super::path_checks::carrier;
-use super::path_checks::gateway::GatewayCarrier;
-use super::relay::{NameTableReceiver, Relay, relay_to_controller};
-use super::{gateway_stored, kernel_gate, service};
+use crate::path_checks::carrier;
+use crate::path_checks::gateway::GatewayCarrier;
+use crate::{kernel_gate, service};
 
 /// Free bytes that a gateway's data directory must have before a new process takes over.
 const MIN_FREE_BYTES: usize = 64 << 10;
@@ -87,8 +95,10 @@ impl RunningGateway {
             };
             Arc::new(parts.client().with_times(times).sharing(&newest))
         };
-        let (reports, watching) = (client(REPORT_ANSWER), client(REPORT_ANSWER));
-        let (hints, leases) = (client(HINT_ANSWER), client(LEASE_ANSWER));
+        let reports = client(REPORT_ANSWER);
+        let watching = client(REPORT_ANSWER);
+        let hints = client(HINT_ANSWER);
+        let leases = client(LEASE_ANSWER);
 
         let mut settings = parts.settings.clone();
         // The incarnation grows with every start unless the wall clock goes back. That is enough,
@@ -106,7 +116,8 @@ impl RunningGateway {
         let gateway = Arc::new(gateway);
         gateway.told_by(source);
 
-        let (stop, tasks) = (CancellationToken::new(), TaskTracker::new());
+        let stop = CancellationToken::new();
+        let tasks = TaskTracker::new();
         if let Some(dir) = parts.data_dir.clone() {
             tasks.spawn(stop.clone().run_until_cancelled_owned(gateway.names().keep_in(dir)));
         }
@@ -122,7 +133,8 @@ impl RunningGateway {
         tasks.spawn(stop.clone().run_until_cancelled_owned(pass_on));
         tasks.spawn(stop.clone().run_until_cancelled_owned(upkeep(parts.metrics.clone())));
         let clients = vec![reports, watching, hints, leases];
-        let (stored, speaker) = (None, None);
+        let stored = None;
+        let speaker = None;
         Ok(Self {
             gateway,
             parts,
@@ -292,7 +304,8 @@ impl RunningGateway {
             }
         }
         resign(self.holder_client.as_deref(), exclusive).await;
-        let (open, patience) = (self.gateway.connections(), self.parts.drain_timeout);
+        let open = self.gateway.connections();
+        let patience = self.parts.drain_timeout;
         tracing::info!(
             pid,
             open,

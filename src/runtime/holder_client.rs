@@ -15,7 +15,7 @@ use biplane_kernel::lease::{
 };
 use tokio::time::Instant;
 
-use super::limits::AGENT_ANSWER;
+use crate::limits::AGENT_ANSWER;
 
 /// The identity and request state of one holder process.
 #[derive(Debug)]
@@ -198,7 +198,8 @@ impl HolderClient {
         let (Some(gate), AgentInput::Renewed(answers)) = (&self.gate, &heard) else {
             return Some(heard);
         };
-        let (mut granted, mut others) = (Vec::new(), Vec::new());
+        let mut granted = Vec::new();
+        let mut others = Vec::new();
         for answer in answers {
             match answer {
                 RenewalReply::Granted(renewal) => granted.push(renewal.clone()),
@@ -267,13 +268,16 @@ impl HolderClient {
 
     async fn started(&self, acts: Acts) -> Result<AgentInput, ApiError> {
         let told = acts.iter().map(|(group, (_, at))| (group.clone(), *at)).collect();
-        let (holder, unwell) = (self.holder.clone(), BTreeMap::new());
+        let holder = self.holder.clone();
+        let unwell = BTreeMap::new();
         let leases = self.leases("started", &StartedBody { holder, acts, unwell }).await?;
         Ok(AgentInput::StartedTold { told, unseated: leases.unseated })
     }
 
     async fn unwell(&self, unwell: BTreeMap<GroupName, Unwell>) -> Result<AgentInput, ApiError> {
-        let (holder, acts, told) = (self.holder.clone(), BTreeMap::new(), unwell.clone());
+        let holder = self.holder.clone();
+        let acts = BTreeMap::new();
+        let told = unwell.clone();
         let leases = self.leases("started", &StartedBody { holder, acts, unwell }).await?;
         Ok(AgentInput::UnwellTold { told, unseated: leases.unseated })
     }
@@ -283,7 +287,8 @@ impl HolderClient {
         fences: BTreeMap<GroupName, u64>,
         resigns: BTreeSet<GroupName>,
     ) -> Result<LeasesBody, ApiError> {
-        let (holder, after) = (self.holder.clone(), self.after.clone());
+        let holder = self.holder.clone();
+        let after = self.after.clone();
         self.leases("return", &ReturnBody { holder, fences, after, resigns }).await
     }
 

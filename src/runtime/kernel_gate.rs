@@ -4,8 +4,8 @@ use biplane_edge::kernel_gate::{GateError, GateSettings, KernelGate};
 use biplane_edge::telemetry::names::{KERNEL_GATE_FAILURES, KERNEL_GATE_OPEN};
 use biplane_kernel::lease::Holder;
 
-use super::clock::Clock;
-use super::limits::GATE_TRIES;
+use crate::clock::Clock;
+use crate::limits::GATE_TRIES;
 
 /// Creates and installs a closed fence, if one is configured.
 pub(super) async fn start_closed(
@@ -37,7 +37,8 @@ pub(super) fn new_gate(settings: &GateSettings, holder: &Holder) -> KernelGate {
 /// Exports the fence's metrics.
 pub(super) fn observe(gate: &KernelGate) {
     for ((group, plane), open) in gate.ways() {
-        let (group, plane) = (group.to_string(), plane.to_string());
+        let group = group.to_string();
+        let plane = plane.to_string();
         metrics::gauge!(KERNEL_GATE_OPEN, "group" => group, "plane" => plane)
             .set(f64::from(u8::from(open)));
     }

@@ -1,5 +1,40 @@
 //! A controller process (node): the kernel's runtime and the servers around it.
 
+pub(crate) mod api_threads;
+pub mod audit_thread;
+pub mod backend;
+pub(crate) mod backups;
+pub(crate) mod boot;
+pub(crate) mod cluster_file;
+pub mod console_certificate;
+pub(crate) mod credentials;
+pub(crate) mod disk_room;
+pub mod dns;
+pub(crate) mod dns_gauges;
+pub mod effects;
+pub mod events;
+pub mod following;
+pub mod gauges;
+pub mod inbox;
+pub mod journal_recorder;
+pub mod journal_thread;
+pub mod kernel_thread;
+pub(crate) mod known_names;
+pub(crate) mod learned;
+pub(crate) mod listener;
+pub mod outputs;
+pub mod parties;
+pub mod parts;
+pub mod persist_thread;
+pub(crate) mod pull;
+pub(crate) mod raise_backup;
+pub mod replies;
+pub(crate) mod roster;
+pub(crate) mod routes;
+pub mod shell;
+pub(crate) mod upkeep;
+pub(crate) mod visitors;
+
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -11,16 +46,15 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::api_threads::ApiThreads;
-use super::backend::NodeBackend;
-use super::clock::Clock;
-use super::effects::{AskDns, Tools};
-use super::following::{Follower, ZonePublisher};
-use super::journal_thread::JournalSettings;
-use super::limits::{DESCRIPTORS, FULL_PAUSE, INCOMING, PROBED, WATCH_KEEP_ALIVE};
-use super::node_boot::{boot, open_store};
-use super::node_dns::{start_dns, stop_dns};
-pub use super::node_listener::Listener;
+use self::api_threads::ApiThreads;
+use self::backend::NodeBackend;
+use self::boot::{boot, open_store};
+use self::dns::{start_dns, stop_dns};
+use self::effects::{AskDns, Tools};
+use self::following::{Follower, ZonePublisher};
+use self::journal_thread::JournalSettings;
+use crate::clock::Clock;
+use crate::limits::{DESCRIPTORS, FULL_PAUSE, INCOMING, PROBED, WATCH_KEEP_ALIVE};
 use biplane_config::{NodeSettings, parse_cluster};
 use biplane_edge::api::{self, ApiSettings, Backend as _};
 use biplane_edge::dns::{DnsServer, Published, Transfers, ask_epoch};
@@ -34,18 +68,17 @@ use biplane_edge::transport::{Transport, TransportSettings};
 use biplane_kernel::controller::View;
 use biplane_kernel::domain::{Incarnation, Lineage, MemberName};
 use biplane_kernel::ledger::{Cluster, Member};
+pub use listener::Listener;
 
-use super::node_listener::help;
-use super::node_parts::{NodeParts, check_certificate_against_log};
-use super::node_pull::{self, Pull};
-use super::outputs::Publish;
-use super::parties::Parties;
-use super::path_checks::controller::ControllerChecks;
-use super::service;
-use super::shell::{Shell, ShellError, ShellParts};
-use super::{
-    cluster_file, credentials, descriptors, disk_room, dns_gauges, known_names, roster, upkeep,
-};
+use self::listener::help;
+use self::outputs::Publish;
+use self::parties::Parties;
+use self::parts::{NodeParts, check_certificate_against_log};
+use self::pull::{self as node_pull, Pull};
+use self::shell::{Shell, ShellError, ShellParts};
+use crate::descriptors;
+use crate::path_checks::controller::ControllerChecks;
+use crate::service;
 
 /// An error that prevents a controller from starting, or makes it exit.
 #[derive(Debug, thiserror::Error)]
@@ -123,14 +156,14 @@ pub struct Node {
 }
 
 /// Runs a controller until `stop` is cancelled, then shuts it down gracefully. `text` is the source
-/// of the cluster file. See [`super::shutdown`] for `stop`.
+/// of the cluster file. See [`crate::shutdown`] for `stop`.
 pub fn run(
     settings: &NodeSettings,
     cluster: Arc<Cluster>,
     text: Arc<str>,
     metrics: Option<Metrics>,
     stop: CancellationToken,
-) -> super::Process<'_, NodeError> {
+) -> crate::Process<'_, NodeError> {
     Box::pin(run_until_stopped(settings, cluster, text, metrics, stop))
 }
 
@@ -146,7 +179,8 @@ async fn run_until_stopped(
         return Err(NodeError::Replaced);
     }
     let parts = NodeParts { text, ..NodeParts::read(settings, cluster, metrics)? };
-    let (data_dir, certificates) = (parts.data_dir.clone(), parts.certificates.clone());
+    let data_dir = parts.data_dir.clone();
+    let certificates = parts.certificates.clone();
     let console = parts.console.clone().map(|it| tokio::spawn(it.keep_current()));
     let _console = console.map(AbortOnDropHandle::new);
     let node = match Node::start(parts).await {
@@ -187,7 +221,7 @@ async fn run_until_stopped(
     let learned = node.view().borrow().as_ref().map(|view| Arc::clone(&view.learned));
     node.leave().await;
     if let Some(learned) = learned {
-        super::learned::save(&data_dir, learned).await;
+        learned::save(&data_dir, learned).await;
     }
     ended
 }
@@ -210,7 +244,8 @@ impl Node {
         let (transport, incoming) =
             start_transport(&parts, store.lineage()?, Arc::clone(&in_force)).await?;
         let (results, probed) = mpsc::channel(PROBED);
-        let (names, settings) = (Names::of_system(), parts.probes.clone());
+        let names = Names::of_system();
+        let settings = parts.probes.clone();
         let keeps = tokio::spawn(names.clone().keep_in(parts.data_dir.clone()));
         let runner = ProbeRunner::new(settings, move || clock.now(), results, names.clone());
         let tools = tools(&parts, &runner, &names);
@@ -404,7 +439,7 @@ fn read_config(text: &str) -> Result<(Cluster, Vec<String>), String> {
 }
 
 /// Returns the function that writes batches to `store`. It sets `full` when the disk is full.
-fn writer(mut store: RedbStore, full: watch::Sender<bool>) -> super::shell::WriteBatch {
+fn writer(mut store: RedbStore, full: watch::Sender<bool>) -> shell::WriteBatch {
     Box::new(move |batch| {
         store.persist(batch).map_err(|error| {
             if error.is_full() {
@@ -416,7 +451,9 @@ fn writer(mut store: RedbStore, full: watch::Sender<bool>) -> super::shell::Writ
 }
 
 fn tools(parts: &NodeParts, runner: &ProbeRunner, names: &Names) -> Tools {
-    let (checks, doors, queries) = (runner.checks(), runner.checks(), runner.checks());
+    let checks = runner.checks();
+    let doors = runner.checks();
+    let queries = runner.checks();
     Tools {
         names: names.clone(),
         ask_dns: asker(),

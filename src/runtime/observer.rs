@@ -22,11 +22,11 @@ use tokio::time::{MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::certificates::Certificates;
-use super::clock::Clock;
-use super::limits::{INCOMING, LONGEST_SLEEP, PROBED, PROBES, WALL_CLOCK_EVERY};
-use super::roster::peer;
-use super::service;
+use crate::certificates::Certificates;
+use crate::clock::Clock;
+use crate::limits::{INCOMING, LONGEST_SLEEP, PROBED, PROBES, WALL_CLOCK_EVERY};
+use crate::node::roster::peer;
+use crate::service;
 
 /// An error that prevents an observer from starting, or makes it exit.
 #[derive(Debug, thiserror::Error)]
@@ -52,7 +52,7 @@ pub fn run(
     settings: &ObserverSettings,
     cluster: Arc<Cluster>,
     stop: CancellationToken,
-) -> super::Process<'_, ObserverError> {
+) -> crate::Process<'_, ObserverError> {
     Box::pin(run_until_stopped(settings, cluster, stop))
 }
 
@@ -133,7 +133,8 @@ fn certificates(
     if certificates.own.get().is_for(&full) {
         return Ok(certificates);
     }
-    let (observer, cluster) = (name.to_string(), cluster.name.to_string());
+    let observer = name.to_string();
+    let cluster = cluster.name.to_string();
     Err(IdentityError::NotObserver { file, observer, cluster })
 }
 

@@ -39,7 +39,8 @@ impl PreviousRuns {
         if self.runs.is_empty() || !self.is_last(plane, asked.difference(refused), all) {
             return;
         }
-        let (kept, runs) = (Arc::clone(&self.kept), self.runs.clone());
+        let kept = Arc::clone(&self.kept);
+        let runs = self.runs.clone();
         let write = move || kept.lock().unwrap_or_else(PoisonError::into_inner).answered(&runs);
         if let Ok(Err(error)) = tokio::task::spawn_blocking(write).await {
             tracing::warn!(

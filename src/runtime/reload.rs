@@ -2,8 +2,8 @@
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-use super::limits::CERTIFICATE_FILES_EVERY;
-use super::service;
+use crate::limits::CERTIFICATE_FILES_EVERY;
+use crate::service;
 
 /// The timing of the checks and the errors that they found.
 #[derive(Debug)]

@@ -8,7 +8,7 @@ use biplane_edge::api::Backend as _;
 use biplane_kernel::controller::{Action, Response};
 use sd_notify::NotifyState;
 
-use super::backend::NodeBackend;
+use crate::node::backend::NodeBackend;
 
 /// Sends a notification. It does nothing without a service manager, and a failure is no reason to
 /// stop.

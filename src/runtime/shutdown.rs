@@ -54,8 +54,8 @@ pub async fn handed_over(mut view: watch::Receiver<Option<Arc<View>>>, patience:
 
 #[cfg(test)]
 mod tests {
-    use super::super::fixture;
     use super::*;
+    use crate::fixture;
 
     fn view(leader: Option<u64>) -> Option<Arc<View>> {
         Some(Arc::new(fixture::view(leader)))

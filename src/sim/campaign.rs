@@ -124,7 +124,8 @@ pub fn spread<T: Send>(
     run: impl Fn(u64) -> T + Sync,
 ) -> Vec<T> {
     // Count from the first seed, because the number after the last seed may overflow.
-    let (first, next) = (*seeds.start(), AtomicU64::new(0));
+    let first = *seeds.start();
+    let next = AtomicU64::new(0);
     let last = seeds.end().saturating_sub(first);
     let results = Mutex::new(Vec::new());
     std::thread::scope(|scope| {
@@ -239,7 +240,8 @@ mod tests {
                 .contains("automatic-switchover")
         );
         for class in Class::ALL {
-            let (name, mut classes) = (class.as_str(), seen(LONG));
+            let name = class.as_str();
+            let mut classes = seen(LONG);
             classes[class as usize] = (name, 0, 0);
             assert!(missed(LONG, &Options::default(), &classes)[0].contains(name), "{name}");
             assert!(

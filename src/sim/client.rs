@@ -136,7 +136,8 @@ impl From<&Response> for ClientResponse {
                 let groups = view.routes.iter().map(|(name, route)| {
                     let state = view.ledger.groups().get(name);
                     let frozen = state.is_some_and(|state| state.frozen.is_some());
-                    let (plane, epoch) = (route.plane.clone(), route.epoch);
+                    let plane = route.plane.clone();
+                    let epoch = route.epoch;
                     (name.clone(), GroupAsRead { plane, epoch, frozen })
                 });
                 Self::Read { applied: view.applied, groups: Arc::new(groups.collect()) }
@@ -286,14 +287,17 @@ impl Op {
             },
             ClientOperation::Intervene { what, loss } => match known.newest {
                 Some(switchover) => {
-                    let (what, accept_loss) = (*what, *loss);
+                    let what = *what;
+                    let accept_loss = *loss;
                     Action::Intervene { switchover, what, accept_loss, reason }
                 }
                 None => Action::Read,
             },
             ClientOperation::Members(wish) => Action::Members { wish: wish.clone(), reason },
             ClientOperation::Certify { group, plane, fence } => {
-                let (group, plane, fence) = (group.clone(), plane.clone(), Some(*fence));
+                let group = group.clone();
+                let plane = plane.clone();
+                let fence = Some(*fence);
                 Action::Certify { group, plane, fence, reason }
             }
             ClientOperation::FinishUpgrade => {
@@ -338,6 +342,9 @@ const fn drill(group: GroupName, kind: DrillKind, stay_ms: u64, reason: String) 
 }
 
 fn shift(group: GroupName, bake_ms: u64, reason: String) -> Action {
-    let (steps, answers, admit_permille, trial) = (vec![10, 50], 50, None, false);
+    let steps = vec![10, 50];
+    let answers = 50;
+    let admit_permille = None;
+    let trial = false;
     Action::Shift(ShiftRequest { group, steps, bake_ms, answers, admit_permille, trial, reason })
 }

@@ -385,7 +385,8 @@ fn references() -> BTreeMap<SiteName, Vec<Endpoint>> {
 /// Returns the notification target, which receives alarms and heartbeat alerts.
 fn notification_target() -> (NotifyName, Notify) {
     let name = NotifyName::new("people").expect("a fixed name in lower case");
-    let (timeout, alive) = (Duration::from_secs(2), Some(Duration::from_secs(10)));
+    let timeout = Duration::from_secs(2);
+    let alive = Some(Duration::from_secs(10));
     (name, Notify { kind: NotifyKind::Program {}, format: None, timeout, alive, console: None })
 }
 

@@ -296,7 +296,8 @@ impl Disk {
         if same(&found, &wanted) {
             return Ok(found);
         }
-        let (last, want) = (found.entries.last(), wanted.entries.last());
+        let last = found.entries.last();
+        let want = wanted.entries.last();
         Err(OpenError::Lost(format!(
             "the store lost what it had promised to keep: it holds entries up to {:?} and {:?}, and must \
              hold {:?} and {:?}",

@@ -3,7 +3,7 @@
 
 use biplane_kernel::controller::View;
 use biplane_kernel::domain::{DrillId, EvacuationId, GroupName, ShiftId, SwitchoverId};
-use biplane_kernel::ledger::{self, AlarmKind, Cluster, Mode};
+use biplane_kernel::ledger::{AlarmKind, Cluster, Mode};
 use biplane_kernel::policy::{Demand, Rule};
 use biplane_kernel::shift;
 use biplane_kernel::switchover::{Hooks, State, Switchover};
@@ -77,9 +77,7 @@ fn switchover_should_progress(world: &World, view: &View, s: &Switchover) -> boo
         State::Done => {
             let last = view.ledger.groups().get(&s.group).and_then(|group| group.switchover);
             let runs = |hooks: &Hooks| hooks.after.is_some();
-            s.handover.owes_after
-                && last == Some(s.id)
-                && ledger::hooks_of(&view.ledger, s).is_some_and(runs)
+            s.handover.owes_after && last == Some(s.id) && view.ledger.hooks(s).is_some_and(runs)
         }
         State::Fencing => !(dead() && told()),
         state => !state.ended(),

@@ -92,7 +92,8 @@ mod tests {
         let by = biplane_kernel::domain::MemberId(1);
         let envelope =
             Envelope { format: 1, at: Default::default(), wall: Default::default(), by, commands };
-        let (mut ledger, mut states) = (Ledger::default(), States::default());
+        let mut ledger = Ledger::default();
+        let mut states = States::default();
         let mut seen = vec![of(&mut states, &ledger)];
         for index in 1..4 {
             let _ =

@@ -68,7 +68,8 @@ mod tests {
     #[test]
     fn write_with_older_epoch_is_refused_from_any_plane() {
         let epoch = |counter| Epoch { generation: 1, counter };
-        let (mut store, shop) = (Store::default(), group("shop"));
+        let mut store = Store::default();
+        let shop = group("shop");
         let mut write = |plane, counter| store.write(&shop, plane, epoch(counter));
         assert_eq!((write(0, 4), write(0, 4)), (WriteOutcome::First, WriteOutcome::Again));
         assert_eq!(write(1, 6), WriteOutcome::First);

@@ -78,8 +78,9 @@ impl Plan {
         let mut rng = Rng::stream(seed, Stream::Swarm);
         let faults = fault::draw(&mut rng, profile);
         let has = |fault| faults.contains(&fault);
-        let (lossy, replaying, clogged) =
-            (has(Fault::Loss), has(Fault::Duplicates), has(Fault::Clog));
+        let lossy = has(Fault::Loss);
+        let replaying = has(Fault::Duplicates);
+        let clogged = has(Fault::Clog);
         let lossy_probes = if has(Fault::ProbeLoss) { rng.between(5, 80) } else { 0 };
         let params = Params {
             shape: shape(&mut rng, has(Fault::Observer)),

@@ -41,7 +41,8 @@ mod tests {
 
     #[test]
     fn plane_becomes_idle_after_pause_without_writes() {
-        let (mut writers, shop) = (Writers::default(), group("shop"));
+        let mut writers = Writers::default();
+        let shop = group("shop");
         assert!(writers.wrote(5, &shop, 0) && !writers.wrote(6, &shop, 0));
         assert!(writers.acts(&shop, 0) && !writers.acts(&shop, 1));
         assert_eq!(writers.rests(6 + PAUSE), None);

@@ -90,7 +90,7 @@ impl SegmentReport {
 
     fn in_trouble(&mut self, trouble: &SegmentError) {
         self.trouble = Some(match trouble {
-            SegmentError::Damaged { what, .. } if self.other_build.is_some() && is_of_content(what) => {
+            SegmentError::Content { .. } if self.other_build.is_some() => {
                 "its checksums are correct so far, but this build cannot read what the other build recorded: replay it \
                  with the build that wrote it"
                     .to_owned()
@@ -102,7 +102,10 @@ impl SegmentReport {
             // The header was still being written.
             SegmentError::Torn if self.member.is_none() => self.outcome = Outcome::Gone,
             SegmentError::Torn => {}
-            SegmentError::Damaged { .. } | SegmentError::Newer(_) | SegmentError::Io(_) => {
+            SegmentError::Damaged { .. }
+            | SegmentError::Content { .. }
+            | SegmentError::Newer(_)
+            | SegmentError::Io(_) => {
                 self.outcome = Outcome::Unreadable;
             }
         }
@@ -112,12 +115,6 @@ impl SegmentReport {
         self.outcome = Outcome::Differs;
         self.difference = Some(difference);
     }
-}
-
-/// Returns whether a reader's error is about the contents of an intact block. Errors about a
-/// block's length, checksum, kind or compression all begin with "a block".
-fn is_of_content(complaint: &str) -> bool {
-    !complaint.starts_with("a block")
 }
 
 fn replay_segment(
@@ -139,11 +136,12 @@ fn replay_segment(
         }
         Err(panic) => {
             report
-                .in_trouble(&SegmentError::Damaged { at: 0, what: panic_message(panic.as_ref()) });
+                .in_trouble(&SegmentError::Content { at: 0, what: panic_message(panic.as_ref()) });
             return None;
         }
     };
-    let (header, mut rest) = (segment.header, segment.rest);
+    let header = segment.header;
+    let mut rest = segment.rest;
     report.of(&header, build);
     report.from_start = matches!(segment.beginning, Beginning::Boot(_));
     report.gap = missing(&header, before.as_ref()).or_else(|| report.gap.take());
@@ -156,12 +154,12 @@ fn replay_segment(
     let mut run = match started {
         Ok(Ok(run)) => run,
         Ok(Err(what)) => {
-            report.in_trouble(&SegmentError::Damaged { at: 0, what });
+            report.in_trouble(&SegmentError::Content { at: 0, what });
             return None;
         }
         Err(panic) => {
             report
-                .in_trouble(&SegmentError::Damaged { at: 0, what: panic_message(panic.as_ref()) });
+                .in_trouble(&SegmentError::Content { at: 0, what: panic_message(panic.as_ref()) });
             return None;
         }
     };
@@ -253,7 +251,8 @@ fn follows(
             && last.segment + 1 == header.segment
             && last.inputs == header.inputs
     })?;
-    let (then, now) = (sum(beginning)?, last.kernel?);
+    let then = sum(beginning)?;
+    let now = last.kernel?;
     let short = |sum: [u8; 32]| format!("kernel {}", hex(&sum[..8]));
     (then != now).then(|| Difference {
         input: header.inputs,

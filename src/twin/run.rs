@@ -88,8 +88,8 @@ impl<'a> Run<'a> {
         if digest == turns.digest {
             return Ok(());
         }
-        let (then, now) =
-            (format!("digest {:016x}", turns.digest), format!("digest {digest:016x}"));
+        let then = format!("digest {:016x}", turns.digest);
+        let now = format!("digest {digest:016x}");
         Err(self.difference(None, then, now))
     }
 
@@ -119,7 +119,8 @@ impl<'a> Run<'a> {
             self.listener.gives(&output);
             let digest = OutputDigest::of(&output);
             self.digest.join(digest);
-            let (then, now) = (then.next(), Turn::note(output.kind(), digest));
+            let then = then.next();
+            let now = Turn::note(output.kind(), digest);
             if then != Some(&now) {
                 return Err(self.difference(Some(place), name_of(then), name_of(Some(&now))));
             }

@@ -13,8 +13,8 @@ use biplane_kernel::consensus::Recovered;
 use biplane_kernel::controller::limits::LOG_ENTRIES;
 use biplane_kernel::controller::{Boot, Controller, Input, Output};
 use biplane_kernel::domain::{Incarnation, MemberId, Moment, WallTime};
-use biplane_runtime::journal_recorder::JournalRecorder;
-use biplane_runtime::journal_thread::{JournalSettings, JournalThread};
+use biplane_runtime::node::journal_recorder::JournalRecorder;
+use biplane_runtime::node::journal_thread::{JournalSettings, JournalThread};
 use biplane_sim::cluster::{Shape, cluster};
 use bytes::Bytes;
 
@@ -307,7 +307,8 @@ fn journal_records_the_input_that_caused_a_panic() {
     let mut life = JournaledKernel::start(dir.path(), 1);
     life.live(30);
     let JournaledKernel { kernel, scribe, thread, now, .. } = life;
-    let (mut kernel, mut scribe) = (kernel, scribe);
+    let mut kernel = kernel;
+    let mut scribe = scribe;
     let fall = catch_unwind(AssertUnwindSafe(move || {
         let input = Input::Persisted { number: 9_999 };
         scribe.takes(now, &input);

@@ -10,8 +10,8 @@ use biplane_backtest::{self as backtest, Options, Report};
 use biplane_kernel::insight::LEARNING_WINDOWS;
 use serde::Serialize;
 
-use super::exit::{Exit, Failure};
-use super::{Context, print, print_json};
+use crate::exit::{Exit, Failure};
+use crate::{Context, print, print_json};
 
 /// Maximum size of a history file, in bytes.
 const FILE_BYTES: u64 = 64 << 20;

@@ -135,7 +135,9 @@ impl Session {
         may_be_empty: bool,
     ) -> Result<BTreeMap<LabelSet, Points>, Failure> {
         let mut all: BTreeMap<LabelSet, Points> = BTreeMap::new();
-        let (mut start, mut steps, mut values) = (self.from, FIRST_PAGE, 0);
+        let mut start = self.from;
+        let mut steps = FIRST_PAGE;
+        let mut values = 0;
         while start <= self.to {
             let end = self.to.min(start + (steps - 1) * self.step);
             let page = block_on(self.server.range(query, start..=end, self.step))?.map_err(|why| {
@@ -213,8 +215,8 @@ impl Source {
         let (span, step) = if self.query.is_some() { (56 * DAY, 300) } else { (7 * DAY, 60) };
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
         let to = self.to.map_or(now, |to| to.second(now));
-        let (from, step) =
-            (self.from.unwrap_or(Time::Before(span)).second(to), self.step.unwrap_or(step));
+        let from = self.from.unwrap_or(Time::Before(span)).second(to);
+        let step = self.step.unwrap_or(step);
         if from >= to {
             return Err(Failure::usage("--from is not before --to", "name an earlier start"));
         }
@@ -252,7 +254,8 @@ impl Source {
     ) -> Result<usize, Failure> {
         let (plane, query) = plane_and_query(text);
         let all = session.series(query, figure == Figure::Failed)?;
-        let (count, factor) = (all.len(), if figure == Figure::Failed { REQUESTS } else { 1e6 });
+        let count = all.len();
+        let factor = if figure == Figure::Failed { REQUESTS } else { 1e6 };
         for (labels, mut points) in all {
             let Some(plane) = plane.or_else(|| labels.get(&self.plane_label).map(String::as_str))
             else {

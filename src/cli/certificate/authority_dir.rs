@@ -9,8 +9,8 @@ use biplane_config::parse_cluster;
 use biplane_edge::identity::{Authority, IdentityError};
 use biplane_kernel::ledger::Cluster;
 
+use crate::client::reach;
 use crate::exit::Failure;
-use crate::reach;
 
 /// The file with the CA certificates that every process and client must trust.
 pub(crate) const BUNDLE: &str = "ca.crt";
@@ -39,7 +39,8 @@ pub(crate) fn open(dir: &Path) -> Result<Authority, Failure> {
             Failure { next: next.to_owned(), ..failure }
         })
     };
-    let (bundle, key) = (read(BUNDLE)?, read(KEY)?);
+    let bundle = read(BUNDLE)?;
+    let key = read(KEY)?;
     Ok(Authority::open(&bundle, &key)?)
 }
 

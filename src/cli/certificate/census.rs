@@ -6,9 +6,9 @@ use biplane_edge::api::{PartiesBody, Party, PartyKind};
 use biplane_edge::identity::{Fingerprint, OwnCertificate};
 use futures_util::future::join_all;
 
+use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};
-use crate::reach::Reach;
-use crate::render::Table;
+use crate::output::render::Table;
 use crate::{Context, block_on, print, print_json, say};
 
 /// The merged responses of the controllers.
@@ -25,7 +25,8 @@ impl Survey {
         let clients: Vec<_> = reach.each().collect();
         let asked =
             clients.iter().map(|one| one.get_json::<PartiesBody>("/v1/certificates?stale=true"));
-        let (mut survey, mut last) = (Self::default(), None::<ApiError>);
+        let mut survey = Self::default();
+        let mut last = None::<ApiError>;
         for answer in join_all(asked).await {
             match answer {
                 Ok(body) => body.parties.into_iter().for_each(|party| survey.census.add(party)),
@@ -59,7 +60,8 @@ impl Survey {
 /// Empty if no controller responds.
 pub(crate) async fn incompatible_controllers(reach: &Reach, own: &OwnCertificate) -> Vec<String> {
     let Ok(survey) = Survey::take(reach).await else { return Vec::new() };
-    let (signer, trusted) = (own.signer(), own.trust().fingerprints());
+    let signer = own.signer();
+    let trusted = own.trust().fingerprints();
     let is_stranger = |party: &&Party| {
         let rejects = party.trusts.as_ref().zip(signer.as_ref());
         rejects.is_some_and(|(trusts, signer)| !trusts.contains(signer))

@@ -12,8 +12,8 @@ pub(super) use census::incompatible_controllers;
 
 use std::ffi::OsString;
 
-use super::Context;
-use super::exit::{Exit, Failure};
+use crate::Context;
+use crate::exit::{Exit, Failure};
 
 /// Arguments of `biplane certificate`.
 #[derive(Debug, clap::Args)]

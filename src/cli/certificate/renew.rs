@@ -9,8 +9,8 @@ use serde::Serialize;
 
 use super::authority_dir::{self, BUNDLE, PUBLIC, SECRET};
 use crate::exit::{Exit, Failure};
-use crate::init::hosts_of;
-use crate::render::Table;
+use crate::output::render::Table;
+use crate::setup::init::hosts_of;
 use crate::token::{day_of, in_days};
 use crate::{Context, print, print_json};
 
@@ -83,7 +83,8 @@ pub(super) fn renew(
     output: &OutputArgs,
 ) -> Result<Vec<Renewed>, Failure> {
     let authority = authority_dir::open(dir)?;
-    let (day, of) = (day_of(in_days(output.days)), cluster.name.as_str());
+    let day = day_of(in_days(output.days));
+    let of = cluster.name.as_str();
     let mut renewed = Vec::new();
     for (id, name, _) in cluster.all_observers() {
         if !names.is_empty() && !names.contains(name) {
@@ -97,7 +98,8 @@ pub(super) fn renew(
             }
             None => ("observer", authority.issue_observer(of, name.as_str(), day)?),
         };
-        let (certificate, key) = (format!("{stem}.crt"), format!("{stem}.key"));
+        let certificate = format!("{stem}.crt");
+        let key = format!("{stem}.key");
         let place = output.out.as_deref().unwrap_or(dir).join(name.as_str());
         let files = [
             (BUNDLE, authority.issued.certificate.as_str(), PUBLIC),

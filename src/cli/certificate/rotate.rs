@@ -12,8 +12,8 @@ use super::authority_dir::{self, BUNDLE};
 use super::census::Survey;
 use super::renew::{self, OutputArgs};
 use super::rotation::{Rotation, Stage};
+use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};
-use crate::reach::Reach;
 use crate::{Context, block_on, print, print_json, say};
 
 /// Interval at which a CA rotation polls the controllers while a process or client is not ready.
@@ -57,8 +57,10 @@ pub(super) fn run(command: &RotateCommand, context: &Context) -> Result<Exit, Fa
     | RotateCommand::Issue { step, .. }
     | RotateCommand::Finish(step)) = command;
     let rotation = Rotation(&step.authority);
-    let (bundle, file) = (rotation.bundle()?, step.authority.join(BUNDLE));
-    let (file, mut renewed) = (file.display(), Vec::new());
+    let bundle = rotation.bundle()?;
+    let file = step.authority.join(BUNDLE);
+    let file = file.display();
+    let mut renewed = Vec::new();
     let (new, text) = match (command, rotation.stage()) {
         (RotateCommand::Prepare(_), Stage::Issued) => return Err(out_of_order(step, "finish")),
         (RotateCommand::Finish(_), Stage::Prepared) => return Err(out_of_order(step, "issue")),

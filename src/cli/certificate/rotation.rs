@@ -15,8 +15,8 @@ use biplane_edge::identity::{Authority, Fingerprint, Trust};
 use biplane_kernel::ledger::Cluster;
 
 use super::authority_dir::{BUNDLE, KEY, PUBLIC, SECRET, replace, unwritten};
+use crate::client::reach;
 use crate::exit::Failure;
-use crate::reach;
 
 const NEXT: &str = "ca-next.crt";
 const NEXT_KEY: &str = "ca-next.key";

@@ -6,15 +6,15 @@ use std::path::Path;
 
 use biplane_kernel::domain::{MemberId, MemberName, SiteName};
 
-use super::super::exit::Failure;
-use super::super::init::{GATEWAY_ADMIN, InitOptions, NewMember, entropy_needed, init};
-use super::super::new_cluster::entropy;
-use super::super::token::{day_of, in_days};
 use super::Profile;
 use super::child::args;
 use super::load::NAME;
 use super::ports::{Block, NODES, PLANES, SERVICES};
 use super::story::GROUP;
+use crate::exit::Failure;
+use crate::setup::init::{GATEWAY_ADMIN, InitOptions, NewMember, entropy_needed, init};
+use crate::setup::new_cluster::entropy;
+use crate::token::{day_of, in_days};
 
 /// Lifetime of the demo's certificates, in days. Its files are not meant to be kept.
 const CERTIFICATE_DAYS: u16 = 365;
@@ -76,7 +76,8 @@ fn cluster_file(block: &Block, profile: Profile) -> String {
         let _ = writeln!(text, "[planes.{plane}]\nsite = \"{site}\"");
     }
     for (node, name) in NODES.iter().enumerate() {
-        let (site, number) = (SITES[node], node + 1);
+        let site = SITES[node];
+        let number = node + 1;
         let (member, api, dns) = (block.member(node), block.api(node), block.dns(node));
         let _ = write!(
             text,

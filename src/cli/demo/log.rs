@@ -271,7 +271,8 @@ impl Inner {
 }
 
 fn row(sent: Duration, took: Duration, asked: &str, heard: &str) -> String {
-    let (sent, took) = (sent.as_secs_f64() * 1e3, took.as_secs_f64() * 1e3);
+    let sent = sent.as_secs_f64() * 1e3;
+    let took = took.as_secs_f64() * 1e3;
     format!("{sent:.3},{took:.3},{asked},{heard}\n")
 }
 

@@ -34,9 +34,9 @@ use summary::Summary;
 use tell::Timeline;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-use super::exit::{Exit, Failure};
-use super::reach::Reach;
-use super::{Context, print_json};
+use crate::client::reach::Reach;
+use crate::exit::{Exit, Failure};
+use crate::{Context, print_json};
 pub use world::Fault;
 use world::World;
 
@@ -165,7 +165,7 @@ async fn play(story: &mut Story, room: &DemoDir) -> Result<Load, Failure> {
 
 /// Prints commands to try, then each change of the active plane. Returns only on an error.
 async fn stay(story: &mut Story, room: &DemoDir, _load: Load) -> Result<(), Failure> {
-    let (url, minutes) = super::console::link(&story.reach).await?;
+    let (url, minutes) = crate::console::link(&story.reach).await?;
     story.timeline.text(&format!(
         "\nOpen the console. Your browser will warn that it does not know the demo's CA.\n\n{url}\n\n\
          The link logs in once, within {minutes} minutes. `biplane console` prints another.\n"

@@ -10,9 +10,9 @@ use biplane_kernel::domain::{HealthState, whole_ms};
 use serde::Serialize;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::super::reach::Reach;
 use super::log::ClientLog;
 use super::story::GROUP;
+use crate::client::reach::Reach;
 
 /// Pause between the demo's polls of the cluster during a switchover. Together with the response
 /// time, it sets the resolution of the measured stages.

@@ -21,7 +21,7 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Semaphore, mpsc, watch};
 
-use super::super::exit::{Exit, Failure};
+use crate::exit::{Exit, Failure};
 
 /// Maximum number of concurrent connections to a demo plane, over all its services.
 const CONNECTIONS: usize = 1024;
@@ -73,7 +73,7 @@ impl Behaviour {
 
 /// Serves until standard input ends.
 pub(in super::super) fn run(args: PlaneArgs) -> Result<Exit, Failure> {
-    super::super::block_on(serve(args))?
+    crate::block_on(serve(args))?
 }
 
 async fn serve(args: PlaneArgs) -> Result<Exit, Failure> {
@@ -244,7 +244,7 @@ mod tests {
 
     #[test]
     fn full_backlog_drops_connects_until_it_is_raised() {
-        let done: Result<(), Failure> = super::super::super::block_on(async {
+        let done: Result<(), Failure> = crate::block_on(async {
             let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
             let address = listener.local_addr().unwrap();
             set_queue(&listener, 0)?;

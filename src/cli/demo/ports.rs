@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 
-use super::super::exit::Failure;
+use crate::exit::Failure;
 
 /// The controllers, in order.
 pub(super) const NODES: [&str; 3] = ["node-1", "node-2", "node-3"];

@@ -3,8 +3,8 @@
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
-use super::super::exit::Failure;
 use super::files;
+use crate::exit::Failure;
 
 /// The demo's working directory, created with mode 0700.
 #[derive(Debug)]

@@ -3,8 +3,8 @@
 
 use biplane_kernel::controller::{Explanation, GroupStatus, Status};
 
-use super::super::reach::Reach;
 use super::ports::NODES;
+use crate::client::reach::Reach;
 
 /// Conditions (guards) that need not be met in a healthy cluster, and so are ignored.
 const IGNORED_CONDITIONS: [&str; 3] = ["source", "mode", "sites"];

@@ -11,8 +11,6 @@ use biplane_kernel::domain::bits::hex;
 use biplane_kernel::domain::{PlaneName, whole_ms};
 use biplane_runtime::clock::Clock;
 
-use super::super::follow;
-use super::super::reach::Reach;
 use super::log::{ClientLog, Destination, RequestOutcome};
 use super::onlooker::ClusterPoller;
 use super::ports::{NODES, PLANES};
@@ -20,6 +18,8 @@ use super::seen::{ClusterSnapshot, dns_word};
 use super::summary::{Outage, Step, Summary, Timing};
 use super::tell::Timeline;
 use super::world::{Fault, World};
+use crate::client::reach::Reach;
+use crate::operate::follow;
 
 /// The group of the demo.
 pub(super) const GROUP: &str = "shop";

@@ -4,7 +4,7 @@
 use std::io::{self, IsTerminal as _, Write};
 use std::time::{Duration, Instant};
 
-use super::super::render::printable;
+use crate::output::render::printable;
 
 /// The writer of the timeline.
 pub(super) struct Timeline {

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 
-use super::super::reach::Reach;
 use super::child::{Child, args};
 use super::files;
 use super::ports::{Block, NODES, PLANES, SERVICES};
+use crate::client::reach::Reach;
 
 /// How the active plane fails.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]

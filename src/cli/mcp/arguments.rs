@@ -116,7 +116,8 @@ pub(super) fn words(
 ) -> Result<Vec<String>, Failure> {
     let unknown = given.keys().find(|name| parameters.iter().all(|it| it.name != *name));
     let mut faults = Vec::from_iter(unknown.map(|name| format!("`{}` is unknown", short(name))));
-    let (mut options, mut positional) = (Vec::new(), Vec::new());
+    let mut options = Vec::new();
+    let mut positional = Vec::new();
     for parameter in parameters {
         let word = match given.get(parameter.name).filter(|value| !value.is_null()) {
             Some(value) => parameter.word(value),

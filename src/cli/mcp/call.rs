@@ -8,9 +8,10 @@ use serde_json::{Map, Value};
 use super::arguments;
 use super::output::{self, Keep};
 use super::tools::{Effect, Tool};
-use crate::capture::{Printed, printed_by};
 use crate::exit::Failure;
-use crate::{Command, Context, GlobalOptions, parse, run, switch};
+use crate::operate::switch;
+use crate::output::capture::{Printed, printed_by};
+use crate::{Command, Context, GlobalOptions, parse, run};
 
 /// The result of a tool call, sanitised and within the size limits.
 #[derive(Debug)]

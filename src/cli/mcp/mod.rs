@@ -19,9 +19,9 @@ use rmcp::service::ServerInitializeError;
 use rmcp::transport::async_rw::AsyncRwTransport;
 use server::Server;
 
-use super::exit::{Exit, Failure};
-use super::reach::Reach;
-use super::{Context, GlobalOptions, block_on, say};
+use crate::client::reach::Reach;
+use crate::exit::{Exit, Failure};
+use crate::{Context, GlobalOptions, block_on, say};
 
 /// Serves one client until it closes standard input.
 pub(super) fn run(context: &Context) -> Result<Exit, Failure> {

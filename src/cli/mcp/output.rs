@@ -117,7 +117,9 @@ pub(super) fn json(mut whole: Map<String, Value>, failure: Option<&Failure>, kee
     }
     // Binary search for the most items per list that fit. An item takes at least two bytes, so
     // `over` items never fit.
-    let (mut best, mut fitting, mut over) = (with(0), 0, JSON_BYTES / 2);
+    let mut best = with(0);
+    let mut fitting = 0;
+    let mut over = JSON_BYTES / 2;
     while over - fitting > 1 {
         // Try small counts first: their cost does not depend on the size of the whole value.
         let items = usize::midpoint(fitting, over).min(2 * fitting + 1);

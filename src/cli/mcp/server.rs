@@ -49,7 +49,8 @@ impl Server {
             return Failure::failed(what, "wait for their results, then call the tool again")
                 .into();
         };
-        let (shared, given) = (self.shared.clone(), request.arguments.unwrap_or_default());
+        let shared = self.shared.clone();
+        let given = request.arguments.unwrap_or_default();
         let called = tokio::task::spawn_blocking(move || {
             // A call holds its permit until it ends, even if the client has cancelled it.
             let _permit = permit;

@@ -8,15 +8,16 @@ use biplane_edge::storage::{BIRTH_TOKEN_FILE, join_token, with_lineage};
 use biplane_kernel::domain::{Lineage, MemberName};
 use biplane_kernel::ledger::{Cluster, Member};
 
+use crate::Context;
 use crate::certificate::authority_dir::{self, BUNDLE, KEY, PUBLIC, SECRET};
 use crate::certificate::incompatible_controllers;
-use crate::client_dir::DirSources;
+use crate::client::client_dir::DirSources;
+use crate::client::reach;
+use crate::client::reach::Reach;
 use crate::exit::Failure;
-use crate::init::{NO_TOKENS, hosts_of, node_toml};
-use crate::new_cluster::entropy;
-use crate::reach::Reach;
+use crate::setup::init::{NO_TOKENS, hosts_of, node_toml};
+use crate::setup::new_cluster::entropy;
 use crate::token::{day_of, in_days};
-use crate::{Context, reach};
 
 /// Where the files go, and who signs the certificate.
 #[derive(Debug, clap::Args)]

@@ -8,9 +8,10 @@ use biplane_kernel::domain::{MemberId, MemberName};
 use biplane_kernel::ledger::ReplacementStep;
 use serde::Serialize;
 
+use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};
-use crate::reach::Reach;
-use crate::{Context, print, print_json, render};
+use crate::output::render;
+use crate::{Context, print, print_json};
 
 pub(super) const CHANGES: &str = "/v1/members/changes";
 /// Interval at which the command line polls the replacement of a controller.
@@ -60,7 +61,8 @@ pub(super) async fn until(
     aim: ReplacementGoal,
     context: &Context,
 ) -> Result<Exit, Failure> {
-    let (mut told, mut failed) = (String::new(), 0);
+    let mut told = String::new();
+    let mut failed = 0;
     let (state, text) = loop {
         match changes(reach).await {
             Err(error) if failed == MAX_FAILED_POLLS => return Err(unknown(&error)),

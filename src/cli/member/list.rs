@@ -3,9 +3,9 @@
 use biplane_kernel::controller::{MemberChanges, MemberStatus};
 
 use super::follow::CHANGES;
+use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};
-use crate::reach::Reach;
-use crate::render::{self, Table};
+use crate::output::render::{self, Table};
 use crate::{Context, block_on, output};
 
 pub(super) fn run(reach: Reach, context: &Context) -> Result<Exit, Failure> {
@@ -35,7 +35,8 @@ fn listed(members: &[MemberStatus], changes: &MemberChanges) -> String {
     }
     let mut notes = String::new();
     if let Some(it) = &changes.replacement {
-        let (state, address) = (it.step.as_str().to_owned(), it.address.to_string());
+        let state = it.step.as_str().to_owned();
+        let address = it.address.to_string();
         table.row([
             it.name.to_string(),
             it.id.to_string(),

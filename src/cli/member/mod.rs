@@ -9,9 +9,9 @@ mod replace;
 use biplane_edge::api::ReasonBody;
 use biplane_kernel::domain::MemberName;
 
-use super::exit::{Exit, Failure};
-use super::reach::Reach;
-use super::{Context, block_on};
+use crate::client::reach::Reach;
+use crate::exit::{Exit, Failure};
+use crate::{Context, block_on};
 
 /// Commands on controllers.
 #[derive(Debug, clap::Subcommand)]

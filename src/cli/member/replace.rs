@@ -11,10 +11,10 @@ use biplane_kernel::ledger::{Cluster, Member};
 use super::edit::replace_member;
 use super::files::{FileArgs, tokens};
 use super::follow::{self, CHANGES, ReplacementGoal};
-use crate::config::text_of;
+use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};
-use crate::reach::Reach;
-use crate::render::wrapped;
+use crate::output::render::wrapped;
+use crate::setup::config::text_of;
 use crate::{Context, print, print_json};
 
 /// Arguments of `member replace`.
@@ -142,7 +142,8 @@ impl ActiveConfig {
             let lost = "If most controllers have lost their disks, use `biplane recover` instead";
             Failure { next: format!("{}. {lost}", failure.next), ..failure }
         })?;
-        let (version, text) = (body.version, text_of(body)?);
+        let version = body.version;
+        let text = text_of(body)?;
         let cluster = parse_cluster("the active configuration", &text)?.cluster;
         let Some(member) = cluster.members.values().find(|member| member.name == *name).cloned()
         else {

@@ -8,9 +8,10 @@ use biplane_kernel::ledger::{Cluster, as_written};
 use biplane_twin::what_if::Recording;
 use toml::{Table, Value};
 
+use crate::client::reach;
 use crate::exit::Failure;
-use crate::render::printable;
-use crate::{reach, toml_values};
+use crate::output::render::printable;
+use crate::setup::toml_values;
 
 /// Keys that apply to all health checks when given without a path. Other bare keys apply to all
 /// groups.

@@ -9,10 +9,10 @@ use biplane_twin::what_if::{Comparison, Course, Error, Recording, compare};
 
 use super::policy::{self, Setting, setting};
 use super::{no_journal, quietly, unreadable};
-use crate::config::lines;
 use crate::exit::{Exit, Failure};
 use crate::output;
-use crate::render::{Table, millis, printable, wrapped};
+use crate::output::render::{Table, millis, printable, wrapped};
+use crate::setup::config::lines;
 
 /// Maximum number of groups whose timelines a what-if replay prints. The table and `--json` include
 /// all groups.

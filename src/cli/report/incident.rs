@@ -12,9 +12,9 @@ use biplane_kernel::switchover::{DONE_STEPS, FailedCheck};
 use serde::Serialize;
 
 use super::Goals;
-use crate::render::{duration, millis};
-use crate::show::not_updated;
-use crate::trouble::Trouble;
+use crate::inspect::trouble::Trouble;
+use crate::output::render::{duration, millis};
+use crate::output::show::not_updated;
 
 /// An incident report.
 #[derive(Clone, Debug, Serialize)]
@@ -147,7 +147,8 @@ impl Incident {
             state => said.push(format!("The switchover is not over yet ({state}).")),
         }
         if let Some(delay) = &record.impact.delayed {
-            let (why, ms) = (&delay.why, millis(delay.ms));
+            let why = &delay.why;
+            let ms = millis(delay.ms);
             said.push(format!("Before that, the switchover was blocked for {ms}: {why}."));
         }
         if !record.skipped.is_empty() {

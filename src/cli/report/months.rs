@@ -4,8 +4,8 @@ use std::fmt::Write as _;
 
 use super::Format;
 use super::incident::Month;
-use crate::page;
-use crate::render::{Table, millis, wrapped};
+use crate::output::page;
+use crate::output::render::{Table, millis, wrapped};
 
 const COUNTS: [&str; 6] =
     ["MONTH", "OUTAGES", "DETECTED IN TIME", "LOCATED IN TIME", "RECOVERED IN TIME", "LONGEST"];
@@ -88,7 +88,8 @@ mod tests {
     #[test]
     fn outage_minutes_appear_in_every_format_if_counted() {
         let old = Month { month: "2026-11".to_owned(), outages: 1, ..Month::default() };
-        let (with_failover_ms, without_failover_ms) = (Some(4_200), Some(2_550_000));
+        let with_failover_ms = Some(4_200);
+        let without_failover_ms = Some(2_550_000);
         let new =
             Month { month: "2026-12".to_owned(), with_failover_ms, without_failover_ms, ..old };
         let months = [new, old];

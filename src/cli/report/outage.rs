@@ -10,8 +10,8 @@ use biplane_kernel::switchover::FailedCheck;
 use super::incident::{FailedService, Incident, Stage, format_utc};
 use super::months::table;
 use super::{Format, Goals};
-use crate::page;
-use crate::render::millis;
+use crate::output::page;
+use crate::output::render::millis;
 
 /// Returns one sentence for each failed check.
 pub(super) fn failed_check_sentences(checks: &[FailedCheck]) -> impl Iterator<Item = String> {
@@ -88,7 +88,8 @@ fn located(outage: &Outage) -> Vec<FailedService> {
 
 fn stages(outage: &Outage, goals: &Goals) -> Vec<Stage> {
     let stage = |stage, when: Stamp, goal: Duration| {
-        let (after_ms, goal) = (since_fault(outage, when), whole_ms(goal));
+        let after_ms = since_fault(outage, when);
+        let goal = whole_ms(goal);
         Stage {
             stage,
             at: when.wall,

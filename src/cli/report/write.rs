@@ -3,9 +3,9 @@
 use std::fmt::Write as _;
 
 use super::incident::{FailedService, Incident, Stage, format_utc};
-use crate::page;
-use crate::render::{Table, millis, printable};
-use crate::trouble::{self, Trouble};
+use crate::inspect::trouble::{self, Trouble};
+use crate::output::page;
+use crate::output::render::{Table, millis, printable};
 
 /// Formats whether a stage met its goal.
 fn judged(stage: &Stage) -> String {
@@ -98,7 +98,8 @@ pub(super) fn markdown(incident: &Incident) -> String {
         text.push_str("\n| stage | after | at | goal |\n|---|---|---|---|\n");
     }
     for stage in &incident.stages {
-        let (after, at) = (millis(stage.after_ms), format_utc(stage.at));
+        let after = millis(stage.after_ms);
+        let at = format_utc(stage.at);
         let _ = writeln!(text, "| {} | {after} | {at} | {} |", stage.stage, judged(stage));
     }
     if !incident.located.is_empty() {

@@ -7,7 +7,7 @@ use biplane_config::{parse_cluster, parse_node};
 use biplane_edge::identity::Trust;
 use biplane_kernel::ledger::Ledger;
 
-use crate::reach;
+use crate::client::reach;
 
 /// The configuration file of a controller that runs from the systemd unit.
 const INSTALLED: &str = "/etc/biplane/node.toml";
@@ -40,7 +40,8 @@ pub(super) fn differs_from_survivor(dir: &Path, survivor: &Path) -> Option<Strin
     let mut nodes = files.iter().filter_map(|file| parse_node(file, &reach::read(file).ok()?).ok());
     let node = nodes.find(|node| node.data_dir.canonicalize().is_ok_and(|dir| dir == survivor))?;
     let file = dir.join("ca.crt");
-    let (named, used) = (Trust::read(&file).ok()?, Trust::read(&node.ca).ok()?);
+    let named = Trust::read(&file).ok()?;
+    let used = Trust::read(&node.ca).ok()?;
     (!named.includes(&used) || !used.includes(&named)).then(|| {
         format!(
             "{} differs from the CA of controller {}:\n  {}\n  \

@@ -9,9 +9,9 @@ use biplane_kernel::domain::Address;
 use biplane_kernel::ledger::{Backup, Cluster, Member, first_member_id};
 
 use crate::backup::config_text;
+use crate::client::reach;
 use crate::exit::Failure;
-use crate::member_text::{set_member_value, set_value};
-use crate::reach;
+use crate::setup::member_text::{set_member_value, set_value};
 
 /// Connect timeout with which a restore checks that the old controllers are stopped.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);

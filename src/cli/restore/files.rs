@@ -7,16 +7,16 @@ use std::path::{Path, PathBuf};
 
 use biplane_edge::audit::{AUDIT_DIR, Archive};
 use biplane_edge::storage::{Identity, birth_token, restore_dir, with_lineage};
-use biplane_kernel::ledger::{AuditRecord, lineage_of};
+use biplane_kernel::ledger::AuditRecord;
 
 use super::Plan;
+use crate::client::reach;
 use crate::exit::Failure;
-use crate::init::{
+use crate::setup::init::{
     InitError, InitOptions, NO_TOKENS, NewMember, Writer, write_clients, write_member,
     write_observer, write_token,
 };
-use crate::new_cluster::entropy;
-use crate::reach;
+use crate::setup::new_cluster::entropy;
 use crate::token::{day_of, in_days};
 
 /// Lifetime of the certificates of a restored cluster, in days. It is the default of
@@ -110,7 +110,7 @@ fn write_all(
         let tokens =
             if member.api.is_some() { own.as_deref().unwrap_or(&tokens) } else { NO_TOKENS };
         let birth =
-            with_lineage(&birth_token(&entropy(16)[..16], ids.clone()), lineage_of(&plan.ledger));
+            with_lineage(&birth_token(&entropy(16)[..16], ids.clone()), plan.ledger.lineage());
         write_member(writer, &plan.authority, &options, member, tokens, &birth)?;
         let data = writer.dir.join(member.name.as_str()).join("data");
         let identity =
@@ -156,7 +156,8 @@ fn shared_tokens(plan: &Plan<'_>, writer: &Writer<'_>) -> Result<String, Failure
 /// Writes a new controller's audit log: the surviving history, if any, followed by the record of
 /// the restore.
 fn write_audit(data: &Path, history: Option<History<'_>>, restore: &AuditRecord) -> io::Result<()> {
-    let (dir, mut records) = (data.join(AUDIT_DIR), &[][..]);
+    let dir = data.join(AUDIT_DIR);
+    let mut records = &[][..];
     fs::create_dir(&dir)?;
     if let Some((survivor, tail)) = history {
         for segment in fs::read_dir(survivor.join(AUDIT_DIR)).into_iter().flatten() {

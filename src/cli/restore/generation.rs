@@ -6,8 +6,8 @@ use std::path::Path;
 
 use biplane_edge::storage::write_whole;
 
+use crate::client::reach;
 use crate::exit::Failure;
-use crate::reach;
 
 /// The name of the file.
 const FILE: &str = "restores";

@@ -20,9 +20,9 @@ use biplane_runtime::clock::Clock;
 use cluster_file::NewFile;
 use routes::RouteArgs;
 
-use super::exit::{Exit, Failure};
-use super::new_cluster::entropy;
-use super::{Context, backup, print};
+use crate::exit::{Exit, Failure};
+use crate::setup::new_cluster::entropy;
+use crate::{Context, backup, print};
 
 /// Arguments of `biplane restore`.
 #[derive(Debug, clap::Args)]
@@ -103,7 +103,7 @@ impl<'a> Plan<'a> {
         let (authority, warnings) = if isolated {
             (Authority::create(file.cluster.name.as_str())?, Vec::new())
         } else {
-            let authority = super::certificate::open_authority(&new.authority)?;
+            let authority = crate::certificate::open_authority(&new.authority)?;
             file.check_controllers_stopped(backup)?;
             let warnings = [
                 authority::of_another_cluster(&new.authority, &backup.ledger),

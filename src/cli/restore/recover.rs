@@ -39,7 +39,8 @@ pub(crate) fn run(args: &RecoverArgs, context: &Context) -> Result<Exit, Failure
         Failure::failed(format!("{}: {why}", dir.display()), "restore a backup instead")
     };
     let (ledger, records) = replay_store(&best.recovered).map_err(unusable)?;
-    let (config, last_entry) = (ledger.config().cloned(), ledger.wall());
+    let config = ledger.config().cloned();
+    let last_entry = ledger.wall();
     let found = config.zip(Backup::of(ledger, last_entry));
     let (config, backup) = found.ok_or_else(|| unusable("it holds no configuration".to_owned()))?;
     check_members(&config, best, &survivors, &args.lost)?;
@@ -106,7 +107,8 @@ fn check_members(
     survivors: &[(&Path, Survivor)],
     lost: &[MemberName],
 ) -> Result<(), Failure> {
-    let (mut named, mut able) = (BTreeSet::new(), 0);
+    let mut named = BTreeSet::new();
+    let mut able = 0;
     for (dir, store) in survivors {
         let ours =
             (&store.identity.cluster, store.lineage) == (&best.identity.cluster, best.lineage);

@@ -8,12 +8,14 @@ use biplane_runtime::clock::Clock;
 
 use super::Plan;
 use crate::exit::{Exit, Failure};
-use crate::render::Table;
+use crate::output::render::Table;
 use crate::{Context, print, print_json};
 
 pub(super) fn print_done(plan: &Plan<'_>, context: &Context) -> Result<Exit, Failure> {
-    let (out, generation) = (&plan.new.out, plan.lineage.generation());
-    let (notes, next) = (notes(plan), next_steps(plan));
+    let out = &plan.new.out;
+    let generation = plan.lineage.generation();
+    let notes = notes(plan);
+    let next = next_steps(plan);
     if context.shared.json {
         let members =
             plan.file.cluster.members.values().map(|it| (it.name.to_string(), it.id.0.into()));
@@ -75,7 +77,8 @@ fn notes(plan: &Plan<'_>) -> Vec<String> {
 }
 
 fn next_steps(plan: &Plan<'_>) -> Vec<String> {
-    let (out, cluster) = (plan.new.out.display(), &plan.file.cluster);
+    let out = plan.new.out.display();
+    let cluster = &plan.file.cluster;
     let mut next = Vec::new();
     // Without `--dir`, a command meant for the rehearsal would go to the real cluster.
     let biplane = if plan.isolated { format!("biplane --dir {out}") } else { "biplane".to_owned() };

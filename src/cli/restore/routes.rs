@@ -11,7 +11,7 @@ use biplane_kernel::ledger::{Ledger, replay_store};
 use serde::Deserialize;
 
 use crate::exit::Failure;
-use crate::render::Table;
+use crate::output::render::Table;
 use crate::{Context, block_on, print};
 
 /// Maximum number of groups that a restore names in its warning about unconfirmed routes.
@@ -112,7 +112,8 @@ impl RouteArgs {
         let sources = self.look.iter().map(String::as_str);
         let head: Vec<&str> =
             ["GROUP", "BACKUP"].into_iter().chain(sources).chain(["RESTORED"]).collect();
-        let (mut table, mut open) = (Table::new(&head), Vec::new());
+        let mut table = Table::new(&head);
+        let mut open = Vec::new();
         for (group, own) in routes_of(backup) {
             let seen = || looked.iter().map(|routes| routes.get(&group));
             let newest =

@@ -10,7 +10,7 @@ use serde::Serialize;
 use super::SimulateArgs;
 use crate::exit::{Exit, Failure};
 use crate::output;
-use crate::render::{Table, wrapped};
+use crate::output::render::{Table, wrapped};
 
 /// Default number of seeds for `simulate --compare`.
 const SEEDS: u64 = 1_000;
@@ -49,7 +49,8 @@ struct DetectionStats {
 
 pub(super) fn run(args: &SimulateArgs, json: bool) -> Result<Exit, Failure> {
     let seeds = args.seeds.clone().unwrap_or(1..=SEEDS);
-    let (first, count) = (*seeds.start(), seeds.end() - seeds.start() + 1);
+    let first = *seeds.start();
+    let count = seeds.end() - seeds.start() + 1;
     let calm_days = count.div_ceil(SEEDS_PER_CALM_DAY);
     let faulty = sum(first, count, args.threads(), with_faults);
     let calm = sum(first, calm_days, args.threads(), calm_day);

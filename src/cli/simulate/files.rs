@@ -9,8 +9,9 @@ use serde::Serialize;
 
 use super::drawn::{self, TraceOptions};
 use super::{SimulateArgs, StorageArg, build, shell_word};
+use crate::client::reach;
 use crate::exit::{Exit, Failure};
-use crate::{print, print_json, reach, say};
+use crate::{print, print_json, say};
 
 /// The JSON output for one scenario.
 #[derive(Serialize)]
@@ -92,7 +93,8 @@ pub(super) fn run(args: &SimulateArgs, traced: &TraceOptions, json: bool) -> Res
     let reports = |some| reports(some, args.threads(), traced.print);
     let all = runs.chunks(BATCH_SIZE).flat_map(|some| some.iter().zip(reports(some)));
     for (run, report) in all {
-        let (path, name) = (run.path, name(run.path, &run.name));
+        let path = run.path;
+        let name = name(run.path, &run.name);
         let head = drawn::head_of_scenario(name.clone(), &report);
         failure = traced.write(head, report.picture.as_ref()).err().or(failure);
         if traced.print {
@@ -159,7 +161,8 @@ fn scenario_json(
 ) -> ScenarioJson {
     let violation = report.violation.as_ref();
     let shown = |v: &Violation| {
-        let (seconds, micros) = (v.at / 1_000_000, v.at % 1_000_000);
+        let seconds = v.at / 1_000_000;
+        let micros = v.at % 1_000_000;
         format!("{} at {seconds}.{micros:06} s: {}", v.oracle, v.what)
     };
     let file = shell_word(&path.display().to_string());

@@ -18,8 +18,8 @@ use biplane_sim::swarm::Profile;
 use biplane_sim::trace;
 use clap::{Args, ValueEnum};
 
-use super::Context;
-use super::exit::{Exit, Failure};
+use crate::Context;
+use crate::exit::{Exit, Failure};
 
 /// Options of `biplane simulate`.
 #[derive(Clone, Debug, Args)]

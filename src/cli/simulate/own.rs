@@ -14,8 +14,9 @@ use biplane_sim::trial::{Examiner, Trial};
 use super::drawn::TraceOptions;
 use super::search::{self, SEEDS};
 use super::{SimulateArgs, TrialArg};
+use crate::client::reach;
 use crate::exit::{Exit, Failure};
-use crate::{print, print_json, reach, say};
+use crate::{print, print_json, say};
 
 /// Maximum number of seeds per trial of a cluster file. Problems with settings appear within a few.
 const MAX_TRIAL_SEEDS: u64 = 20;

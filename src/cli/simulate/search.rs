@@ -123,7 +123,9 @@ pub(super) fn search(
     let all = seeds.end() - seeds.start() + 1;
     let goal = args.time.map_or_else(|| Goal::Seeds(all), Goal::Time);
     let progress = Progress::new(goal);
-    let (count, broken, simulated) = (AtomicU64::new(0), AtomicU64::new(0), AtomicU64::new(0));
+    let count = AtomicU64::new(0);
+    let broken = AtomicU64::new(0);
+    let simulated = AtomicU64::new(0);
     let go_on = || args.time.is_none_or(|time| progress.elapsed() < time);
     let options = Options { trace: traced.print, picture: traced.file.is_some(), ..options };
     let outcomes = campaign::search(seeds, args.threads(), &options, go_on, |outcome| {
@@ -187,7 +189,8 @@ fn campaign_json<'a>(
         let Violation { oracle, what, at } = outcome.violation.as_ref()?;
         let repeat = repeat(args, outcome.seed);
         let events = outcome.events.as_slice();
-        let (seed, found_by) = (outcome.seed, build());
+        let seed = outcome.seed;
+        let found_by = build();
         let also = outcome.also.iter().map(AlsoJson::from).collect();
         Some(ViolationJson { seed, oracle, what, at_us: *at, also, found_by, repeat, events })
     };

@@ -48,7 +48,8 @@ pub(super) fn run(args: &SimulateArgs, seed: u64, json: bool) -> Result<Exit, Fa
     })?;
     progress.clear();
     let events = shrunk.scenario.actions.len();
-    let (seconds, micros) = (shrunk.at / 1_000_000, shrunk.at % 1_000_000);
+    let seconds = shrunk.at / 1_000_000;
+    let micros = shrunk.at % 1_000_000;
     let remarks = [
         format!("{} at {seconds}.{micros:06} s: {}", shrunk.oracle, shrunk.what),
         format!(

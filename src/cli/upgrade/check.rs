@@ -13,10 +13,11 @@ use biplane_kernel::ledger::{Cluster, RULESET, WATCHED_SINCE};
 use futures_util::future::join_all;
 use serde::Serialize;
 
+use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};
-use crate::reach::Reach;
-use crate::render::Table;
-use crate::{Context, config_check, print, print_json};
+use crate::output::render::Table;
+use crate::setup::config_check;
+use crate::{Context, print, print_json};
 
 /// The version of this program.
 const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -179,7 +180,7 @@ fn described(
     for it in all {
         let [version, ruleset] = [it.version.clone(), it.ruleset.map(|it| it.to_string())]
             .map(|known| known.unwrap_or_else(|| "unknown".to_owned()));
-        let upgraded = crate::render::yes_no(it.upgraded).to_owned();
+        let upgraded = crate::output::render::yes_no(it.upgraded).to_owned();
         table.row([it.name.to_string(), it.role.clone(), version, ruleset, upgraded]);
     }
     let mut text = format!(

@@ -8,9 +8,9 @@ use biplane_edge::api::FinishBody;
 use biplane_kernel::controller::UpgradeStatus;
 use biplane_kernel::domain::MemberName;
 
-use super::exit::{Exit, Failure};
-use super::reach::Reach;
-use super::{Context, backup, block_on, print, print_json};
+use crate::client::reach::Reach;
+use crate::exit::{Exit, Failure};
+use crate::{Context, backup, block_on, print, print_json};
 
 /// Commands of an upgrade.
 #[derive(Debug, clap::Subcommand)]
@@ -60,7 +60,8 @@ async fn finish(
         return Err(Failure::failed(what, format!("name one of {}", known.join(", "))));
     }
     let ruleset = status.known.values().flatten().copied().fold(status.ruleset, u32::max);
-    let (json, mut written) = (context.shared.json, None);
+    let json = context.shared.json;
+    let mut written = None;
     if ruleset > status.ruleset {
         let file = file.unwrap_or_else(|| format!("before-ruleset-{ruleset}.backup").into());
         backup::save(reach, &file, false).await?;

@@ -283,7 +283,9 @@ mod tests {
                 parse_cluster("cluster.toml", &text).expect_err("one byte too many").to_string();
             assert!(shown.contains("line ends count twice; the limit is 25100288"), "{shown}");
             let command = Command::ConfigText { version: u64::MAX, text: fits.to_owned() };
-            let (at, wall, by) = (LedgerTime(u64::MAX), WallTime(u64::MAX), MemberId(u64::MAX));
+            let at = LedgerTime(u64::MAX);
+            let wall = WallTime(u64::MAX);
+            let by = MemberId(u64::MAX);
             let envelope = Envelope { format: FORMAT, at, wall, by, commands: vec![command] };
             assert!(envelope.encode().len() <= PROPOSAL_BYTES, "{sign:?}");
         }

@@ -6,6 +6,7 @@ use biplane_edge::probe::limits::BODY_BYTES;
 use biplane_kernel::domain::{
     DnsProbe, DnsType, ExecProbe, GrpcProbe, HttpProbe, ProbeKind, PrometheusProbe, TlsProbe,
 };
+use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 
 use super::super::host::{in_ascii, request_host};
 use super::super::limits;
@@ -73,11 +74,8 @@ fn url_path(text: &str) -> Result<String, &'static str> {
     if text.contains('#') {
         return Err("contains a #, and requests never include the part after it");
     }
-    let sign = |byte: u8| match byte {
-        b'<' | b'>' | b'`' | b'"' | 0x80.. => format!("%{byte:02X}"),
-        _ => char::from(byte).to_string(),
-    };
-    Ok(text.bytes().map(sign).collect())
+    const ESCAPED: &AsciiSet = &CONTROLS.add(b'<').add(b'>').add(b'`').add(b'"');
+    Ok(utf8_percent_encode(text, ESCAPED).to_string())
 }
 
 fn read_host(section: &Section<'_>) -> String {
@@ -220,7 +218,8 @@ fn read_prometheus(section: &Section<'_>) -> Option<PrometheusProbe> {
     let write = "a query in PromQL, for example \"sum(up{job=\\\"web\\\"})\"";
     let query = section.parsed("query", write, |text| short_line(text, most));
     let bound = |key| section.decimal_or_none(key, "a number, for example 0.95");
-    let (above, below) = (bound("above"), bound("below"));
+    let above = bound("above");
+    let below = bound("below");
     if !section.has("above") && !section.has("below") {
         let what = "is missing, and so is `below`: the check needs at least one of them".to_owned();
         section.fault(&section.place, "above", what, "write above = NUMBER or below = NUMBER");

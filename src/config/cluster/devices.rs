@@ -21,7 +21,8 @@ pub(super) fn read(top: &Section<'_>, groups: &Groups) -> BTreeMap<DeviceName, D
         section.finish();
         all.insert(name.value, Device { hosts, groups, timeout, after });
     }
-    let (count, hosts) = (all.len(), all.values().map(|device| device.hosts.len()).sum::<usize>());
+    let count = all.len();
+    let hosts = all.values().map(|device| device.hosts.len()).sum::<usize>();
     for (what, count, most) in [
         ("devices", count, limits::DEVICES.max),
         ("hosts in all devices together", hosts, limits::DEVICE_HOSTS.max),

@@ -47,7 +47,8 @@ pub(super) fn read_when(section: &Section<'_>) -> Option<ScheduleSpec> {
     let five = "a schedule: MINUTE HOUR DAY MONTH WEEKDAY, for example \"0 3 * * tue\"";
     let at = section.text("at", five);
     let zone = section.text_or_none("zone", "a time zone, for example \"Europe/Berlin\"");
-    let (only, except) = (windows(section, "only"), windows(section, "except"));
+    let only = windows(section, "only");
+    let except = windows(section, "except");
     let zone = zone.map_or_else(|| "UTC".to_owned(), |zone| zone.value);
     let when = ScheduleSpec { at: in_full(&at?.value).to_owned(), zone, only, except };
     let Err(faults) = Schedule::read(&when) else { return Some(when) };
@@ -85,7 +86,8 @@ fn read_check(section: &Section<'_>) -> Option<ProbeTarget> {
 fn windows(section: &Section<'_>, key: &'static str) -> Vec<Window> {
     let day = "a day or a time, for example \"2026-12-20\"";
     let window = |table: &Section<'_>| {
-        let (from, to) = (table.text("from", day), table.text("to", day));
+        let from = table.text("from", day);
+        let to = table.text("to", day);
         table.finish();
         Some(Window { from: from?.value, to: to?.value })
     };

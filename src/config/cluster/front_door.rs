@@ -47,7 +47,8 @@ pub(super) fn read(
     let own = section.time_or_none("timeout", &limits::TIMEOUT);
     let timeout = own.unwrap_or_else(|| DEFAULT_TIMEOUT.min(most));
     if timeout > most {
-        let (own, most) = (limits::words(timeout), limits::words(most));
+        let own = limits::words(timeout);
+        let most = limits::words(most);
         let what =
             format!("{own} is longer than the time in which a switchover is verified ({most})");
         let write = format!("write at most \"{most}\", or a longer timing.verify_timeout");

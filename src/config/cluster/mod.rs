@@ -247,7 +247,8 @@ fn read_members(top: &Section<'_>, ids: &mut Ids) -> BTreeMap<MemberId, Member> 
     }
     let limit = limits::MEMBERS;
     if count.is_multiple_of(2) || count < limit.min || count > limit.max {
-        let (min, max) = (limit.min, limit.max);
+        let min = limit.min;
+        let max = limit.max;
         let what = format!(
             "a cluster needs an odd number of controllers from {min} to {max}, and the file has {count}"
         );
@@ -280,7 +281,8 @@ fn read_member(section: &Section<'_>, name: MemberName) -> Option<Member> {
             Some(None)
         }
     };
-    let (api, dns) = (serves("api"), serves("dns"));
+    let api = serves("api");
+    let dns = serves("dns");
     Some(Member {
         id: MemberId(id?),
         name,

@@ -110,7 +110,8 @@ fn texts(
         return (section.named_texts(key, write), None);
     }
     let Some(table) = section.named(key) else { return (Vec::new(), None) };
-    let (list, ttl) = (table.list("data", write), ttl(&table));
+    let list = table.list("data", write);
+    let ttl = ttl(&table);
     table.finish();
     (list, ttl)
 }
@@ -144,7 +145,8 @@ fn parse(
         refuse(format!("takes {octets} octets in one answer; the limit is {most}"));
         return None;
     }
-    let (count, mut sound) = (texts.len(), true);
+    let count = texts.len();
+    let mut sound = true;
     let mut note = |place: &std::ops::Range<usize>, error: String| {
         sound = false;
         section.fault(place, &key.value, error, &write);

@@ -20,7 +20,8 @@ pub(super) fn read(
     top: &Section<'_>,
     planes: Option<&[PlaneName; 2]>,
 ) -> (Services, BTreeMap<ServiceName, Endpoints>) {
-    let (mut services, mut endpoints) = (Services::new(), BTreeMap::new());
+    let mut services = Services::new();
+    let mut endpoints = BTreeMap::new();
     let mut unread = Vec::new();
     let note = |name: &str| unread.push(name.to_owned());
     let sections = named_sections_or(top, "services", ServiceName::new, note);
@@ -142,7 +143,9 @@ fn read_check(
         Some(own) => own?,
         None => service?.clone(),
     };
-    let (fall, rise, probe) = (number(fall)?, number(rise)?, probe?);
+    let fall = number(fall)?;
+    let rise = number(rise)?;
+    let probe = probe?;
     let targets = targets(at, &probe, timeout);
     Some(Check { targets, interval, fast_interval, fall, rise, slow })
 }

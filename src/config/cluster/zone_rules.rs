@@ -78,7 +78,8 @@ struct ZoneIndex<'a> {
 pub(super) fn check(top: &Section<'_>, zones: &BTreeMap<DomainName, Vec<Entry>>) {
     for (origin, entries) in zones {
         let there = entries.iter().flat_map(|entry| ancestors(&entry.name)).collect();
-        let (by_name, cuts) = (BTreeMap::new(), BTreeMap::new());
+        let by_name = BTreeMap::new();
+        let cuts = BTreeMap::new();
         let mut names = ZoneIndex { origin, zones, by_name, there, cuts };
         for entry in entries {
             names.by_name.entry(&entry.name).or_default().push(entry);

@@ -130,7 +130,8 @@ fn file_target(file: &Path, section: &Section<'_>) -> Option<Kind> {
     if expect.is_some() && section.is_empty("verify") {
         fault("expect", "needs `verify`", "add that command, or remove `expect`");
     }
-    let (template, written) = (template?, written?);
+    let template = template?;
+    let written = written?;
     if template == written {
         fault("file", "is the template itself", "write the path that the program reads");
     }
@@ -159,7 +160,8 @@ fn program(_: &Path, section: &Section<'_>) -> Option<Kind> {
 fn webhook(file: &Path, section: &Section<'_>) -> Option<Kind> {
     let url = section.parsed("url", "the URL of the webhook", Url::parse);
     let secret = path(file, section, "secret", "the path of a file with the secret that signs");
-    let (ca, epoch_on_disk) = (path_or_none(file, section, "ca"), epoch_on_disk(section));
+    let ca = path_or_none(file, section, "ca");
+    let epoch_on_disk = epoch_on_disk(section);
     Some(Kind::External {
         transport: Transport::Webhook { url: url?, secret: secret?, ca },
         epoch_on_disk,
@@ -180,7 +182,11 @@ fn kubernetes(
     let token = path(file, section, "token", "the path of a file with a service account's token");
     let namespace = section.parsed("namespace", "the namespace of the object", object_name);
     let name = section.parsed("name", "the name of the object", object_name);
-    let (url, token, namespace, name, object) = (url?, token?, namespace?, name?, object?);
+    let url = url?;
+    let token = token?;
+    let namespace = namespace?;
+    let name = name?;
+    let object = object?;
     Some(Kind::Kubernetes(KubernetesSettings { url, ca, token, namespace, name, object }))
 }
 
@@ -211,7 +217,8 @@ fn records(
         )),
         false => parse(text),
     });
-    let (ttl, planes) = (section.number("ttl", &limits::TARGET_TTL), addresses(section));
+    let ttl = section.number("ttl", &limits::TARGET_TTL);
+    let planes = addresses(section);
     Some(Addresses { name: name?, ttl: u32::try_from(ttl?).ok()?, planes })
 }
 
@@ -220,7 +227,8 @@ fn addresses(section: &Section<'_>) -> BTreeMap<PlaneName, BTreeSet<IpAddr>> {
     let mut planes = BTreeMap::new();
     per_plane(section, "addresses", |table, key, plane| {
         let fault = |place, what| table.fault(place, &key.value, what, &format!("write {WRITE}"));
-        let (texts, most) = (table.named_texts(key, WRITE), limits::TARGET_ADDRESSES.max);
+        let texts = table.named_texts(key, WRITE);
+        let most = limits::TARGET_ADDRESSES.max;
         if texts.is_empty() {
             fault(&key.place, "has no address".to_owned());
         } else if texts.len() as u64 > most {

@@ -49,7 +49,8 @@ fn route_and_name_default_to_the_only_service() {
 
 #[test]
 fn service_key_or_route_name_selects_among_several_services() {
-    let (east, west) = ("192.0.2.30:80", "198.51.100.30:80");
+    let east = "192.0.2.30:80";
+    let west = "198.51.100.30:80";
     let services = [WEB, &at(east, west)];
     let long = format!("{ROUTE}{}", upstream(east, west));
     assert_same(&services, &format!("{ROUTE}service = 'api'"), &long);

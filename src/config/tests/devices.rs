@@ -18,11 +18,13 @@ fn device_is_read_with_its_defaults() {
                    [devices.port]\nhosts = [\"db-3\"]\ngroups = [\"shop\"]\ntimeout = \"5s\"\nafter = \"0s\"\n";
     let cluster = with(LEASE, devices).unwrap().cluster;
     let name = |name: &str| DeviceName::new(name).unwrap();
-    let (rack, port) = (&cluster.devices[&name("rack")], &cluster.devices[&name("port")]);
+    let rack = &cluster.devices[&name("rack")];
+    let port = &cluster.devices[&name("port")];
     assert_eq!((rack.hosts.len(), rack.groups.len()), (2, 0));
     assert_eq!((rack.timeout, rack.after), (Duration::from_secs(30), Duration::from_millis(500)));
     assert_eq!((port.timeout, port.after), (Duration::from_secs(5), Duration::ZERO));
-    let (shop, other) = (GroupName::new("shop").unwrap(), GroupName::new("other").unwrap());
+    let shop = GroupName::new("shop").unwrap();
+    let other = GroupName::new("other").unwrap();
     assert!(port.serves(&shop) && !port.serves(&other) && rack.serves(&other));
 }
 
@@ -56,7 +58,8 @@ fn devices_and_hosts_over_the_limit_are_rejected() {
         let all: Vec<String> = (0..count).map(|n| format!("\"h{n}\"")).collect();
         format!("\n[devices.d]\nhosts = [{}]\n", all.join(", "))
     };
-    let (most, most_hosts) = (limits::DEVICES.max, limits::DEVICE_HOSTS.max);
+    let most = limits::DEVICES.max;
+    let most_hosts = limits::DEVICE_HOSTS.max;
     with(LEASE, &devices(most)).unwrap();
     with(LEASE, &hosts(most_hosts)).unwrap();
     for (devices, told) in [

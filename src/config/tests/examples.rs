@@ -57,7 +57,8 @@ fn example_cluster_file_shows_bounded_group_timing_device_and_notify_keys() {
     let keys = limits::TIMES.iter().map(|limit| limit.key);
     let keys = keys.chain(limits::NUMBERS.iter().map(|limit| limit.key));
     for key in keys {
-        let (table, last) = (key.split('.').next(), key.rsplit('.').next().unwrap());
+        let table = key.split('.').next();
+        let last = key.rsplit('.').next().unwrap();
         if !matches!(table, Some("groups" | "timing" | "devices" | "notify")) || table == Some(key)
         {
             continue;

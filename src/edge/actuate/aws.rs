@@ -50,7 +50,8 @@ impl Credentials {
 
     fn of(value: impl Fn(&str) -> Option<String>) -> Option<Self> {
         let value = |key| value(key).filter(|value| !value.is_empty());
-        let (id, secret) = (value("aws_access_key_id")?, value("aws_secret_access_key")?);
+        let id = value("aws_access_key_id")?;
+        let secret = value("aws_secret_access_key")?;
         Some(Self { id, secret, token: value("aws_session_token") })
     }
 
@@ -62,7 +63,8 @@ impl Credentials {
         now: WallTime,
     ) -> Vec<(&'static str, String)> {
         let time = now.to_string().replace(['-', ':'], "");
-        let (day, time) = (&time[..8], format!("{}Z", &time[..15]));
+        let day = &time[..8];
+        let time = format!("{}Z", &time[..15]);
         let mut headers = vec![("host", request.host.to_owned()), ("x-amz-date", time.clone())];
         headers.extend(self.token.clone().map(|token| ("x-amz-security-token", token)));
         let names = headers.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(";");
@@ -75,7 +77,8 @@ impl Credentials {
         let text = format!("AWS4-HMAC-SHA256\n{time}\n{scope}\n{}", digest(&canonical));
         let steps = [day, region, "route53", "aws4_request", &text];
         let signature = steps.into_iter().fold(format!("AWS4{}", self.secret).into_bytes(), mac);
-        let (id, signature) = (&self.id, hex(&signature));
+        let id = &self.id;
+        let signature = hex(&signature);
         // The client adds `host` itself.
         headers[0] = (
             "authorization",

@@ -151,7 +151,8 @@ impl Target for EpochOnDisk {
 
     fn apply<'a>(&'a self, wanted: &'a Wanted, expected: &'a Observed) -> Reply<'a, ()> {
         Box::pin(async {
-            let (old, new) = (self.stamp()?, wanted.stamp());
+            let old = self.stamp()?;
+            let new = wanted.stamp();
             if old != expected.stamp || old.as_ref().is_some_and(|old| old.epoch > new.epoch) {
                 return Err(Failure::Newer);
             }

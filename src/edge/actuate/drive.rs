@@ -58,7 +58,8 @@ pub async fn drive(
 }
 
 async fn perform(name: &str, target: &dyn Target, call: Call) -> CallResult {
-    let (began, wanted) = (Instant::now(), &*call.wanted);
+    let began = Instant::now();
+    let wanted = &*call.wanted;
     let (method, answer) = match &call.request {
         Request::Observe => ("observe", target.observe(wanted).await.map(Some)),
         Request::Apply(expected) => ("apply", target.apply(wanted, expected).await.map(|()| None)),

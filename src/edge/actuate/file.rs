@@ -235,7 +235,8 @@ mod tests {
             expect: None,
             haproxy: None,
         };
-        let (pending, names) = (dir.join("pending"), Names::of_servers(&[]));
+        let pending = dir.join("pending");
+        let names = Names::of_servers(&[]);
         FileTarget { settings, pending, names, timeout: Duration::from_secs(60) }
     }
 
@@ -256,7 +257,8 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn file_does_not_match_after_failed_reload() {
-        let (dir, route) = (tempfile::tempdir().unwrap(), wanted(1, "east", 0));
+        let dir = tempfile::tempdir().unwrap();
+        let route = wanted(1, "east", 0);
         for (reload, loaded) in [("/bin/false", false), ("/bin/true", true)] {
             let target = target(dir.path(), "{{plane}}", &[], &[reload]);
             assert_eq!(target.write(&route).await.is_ok(), loaded);

@@ -9,7 +9,6 @@ use bytes::Bytes;
 use http_body_util::{BodyExt as _, Full, Limited};
 use hyper::header::{CONNECTION, HOST, RETRY_AFTER, USER_AGENT};
 use hyper::{Request, StatusCode};
-use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 use tokio::task::block_in_place;
@@ -21,7 +20,7 @@ use super::limits;
 use crate::identity::webhook_tls;
 use crate::names::Names;
 use crate::notify::Address as Url;
-use crate::stream::Stream;
+use crate::stream::{Stream, request_once};
 
 /// The client of one target.
 #[derive(Debug)]
@@ -121,24 +120,14 @@ impl Http {
 }
 
 async fn exchange(stream: Stream, request: Request<Full<Bytes>>) -> Result<Response, String> {
-    let handshake = hyper::client::conn::http1::handshake(TokioIo::new(stream));
-    let (mut sender, connection) = handshake.await.map_err(|error| error.to_string())?;
-    let answer = async {
-        let answer = sender.send_request(request).await.map_err(|error| error.to_string())?;
-        let (head, body) = answer.into_parts();
+    let options = hyper::client::conn::http1::Builder::new();
+    let answer = request_once(&options, stream, request, |response| async {
+        let (head, body) = response.into_parts();
         let body = Limited::new(body, limits::ANSWER_BYTES).collect().await;
         let body = body.map_err(|error| error.to_string())?.to_bytes();
         let seconds = head.headers.get(RETRY_AFTER).and_then(|it| it.to_str().ok()?.parse().ok());
         let body = String::from_utf8_lossy(&body).into_owned();
         Ok(Response { status: head.status, retry_after: seconds.map(Duration::from_secs), body })
-    };
-    // A connection error also fails the request, so it can be ignored here.
-    let driven = async {
-        let _ = connection.await;
-        std::future::pending().await
-    };
-    tokio::select! {
-        answer = answer => answer,
-        never = driven => never,
-    }
+    });
+    answer.await.map_err(|error| error.to_string())?
 }

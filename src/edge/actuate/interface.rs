@@ -87,7 +87,8 @@ impl Stamp {
     pub fn parse(text: &str, place: &str) -> Result<Self, Failure> {
         let field = |key| text.split_whitespace().find_map(|word| word.strip_prefix(key));
         let read = || {
-            let (owner, group) = (field("owner=")?.to_owned(), field("group=")?.to_owned());
+            let owner = field("owner=")?.to_owned();
+            let group = field("group=")?.to_owned();
             Some(Self { owner, group, epoch: field("epoch=")?.parse().ok()? })
         };
         read().ok_or_else(|| {

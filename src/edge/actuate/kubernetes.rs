@@ -84,7 +84,8 @@ impl Kubernetes {
             None => ("/metadata/annotations".to_owned(), json!({ ANNOTATION: stamp })),
         });
         let operation = |op| move |(path, value)| json!({ "op": op, "path": path, "value": value });
-        let (guards, values) = (guards.into_iter(), values.into_iter());
+        let guards = guards.into_iter();
+        let values = values.into_iter();
         let patch: Value =
             guards.map(operation("test")).chain(values.map(operation("add"))).collect();
         let query = format!("?fieldManager=biplane{query}");
@@ -149,7 +150,8 @@ fn weights(
     for (rule, content) in items(&object["spec"]["rules"]) {
         let mut missing = Vec::new();
         for (plane, weight) in &wanted.weights {
-            let (name, before) = (backends[plane].as_str(), edit.values.len());
+            let name = backends[plane].as_str();
+            let before = edit.values.len();
             for (index, _) in items(&content["backendRefs"]).filter(|(_, it)| it["name"] == name) {
                 let path = format!("/spec/rules/{rule}/backendRefs/{index}");
                 edit.guards.push((format!("{path}/name"), name.into()));

@@ -42,7 +42,8 @@ struct Session<'a> {
 
 impl Rfc2136 {
     async fn connect(&self) -> Result<Session<'_>, Failure> {
-        let (settings, server) = (&self.settings, &self.settings.server);
+        let settings = &self.settings;
+        let server = &self.settings.server;
         let key = TsigKey::read(&settings.key).map_err(Failure::Denied)?.key;
         let stream = self.names.reach(server, Instant::now() + self.timeout).await;
         let stream = stream
@@ -81,7 +82,9 @@ impl Rfc2136 {
 
     async fn write(&self, wanted: &Wanted, expected: &Observed) -> Result<(), Failure> {
         let records = &self.settings.records;
-        let (name, place, ttl) = (&*records.name, &*records.stamp_name(), records.ttl);
+        let name = &*records.name;
+        let place = &*records.stamp_name();
+        let ttl = records.ttl;
         let prerequisite = match expected.stamp {
             Some(_) => (place, Class::IN, 0, Rtype::TXT, txt(&expected.version)),
             None => (place, Class::NONE, 0, Rtype::TXT, Vec::new()),
@@ -112,7 +115,8 @@ impl Target for Rfc2136 {
         Box::pin(async {
             let records = &self.settings.records;
             records.check(wanted)?;
-            let (name, place) = (&*records.name, &*records.stamp_name());
+            let name = &*records.name;
+            let place = &*records.stamp_name();
             let absent = [Ipv4Addr::UNSPECIFIED.into(), Ipv6Addr::UNSPECIFIED.into()].map(data_of);
             let mut updates =
                 absent.map(|(rtype, data)| (name, Class::NONE, 0, rtype, data)).to_vec();
@@ -191,7 +195,8 @@ impl Session<'_> {
         request.header_mut().set_id(1);
         let is_query = request.header().opcode() == Opcode::QUERY;
         let signed = ClientTransaction::request(&self.key, &mut request, Time48::now());
-        let (transaction, request) = (signed.map_err(malformed)?, request.finish());
+        let transaction = signed.map_err(malformed)?;
+        let request = request.finish();
         let length = u16::try_from(request.len()).map_err(malformed)?;
         let stream = &mut self.stream;
         let answer = async {
@@ -211,7 +216,8 @@ impl Session<'_> {
 
     fn refusal(&self, rcode: Rcode, signature: Option<ValidationError>) -> Failure {
         let Rfc2136Settings { server, zone, records, .. } = self.settings;
-        let (key, name) = (self.key.name(), &records.name);
+        let key = self.key.name();
+        let name = &records.name;
         match (rcode, signature) {
             (Rcode::NXRRSET | Rcode::YXRRSET | Rcode::NXDOMAIN | Rcode::YXDOMAIN, None) => {
                 Failure::Newer

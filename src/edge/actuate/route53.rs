@@ -118,7 +118,8 @@ impl Route53 {
     /// without traffic gets none, because Route 53 answers with a set of weight 0 if it is the only
     /// one of its type.
     fn record_sets(&self, wanted: &Wanted) -> Result<BTreeSet<RecordSet>, Failure> {
-        let (weighted, mut sets) = (wanted.serving().count() > 1, BTreeSet::new());
+        let weighted = wanted.serving().count() > 1;
+        let mut sets = BTreeSet::new();
         for (plane, weight) in wanted.serving() {
             let addresses = self.settings.records.of(wanted, plane)?;
             for kind in addresses.iter().map(record_type) {
@@ -134,7 +135,8 @@ impl Route53 {
     }
 
     async fn read(&self, wanted: &Wanted) -> Result<Observed, Failure> {
-        let (name, place) = (&self.settings.records.name, self.settings.records.stamp_name());
+        let name = &self.settings.records.name;
+        let place = self.settings.records.stamp_name();
         let stamps = self.list(&place, &["TXT"]).await?;
         let stamp = match &xml::texts(&stamps.concat(), "Value")[..] {
             [] => None,
@@ -192,7 +194,8 @@ impl Target for Route53 {
 }
 
 fn failure(answer: &Response) -> Failure {
-    let (code, message) = (xml::text(&answer.body, "Code"), xml::text(&answer.body, "Message"));
+    let code = xml::text(&answer.body, "Code");
+    let message = xml::text(&answer.body, "Message");
     let failure = answer.failure("Route 53", &format!("{code} {message}"));
     let conflict =
         ["not found", "do not match", "already exists"].iter().any(|it| message.contains(it));

@@ -165,7 +165,8 @@ impl TargetSettings {
                 Box::new(Rfc2136 { settings, names: names.clone(), timeout })
             }
             Kind::File(settings) => {
-                let (pending, names) = (state("pending"), names.clone());
+                let pending = state("pending");
+                let names = names.clone();
                 on_disk(Box::new(FileTarget { settings, pending, names, timeout }))
             }
             Kind::External { transport, epoch_on_disk } => {

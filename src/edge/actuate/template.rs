@@ -143,7 +143,8 @@ impl Template {
         // Each open section: its name, whether it is inverted, where it begins, and the parts
         // before it.
         let mut open: Vec<(&'static str, bool, usize, Vec<Part>)> = Vec::new();
-        let (mut parts, mut from) = (Vec::new(), 0);
+        let mut parts = Vec::new();
+        let mut from = 0;
         while let Some(found) = text[from..].find("{{") {
             // In `{{{plane}}}`, the outer braces are text.
             let braces = text[from + found..].bytes().take_while(|byte| *byte == b'{').count();

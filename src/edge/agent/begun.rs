@@ -104,7 +104,8 @@ impl RunningHooks {
             while process.lives() && Instant::now() < until {
                 tokio::time::sleep(LEFTOVER_HOOK_POLL).await;
             }
-            let (group, hook) = (group.clone(), process.hook);
+            let group = group.clone();
+            let hook = process.hook;
             left.push(LeftoverHook { group, hook, ended: !process.lives() });
         }
         if !self.held.is_empty() {

@@ -134,7 +134,8 @@ fn cgroup_dir(own: &str, mounts: &str) -> Option<PathBuf> {
             return None;
         }
         let mut fields = mount.split(' ').skip(3);
-        let (root, at) = (fields.next()?, fields.next()?);
+        let root = fields.next()?;
+        let at = fields.next()?;
         // The path of a cgroup outside the mounted subtree begins with `..`.
         let below = path.strip_prefix(root).ok()?;
         (!below.starts_with("..")).then(|| Path::new(at).join(below))

@@ -5,9 +5,8 @@
 //! locked, so the running process knows that its predecessors have exited.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{File, OpenOptions};
-use std::io::{Read as _, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::fs::File;
+use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
 use biplane_kernel::domain::{Epoch, GroupName};
@@ -176,15 +175,8 @@ pub(super) fn read<T: DeserializeOwned>(
 /// # Errors
 /// Fails on an I/O error. The file then has either its old content or the new one.
 pub(super) fn put<T: Serialize>(dir: &Path, name: &str, held: &T) -> Result<(), AgentStoreError> {
-    let (file, new) = (dir.join(name), dir.join(format!("{name}.new")));
-    let written = || {
-        let bytes = serde_json::to_vec(held)?;
-        let mut options = OpenOptions::new();
-        let mut to = options.write(true).create(true).truncate(true).mode(0o600).open(&new)?;
-        to.write_all(&bytes)?;
-        to.sync_all()?;
-        std::fs::rename(&new, &file)?;
-        File::open(dir)?.sync_all()
-    };
+    let file = dir.join(name);
+    let new = dir.join(format!("{name}.new"));
+    let written = || crate::storage::write_through(&file, &new, &serde_json::to_vec(held)?);
     written().map_err(|why| AgentStoreError::File { file: file.clone(), why })
 }

@@ -315,7 +315,9 @@ pub(super) fn owner_of(state: &ApiState, token: &str) -> Result<Principal, Strin
         if let Some(until) = token.expires.filter(|until| *until <= now) {
             return Err(format!("the token of `{name}` has expired: it was valid until {until}"));
         }
-        let (name, role, groups) = (name.clone(), token.role, token.groups.clone());
+        let name = name.clone();
+        let role = token.role;
+        let groups = token.groups.clone();
         return Ok(Principal { name, role, groups });
     }
     unless_revoked(state, (state.check_token)(token, now)?)
@@ -329,7 +331,8 @@ fn same(a: &str, b: &str) -> bool {
 /// Returns the bearer token, if the request has one.
 pub(super) fn bearer(headers: &HeaderMap) -> Result<Option<&str>, String> {
     let mut values = headers.get_all(header::AUTHORIZATION).iter();
-    let (value, second) = (values.next(), values.next());
+    let value = values.next();
+    let second = values.next();
     let Some(value) = value else { return Ok(None) };
     if second.is_some() {
         return Err("there is more than one Authorization header".to_owned());

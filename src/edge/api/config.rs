@@ -129,7 +129,8 @@ pub(super) struct ConfigCache {
 impl ConfigCache {
     /// Clears the cache if the ledger's configurations have changed.
     fn of(&mut self, ledger: &Ledger) {
-        let (in_force, kept) = (ledger.config_version(), ledger.configs());
+        let in_force = ledger.config_version();
+        let kept = ledger.configs();
         // Entries that are the same `Arc` compare equal without a comparison of their text.
         if self.in_force != in_force || self.kept != *kept {
             *self = Self { in_force, kept: kept.clone(), texts: BTreeMap::new() };

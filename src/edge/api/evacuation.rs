@@ -8,7 +8,7 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use biplane_kernel::controller::{Action, View};
 use biplane_kernel::domain::{EvacuationId, GroupName, PlaneName};
-use biplane_kernel::ledger::{self, RefusalReason};
+use biplane_kernel::ledger::RefusalReason;
 use biplane_kernel::switchover::Kind;
 use serde::{Deserialize, Serialize};
 
@@ -120,18 +120,19 @@ fn plan(view: &View, plane: PlaneName) -> Result<EvacuationPlan, Problem> {
         return Err(no_such_plane(plane.as_str(), view.cluster.as_deref()));
     }
     let ledger = &view.ledger;
-    let (mut leave, mut stay) = (BTreeSet::new(), BTreeMap::new());
+    let mut leave = BTreeSet::new();
+    let mut stay = BTreeMap::new();
     let to = view.cluster.as_ref().and_then(|config| config.other_plane(&plane));
-    for (group, why) in ledger::evacuation_plan(ledger, &plane) {
+    for (group, why) in ledger.evacuation_plan(&plane) {
         match why.or_else(|| view.unreachable(&group, to?)) {
             Some(why) => drop(stay.insert(group, why)),
             None => drop(leave.insert(group)),
         }
     }
-    let against = ledger::against_evacuation(ledger, &plane);
+    let against = ledger.against_evacuation(&plane);
     let obstacles = against.iter().flat_map(RefusalReason::each).collect();
     let warnings = leave.iter().flat_map(|group| {
-        to.map(|to| ledger::passed_over(ledger, group, to, Kind::Planned)).unwrap_or_default()
+        to.map(|to| ledger.passed_over(group, to, Kind::Planned)).unwrap_or_default()
     });
     let capacity = leave.iter().filter_map(|group| view.capacity_warning(group, to?));
     let warnings = warnings.map(|it| it.to_string()).chain(capacity).take(WARNINGS).collect();

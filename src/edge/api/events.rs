@@ -255,7 +255,8 @@ impl Watcher {
         for event in events.after(self.last) {
             // Compact JSON has no line breaks, so one `data` line is enough.
             let data = serde_json::to_string(&event.shown()).expect("texts and numbers render");
-            let (kind, id) = (event.kind.as_str(), event.id);
+            let kind = event.kind.as_str();
+            let id = event.id;
             self.ready.push_back(Bytes::from(format!("event: {kind}\nid: {id}\ndata: {data}\n\n")));
             self.last = event.id;
         }

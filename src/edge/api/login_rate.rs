@@ -62,7 +62,8 @@ mod tests {
     #[test]
     fn failed_logins_are_limited_per_address_and_window() {
         let knocks = LoginLimiter::new(3);
-        let (a, b) = (IpAddr::from([192, 0, 2, 1]), IpAddr::from([192, 0, 2, 2]));
+        let a = IpAddr::from([192, 0, 2, 1]);
+        let b = IpAddr::from([192, 0, 2, 2]);
         let begun = Instant::now();
         for _ in 0..3 {
             assert_eq!(knocks.failed(a, begun), LoginFailure::WithinLimit);

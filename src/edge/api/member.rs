@@ -63,7 +63,8 @@ pub(super) async fn changes(
     State(state): State<Arc<ApiState>>,
     seen: ReadState,
 ) -> Result<Response, Problem> {
-    let (view, lineage) = (Arc::clone(seen.view()), state.backend.lineage());
+    let view = Arc::clone(seen.view());
+    let lineage = state.backend.lineage();
     seen.answer(move |_, now| {
         view.member_changes(now, lineage).ok_or_else(|| {
             let next = "wait for the first leader: see GET /v1/status";

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::response::Response;
-use biplane_kernel::ledger::{Outage, find_outage, outages};
+use biplane_kernel::ledger::Outage;
 
 use super::extract::Named;
 use super::listing::{Listing, Newest};
@@ -13,7 +13,7 @@ use super::read::{LAST, ReadState, no_such};
 pub(super) async fn all(Listing(newest, seen): Listing<Newest>) -> Result<Response, Problem> {
     let ledger = Arc::clone(&seen.view().ledger);
     seen.answer(move |_, _| {
-        Ok(newest.of(outages(&ledger), |it| &it.group).collect::<Vec<Outage>>())
+        Ok(newest.of(ledger.outages(), |it| &it.group).collect::<Vec<Outage>>())
     })
     .await
 }
@@ -22,9 +22,9 @@ pub(super) async fn one(Named(id): Named, seen: ReadState) -> Result<Response, P
     let ledger = Arc::clone(&seen.view().ledger);
     seen.answer(move |_, _| {
         let found = if id == LAST {
-            outages(&ledger).next()
+            ledger.outages().next()
         } else {
-            id.parse().ok().and_then(|id| find_outage(&ledger, id))
+            id.parse().ok().and_then(|id| ledger.find_outage(id))
         };
         found.ok_or_else(|| no_such("outage", &id, "/v1/outages"))
     })

@@ -10,7 +10,7 @@ use biplane_kernel::controller::{
     Action, Explanation, Response as Reply, ServiceStatus, SwitchoverRecord, View,
 };
 use biplane_kernel::domain::{GroupName, Moment, Principal, nearest};
-use biplane_kernel::ledger::{Cluster, months_until};
+use biplane_kernel::ledger::Cluster;
 use bytes::Bytes;
 use serde::Serializer as _;
 use serde::{Deserialize, Serialize};
@@ -166,7 +166,8 @@ impl ReadState {
 
     /// Like `answer`, for a function that serializes the data as it produces it.
     async fn render(self, write: Box<Render>) -> Result<Response, Problem> {
-        let (shows, now) = (Arc::clone(&self.shows), self.now);
+        let shows = Arc::clone(&self.shows);
+        let now = self.now;
         let rendered = tokio::task::spawn_blocking(move || write(shows.as_ref(), now));
         let (json, tag) = rendered.await.map_err(|error| internal(&error.to_string()))??;
         Ok(self.with(json, tag))
@@ -297,7 +298,7 @@ pub(super) async fn openapi() -> Response {
 
 pub(super) async fn months(seen: ReadState) -> Result<Response, Problem> {
     let view = Arc::clone(seen.view());
-    seen.answer(move |_, _| Ok(months_until(&view.ledger, view.wall))).await
+    seen.answer(move |_, _| Ok(view.ledger.months_until(view.wall))).await
 }
 
 pub(super) async fn switchovers(

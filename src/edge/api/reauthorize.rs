@@ -107,7 +107,8 @@ mod tests {
         }
         let mut request = request.header("authorization", "Bearer b").body(Body::empty()).unwrap();
         let name = PrincipalName::new("ann").unwrap();
-        let (role, groups) = (AccessRole::Admin, [].into());
+        let role = AccessRole::Admin;
+        let groups = [].into();
         request.extensions_mut().insert(Principal { name, role, groups });
         let leave = StreamCredentials::of(&Arc::new(state), &request).expect("it was let in");
         let kept: Vec<_> =

@@ -91,7 +91,9 @@ impl Route {
         roles: &'static [AccessRole],
         handler: MethodRouter<Arc<ApiState>>,
     ) -> Self {
-        let (summary, body, answers) = ("", None, Vec::new());
+        let summary = "";
+        let body = None;
+        let answers = Vec::new();
         Self { method, path, roles, dry_run: &[], handler, summary, body, answers, problems: &[] }
     }
 

@@ -161,7 +161,8 @@ impl ApiListener {
     }
 
     async fn http(self, stream: Stream, peer: Peer, seat: ConnectionSlot) {
-        let (router, consoles) = (self.router, self.consoles);
+        let router = self.router;
+        let consoles = self.consoles;
         let service = service_fn(move |mut request: Request<Incoming>| {
             request.extensions_mut().insert(peer.clone());
             let seated = !is_console(request.uri().path(), request.headers())

@@ -20,7 +20,8 @@ fn orders() -> Vec<FenceOrder> {
 }
 
 async fn cut_off(program: &[&str], timeout: Duration) -> Result<String, String> {
-    let (device, host) = (DeviceName::new("rack").unwrap(), HostName::new("db-1").unwrap());
+    let device = DeviceName::new("rack").unwrap();
+    let host = HostName::new("db-1").unwrap();
     let program = program.iter().map(|word| (*word).to_owned()).collect();
     let devices = Devices::new([(device.clone(), program)].into());
     devices.cut_off((&device, &host), &orders(), timeout).await

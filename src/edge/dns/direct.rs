@@ -166,7 +166,9 @@ mod tests {
     fn is_answered(published: &Published, query: &[u8]) -> bool {
         let server = Identity { name: "a".to_owned(), secret: [3; 16], wall: 9 };
         let asker = QueryContext { server: Some(&server), ..QueryContext::plain(Transport::Udp) };
-        let (mut short, mut general, now) = (Vec::new(), Vec::new(), Instant::now());
+        let mut short = Vec::new();
+        let mut general = Vec::new();
+        let now = Instant::now();
         let answered = answer(published, now, query, &asker, &mut short).is_some();
         if answered {
             answer_any(published, now, query, &asker, &mut general);

@@ -69,7 +69,9 @@ impl<'a> Query<'a> {
         section.next();
         // Reject a compressed question name, which could only point into the header.
         let flat = section.pos() == HEADER_LEN + usize::from(question.qname().compose_len()) + 4;
-        let (name, qtype, qclass) = (*question.qname(), question.qtype(), question.qclass());
+        let name = *question.qname();
+        let qtype = question.qtype();
+        let qclass = question.qclass();
         let counts = message.header_counts();
         // Only IXFR carries an authority record: the client's current SOA (RFC 1995).
         let authority = u16::from(qtype == Rtype::IXFR);

@@ -50,7 +50,8 @@ impl Rates {
         if asker.is_loopback() {
             return Rate::Answer;
         }
-        let (network, second) = (network(asker), now.as_secs());
+        let network = network(asker);
+        let second = now.as_secs();
         let place = self.place_of(network);
         let Some(bucket) = self.buckets.get_mut(place) else { return Rate::Answer };
         if bucket.network != network || bucket.second != second {

@@ -155,7 +155,8 @@ pub(super) fn push_server_addresses(
     for server in servers {
         let Some(set) = zone.names.get(server) else { continue };
         let owner = wire(server)?;
-        let (mut four, mut six) = (set.a.clone(), set.aaaa.clone());
+        let mut four = set.a.clone();
+        let mut six = set.aaaa.clone();
         for fixed in &set.fixed {
             match &fixed.data {
                 FixedData::A(all) => four.extend(all),

@@ -176,7 +176,8 @@ impl DnsServer {
         // From here on a failure drops `server`, which ends the threads that were started.
         let mut server = Self { shared, local, threads: Vec::new() };
         for (i, socket) in sockets.into_iter().enumerate() {
-            let (shared, socket) = (Arc::clone(&server.shared), UdpDoor::new(socket)?);
+            let shared = Arc::clone(&server.shared);
+            let socket = UdpDoor::new(socket)?;
             server.spawn(format!("dns-udp-{i}"), move || udp::serve(&socket, &shared))?;
         }
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;

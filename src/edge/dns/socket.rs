@@ -120,7 +120,8 @@ impl Batch<'_> {
 
     /// Sends the responses. A failed send is reported to `failed`, and does not stop the others.
     pub(super) fn send(&mut self, mut failed: impl FnMut(io::Error)) {
-        let (socket, flags) = (self.socket.socket.as_raw_fd(), MsgFlags::empty());
+        let socket = self.socket.socket.as_raw_fd();
+        let flags = MsgFlags::empty();
         if let ([Some(peer)], None) = (&self.peers[..], self.socket.any) {
             if let Err(error) = sendto(socket, &self.answers[0], peer, flags) {
                 failed(error.into());
@@ -137,8 +138,8 @@ impl Batch<'_> {
             let control = match source {
                 None => None,
                 Some(IpAddr::V4(ip)) => {
-                    let (ipi_spec_dst, ipi_addr) =
-                        (in_addr { s_addr: ip.to_bits().to_be() }, in_addr { s_addr: 0 });
+                    let ipi_spec_dst = in_addr { s_addr: ip.to_bits().to_be() };
+                    let ipi_addr = in_addr { s_addr: 0 };
                     four = in_pktinfo { ipi_ifindex: 0, ipi_spec_dst, ipi_addr };
                     Some(ControlMessage::Ipv4PacketInfo(&four))
                 }
@@ -206,7 +207,9 @@ mod tests {
         for (at, text) in asked {
             client.send_to(text.as_bytes(), (*at, port)).unwrap();
         }
-        let (mut batch, mut seen, mut echoes) = (server.batch(), 0, 0);
+        let mut batch = server.batch();
+        let mut seen = 0;
+        let mut echoes = 0;
         while seen < asked.len() {
             batch.receive().unwrap();
             batch.answer(|query, asker, out| {
@@ -227,7 +230,8 @@ mod tests {
 
     #[test]
     fn response_comes_from_queried_address() {
-        let (eight, nine) = ("127.0.0.8", "127.0.0.9");
+        let eight = "127.0.0.8";
+        let nine = "127.0.0.9";
         let asked = [(nine, "a"), (nine, "b"), (eight, "c"), (nine, "")];
         let answers = ["127.0.0.9 a", "127.0.0.9 b", "127.0.0.8 c", "127.0.0.9 "];
         assert_eq!(echoed("0.0.0.0", "127.0.0.1", &asked), answers);

@@ -21,7 +21,8 @@ pub(super) fn serve(socket: &Socket, shared: &DnsServerState) {
     while !shared.stopped() {
         match batch.receive().map_err(|error| (error.kind(), error)) {
             Ok(()) => {
-                let (published, age) = (published.load(), shared.started.elapsed());
+                let published = published.load();
+                let age = shared.started.elapsed();
                 batch.answer(|query, asker, out| {
                     reply(shared, published, rates.take(asker, age), (query, asker), out)
                 });

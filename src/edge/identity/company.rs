@@ -49,7 +49,8 @@ impl CompanyTls {
             .with_safe_default_protocol_versions()
             .and_then(|it| it.with_no_client_auth().with_single_cert(chain.clone(), own_key));
         let mut server = server.map_err(|error| {
-            let (key, certificate) = (files.key.display(), files.certificate.display());
+            let key = files.key.display();
+            let certificate = files.certificate.display();
             unusable(format!("{key} cannot be used with {certificate} ({error})"))
         })?;
         server.alpn_protocols = vec![b"http/1.1".to_vec()];

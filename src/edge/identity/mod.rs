@@ -23,6 +23,7 @@ pub use company::{CompanyFiles, CompanyTls};
 pub use current::{Changes, Current};
 pub use own::{OwnCertificate, OwnTls};
 pub use pem::certificate_ends;
+pub(crate) use pem::certificates;
 pub use sites::{site_ends, sites_tls};
 pub use tls::{
     ALPN, ApiTls, MemberTls, TlsFiles, api_client_tls, certified_client_tls, key_is_exposed,

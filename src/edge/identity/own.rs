@@ -37,7 +37,8 @@ impl OwnCertificate {
     /// # Errors
     /// Fails if a file is missing, empty or truncated.
     pub fn read(files: &TlsFiles) -> Result<Self, IdentityError> {
-        let (trust, chain) = (Trust::read(&files.ca)?, certificates(&files.certificate)?);
+        let trust = Trust::read(&files.ca)?;
+        let chain = certificates(&files.certificate)?;
         Ok(Self { trust, chain, key: key(&files.key)? })
     }
 
@@ -80,7 +81,8 @@ impl OwnCertificate {
             [KeyUsage::client_auth()].into_iter().chain(serves.then(KeyUsage::server_auth));
         let checked =
             uses.try_for_each(|usage| self.trust.verify(&self.chain, now, usage).map(drop));
-        let (certificate, ca) = (files.certificate.display(), files.ca.display());
+        let certificate = files.certificate.display();
+        let ca = files.ca.display();
         checked.map_err(|error| match error {
             Error::CertExpired { .. } => {
                 format!("{certificate} has expired: replace it with `biplane certificate renew`")

@@ -53,7 +53,7 @@ pub(super) fn certificates_in(
     list.map_err(|error| unreadable(path, "certificate", &error))
 }
 
-pub(super) fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, IdentityError> {
+pub(crate) fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, IdentityError> {
     certificates_in(path, &read(path)?)
 }
 

@@ -40,7 +40,8 @@ impl ResolvesServerCert for ByName {
 /// # Errors
 /// Returns a message if a file cannot be read, or a key does not match its certificate.
 pub fn sites_tls(sites: &[CompanyFiles]) -> Result<Arc<ServerConfig>, String> {
-    let (provider, mut by_name) = (provider(), ByName::default());
+    let provider = provider();
+    let mut by_name = ByName::default();
     for files in sites {
         let unreadable =
             |error: IdentityError, needs| format!("{} ({needs})", error.without_advice());
@@ -49,7 +50,8 @@ pub fn sites_tls(sites: &[CompanyFiles]) -> Result<Arc<ServerConfig>, String> {
         let own_key = key(&files.key)
             .map_err(|it| unreadable(it, "it must be in PEM, without a passphrase"))?;
         let certified = CertifiedKey::from_der(chain, own_key, &provider).map_err(|error| {
-            let (key, certificate) = (files.key.display(), files.certificate.display());
+            let key = files.key.display();
+            let certificate = files.certificate.display();
             match error {
                 rustls::Error::InconsistentKeys(_) => {
                     format!("{key} is not the key of the first certificate in {certificate}")

@@ -54,10 +54,8 @@ fn client_certificate_identifies_client_only_in_its_cluster() {
 fn mismatched_tls_files_are_rejected_with_remedy() {
     let dir = tempfile::tempdir().unwrap();
     let authority = Authority::create("shop").unwrap();
-    let (a, b) = (
-        authority.issue_member("shop", "a", &[], (2099, 1, 1)).unwrap(),
-        authority.issue_member("shop", "b", &[], (2099, 1, 1)).unwrap(),
-    );
+    let a = authority.issue_member("shop", "a", &[], (2099, 1, 1)).unwrap();
+    let b = authority.issue_member("shop", "b", &[], (2099, 1, 1)).unwrap();
     let path = |name: &str| dir.path().join(name);
     fs::write(path("ca.crt"), &authority.issued.certificate).unwrap();
     fs::write(path("a.crt"), &a.certificate).unwrap();
@@ -108,7 +106,7 @@ fn certificate_expiry_is_read_from_file() {
     let issued = authority.issue_member("shop", "a", &[], (2031, 2, 3)).unwrap();
     let file = dir.path().join("a.crt");
     fs::write(&file, &issued.certificate).unwrap();
-    let ends = || certificate_ends(&pem::certificates(&file).unwrap()[0]);
+    let ends = || certificate_ends(&certificates(&file).unwrap()[0]);
     assert_eq!(ends(), WallTime::of_date("2031-02-03"));
     fs::write(&file, "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n").unwrap();
     assert_eq!(ends(), None);

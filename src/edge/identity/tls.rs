@@ -206,7 +206,8 @@ pub fn peer_client(certificates: &[CertificateDer<'_>], cluster: &str) -> Option
     let suffix = format!(".client.{cluster}.biplane");
     leaf.valid_dns_names().find_map(|name| {
         let (name, role) = name.strip_suffix(&suffix)?.split_once('.')?;
-        let (name, role) = (PrincipalName::new(name).ok()?, role.parse().ok()?);
+        let name = PrincipalName::new(name).ok()?;
+        let role = role.parse().ok()?;
         Some(Principal { name, role, groups: BTreeSet::new() })
     })
 }

@@ -56,7 +56,9 @@ impl TsigKey {
                 _ => return Err(NO_KEY.to_owned()),
             },
             _ => {
-                let (mut name, mut algorithm, mut secret) = (None, None, None);
+                let mut name = None;
+                let mut algorithm = None;
+                let mut secret = None;
                 let mut words = words.into_iter();
                 while let Some(word) = words.next() {
                     let field = match word.to_ascii_lowercase().as_str() {

@@ -48,10 +48,17 @@ pub enum SegmentError {
     /// The segment was deleted by the ring.
     #[error("it was deleted to make room for newer segments")]
     Gone,
-    /// The content is corrupt.
+    /// A block's length, checksum, kind or compression is wrong.
     #[error("damaged at byte {at}: {what}")]
     Damaged {
         /// The offset at which the damaged block begins.
+        at: u64,
+        what: String,
+    },
+    /// A block is intact, but this build cannot use its content.
+    #[error("damaged at byte {at}: {what}")]
+    Content {
+        /// The offset at which the block begins.
         at: u64,
         what: String,
     },
@@ -147,7 +154,7 @@ impl SegmentReader {
         }
         let (at, content) = self.expect(Kind::Header)?;
         let damaged =
-            |error: serde_json::Error| SegmentError::Damaged { at, what: error.to_string() };
+            |error: serde_json::Error| SegmentError::Content { at, what: error.to_string() };
         let Format { format } = serde_json::from_slice(&content).map_err(damaged)?;
         if format > limits::FORMAT {
             return Err(SegmentError::Newer(format));
@@ -157,13 +164,13 @@ impl SegmentReader {
 
     fn beginning(&mut self) -> Result<Beginning, SegmentError> {
         let (at, content) = self.expect(Kind::Beginning)?;
-        read_kernel(&content).map_err(|what| SegmentError::Damaged { at, what })
+        read_kernel(&content).map_err(|what| SegmentError::Content { at, what })
     }
 
     /// Reads the next part. Returns `None` at the end of the file.
     pub fn next_part(&mut self) -> Result<Option<Part>, SegmentError> {
         let Some((at, kind, content)) = self.block()? else { return Ok(None) };
-        let damaged = |what: String| SegmentError::Damaged { at, what };
+        let damaged = |what: String| SegmentError::Content { at, what };
         match kind {
             Kind::Turns => {
                 let turns = postcard::from_bytes(&content);

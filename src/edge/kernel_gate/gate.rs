@@ -300,7 +300,9 @@ impl Worker {
         if self.make().await.is_err() {
             return self.ungated(renewals);
         }
-        let (mut text, mut aims, mut sent) = (String::new(), Vec::new(), Vec::new());
+        let mut text = String::new();
+        let mut aims = Vec::new();
+        let mut sent = Vec::new();
         for renewal in renewals {
             let way = (renewal.group.clone(), renewal.plane.clone());
             let mut ways = locked(&self.ways);
@@ -311,7 +313,8 @@ impl Worker {
             if known.started_epoch.is_some_and(|epoch| epoch != renewal.epoch) {
                 continue;
             }
-            let (slot, number) = (known.slots.next(), known.number);
+            let slot = known.slots.next();
+            let number = known.number;
             let length = length(&renewal);
             text::arm(&self.table, (number, slot), &known.protocols, length, &mut text);
             known.slots.arming(slot);
@@ -350,7 +353,9 @@ impl Worker {
     }
 
     async fn grant(&mut self, renewals: Vec<Renewal>) -> Vec<Renewal> {
-        let (mut text, mut aims, mut open) = (String::new(), Vec::new(), Vec::new());
+        let mut text = String::new();
+        let mut aims = Vec::new();
+        let mut open = Vec::new();
         for renewal in renewals {
             let way = (renewal.group.clone(), renewal.plane.clone());
             let ways = locked(&self.ways);

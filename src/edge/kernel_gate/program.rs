@@ -62,7 +62,9 @@ impl Nft {
 
 /// Writes `input` to the child, and returns its standard output and error once it has exited.
 async fn talk(child: &mut Child, input: &str) -> (String, String) {
-    let (stdin, stdout, stderr) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
+    let stdin = child.stdin.take();
+    let stdout = child.stdout.take();
+    let stderr = child.stderr.take();
     let give = async move {
         if let Some(mut stdin) = stdin {
             // If `nft` does not read all of its input, its own error output says why.

@@ -246,7 +246,8 @@ fn slots_are_reused_in_turn_except_newest_open_one() {
 fn only_this_holders_old_tables_are_deleted() {
     let prefix = text::prefix("a");
     let run = |run: u128| format!("{:?}", Run(run));
-    let (own, old) = (format!("biplane-a-{}", run(2)), format!("biplane-a-{}", run(1)));
+    let own = format!("biplane-a-{}", run(2));
+    let old = format!("biplane-a-{}", run(1));
     let other = format!("biplane-a-b-{}", run(1));
     let listed =
         format!("table inet filter\ntable inet {own}\ntable inet {other}\ntable inet {old}\n");

@@ -55,7 +55,8 @@ pub(super) fn make(own: &str, passes: &[(WayIndex, Pass)], left: &[&str]) -> Str
         // Let resets pass: they carry no data, and they end the connection at the receiver.
         let _ = writeln!(text, "chain way{way} {{\ntcp flags & rst == rst return");
         for slot in 0..SLOTS {
-            let (armed, granted) = (set(way, "armed", slot), set(way, "granted", slot));
+            let armed = set(way, "armed", slot);
+            let granted = set(way, "granted", slot);
             let _ = writeln!(text, "meta l4proto @{armed} meta l4proto @{granted} return");
         }
         // Reset blocked TCP connections, so that their unsent data is discarded instead of waiting
@@ -85,7 +86,8 @@ pub(super) fn make(own: &str, passes: &[(WayIndex, Pass)], left: &[&str]) -> Str
 
 /// Returns the matches for a pass at a hook: packets to its port, and packets from it.
 fn rules(pass: &Pass, hook: &str) -> Vec<String> {
-    let (protocol, port) = (pass.protocol.as_str(), pass.port);
+    let protocol = pass.protocol.as_str();
+    let port = pass.port;
     match pass.address {
         Some(address) => {
             let family = if matches!(address, IpAddr::V4(_)) { "ip" } else { "ip6" };
@@ -112,7 +114,8 @@ pub(super) fn arm(
     length: Option<Duration>,
     text: &mut String,
 ) {
-    let (armed, granted) = (set(way, "armed", slot), set(way, "granted", slot));
+    let armed = set(way, "armed", slot);
+    let granted = set(way, "granted", slot);
     let _ = writeln!(text, "flush set inet {own} {granted}\nflush set inet {own} {armed}");
     let _ = writeln!(text, "add element inet {own} {armed} {{ {} }}", elements(protocols, length));
 }

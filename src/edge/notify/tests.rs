@@ -268,7 +268,8 @@ async fn delivery_falls_back_to_second_address_when_first_is_silent() {
         filling.push(taken.unwrap());
     }
     let etc = tempfile::tempdir().unwrap();
-    let (hosts, resolv_conf) = (etc.path().join("hosts"), etc.path().join("resolv.conf"));
+    let hosts = etc.path().join("hosts");
+    let resolv_conf = etc.path().join("resolv.conf");
     std::fs::write(&hosts, "127.0.0.2 hook.test\n127.0.0.1 hook.test\n").unwrap();
     let names = Names::of_files(hosts, resolv_conf, 1);
     let url = url.replace("127.0.0.1", "hook.test");

@@ -9,7 +9,6 @@ use hyper::body::Body;
 use hyper::client::conn::http1;
 use hyper::header::{CONNECTION, CONTENT_TYPE, HOST, USER_AGENT};
 use hyper::{Request, Uri};
-use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 use tokio::time::Instant;
@@ -19,7 +18,7 @@ use super::answer::{DeliveryError, judge};
 use super::format::WebhookRequest;
 use super::limits;
 use crate::names::Names;
-use crate::stream::Stream;
+use crate::stream::{Stream, request_once};
 
 /// The `User-Agent` header.
 const AGENT: &str = concat!("biplane-notify/", env!("CARGO_PKG_VERSION"));
@@ -138,27 +137,14 @@ async fn exchange(
         .map_err(|error| format!("cannot be asked: {error}"))?;
     let broke =
         |error: hyper::Error| format!("the connection to {} broke: {error}", address.host_field());
-    let (mut sender, connection) = http1::Builder::new()
-        .max_headers(limits::HEAD_FIELDS)
-        .max_buf_size(limits::HEAD_BYTES)
-        .handshake(TokioIo::new(stream))
-        .await
-        .map_err(broke)?;
-    let answer = async {
-        let (head, body) = sender.send_request(request).await.map_err(broke)?.into_parts();
+    let mut options = http1::Builder::new();
+    options.max_headers(limits::HEAD_FIELDS).max_buf_size(limits::HEAD_BYTES);
+    let delivery = request_once(&options, stream, request, |response| async {
+        let (head, body) = response.into_parts();
         let said = if head.status.is_success() { String::new() } else { body_prefix(body).await };
         judge(&head, &said, address)
-    };
-    tokio::pin!(answer, connection);
-    let mut closed = false;
-    loop {
-        tokio::select! {
-            biased;
-            answer = &mut answer => return answer,
-            // A connection error also fails the request, so it can be ignored here.
-            _ = &mut connection, if !closed => closed = true,
-        }
-    }
+    });
+    delivery.await.map_err(broke)?
 }
 
 /// Reads the start of a response body, as far as it arrives in time.

@@ -84,7 +84,8 @@ impl ProbeEnv {
         progress: &mut Progress,
     ) -> ProbeResult {
         let start = Instant::now();
-        let (deadline, travel) = (start + target.timeout, progress.travel.clone());
+        let deadline = start + target.timeout;
+        let travel = progress.travel.clone();
         let outcome = travel.within(deadline, self.steps(target, taken, deadline, progress)).await;
         let took = start.elapsed();
         let outcome = match outcome {

@@ -29,7 +29,8 @@ fn judge_times(own: &CertificateDer<'_>, now: i64, days: u32) -> Result<(), Prob
     let Ok((_, own)) = x509_parser::parse_x509_certificate(own) else {
         return wrong("a certificate that cannot be read".to_owned());
     };
-    let (from, until) = (own.validity().not_before, own.validity().not_after);
+    let from = own.validity().not_before;
+    let until = own.validity().not_after;
     if now < from.timestamp() {
         return wrong(format!("the certificate is not valid before {}", day_of(from)));
     }

@@ -194,7 +194,8 @@ struct CapturedOutput {
 
 impl CapturedOutput {
     fn of(child: &mut Child) -> Self {
-        let (out, err) = (child.stdout.take(), child.stderr.take());
+        let out = child.stdout.take();
+        let err = child.stderr.take();
         Self { out: Pipe::new(out), err: Pipe::new(err), bytes: 0 }
     }
 

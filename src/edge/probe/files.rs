@@ -73,7 +73,9 @@ impl Files {
         let known = self.entry(kind, path);
         let mut known = known.lock().await;
         if known.checked_at.is_none_or(|looked| looked.elapsed() >= limits::FILE_AGE) {
-            let (dirs, path, stamp) = (Arc::clone(&self.dirs), path.to_owned(), known.stamp);
+            let dirs = Arc::clone(&self.dirs);
+            let path = path.to_owned();
+            let stamp = known.stamp;
             let look = move || read_if_changed(kind, &dirs, Path::new(&path), stamp);
             let found = tokio::task::spawn_blocking(look).await;
             match found.map_err(|error| ProbeFault::NotProbed(short(error)))? {

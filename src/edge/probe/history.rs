@@ -11,7 +11,6 @@ use http_body_util::{BodyExt as _, Full, LengthLimitError, Limited};
 use hyper::client::conn::http1;
 use hyper::header::{AUTHORIZATION, CONNECTION, HOST, USER_AGENT};
 use hyper::{Request, Uri};
-use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 use serde::Deserialize;
@@ -21,7 +20,7 @@ use tokio_rustls::TlsConnector;
 use super::http::authority;
 use super::prometheus::escaped;
 use crate::names::Names;
-use crate::stream::Stream;
+use crate::stream::{Stream, request_once};
 
 /// Maximum size of Prometheus' response for one page of a backtest, in bytes.
 const PAGE_BYTES: usize = 64 << 20;
@@ -151,11 +150,9 @@ impl History {
             request = request.header(AUTHORIZATION, format!("Bearer {token}"));
         }
         let request = request.body(Full::<Bytes>::default()).map_err(|error| error.to_string())?;
-        let (mut sender, connection) =
-            http1::handshake(TokioIo::new(stream)).await.map_err(|error| broke(&error))?;
-        let answer = async {
-            let (head, body) =
-                sender.send_request(request).await.map_err(|error| broke(&error))?.into_parts();
+        let options = http1::Builder::new();
+        let answer = request_once(&options, stream, request, |response| async {
+            let (head, body) = response.into_parts();
             match Limited::new(body, PAGE_BYTES).collect().await {
                 Ok(body) => Ok((head.status.as_u16(), body.to_bytes())),
                 Err(error) if error.is::<LengthLimitError>() => {
@@ -163,15 +160,7 @@ impl History {
                 }
                 Err(error) => Err(broke(&error)),
             }
-        };
-        // A connection error also fails the exchange, which reports it.
-        let drive = async {
-            let _ = connection.await;
-            std::future::pending().await
-        };
-        tokio::select! {
-            answer = answer => answer,
-            never = drive => never,
-        }
+        });
+        answer.await.map_err(|error| broke(&error))?
     }
 }

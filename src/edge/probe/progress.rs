@@ -54,8 +54,10 @@ pub(super) struct Progress {
 
 impl Progress {
     pub(super) fn new(began: Moment) -> Self {
-        let (timings, stage) = (ProbeTimings::default(), Stage::default());
-        let (travel, sent) = (Travel::default(), CheckHeaders::default());
+        let timings = ProbeTimings::default();
+        let stage = Stage::default();
+        let travel = Travel::default();
+        let sent = CheckHeaders::default();
         Self { began, timings, stage, travel, sent, in_http2: false, collected: None }
     }
 

@@ -2,10 +2,10 @@
 //! bounds.
 
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
 
 use biplane_kernel::domain::{Endpoint, MetricSample, ProbeFault, PrometheusProbe};
 use hyper::header::HeaderMap;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 use serde_json::Value;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -98,15 +98,9 @@ fn millionths(text: &str) -> Option<u64> {
 
 /// Percent-encodes every byte except letters, digits and `-._~` (RFC 3986, section 2.1).
 pub(super) fn escaped(text: &str) -> String {
-    let mut escaped = String::with_capacity(text.len() * 3);
-    for byte in text.bytes() {
-        if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-            escaped.push(char::from(byte));
-        } else {
-            let _ = write!(escaped, "%{byte:02X}");
-        }
-    }
-    escaped
+    const RESERVED: &AsciiSet =
+        &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+    utf8_percent_encode(text, RESERVED).to_string()
 }
 
 fn wrong<T>(what: impl ToString) -> Result<T, ProbeFault> {
@@ -125,7 +119,8 @@ fn read(status: u16, body: &[u8]) -> Result<Vec<Sample>, ProbeFault> {
         return Err(ProbeFault::NotProbed(short(why)));
     }
     let Some(data) = answer.data.filter(|_| status == 200 && answer.status == "success") else {
-        let (kind, error) = (answer.error_type, answer.error);
+        let kind = answer.error_type;
+        let error = answer.error;
         return wrong(format_args!("status {status}, {}: {kind}: {error}", answer.status));
     };
     samples(data)
@@ -167,14 +162,16 @@ fn judge_samples(probe: &PrometheusProbe, samples: &[Sample]) -> Result<(), Prob
     }
     let bad: Vec<_> = samples.iter().filter(|sample| !fits(probe, sample.text())).collect();
     let Some(first) = bad.first() else { return Ok(()) };
-    let (name, value) = (name_of(&first.metric), first.text());
+    let name = name_of(&first.metric);
+    let value = first.text();
     let demanded = match (probe.above, probe.below) {
         (Some(above), Some(below)) => format!("above {above} and below {below}"),
         (Some(above), None) => format!("above {above}"),
         (None, Some(below)) => format!("below {below}"),
         (None, None) => "held against anything".to_owned(),
     };
-    let (bad, all) = (bad.len(), samples.len());
+    let bad = bad.len();
+    let all = samples.len();
     let of = if all > 1 { format!(" ({bad} of {all} samples)") } else { String::new() };
     wrong(format_args!("{name} is {value}, not {demanded}{of}"))
 }
@@ -184,7 +181,8 @@ fn fits(probe: &PrometheusProbe, value: &str) -> bool {
     let number = |text: &str| text.parse::<f64>().ok();
     let Some(value) = number(value) else { return false };
     let bound = |bound: Option<biplane_kernel::domain::Decimal>| number(&bound?.to_string());
-    let (above, below) = (bound(probe.above), bound(probe.below));
+    let above = bound(probe.above);
+    let below = bound(probe.below);
     (above.is_some() || below.is_some())
         && above.is_none_or(|above| value > above)
         && below.is_none_or(|below| value < below)

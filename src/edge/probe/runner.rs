@@ -35,7 +35,8 @@ pub struct ProbeSettings {
 
 impl Default for ProbeSettings {
     fn default() -> Self {
-        let (in_flight, a_second) = (limits::IN_FLIGHT, limits::A_SECOND);
+        let in_flight = limits::IN_FLIGHT;
+        let a_second = limits::A_SECOND;
         Self { in_flight, a_second, exec: Vec::new(), secrets: Vec::new() }
     }
 }

@@ -95,18 +95,15 @@ fn redact_secret(text: String, secret: &str) -> String {
 /// Returns the percent-encoded forms of `text` (RFC 3986, section 2.1), with upper-case and
 /// lower-case digits. Returns none if `text` needs no encoding.
 fn percent_encodings(text: &str) -> Vec<String> {
-    let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
-    if text.bytes().all(plain) {
+    let upper = super::prometheus::escaped(text);
+    if upper == text {
         return Vec::new();
     }
-    let coded = |upper: bool| {
-        text.bytes().fold(String::new(), |text, byte| match (plain(byte), upper) {
-            (true, _) => text + &char::from(byte).to_string(),
-            (false, true) => text + &format!("%{byte:02X}"),
-            (false, false) => text + &format!("%{byte:02x}"),
-        })
-    };
-    vec![coded(true), coded(false)]
+    let mut lower = upper.clone();
+    for (at, _) in upper.match_indices('%') {
+        lower[at..at + 3].make_ascii_lowercase();
+    }
+    vec![upper, lower]
 }
 
 #[cfg(test)]

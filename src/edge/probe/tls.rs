@@ -160,7 +160,8 @@ impl Tls {
 
 /// Sets the ALPN protocols of `config` and disables session resumption.
 fn with_alpn(protocol: Protocol, mut config: ClientConfig) -> Arc<ClientConfig> {
-    let (http1, http2) = (b"http/1.1".to_vec(), b"h2".to_vec());
+    let http1 = b"http/1.1".to_vec();
+    let http2 = b"h2".to_vec();
     config.alpn_protocols = match protocol {
         Protocol::Any => Vec::new(),
         Protocol::Http1 => vec![http1],

@@ -92,7 +92,8 @@ mod tests {
 
     #[tokio::test]
     async fn handshake_extends_deadline_but_hanging_service_times_out() {
-        let (travel, start) = (Travel::default(), Instant::now());
+        let travel = Travel::default();
+        let start = Instant::now();
         let distant = async {
             travel.connected(ms(300), 4);
             sleep(ms(200)).await;
@@ -100,7 +101,8 @@ mod tests {
         assert_eq!(travel.within(start + ms(10), distant).await, Some(()));
         assert_eq!(travel.allowance(), ms(1200));
 
-        let (travel, start) = (Travel::default(), Instant::now());
+        let travel = Travel::default();
+        let start = Instant::now();
         let hanging = async {
             travel.connected(ms(20), 4);
             std::future::pending::<()>().await;

@@ -31,7 +31,9 @@ pub(super) async fn converse(interfaces: Arc<Interfaces>, mut stream: TcpStream)
 
 /// Reads the first line, or the text received so far if the client pauses.
 async fn read_line(stream: &mut TcpStream) -> String {
-    let (mut line, mut len, mut wait) = ([0; LINE_BYTES], 0, REQUEST_WAIT);
+    let mut line = [0; LINE_BYTES];
+    let mut len = 0;
+    let mut wait = REQUEST_WAIT;
     while len < LINE_BYTES
         && !line[..len].contains(&b'\n')
         && let Ok(Ok(more @ 1..)) = timeout(wait, stream.read(&mut line[len..])).await

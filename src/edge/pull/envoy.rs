@@ -62,10 +62,12 @@ pub(super) async fn answer(
     names: &Names,
 ) -> Result<Value, Refusal> {
     let deadline = Instant::now() + RESOLVE_WAIT;
-    let (mut versions, mut assignments) = (Vec::new(), Vec::new());
+    let mut versions = Vec::new();
+    let mut assignments = Vec::new();
     for name in &request.resource_names {
         let (route, group) = table.route(name).map_err(Refusal::unknown)?;
-        let (epoch, config) = (group.route.epoch, table.config);
+        let epoch = group.route.epoch;
+        let config = table.config;
         if request.version_of(name) > Some((epoch, config)) {
             return Err(Refusal::withheld(format!(
                 "Envoy has a newer version of {name} than {epoch}:{config}: ask another controller"

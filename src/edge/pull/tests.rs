@@ -74,7 +74,8 @@ fn traefik_gets(known: &ServedRoutes, query: &str) -> Result<Value, u16> {
 
 async fn envoy_gets(table: &Table, request: Value) -> Result<Value, u16> {
     let dir = tempfile::tempdir().unwrap();
-    let (hosts, resolv) = (dir.path().join("hosts"), dir.path().join("resolv.conf"));
+    let hosts = dir.path().join("hosts");
+    let resolv = dir.path().join("resolv.conf");
     std::fs::write(&hosts, "198.51.100.1 west.test\n198.51.100.2 west.test\n").unwrap();
     let names = Names::of_files(hosts, resolv, 0);
     let request = envoy::Request::parse(request.to_string().as_bytes());
@@ -227,7 +228,8 @@ async fn agent_listener(first: Snapshot, allows: bool) -> (watch::Sender<Snapsho
 }
 
 async fn ask(address: SocketAddr, line: &str) -> String {
-    let (mut stream, mut answer) = (TcpStream::connect(address).await.unwrap(), String::new());
+    let mut stream = TcpStream::connect(address).await.unwrap();
+    let mut answer = String::new();
     // A refused connection may be reset.
     let _ = stream.write_all(line.as_bytes()).await;
     let _ = stream.read_to_string(&mut answer).await;

@@ -65,7 +65,9 @@ pub(super) fn answer(known: &ServedRoutes, options: &Options) -> Result<Value, R
         table.route(name).map_err(Refusal::unknown)?;
     }
     let wanted = |name: &&str| options.routes.is_empty() || options.routes.contains(*name);
-    let (mut http, mut tcp, mut middlewares) = (Map::new(), Map::new(), Map::new());
+    let mut http = Map::new();
+    let mut tcp = Map::new();
+    let mut middlewares = Map::new();
     for name in table.routes.keys().map(ServiceName::as_str).filter(wanted) {
         let (route, group) = table.route(name).map_err(Refusal::withheld)?;
         add_services(
@@ -107,7 +109,8 @@ fn add_services(
 ) {
     let mut weighted = Vec::new();
     for (plane, upstream) in &route.upstream {
-        let (service, weight) = (format!("{name}_{plane}"), group.share(plane));
+        let service = format!("{name}_{plane}");
+        let weight = group.share(plane);
         if weight > 0 {
             weighted.push(json!({ "name": service, "weight": weight }));
         }

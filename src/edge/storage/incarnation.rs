@@ -1,9 +1,9 @@
 //! The data directory of a standalone observer. It holds only the incarnation number, which is
 //! durably incremented at each start.
 
-use std::fs::{self, File, OpenOptions, TryLockError};
-use std::io::{self, Read as _, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
+use std::fs::{self, File, TryLockError};
+use std::io::{self, Read as _};
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
 
 use biplane_kernel::domain::Incarnation;
@@ -49,7 +49,7 @@ pub fn raise_incarnation(dir: &Path, whose: &str) -> Result<Incarnations, StoreE
     if text.len() as u64 > BYTES {
         return Err(corrupt("it would be too long to be read again"));
     }
-    write(dir, &handle, &text).map_err(failed)?;
+    super::write_through(&dir.join(FILE), &dir.join(NEXT), text.as_bytes()).map_err(failed)?;
     Ok(Incarnations { _dir: handle, incarnation: Incarnation(number) })
 }
 
@@ -67,7 +67,8 @@ fn parse(text: &str, whose: &str) -> Result<u64, StoreError> {
     let (number, owner) = line.split_once(' ').ok_or_else(|| corrupt("it has no number"))?;
     let number = number.parse().map_err(|_| corrupt("it has no number"))?;
     if owner != whose {
-        let (found, wanted) = (owner.to_owned(), whose.to_owned());
+        let found = owner.to_owned();
+        let wanted = whose.to_owned();
         return Err(StoreError::Foreign { found, wanted });
     }
     Ok(number)
@@ -75,17 +76,6 @@ fn parse(text: &str, whose: &str) -> Result<u64, StoreError> {
 
 fn corrupt(what: &str) -> StoreError {
     StoreError::Observer(what.to_owned())
-}
-
-/// Writes a temporary file and renames it, so that a crash leaves either the old or the new number.
-fn write(dir: &Path, handle: &File, text: &str) -> io::Result<()> {
-    let next = dir.join(NEXT);
-    let mut options = OpenOptions::new();
-    let mut file = options.write(true).create(true).truncate(true).mode(0o600).open(&next)?;
-    file.write_all(text.as_bytes())?;
-    file.sync_all()?;
-    fs::rename(&next, dir.join(FILE))?;
-    handle.sync_all()
 }
 
 #[cfg(test)]

@@ -206,7 +206,8 @@ impl RedbStore {
                 identity.check_replacements(&owner.members)?
             }
             (Some(owner), _) => {
-                let (found, wanted) = (owner.words(), identity.words());
+                let found = owner.words();
+                let wanted = identity.words();
                 return Err(StoreError::Foreign { found, wanted });
             }
             (None, IfEmpty::Initialize(token)) => {

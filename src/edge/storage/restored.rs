@@ -45,7 +45,8 @@ impl RedbStore {
 /// Creates a store from the birth token in `dir`, with `ledger` as its snapshot. The directory must
 /// not be used if this fails.
 pub fn restore_dir(dir: &Path, identity: &Identity, ledger: &Ledger) -> Result<(), StoreError> {
-    let (index, term) = (ledger.index(), ledger.term());
+    let index = ledger.index();
+    let term = ledger.term();
     let voters = identity.members.iter().map(|member| member.0).collect();
     let membership = Membership { voters, ..Membership::default() };
     open_dir(dir, identity)?.persist(&PersistBatch {
@@ -64,8 +65,10 @@ mod tests {
 
     #[test]
     fn restored_store_keeps_lineage_and_state_and_refuses_start_once_sealed() {
-        let (temp, members) = (tempfile::tempdir().unwrap(), vec![MemberId(2001), MemberId(2002)]);
-        let (dir, lineage) = (temp.path(), Lineage::new(2, [1; 12]));
+        let temp = tempfile::tempdir().unwrap();
+        let members = vec![MemberId(2001), MemberId(2002)];
+        let dir = temp.path();
+        let lineage = Lineage::new(2, [1; 12]);
         let token = birth_token(&[9; 16], members.clone());
         assert_eq!(with_lineage(&token, Lineage::default()), token);
         std::fs::write(dir.join(BIRTH_TOKEN_FILE), with_lineage(&token, lineage)).unwrap();

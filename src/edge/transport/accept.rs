@@ -49,7 +49,8 @@ pub(super) async fn run(listener: TcpListener, shared: Arc<TransportState>) {
                 if shed {
                     shared.refusals.refused(&from.to_string(), TOO_MANY_UNAUTHENTICATED);
                 }
-                let (shared, door) = (Arc::clone(&shared), door.clone());
+                let shared = Arc::clone(&shared);
+                let door = door.clone();
                 let stop = shared.stop.clone();
                 shared.tasks.clone().spawn(async move {
                     tokio::select! {
@@ -228,7 +229,9 @@ fn admit(
         hello.accept(&shared.settings.cluster, shown)?;
         return Ok((shown, hello.lane));
     }
-    let (said, here, cluster) = (hello.member, shared.settings.me, &shared.settings.cluster);
+    let said = hello.member;
+    let here = shared.settings.me;
+    let cluster = &shared.settings.cluster;
     let standing = shared.links.roster().borrow().standing(said, chain, greeting.as_ref(), cluster);
     if standing == RosterStatus::Unknown || said == here {
         let shown = shown.ok_or(Mismatch::Stranger)?;

@@ -60,7 +60,8 @@ impl Ca {
             .with_root_certificates(roots)
             .with_client_auth_cert(chain, key())
             .unwrap();
-        let (server, client) = (Arc::new(server), Arc::new(client));
+        let server = Arc::new(server);
+        let client = Arc::new(client);
         Current::new(MemberTls { server, client, trust: Trust::default() })
     }
 }

@@ -74,7 +74,8 @@ impl Lineages {
         }
         let said = decode::<(Hello, Postscript, u128)>(bytes);
         let theirs = Lineage(said.map_or(0, |(_, _, lineage)| lineage));
-        let (judged, mut met) = (compare(theirs, ours.lineage), self.met());
+        let judged = compare(theirs, ours.lineage);
+        let mut met = self.met();
         let has_room = met.old.len() < OLD_CONTROLLERS || met.old.contains_key(&from);
         if matches!(judged, Err(Mismatch::BeforeRestore(..))) && has_room {
             met.old.insert(from, Instant::now());
@@ -117,8 +118,8 @@ mod tests {
     fn observer_refuses_older_lineage_and_missing_lineage_is_oldest() {
         let welcome =
             HelloReply::Welcome(Hello::new("demo".to_owned(), MemberId(2), Lane::Observer));
-        let (silent, restored) =
-            (encode(&welcome), encode(&(&welcome, Lineage::new(2, [5; 12]).0)));
+        let silent = encode(&welcome);
+        let restored = encode(&(&welcome, Lineage::new(2, [5; 12]).0));
         let lineages = Lineages::default();
         let judge = |answer: &[u8], lane| lineages.of_answer(answer, lane, Lineage::default());
         assert_eq!(judge(&silent, Lane::Observer), Ok(()));

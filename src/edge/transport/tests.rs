@@ -193,7 +193,8 @@ async fn stops(ours: Lineage, theirs: Lineage, name: &str, we_connect: bool) -> 
     };
     let we = TransportSettings { lineage: ours, ..settings(&ca, 1, &name_of(1), &our_peers) };
     let they = TransportSettings { lineage: theirs, ..settings(&ca, 2, name, &their_peers) };
-    let (we, they) = (Node::start(own, we), Node::start(other, they));
+    let we = Node::start(own, we);
+    let they = Node::start(other, they);
     // The refusal is logged after the decision to stop.
     let shared = &we.transport.shared;
     until("a refusal", || shared.refusals.reasons().concat().contains("generation")).await;
@@ -490,8 +491,10 @@ async fn observer_with_member_or_other_observer_certificate_is_refused() {
 async fn slow_receiver_applies_backpressure_without_loss() {
     let ca = Ca::new();
     let (mut nodes, _) = cluster(&ca, 2).await;
-    let (mut deaf, speaker) = (nodes.remove(0), nodes.remove(0));
-    let (frames, bytes) = (200_u32, 1 << 18);
+    let mut deaf = nodes.remove(0);
+    let speaker = nodes.remove(0);
+    let frames = 200_u32;
+    let bytes = 1 << 18;
     assert!(frames as usize * bytes < NORMAL_QUEUE_BYTES, "the sender loses none");
     for number in 0..frames {
         let mut frame = number.to_be_bytes().to_vec();

@@ -69,7 +69,8 @@ impl Drop for AttemptCounter<'_> {
         if self.counted {
             return;
         }
-        let (now, exchange) = (Instant::now(), self.exchange);
+        let now = Instant::now();
+        let exchange = self.exchange;
         let uploading = exchange.request.upload.as_ref().is_some_and(|it| it.progress().waits);
         let gave_up =
             !uploading && now - exchange.waits_since(self.began) >= limits::ABANDONED_AFTER;
@@ -81,7 +82,8 @@ impl Drop for AttemptCounter<'_> {
 impl Exchange<'_> {
     /// Sends the request to a plane, and counts the result.
     pub(super) async fn attempt(&self, plane: &PlaneName) -> Outcome {
-        let (lane, began) = (self.backend.route.lane(plane), Instant::now());
+        let lane = self.backend.route.lane(plane);
+        let began = Instant::now();
         let mut count = AttemptCounter { exchange: self, lane, began, counted: false };
         let outcome = self.send(&count.lane, began).await;
         let now = Instant::now();
@@ -160,7 +162,8 @@ impl Exchange<'_> {
     }
 
     fn for_this_client(&self, connection: Connection) -> Checkout {
-        let (logins, route) = (Arc::clone(&self.session.logins), Arc::clone(&self.backend.route));
+        let logins = Arc::clone(&self.session.logins);
+        let route = Arc::clone(&self.backend.route);
         Checkout::new(connection, Owner::Client(logins, route))
     }
 
@@ -234,7 +237,8 @@ impl Exchange<'_> {
             return Err(Failure::Unreachable);
         }
         if !(reused && request.may_be_sent()) && backend.told.should_log() {
-            let (route, plane) = (&backend.route.name, &connection.plane);
+            let route = &backend.route.name;
+            let plane = &connection.plane;
             tracing::warn!(%route, %plane, "a plane sent no valid response: {why}; if this lasts, check `protocol` and `tls` in [upstreams.{route}]");
         }
         Err(Failure::Broken)

@@ -35,7 +35,8 @@ pub(super) async fn handle(
     busy: RequestGuard,
     request: Request<Incoming>,
 ) -> Response<ResponseBody> {
-    let (session, version) = (&busy.0, request.version());
+    let session = &busy.0;
+    let version = request.version();
     let with_text = request.method() != Method::HEAD;
     let mut response = match Outgoing::new(request, session) {
         Err(failure) => refuse(session, &session.front.default, failure, with_text),
@@ -139,7 +140,8 @@ async fn on_planes(exchange: &Exchange<'_>) -> Outcome {
 
 /// Returns whether to retry on the other plane after this outcome.
 fn deserves_retry(exchange: &Exchange<'_>, outcome: &Outcome) -> bool {
-    let (settings, request) = (&exchange.backend.settings, exchange.request);
+    let settings = &exchange.backend.settings;
+    let request = exchange.request;
     match outcome {
         Ok(answer) => {
             let failed = settings.retry_statuses.contains(&answer.response.status().as_u16());

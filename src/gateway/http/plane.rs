@@ -123,7 +123,8 @@ impl AsyncWrite for Socket {
         pieces: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         self.allowed()?;
-        let (leased, stream) = (matches!(self.held.right, Permission::Lease(_)), &mut self.stream);
+        let leased = matches!(self.held.right, Permission::Lease(_));
+        let stream = &mut self.stream;
         let written = match pieces.iter().find(|piece| !piece.is_empty()) {
             // A process that is paused after the lease check can still complete one write, so keep
             // that write small.
@@ -157,19 +158,23 @@ pub(super) async fn connect(
     (entry, lane): (&Arc<RouteEntry>, &Arc<Lane>),
     http2: bool,
 ) -> Result<Connection, LinkError> {
-    let (shared, route, plane) = (session.shared(), &backend.route, &lane.plane);
+    let shared = session.shared();
+    let route = &backend.route;
+    let plane = &lane.plane;
     let slot = shared.try_increment(&shared.upstreams.open).then(|| Slot(Arc::clone(shared)));
     let slot = slot.ok_or(LinkError::Local)?;
     let Link { stream, right, .. } =
         link::open(shared, (route, entry), lane, &session.client).await?;
     upstream::keep_alive(&stream);
-    let (cut, closed) = (CancellationToken::new(), CancellationToken::new());
+    let cut = CancellationToken::new();
+    let closed = CancellationToken::new();
     let tasks = Tasks { cut: cut.clone(), tracker: shared.upstreams.tasks.clone() };
     let held =
         SocketState { right, slot, lane: Arc::clone(lane), _open: lane.opened(), cut, closed };
     let held = Arc::new(held);
     let socket = Socket { stream, held: Arc::clone(&held), ended: (false, false), broken: false };
-    let (watched, epoch) = (Arc::clone(route), entry.epoch);
+    let watched = Arc::clone(route);
+    let epoch = entry.epoch;
     tasks.tracker.spawn(async move {
         let revoked = link::revoked(&held.slot.0, &watched, (&held.lane.plane, epoch), &held.right);
         if held.closed.run_until_cancelled(revoked).await.is_some() {

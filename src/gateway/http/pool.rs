@@ -103,7 +103,8 @@ impl Connection {
     fn share(&self) -> Option<Self> {
         let Sender::Http2(sender, streams) = &self.sender else { return None };
         let sender = Sender::Http2(sender.clone(), Arc::clone(streams));
-        let (entry, plane) = (Arc::clone(&self.entry), self.plane.clone());
+        let entry = Arc::clone(&self.entry);
+        let plane = self.plane.clone();
         Some(Self { sender, entry, plane, tasks: self.tasks.clone() })
     }
 }

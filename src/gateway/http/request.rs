@@ -70,8 +70,8 @@ impl Outgoing {
         }
         headers::add_forwarded(&mut headers, &session.address, session.front.tls.is_some());
         let upgrade = head.extensions.remove::<OnUpgrade>().filter(|_| hop.websocket);
-        let (logs_in, multiplexed) =
-            (login::is_attempted(&headers), head.version == Version::HTTP_2);
+        let logs_in = login::is_attempted(&headers);
+        let multiplexed = head.version == Version::HTTP_2;
         let kind = if multiplexed {
             headers::join_cookies(&mut headers);
             if headers.get(CONTENT_TYPE).is_some_and(is_grpc) { Kind::Grpc } else { Kind::Plain }

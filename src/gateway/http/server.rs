@@ -71,7 +71,8 @@ async fn negotiate(session: &Session, stream: TcpStream) -> Option<(Stream, bool
         }
         // Other errors come from port checks, and are not logged.
         Err(error) if error.kind() == std::io::ErrorKind::InvalidData => {
-            let (route, from) = (&front.default.route, session.client.address());
+            let route = &front.default.route;
+            let from = session.client.address();
             route.refused("tls");
             if route.told.should_log() {
                 tracing::warn!(route = %route.name, %from, "a TLS handshake failed: {error}; the client may use plain HTTP, or distrust the certificate");
@@ -163,7 +164,8 @@ async fn drive<C: Future>(
         session.closing.store(true, Ordering::Relaxed);
         stop.run_until_cancelled(sleep(last_request)).await;
     };
-    let (idle, over) = (pin!(session.idle()), pin!(over));
+    let idle = pin!(session.idle());
+    let over = pin!(over);
     tokio::select! {
         biased;
         ended = &mut connection => return Some(ended),

@@ -50,7 +50,8 @@ impl Tls {
         let clients = (!mode.certificates.is_empty()).then(|| sites_tls(&mode.certificates));
         let clients =
             clients.transpose().map_err(|why| format!("{why}; correct its `certificates`"))?;
-        let (mut planes, mut by_authority) = (BTreeMap::new(), BTreeMap::new());
+        let mut planes = BTreeMap::new();
+        let mut by_authority = BTreeMap::new();
         for (route, settings) in &mode.upstreams {
             let Some(tls) = &settings.tls else { continue };
             let read = by_authority.entry(&tls.ca).or_insert_with(|| to_planes(tls.ca.as_deref()));

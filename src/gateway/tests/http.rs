@@ -45,7 +45,8 @@ impl Site {
     }
 
     async fn start_with(change: impl FnOnce(&mut HttpMode, &mut UpstreamSettings)) -> Self {
-        let (east, west) = (Server::start("east", None).await, Server::start("west", None).await);
+        let east = Server::start("east", None).await;
+        let west = Server::start("west", None).await;
         Self { world: http_world([east.address, west.address], mode(change)).await, east, west }
     }
 }
@@ -97,7 +98,8 @@ impl World {
     /// Sends raw bytes and returns everything that the gateway sends until it closes the
     /// connection.
     async fn exchange(&self, request: &str) -> String {
-        let (mut stream, mut answer) = (self.connect().await, Vec::new());
+        let mut stream = self.connect().await;
+        let mut answer = Vec::new();
         stream.write_all(request.as_bytes()).await.expect("sends");
         // A refusal may end with a reset.
         let _ = in_time(stream.read_to_end(&mut answer)).await;

@@ -69,7 +69,8 @@ async fn plane_receives_proxy_header_before_client_data() {
     };
     world.publish_entry(1, "east", version(Some(ProxyProtocol::V1))).await;
     let mut client = world.connect().await;
-    let (from, to) = (client.local_addr().expect("bound"), client.peer_addr().expect("connected"));
+    let from = client.local_addr().expect("bound");
+    let to = client.peer_addr().expect("connected");
     let line = format!("PROXY TCP4 127.0.0.1 127.0.0.1 {} {}\r\nhello\n", from.port(), to.port());
     assert_eq!(String::from_utf8_lossy(&heard(&mut client).await), line);
     world.publish_entry(1, "east", version(Some(ProxyProtocol::V2))).await;

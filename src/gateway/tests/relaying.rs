@@ -39,7 +39,8 @@ async fn more_bulk_transfers_than_pipes_reach_slow_readers_intact() {
 async fn urgent_data_does_not_stall_a_spliced_connection() {
     let world = World::start([plane("east").await, plane("west").await]).await;
     let (mut stream, _) = world.arrive().await;
-    let (sent, mut back) = (data(1, 1 << 20), vec![0; 1 << 20]);
+    let sent = data(1, 1 << 20);
+    let mut back = vec![0; 1 << 20];
     let (mut reading, mut writing) = stream.split();
     let both = async { tokio::try_join!(writing.write_all(&sent), reading.read_exact(&mut back)) };
     in_time(both).await.expect("an echo");

@@ -71,7 +71,8 @@ fn one_context(message: &pb::Message) -> Result<(), WireError> {
 
 fn whole_snapshot(message: &pb::Message) -> Result<(), WireError> {
     let metadata = message.get_snapshot().get_metadata();
-    let (index, term) = (metadata.index, metadata.term);
+    let index = metadata.index;
+    let term = metadata.term;
     if index == 0 || index >= limits::NUMBER || term == 0 || term > message.term {
         return Err(WireError::Impossible("a snapshot of nothing"));
     }

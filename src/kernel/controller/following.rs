@@ -331,7 +331,8 @@ impl Following {
         self.made_of = Some((learned.revision, Arc::clone(&self.own.zones)));
         // Never go back to an older epoch, whatever the source.
         let newest = |group: &GroupName| {
-            let (own, told) = (self.own.routes.get(group), learned.groups.get(group));
+            let own = self.own.routes.get(group);
+            let told = learned.groups.get(group);
             let newer = |told: &&Route| own.is_none_or(|own| own.epoch <= told.epoch);
             told.filter(newer).or(own)
         };

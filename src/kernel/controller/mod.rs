@@ -221,8 +221,10 @@ impl Controller {
             None => Ledger::default(),
         };
         let consensus = Consensus::start(settings, &recovered).map_err(|e| e.to_string())?;
-        let (incarnation, wall) = (recovered.incarnation, (WallTime::default(), now));
-        let (file, distances) = (cluster, Distances::default());
+        let incarnation = recovered.incarnation;
+        let wall = (WallTime::default(), now);
+        let file = cluster;
+        let distances = Distances::default();
         let mut controller = Self {
             cx: Context { me, incarnation, file, started: now, now, wall, ledger, distances },
             out: Sink::default(),

@@ -7,7 +7,6 @@ use super::peer::PeerMessage;
 use super::sink::LeaderAt;
 use super::{Controller, limits};
 use crate::domain::reasons;
-use crate::ledger::votes_on_health;
 
 impl Controller {
     pub(super) fn observe(&mut self) {
@@ -20,7 +19,7 @@ impl Controller {
         let leader_at = self.leader_at();
         if self.cx.ledger.config().is_some() {
             let apart =
-                self.participation.stands_apart() || !votes_on_health(&self.cx.ledger, self.cx.me);
+                self.participation.stands_apart() || !self.cx.ledger.votes_on_health(self.cx.me);
             let commands = self.soft.local.pending_commands(&self.cx, apart);
             if !commands.is_empty() {
                 self.out.submit(leader_at, commands);

@@ -69,7 +69,9 @@ impl Controller {
         self.apply_one(entry.index, entry.term, &entry.data);
         let audit = self.cx.ledger.audit();
         if audit.count > before {
-            let (index, term, data) = (entry.index, entry.term, entry.data.clone());
+            let index = entry.index;
+            let term = entry.term;
+            let data = entry.data.clone();
             let new = Arc::clone(&audit.head);
             let record = AuditRecord { index, term, before: head, head: new, data };
             self.out.push(Output::Audit(record));
@@ -102,7 +104,8 @@ impl Controller {
     }
 
     fn forget_removed_members(&mut self) {
-        let (cx, roster) = (&self.cx, self.cx.roster());
+        let cx = &self.cx;
+        let roster = self.cx.roster();
         let stays = |id| roster.get(id).is_some() || roster.config().is_observer(id) || id == cx.me;
         self.soft.peers.keep(stays);
         self.soft.cards.keep(stays);
@@ -118,7 +121,6 @@ impl Controller {
             return;
         }
         let before = self.cx.ledger.time();
-        #[cfg(any(feature = "mutants", debug_assertions))]
         self.cx.ledger.stand(self.cx.me.0 + self.cx.incarnation.0, self.cx.wall_now());
         let applied = self.cx.ledger.apply(index, term, data);
         self.out.view_changed();

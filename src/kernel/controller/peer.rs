@@ -196,7 +196,8 @@ impl PeerMessage {
     /// of its own.
     pub(super) fn forward(commands: &[Command]) -> Vec<Self> {
         let mut frames = Vec::new();
-        let (mut frame, mut size) = (Vec::new(), 0);
+        let mut frame = Vec::new();
+        let mut size = 0;
         for command in commands {
             let bytes = serde_json::to_vec(command);
             let bytes = bytes.expect("commands hold only text keys: all JSON");
@@ -232,7 +233,9 @@ mod tests {
         let pair = StatePair([HealthState::Up, HealthState::Down]);
         let states = BTreeMap::from([(web.clone(), pair)]);
         let incarnation = Incarnation(2);
-        let (seq, isolated, lost) = (5, false, true);
+        let seq = 5;
+        let isolated = false;
+        let lost = true;
         let ballot = Ballot { incarnation, seq, isolated, states: states.clone() };
         let held = ObserverState { incarnation, seq, lost, isolated, states: Arc::new(states) };
         Brief {

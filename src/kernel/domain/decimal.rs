@@ -20,7 +20,8 @@ const ONE: i128 = 1_000_000_000;
 impl fmt::Display for Decimal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let sign = if self.0 < 0 { "-" } else { "" };
-        let (whole, part) = (self.0.abs() / ONE, self.0.abs() % ONE);
+        let whole = self.0.abs() / ONE;
+        let part = self.0.abs() % ONE;
         write!(f, "{sign}{whole}")?;
         if part == 0 {
             return Ok(());

@@ -110,7 +110,8 @@ mod tests {
 
     #[test]
     fn lineages_order_by_generation_and_round_trip_through_text() {
-        let (second, third) = (Lineage::new(2, [255; 12]), Lineage::new(3, [0; 12]));
+        let second = Lineage::new(2, [255; 12]);
+        let third = Lineage::new(3, [0; 12]);
         assert!(Lineage::default() < second && second < third);
         assert_eq!([Lineage::default(), second, third].map(Lineage::generation), [1, 2, 3]);
         assert_eq!(second.to_string().parse(), Ok(second));

@@ -15,30 +15,10 @@ pub fn nearest<'w>(word: &str, known: impl IntoIterator<Item = &'w str>) -> Opti
     known
         .into_iter()
         .take(MAX_CANDIDATES)
-        .map(|candidate| (distance(word, candidate), candidate))
+        .map(|candidate| (strsim::osa_distance(word, candidate), candidate))
         .filter(|(edits, _)| *edits <= 2 && 2 * edits < length.max(2))
         .min()
         .map(|(_, candidate)| candidate)
-}
-
-/// Returns the edit distance (optimal string alignment). An edit inserts, deletes or replaces a
-/// character, or swaps two adjacent ones.
-fn distance(a: &str, b: &str) -> usize {
-    let (a, b): (Vec<char>, Vec<char>) = (a.chars().collect(), b.chars().collect());
-    let first: Vec<usize> = (0..=b.len()).collect();
-    let (mut older, mut above) = (first.clone(), first);
-    for i in 1..=a.len() {
-        let mut row = vec![i; b.len() + 1];
-        for j in 1..=b.len() {
-            let change = above[j - 1] + usize::from(a[i - 1] != b[j - 1]);
-            row[j] = change.min(row[j - 1] + 1).min(above[j] + 1);
-            if i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1] {
-                row[j] = row[j].min(older[j - 2] + 1);
-            }
-        }
-        older = std::mem::replace(&mut above, row);
-    }
-    above[b.len()]
 }
 
 #[cfg(test)]
@@ -74,7 +54,8 @@ mod tests {
     fn word_over_the_length_limit_gets_no_suggestion() {
         for (length, guessed) in [(MAX_WORD_CHARS, true), (MAX_WORD_CHARS + 1, false)] {
             // `ä` takes two bytes, and the limit counts characters.
-            let (word, meant) = ("ä".repeat(length), "ä".repeat(length - 1));
+            let word = "ä".repeat(length);
+            let meant = "ä".repeat(length - 1);
             let known = [meant.as_str()];
             assert_eq!(nearest(&word, known), guessed.then_some(meant.as_str()), "{length}");
         }

@@ -5,6 +5,8 @@ use std::fmt;
 use std::ops::Add;
 use std::time::Duration;
 
+use jiff::SignedDuration;
+use jiff::civil::{Date, DateTime};
 use serde::{Deserialize, Serialize};
 
 /// A point on one process's monotonic clock, in microseconds since an arbitrary start.
@@ -136,11 +138,13 @@ pub struct WallTime(pub u64);
 impl fmt::Display for WallTime {
     /// Formats the time as RFC 3339, in UTC and with milliseconds.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (secs, millis) = (self.0 / 1000, self.0 % 1000);
-        let (days, of_day) = (secs / 86_400, secs % 86_400);
-        let (year, month, day) = civil_from_days(days);
-        let (h, m, s) = (of_day / 3600, of_day / 60 % 60, of_day % 60);
-        write!(f, "{year:04}-{month:02}-{day:02}T{h:02}:{m:02}:{s:02}.{millis:03}Z")
+        // A wrong clock can lie beyond the year 9999, where jiff's range ends. The Gregorian
+        // calendar repeats every 400 years, so whole cycles are added to the year afterwards.
+        const CYCLE_MS: u64 = 146_097 * 86_400_000;
+        let within_cycle = SignedDuration::from_millis((self.0 % CYCLE_MS).cast_signed());
+        let time = UNIX_EPOCH.saturating_add(within_cycle);
+        let year = u64::from(time.year().unsigned_abs()) + self.0 / CYCLE_MS * 400;
+        write!(f, "{year:04}{}.{:03}Z", time.strftime("-%m-%dT%H:%M:%S"), self.0 % 1000)
     }
 }
 
@@ -153,33 +157,12 @@ impl WallTime {
         if text.len() != 10 || !text.bytes().enumerate().all(shape) {
             return None;
         }
-        let number = |part: std::ops::Range<usize>| text.get(part)?.parse::<u64>().ok();
-        let (year, month, day) = (number(0..4)?, number(5..7)?, number(8..10)?);
-        if year < 1970 || !(1..=12).contains(&month) || !(1..=31).contains(&day) {
-            return None;
-        }
-        // Start from a lower bound of the day count, and search forward with `civil_from_days`.
-        let about = (year - 1970) * 365 + (month - 1) * 28;
-        let found =
-            (about..about + 3_000).find(|days| civil_from_days(*days) == (year, month, day))?;
-        Some(Self(found * 86_400_000))
+        let midnight = DateTime::from(text.parse::<Date>().ok()?);
+        u64::try_from(midnight.duration_since(UNIX_EPOCH).as_millis()).ok().map(Self)
     }
 }
 
-/// Converts days since 1970-01-01 to a Gregorian date, with the era algorithm from H. Hinnant,
-/// "chrono-compatible low-level date algorithms".
-const fn civil_from_days(days: u64) -> (u64, u64, u64) {
-    let z = days + 719_468;
-    let era = z / 146_097;
-    let doe = z % 146_097;
-    let yoe = (doe - doe / 1460 + doe / 36_524 - doe / 146_096) / 365;
-    let doy = doe - (365 * yoe + yoe / 4 - yoe / 100);
-    let mp = (5 * doy + 2) / 153;
-    let day = doy - (153 * mp + 2) / 5 + 1;
-    let month = if mp < 10 { mp + 3 } else { mp - 9 };
-    let year = yoe + era * 400 + if month <= 2 { 1 } else { 0 };
-    (year, month, day)
-}
+const UNIX_EPOCH: DateTime = DateTime::constant(1970, 1, 1, 0, 0, 0, 0);
 
 /// Formats a replication lag of `ms` milliseconds, in seconds if it is a whole number of them.
 pub fn lag_in_words(ms: u128) -> String {
@@ -199,6 +182,7 @@ mod tests {
     fn wall_time_prints_as_rfc_3339() {
         assert_eq!(WallTime(0).to_string(), "1970-01-01T00:00:00.000Z");
         assert_eq!(WallTime(951_827_696_789).to_string(), "2000-02-29T12:34:56.789Z");
+        assert_eq!(WallTime(253_402_300_800_000).to_string(), "10000-01-01T00:00:00.000Z");
     }
 
     #[test]

@@ -25,7 +25,10 @@ pub enum CheckState {
 ///
 /// A required count is clamped between one and the number of checks.
 pub fn evaluate(require: Require, checks: impl IntoIterator<Item = CheckState>) -> HealthState {
-    let (mut unknown, mut up, mut slow, mut down) = (0_usize, 0_usize, 0_usize, 0_usize);
+    let mut unknown = 0_usize;
+    let mut up = 0_usize;
+    let mut slow = 0_usize;
+    let mut down = 0_usize;
     for check in checks {
         match check {
             CheckState::Unknown => unknown += 1,

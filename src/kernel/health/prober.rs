@@ -371,7 +371,9 @@ impl Prober {
         let of = |number: &usize| {
             let (number, seen) = (*number, self.targets[*number].seen(&layout.specs[*number], now));
             layout.users[number].iter().flat_map(move |(place, plane)| {
-                let (service, plane, seen) = (&layout.services[*place], *plane, seen.clone());
+                let service = &layout.services[*place];
+                let plane = *plane;
+                let seen = seen.clone();
                 let checks = service.checks.iter().filter(move |(_, at)| at[plane] == Some(number));
                 checks.map(move |(check, _)| (&service.name, plane, check, seen.clone()))
             })

@@ -25,7 +25,9 @@ named! {
 /// Counts the votes of usable observers, ignoring `Unknown`. The majority is that of all configured
 /// observers, not of those that responded.
 pub fn verdict(quorum: Quorum, votes: impl IntoIterator<Item = HealthState>) -> Verdict {
-    let (mut up, mut degraded, mut down) = (0, 0, 0);
+    let mut up = 0;
+    let mut degraded = 0;
+    let mut down = 0;
     for vote in votes {
         match vote {
             HealthState::Unknown => {}

@@ -105,7 +105,8 @@ impl Comparison {
         rate: Option<u64>,
         calls: &Calls,
     ) -> &Assessment {
-        let (load, learning) = (self.classes.enter(rate), self.learning);
+        let load = self.classes.enter(rate);
+        let learning = self.learning;
         // More services mean more chances of a false alarm. Raise the thresholds by 0.2 deviations
         // for each doubling beyond eight services.
         let caution = 2 * i64::from((self.services.len() / 8).max(1).ilog2());
@@ -182,7 +183,8 @@ impl Comparison {
                     own_rise: evidence.rise(),
                 });
             }
-            let (values, usual) = (evidence.values.now, evidence.values.usual);
+            let values = evidence.values.now;
+            let usual = evidence.values.usual;
             Some(Finding {
                 service,
                 signal,

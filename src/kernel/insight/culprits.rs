@@ -106,7 +106,8 @@ pub fn culprits(rises: &[Option<i64>], calls: &Calls) -> Vec<Culprit> {
 /// (Kosaraju's algorithm).
 fn cycles(services: usize, calls: &Calls, risen: impl Fn(usize) -> bool) -> Vec<usize> {
     let mut callers = vec![Vec::new(); services];
-    let (mut seen, mut finished) = (vec![false; services], Vec::new());
+    let mut seen = vec![false; services];
+    let mut finished = Vec::new();
     for root in (0..services).filter(|root| risen(*root)) {
         let mut path = Vec::new();
         if !std::mem::replace(&mut seen[root], true) {

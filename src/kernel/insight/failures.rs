@@ -124,7 +124,8 @@ impl CusumRun {
         let Place::Plane(plane) = place else {
             return has_risen(0) && has_risen(1);
         };
-        let (worse, other) = (usize::from(plane), usize::from(1 - plane));
+        let worse = usize::from(plane);
+        let other = usize::from(1 - plane);
         let [(n0, f0), (n1, f1)] =
             self.counts.map(|c| (u128::from(c.requests), u128::from(c.failures)));
         let excess = (f0 * n1).abs_diff(f1 * n0);
@@ -167,7 +168,8 @@ impl Failures {
             run.windows = run.windows.saturating_add(1);
         }
         let Some(counts) = self.collect(readings) else { return };
-        let (roots, usual) = (counts.map(|count| root(count.ppm())), self.usual());
+        let roots = counts.map(|count| root(count.ppm()));
+        let usual = self.usual();
         if self.learned >= learning {
             let fewest = u64::from(counts[0].requests.min(counts[1].requests));
             let counting = (25_000_000 / fewest).isqrt().cast_signed();
@@ -225,7 +227,8 @@ impl Failures {
         };
         self.learned = self.learned.saturating_add(1);
         let steps = self.learned.min(BASELINE_COMPARISONS);
-        let (shares, usual) = (counts.map(Count::ppm), self.usual());
+        let shares = counts.map(Count::ppm);
+        let usual = self.usual();
         let change = root(shares[0]) - root(shares[1]) - (root(usual[0]) - root(usual[1]));
         if self.learned > 1 && !suspected {
             follow(&mut self.spread, change.unsigned_abs().min(2_000) * 100, steps);

@@ -174,7 +174,8 @@ impl Latency {
     /// could explain any other change.
     fn may_still_be_faulty(&mut self, levels: [i64; 2]) -> bool {
         let Some((plane, last)) = self.named.map(usize::from).zip(self.last) else { return false };
-        let (before, gap) = (last.levels(), |it: [i64; 2]| it[plane] - it[1 - plane]);
+        let before = last.levels();
+        let gap = |it: [i64; 2]| it[plane] - it[1 - plane];
         if self.paused >= PAUSE_WINDOWS || gap(levels) * 4 < gap(before) * 3 {
             self.named = None;
             return false;
@@ -208,7 +209,9 @@ impl Latency {
 
     /// Evaluates the sample of this window, and adds it to the baseline unless it is unusual.
     pub(super) fn judge(&mut self, sample: Sample, peers: Peers, load: &Load) {
-        let (levels, change, slot) = (sample.levels(), sample.change(), load.slot);
+        let levels = sample.levels();
+        let change = sample.change();
+        let slot = load.slot;
         let moves = [0, 1].map(|plane| levels[plane] - i64::from(self.recent[plane]));
         if self.skips_stall(moves) {
             return;
@@ -279,7 +282,8 @@ impl Latency {
     /// got faster, or the baseline of this load class is stale. This stops a later rise on both
     /// planes from looking like a fault of one.
     fn excuse(&mut self, sample: &Sample, moves: [i64; 2], peers: Peers) {
-        let (size, sign) = (sample.change().abs(), sample.change().signum());
+        let size = sample.change().abs();
+        let sign = sample.change().signum();
         let (worse, better) = if sign > 0 { (0, 1) } else { (1, 0) };
         let before = (i64::from(self.excused) * sign).max(0);
         let mut excused = if size * 3 > before { before } else { 0 };

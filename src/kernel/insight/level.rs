@@ -27,7 +27,8 @@ pub(super) fn level(number: u64) -> i64 {
 /// The inverse of `level`, accurate to 0.05 %. Levels outside the scale are clamped.
 pub(super) fn from_level(level: i64) -> u64 {
     let level = level.clamp(0, 64 * DOUBLING - 1);
-    let (whole, part) = (level / DOUBLING, level % DOUBLING);
+    let whole = level / DOUBLING;
+    let part = level % DOUBLING;
     // A cubic approximation of 2^x for x from 0 to 1, with 16 fractional bits.
     let power =
         [14_824, 45_555, 65_536].iter().fold(5_157, |sum, term| term + sum * part / DOUBLING);

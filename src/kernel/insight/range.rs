@@ -102,7 +102,9 @@ impl Range {
 
     fn ends(&self) -> Option<PastRange> {
         // Each array holds the most extreme value and the runner-up.
-        let (mut lows, mut highs, mut days) = ([i32::MAX; 2], [i32::MIN; 2], 0);
+        let mut lows = [i32::MAX; 2];
+        let mut highs = [i32::MIN; 2];
+        let mut days = 0;
         for [low, high] in self.days.split_last()?.1.iter().copied().filter(|day| *day != EMPTY) {
             lows = [lows[0].min(low), lows[1].min(lows[0].max(low))];
             highs = [highs[0].max(high), highs[1].max(highs[0].min(high))];

@@ -103,7 +103,8 @@ impl Sample {
     }
 
     pub(super) fn rises(&self) -> [i64; 2] {
-        let (now, usual) = (self.levels(), self.usual.levels());
+        let now = self.levels();
+        let usual = self.usual.levels();
         [now[0] - usual[0], now[1] - usual[1]]
     }
 
@@ -139,7 +140,9 @@ impl Sample {
     /// Returns the location of a problem, if there is one, and the size of the change in tenths of
     /// a deviation.
     pub(super) fn place(&self, peers: Peers, past: Past) -> Option<(Place, i64)> {
-        let (levels, rises, deviation) = (self.levels(), self.rises(), self.usual.deviation());
+        let levels = self.levels();
+        let rises = self.rises();
+        let deviation = self.usual.deviation();
         let eased =
             |place: Place, least: i64| if past.held == Some(place) { least / 2 } else { least };
         let (worse, other) = if rises[0] >= rises[1] { (0, 1) } else { (1, 0) };

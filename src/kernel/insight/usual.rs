@@ -32,7 +32,8 @@ impl LatencyBaseline {
 
     /// Returns the usual level of each plane.
     pub(super) fn levels(&self) -> [i64; 2] {
-        let (middle, half) = (i64::from(self.middle), i64::from(self.difference) / 2);
+        let middle = i64::from(self.middle);
+        let half = i64::from(self.difference) / 2;
         [middle + half, middle - half]
     }
 
@@ -47,7 +48,8 @@ impl LatencyBaseline {
     /// deviations.
     pub(super) fn learn(&mut self, mut levels: [i64; 2]) {
         let reach = if self.windows < 4 { i64::MAX } else { 3 * self.deviation() };
-        let (whole, usual) = (levels[0] - levels[1] - self.difference(), self.levels());
+        let whole = levels[0] - levels[1] - self.difference();
+        let usual = self.levels();
         let change = whole.clamp(-reach, reach);
         // Clamp the plane that moved more. Otherwise the other plane's usual level would shift by
         // half of the excess.

@@ -82,7 +82,8 @@ impl LeaseEntry {
     /// Returns the terms that a holder needs. The margin and the drift are zero.
     pub const fn terms(&self) -> Terms {
         let Self { length, stop, renew, keep, .. } = *self;
-        let (margin, drift_ppm) = (Duration::ZERO, 0);
+        let margin = Duration::ZERO;
+        let drift_ppm = 0;
         Terms { lease: length, stop, margin, renew, drift_ppm, keep }
     }
 }

@@ -159,7 +159,9 @@ impl HeldLease {
         if self.sent.len() > RENEWALS_SENT {
             self.sent.pop_first();
         }
-        let (holder, group, plane) = (self.holder.clone(), self.group.clone(), self.plane.clone());
+        let holder = self.holder.clone();
+        let group = self.group.clone();
+        let plane = self.plane.clone();
         Some(Renewal { holder, seq: self.seq, group, plane, epoch, lease, keep })
     }
 
@@ -169,7 +171,8 @@ impl HeldLease {
         let own =
             echo.holder == self.holder && echo.group == self.group && echo.plane == self.plane;
         if mutants::active(Mutant::M23AnyGrantTaken) && echo.group == self.group {
-            let (stop, ends) = (self.terms.stop, now + echo.lease);
+            let stop = self.terms.stop;
+            let ends = now + echo.lease;
             self.lease = Some(Lease { epoch: echo.epoch, ends, stop });
         }
         let mut known = self.sent.get(&echo.seq).filter(|_| own);

@@ -144,8 +144,11 @@ impl GroupLease {
         let active = Some((plane, epoch));
         let seats = BTreeMap::new();
         let asked = BTreeMap::new();
-        let (fence, resigned) = (None, false);
-        let (last, longest, began) = (epoch, terms, 0);
+        let fence = None;
+        let resigned = false;
+        let last = epoch;
+        let longest = terms;
+        let began = 0;
         Self { active, last, fence, seats, asked, resigned, terms, longest, began }
     }
 
@@ -282,7 +285,10 @@ impl GroupLease {
             other.name == seat.holder.name && *other != seat.holder
         });
         let standing = RegistrationState::Live {};
-        let (acts, unwell, gateway, after) = (None, None, false, before);
+        let acts = None;
+        let unwell = None;
+        let gateway = false;
+        let after = before;
         let taken = Registration { host, at: index, standing, acts, unwell, gateway, after };
         self.seats.insert(seat, taken);
         Ok(())
@@ -321,7 +327,8 @@ impl GroupLease {
     /// If the process is not registered.
     pub fn resign(&mut self, holder: &Holder) -> TenureResult {
         let on = self.active.as_ref().map(|(plane, _)| plane);
-        let (before, mut resigned) = (self.seats.len(), false);
+        let before = self.seats.len();
+        let mut resigned = false;
         self.seats.retain(|seat, _| {
             let own = seat.holder == *holder;
             resigned |= own && Some(&seat.plane) == on;

@@ -105,7 +105,8 @@ impl Terms {
         if self.drift_ppm > DRIFT_PPM {
             faults.push(TermsError::Drift { ppm: self.drift_ppm });
         }
-        let (lease, stop) = (self.lease, self.stop);
+        let lease = self.lease;
+        let stop = self.stop;
         let needed = self.renew + 2 * pace.election_max + 3 * pace.rpc_timeout;
         let left = self.act_for();
         if left.is_zero() {
@@ -140,7 +141,9 @@ mod tests {
     }
 
     fn terms() -> Terms {
-        let (lease, stop, margin) = (ms(5_000), ms(1_000), ms(100));
+        let lease = ms(5_000);
+        let stop = ms(1_000);
+        let margin = ms(100);
         Terms { lease, stop, margin, renew: ms(500), drift_ppm: 500, keep: false }
     }
 
@@ -151,7 +154,8 @@ mod tests {
         for drift_ppm in [0, 1, 500, 4_000, DRIFT_PPM] {
             for lease in [ms(1), ms(1_000), ms(3_000), Duration::from_micros(1_000_001)] {
                 let terms = Terms { lease, drift_ppm, margin: Duration::ZERO, ..terms() };
-                let (wait, drift) = (terms.wait().as_micros(), u128::from(drift_ppm));
+                let wait = terms.wait().as_micros();
+                let drift = u128::from(drift_ppm);
                 // The real time that passes while the fastest allowed clock counts the wait, and
                 // while the slowest counts the lease. Both are multiplied by the same factor to
                 // stay in integers.

@@ -26,7 +26,9 @@ const fn epoch(counter: u64) -> Epoch {
 }
 
 fn terms() -> Terms {
-    let (lease, stop, margin) = (ms(LEASE_MS), ms(STOP_MS), ms(100));
+    let lease = ms(LEASE_MS);
+    let stop = ms(STOP_MS);
+    let margin = ms(100);
     Terms { lease, stop, margin, renew: ms(500), drift_ppm: 500, keep: false }
 }
 
@@ -216,7 +218,8 @@ fn grant_needs_live_holder_active_plane_and_matching_epoch_and_terms() {
 #[test]
 fn other_plane_activates_after_all_holders_confirm_the_current_fence() {
     let mut tenure = tenure();
-    let (east, west) = (holder("agent-e", 1), holder("agent-w", 2));
+    let east = holder("agent-e", 1);
+    let west = holder("agent-w", 2);
     assert_eq!(
         tenure.returned(&east, &BTreeSet::new(), 4),
         Err(TenureError::NotFenced {}),

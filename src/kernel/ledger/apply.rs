@@ -11,7 +11,7 @@ use super::freeze::apply::thaw_the_expired;
 use super::freeze::drain::expire_drains;
 use super::outage::faults::forget_faults;
 use super::outage::track::look_at_planes;
-use super::question::apply::{close_questions, time_for_many};
+use super::question::apply::close_questions;
 use super::question::changes::note_verdicts;
 use super::shift::apply::follow_shifts;
 use super::state::{Entry, Ledger};
@@ -62,9 +62,9 @@ fn apply_envelope(
     let ruleset = ledger.ruleset();
     ledger.time = ledger.time.max(envelope.at);
     ledger.wall = ledger.wall.max(envelope.wall);
-    #[cfg(any(feature = "mutants", debug_assertions))]
-    super::planted_faults::look_at_own_clock(ledger);
-    let (now, more) = (ledger.time, time_for_many(ledger));
+    ledger.wall.0 = ledger.applying_node.wall_clock(ledger.wall.0);
+    let now = ledger.time;
+    let more = ledger.time_for_many();
     close_questions(ledger, entry, |_, question| question.until + more <= now);
     fire_due_timers(ledger, entry);
     for (_, why) in unknown {

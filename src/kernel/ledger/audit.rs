@@ -82,7 +82,8 @@ impl AuditRecord {
             Ok(text) => (Some(text), None),
             Err(_) => (None, Some(hex(&self.data))),
         };
-        let (before, head) = (self.before.to_string(), self.head.to_string());
+        let before = self.before.to_string();
+        let head = self.head.to_string();
         AuditLine { index: self.index, term: self.term, before, head, entry, bytes }
     }
 }
@@ -168,7 +169,8 @@ mod tests {
 
     #[test]
     fn one_changed_byte_changes_every_later_head() {
-        let (mut a, mut b) = (Audit::default(), Audit::default());
+        let mut a = Audit::default();
+        let mut b = Audit::default();
         a.chain(1, 1, b"{}");
         b.chain(1, 1, b"{ }");
         a.chain(2, 1, b"x");
@@ -192,7 +194,8 @@ mod tests {
             assert!(!AuditLine { before: "0".repeat(63) + "1", ..line.clone() }.is_sound());
             let changed =
                 |text: &Option<String>| text.as_ref().map(|text| text.replacen('f', "e", 1));
-            let (entry, bytes) = (changed(&line.entry), changed(&line.bytes));
+            let entry = changed(&line.entry);
+            let bytes = changed(&line.bytes);
             assert!(!AuditLine { entry, bytes, ..line }.is_sound());
         }
     }

@@ -3,9 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use super::drill::status::{licensed, rehearsed};
-use super::guard::rules::rules_against;
-use super::question::verdicts::{Evidence, verdicts};
+use super::question::verdicts::Evidence;
 use super::since::OWN_DWELL_SINCE;
 use super::{AskState, Ledger};
 use crate::domain::{GroupName, HealthState, PlaneName, Reason, RuleName, ServiceName, SiteName};
@@ -26,7 +24,7 @@ impl Ledger {
         // Compute this before the drill is applied: a simulated outage must not exempt the group
         // from safety rules.
         let out = active.out(settings.out_when, settings.policy.degraded_is_out);
-        if rehearsed(self, group).is_some() {
+        if self.rehearsed(group).is_some() {
             active.rehearse();
         }
         let rehearsed = active.rehearsed;
@@ -42,9 +40,9 @@ impl Ledger {
             automatic: &state.automatic,
             frozen: state.frozen.as_ref(),
             target_drained: self.drained().get(&target.name),
-            target_unstable: unstable(self, group, &target.name),
+            target_unstable: self.unstable(group, &target.name),
             in_flight: self.in_flight(group),
-            member_sites: member_sites(self),
+            member_sites: self.member_sites(),
             two_sites_voted: two_sites_voted(
                 self,
                 group,
@@ -54,12 +52,12 @@ impl Ledger {
                 evidence,
             ),
             approved: approved(self, group, evidence),
-            licensed: licensed(self, group),
+            licensed: self.licensed(group),
             shared_down: settings.shared.iter().find(|service| {
-                verdicts(self, service).into_iter().all(|verdict| verdict == Verdict::Down)
+                self.verdicts(service).into_iter().all(|verdict| verdict == Verdict::Down)
                     && !mutants::active(Mutant::M71SharedIgnored)
             }),
-            rules: rules_against(self, group, &target.name, out),
+            rules: self.rules_against(group, &target.name, out),
         })
     }
 
@@ -69,42 +67,45 @@ impl Ledger {
     }
 }
 
-/// Returns the number of sites that have an observer, including controllers.
-pub fn member_sites(ledger: &Ledger) -> usize {
-    let Some(config) = ledger.config() else { return 0 };
-    config.sites().len()
-}
+impl Ledger {
+    /// Returns the number of sites that have an observer, including controllers.
+    pub fn member_sites(&self) -> usize {
+        let Some(config) = self.config() else { return 0 };
+        config.sites().len()
+    }
 
-/// Returns whether a critical service of the group has reached the flap limit on `plane`.
-pub fn unstable(ledger: &Ledger, group: &GroupName, plane: &PlaneName) -> bool {
-    let Some(config) = ledger.config() else { return false };
-    let Some(settings) = config.groups.get(group) else { return false };
-    let (Some(limit), Some(plane)) = (settings.policy.flap_limit, config.plane_index(plane)) else {
-        return false;
-    };
-    let too_often = |service: &ServiceName| {
-        let Some(downs) = ledger.votes.flaps().get(service) else { return false };
-        let recent = downs[plane].iter().filter(|at| **at + limit.window > ledger.time).count();
-        recent >= usize::try_from(limit.downs).unwrap_or(usize::MAX)
-    };
-    settings
-        .services
-        .iter()
-        .filter(|name| config.services.get(*name).is_some_and(|service| service.critical))
-        .any(too_often)
-}
+    /// Returns whether a critical service of the group has reached the flap limit on `plane`.
+    pub fn unstable(&self, group: &GroupName, plane: &PlaneName) -> bool {
+        let Some(config) = self.config() else { return false };
+        let Some(settings) = config.groups.get(group) else { return false };
+        let (Some(limit), Some(plane)) = (settings.policy.flap_limit, config.plane_index(plane))
+        else {
+            return false;
+        };
+        let too_often = |service: &ServiceName| {
+            let Some(downs) = self.votes.flaps().get(service) else { return false };
+            let recent = downs[plane].iter().filter(|at| **at + limit.window > self.time).count();
+            recent >= usize::try_from(limit.downs).unwrap_or(usize::MAX)
+        };
+        settings
+            .services
+            .iter()
+            .filter(|name| config.services.get(*name).is_some_and(|service| service.critical))
+            .any(too_often)
+    }
 
-/// Returns the (group, plane) pairs in which the plane has flapped too often to be the group's
-/// target.
-pub fn unstable_planes(ledger: &Ledger) -> BTreeSet<(GroupName, PlaneName)> {
-    let Some(config) = ledger.config() else { return BTreeSet::new() };
-    let flapping: BTreeSet<&GroupName> =
-        ledger.votes.flaps().keys().filter_map(|service| ledger.group_of(service)).collect();
-    let both = |group: &GroupName| {
-        let planes = config.planes.each_ref().map(|plane| (group.clone(), plane.name.clone()));
-        planes.into_iter().filter(|(group, plane)| unstable(ledger, group, plane))
-    };
-    flapping.into_iter().flat_map(both).collect()
+    /// Returns the (group, plane) pairs in which the plane has flapped too often to be the group's
+    /// target.
+    pub fn unstable_planes(&self) -> BTreeSet<(GroupName, PlaneName)> {
+        let Some(config) = self.config() else { return BTreeSet::new() };
+        let flapping: BTreeSet<&GroupName> =
+            self.votes.flaps().keys().filter_map(|service| self.group_of(service)).collect();
+        let both = |group: &GroupName| {
+            let planes = config.planes.each_ref().map(|plane| (group.clone(), plane.name.clone()));
+            planes.into_iter().filter(|(group, plane)| self.unstable(group, plane))
+        };
+        flapping.into_iter().flat_map(both).collect()
+    }
 }
 
 /// Returns whether observers at two or more sites, not all at the target's site, vote against the
@@ -159,7 +160,7 @@ pub(super) fn rules_against_a_wish<'a>(
     if !ruled {
         return Vec::new();
     }
-    rules_against(ledger, group, to, is_out(ledger, group))
+    ledger.rules_against(group, to, is_out(ledger, group))
 }
 
 /// Returns whether an operator has approved a move of the group. For health votes, the approval

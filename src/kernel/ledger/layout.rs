@@ -136,8 +136,7 @@ layout! {
         leases: LeaseStore::restore(tenures, unreturned),
         groups: GroupStore::restore(groups),
         next_timer: None,
-        #[cfg(any(feature = "mutants", debug_assertions))]
-        here: Default::default(),
+        applying_node: Default::default(),
     }
 }
 

@@ -32,8 +32,6 @@ mod lease;
 mod member;
 mod outage;
 mod outcome;
-#[cfg(any(feature = "mutants", debug_assertions))]
-mod planted_faults;
 mod question;
 mod reads;
 mod request_outcomes;
@@ -54,59 +52,40 @@ mod upgrade;
 mod tests;
 
 pub use crate::policy::{Budget, FlapLimit, Mode, OutWhen, Policy, WhenBothDown};
-pub use access::apply::logins_told;
 pub use access::token::{TokenChange, TokenState};
 pub use alarm::format::Format;
 pub use alarm::kind::AlarmKind;
 pub use alarm::receiver::Wording;
-pub use alarm::site::site_behind;
 pub use alarm::state::{Alarm, Alarms, Condition, Notice, Phase};
-pub use approval::apply::denied_ask;
 pub use approval::ask::{ApprovalRequest, AskState, Certifies};
 pub use audit::{Audit, AuditHead, AuditLine, AuditLink, AuditPage, AuditRecord};
 pub use author::{Attribution, ClientKey, RequestKey};
 pub use command::{Command, ConfigCommand};
 pub use drill::command::DrillCommand;
-pub use drill::obstacles::{against_drill, drill_obstacles};
 pub use drill::schedule::SCHEDULE;
 pub use drill::state::Drills;
-pub use drill::status::{drilled_lately, licensed, licensed_at, rehearsed};
 pub use envelope::{Envelope, FORMAT, RULESET};
 pub use evacuation::command::{AbortEvacuationCommand, EvacuateCommand, Evacuation, Evacuations};
-pub use evacuation::leaving::{against_evacuation, evacuation_plan};
 pub use event::{EventKind, Events, LoggedEvent};
 pub use event_about::About;
-pub use facts::{member_sites, unstable, unstable_planes};
-pub use freeze::apply::{calendars, freeze_begun};
 pub use freeze::placed::{CALENDAR, Restriction, RestrictionAuthor};
-pub use gateway::may_outrank;
 pub use groups::GroupState;
-pub use guard::rules::{broken_rules, depend, rules_against, shared_down};
-pub use guard::snapshot::guards_of;
 pub use kept::RecordHistory;
-pub use lease::fence::lease_entries;
 pub use lease::proof::{AllUnreturned, FenceProof, Unreturned};
 pub use member::command::{MemberCommand, MemberWish, NewFile, Transition};
 pub use member::roster::Roster;
 pub use member::state::{Members, Replacement, ReplacementStep, Retired};
-pub use outage::downtime::months_until;
-pub use outage::faults::{failed_checks, failed_checks_of, keep_new_faults};
+pub use outage::faults::keep_new_faults;
 pub use outage::month::{Downtime, Month, Months};
-pub use outage::records::{find_outage, newest_outage_of, outages};
 pub use outage::state::{Fault, Outage, OutageEnd, OutageResult, SharedFault};
-pub use outage::times::seen_within_ms;
 pub use outcome::{Applied, Outcome, RefusalReason, Refused};
-pub use question::apply::time_for_many;
-pub use question::changes::verdict_since;
 pub use question::state::{Ballot, ObserverState, Question};
-pub use question::verdicts::{Evidence, verdicts, votes_on_health};
-pub use reads::outcome_of_key;
+pub use question::verdicts::Evidence;
 pub use restore::apply::{Restore, RestoreError, first_member_id};
 pub use restore::backup::{Backup, BackupError, BackupHeader};
-pub use restore::reads::lineage_of;
 pub use restore::record::{Restored, TOKENS_RESTORED};
 pub use restore::replay::replay_store;
-pub use settings::apply::{is_repeated_config, may_configure, with_addresses_of};
+pub use settings::apply::with_addresses_of;
 pub use settings::cluster::{
     Cluster, Device, FreezeWindow, GatewayRoute, Goals, Group, Member, Notify, NotifyKind,
     Observer, OnSwitch, Plane, ProxyProtocol, PublicEndpointCheck, Role, Timing,
@@ -115,7 +94,6 @@ pub use settings::comparison::{ComparisonSettings, Metric, MetricLabels, MetricS
 pub use settings::diff::{Change, changes};
 pub use settings::kept::KeptConfig;
 pub use settings::words::{as_written, key_as_written};
-pub use shift::apply::against_shift;
 pub use shift::command::{ShiftCommand, ShiftControl, SteerCommand};
 pub use shift::state::Shifts;
 pub use since::{
@@ -126,14 +104,9 @@ pub use since::{
 pub use snapshot::SnapshotError;
 pub use state::Ledger;
 pub use state_digest::StateVisitor;
-pub use switchover::admit::{Authorization, against_switch, takes_two};
-pub use switchover::budget::any_dwell_runs;
+pub use switchover::admit::Authorization;
 pub use switchover::command::{HookReceipt, InterveneCommand, Move, Proposal, SwitchCommand};
-pub use switchover::failback::goes_home;
-pub use switchover::hooks::{caught_up, hooks_of, known_lag, prepared};
 pub use switchover::kept::{FAILBACK, GoesHome};
-pub use switchover::passed_over::passed_over;
-pub use switchover::propose::foregone_proposal;
 pub use upgrade::command::UpgradeCommand;
 
 /// Limits of the replicated state. Everything in the state that can grow is bounded by one of them.

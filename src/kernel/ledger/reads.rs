@@ -220,7 +220,9 @@ impl Ledger {
     }
 }
 
-/// Returns the outcome for a request whose idempotency key an earlier request has used.
-pub fn outcome_of_key(ledger: &Ledger, client: super::ClientKey) -> Option<Outcome> {
-    ledger.settled.outcome_of_key(client)
+impl Ledger {
+    /// Returns the outcome for a request whose idempotency key an earlier request has used.
+    pub fn outcome_of_key(&self, client: super::ClientKey) -> Option<Outcome> {
+        self.settled.outcome_of_key(client)
+    }
 }

@@ -26,6 +26,7 @@ use super::since::REASONS_SINCE;
 use super::switchover::state::SwitchoverStore;
 use super::{Applied, Audit, RefusalReason, Refused};
 use crate::domain::{EventId, Form, GroupName, LedgerTime, Reason, Reasons, WallTime};
+use crate::mutants::ApplyingNode;
 
 /// The replicated state of the cluster. A capability can read any store, but changes another
 /// capability's store only through that capability's functions.
@@ -58,8 +59,7 @@ pub struct Ledger {
     /// The time of the next timer, derived from the other fields.
     pub(super) next_timer: Option<LedgerTime>,
     /// The identity and clock of the applying node. Only planted faults may read it.
-    #[cfg(any(feature = "mutants", debug_assertions))]
-    pub(super) here: (u64, WallTime),
+    pub(super) applying_node: ApplyingNode,
 }
 
 /// The working state while one log entry is applied. The counters number the ids that the entry
@@ -93,6 +93,13 @@ impl Entry {
 }
 
 impl Ledger {
+    /// Tells planted faults which node applies the next entry: any number that differs between
+    /// processes, and its wall clock. Does nothing in a build without planted faults.
+    #[doc(hidden)]
+    pub const fn stand(&mut self, process: u64, wall: WallTime) {
+        self.applying_node = ApplyingNode::new(process, wall.0);
+    }
+
     /// Appends an event to the event log and returns its id. Returns `None` if the ruleset has no
     /// events.
     pub(super) fn emit(
@@ -107,7 +114,8 @@ impl Ledger {
         }
         let id = EventId { index: entry.index, nth: entry.events_emitted };
         entry.events_emitted += 1;
-        let (text, reasons) = (self.form().of(text), Reasons::default());
+        let text = self.form().of(text);
+        let reasons = Reasons::default();
         self.events.push(LoggedEvent {
             id,
             at: self.wall,

@@ -110,7 +110,8 @@ mod tests {
 
     #[test]
     fn unchanged_parts_are_shared_with_later_states() {
-        let (mut ledger, mut seen) = (Ledger::default(), SharingCounter::default());
+        let mut ledger = Ledger::default();
+        let mut seen = SharingCounter::default();
         ledger.look(&mut seen);
         assert_eq!((seen.parts.len(), seen.same), (17, 0));
         let _ = ledger.apply(1, 1, b"");

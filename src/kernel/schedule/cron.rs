@@ -64,8 +64,8 @@ impl Cron {
     /// may match.
     pub(super) fn falls_on(&self, day: Date) -> bool {
         let has = |field: usize, value: i8| self.fields[field] >> value & 1 == 1;
-        let (of_month, of_week) =
-            (has(2, day.day()), has(4, day.weekday().to_sunday_zero_offset()));
+        let of_month = has(2, day.day());
+        let of_week = has(4, day.weekday().to_sunday_zero_offset());
         let day_fits =
             if self.every.contains(&true) { of_month && of_week } else { of_month || of_week };
         has(3, day.month()) && day_fits

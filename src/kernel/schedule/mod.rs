@@ -153,7 +153,8 @@ fn windows(written: &[Window]) -> Result<Vec<(DateTime, DateTime)>, String> {
         at.map_err(|_| format!("`{text}` is not a date: write 2026-12-20, or 2026-12-20T18:00"))
     };
     let window = |Window { from, to }: &Window| {
-        let (begins, ends) = (read(from)?, read(to)?);
+        let begins = read(from)?;
+        let ends = read(to)?;
         if begins < ends { Ok((begins, ends)) } else { Err(format!("{to} is not after {from}")) }
     };
     written.iter().map(window).collect()

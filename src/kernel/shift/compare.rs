@@ -61,7 +61,8 @@ impl ComparisonStage {
 /// The higher the source's failure rate, the more it takes to detect two more percentage points
 /// with 95 % power (Fleiss, Levin and Paik 2003, chapter 4).
 pub fn required_answers(answers: u64, home: &Tally) -> u64 {
-    let (all, bad) = (u128::from(home.all().max(1)), u128::from(home.failed));
+    let all = u128::from(home.all().max(1));
+    let bad = u128::from(home.failed);
     let two = all / 50;
     let spread = |bad: u128| bad * all.saturating_sub(bad);
     let more = (spread(bad) + spread(bad + two)).saturating_sub(spread(two));
@@ -111,9 +112,12 @@ fn fails_more(home: &Tally, target: &Tally, windows: &Windows, look: ComparisonS
     let Some(clumped) = look.overdispersion(windows) else { return false };
     let halvings = halvings(home.all().max(target.all()));
     let wide = |count: u64| u128::from(count >> halvings);
-    let (n1, n2) = (wide(target.all()), wide(home.all()));
-    let (bad1, bad2) = (wide(target.failed), wide(home.failed));
-    let (here, there) = (bad1 * n2, bad2 * n1);
+    let n1 = wide(target.all());
+    let n2 = wide(home.all());
+    let bad1 = wide(target.failed);
+    let bad2 = wide(home.failed);
+    let here = bad1 * n2;
+    let there = bad2 * n1;
     let all = n1 + n2;
     let Some(more) = here.checked_sub(there) else { return false };
     // The rates must differ by at least half a percentage point.
@@ -148,7 +152,9 @@ fn answers_later(home: &Tally, target: &Tally, look: ComparisonStage) -> bool {
     }
     // `later` is twice the number of pairs in which the target was slower. A tie counts as half a
     // pair.
-    let (mut later, mut below, mut ties) = (0, 0, 0);
+    let mut later = 0;
+    let mut below = 0;
+    let mut ties = 0;
     for (target, home) in counts {
         later += target * (2 * below + home);
         below += home;

@@ -72,7 +72,8 @@ pub(super) fn bucket(wait: Duration) -> u8 {
 
 /// Returns the start of a bucket, in microseconds.
 fn bucket_start_us(bucket: u8) -> u128 {
-    let (doublings, eighth) = (u32::from(bucket) / 8, usize::from(bucket) % 8);
+    let doublings = u32::from(bucket) / 8;
+    let eighth = usize::from(bucket) % 8;
     ((FIRST_BUCKET_US << doublings) * EIGHTHS[eighth]) >> 10
 }
 
@@ -133,7 +134,8 @@ mod tests {
     #[test]
     fn buckets_grow_geometrically_and_contain_their_start() {
         for number in 1..BUCKETS {
-            let (before, at) = (bucket_start_us(number - 1), bucket_start_us(number));
+            let before = bucket_start_us(number - 1);
+            let at = bucket_start_us(number);
             assert!(at > before && at * 100 <= before * 112, "{number}: {before} {at}");
             if number > 32 {
                 let begins = Duration::from_micros(u64::try_from(at).expect("small") + 1);

@@ -126,7 +126,8 @@ fn factor(windows: &[Window], deviations: u128) -> u128 {
     if !(home.is_overdispersed(count, deviations) || target.is_overdispersed(count, deviations)) {
         return 100;
     }
-    let (all, bad) = (home.all + target.all, home.failed + target.failed);
+    let all = home.all + target.all;
+    let bad = home.failed + target.failed;
     let chance = bad * (all - bad);
     if home.all * target.all * chance == 0 {
         return 100;

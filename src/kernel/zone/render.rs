@@ -265,7 +265,8 @@ impl<'a> Target<'a> {
     /// Returns `old` with this target's addresses or alias. Records that follow no route, such as
     /// NS at the apex, are retained.
     fn merged_into(self, old: &RecordSet) -> RecordSet {
-        let (mut a, mut aaaa) = (Vec::new(), Vec::new());
+        let mut a = Vec::new();
+        let mut aaaa = Vec::new();
         let (addresses, cname) = match self {
             Self::Addresses(all) => (all, None),
             Self::Alias(target) => (&[][..], Some(target.clone())),

@@ -17,7 +17,8 @@ use crate::reload::{Reload, off_thread};
 /// Reads the files and returns a client with the response timeout `answer`.
 pub(super) fn client(settings: &AgentSettings, answer: Duration) -> Result<ApiClient, AgentError> {
     let no_token = |why: String| {
-        let (file, name) = (settings.token.display().to_string(), settings.name.clone());
+        let file = settings.token.display().to_string();
+        let name = settings.name.clone();
         AgentError::Token { file, why, name }
     };
     let text =
@@ -29,7 +30,8 @@ pub(super) fn client(settings: &AgentSettings, answer: Duration) -> Result<ApiCl
     let told = credential(&settings.token, "agent.toml", settings.name.as_str());
     let trust = Trust::read(&settings.ca)?;
     let tls = trusting_client_tls(&trust)?;
-    let (connect, silence) = (REPORT_CONNECT, WATCH_SILENCE);
+    let connect = REPORT_CONNECT;
+    let silence = WATCH_SILENCE;
     let times = ClientTimes { connect, answer, silence, ..ClientTimes::default() };
     let client = ApiClient::new(settings.controllers.clone(), Some(tls), token.to_owned());
     let client = client.acting_as(PartyKind::Agent, settings.name.as_str());
@@ -55,7 +57,8 @@ async fn load(settings: &Arc<AgentSettings>, clients: &[Arc<ApiClient>; 2]) -> R
         return Ok(());
     }
     clients[0].may_adopt(&new).await.map_err(|error| {
-        let (ca, token) = (settings.ca.display(), settings.token.display());
+        let ca = settings.ca.display();
+        let token = settings.token.display();
         format!("{ca} and {token} give no access to a controller: {error}")
     })?;
     for client in clients {

@@ -8,8 +8,8 @@ use biplane_edge::agent::{Watchdog, WatchdogError, WatchdogState, WatchdogStatus
 use biplane_edge::telemetry::names::{AGENT_WATCHDOG_FAILURES, AGENT_WATCHDOG_OPEN};
 use biplane_kernel::domain::{Moment, whole_ms};
 
-use super::super::clock::Clock;
 use super::locked;
+use crate::clock::Clock;
 
 /// The watchdog device, if the agent's configuration names one.
 #[derive(Debug)]

@@ -12,9 +12,9 @@ use biplane_kernel::domain::{Epoch, GroupName, Moment};
 use biplane_kernel::lease::HookKind;
 use tokio_util::sync::CancellationToken;
 
-use super::super::clock::Clock;
-use super::super::limits::HOOK_NOTED;
 use super::{AgentError, locked};
+use crate::clock::Clock;
+use crate::limits::HOOK_NOTED;
 
 /// A request from the state machine to run a hook.
 #[derive(Clone, Debug)]
@@ -53,7 +53,8 @@ impl HookRunner {
     pub(super) async fn open(settings: Arc<AgentSettings>) -> Result<Self, AgentError> {
         let mut begun = RunningHooks::open(&settings.data_dir)?;
         for left in begun.end_left().await? {
-            let (group, hook) = (left.group, left.hook.as_str());
+            let group = left.group;
+            let hook = left.hook.as_str();
             if left.ended {
                 tracing::warn!(%group, hook, "an earlier agent left this hook running: it was killed");
             } else {
@@ -115,7 +116,8 @@ impl HookRunner {
             Ok(waiting) => self.run_noted(&group, waiting, by, kill).await,
             Err(end) => end,
         };
-        let (name, said) = (hook.as_str(), &end.said);
+        let name = hook.as_str();
+        let said = &end.said;
         if end.well && often {
             tracing::debug!(%group, hook = name, said, "ended well");
         } else if end.well {
@@ -131,7 +133,9 @@ impl HookRunner {
     /// Runs the `fence` hook of every group in turn.
     pub(super) async fn fence_all(&self) {
         for group in self.settings.groups.keys().cloned() {
-            let (hook, epoch, reason) = (HookKind::Fence, None, "the agent cannot start");
+            let hook = HookKind::Fence;
+            let epoch = None;
+            let reason = "the agent cannot start";
             let by = Clock.now() + self.settings.first_fence;
             let kill = CancellationToken::new();
             let late = kill.clone();
@@ -167,7 +171,8 @@ impl HookRunner {
             Ok(()) => waiting.run(kill).await,
             Err(why) => HookEnd::not_run(&why),
         };
-        let (begun, name) = (Arc::clone(&self.begun), group.clone());
+        let begun = Arc::clone(&self.begun);
+        let name = group.clone();
         let ended = tokio::task::spawn_blocking(move || locked(&begun).ended(&name));
         if let Ok(Ok(Err(why))) = tokio::time::timeout(HOOK_NOTED, ended).await {
             tracing::warn!(%group, hook = hook.as_str(), "cannot record that the hook ended: {why}");

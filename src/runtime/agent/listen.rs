@@ -21,7 +21,8 @@ pub(super) async fn listen(
 ) -> Result<(), AgentError> {
     if let Some(address) = settings.listen {
         let listener = TcpListener::bind(address).await.map_err(|why| {
-            let (at, next) = (address.to_string(), next_for_address(&why));
+            let at = address.to_string();
+            let next = next_for_address(&why);
             AgentError::Listen { at, why, next }
         })?;
         tasks.spawn(serve_tcp(
@@ -32,7 +33,8 @@ pub(super) async fn listen(
     }
     if let Some(path) = &settings.socket {
         let listener = bind_unix(path).map_err(|why| {
-            let (at, next) = (path.display().to_string(), next_for_socket(path, &why));
+            let at = path.display().to_string();
+            let next = next_for_socket(path, &why);
             AgentError::Listen { at, why, next }
         })?;
         tasks.spawn(serve_unix(told, listener, end.clone()));

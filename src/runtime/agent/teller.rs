@@ -9,13 +9,13 @@ use biplane_edge::telemetry::names::{AGENT_ACTING, AGENT_CHECK_FAILING};
 use biplane_kernel::domain::{GroupName, HolderName, PlaneName, whole_ms};
 use biplane_kernel::lease::{Agent, Phase};
 
-use super::super::clock::Clock;
-use super::super::kernel_gate;
 use super::guard::AgentWatchdog;
 use super::hooks::HookRunner;
 use super::locked;
 use super::unheld::UnholdableGroups;
+use crate::clock::Clock;
 use crate::holder_client::LastRequestError;
+use crate::kernel_gate;
 
 /// The source of an agent's responses. Each response uses a fresh clock reading.
 #[derive(Debug)]
@@ -65,7 +65,8 @@ impl AgentStatusSource for AgentResponder {
             Ok(()) => missing,
             Err(why) => self.unheld.why(group).or(missing).or_else(|| Some(why.to_owned())),
         };
-        let (group, plane) = (group.clone(), self.plane.clone());
+        let group = group.clone();
+        let plane = self.plane.clone();
         Some(Ready { group, plane, ready: why.is_none(), why })
     }
 

@@ -112,9 +112,11 @@ mod tests {
         let named = "0123456789abcdef0123456789abcdef";
         let holder =
             serde_json::from_value(serde_json::json!({ "name": "agent", "run": named })).unwrap();
-        let (shop, east) = (GroupName::new("shop").unwrap(), PlaneName::new("east").unwrap());
+        let shop = GroupName::new("shop").unwrap();
+        let east = PlaneName::new("east").unwrap();
         let epoch = |text: &str| text.parse::<Epoch>().unwrap();
-        let (now, second) = (Moment::from_micros(1_000_000), Duration::from_secs(1));
+        let now = Moment::from_micros(1_000_000);
+        let second = Duration::from_secs(1);
         let fenced = [(shop.clone(), Some(epoch("1.7")))].into();
         let mut machine = Agent::new(&holder, &east, fenced, second, now);
         let mut shows = |epoch: &str| {
@@ -125,7 +127,8 @@ mod tests {
             machine.handle(now, AgentInput::Followed(table));
             machine.clone()
         };
-        let (unheld, dir) = (UnholdableGroups::default(), Path::new("/var/lib/agent"));
+        let unheld = UnholdableGroups::default();
+        let dir = Path::new("/var/lib/agent");
         let old = shows("1.1");
         unheld.check_stored_epochs(&old, dir, now);
         unheld.check_stored_epochs(&old, dir, now + (NEWER_EPOCH_GRACE - second));

@@ -24,7 +24,9 @@ pub(super) fn client(settings: &DriverSettings) -> Result<ApiClient, String> {
     }
     let trust = Trust::read(&settings.ca).map_err(|error| error.to_string())?;
     let tls = trusting_client_tls(&trust).map_err(|error| error.to_string())?;
-    let (connect, answer, silence) = (REPORT_CONNECT, REPORT_ANSWER, WATCH_SILENCE);
+    let connect = REPORT_CONNECT;
+    let answer = REPORT_ANSWER;
+    let silence = WATCH_SILENCE;
     let times = ClientTimes { connect, answer, silence, ..ClientTimes::default() };
     let client = ApiClient::new(settings.controllers.clone(), Some(tls), token.to_owned());
     Ok(client.with_times(times).with_credential(told).trusting(trust))
@@ -58,7 +60,8 @@ async fn load(settings: &Arc<DriverSettings>, clients: &[Arc<ApiClient>]) -> Res
     }
     new = new.acting_as(PartyKind::Gateway, settings.targets[0].gateway.as_str());
     clients[0].may_adopt(&new).await.map_err(|error| {
-        let (ca, token) = (settings.ca.display(), settings.token.display());
+        let ca = settings.ca.display();
+        let token = settings.token.display();
         format!("{ca} and {token} give no access to a controller: {error}")
     })?;
     for (client, target) in clients.iter().zip(&settings.targets) {

@@ -20,10 +20,10 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::super::fixture::{EAST_ADDRESS, WEST_ADDRESS, cluster};
-use super::super::gateway::{GatewayParts, RunningGateway};
-use super::super::limits::API_NICE;
 use super::*;
+use crate::fixture::{EAST_ADDRESS, WEST_ADDRESS, cluster};
+use crate::gateway::{GatewayParts, RunningGateway};
+use crate::limits::API_NICE;
 
 const PATIENCE: Duration = Duration::from_secs(30);
 const TOKEN: &str = "s3cret";
@@ -263,7 +263,8 @@ impl World {
 async fn cluster_serves_dns_and_api_through_plane_and_leader_loss() {
     let (east, west) = planes().await;
     let world = World::new(&east, &west);
-    let (one, two) = (world.start(1).await, world.start(2).await);
+    let one = world.start(1).await;
+    let two = world.start(2).await;
     let three = world.start(3).await;
     world.resolves(&[&one, &two, &three], EAST_ADDRESS).await;
 

@@ -119,7 +119,9 @@ impl Slot {
         if unconfirmed {
             return;
         }
-        let (route, plane, upstream) = (&path.route, &path.plane, &self.upstream);
+        let route = &path.route;
+        let plane = &path.plane;
+        let upstream = &self.upstream;
         match (self.reported.as_ref().is_none_or(|it| it.result.passed()), result.passed()) {
             (true, false) => {
                 tracing::info!(%route, %plane, %upstream, "the check of a plane fails: {result}")
@@ -148,8 +150,10 @@ impl Checker {
         carrier: &dyn Carrier,
         senders: &Senders,
     ) -> BTreeMap<ServiceName, RoutePaths> {
-        let (now, checks) = (Instant::now(), senders.checks());
-        let (mut before, mut routes) = (std::mem::take(&mut self.slots), BTreeMap::new());
+        let now = Instant::now();
+        let checks = senders.checks();
+        let mut before = std::mem::take(&mut self.slots);
+        let mut routes = BTreeMap::new();
         for (route, followed) in carrier.routes().into_iter().take(kernel::ROUTES_CHECKED) {
             let mut paths = RoutePaths::default();
             let wanted = checks.as_ref().and_then(|checks| checks.routes.get(&route));
@@ -204,12 +208,13 @@ impl Checker {
 /// Runs checks and sends reports until the future is dropped.
 pub(crate) async fn run(mut carrier: impl Carrier, client: Arc<ApiClient>) {
     let reports = watch::Sender::<Option<Arc<CarrierReport>>>::new(None);
-    let (mut checker, mut senders) =
-        (Checker::default(), Senders::new(client, reports.subscribe()));
+    let mut checker = Checker::default();
+    let mut senders = Senders::new(client, reports.subscribe());
     let mut repeat_at = Instant::now();
     loop {
         senders.follow_client();
-        let (routes, last) = (checker.turn(&carrier, &senders), reports.borrow().clone());
+        let routes = checker.turn(&carrier, &senders);
+        let last = reports.borrow().clone();
         for (route, plane) in last.iter().flat_map(|last| repaired(&last.routes, &routes)) {
             carrier.repaired(route, plane);
         }
@@ -304,7 +309,8 @@ mod tests {
 
     #[test]
     fn new_epoch_keeps_result_and_new_upstream_drops_it() {
-        let (check, now) = (PathCheck::default(), Instant::now());
+        let check = PathCheck::default();
+        let now = Instant::now();
         let mut slot = Slot::new(epoch(1), upstream(80), check.clone(), now);
         finish(&mut slot, PathResult::Passed);
         slot.follow(epoch(2), &upstream(80), &check, now);

@@ -24,12 +24,12 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::secondaries;
-use crate::effects::{Tools, run_endpoint_checks as check_public_endpoint};
-use crate::inbox::Inbox;
 use crate::limits::{
     PATH_CHECK_EVERY, PATH_FAILURES, PATH_QUERY, PATH_RECHECK, PATH_RETRY, PATHS_AT_ONCE,
     PUBLIC_ENDPOINTS_CHECKED, RARE_CHECK_EVERY,
 };
+use crate::node::effects::{Tools, run_endpoint_checks as check_public_endpoint};
+use crate::node::inbox::Inbox;
 
 pub(super) type Views = watch::Receiver<Option<Arc<View>>>;
 
@@ -92,7 +92,8 @@ impl ControllerChecks {
 
     /// Sleeps for `span`, or until the configuration differs from that of `last`.
     async fn pause(&self, last: &View, span: Duration) {
-        let (mut views, version) = (self.views.clone(), last.ledger.config_version());
+        let mut views = self.views.clone();
+        let version = last.ledger.config_version();
         let other = views.wait_for(|view| {
             view.as_ref().is_some_and(|view| view.ledger.config_version() != version)
         });
@@ -342,7 +343,8 @@ async fn check_address(prober: &PathProber, names: &Names, address: &AddressChec
         .boxed()
     };
     let mut results: stream::FuturesUnordered<_> = endpoints.iter().map(ask).collect();
-    let (mut failure, mut connects) = (PathResult::Refused, false);
+    let mut failure = PathResult::Refused;
+    let mut connects = false;
     while let Some((result, connected)) = results.next().await {
         if matches!(result, PathResult::Identified | PathResult::OtherPlane) {
             return result;

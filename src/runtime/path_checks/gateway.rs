@@ -72,7 +72,8 @@ impl GatewayCarrier {
 
     fn listeners(&mut self) -> Vec<Endpoint> {
         if Instant::now() >= self.listeners.1 {
-            let (mut all, local) = (BTreeSet::new(), local_addresses());
+            let mut all = BTreeSet::new();
+            let local = local_addresses();
             for (address, _) in self.gateway.listening() {
                 let ips =
                     if address.ip().is_unspecified() { local.clone() } else { vec![address.ip()] };
@@ -109,7 +110,8 @@ impl Carrier for GatewayCarrier {
     }
 
     fn repaired(&mut self, route: &ServiceName, plane: &PlaneName) {
-        let (followed, report) = (self.gateway.followed(), self.gateway.report());
+        let followed = self.gateway.followed();
+        let report = self.gateway.report();
         let Some(entry) = followed.routes.get(route).filter(|entry| entry.plane == *plane) else {
             return;
         };

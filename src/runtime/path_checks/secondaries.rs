@@ -44,7 +44,8 @@ async fn follow(
             views.borrow().as_ref().map(|view| view.ledger.serials().clone()).unwrap_or_default();
         let zones = serials.iter().filter(|(zone, _)| secondary.has_zone(zone)).take(ZONES_ASKED);
         let ask = |(zone, own): (&String, &u32)| {
-            let (zone, own) = (zone.clone(), *own);
+            let zone = zone.clone();
+            let own = *own;
             async move {
                 let answer = match secondary.address {
                     Some(address) => confirmed(|| ask_serial(address, &zone, PATH_QUERY)).await,

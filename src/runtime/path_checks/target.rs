@@ -62,7 +62,8 @@ impl Carrier for TargetCarrier {
             return None;
         }
         let upstream = self.status.borrow().wanted.as_ref()?.upstream.get(plane)?.clone();
-        let (prober, names) = (Arc::clone(&self.prober), self.names.clone());
+        let prober = Arc::clone(&self.prober);
+        let names = self.names.clone();
         Some(Box::pin(async move { prober.check(&names, &upstream, &check).await }))
     }
 

@@ -108,7 +108,8 @@ impl Episode {
     }
 
     fn draw(rng: &mut Rng, kind: Kind, windows: Range<u32>, services: usize) -> Self {
-        let (plane, service) = (Some(rng.place(2)), Some(rng.place(services)));
+        let plane = Some(rng.place(2));
+        let service = Some(rng.place(services));
         let one_or_all = service.filter(|_| rng.chance(500));
         let factor = 2 * ONE + rng.small(8 * ONE);
         let slow = Effect::Work(factor);

@@ -45,7 +45,8 @@ impl Score {
 
     /// Returns the given percentile of the detection time, in seconds.
     pub fn delay(&self, percent: u64) -> Option<u64> {
-        let (wanted, mut seen) = (self.found() * percent, 0);
+        let wanted = self.found() * percent;
+        let mut seen = 0;
         self.delays.iter().find_map(|(seconds, count)| {
             seen += count * 100;
             (seen >= wanted).then_some(*seconds)
@@ -119,14 +120,17 @@ impl<'a> Oracle<'a> {
             if before != self.mistaken {
                 let during =
                     self.episodes.iter().rfind(|e| e.windows.start <= window).map(|e| e.kind);
-                let (seed, second, signal) = (self.seed, self.outcome.seconds, finding.signal);
+                let seed = self.seed;
+                let second = self.outcome.seconds;
+                let signal = finding.signal;
                 self.outcome.mistakes.push(Mistake { seed, second, plane, signal, during });
             }
         }
         let Some(at) = self.episodes.iter().position(|e| e.windows.contains(&window)) else {
             return;
         };
-        let (episode, windows) = (&self.episodes[at], window + 1 - self.episodes[at].windows.start);
+        let episode = &self.episodes[at];
+        let windows = window + 1 - self.episodes[at].windows.start;
         // A result in the first window is left over from the previous episode.
         if self.progress[at] == (true, false)
             && windows > 1

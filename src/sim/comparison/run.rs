@@ -36,7 +36,8 @@ fn run(seed: u64, faulty: bool, shown: impl Fn(&Assessment) -> Assessment) -> Ou
     let mut demand = Demand::draw(Rng::stream(seed, Stream::Workload));
     let mut probes = Probes::draw(Rng::stream(seed, Stream::Planes), stack.services());
     let mut comparison = Comparison::new(stack.services(), LEARNING_WINDOWS);
-    let (calls, mut oracle) = (stack.calls(), Oracle::new(seed, &episodes, probes.answers()));
+    let calls = stack.calls();
+    let mut oracle = Oracle::new(seed, &episodes, probes.answers());
     for window in 0..episodes.last().map_or(DAY, |last| last.windows.end + AFTERMATH) {
         let may_burst =
             episodes.iter().filter_map(Episode::improves_at).all(|at| at.abs_diff(window) > APART);

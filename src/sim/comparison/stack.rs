@@ -73,8 +73,10 @@ impl Stack {
     pub(super) fn truth(&self, plane: usize, queueing: u64, faults: &[&Fault]) -> Vec<Truth> {
         let mut truths = vec![Truth::default(); self.services.len()];
         for (index, service) in self.services.iter().enumerate().rev() {
-            let (mut work, mut store) = (service.work[plane] * queueing / ONE, service.store);
-            let (mut extra, mut good) = (0, MILLION - service.failing);
+            let mut work = service.work[plane] * queueing / ONE;
+            let mut store = service.store;
+            let mut extra = 0;
+            let mut good = MILLION - service.failing;
             for fault in faults.iter().filter(|fault| fault.touches(index, plane)) {
                 match fault.effect {
                     Effect::Work(factor) => work = work * factor / ONE,

@@ -82,8 +82,11 @@ pub fn run(seed: u64, flaw: Option<Flaw>) -> Result<Faults, String> {
     let mut rng = Rng::stream(seed, Stream::Drivers);
     let copy =
         |_| Copy { machine: Reconciler::new(TIMING), incarnation: 0, paused_until: 0, wake: None };
-    let (copies, rate) = ((0..rng.between(1, 3)).map(copy).collect(), *rng.pick(&[20, 100, 250]));
-    let (queue, target, faults) = (Queue::default(), Target::new(flaw), Faults::new());
+    let copies = (0..rng.between(1, 3)).map(copy).collect();
+    let rate = *rng.pick(&[20, 100, 250]);
+    let queue = Queue::default();
+    let target = Target::new(flaw);
+    let faults = Faults::new();
     let mut run = Run { rng, queue, now: 0, rate, copies, target, newest: 0, faults };
     run.queue.put(0, Event::Switch);
     run.queue.put(SECOND, Event::Trouble);
@@ -94,7 +97,8 @@ pub fn run(seed: u64, flaw: Option<Flaw>) -> Result<Faults, String> {
     let newest = route(run.newest);
     let confirmed: Vec<_> = run.copies.iter().map(|copy| copy.machine.status().confirmed).collect();
     if !run.target.serves(&newest) || confirmed.iter().any(|epoch| *epoch != Some(newest.epoch)) {
-        let (epoch, target) = (newest.epoch, &run.target);
+        let epoch = newest.epoch;
+        let target = &run.target;
         return Err(format!("seed {seed}: no convergence to {epoch}: {confirmed:?}, {target:?}"));
     }
     Ok(run.faults)
@@ -221,7 +225,8 @@ impl Run {
     }
 
     fn deliver(&mut self, index: usize, input: Input) -> Result<(), String> {
-        let (now, copy) = (Moment::from_micros(self.now), &mut self.copies[index]);
+        let now = Moment::from_micros(self.now);
+        let copy = &mut self.copies[index];
         if self.now < copy.paused_until {
             self.queue.put(copy.paused_until, Event::To(index, input));
             return Ok(());
@@ -233,7 +238,8 @@ impl Run {
             }
             Input::Answer(..) | Input::Wake => {}
         }
-        let (call, incarnation) = (copy.machine.poll(now), copy.incarnation);
+        let call = copy.machine.poll(now);
+        let incarnation = copy.incarnation;
         drop(copy.machine.news());
         if copy.machine.status().confirmed > self.target.epoch() {
             return Err(format!("copy {index} confirms an epoch that the target never had"));

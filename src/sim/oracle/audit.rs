@@ -50,7 +50,8 @@ impl Audit {
 
     /// Validates and adds a link that no node has emitted before.
     fn grow(&mut self, node: usize, record: &AuditRecord) -> Finding {
-        let (node, index) = (node + 1, record.index);
+        let node = node + 1;
+        let index = record.index;
         if let Some((later, _)) = self.links.range(index..).next() {
             return Err(format!(
                 "node {node} chains the entry {index}, but others went on to {later} without it"

@@ -333,7 +333,9 @@ impl Book {
         let wakes = self.sleeps.iter().map(|(_, until)| (*until, -1));
         let mut turns: Vec<(Micros, i32)> = falls.chain(wakes).collect();
         turns.sort();
-        let (mut asleep, mut since, mut slept) = (0, 0, 0);
+        let mut asleep = 0;
+        let mut since = 0;
+        let mut slept = 0;
         for (at, change) in turns {
             if 2 * asleep > i32::try_from(self.nodes.len()).unwrap_or(i32::MAX) {
                 slept += at - since;

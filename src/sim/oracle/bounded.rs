@@ -83,7 +83,8 @@ impl Bounded {
                 times.pop_front();
             }
             if times.len() > MAX_APPROVAL_REQUESTS_PER_SECOND {
-                let (group, times) = (&ask.group, times.len());
+                let group = &ask.group;
+                let times = times.len();
                 return Err(format!("approval for {group} is requested {times} times in a second"));
             }
         }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use biplane_kernel::controller::View;
 use biplane_kernel::domain::{DrillId, GroupName, WallTime};
-use biplane_kernel::ledger::{self, Cluster, FreezeWindow};
+use biplane_kernel::ledger::{Cluster, FreezeWindow};
 
 use super::{Book, End, Finding, Oracle};
 use crate::queue::{Micros, SECOND};
@@ -72,7 +72,7 @@ fn check_none_missed(view: &View, due: WallTime, led: bool) -> Finding {
     }
     let lasts = |window: &FreezeWindow| window.lasts.as_micros() >= u128::from(MAX_LATENESS);
     for (name, _) in cluster.freezes.iter().filter(|(_, window)| led || lasts(window)) {
-        if ledger::freeze_begun(&view.ledger, name).is_some_and(|done| done < due) {
+        if view.ledger.freeze_begun(name).is_some_and(|done| done < due) {
             return Err(format!("the freeze window {name} that was due at {due} was passed over"));
         }
     }

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use biplane_kernel::controller::View;
 use biplane_kernel::domain::{DrillId, GroupName, SwitchoverId, Verdict};
 use biplane_kernel::drill::{Drill, DrillKind, State};
-use biplane_kernel::ledger::{self, Command};
+use biplane_kernel::ledger::Command;
 use biplane_kernel::switchover::Switchover;
 
 use super::fold::{FreezeTracker, FreezesAndDrains};
@@ -61,7 +61,7 @@ impl Drills {
         if drill.why.is_empty() || verdict.is_none() {
             return Err(format!("{id} has ended without a recorded outcome"));
         }
-        if ledger::rehearsed(&view.ledger, group) == Some(*id) {
+        if view.ledger.rehearsed(group) == Some(*id) {
             return Err(format!("{id} is over, and {group} still counts as out"));
         }
         if *verdict == Some(Verdict::Succeeded) && !stayed(view, drill) {

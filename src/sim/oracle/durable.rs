@@ -103,7 +103,8 @@ impl Oracle for Durable {
     fn published(&mut self, book: &Book, _at: Micros, node: usize, view: &View) -> Finding {
         let Some(entry) = book.committed(view.applied) else { return Ok(()) };
         let here = &book.nodes[node];
-        let (name, applied) = (node + 1, view.applied);
+        let name = node + 1;
+        let applied = view.applied;
         if entry.term != 0 && !here.durable.reaches(applied, entry.term) {
             return Err(format!(
                 "node {name} shows index {applied} as applied, and its own disk does not hold it"

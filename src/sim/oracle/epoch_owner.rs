@@ -34,7 +34,8 @@ mod tests {
     #[test]
     fn detects_two_planes_writing_at_one_epoch() {
         let epoch = |counter| Epoch { generation: 1, counter };
-        let (mut oracle, shop) = (EpochOwner::default(), group("shop"));
+        let mut oracle = EpochOwner::default();
+        let shop = group("shop");
         assert_eq!(oracle.took(&shop, 0, epoch(3)), Ok(()));
         assert_eq!(oracle.took(&shop, 1, epoch(4)), Ok(()));
         assert!(oracle.took(&shop, 0, epoch(4)).is_err());

@@ -45,7 +45,8 @@ impl Oracle for Guards {
             return Ok(());
         }
         let before = (self.fold.now.clone(), self.left.clone());
-        let (left, done) = (&mut self.left, &mut self.done);
+        let left = &mut self.left;
+        let done = &mut self.done;
         self.fold.take(book, entry, |command, _| match command {
             Command::Evacuate(it) => {
                 left.insert(it.plane.clone());

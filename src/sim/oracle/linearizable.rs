@@ -110,7 +110,8 @@ impl Linearizable {
             let whose = format!("the beginning of {id}");
             spans.push(Span { deed, from, until: Some(until), origin: whose });
             if let Some(free) = begun.free {
-                let (deed, whose) = (GroupOperation::Free(*id), format!("the end of {id}"));
+                let deed = GroupOperation::Free(*id);
+                let whose = format!("the end of {id}");
                 spans.push(Span { deed, from, until: Some(free), origin: whose });
             }
             if let Some(epoch) = begun.epoch {

@@ -17,7 +17,8 @@ impl Oracle for LogMatching {
 
     fn ordered(&mut self, book: &Book, node: usize, batch: &PersistBatch) -> Finding {
         for entry in &batch.entries {
-            let (index, term) = (entry.index, entry.term);
+            let index = entry.index;
+            let term = entry.term;
             let Some(known) = book.entries.get(&(index, term)) else { continue };
             let node_name = node + 1;
             if known.data != entry.data {

@@ -135,7 +135,8 @@ impl Oracle for Members {
     }
 
     fn counts(&mut self, book: &Book, node: usize, members: &Membership, leads: bool) -> Finding {
-        let (here, name) = (&book.nodes[node], node + 1);
+        let here = &book.nodes[node];
+        let name = node + 1;
         if leads && !members.has_voter(here.id) {
             return Err(format!("node {name} leads, and is not among its own {members}"));
         }

@@ -47,7 +47,8 @@ impl Memberships {
 
     fn step(&mut self, index: u64, plan: u64, step: Transition) -> Option<NewFile> {
         let mut next = self.since.last()?.1.clone();
-        let (stands, joint) = (self.plans.get(&plan), !next.voters_outgoing.is_empty());
+        let stands = self.plans.get(&plan);
+        let joint = !next.voters_outgoing.is_empty();
         let admitted = self.admitted.as_ref().filter(|(of, _)| *of == plan);
         let mut activated = None;
         match (step, stands, admitted) {

@@ -399,14 +399,16 @@ mod tests {
 
     #[test]
     fn writes_and_epochs_from_before_a_restore_are_remembered_after_it() {
-        let (cluster, shop) = (Arc::new(cluster(&Shape::default())), group("shop"));
+        let cluster = Arc::new(cluster(&Shape::default()));
+        let shop = group("shop");
         let epoch = Epoch { generation: 1, counter: 2 };
         let write = |oracle: &mut dyn Oracle, plane| {
             oracle
                 .wrote(0, &shop, plane, (epoch, true))
                 .and_then(|()| oracle.took(&shop, plane, epoch))
         };
-        let (mut found, mut left) = (Vec::new(), 0);
+        let mut found = Vec::new();
+        let mut left = 0;
         for (mut old, fresh) in all(&cluster, 1).into_iter().zip(all(&cluster, 1)) {
             assert_eq!(write(old.as_mut(), 0), Ok(()));
             let Some(mut oracle) = after_restore(old, fresh) else { continue };

@@ -157,7 +157,8 @@ impl QuorumDecision {
             cluster.services.get(*name).is_some_and(|service| service.critical)
         };
         let plane = |name| cluster.plane_index(name).ok_or("an unknown plane");
-        let (from, to) = (plane(&s.from)?, plane(&s.to)?);
+        let from = plane(&s.from)?;
+        let to = plane(&s.to)?;
         let asked = book.entries.get(&(question.index, question.term)).map_or(0, |q| q.born);
         let needed = majority(cluster.members.len() + cluster.observers.len());
         let mut votes = votes.clone();

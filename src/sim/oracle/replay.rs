@@ -87,7 +87,8 @@ impl Recorder {
     /// Returns a message if the outputs differ.
     pub fn replay(&self) -> Result<(), String> {
         let mut again = Controller::start(self.started, self.boot.clone())?;
-        let (mut outputs, mut states) = (Digest::default(), States::default());
+        let mut outputs = Digest::default();
+        let mut states = States::default();
         let mut resumed = Resumed::new(self.boot.seed ^ self.boot.recovered.incarnation.0);
         for (number, (now, input)) in (0..).zip(self.inputs.iter().flatten()) {
             again.handle(*now, input.clone());

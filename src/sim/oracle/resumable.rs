@@ -63,7 +63,8 @@ impl Resumable {
         let wrong = |epoch: Epoch, wanted: &PlaneName| {
             let shown = self.leads.get(&(s.group.clone(), epoch));
             let other = shown.filter(|shown| *shown != wanted)?;
-            let (id, group) = (s.id, &s.group);
+            let id = s.id;
+            let group = &s.group;
             Some(format!(
                 "{id} is {}, and epoch {epoch} of {group} leads to {other}, not to {wanted}",
                 s.state
@@ -82,7 +83,8 @@ impl Oracle for Resumable {
     fn published(&mut self, _book: &Book, _at: Micros, node: usize, view: &View) -> Finding {
         self.note_routes(node, view);
         for (id, switchover) in view.ledger.switchovers() {
-            let (state, epoch) = (switchover.state, switchover.epoch);
+            let state = switchover.state;
+            let epoch = switchover.epoch;
             let first = !self.seen.contains_key(id);
             let seen = self.seen.entry(*id).or_insert((view.applied, state, epoch));
             if seen.0 > view.applied {

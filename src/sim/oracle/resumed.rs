@@ -75,7 +75,8 @@ impl Resumed {
             format!("input {number} cannot be written down and read back: {error}")
         })?;
         copy.handle(now, input.clone());
-        let (mut same, mut gave) = (Digest::default(), Vec::new());
+        let mut same = Digest::default();
+        let mut gave = Vec::new();
         while let Some(output) = copy.poll() {
             super::replay::digest_whole(&mut same, &mut self.states, &output);
             gave.push(output.kind());
@@ -147,7 +148,8 @@ mod tests {
         };
         let mut now = Moment::ZERO;
         let mut first = Controller::start(now, boot)?;
-        let (mut resumed, mut states) = (Resumed::new(1), States::default());
+        let mut resumed = Resumed::new(1);
+        let mut states = States::default();
         for number in 0..6_000 {
             now = now + Duration::from_millis(20);
             first.handle(now, Input::TimePassed);

@@ -66,7 +66,8 @@ impl Settings {
     /// Returns a message if they contradict the log.
     pub fn shown(&mut self, node: usize, view: &View) -> Finding {
         let Some(cluster) = &view.cluster else { return Ok(()) };
-        let (applied, version) = (view.applied, view.ledger.config_version());
+        let applied = view.applied;
+        let version = view.ledger.config_version();
         while (self.in_force.len() as u64) < version {
             self.take_force(view, cluster)?;
         }

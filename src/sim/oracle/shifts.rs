@@ -44,14 +44,16 @@ impl Shifts {
             let fit =
                 before.compared.as_ref().is_some_and(|it| it.found == StepComparisonResult::Fit);
             if let Some(compared) = before.compared.as_ref().filter(|it| fit && plainly_worse(it)) {
-                let (id, to) = (shift.id, &shift.to);
+                let id = shift.id;
+                let to = &shift.to;
                 return Err(format!("{id} took {to} for fit: {compared:?}"));
             }
             if let Some(Compared { home, to, .. }) = before.compared.as_ref().filter(|_| fit)
                 && let counted = all(home).min(all(to))
                 && counted < shift.answers
             {
-                let (id, needed) = (shift.id, shift.answers);
+                let id = shift.id;
+                let needed = shift.answers;
                 return Err(format!("{id} continued after {counted} of {needed} connections"));
             }
             let lasted = after.since.at.0 - before.since.at.0 >= shift.bake_ms;

@@ -50,7 +50,8 @@ impl Verified {
             let mut shown = shown.into_iter().flatten();
             shown.any(|(shown, at)| *shown >= epoch && *at <= written)
         };
-        let (shown, of) = (serve.iter().filter(showed).count(), serve.len());
+        let shown = serve.iter().filter(showed).count();
+        let of = serve.len();
         if 2 * shown < of {
             let what = format!("{shown} of {of} DNS servers had shown epoch {epoch}");
             return Err(format!("{} is done, and {what}", s.id));

@@ -25,7 +25,8 @@ pub(super) fn ways_words(action: &Action) -> (&'static str, String) {
     match action {
         Action::CutApi { from, on, span: length, .. } => {
             let word = if *on { "out of" } else { "in" };
-            let (from, length) = (outsider(*from), for_words(*length));
+            let from = outsider(*from);
+            let length = for_words(*length);
             ("shut", format!("is {word} reach of {from}{length}"))
         }
         Action::RoughApi { from, rough, .. } if *rough != LinkQuality::default() => {

@@ -92,7 +92,8 @@ impl Recorder {
     }
 
     fn doubled_words(&self, frames: &Frames, twice: u32, within: Micros) -> String {
-        let (link, within) = (self.link_words(frames), span(within));
+        let link = self.link_words(frames);
+        let within = span(within);
         format!("{}.{} % of {link} come twice, up to {within} late", twice / 10, twice % 10)
     }
 
@@ -298,7 +299,8 @@ impl Recorder {
             Action::Cut { from, to, one_way, span: length } => {
                 let ways = if *one_way { "hears nothing of" } else { "is cut from" };
                 let (one, other) = if *one_way { (*to, *from) } else { (*from, *to) };
-                let (one, other) = (self.name(one), self.name(other));
+                let one = self.name(one);
+                let other = self.name(other);
                 let text = format!("{one} {ways} {other}{}", for_words(*length));
                 (network, "cut", text)
             }

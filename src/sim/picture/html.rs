@@ -158,17 +158,21 @@ impl<'a> Data<'a> {
         let lanes = lanes.collect();
         let events = Columns::new(picture.events.iter().map(|event| {
             let class = texts.place(event.class.word());
-            let (kind, text) = (texts.place(event.kind), texts.place(&event.text));
+            let kind = texts.place(event.kind);
+            let text = texts.place(&event.text);
             (event.at, [event.lane as u64, class, kind, text])
         }));
         let bands = Columns::new(picture.bands.iter().map(|band| {
-            let (kind, text) = (texts.place(band.kind), texts.place(&band.text));
+            let kind = texts.place(band.kind);
+            let text = texts.place(&band.text);
             (band.from, [band.until - band.from, band.lane as u64, kind, text])
         }));
         let mut sorts = BTreeMap::new();
         let messages = Columns::new(picture.messages.iter().map(|message| {
-            let (from, to) = (message.from as u64, message.to as u64);
-            let (kind, text) = (texts.place(message.kind), texts.place(&message.text));
+            let from = message.from as u64;
+            let to = message.to as u64;
+            let kind = texts.place(message.kind);
+            let text = texts.place(&message.text);
             let fate = texts.place(message.fate.word());
             let next = sorts.len() as u64;
             let sort = *sorts.entry([from, to, kind, fate, text]).or_insert(next);

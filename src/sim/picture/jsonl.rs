@@ -115,11 +115,15 @@ fn rest(picture: &Picture) -> impl Iterator<Item = Line<'_>> {
         })
     });
     let faults = picture.bands.iter().map(move |band| {
-        let (at_us, until_us, text) = (band.from, band.until, band.text.as_str());
+        let at_us = band.from;
+        let until_us = band.until;
+        let text = band.text.as_str();
         (at_us, Line::Fault { at_us, until_us, lane: lane(band.lane), kind: band.kind, text })
     });
     let events = picture.events.iter().map(move |event| {
-        let (at_us, class, text) = (event.at, event.class.word(), event.text.as_str());
+        let at_us = event.at;
+        let class = event.class.word();
+        let text = event.text.as_str();
         (at_us, Line::Event { at_us, lane: lane(event.lane), class, kind: event.kind, text })
     });
     let messages = picture.messages.iter().map(move |message| {

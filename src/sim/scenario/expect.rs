@@ -120,7 +120,9 @@ impl Expectation {
             ["never", rest @ ..] => (Claim::Never, rest),
             _ => return Err("write `must see`, `must hold` or `never`".to_owned()),
         };
-        let (mut after, mut before, mut words) = (0, Micros::MAX, words);
+        let mut after = 0;
+        let mut before = Micros::MAX;
+        let mut words = words;
         while let [rest @ .., when @ ("after" | "before"), time] = words {
             let said = if *when == "after" { after > 0 } else { before < Micros::MAX };
             if said {

@@ -32,7 +32,8 @@ pub(super) fn parse(text: &str) -> Result<Scenario, Vec<ScenarioError>> {
     let mut errors = Vec::new();
     let mut said: BTreeSet<&str> = BTreeSet::new();
     let mut times: Vec<(usize, Micros)> = Vec::new();
-    let (mut lines, mut on) = (Vec::new(), Vec::new());
+    let mut lines = Vec::new();
+    let mut on = Vec::new();
     // Some editors add a byte order mark.
     for (number, line) in text.trim_start_matches('\u{feff}').lines().enumerate() {
         let number = number + 1;

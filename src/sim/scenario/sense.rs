@@ -47,7 +47,8 @@ pub(super) fn missing(scenario: &Scenario, lines: &[usize], on: &[usize]) -> Vec
 
 /// Removes the actions and triggers that refer to parts which the run does not have.
 pub fn keep_what_makes_sense(scenario: &mut Scenario) {
-    let (params, extra) = (scenario.params.clone(), brings_extra(scenario));
+    let params = scenario.params.clone();
+    let extra = brings_extra(scenario);
     let there = |action: &Action| lacks(&params, extra, action).is_none();
     scenario.actions.retain(|(_, action)| there(action));
     scenario.triggers.retain(|(_, action): &(Trigger, Action)| there(action));
@@ -74,7 +75,8 @@ fn lacks(params: &Params, extra: bool, action: &Action) -> Option<&'static str> 
     if lasts(action) == Some(0) {
         return Some("the duration must be more than 0");
     }
-    let (observers, two) = (params.shape.observers, params.shape.two_groups);
+    let observers = params.shape.observers;
+    let two = params.shape.two_groups;
     let place = |place: usize| place.checked_sub(MEMBERS.len()).is_none_or(|nth| nth < observers);
     let who =
         |who: ProcessSelector| !matches!(who, ProcessSelector::Observer(nth) if nth >= observers);
@@ -106,7 +108,8 @@ fn lacks(params: &Params, extra: bool, action: &Action) -> Option<&'static str> 
         }
         Action::Plane { service: Some(service), .. } => (two || *service != SECOND_GROUP.1, GROUPS),
         Action::Agent { which, .. } | Action::AgentDoom { which, .. } => {
-            let (there, carriers) = (params.shape.exclusive.is_some(), params.shape.carriers);
+            let there = params.shape.exclusive.is_some();
+            let carriers = params.shape.carriers;
             if *which < AGENTS {
                 (there, NO_AGENTS)
             } else {

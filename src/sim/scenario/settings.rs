@@ -306,7 +306,8 @@ fn write_weather(weather: &NetworkConditions, usual: &NetworkConditions) -> Vec<
     let mut lines = Vec::new();
     let delays = |weather: &NetworkConditions| (weather.delay_min, weather.delay_spread);
     if delays(weather) != delays(usual) {
-        let (min, most) = (weather.delay_min, weather.delay_min + weather.delay_spread);
+        let min = weather.delay_min;
+        let most = weather.delay_min + weather.delay_spread;
         lines.push(format!("world delay {} to {}", time(min), time(most)));
     }
     if weather.loss > 0 {

@@ -27,7 +27,8 @@ fn draw_frame_fault(rng: &mut Rng, frames: Frames, least: u64, latest: Micros) -
     match rng.below(5) {
         0 | 1 => (Action::Lose { frames, lost: some(rng) }, Action::Lose { frames, lost: 0 }),
         2 => {
-            let (twice, within) = (some(rng), rng.between(MS, 2 * SECOND));
+            let twice = some(rng);
+            let within = rng.between(MS, 2 * SECOND);
             let strike = Action::Double { frames, twice, within };
             (strike, Action::Double { frames, twice: 0, within: 0 })
         }
@@ -49,7 +50,8 @@ impl Plan {
     ) {
         match kind {
             Fault::Lie => {
-                let (plane, state) = (rng.place(2), ServiceState::Lies);
+                let plane = rng.place(2);
+                let state = ServiceState::Lies;
                 self.put(at, Action::Plane { plane, service: None, state });
                 self.put(end, Action::Plane { plane, service: None, state: ServiceState::Up });
             }
@@ -69,14 +71,16 @@ impl Plan {
             Fault::Rough => {
                 let from = *rng.pick(&Outsider::ALL);
                 let some = |rng: &mut Rng| u32::try_from(rng.between(0, 700)).unwrap_or(0);
-                let (lost, twice) = (some(rng), if rng.chance(500) { some(rng) } else { 0 });
+                let lost = some(rng);
+                let twice = if rng.chance(500) { some(rng) } else { 0 };
                 let late = rng.small(3 * SECOND);
                 let who = if rng.chance(400) { ProcessSelector::All } else { who };
                 self.put(
                     at,
                     Action::RoughApi { who, from, rough: LinkQuality { lost, twice, late } },
                 );
-                let (who, rough) = (ProcessSelector::All, LinkQuality::default());
+                let who = ProcessSelector::All;
+                let rough = LinkQuality::default();
                 self.put(end, Action::RoughApi { who, from, rough });
             }
             Fault::Gateway => {

@@ -27,7 +27,8 @@ impl Plan {
         ask(at, ClientOperation::Configure(WITH_EXTRA));
         // The group's home is the second plane. Move it to the first, so that it restarts at home
         // while an agent here may still be active.
-        let (to, forced) = (Some(first), true);
+        let to = Some(first);
+        let forced = true;
         let moved = ClientOperation::Switch { group: group(EXTRA), to, forced, loss: None };
         ask(at + rng.between(SECOND, 2 * SECOND), moved);
         let gone = at + rng.between(3 * SECOND, 5 * SECOND);

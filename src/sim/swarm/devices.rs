@@ -34,7 +34,8 @@ impl Plan {
         while at < HEALED_AT - 4 * SECOND {
             match rng.place(4) {
                 0 => {
-                    let (which, trouble) = (rng.place(AGENTS), *rng.pick(&DeviceTrouble::HONEST));
+                    let which = rng.place(AGENTS);
+                    let trouble = *rng.pick(&DeviceTrouble::HONEST);
                     let span = rng.between(SECOND, 8 * SECOND);
                     self.put(at, Action::Device { which, trouble, span });
                 }
@@ -77,7 +78,8 @@ impl Plan {
             let trouble = DeviceTrouble::Late;
             self.put(at, Action::Device { which, trouble, span: late });
             // Later requests to the device get no response.
-            let (trouble, span) = (DeviceTrouble::Hangs, grace + 4 * SECOND);
+            let trouble = DeviceTrouble::Hangs;
+            let span = grace + 4 * SECOND;
             self.put(again - 200 * MS, Action::Device { which, trouble, span });
         }
         self.fence(at + 100 * MS, group);

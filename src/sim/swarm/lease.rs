@@ -52,7 +52,8 @@ impl Plan {
         let pause = rng.between(SECOND, 8 * SECOND);
         let mut at = FAULTS_FROM + rng.below(3 * SECOND);
         while at < HEALED_AT - SECOND {
-            let (which, trouble) = (rng.place(AGENTS), *rng.pick(&AgentTrouble::ALL));
+            let which = rng.place(AGENTS);
+            let trouble = *rng.pick(&AgentTrouble::ALL);
             let span = MS + rng.small(8 * SECOND);
             self.put(at, Action::Agent { which, trouble, span });
             self.struck += 1;

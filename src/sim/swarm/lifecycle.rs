@@ -66,7 +66,8 @@ impl Plan {
         self.lifecycle(at, LifecycleAction::OldControllers(how, span));
         if self.params.shape.exclusive.is_some() && rng.chance(600) {
             // The agents learn of the restore late.
-            let (from, span) = (Outsider::Agents, Some(rng.between(SECOND, 15 * SECOND)));
+            let from = Outsider::Agents;
+            let span = Some(rng.between(SECOND, 15 * SECOND));
             self.put(restore, Action::CutApi { who: ProcessSelector::All, from, on: true, span });
         }
     }

@@ -64,7 +64,8 @@ impl Plan {
     /// Injects a fault around the steps that follow a promotion.
     fn strike_step(&mut self, rng: &mut Rng, (begun, promoted): (Micros, Micros), seat: usize) {
         let other = (seat + 1 + rng.place(2)) % self.nodes();
-        let (soon, span) = (promoted + rng.below(40 * MS), rng.between(100 * MS, 4 * SECOND));
+        let soon = promoted + rng.below(40 * MS);
+        let span = rng.between(100 * MS, 4 * SECOND);
         let down = Some(span);
         match rng.below(7) {
             0 => {
@@ -76,7 +77,8 @@ impl Plan {
             ),
             // One member misses the change of membership, and then the leader dies.
             2 => {
-                let (who, ways) = (ProcessSelector::Node(other), Ways::In);
+                let who = ProcessSelector::Node(other);
+                let ways = Ways::In;
                 self.put_before_healing(
                     promoted - 100 * MS,
                     Action::CutOff { who, ways, span: down },

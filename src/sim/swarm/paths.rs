@@ -30,8 +30,8 @@ impl Plan {
             // only users.
             let faults = [PathState::Blocked, PathState::Crossed, PathState::Saturated];
             let state = *rng.pick(if via == Via::Dns { &faults[..2] } else { &faults });
-            let (plane, end) =
-                (rng.place(2), (at + rng.between(SECOND, 12 * SECOND)).min(HEALED_AT - MS));
+            let plane = rng.place(2);
+            let end = (at + rng.between(SECOND, 12 * SECOND)).min(HEALED_AT - MS);
             self.put(at, Action::Path { via, plane, state });
             self.put(end, Action::Path { via, plane, state: PathState::Open });
             let group = crate::cluster::group("shop");

@@ -217,8 +217,8 @@ impl Plan {
             self.put(at, Action::Ask { who, wish: ClientOperation::Read });
             self.put(at + 4 * MS, Action::DiskStall { who, span: stall });
             let plane = self.cluster.planes[rng.place(2)].name.clone();
-            let (who, wish) =
-                (ProcessSelector::Leader, ClientOperation::Drain { plane, on: false });
+            let who = ProcessSelector::Leader;
+            let wish = ClientOperation::Drain { plane, on: false };
             self.put(at + rng.between(20 * MS, 120 * MS), Action::Ask { who, wish });
             for later in [200, 450, 800] {
                 let at = at + (later + rng.below(80)) * MS;

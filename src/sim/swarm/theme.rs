@@ -237,7 +237,8 @@ impl Script<'_> {
 
     /// Schedules a planned switchover of `shop` to the other plane.
     fn switch(&mut self, at: Micros) {
-        let (group, to) = (group("shop"), None);
+        let group = group("shop");
+        let to = None;
         self.ask_leader(at, ClientOperation::Switch { group, to, forced: false, loss: None });
     }
 

@@ -50,7 +50,8 @@ pub(super) fn cure(
 
 /// Returns the first index below `count` that passes, assuming that all later ones pass too.
 fn smallest(count: usize, passes: impl Fn(usize) -> bool) -> Option<usize> {
-    let (mut failed, mut step) = (None, 2);
+    let mut failed = None;
+    let mut step = 2;
     let mut passed = loop {
         let place = failed.map_or(0, |failed: usize| failed + step).min(count.checked_sub(1)?);
         if passes(place) {

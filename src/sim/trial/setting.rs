@@ -305,7 +305,8 @@ fn keep_relations(cluster: &mut Cluster) {
 
 /// Returns the keys whose values differ between two clusters.
 pub fn changes(before: &Cluster, after: &Cluster) -> Vec<Change> {
-    let (old, new) = (written(before), written(after));
+    let old = written(before);
+    let new = written(after);
     let differs = |((key, before), (_, after)): ((String, String), (String, String))| {
         (before != after).then_some(Change { key, before, after })
     };

@@ -7,7 +7,6 @@ use biplane_kernel::controller::{
 };
 use biplane_kernel::domain::is_before_restore;
 use biplane_kernel::lease::{AgentInput, AgentOutput, RenewalReply};
-use biplane_kernel::ledger;
 
 use super::agents::{AGENT_POLL_INTERVAL, Holders};
 use super::env::Env;
@@ -230,14 +229,16 @@ impl Holders {
 
     /// Sends a controller's lease table to an agent, with the extra delay `late`.
     pub(super) fn send_table(&mut self, env: &mut Env, which: usize, view: &View, late: Micros) {
-        let input = Box::new(AgentInput::Followed(ledger::lease_entries(&view.ledger)));
+        let input = Box::new(AgentInput::Followed(view.ledger.lease_entries()));
         if self.hosts[which].cut_until > env.now {
             return;
         }
         let host = &mut self.hosts[which];
         let at = host.shown.max(env.now + MS + late);
         host.shown = at.max(host.late_until);
-        let (at, life, index) = (host.shown, host.life, view.applied);
+        let at = host.shown;
+        let life = host.life;
+        let index = view.applied;
         env.queue.put(at, Event::Holder(HolderEvent::AgentTold { which, life, index, input }));
     }
 

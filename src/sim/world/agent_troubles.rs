@@ -145,7 +145,8 @@ impl Holders {
         trouble: AgentTrouble,
         span: Micros,
     ) {
-        let (now, host) = (env.now, &mut self.hosts[which]);
+        let now = env.now;
+        let host = &mut self.hosts[which];
         match trouble {
             AgentTrouble::Last => host.last_until = now + span,
             AgentTrouble::CutOff => {

@@ -121,8 +121,9 @@ impl Holders {
             gateways.all[gateway].restart();
         }
         self.hosts[which].life += 1;
-        let (holder, plane, groups) =
-            (self.holder(env, which), self.plane_name(env, which), exclusive(env));
+        let holder = self.holder(env, which);
+        let plane = self.plane_name(env, which);
+        let groups = exclusive(env);
         let now = env.now;
         let host = &mut self.hosts[which];
         let fenced =
@@ -308,7 +309,8 @@ impl Holders {
         let host = &mut self.hosts[which];
         host.hooks.insert(group.clone(), (HookKind::Check, of.0, of.1));
         let at = (env.now + 20 * MS).max(host.hang_until);
-        let (life, number) = (host.life, of.1);
+        let life = host.life;
+        let number = of.1;
         env.queue.put(
             at,
             Event::Holder(HolderEvent::HookEnds(HookEnd {

@@ -57,7 +57,8 @@ impl StandaloneObserver {
 impl Processes {
     /// Starts an observer's process.
     pub(super) fn start_beside(&mut self, env: &mut Env, nth: usize) {
-        let (now, seed) = (env.now, env.params.seed);
+        let now = env.now;
+        let seed = env.params.seed;
         let observer = &mut self.beside[nth];
         if observer.lives() {
             return;
@@ -75,7 +76,8 @@ impl Processes {
             seed,
         };
         observer.machine = Some(Box::new(Observer::start(observer.clock.read(now), boot)));
-        let (life, node) = (observer.life, self.nodes.len() + nth);
+        let life = observer.life;
+        let node = self.nodes.len() + nth;
         env.note(Note::Beside(nth, trace::STARTS));
         env.queue.put(now, Event::WallClock { node, life });
     }
@@ -95,7 +97,8 @@ impl Processes {
     pub(super) fn crash_beside_for(&mut self, env: &mut Env, nth: usize, down: Micros) {
         if self.beside[nth].lives() {
             self.crash_beside(env, nth);
-            let (life, node) = (self.beside[nth].life, self.nodes.len() + nth);
+            let life = self.beside[nth].life;
+            let node = self.nodes.len() + nth;
             env.queue.put(env.now + down, Event::Start { node, life });
         }
     }

@@ -33,7 +33,8 @@ pub(super) fn fingerprints(bundle: &BTreeSet<u32>) -> Vec<Fingerprint> {
 
 /// Records at each controller the gateways and agents that follow it.
 pub(super) fn note_visits(world: &mut World) {
-    let (at, gateways) = (world.env.now, world.certificates.gateways);
+    let at = world.env.now;
+    let gateways = world.certificates.gateways;
     let carriers = world.gateways.all.iter().filter(|gateway| gateway.up);
     let carriers = carriers.map(|gateway| (gateway.follows, gateways, Outsider::Gateway));
     let agents = world.holders.hosts.iter().take(AGENTS);
@@ -50,7 +51,8 @@ pub(super) fn note_visits(world: &mut World) {
 
 /// Queries each controller as a client with these files. Returns `None` if none responds.
 pub(super) fn take(world: &World, client: &Files) -> Option<Census> {
-    let (certificates, now) = (&world.certificates, world.env.now);
+    let certificates = &world.certificates;
+    let now = world.env.now;
     let answers = |node: &usize| {
         world.processes.is_running_unpaused(*node)
             && !world.env.ways.is_shut(*node, Outsider::Clients)
@@ -67,7 +69,8 @@ pub(super) fn take(world: &World, client: &Files) -> Option<Census> {
 
 /// Returns the report of the controller at `node` about a party.
 fn report(world: &World, node: usize, party: usize) -> Party {
-    let (certificates, processes) = (&world.certificates, &world.processes);
+    let certificates = &world.certificates;
+    let processes = &world.processes;
     let kind = match party.checked_sub(certificates.gateways) {
         None if party < processes.seats => PartyKind::Controller,
         None => PartyKind::Observer,

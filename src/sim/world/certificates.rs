@@ -156,10 +156,11 @@ pub(super) fn look(world: &mut World) {
     let now = world.env.now;
     world.env.queue.put(now + CERTIFICATE_POLL_INTERVAL, Event::CertificatesLook);
     for nth in 0..world.certificates.parties.len() {
-        let (mut is_new, mut is_due) =
-            (false, (now / CERTIFICATE_POLL_INTERVAL + nth as u64).is_multiple_of(RELOAD));
+        let mut is_new = false;
+        let mut is_due = (now / CERTIFICATE_POLL_INTERVAL + nth as u64).is_multiple_of(RELOAD);
         if nth < world.certificates.gateways {
-            let (place, processes) = (place_of(world, nth), &world.processes);
+            let place = place_of(world, nth);
+            let processes = &world.processes;
             let life = processes.life_at(place);
             let known = world.certificates.lives.insert(nth, life) == Some(life);
             is_new = !known || !processes.lives_at(place);
@@ -178,7 +179,8 @@ pub(super) fn look(world: &mut World) {
 /// `heal` must not open a link with a bad certificate.
 pub(super) fn shake_hands(world: &mut World) {
     let Some(authority) = &world.certificates.authority else { return };
-    let (now, parties) = (world.env.now, &world.certificates.parties);
+    let now = world.env.now;
+    let parties = &world.certificates.parties;
     let files = |place: usize| &parties[party_at(world, place)].loaded;
     let places = world.processes.nodes.len() + world.processes.beside.len();
     let pairs = (0..places).flat_map(|one| (0..places).map(move |other| (one, other)));

@@ -48,7 +48,8 @@ impl Holders {
         let troubles = self.device_troubles.get(&which).copied();
         let trouble = troubles.filter(|(_, until)| *until > env.now);
         let rng = &mut env.streams.planes;
-        let (acts, back) = (20 * MS + rng.small(400 * MS), 2 * SECOND + rng.small(6 * SECOND));
+        let acts = 20 * MS + rng.small(400 * MS);
+        let back = 2 * SECOND + rng.small(6 * SECOND);
         let answers = acts + MS + rng.small(20 * MS);
         let done = || Ok(ReceiptOutcome::CutOff { host: host.clone(), said: "off".to_owned() });
         let (cuts, after, outcome) = match trouble {

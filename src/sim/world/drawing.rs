@@ -15,7 +15,8 @@ use crate::queue::Micros;
 
 /// Records the initial quality of the network.
 pub(super) fn draw_beginning(env: &mut Env) {
-    let (weather, probe_loss) = (env.network.weather, env.params.probe_loss);
+    let weather = env.network.weather;
+    let probe_loss = env.params.probe_loss;
     env.draw(|picture, at| picture.weather(at, &weather, probe_loss));
 }
 
@@ -31,7 +32,8 @@ pub(super) fn draw_action(env: &mut Env, processes: &Processes, planes: &Planes,
 
 /// Records the state of all faults after an action.
 pub(super) fn draw_truth(env: &mut Env, planes: &Planes, gateways: &Gateways, calm: bool) {
-    let (weather, probe_loss) = (env.network.weather, env.params.probe_loss);
+    let weather = env.network.weather;
+    let probe_loss = env.params.probe_loss;
     let Some(picture) = &mut env.picture else { return };
     let paths = (&env.network, &env.ways);
     picture.truth(env.now, paths, planes, &gateways.all);

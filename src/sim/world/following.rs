@@ -173,7 +173,8 @@ impl DnsServers {
         gateways: &Gateways,
         place: usize,
     ) {
-        let (now, moment) = (env.now, Moment::from_micros(env.now));
+        let now = env.now;
+        let moment = Moment::from_micros(env.now);
         let Some(desk) = &mut self.servers[place] else { return };
         if now - desk.looked > STOOD_STILL {
             desk.following.woke(moment);

@@ -168,7 +168,8 @@ impl Gateways {
             self.all[which].follows = (self.all[which].follows + 1) % processes.seats;
             env.see(Class::GatewayMoved);
         }
-        let (planes, names) = (&planes, &env.cluster.planes);
+        let planes = &planes;
+        let names = &env.cluster.planes;
         self.all[which].carry([&names[0].name, &names[1].name], |group, plane| {
             let arrives = planes.paths.user_arrives(Via::Gateway(which), plane);
             arrives.map_or(Served::Failed, |plane| planes.served(group, plane))

@@ -77,7 +77,8 @@ impl Goals {
 
     /// Records a write of the leader of `term`. `led` is the highest term that any node has led.
     fn wrote(&mut self, node: usize, term: u64, led: u64, batch: &PersistBatch) {
-        let (alone, deposed) = (self.is_alone(node), led > term);
+        let alone = self.is_alone(node);
+        let deposed = led > term;
         if !alone && !deposed {
             return;
         }

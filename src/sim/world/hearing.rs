@@ -22,7 +22,8 @@ pub(super) fn note_connectivity(env: &mut Env, processes: &Processes, gateways: 
     };
     let calm = smooth && !env.network.any_cut() && nodes().all(runs);
     let heard = calm && gateways.all.iter().all(|gateway| gateway.up) && nodes().all(open);
-    let (now, book) = (env.now, &mut env.book);
+    let now = env.now;
+    let book = &mut env.book;
     book.calm_since = calm.then(|| book.calm_since.unwrap_or(now));
     book.heard_since = heard.then(|| book.heard_since.unwrap_or(now));
 }

@@ -9,7 +9,7 @@ use biplane_kernel::consensus::{HardState, PersistBatch, Recovered, SnapshotReco
 use biplane_kernel::controller::Boot;
 use biplane_kernel::domain::{Incarnation, Lineage, MemberId};
 use biplane_kernel::ledger::{
-    AskState, Ledger, Member, RESTORE_SINCE, RULESET, Restore, first_member_id, lineage_of,
+    AskState, Ledger, Member, RESTORE_SINCE, RULESET, Restore, first_member_id,
 };
 
 use super::World;
@@ -76,7 +76,8 @@ fn back_up(world: &mut World) -> Done {
 /// Builds the input of `biplane restore` for an operator who knows the last generation and the
 /// current routes.
 fn restore_of(world: &World, backup: &Ledger, lost: &Ledger) -> Option<Restore> {
-    let (config, generation) = (backup.config()?, lost.generation() + 1);
+    let config = backup.config()?;
+    let generation = lost.generation() + 1;
     let ids = (first_member_id(backup, generation).0..).map(MemberId);
     let members = ids.zip(world.env.cluster.members.values());
     let routes = lost.routes().iter().filter(|(group, _)| backup.routes().contains_key(*group));
@@ -104,7 +105,7 @@ fn restore(world: &mut World) -> Done {
             return Ok(());
         }
     };
-    let mut disks = Stores { lineage: lineage_of(&lost), boots: Vec::new() };
+    let mut disks = Stores { lineage: lost.lineage(), boots: Vec::new() };
     for place in 0..world.processes.nodes.len() {
         world.processes.crash(&mut world.env, &mut world.dns, place);
         let node = &mut world.processes.nodes[place];
@@ -140,8 +141,10 @@ fn longer_leases_end(world: &World, backup: &Ledger) -> Option<Micros> {
 /// Returns the contents of a store that has this state and no log.
 fn store_with(ledger: &Ledger) -> (SnapshotRecord, HardState) {
     let config = ledger.config().expect("a backup has a configuration");
-    let (index, term) = (ledger.index(), ledger.term());
-    let (membership, data) = (ledger.members().membership(config), ledger.pack().into());
+    let index = ledger.index();
+    let term = ledger.term();
+    let membership = ledger.members().membership(config);
+    let data = ledger.pack().into();
     (SnapshotRecord { index, term, membership, data }, HardState { term, vote: 0, commit: index })
 }
 
@@ -149,21 +152,23 @@ fn store_with(ledger: &Ledger) -> (SnapshotRecord, HardState) {
 fn copies_of(world: &World, backup: &Ledger) -> Stores {
     let config = backup.config().expect("a backup has a configuration");
     let (snapshot, hard_state) = store_with(backup);
-    let (snapshot, entries) = (Some(snapshot), Vec::new());
+    let snapshot = Some(snapshot);
+    let entries = Vec::new();
     let recovered = Recovered { incarnation: LATE_START, hard_state, snapshot, entries };
     let boot = |me: &MemberId| {
         let seat = world.env.book.seat_of(*me);
         let boot = world.processes.nodes[seat].boot(&world.env, recovered.clone());
         (seat, Boot { me: *me, cluster: Arc::clone(config), ..boot })
     };
-    Stores { lineage: lineage_of(backup), boots: config.members.keys().map(boot).collect() }
+    Stores { lineage: backup.lineage(), boots: config.members.keys().map(boot).collect() }
 }
 
 /// Starts each member on a new disk that holds this state.
 fn start_from(world: &mut World, ledger: &Ledger) {
     let config = ledger.config().expect("a restored state has a configuration");
     let (snapshot, hard_state) = store_with(ledger);
-    let (snapshot, hard_state) = (Some(snapshot), Some(hard_state));
+    let snapshot = Some(snapshot);
+    let hard_state = Some(hard_state);
     let first = PersistBatch { snapshot, hard_state, ..PersistBatch::default() };
     let founders: Vec<MemberId> = config.members.keys().copied().collect();
     for (place, id) in founders.iter().enumerate() {

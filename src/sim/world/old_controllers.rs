@@ -16,7 +16,6 @@ use biplane_kernel::controller::{
 };
 use biplane_kernel::domain::{Kinship, Lineage, MemberId, Moment, is_before_restore};
 use biplane_kernel::lease::GroupLease;
-use biplane_kernel::ledger::lineage_of;
 
 use super::World;
 use super::agents::AGENT_POLL_INTERVAL;
@@ -80,8 +79,10 @@ impl OldControllers {
 /// Starts the old controllers. Their writes are not stored, so they can return only once per
 /// restore.
 pub(super) fn start(world: &mut World, how: Return, span: Micros) -> Result<(), &'static str> {
-    let (old, now) = (&mut world.old, world.env.now);
-    let (disks, copies) = (std::mem::take(&mut old.disks), std::mem::take(&mut old.copies));
+    let old = &mut world.old;
+    let now = world.env.now;
+    let disks = std::mem::take(&mut old.disks);
+    let copies = std::mem::take(&mut old.copies);
     let Stores { lineage, boots } = if how == Return::FromCopies { copies } else { disks };
     if boots.is_empty() {
         return Err("no restore had left a disk behind");
@@ -92,7 +93,9 @@ pub(super) fn start(world: &mut World, how: Return, span: Micros) -> Result<(), 
         let inbox = vec![Input::WallClock(world.processes.nodes[seat].clock.wall(now))];
         match Controller::start(Moment::from_micros(now), boot).map(Box::new) {
             Ok(controller) => {
-                let (view, dials, in_reach) = (None, now, None);
+                let view = None;
+                let dials = now;
+                let in_reach = None;
                 old.running.push(OldController {
                     seat,
                     id,
@@ -160,7 +163,8 @@ pub(super) fn turn(world: &mut World) {
 /// Connects an old controller to its peers' addresses, where restored controllers listen, and
 /// applies the production rule at both ends. Returns false if the old controller stops.
 fn survives_hellos(world: &mut World, old: &mut OldController) -> bool {
-    let (now, seat) = (world.env.now, old.seat);
+    let now = world.env.now;
+    let seat = old.seat;
     let linked = |place: &usize| {
         *place != seat
             && world.processes.is_running_unpaused(*place)
@@ -174,7 +178,7 @@ fn survives_hellos(world: &mut World, old: &mut OldController) -> bool {
         return true;
     }
     old.dials = now + Micros::try_from(BACKOFF_MAX.as_micros()).expect("a few seconds");
-    let restored = lineage_of(&world.replacements.newest());
+    let restored = world.replacements.newest().lineage();
     if restored.meets(world.old.lineage) == Kinship::Older {
         world.old.heard.insert(place, now);
         let old_controllers = vec![format!("192.0.2.{}", seat + 1)];

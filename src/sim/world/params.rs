@@ -108,7 +108,8 @@ impl Params {
         let Some(first) = cluster.members.values().next().filter(|_| self.spare) else {
             return Arc::clone(cluster);
         };
-        let (id, name) = (MemberId(u64::MAX), MemberName::new("spare").expect("a good name"));
+        let id = MemberId(u64::MAX);
+        let name = MemberName::new("spare").expect("a good name");
         let member_address = Address::Socket(([192, 0, 2, 255], 1).into());
         let mut machines = cluster.as_ref().clone();
         machines.members.insert(id, Member { id, name, member_address, ..first.clone() });

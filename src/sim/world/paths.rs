@@ -186,7 +186,8 @@ impl GatewayChecks {
 
     fn serve_users(&mut self, env: &mut Env, planes: &Planes, gateway: &Gateway, which: usize) {
         let Some((cluster, _)) = &self.told else { return };
-        let (via, mut counted) = (Via::Gateway(which), std::mem::take(&mut self.report.users));
+        let via = Via::Gateway(which);
+        let mut counted = std::mem::take(&mut self.report.users);
         for (group, &epoch) in gateway.epochs() {
             let Some(settings) = cluster.groups.get(group) else { continue };
             let Some(sent_to) = gateway.plane(group).and_then(|it| cluster.plane_index(it)) else {
@@ -282,7 +283,8 @@ impl ControllerChecks {
     ) -> ControllerReport {
         let mut report = ControllerReport::default();
         for wanted in view.wiring.address_checks() {
-            let (group, host) = (&wanted.group, wanted.host.clone());
+            let group = &wanted.group;
+            let host = wanted.host.clone();
             let Some((plane, route)) =
                 env.cluster.plane_index(&wanted.plane).zip(view.routes.get(group))
             else {
@@ -300,7 +302,8 @@ impl ControllerChecks {
             if result.passed() {
                 self.reached.insert(address.clone());
             }
-            let (plane, has_passed) = (wanted.plane.clone(), self.reached.contains(&address));
+            let plane = wanted.plane.clone();
+            let has_passed = self.reached.contains(&address);
             let checked = AddressChecked { plane, host, epoch: route.epoch, result, has_passed };
             report.addresses.entry(group.clone()).or_default().push(checked);
         }
@@ -320,7 +323,8 @@ fn visit(
 ) -> bool {
     let answered_by = planes.paths.user_arrives(via, tried);
     let ok = answered_by.is_some_and(|plane| planes.served(group, plane) != Served::Failed);
-    let (now, visit) = (env.now, Visit { group: group.clone(), via, sent_to, answered_by, ok });
+    let now = env.now;
+    let visit = Visit { group: group.clone(), via, sent_to, answered_by, ok };
     env.ask_oracles(|oracle, book| oracle.visited(book, now, &visit));
     ok
 }

@@ -186,7 +186,8 @@ impl World {
     /// requires.
     pub(super) fn look_at_members(&mut self) {
         self.env.queue.put(self.env.now + OPERATOR_POLL_INTERVAL, Event::MembersLook);
-        let (ledger, spare) = (Arc::clone(&self.replacements.newest), self.spare());
+        let ledger = Arc::clone(&self.replacements.newest);
+        let spare = self.spare();
         if self.spare_is_free() && !self.replacements.deaf {
             self.processes.crash(&mut self.env, &mut self.dns, spare);
         }

@@ -89,7 +89,8 @@ impl Scripted {
                 if probe.outcome.is_none()
                     && matches!(probe.target, Some(Target::Service { .. })) =>
             {
-                let (began, timeout) = (probe.began.1, timeout_of(&probe.order));
+                let began = probe.began.1;
+                let timeout = timeout_of(&probe.order);
                 let ProbeReply { after, outcome } = script(node, &probe.order.target, began);
                 probe.outcome =
                     Some(if after < timeout { outcome } else { Err(ProbeFault::TimedOut) });
@@ -121,7 +122,8 @@ impl Scripted {
 
     /// Cuts off the agents of a plane (0 or 1) from `from` to `to`.
     pub fn cut_off_agents(&mut self, plane: usize, from: Micros, to: Micros) {
-        let (trouble, span) = (AgentTrouble::CutOff, to.saturating_sub(from));
+        let trouble = AgentTrouble::CutOff;
+        let span = to.saturating_sub(from);
         for which in (0..AGENTS).filter(|which| plane_of(*which) == plane) {
             self.world.act_at(from, Action::Agent { which, trouble, span });
         }

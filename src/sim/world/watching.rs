@@ -337,7 +337,8 @@ impl Watch {
 
     fn reports(&mut self, at: Micros, view: &View) {
         let Some(cluster) = &view.cluster else { return };
-        let (version, observers) = (view.ledger.config_version(), view.ledger.observers());
+        let version = view.ledger.config_version();
+        let observers = view.ledger.observers();
         if self.reported.as_ref().is_some_and(|(of, last)| *of == version && last == observers) {
             return;
         }
@@ -361,7 +362,8 @@ impl Watch {
             if before.is_some_and(|(state, _)| state == s.state) {
                 continue;
             }
-            let (group, to) = (s.group.clone(), s.to.clone());
+            let group = s.group.clone();
+            let to = s.to.clone();
             let mut terms = s.steps.iter().map(|step| step.term);
             let first = terms.next();
             let resumed = terms.any(|term| Some(term) != first);

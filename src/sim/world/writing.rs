@@ -33,7 +33,8 @@ impl Holders {
     }
 
     pub(super) fn app_writes_for(&mut self, env: &mut Env, which: usize, group: &GroupName) {
-        let (now, host) = (env.now, &self.hosts[which]);
+        let now = env.now;
+        let host = &self.hosts[which];
         if host.sleeps(now) {
             return;
         }

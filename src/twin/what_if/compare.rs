@@ -135,7 +135,8 @@ fn deviates(GroupComparison { recorded, baseline, .. }: &GroupComparison) -> boo
 fn extend(course: &mut Course, track: &Track, stretch: &Stretch, down: &[(&PlaneName, Spans); 2]) {
     for (plane, down) in down {
         for (from, to) in track.time_on(plane, stretch.from, stretch.to).and(down).iter() {
-            let (plane, ongoing) = ((*plane).clone(), to == stretch.to);
+            let plane = (*plane).clone();
+            let ongoing = to == stretch.to;
             course.without_service_ms += to - from;
             course.outages.push(Outage { at: WallTime(from), ms: to - from, plane, ongoing });
         }
@@ -149,7 +150,8 @@ fn warnings(recording: &Recording, groups: &[GroupComparison]) -> Vec<String> {
     let sentence = |text: &String| format!("The journal has a defect: {text}.");
     let mut warnings: Vec<String> = recording.missing.iter().map(sentence).collect();
     for pair in recording.stretches.windows(2) {
-        let (from, to) = (WallTime(pair[0].to), WallTime(pair[1].from));
+        let from = WallTime(pair[0].to);
+        let to = WallTime(pair[1].from);
         warnings.push(format!(
             "The journal has no usable inputs from {from} to {to}. That time does not count, and the replay starts again from the recorded state."
         ));

@@ -113,7 +113,8 @@ impl History {
                 let at = step.map_or(seen.at, |step| seen.when(step.wall));
                 let at = WallTime(at).max(track.moves.last().map_or(WallTime(0), |last| last.at));
                 let kind = last.map_or("planned", |last| kind_of(last, &route.plane));
-                let (from, to) = (track.plane().clone(), route.plane.clone());
+                let from = track.plane().clone();
+                let to = route.plane.clone();
                 let fenced_ago = last.and_then(|last| fenced_without_agents(ledger, last));
                 track
                     .lost_agents
@@ -142,7 +143,8 @@ impl History {
 fn fenced_without_agents(ledger: &Ledger, switchover: &Switchover) -> Option<u64> {
     let terms = ledger.config()?.groups.get(&switchover.group)?.exclusive?.terms;
     let step = |name| switchover.steps.iter().find(|step| step.step == name).map(|step| step.at);
-    let (began, ended) = (step("fencing")?, step("fenced")?);
+    let began = step("fencing")?;
+    let ended = step("fenced")?;
     let lost = !switchover.fencing.is_empty() || ended.since(began) > terms.stop;
     lost.then(|| whole_ms(ledger.time().since(began)))
 }

@@ -44,7 +44,8 @@ impl Series {
             Err(ProbeFault::TimedOut) => u32::MAX,
             _ => u32::try_from(result.timings.total.as_millis()).unwrap_or(u32::MAX),
         };
-        let (passed, before) = (result.outcome.is_ok(), std::mem::replace(&mut self.newest, began));
+        let passed = result.outcome.is_ok();
+        let before = std::mem::replace(&mut self.newest, began);
         let from = match self.samples.last_mut() {
             Some(last) if (last.took, last.passed) == (took, passed) => {
                 last.repeated = true;
@@ -69,15 +70,16 @@ impl Series {
     /// `limit`.
     pub(super) fn trouble(&self, limit: Duration) -> Option<(u64, u64)> {
         let bad = |sample: &Sample| !sample.passed || u128::from(sample.took) >= limit.as_millis();
-        let (first, last) =
-            (self.samples.iter().find(|it| bad(it))?, self.samples.iter().rposition(bad)?);
+        let first = self.samples.iter().find(|it| bad(it))?;
+        let last = self.samples.iter().rposition(bad)?;
         Some((first.from, self.samples.get(last + 1).map_or(u64::MAX, |next| next.from)))
     }
 
     /// Returns the times at which the check failed. A single failure between two successes may be a
     /// lost packet, and counts only if `single` is set.
     pub(super) fn failing(&self, single: bool) -> Spans {
-        let (mut spans, mut next) = (Vec::new(), 0);
+        let mut spans = Vec::new();
+        let mut next = 0;
         for run in self.samples.chunk_by(|one, other| one.passed == other.passed) {
             next += run.len();
             if !run[0].passed && (single || run.len() > 1 || run[0].repeated) {

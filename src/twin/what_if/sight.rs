@@ -44,7 +44,8 @@ impl Dissent {
             let lags = checks().map(|check| check.fast_interval * count(check).saturating_sub(1));
             lags.min().map_or(0, whole_ms)
         };
-        let (fall, rise) = (lag(|check| check.fall), lag(|check| check.rise));
+        let fall = lag(|check| check.fall);
+        let rise = lag(|check| check.rise);
         let down = reported.iter().filter(|(from, to)| !agreed.covers(*from, *to));
         let down = down.map(|(from, to)| (from.saturating_sub(fall), to.saturating_sub(rise)));
         Self { up, down: down.collect() }
@@ -77,7 +78,8 @@ pub(super) struct Sight {
 
 impl Sight {
     pub(super) fn of(recording: &Recording, stretch: &Stretch) -> Self {
-        let (config, mut sight) = (recording.cluster(), Self::default());
+        let config = recording.cluster();
+        let mut sight = Self::default();
         let nothing = Reported::default();
         let reports = |name: Option<&MemberName>| {
             name.and_then(|name| stretch.reports.get(name)).unwrap_or(&nothing)
@@ -88,7 +90,8 @@ impl Sight {
                 let key = (name.clone(), plane.name.clone());
                 let failing = failing(stretch, service, &key);
                 let down = |observer| reports(observer).down.get(&key).cloned().unwrap_or_default();
-                let (own, mut views) = (down(me), Vec::new());
+                let own = down(me);
+                let mut views = Vec::new();
                 for (_, observer, _) in config.all_observers() {
                     let other = (&down(Some(observer)), &reports(Some(observer)).silent);
                     let dissent = if Some(observer) == me {

@@ -39,7 +39,8 @@ impl Spans {
         let edges = sets.into_iter().flat_map(Self::iter);
         let mut edges: Vec<_> = edges.flat_map(|(from, to)| [(from, true), (to, false)]).collect();
         edges.sort();
-        let (mut found, mut depth) = (Self::default(), 0_usize);
+        let mut found = Self::default();
+        let mut depth = 0_usize;
         for (at, begins) in edges {
             depth = if begins { depth + 1 } else { depth - 1 };
             found.set(at, depth >= count.max(1));

@@ -60,7 +60,8 @@ fn recorded(config: &Cluster, result: impl Fn(&str, u64) -> Option<u64>) -> Reco
             }
         }
     }
-    let (cluster, drilled) = (Arc::new(config.clone()), BTreeMap::new());
+    let cluster = Arc::new(config.clone());
+    let drilled = BTreeMap::new();
     Recording {
         controller: MemberName::new("east").ok(),
         settings: Settings { cluster, version: 1, text: None, at: START, drilled },
@@ -162,7 +163,8 @@ fn approval_request_gets_nearest_recorded_response() {
 #[test]
 fn recorded_freezes_and_manual_switchovers_are_repeated() {
     let freeze = |on| {
-        let (groups, reason) = (vec![group("shop")], "release".to_owned());
+        let groups = vec![group("shop")];
+        let reason = "release".to_owned();
         Action::Freeze { groups, on, reason, for_ms: None, abort: false }
     };
     let mut recording = outage(&policy(|_| {}));

@@ -13,8 +13,8 @@ use biplane::kernel::controller::limits::LOG_ENTRIES;
 use biplane::kernel::controller::{Boot, Controller, Input, Output, View};
 use biplane::kernel::domain::{MemberId, Moment};
 use biplane::kernel::ledger::Cluster;
-use biplane::runtime::journal_recorder::JournalRecorder;
-use biplane::runtime::journal_thread::{JournalSettings, JournalThread};
+use biplane::runtime::node::journal_recorder::JournalRecorder;
+use biplane::runtime::node::journal_thread::{JournalSettings, JournalThread};
 
 /// Size limit of the audit log. Like the journal's, it is small enough for many rotations.
 pub(super) const AUDIT_MIB: u64 = 16;

@@ -10,7 +10,7 @@ use serde::Serialize;
 use super::super::search::SearchResult;
 use super::super::{SimulateArgs, shell_word};
 use crate::exit::{Exit, Failure};
-use crate::render::printable;
+use crate::output::render::printable;
 
 /// The JSON output.
 #[derive(Serialize)]
@@ -149,7 +149,8 @@ fn count(examiner: &Examiner<'_>) -> u64 {
 /// Returns the command that shows the first run with this finding.
 fn story_command(file: &Path, finding: &Finding) -> String {
     let seed = finding.had.first().copied().unwrap_or(1);
-    let (file, trial) = (shell_word(&file.display().to_string()), finding.trial.name());
+    let file = shell_word(&file.display().to_string());
+    let trial = finding.trial.name();
     format!("biplane simulate --cluster {file} --trial {trial} --seeds {seed}..{seed} --story")
 }
 

@@ -55,7 +55,8 @@ async fn leftover_hook_is_killed_but_reused_pid_is_not() {
     let waiting = WaitingHook::begin(shell(&script)).expect("a shell");
     let known = waiting.process().clone();
     let running = tokio::spawn(waiting.run(CancellationToken::new()));
-    let (hook, child) = ((known.pid, known.began), wait_for_pid(&pids).await);
+    let hook = (known.pid, known.began);
+    let child = wait_for_pid(&pids).await;
     let mut other_process = known.clone();
     other_process.began -= 1;
     let mut other_boot = known.clone();

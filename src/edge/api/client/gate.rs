@@ -87,7 +87,8 @@ mod tests {
         for party in reports {
             census.add(party.clone());
         }
-        let (old, new) = (authority('1'), authority('2'));
+        let old = authority('1');
+        let new = authority('2');
         [Gate::TrustOnly(vec![old]), Gate::Trust(new.clone()), Gate::Present(new)].map(|gate| {
             assert!(gate.stragglers(&census, &["x".to_owned()]).is_empty());
             !gate.stragglers(&census, &[]).is_empty()

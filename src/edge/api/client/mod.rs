@@ -183,7 +183,8 @@ impl ApiClient {
     pub fn of(&self, controller: impl Into<Address>) -> Self {
         let controllers = vec![controller.into()];
         let access = Access { controllers, ..Access::clone(&self.access.load()) };
-        let (names, comparison) = (self.names.clone(), self.comparison.clone());
+        let names = self.names.clone();
+        let comparison = self.comparison.clone();
         let alone = Self::with_access(access).with_times(self.times).sharing(&self.newest);
         Self { names, comparison, ..alone }
     }
@@ -408,7 +409,8 @@ impl ApiClient {
         if connection.usable() {
             self.keep_idle(controller.clone(), connection);
         }
-        let (status, headers) = (head.status.as_u16(), head.headers);
+        let status = head.status.as_u16();
+        let headers = head.headers;
         Ok(ApiResponse { controller: controller.clone(), status, headers, body })
     }
 

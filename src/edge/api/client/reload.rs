@@ -42,7 +42,8 @@ impl ApiClient {
     /// # Errors
     /// Fails if no controller responds to `other`, or its token is rejected.
     pub async fn may_adopt(&self, other: &Self) -> Result<(), ApiError> {
-        let (old, new) = (self.access.load_full(), other.access.load_full());
+        let old = self.access.load_full();
+        let new = other.access.load_full();
         if new.token == old.token && new.trust.includes(&old.trust) {
             return Ok(());
         }

@@ -49,7 +49,8 @@ impl ApiClient {
             (index, controller, attempt)
         };
         let patience = if order.harmless_to_repeat() { patience } else { Duration::MAX };
-        let (mut turn, mut asked) = (self.in_turn(), FuturesUnordered::new());
+        let mut turn = self.in_turn();
+        let mut asked = FuturesUnordered::new();
         let mut vain = FailedAttempts::default();
         asked.extend(turn.next().map(ask));
         loop {

@@ -102,7 +102,8 @@ mod tests {
     use super::*;
 
     fn read(pieces: &[&[u8]]) -> Vec<SseEvent> {
-        let (mut reader, mut out) = (SseReader::default(), Vec::new());
+        let mut reader = SseReader::default();
+        let mut out = Vec::new();
         for piece in pieces {
             reader.take(piece, &mut out).unwrap();
         }
@@ -124,12 +125,13 @@ mod tests {
 
     #[test]
     fn unterminated_event_is_rejected_at_limit() {
-        let (mut reader, mut out) = (SseReader::default(), Vec::new());
+        let mut reader = SseReader::default();
+        let mut out = Vec::new();
         let piece = vec![b'x'; 1024 * 1024];
         let result = (0..80).try_for_each(|_| reader.take(&piece, &mut out));
         assert_eq!(result, Err(SseError::TooLong));
-        let (mut reader, line) =
-            (SseReader::default(), [b"data:".as_slice(), &piece, b"\n"].concat());
+        let mut reader = SseReader::default();
+        let line = [b"data:".as_slice(), &piece, b"\n"].concat();
         let result = (0..80).try_for_each(|_| reader.take(&line, &mut out));
         assert_eq!(result, Err(SseError::TooLong));
     }

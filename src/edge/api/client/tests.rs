@@ -102,7 +102,9 @@ async fn hedged_request_uses_whichever_controller_responds_first() {
         let client = ApiClient::new(controllers, None, String::new());
         client.put_json_for("/v1/x", &(), ms(50)).await.expect("somebody answers")
     };
-    let (silent, late, quick) = (Duration::from_secs(3600), ms(300), Duration::ZERO);
+    let silent = Duration::from_secs(3600);
+    let late = ms(300);
+    let quick = Duration::ZERO;
     assert_eq!(ask(vec![slow(silent, 1).await, slow(quick, 2).await]).await, 2);
     assert_eq!(ask(vec![slow(late, 1).await, slow(silent, 2).await]).await, 1);
 }

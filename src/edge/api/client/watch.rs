@@ -216,7 +216,8 @@ mod tests {
         };
         let change = RouteChange { name: ServiceName::new("web").unwrap(), entry, revision };
         let long = if revision > EVENTS as u64 { 64 * 1024 } else { 0 };
-        let (data, comment) = (serde_json::to_string(&change).unwrap(), "x".repeat(long));
+        let data = serde_json::to_string(&change).unwrap();
+        let comment = "x".repeat(long);
         format!("event: {ROUTE}\ndata: {data}\n: {comment}\n\n")
     }
 

@@ -59,7 +59,8 @@ impl Links {
 
     /// Removes the link with this code, and returns its token.
     pub(super) fn redeem(&self, code: &str, now: Instant) -> Option<String> {
-        let (mut links, hash) = (self.valid(now), token_hash(code));
+        let mut links = self.valid(now);
+        let hash = token_hash(code);
         let place = links.iter().position(|link| link.hash == hash)?;
         links.remove(place).map(|link| link.token)
     }
@@ -89,7 +90,8 @@ mod tests {
 
     #[test]
     fn login_link_is_single_use_and_expires() {
-        let (links, now) = (Links::default(), Instant::now());
+        let links = Links::default();
+        let now = Instant::now();
         links.add("first", "token", now);
         links.add("second", "token", now);
         assert_eq!(links.redeem("other", now), None);
@@ -100,7 +102,8 @@ mod tests {
 
     #[test]
     fn login_link_over_limit_evicts_oldest() {
-        let (links, now) = (Links::default(), Instant::now());
+        let links = Links::default();
+        let now = Instant::now();
         (0..=LOGIN_LINKS).for_each(|code| links.add(&code.to_string(), "token", now));
         assert_eq!(["0", "1"].map(|code| links.redeem(code, now).is_some()), [false, true]);
     }

@@ -61,7 +61,8 @@ pub(super) struct Overviews {
 impl Overviews {
     /// Starts the task. It runs until `end`.
     pub(super) fn start(backend: Arc<dyn Backend>, limits: Limits, end: CancellationToken) -> Self {
-        let (frames, wanted) = (watch::Sender::default(), Arc::new(Notify::new()));
+        let frames = watch::Sender::default();
+        let wanted = Arc::new(Notify::new());
         metrics::gauge!(CONSOLES).increment(0.0);
         let renderer = Renderer { backend, limits, frames: frames.clone(), number: 0 };
         tokio::spawn(end.clone().run_until_cancelled_owned(renderer.run(Arc::clone(&wanted))));
@@ -78,7 +79,8 @@ struct Renderer {
 
 impl Renderer {
     async fn run(mut self, wanted: Arc<Notify>) {
-        let (mut views, mut tick) = (self.backend.view(), Instant::now());
+        let mut views = self.backend.view();
+        let mut tick = Instant::now();
         loop {
             if self.frames.is_closed() {
                 self.frames.send_replace(Frame::default());

@@ -65,7 +65,8 @@ async fn watcher_is_disconnected_when_backlog_exceeds_limit() {
     let settings = settings("127.0.0.1:0".parse().unwrap(), limits, None);
     let backend = Arc::clone(&node) as Arc<dyn Backend>;
     let router = router(&Arc::new(ApiState::new(&settings, backend, CancellationToken::new())));
-    let (mut eager, mut lazy) = (watch(&router).await, watch(&router).await);
+    let mut eager = watch(&router).await;
+    let mut lazy = watch(&router).await;
     next(&mut eager).await.expect("a table");
     next(&mut lazy).await.expect("a table");
     let mut revision = 1;

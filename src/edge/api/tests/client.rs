@@ -122,7 +122,9 @@ async fn client_returns_server_problem_unchanged() {
 
 #[tokio::test]
 async fn client_tries_next_controller_when_one_is_down_or_unavailable() {
-    let (dead, busy, good) = (unused_address().await, accepting(), accepting());
+    let dead = unused_address().await;
+    let busy = accepting();
+    let good = accepting();
     let refusal = Refusal {
         kind: RefusalKind::Unavailable,
         why: "no leader".into(),
@@ -146,7 +148,8 @@ async fn client_tries_next_controller_when_one_is_down_or_unavailable() {
 
 #[tokio::test]
 async fn unreachable_error_names_every_controller() {
-    let (one, two) = (unused_address().await, unused_address().await);
+    let one = unused_address().await;
+    let two = unused_address().await;
     let error = post(&client(&[one, two]), Some("k")).await.unwrap_err();
     assert!(matches!(error, ApiError::Unreachable(_)), "{error:?}");
     let text = error.to_string();
@@ -295,9 +298,10 @@ async fn next_update(watch: &mut Watch) -> WatchEvent {
 
 #[tokio::test]
 async fn watch_resumes_at_another_controller_with_whole_table() {
-    let (one, two) = (Node::with_table(4, "east"), Node::with_table(4, "east"));
-    let (first, second) =
-        (start(&one, Limits::default()).await, start(&two, Limits::default()).await);
+    let one = Node::with_table(4, "east");
+    let two = Node::with_table(4, "east");
+    let first = start(&one, Limits::default()).await;
+    let second = start(&two, Limits::default()).await;
     let mut watch = client(&[first.address, second.address]).watch();
     assert_eq!(next_update(&mut watch).await, WatchEvent::Table(table(4, &[("shop", "east", 4)])));
     one.publish(table(5, &[("shop", "west", 5)]), true);

@@ -140,7 +140,8 @@ async fn each_refusal_kind_maps_to_status_with_advice() {
         (RefusalKind::Unprocessable, 422),
         (RefusalKind::Unavailable, 503),
     ] {
-        let (why, next) = ("because so".to_owned(), "do this".to_owned());
+        let why = "because so".to_owned();
+        let next = "do this".to_owned();
         node.reply(Some(Response::Refused(Refusal { kind, why: why.into(), next })));
         let problem = post(server.address, SWITCH, "{}").await.problem(status);
         assert!(problem.contains("because so") && problem.contains("do this"), "{problem}");
@@ -277,7 +278,8 @@ async fn freeze_and_drain_reach_the_kernel() {
         post(server.address, path, r#"{"reason":"night"}"#).await.problem(422);
     }
     post(server.address, "/v1/planes/Nowhere/drain", body).await.problem(404);
-    let (on, reason) = (true, "night".to_owned());
+    let on = true;
+    let reason = "night".to_owned();
     let asked: Vec<_> = node.asked.lock().unwrap().drain(..).map(|(_, action)| action).collect();
     assert_eq!(
         asked,

@@ -98,7 +98,8 @@ async fn config_body_size_limit_is_exact() {
 async fn stale_configuration_refusal_returns_412() {
     let node = Node::with_table(4, "east");
     let server = start(&node, Limits::default()).await;
-    let (why, next) = ("because so".to_owned(), "do this".to_owned());
+    let why = "because so".to_owned();
+    let next = "do this".to_owned();
     let kind = RefusalKind::StaleConfiguration;
     node.reply(Some(Response::Refused(Refusal { kind, why: why.into(), next })));
     let answer = request(server.address, "PUT", PATH, &[JSON, MATCH], br#"{"text":"good"}"#).await;

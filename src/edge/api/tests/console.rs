@@ -60,7 +60,8 @@ async fn cookie_works_without_quorum_but_not_cross_site() {
     *node.behind.lock().unwrap() = false;
     for (site, status) in [("same-origin", 204), ("same-site", 403), ("cross-site", 403)] {
         let headers = [&cookie, JSON, &format!("sec-fetch-site: {site}")];
-        let (path, body) = ("/v1/groups/shop/freeze", br#"{"on": true}"#);
+        let path = "/v1/groups/shop/freeze";
+        let body = br#"{"on": true}"#;
         assert_eq!(bare_request(server.address, "POST", path, &headers, body).await.status, status);
         let logout = bare_request(server.address, "POST", "/v1/logout", &headers, b"").await;
         let cleared = logout.header("set-cookie").is_some_and(|it| it.ends_with("Max-Age=0"));

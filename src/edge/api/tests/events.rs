@@ -123,7 +123,8 @@ async fn next_event_ids(watch: &mut crate::api::client::EventWatch, count: usize
 
 #[tokio::test]
 async fn event_watch_resumes_on_another_node_without_duplicates() {
-    let (ahead, behind) = (node(10), node(4));
+    let ahead = node(10);
+    let behind = node(4);
     let one = start(&ahead, Limits::default()).await;
     let other = start(&behind, Limits::default()).await;
     let mut watch = client(vec![one.address, other.address]).events(Some(EventId::default()));

@@ -27,7 +27,9 @@ fn longest_name() -> String {
 }
 
 fn envelope(command: Command) -> Vec<u8> {
-    let (at, wall, by) = (LedgerTime(u64::MAX), WallTime(u64::MAX), MemberId(u64::MAX));
+    let at = LedgerTime(u64::MAX);
+    let wall = WallTime(u64::MAX);
+    let by = MemberId(u64::MAX);
     Envelope { format: FORMAT, at, wall, by, commands: vec![command] }.encode()
 }
 
@@ -35,7 +37,8 @@ fn configures(text: String, base: u64) -> Command {
     let cluster = view(1, true).cluster.clone().expect("the fixture's view has settings");
     let request = RequestKey::new(MemberId(1), Incarnation(1), base);
     let cluster = Box::new(cluster.as_ref().clone());
-    let (by, reason) = ("ann".to_owned(), String::new());
+    let by = "ann".to_owned();
+    let reason = String::new();
     Command::Reconfigure(ConfigCommand { request, by, reason, base, text, cluster })
 }
 

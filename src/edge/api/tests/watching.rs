@@ -149,7 +149,8 @@ async fn watchers_are_limited_and_release_their_slot() {
 async fn lagging_watcher_is_disconnected() {
     let node = Node::with_table(4, "east");
     let server = start(&node, Limits { watch_backlog: 4, ..Limits::default() }).await;
-    let (mut lazy, mut eager) = (RawWatch::open(&server).await, RawWatch::open(&server).await);
+    let mut lazy = RawWatch::open(&server).await;
+    let mut eager = RawWatch::open(&server).await;
     lazy.event().await;
     eager.event().await;
     // The socket buffers absorb some changes; a watcher that does not read falls behind on the

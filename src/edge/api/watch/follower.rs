@@ -40,7 +40,9 @@ impl Follower {
         serving: watch::Sender<bool>,
         frames: broadcast::Sender<Frame>,
     ) -> Self {
-        let (last, number, cut_off_since) = (None, 0, None);
+        let last = None;
+        let number = 0;
+        let cut_off_since = None;
         Self { backend, limits, current, serving, frames, last, number, cut_off_since }
     }
 
@@ -86,7 +88,8 @@ impl Follower {
         }
         let last = self.last.take();
         let rendered = tokio::task::spawn_blocking(move || {
-            let (table, names) = (shows.route_table(), shows.names());
+            let table = shows.route_table();
+            let names = shows.names();
             let news = last.as_ref().is_none_or(|(last, _)| *last != table).then(|| {
                 let whole = event(TABLE, table.revision, &table);
                 let change = last.as_ref().and_then(|(last, _)| changes(last, &table));

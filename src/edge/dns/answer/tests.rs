@@ -66,7 +66,8 @@ fn records(answer: &[u8]) -> Vec<(u8, String, u32, String)> {
     for (number, section) in [(1, an), (2, ns), (3, ar)] {
         for record in section.into_records::<AllRecordData<_, ParsedName<_>>>() {
             let record = record.unwrap();
-            let (owner, ttl) = (record.owner().to_string(), record.ttl().as_secs());
+            let owner = record.owner().to_string();
+            let ttl = record.ttl().as_secs();
             all.push((number, owner, ttl, record.data().to_string()));
         }
     }

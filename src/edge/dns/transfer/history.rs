@@ -20,11 +20,13 @@ pub(super) struct Change {
 
 impl Change {
     fn between(old: &Zone, new: &Zone) -> Result<Self, EncodeFailure> {
-        let (mut deleted, mut added) = (vec![soa(old)?], vec![soa(new)?]);
+        let mut deleted = vec![soa(old)?];
+        let mut added = vec![soa(new)?];
         let same_ttls = (old.ttl, old.fixed_ttl) == (new.ttl, new.fixed_ttl);
         let gone = old.names.keys().filter(|name| !new.names.contains_key(*name));
         for name in new.names.keys().chain(gone) {
-            let (before, after) = (old.names.get(name), new.names.get(name));
+            let before = old.names.get(name);
+            let after = new.names.get(name);
             if same_ttls && before == after {
                 continue;
             }

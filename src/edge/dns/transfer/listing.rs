@@ -49,7 +49,8 @@ pub(super) fn records_at(
     name: &str,
     set: &RecordSet,
 ) -> Result<BTreeSet<Record>, EncodeFailure> {
-    let (owner, mut all) = (wire(name)?, BTreeSet::new());
+    let owner = wire(name)?;
+    let mut all = BTreeSet::new();
     if let Some((target, ttl)) = alias(zone, set) {
         push_records(&owner, zone, &Records::Cname(target), ttl, &mut all)?;
         return Ok(all);

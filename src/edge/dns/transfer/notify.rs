@@ -40,7 +40,8 @@ pub(in crate::dns) async fn announce(
     let mut tasks = JoinSet::new();
     for (index, secondary) in transfers.secondaries.iter().enumerate() {
         for &to in &secondary.notify {
-            let (transfers, versions) = (Arc::clone(&transfers), versions.subscribe());
+            let transfers = Arc::clone(&transfers);
+            let versions = versions.subscribe();
             tasks.spawn(async move {
                 Target { secondary: &transfers.secondaries[index], source, to }
                     .follow(&transfers, versions)
@@ -49,7 +50,8 @@ pub(in crate::dns) async fn announce(
         }
     }
     loop {
-        let (now, served) = (Instant::now(), published.load_full());
+        let now = Instant::now();
+        let served = published.load_full();
         let version =
             |origin: &String| Some((origin.clone(), transfers.version(&served, origin, now)?));
         let zones: Zones = Arc::new(served.zones.keys().filter_map(version).collect());
@@ -90,7 +92,8 @@ struct Target<'a> {
 impl Target<'_> {
     async fn follow(self, transfers: &Transfers, mut versions: watch::Receiver<Zones>) {
         let mut confirmed = BTreeMap::new();
-        let (mut pause, mut failing) = (NOTIFY_PAUSE, false);
+        let mut pause = NOTIFY_PAUSE;
+        let mut failing = false;
         loop {
             let zones = Arc::clone(&versions.borrow_and_update());
             confirmed.retain(|origin, _| zones.contains_key(origin));

@@ -35,7 +35,8 @@ pub(in crate::dns) fn answer_udp(
     if wanted == TransferKind::Whole {
         return reply.error(Rcode::FORMERR).ok();
     }
-    let (mut answer, soa) = (reply.start(Rcode::NOERROR).ok()?, soa(&zone).ok()?);
+    let mut answer = reply.start(Rcode::NOERROR).ok()?;
+    let soa = soa(&zone).ok()?;
     if answer.as_slice().len() + soa.0.len() + reply.trailer() <= usize::from(UDP_CLASSIC) {
         answer.push(soa).ok()?;
     } else {
@@ -58,7 +59,8 @@ pub(in crate::dns) async fn answer_tcp(
         Decision::Ordinary => return None,
         Decision::Rejected(error) => timeout(TRANSFER_TIME, write(stream, &error)).await,
         Decision::Granted(granted) => {
-            let (origin, serial) = (granted.zone.origin.clone(), granted.zone.serial);
+            let origin = granted.zone.origin.clone();
+            let serial = granted.zone.serial;
             let sent = timeout(TRANSFER_TIME, transfer(transfers, *granted, stream)).await;
             let result = sent.ok().flatten();
             if result != Some(SERIAL) {
@@ -126,7 +128,8 @@ async fn changes_since(
     zone: &Arc<Zone>,
     serial: u32,
 ) -> Option<Vec<Arc<Change>>> {
-    let (transfers, zone) = (Arc::clone(transfers), Arc::clone(zone));
+    let transfers = Arc::clone(transfers);
+    let zone = Arc::clone(zone);
     let look_up = move || {
         let mut histories = transfers.histories();
         let history: &mut History = histories.get_mut(&zone.origin)?;

@@ -49,7 +49,8 @@ impl Primary {
         let transfers = Arc::new(Transfers::new(vec![secondary]).unwrap());
         let published = Arc::<ArcSwap<Published>>::default();
         let identity = Identity { name: "a".to_owned(), secret: [7; 16], wall: 0 };
-        let (listen, state) = ((Ipv4Addr::LOCALHOST, 0).into(), Arc::clone(&published));
+        let listen = (Ipv4Addr::LOCALHOST, 0).into();
+        let state = Arc::clone(&published);
         let server =
             DnsServer::start_primary(listen, 1, state, identity, Some(Arc::clone(&transfers)));
         let primary = Self { server: server.unwrap(), published, transfers };
@@ -94,7 +95,8 @@ impl Primary {
         let len = u16::try_from(request.as_slice().len()).unwrap();
         stream.write_all(&[&len.to_be_bytes(), request.as_slice()].concat()).unwrap();
         stream.shutdown(std::net::Shutdown::Write).unwrap();
-        let (mut messages, mut len) = (Vec::new(), [0; 2]);
+        let mut messages = Vec::new();
+        let mut len = [0; 2];
         while stream.read_exact(&mut len).is_ok() {
             let mut octets = vec![0; u16::from_be_bytes(len).into()];
             stream.read_exact(&mut octets).unwrap();
@@ -174,8 +176,10 @@ fn ixfr_uses_history_falls_back_to_axfr_and_never_regresses() {
     let primary = Primary::start(secondary(None), &zone(1, 1, 0));
     primary.commit(&zone(2, 1, 0));
     let epoch = |text| format!("_biplane.www.shop.test 5 TXT \"group=shop {text}\"");
-    let (east, west) = ("www.shop.test 5 A 10.1.0.0", "www.shop.test 5 A 10.2.0.0");
-    let (old, new) = (epoch("plane=east epoch=1.1"), epoch("plane=west epoch=1.2"));
+    let east = "www.shop.test 5 A 10.1.0.0";
+    let west = "www.shop.test 5 A 10.2.0.0";
+    let old = epoch("plane=east epoch=1.1");
+    let new = epoch("plane=west epoch=1.2");
     assert_eq!(primary.records(Some(1)), ["2", "1", &old, east, "2", &new, west, "2"]);
     assert_eq!([primary.records(Some(2)), primary.records(Some(3))], [["2"]; 2]);
     let last = u32::try_from(HISTORY_CHANGES).unwrap() + 2;
@@ -247,7 +251,8 @@ fn transfer_requires_matching_key_address_and_zone() {
 
 #[test]
 fn notify_is_signed_and_repeated_until_it_is_confirmed() {
-    let (socket, key) = (UdpSocket::bind("127.0.0.1:0").unwrap(), key("transfer", 'A'));
+    let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
+    let key = key("transfer", 'A');
     socket.set_read_timeout(Some(PATIENCE)).unwrap();
     let notify = vec![socket.local_addr().unwrap()];
     let primary =

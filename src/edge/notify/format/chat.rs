@@ -63,7 +63,8 @@ fn for_slack(text: &str) -> String {
 /// Escapes Markdown characters, except between backticks, where they have no meaning.
 fn for_discord(text: &str) -> String {
     let paired = text.matches('`').count().is_multiple_of(2);
-    let (mut escaped, mut code) = (String::new(), false);
+    let mut escaped = String::new();
+    let mut code = false;
     for c in text.chars() {
         let tick = c == '`';
         if (tick && !paired) || (!code && r"\*_~|<>[]()#".contains(c)) {

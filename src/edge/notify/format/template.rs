@@ -47,7 +47,8 @@ pub(super) fn is_json(text: &str) -> bool {
 
 /// Replaces each placeholder with the result of `value`.
 fn filled(text: &str, value: impl Fn(&str) -> String) -> Result<String, TemplateError> {
-    let (mut whole, mut rest) = (String::new(), text);
+    let mut whole = String::new();
+    let mut rest = text;
     while let Some((before, after)) = rest.split_once("${") {
         let (name, after) = after.split_once('}').ok_or(TemplateError::Open)?;
         if !NAMES.contains(&name) {

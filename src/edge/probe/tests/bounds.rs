@@ -47,7 +47,8 @@ async fn probes_over_rate_limit_are_skipped_until_next_second() {
     let runner = ProbeRunner::with_roots(settings, now, sender, Names::of_servers(&[]), roots);
     let mut made = async |count: u64| {
         for id in 0..count {
-            let (endpoint, kind) = (at(address), ProbeKind::Tcp);
+            let endpoint = at(address);
+            let kind = ProbeKind::Tcp;
             let target = Arc::new(ProbeTarget { endpoint, kind, timeout: TIMEOUT });
             runner.start(ProbeOrder { id: ProbeId(id), target });
         }
@@ -123,7 +124,8 @@ async fn fault_message_is_truncated_at_limit() {
         let seen = "e".repeat(length);
         let answer = format!("HTTP/1.1 200 OK\r\ncontent-length: 0\r\nx-plane: {seen}\r\n\r\n");
         let header = Some(("x-plane".to_owned(), "west".to_owned()));
-        let (endpoint, kind) = (at(server(answer).await), HttpProbe { header, ..get() });
+        let endpoint = at(server(answer).await);
+        let kind = HttpProbe { header, ..get() };
         let said = wrong(probing.patiently(endpoint, ProbeKind::Http(kind)).await);
         let due = words(&seen);
         let cut = || format!("{}…", &due[..limits::FAULT_CHARS]);

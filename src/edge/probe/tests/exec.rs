@@ -233,7 +233,8 @@ async fn program_over_concurrency_limit_is_not_started() {
     let kind = shell(&format!("read line < {}", gate.display()));
     let start = |probing: &Probing| {
         let endpoint = Endpoint { host: "plane.test".to_owned(), port: 8443 };
-        let (kind, timeout) = (kind.clone(), Duration::from_secs(60));
+        let kind = kind.clone();
+        let timeout = Duration::from_secs(60);
         let target = Arc::new(ProbeTarget { endpoint, kind, timeout });
         probing.runner.start(ProbeOrder { id: ProbeId(7), target });
     };

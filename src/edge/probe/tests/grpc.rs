@@ -117,7 +117,8 @@ pub(super) fn trailers(status: &str, message: &str) -> HeaderMap {
 pub(super) async fn grpc_server(message: impl Into<Bytes>, end: HeaderMap) -> SocketAddr {
     let message = message.into();
     h2_server(move |request, mut respond| {
-        let (message, end) = (message.clone(), end.clone());
+        let message = message.clone();
+        let end = end.clone();
         async move {
             assert_eq!(request.uri().path(), "/grpc.health.v1.Health/Check");
             assert_eq!(request.headers()["te"], "trailers");

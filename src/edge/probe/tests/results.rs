@@ -9,7 +9,8 @@ async fn full_channel_delays_real_results_and_drops_skipped_ones() {
     let (_listener, address) = listen().await;
     let (sender, mut results) = mpsc::channel(1);
     let settings = ProbeSettings { in_flight: 3, ..ProbeSettings::default() };
-    let (roots, names) = (RootCertStore::empty(), Names::of_servers(&[]));
+    let roots = RootCertStore::empty();
+    let names = Names::of_servers(&[]);
     let runner = ProbeRunner::with_roots(settings, Moment::default, sender, names, roots);
     // The first three probes run and wait for the channel. The last two exceed the concurrency
     // limit.

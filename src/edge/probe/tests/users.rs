@@ -43,7 +43,8 @@ async fn abrupt(answer: &'static str) -> (SocketAddr, RootCertStore) {
 #[tokio::test]
 async fn missing_close_notify_is_accepted_unless_response_is_incomplete() {
     let over_tls = |text: &str| {
-        let (tls, host) = (true, "shop.test".to_owned());
+        let tls = true;
+        let host = "shop.test".to_owned();
         let body_contains = text.to_owned();
         ProbeKind::Http(HttpProbe { tls, tls_verify: true, host, body_contains, ..get() })
     };
@@ -134,7 +135,8 @@ async fn http_version_is_negotiated_by_alpn() {
     });
     let mut probing = probing_with(4, &[], roots);
     for (http2, passes) in [(None, true), (Some(true), true), (Some(false), false)] {
-        let (tls, host) = (true, "shop.test".to_owned());
+        let tls = true;
+        let host = "shop.test".to_owned();
         let body_contains = "https://shop.test/healthz".to_owned();
         let probe = HttpProbe { tls, tls_verify: true, host, body_contains, http2, ..get() };
         let outcome = probing.amply(address, ProbeKind::Http(probe)).await;
@@ -164,7 +166,8 @@ async fn secrets_from_local_files_are_sent_in_headers() {
         std::fs::write(&path, text).expect("written");
         path.to_str().expect("plain").to_owned()
     };
-    let (file_of_token, password_file) = (file("token", "t0k3n\r\n"), file("password", "secret\n"));
+    let file_of_token = file("token", "t0k3n\r\n");
+    let password_file = file("password", "secret\n");
     let headers = [
         (
             "x-auth".to_owned(),
@@ -282,7 +285,8 @@ async fn certificate_without_alternative_names_matches_common_name() {
 
 #[tokio::test]
 async fn configured_ca_or_self_signed_certificate_is_the_only_trust_anchor() {
-    let (own, other) = (authority("own"), authority("other"));
+    let own = authority("own");
+    let other = authority("other");
     let key = rcgen::KeyPair::generate().expect("a key");
     let signed = good_for(30).signed_by(&key, &own).expect("signs");
     let address = serve(signed.der().clone(), key).await;

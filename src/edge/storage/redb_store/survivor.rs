@@ -51,7 +51,8 @@ impl Survivor {
             let incarnation = must(get(&meta, INCARNATION)?, INCARNATION)?;
             drop((meta, read));
             let store = RedbStore { database, broken: None };
-            let (lineage, recovered) = (lineage_of(&store.birth()?)?, store.read(incarnation)?);
+            let lineage = lineage_of(&store.birth()?)?;
+            let recovered = store.read(incarnation)?;
             let identity = Identity { cluster, member, members };
             Ok(Self { store, identity, lineage, sealed, recovered })
         })

@@ -170,7 +170,8 @@ fn fail_now_and_then(seed: u64, break_disk: impl Fn(&SimDisk), mend: impl Fn(&Si
     let mut draws = Draws(seed);
     let mut held = Recovered::default();
     let mut open: Option<Recovered> = None;
-    let (mut failures, mut number) = (0, 0);
+    let mut failures = 0;
+    let mut number = 0;
     for round in 0..6 {
         mend(&disk);
         let mut store = RedbStore::open_backend(disk.clone(), &identity()).unwrap();

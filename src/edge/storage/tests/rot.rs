@@ -32,7 +32,8 @@ fn read(disk: SimDisk) -> Result<Recovered, StoreError> {
 
 #[test]
 fn bit_flip_in_closed_file_is_harmless_or_refused() {
-    let (mut refused, mut harmless) = (0, 0);
+    let mut refused = 0;
+    let mut harmless = 0;
     for seed in 0..300 {
         let (disk, held) = written(seed % 10, true);
         if seed % 3 == 0 {

@@ -7,7 +7,8 @@ use super::*;
 #[tokio::test]
 async fn keep_alive_clients_share_pool_and_follow_switchover() {
     let site = Site::start().await;
-    let (mut one, mut other) = (site.world.client().await, site.world.client().await);
+    let mut one = site.world.client().await;
+    let mut other = site.world.client().await;
     assert_eq!([one.get().await, other.post().await, one.get().await], ["200 east"; 3]);
     assert_eq!(site.east.connections(), 1);
     site.east.set(Behaviour::Hang);
@@ -64,10 +65,12 @@ async fn http2_connection_is_retired_after_unanswered_request() {
 
 #[tokio::test]
 async fn exclusive_group_gets_requests_only_on_leased_active_plane() {
-    let (shop, east) = (name(GroupName::new("shop")), name(PlaneName::new("east")));
+    let shop = name(GroupName::new("shop"));
+    let east = name(PlaneName::new("east"));
     for http2 in [false, true] {
         let site = Site::start_with(|_, it| it.http2 = http2).await;
-        let (gateway, mut client) = (site.world.gateway(), site.world.client().await);
+        let gateway = site.world.gateway();
+        let mut client = site.world.client().await;
         assert_eq!(client.get().await, "200 east");
         site.world.publish_as(1, "east", OnSwitch::Drain, true).await;
         assert_eq!(client.get().await, "503 gateway", "no connection from before is used");
@@ -121,7 +124,8 @@ async fn idle_timeout_closes_idle_clients_but_not_waiting_requests() {
 #[tokio::test]
 async fn closed_listener_sends_connection_close_with_last_response() {
     let site = Site::start().await;
-    let (mut busy, mut idle) = (site.world.client().await, site.world.client().await);
+    let mut busy = site.world.client().await;
+    let mut idle = site.world.client().await;
     assert_eq!([busy.get().await, idle.get().await], ["200 east"; 2]);
     site.world.gateway().close().await;
     let last = busy.send("POST /", "x").await;

@@ -39,7 +39,8 @@ async fn login_serves_only_its_client_and_ends_with_its_connection() {
     for (http2, proxy) in [(false, None), (true, None), (false, Some(ProxyProtocol::V1))] {
         let site = Site::start_with(|_, it| it.http2 = http2).await;
         site.world.publish_entry(1, "east", |it| it.proxy_protocol = proxy).await;
-        let (mut alice, mut other) = (site.world.client().await, site.world.client().await);
+        let mut alice = site.world.client().await;
+        let mut other = site.world.client().await;
         assert_eq!(alice.mail(None).await, "401 east -");
         assert_eq!(alice.mail(Some(LOGIN[0])).await, "401 east -");
         assert_eq!(other.mail(Some(LOGIN[1])).await, "401 east -", "it got no challenge");

@@ -21,8 +21,8 @@ async fn hop_by_hop_headers_are_removed_and_forwarded_headers_added() {
 #[tokio::test]
 async fn ambiguous_framing_and_host_are_normalised() {
     let site = Site::start().await;
-    let (chunked, endpoint) =
-        ("transfer-encoding: chunked\r\n\r\n2\r\nab\r\n0\r\n\r\n", site.east.address);
+    let chunked = "transfer-encoding: chunked\r\n\r\n2\r\nab\r\n0\r\n\r\n";
+    let endpoint = site.east.address;
     for (request, has, lacks) in [
         (format!("GET / HTTP/1.1\r\nhost: a\r\n{chunked}"), "\n\nab", "content-length"),
         (format!("PUT / HTTP/1.1\r\nhost: a\r\ncontent-length: 1\r\n{chunked}"), "\n\nab", "content-length"),

@@ -220,7 +220,8 @@ async fn refusing_plane() -> SocketAddr {
     let answer = async |first: bool,
                         request: Request<h2::RecvStream>,
                         mut reply: h2::server::SendResponse<Bytes>| {
-        let (half, mut body) = (request.uri().path() == "/half", request.into_body());
+        let half = request.uri().path() == "/half";
+        let mut body = request.into_body();
         let mut all = Vec::new();
         while let Some(piece) = body.data().await {
             body.flow_control().release_capacity(piece.as_ref().map_or(0, Bytes::len))?;
@@ -258,7 +259,8 @@ async fn refused_http2_request_is_replayed_unless_body_is_large() {
     for bytes in [0, REPLAY_BYTES, REPLAY_BYTES + 1] {
         let planes = [refusing_plane().await, closed_port().await];
         let world = http_world(planes, mode(|_, it| it.http2 = true)).await;
-        let (mut client, body) = (world.client().await, "x".repeat(bytes));
+        let mut client = world.client().await;
+        let body = "x".repeat(bytes);
         let response = client.send("POST /", &body).await;
         if bytes > REPLAY_BYTES {
             assert_eq!(response.status(), 502);

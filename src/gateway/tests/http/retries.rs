@@ -25,7 +25,8 @@ async fn only_safe_requests_are_retried_on_other_plane() {
 
 #[tokio::test]
 async fn any_request_falls_back_if_connect_fails() {
-    let (hole, west) = (hole().await, Server::start("west", None).await);
+    let hole = hole().await;
+    let west = Server::start("west", None).await;
     for east in [closed_port().await, hole.address] {
         let world = http_world([east, west.address], mode(|_, it| it.retry = false)).await;
         let response = world.client().await.send("POST /", "an order").await;
@@ -104,7 +105,8 @@ async fn slow_safe_request_is_hedged_and_first_good_response_wins() {
 #[tokio::test]
 async fn cut_retries_waiting_safe_request_and_fails_unsafe_one() {
     let site = Site::start().await;
-    let (mut reader, mut writer) = (site.world.client().await, site.world.client().await);
+    let mut reader = site.world.client().await;
+    let mut writer = site.world.client().await;
     site.east.set(Behaviour::Hang);
     let switch = async {
         until(|| site.east.requests() == 2).await;

@@ -57,7 +57,8 @@ impl Server {
         let server = Self { address, state: Arc::clone(&state) };
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
-                let (state, tls) = (Arc::clone(&state), tls.clone());
+                let state = Arc::clone(&state);
+                let tls = tls.clone();
                 state.connections.fetch_add(1, Ordering::SeqCst);
                 state.open.fetch_add(1, Ordering::SeqCst);
                 tokio::spawn(async move {
@@ -131,7 +132,8 @@ impl Login {
 }
 
 async fn serve(state: &Arc<State>, stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static) {
-    let (mut stream, mut proxy) = (BufReader::new(stream), String::new());
+    let mut stream = BufReader::new(stream);
+    let mut proxy = String::new();
     if stream.fill_buf().await.is_ok_and(|first| first.starts_with(b"PROXY ")) {
         stream.read_line(&mut proxy).await.expect("a line");
     }

@@ -15,7 +15,8 @@ impl Consensus {
     /// Returns whether `message` is a competing pre-vote request over which this member has
     /// priority.
     pub(super) fn wins_tie(&self, message: &pb::Message) -> bool {
-        let (raft, log) = (&self.raw.raft, &self.raw.raft.raft_log);
+        let raft = &self.raw.raft;
+        let log = &self.raw.raft.raft_log;
         // In a partial partition the lower id may be unable to win, so the rule ends after two
         // election timeouts.
         let span = u64::try_from(2 * self.settings.election_max_ticks).unwrap_or(u64::MAX);

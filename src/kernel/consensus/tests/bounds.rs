@@ -64,7 +64,8 @@ fn travel_together(first: u64, second: u64) -> usize {
 
 #[test]
 fn append_size_is_limited_and_larger_entry_is_sent_alone() {
-    let (large, small) = (limits::MESSAGE_BYTES - 1_000, 1_000);
+    let large = limits::MESSAGE_BYTES - 1_000;
+    let small = 1_000;
     assert_eq!(travel_together(large, small), 2);
     assert_eq!(travel_together(large + 1, small), 1);
     assert_eq!(travel_together(2 * limits::MESSAGE_BYTES, small), 1);
@@ -130,7 +131,8 @@ fn stalled() -> (Trio, u64, u64) {
     let follower = trio.others(leader)[0];
     trio.node(follower).slow_disk = true;
     let consensus = &trio.nodes[&follower].consensus;
-    let (term, last) = (consensus.term(), consensus.last_index());
+    let term = consensus.term();
+    let last = consensus.last_index();
     assert_eq!(step(&mut trio, append(term, last, vec![vec![1]]), leader, follower), Ok(()));
     trio.pump(follower);
     trio.net.clear();
@@ -191,7 +193,8 @@ fn context_over_size_limit_is_refused() {
 #[test]
 fn too_many_entries_or_snapshot_members_are_refused() {
     let full = append(1, 1, vec![Vec::new(); limits::MESSAGE_ENTRIES]);
-    let (from, to) = (MemberId(full.from), MemberId(full.to));
+    let from = MemberId(full.from);
+    let to = MemberId(full.to);
     assert!(decode(&encode(&full), from, to).is_ok());
     let beyond = append(1, 1, vec![Vec::new(); limits::MESSAGE_ENTRIES + 1]);
     assert!(matches!(decode(&encode(&beyond), from, to), Err(WireError::Garbled(_))));

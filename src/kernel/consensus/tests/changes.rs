@@ -4,8 +4,9 @@
 use super::*;
 
 fn members(voters: &[u64], outgoing: &[u64], learners: &[u64]) -> Membership {
-    let (voters, voters_outgoing, learners) =
-        (voters.to_vec(), outgoing.to_vec(), learners.to_vec());
+    let voters = voters.to_vec();
+    let voters_outgoing = outgoing.to_vec();
+    let learners = learners.to_vec();
     Membership { voters, voters_outgoing, learners, ..Membership::default() }
 }
 

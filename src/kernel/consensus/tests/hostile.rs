@@ -113,7 +113,8 @@ fn heartbeat_committing_beyond_log_reports_lost_entries() {
     let (mut trio, follower) = scene(1);
     let leader = trio.leader().expect("a leader");
     let consensus = &trio.nodes[&follower].consensus;
-    let (term, last) = (consensus.term(), consensus.last_index());
+    let term = consensus.term();
+    let last = consensus.last_index();
     assert_eq!(step(&mut trio, heartbeat(term, last), leader, follower), Ok(()));
     let refused = step(&mut trio, heartbeat(term, last + 3), leader, follower);
     assert_eq!(refused, Err(WireError::Forgotten { acknowledged: last + 3, last }));
@@ -154,7 +155,8 @@ fn append_contradicting_committed_entries_is_refused() {
     let (mut trio, follower) = scene(1);
     let leader = trio.leader().expect("a leader");
     let consensus = &trio.nodes[&follower].consensus;
-    let (term, last) = (consensus.term(), consensus.last_index());
+    let term = consensus.term();
+    let last = consensus.last_index();
     // Send the first entry of a new leader that has lost its log, both within and above the
     // follower's compacted range.
     for index in [2, last] {
@@ -220,7 +222,8 @@ fn rolled_back_majority_is_detected_on_contact_with_third_member() {
 fn responses_beyond_leader_log_are_refused() {
     let (mut trio, leader) = scene(0);
     let consensus = &trio.nodes[&leader].consensus;
-    let (term, last) = (consensus.term(), consensus.last_index());
+    let term = consensus.term();
+    let last = consensus.last_index();
     let answer = pb::Message {
         msg_type: Kind::MsgAppendResponse,
         term,
@@ -282,7 +285,8 @@ fn floods_of_reads_and_appends_are_bounded() {
     let leader = trio.leader().expect("a leader");
     trio.node(follower).slow_disk = true;
     let consensus = &trio.nodes[&follower].consensus;
-    let (term, last) = (consensus.term(), consensus.last_index());
+    let term = consensus.term();
+    let last = consensus.last_index();
     for at in 0..3 * limits::HELD_MESSAGES as u64 {
         assert_eq!(
             step(&mut trio, append(term, last + at, vec![vec![1]]), leader, follower),

@@ -2,10 +2,7 @@
 
 use crate::controller::Context;
 use crate::domain::SwitchoverId;
-use crate::ledger::{
-    Alarm, AlarmKind, Condition, Ledger, Member, Notify, Phase, find_outage, newest_outage_of,
-    site_behind,
-};
+use crate::ledger::{Alarm, AlarmKind, Condition, Ledger, Member, Notify, Phase};
 
 /// Returns the URL of an alarm's page on the controller that is most likely to be reachable.
 pub(super) fn link(cx: &Context, receiver: &Notify, alarm: &Alarm, phase: Phase) -> Option<String> {
@@ -16,9 +13,10 @@ pub(super) fn link(cx: &Context, receiver: &Notify, alarm: &Alarm, phase: Phase)
 /// Picks the controller to link to. Prefers a healthy one, then one outside the failed site, then
 /// the sender.
 fn controller<'a>(cx: &'a Context, condition: &Condition) -> Option<&'a Member> {
-    let (ledger, config) = (&cx.ledger, cx.ledger.config()?);
+    let ledger = &cx.ledger;
+    let config = cx.ledger.config()?;
     let site_of_plane = condition.plane.as_ref().and_then(|plane| config.plane_site(plane));
-    let failed_site = site_of_plane.or_else(|| site_behind(ledger, condition));
+    let failed_site = site_of_plane.or_else(|| ledger.site_behind(condition));
     config.serving().min_by_key(|member| {
         let state = ledger.observers().get(&member.id);
         let unheard = state.is_none_or(|state| state.lost || state.isolated);
@@ -56,8 +54,8 @@ fn page(ledger: &Ledger, alarm: &Alarm, phase: Phase) -> String {
         AlarmKind::Ask | AlarmKind::Held
             if phase == Phase::Cleared && subject == group.as_str() =>
         {
-            let id = newest_outage_of(ledger, group, alarm.id.index);
-            let found = id.and_then(|id| find_outage(ledger, id));
+            let id = ledger.newest_outage_of(group, alarm.id.index);
+            let found = id.and_then(|id| ledger.find_outage(id));
             // An outage that had ended before the alarm is another incident.
             let current = found.filter(|it| it.end.is_none_or(|end| end.when.wall >= alarm.at));
             current.map(|it| format!("outage/{}", it.id))

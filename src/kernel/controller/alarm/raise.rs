@@ -74,7 +74,8 @@ impl Alarming {
         let ripe = self.due_conditions(cx, conditions);
         let kept = cx.ledger.alarms_kept();
         let mut rooms: BTreeMap<AlarmKind, usize> = BTreeMap::new();
-        let (mut raised, mut left_out) = (Vec::new(), LeftOut::new());
+        let mut raised = Vec::new();
+        let mut left_out = LeftOut::new();
         for (_, condition) in ripe {
             let kind = condition.kind;
             let room = rooms.entry(kind).or_insert_with(|| kept.room_for(kind));
@@ -155,7 +156,8 @@ impl Alarming {
                 continue;
             }
             told.insert(*kind, *count);
-            let (kind, places) = (kind.as_str(), ledger_limits::ALARMS_OF_KIND);
+            let kind = kind.as_str();
+            let places = ledger_limits::ALARMS_OF_KIND;
             let text = reasons::more_alarms(&count, &kind, &places);
             let subject = kind.to_owned();
             all.push(Condition { kind: AlarmKind::More, subject, group: None, plane: None, text });
@@ -236,7 +238,8 @@ mod tests {
 
     #[test]
     fn condition_must_last_uninterrupted_to_raise_alarm() {
-        let (mut f, mut alarming) = (Fixture::new(shared()), Alarming::default());
+        let mut f = Fixture::new(shared());
+        let mut alarming = Alarming::default();
         for (seen, raised) in [(held(), 0), (Conditions::default(), 0), (held(), 0), (held(), 1)] {
             assert_eq!(alarming.newly_raised(&f.cx, &seen).0.len(), raised);
             f.pass(limits::ALARM_RAISE_DELAY);
@@ -245,7 +248,8 @@ mod tests {
 
     #[test]
     fn alarm_clears_after_condition_stays_absent() {
-        let (mut f, mut alarming) = (Fixture::new(shared()), Alarming::default());
+        let mut f = Fixture::new(shared());
+        let mut alarming = Alarming::default();
         f.log(Command::Alarms { raised: held().0.into_values().collect(), cleared: Vec::new() });
         let none = Conditions::default;
         for (seen, cleared) in [(none(), 0), (held(), 0), (none(), 0), (none(), 1)] {

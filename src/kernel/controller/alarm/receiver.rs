@@ -123,7 +123,8 @@ impl Receiver {
             Some(_) if self.alive_due == Moment::NEVER => self.alive_due = now,
             Some(_) => {}
         }
-        let (ready, sign_due) = (self.not_before <= now, self.alive_due <= now);
+        let ready = self.not_before <= now;
+        let sign_due = self.alive_due <= now;
         let waits = self.next_notice(&cx.ledger, name).is_some();
         let letter = if waits && ready {
             self.next_message(MessageContext { cx, config, receiver: settings }, name, &format)
@@ -137,7 +138,8 @@ impl Receiver {
         };
         let (id, body, several) = letter;
         self.several = several;
-        let (target, settings) = (name.clone(), settings.clone());
+        let target = name.clone();
+        let settings = settings.clone();
         let timeout = settings.timeout;
         let effect = Effect::Notify { target, settings, id, body };
         // The deadline keeps a lost receipt from blocking delivery for ever.
@@ -349,7 +351,8 @@ impl Receiver {
     fn failed(&mut self, why: &str, now: Moment) -> DeliveryEvent {
         self.failures = self.failures.saturating_add(1);
         why.clone_into(&mut self.why);
-        let (first, max) = (limits::NOTIFY_PAUSE, limits::NOTIFY_PAUSE_MAX);
+        let first = limits::NOTIFY_PAUSE;
+        let max = limits::NOTIFY_PAUSE_MAX;
         self.not_before = now + backoff(self.failures, first, limits::NOTIFY_DOUBLINGS, max);
         (self.failures == limits::NOTIFY_FAILS)
             .then(|| (Level::Warn, format!("cannot receive alarms: {why}")))
@@ -389,7 +392,8 @@ fn describe_notice(ledger: &Ledger, name: &NotifyName, id: EventId) -> Option<Re
     let notices = &ledger.alarms_kept().notices;
     let at = notices.binary_search_by_key(&id, |notice| notice.id).ok()?;
     let Notice { phase, alarm, .. } = notices[at].as_ref();
-    let (kind, subject) = (alarm.condition.kind, &alarm.condition.subject);
+    let kind = alarm.condition.kind;
+    let subject = &alarm.condition.subject;
     let own = kind == AlarmKind::Notify && subject == name.as_str();
     let words = || reasons::notice(&alarm.id, &phase.as_str(), &kind.as_str(), &subject);
     (!own).then(words)
@@ -405,7 +409,8 @@ mod tests {
     fn open_alarms_are_repeated_in_bounded_batches() {
         let alarm = |nth| {
             let id = AlarmId { index: 1, nth };
-            let (subject, text) = (nth.to_string(), String::new());
+            let subject = nth.to_string();
+            let text = String::new();
             let kind = AlarmKind::Held;
             let condition =
                 Condition { kind, subject, group: None, plane: None, text: text.into() };

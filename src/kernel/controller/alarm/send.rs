@@ -92,7 +92,9 @@ mod tests {
         };
         cluster.notify.insert(NotifyName::new("pager").unwrap(), pager);
         let mut f = Fixture::new(cluster);
-        let (kind, subject, text) = (AlarmKind::Held, "shop".to_owned(), "held".to_owned());
+        let kind = AlarmKind::Held;
+        let subject = "shop".to_owned();
+        let text = "held".to_owned();
         let raised = vec![Condition { kind, subject, group: None, plane: None, text: text.into() }];
         f.log(Command::Alarms { raised, cleared: Vec::new() });
         (f, Notifying::default())

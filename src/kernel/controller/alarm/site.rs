@@ -18,8 +18,7 @@ use crate::domain::{
 };
 use crate::health::Verdict;
 use crate::ledger::{
-    self, AlarmKind, Cluster, Condition, EVIDENCE_SINCE, Evidence, Ledger, limits as ledger_limits,
-    site_behind,
+    AlarmKind, Cluster, Condition, EVIDENCE_SINCE, Evidence, Ledger, limits as ledger_limits,
 };
 
 /// The leader's record of sites that may be lost.
@@ -82,10 +81,10 @@ impl Sites {
         let (mut first, mut rest): (Vec<_>, Vec<_>) =
             raised.into_iter().partition(|it| it.kind == AlarmKind::SiteLost && is_new(it));
         let newly_lost = |site: &SiteName| first.iter().any(|it| it.subject == site.as_str());
-        rest.retain(|it| site_behind(ledger, it).is_none_or(|site| !self.undecided.contains(site)));
+        rest.retain(|it| ledger.site_behind(it).is_none_or(|site| !self.undecided.contains(site)));
         for kind in [AlarmKind::Ask, AlarmKind::Held] {
             let explained = (all.0.values())
-                .filter(|it| it.kind == kind && site_behind(ledger, it).is_some_and(newly_lost))
+                .filter(|it| it.kind == kind && ledger.site_behind(it).is_some_and(newly_lost))
                 .take(ledger_limits::ALARMS_OF_KIND);
             let early: Vec<Condition> =
                 explained.filter(|it| !rest.contains(it)).cloned().collect();
@@ -259,9 +258,7 @@ impl<'a> Site<'a> {
         let observers: Vec<Reason> = self.observers().map(observer).collect();
         let mut down = self.services().filter(|(service, plane)| self.is_down(service, *plane));
         let check = down.find_map(|(service, plane)| {
-            ledger::failed_checks_of(&self.cx.ledger, service, plane, Evidence::Reports)
-                .into_iter()
-                .next()
+            self.cx.ledger.failed_checks_of(service, plane, Evidence::Reports).into_iter().next()
         });
         // A site whose services respond, even wrongly, is reachable.
         let answers = check.as_ref().is_some_and(|it| it.saw.starts_with("wrong answer"));

@@ -29,7 +29,7 @@ use crate::controller::switchover::hooks::RunningHooks;
 use crate::controller::view::show::denied;
 use crate::controller::{Context, limits};
 use crate::domain::{Field as _, GroupName, PlaneName, Reason, reasons};
-use crate::ledger::{self, AlarmKind, AskState, DRILLS_SINCE, Evidence, KINDS_SINCE, Ledger};
+use crate::ledger::{AlarmKind, AskState, DRILLS_SINCE, Evidence, KINDS_SINCE, Ledger};
 use crate::policy::{Decision, Hold};
 use crate::switchover::State;
 
@@ -83,8 +83,7 @@ impl AlarmSources<'_> {
             let text = reasons::approval_pending(&ask.question(), &which, &advice);
             // A drill's request gets its own subject, so that acknowledging it does not hide a real
             // outage.
-            let drill = ledger::rehearsed(&self.cx.ledger, group)
-                .map(|drill| format!("{group} for {drill}"));
+            let drill = self.cx.ledger.rehearsed(group).map(|drill| format!("{group} for {drill}"));
             // The same goes for an operator's proposal.
             let own = ask.proposes.is_some().then(|| ask.id.to_string());
             let subject = own.or(drill).unwrap_or_else(|| group.to_string());
@@ -93,7 +92,7 @@ impl AlarmSources<'_> {
         for group in held_groups(&self.cx.ledger, self.questions, self.decisions) {
             self.condition_of_held(group, all);
         }
-        for (group, plane) in ledger::unstable_planes(&self.cx.ledger) {
+        for (group, plane) in self.cx.ledger.unstable_planes() {
             let text = reasons::plane_flapping(&plane, &group);
             let subject = format!("{group} on {plane}");
             let condition = all.add(AlarmKind::Unstable, &subject, text);
@@ -138,12 +137,12 @@ impl AlarmSources<'_> {
     }
 
     fn condition_of_held(&self, group: &GroupName, all: &mut Conditions) {
-        if ledger::rehearsed(&self.cx.ledger, group).is_some() {
+        if self.cx.ledger.rehearsed(group).is_some() {
             // There is no real outage, or the drill would have ended. The drill reports what holds
             // the group.
             return;
         }
-        if let Some((ask, done)) = ledger::denied_ask(&self.cx.ledger, group) {
+        if let Some((ask, done)) = self.cx.ledger.denied(group) {
             let text = reasons::group_held(&group, &denied(ask, done));
             return all.add_of_group(
                 AlarmKind::Held,
@@ -197,7 +196,8 @@ impl AlarmSources<'_> {
         let cards = self.soft.cards.shown(self.cx);
         let wall = self.cx.wall_now();
         for (id, known, site) in config.all_observers() {
-            let (id, name) = (&id, known.as_str());
+            let id = &id;
+            let name = known.as_str();
             let voter = config.members.contains_key(id);
 
             let state = self.cx.ledger.observers().get(id);
@@ -298,7 +298,7 @@ impl AlarmSources<'_> {
 fn with_cause(ledger: &Ledger, group: &GroupName, text: Reason) -> Reason {
     let route = ledger.routes().get(group);
     let active = route.and_then(|route| ledger.config()?.plane_index(&route.plane)).unwrap_or(0);
-    let on = |plane| ledger::failed_checks(ledger, group, plane, Evidence::Reports);
+    let on = |plane| ledger.failed_checks(group, plane, Evidence::Reports);
     text.with_detail([on(active), on(1 - active)].concat().reason())
 }
 
@@ -332,7 +332,8 @@ pub(crate) fn held_groups<'a>(
     questions: &'a Questions,
     decisions: &'a Decisions,
 ) -> BTreeSet<&'a GroupName> {
-    let (held, backoff) = (decisions.held(), questions.paused());
+    let held = decisions.held();
+    let backoff = questions.paused();
     let open = ledger.alarms_kept().open.values();
     let open = open.filter_map(|alarm| {
         let group = alarm.condition.group.as_ref()?;

@@ -33,8 +33,10 @@ impl From<SwitchAdvice> for Advice {
 /// Returns whether moving the group to its standby plane would help at present. The quorum's
 /// verdicts take precedence over the comparison.
 pub(crate) fn now(ledger: &Ledger, learned: &Learned, group: &GroupName) -> Option<SwitchAdvice> {
-    let (config, facts) = (ledger.config()?, ledger.facts(group, Evidence::Reports)?);
-    let (from, to) = (&ledger.routes().get(group)?.plane, &facts.target_name);
+    let config = ledger.config()?;
+    let facts = ledger.facts(group, Evidence::Reports)?;
+    let from = &ledger.routes().get(group)?.plane;
+    let to = &facts.target_name;
     let compared = learned.group(group);
     let found = compared.and_then(|it| it.found());
     let (helps, why) = match found.map(|it| it.plane.map(|plane| &config.planes[plane].name)) {
@@ -135,7 +137,8 @@ pub(crate) fn conditions(ledger: &Ledger, learned: &Learned, all: &mut Condition
         learned.groups.iter().flat_map(|it| it.findings().into_iter().map(move |found| (it, found)))
     {
         let Some(plane) = found.plane else { continue };
-        let (group, plane) = (&compared.name, &config.planes[plane].name);
+        let group = &compared.name;
+        let plane = &config.planes[plane].name;
         let Some((finding, culprits)) = described(config, group, found) else { continue };
         let advice = now(ledger, learned, group).map(|SwitchAdvice(_, text)| text);
         let text = reasons::plane_worse(group, &finding, &culprits, &advice);

@@ -118,7 +118,8 @@ mod tests {
 
     #[test]
     fn gateway_rates_add_up_and_restart_resets_baseline() {
-        let (mut f, mut feeds) = (Fixture::new(shared()), GatewayFeeds::default());
+        let mut f = Fixture::new(shared());
+        let mut feeds = GatewayFeeds::default();
         for (one, other) in [(5_000, 9_000), (5_200, 10), (5_400, 35)] {
             f.pass(MS * 5_000);
             report(&mut feeds, &f, "one", one);

@@ -79,7 +79,8 @@ struct Source {
 
 impl Source {
     fn findings(&self) -> Vec<SourcedFinding<'_>> {
-        let (by, assessment) = (self.by, self.comparison.assessment());
+        let by = self.by;
+        let assessment = self.comparison.assessment();
         match self.comparison.separate() {
             _ if self.silent >= SILENT_WINDOWS => Vec::new(),
             Some(both) => {
@@ -124,7 +125,8 @@ impl GapKind {
         if fails(one) && !other.is_some_and(fails) {
             return Some(Self::Failures(one.failures, one.requests));
         }
-        let (own, others) = (one.latency_us?, other?.latency_us?);
+        let own = one.latency_us?;
+        let others = other?.latency_us?;
         (own >= (2 * others).max(others + 5_000)).then_some(Self::Latency(own, others))
     }
 }
@@ -209,7 +211,8 @@ impl GroupComparisonState {
         let before = self.found().map(|found| found.plane);
         let rate = seen.load.map(|(_, it)| it.rates[0].saturating_add(it.rates[1]) / 1_000);
         self.rate = rate.or(self.rate);
-        let (rate, learn) = (self.rate, config.comparison.learn);
+        let rate = self.rate;
+        let learn = config.comparison.learn;
         self.feed(MeasuredBy::Checks, &seen.checks, rate, &seen.calls, learn);
         let readings: Vec<[Reading; 2]> = seen.queries.iter().map(|it| it.readings).collect();
         let mut weighted = seen.calls.clone();

@@ -120,8 +120,8 @@ impl Learned {
         plane: &PlaneName,
     ) -> Option<(Capacity, Reason)> {
         let load = self.group(group).filter(|it| it.current)?.load.as_ref()?;
-        let (capacity, unit) =
-            (load.capacity(config.plane_index(plane)?, self.at.0 / 1_000), load.unit().as_str());
+        let capacity = load.capacity(config.plane_index(plane)?, self.at.0 / 1_000);
+        let unit = load.unit().as_str();
         let text = match capacity {
             Capacity::Unknown => return None,
             Capacity::Enough { served, needed } => {

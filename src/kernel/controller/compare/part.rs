@@ -16,7 +16,7 @@ use crate::domain::{
 };
 use crate::health::{Prober, Verdict};
 use crate::insight::{Calls, Reading, Window};
-use crate::ledger::{self, Cluster, Group};
+use crate::ledger::{Cluster, Group};
 use crate::shift;
 
 /// A finished window, whose groups are evaluated a few per turn.
@@ -152,7 +152,8 @@ impl ClosedWindow {
         name: &GroupName,
         queries: &Queries,
     ) -> Option<GroupWindow> {
-        let (group, route) = (config.groups.get(name)?, cx.ledger.routes().get(name)?);
+        let group = config.groups.get(name)?;
+        let route = cx.ledger.routes().get(name)?;
         let services = compared_services(group);
         let queried = |service| self.queries.traffic(service, config.comparison.window);
         let gateways = self.gateways.get(name).copied();
@@ -162,9 +163,8 @@ impl ClosedWindow {
             .services
             .iter()
             .filter(|it| config.services.get(*it).is_some_and(|it| it.critical));
-        let up = |plane: usize| {
-            critical.clone().all(|it| ledger::verdicts(&cx.ledger, it)[plane] == Verdict::Up)
-        };
+        let up =
+            |plane: usize| critical.clone().all(|it| cx.ledger.verdicts(it)[plane] == Verdict::Up);
         let known = services.clone().any(|service| queried(service).is_some());
         Some(GroupWindow {
             wall: cx.wall_now(),

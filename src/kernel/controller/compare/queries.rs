@@ -192,7 +192,8 @@ impl Queries {
 
     fn note(&mut self, config: &Cluster, asked: PendingQuery, what: &str) {
         let plane = asked.plane.map(|plane| format!(" for {}", config.planes[plane].name));
-        let (key, plane) = (asked.metric.key(), plane.unwrap_or_default());
+        let key = asked.metric.key();
+        let plane = plane.unwrap_or_default();
         self.results.problems.push(format!("the query `{key}`{plane} {what}"));
     }
 
@@ -255,7 +256,9 @@ mod tests {
 
     /// Runs one window in which the six queries return these samples (`None`: no response).
     fn window(answers: [Option<&[Row]>; 6]) -> Results {
-        let (config, mut f, mut queries) = (config(), Fixture::new(shared()), Queries::default());
+        let config = config();
+        let mut f = Fixture::new(shared());
+        let mut queries = Queries::default();
         queries.ask(&config, &mut f.out, MS);
         queries.ask(&config, &mut f.out, MS);
         for (id, samples) in f.effects::<6>().into_iter().zip(answers) {

@@ -19,7 +19,8 @@ impl View {
 
     /// Returns the comparison of one group, or `None` if it is not compared.
     pub fn group_comparison(&self, group: &GroupName) -> Option<GroupComparison> {
-        let (config, compared) = (self.cluster.as_deref()?, self.learned.group(group)?);
+        let config = self.cluster.as_deref()?;
+        let compared = self.learned.group(group)?;
         let active = self.routes.get(group)?.plane.clone();
         let standby = config.other_plane(&active)?.clone();
         let names: Vec<&ServiceName> = compared_services(config.groups.get(group)?).collect();
@@ -50,7 +51,8 @@ impl View {
     }
 
     pub(crate) fn comparison_summary(&self, group: &GroupName) -> Option<ComparisonSummary> {
-        let (config, compared) = (self.cluster.as_deref()?, self.learned.group(group)?);
+        let config = self.cluster.as_deref()?;
+        let compared = self.learned.group(group)?;
         let Some(found) = compared.found() else {
             let calm = if compared.is_learning() {
                 ComparisonResult::Learning

@@ -88,7 +88,8 @@ impl DrillAborts {
         group: &GroupName,
     ) {
         let Some(rule) = abort_rule(cx, group) else { return };
-        let (now, lost) = (cx.now, losses.so_far(group));
+        let now = cx.now;
+        let lost = losses.so_far(group);
         let recent = losses.before(now, group);
         let watched = self
             .0
@@ -171,12 +172,14 @@ mod tests {
     #[test]
     fn repeatedly_failing_check_aborts_drill() {
         let mut cluster = shared();
-        let (losses, shifting) = (Losses::default(), Shifting::default());
+        let losses = Losses::default();
+        let shifting = Shifting::default();
         let targets = &cluster.services[&web()].checks.values().next().unwrap().targets;
         let check = Some(targets[&plane("west")].as_ref().clone());
         let rule = AbortRule { within: None, losses: None, failed: None, check };
         cluster.groups.get_mut(&shop()).unwrap().abort = Some(rule);
-        let (mut f, mut watching) = (Fixture::new(cluster), DrillAborts::default());
+        let mut f = Fixture::new(cluster);
+        let mut watching = DrillAborts::default();
         let id = DrillId { index: 9, nth: 0 };
         for _ in 0..limits::ABORT_FAILURES {
             watching.watch_drill(&f.cx, &mut f.out, &losses, &shifting, id, &shop());

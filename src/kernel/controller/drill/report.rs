@@ -10,7 +10,7 @@ use crate::domain::{
     DrillId, GroupName, PlaneName, Reason, RuleName, SwitchoverId, Verdict, reasons,
 };
 use crate::drill::{Drill, DrillKind, State};
-use crate::ledger::{self, Group, Ledger, Mode};
+use crate::ledger::{Group, Ledger, Mode};
 use crate::switchover::Switchover;
 
 /// The plan of a drill, if it were started at this moment.
@@ -71,13 +71,11 @@ pub(crate) fn overdue_drills(cx: &Context) -> Vec<(GroupName, Reason)> {
     let regular = failed_by_schedule(&cx.ledger);
     let words = |(name, group): (&GroupName, &Group)| {
         let license = group.policy.license.filter(|_| group.policy.mode == Mode::Auto);
-        let text = if let Some(license) =
-            license.filter(|_| !ledger::licensed_at(&cx.ledger, name, wall))
-        {
+        let text = if let Some(license) = license.filter(|_| !cx.ledger.licensed_at(name, wall)) {
             let within = license;
             reasons::drill_license_expired(&name, &within)
         } else if let Some(goal) =
-            config.goals.drill.filter(|_| !ledger::drilled_lately(&cx.ledger, name, wall))
+            config.goals.drill.filter(|_| !cx.ledger.drilled_lately(name, wall))
         {
             let within = goal;
             reasons::drill_overdue(&name, &within)
@@ -178,7 +176,7 @@ impl View {
                 )]
             }
         };
-        let obstacles = ledger::against_drill(&self.ledger, (group, kind), overrides, stay_ms);
+        let obstacles = self.ledger.against_drill((group, kind), overrides, stay_ms);
         let unreachable = self.unreachable(group, &to).filter(|_| to != home);
         let warnings = self.capacity_warning(group, &to).into_iter().collect();
         Some(DrillPlan {

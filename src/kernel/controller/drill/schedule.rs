@@ -10,7 +10,7 @@ use crate::controller::member::health::Cards;
 use crate::controller::{Context, Sink, limits};
 use crate::domain::{FreezeName, GroupName, MemberId, Moment, WallTime, reasons, whole_ms};
 use crate::drill::RegularDrill;
-use crate::ledger::{self, Cluster, Command, DRILLS_SINCE, FreezeWindow, KINDS_SINCE};
+use crate::ledger::{Cluster, Command, DRILLS_SINCE, FreezeWindow, KINDS_SINCE};
 use crate::schedule::Schedule;
 
 /// Time after which a scheduled drill or freeze window is proposed again if it has not reached the
@@ -73,7 +73,7 @@ impl Schedules {
         };
         let due = self.groups.iter().filter(|(_, due)| proposed(due));
         let mut live = cx.ledger.drills().live.keys().chain(due.map(|(name, _)| name));
-        live.any(|other| other != group && ledger::depend(&cx.ledger, group, other))
+        live.any(|other| other != group && cx.ledger.depend(group, other))
     }
 
     fn freeze_due(
@@ -84,9 +84,10 @@ impl Schedules {
         window: &FreezeWindow,
         config: &Cluster,
     ) -> Option<Command> {
-        let done = ledger::freeze_begun(&cx.ledger, name)?;
+        let done = cx.ledger.freeze_begun(name)?;
         let of = (cx.ledger.config_version(), done);
-        let (now, wall) = (cx.now, cx.wall_now());
+        let now = cx.now;
+        let wall = cx.wall_now();
         if self.freezes.get(name).is_none_or(|due| due.of != of) {
             // Skip windows that have already ended.
             let lasts = whole_ms(window.lasts);
@@ -119,7 +120,8 @@ impl Schedules {
     ) -> Option<Command> {
         let done = cx.ledger.groups().get(group)?.scheduled?;
         let of = (cx.ledger.config_version(), done);
-        let (now, wall) = (cx.now, cx.wall_now());
+        let now = cx.now;
+        let wall = cx.wall_now();
         let known = self.groups.get(group).filter(|due| due.of == of);
         if known.is_none() {
             let next = Schedule::read(&drill.when).ok().and_then(|schedule| schedule.next(done));
@@ -161,7 +163,8 @@ fn clocks_agree(cx: &Context, cards: &Cards, config: &Cluster) -> bool {
 /// Returns whether the clocks of a majority of members have reached `at`, regardless of this node's
 /// own.
 fn is_reached(cx: &Context, cards: &Cards, at: WallTime, config: &Cluster) -> bool {
-    let (wall, cards) = (cx.wall_now(), cards.shown(cx));
+    let wall = cx.wall_now();
+    let cards = cards.shown(cx);
     let by = |id: &MemberId| {
         let ahead = cards.get(id).map(|card| card.clock_least_ms);
         ahead.is_some_and(|ahead| wall.0.saturating_add_signed(ahead) >= at.0)
@@ -176,7 +179,8 @@ mod tests {
 
     fn proposed(after: Duration, other_clock_ms: u64) -> Vec<Command> {
         let mut f = Fixture::new(with_scheduled_drill("15 22 * * *", Vec::new()));
-        let (mut schedules, mut cards) = (Schedules::default(), Cards::default());
+        let mut schedules = Schedules::default();
+        let mut cards = Cards::default();
         f.pass(after);
         cards.on_card(&f.cx, &mut f.out, MemberId(2), f.cx.wall_now().0 + other_clock_ms, 0);
         schedules.watch(&f.cx, &mut f.out, &cards);

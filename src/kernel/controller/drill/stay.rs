@@ -10,7 +10,7 @@ use crate::controller::switchover::witnesses::RouteEvidence;
 use crate::controller::{Context, Sink, limits};
 use crate::domain::{DrillId, LedgerTime, Moment};
 use crate::drill::State;
-use crate::ledger::{Command, seen_within_ms};
+use crate::ledger::Command;
 
 /// The leader's path checks for drills that keep a group on the other plane.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -47,7 +47,7 @@ impl Stays {
             self.doubted.insert(drill.id, since);
             // Gateways notice a dead plane before the health checks do. Wait for those, so that a
             // real outage is recorded as interrupting the drill.
-            let detection = seen_within_ms(&cx.ledger, &drill.group).unwrap_or_default();
+            let detection = cx.ledger.seen_within_ms(&drill.group).unwrap_or_default();
             let patience = Duration::from_millis(detection) + limits::RESEND;
             let ends_soon = drill.until.is_some_and(|until| until <= now + 2 * limits::RESEND);
             if cx.now.since(since) >= patience || ends_soon {

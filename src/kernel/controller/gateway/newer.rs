@@ -8,7 +8,7 @@ use super::registry::{EpochsAhead, Gateways};
 use crate::controller::alarm::conditions::Conditions;
 use crate::controller::{Sink, limits};
 use crate::domain::{Epoch, GatewayName, GroupName, reasons};
-use crate::ledger::{self, AlarmKind, Command, Ledger, WATCHED_SINCE};
+use crate::ledger::{AlarmKind, Command, Ledger, WATCHED_SINCE};
 
 /// Returns the gateways that are still ahead, by name, each with the cluster's own epoch.
 fn all_newer<'a>(
@@ -26,7 +26,7 @@ pub(crate) fn conditions_of_newer(ledger: &Ledger, gateways: &Gateways, all: &mu
     for (name, newer, own) in all_newer(ledger, gateways) {
         let EpochsAhead { groups, group, follows } = newer;
         let more = (*groups != 1).then(|| groups - 1);
-        let next = match ledger::may_outrank(ledger, group, *follows) {
+        let next = match ledger.may_outrank(group, *follows) {
             Ok(()) => reasons::epoch_will_be_raised(&group, &name),
             Err(why) => reasons::epoch_not_raised(&why, &group, &name, &follows),
         };
@@ -59,8 +59,7 @@ pub(crate) fn outrank_newer(
             *known = (*known).max(*follows);
         }
     }
-    let may =
-        |(group, above): &(&GroupName, Epoch)| ledger::may_outrank(ledger, group, *above).is_ok();
+    let may = |(group, above): &(&GroupName, Epoch)| ledger.may_outrank(group, *above).is_ok();
     for (group, above) in highest.into_iter().filter(may).take(limits::BATCH) {
         out.propose(Command::Outrank { group: group.clone(), above });
     }

@@ -104,7 +104,8 @@ impl Gateways {
             }
         }
         let name = report.gateway.clone();
-        let (behind, newer) = (behind(&cx.ledger, &report), newer(&cx.ledger, &report));
+        let behind = behind(&cx.ledger, &report);
+        let newer = newer(&cx.ledger, &report);
         let heard = LastGatewayReport { report, at: now, twin_at, behind, newer };
         self.farewells.remove(&name);
         let before = |group| self.heard.get(&name)?.report.groups.get(group);

@@ -67,7 +67,8 @@ mod tests {
 
     #[test]
     fn first_configuration_waits_for_ruleset_and_is_proposed_once() {
-        let (mut f, mut first) = (Fixture::unconfigured(exclusive()), Bootstrap::default());
+        let mut f = Fixture::unconfigured(exclusive());
+        let mut first = Bootstrap::default();
         first.configure_first(&f.cx, &mut f.out);
         assert_eq!(f.out.commands(), []);
         f.log(Command::Raise { ruleset: RULESET });
@@ -78,7 +79,8 @@ mod tests {
 
     #[test]
     fn configuration_text_is_proposed_again_after_pause() {
-        let (mut f, mut first) = (Fixture::new(shared()), Bootstrap::default());
+        let mut f = Fixture::new(shared());
+        let mut first = Bootstrap::default();
         for (wait, proposed) in [(MS, 1), (MS, 1), (limits::RESEND_CONFIG, 2)] {
             f.pass(wait);
             first.keep_first_text(&f.cx, &mut f.out, &ClusterFile::new("text".into()));

@@ -42,7 +42,7 @@ use super::{Context, Level, Receipt, Sink, limits};
 use crate::consensus::Consensus;
 use crate::domain::{GroupName, MemberId, Moment, Reason, ServiceName, Timer};
 use crate::ledger::{
-    self, ALARMS_SINCE, AlarmKind, Command, EVIDENCE_SINCE, Ledger, MemberCommand,
+    ALARMS_SINCE, AlarmKind, Command, EVIDENCE_SINCE, Ledger, MemberCommand,
     limits as ledger_limits,
 };
 use crate::mutants::{self, Mutant};
@@ -160,7 +160,8 @@ impl Leader {
 
     fn drive_switchovers(&mut self, cx: &Context, out: &mut Sink, soft: &SoftState) {
         let Self { questions, steps, prechecks, fencing, hooks, verifying, .. } = self;
-        let (waits, witnesses) = (&soft.waits, &RouteEvidence::of(soft));
+        let waits = &soft.waits;
+        let witnesses = &RouteEvidence::of(soft);
         Driver {
             cx,
             out,
@@ -333,7 +334,7 @@ impl Leader {
         for (of, is) in self.questions.sizes().into_iter().chain(self.decisions.sizes()) {
             tell(of, is, groups);
         }
-        tell("groups with a schedule", self.schedules.size(), ledger::calendars(&cx.ledger));
+        tell("groups with a schedule", self.schedules.size(), cx.ledger.calendars());
         let not_safe = self.decisions.held().len() + self.standby.missing().len();
         tell("groups held or without standby", not_safe, 2 * groups);
         tell("switchovers with a proposed step", self.steps.size(), switchovers);

@@ -54,7 +54,7 @@ impl Office {
     pub(super) fn is_stalled(&self, cx: &Context) -> bool {
         let window = cx.timing().question_window;
         let waited = self.proposed.oldest().map(|at| cx.now.since(at)).unwrap_or_default();
-        waited > window && waited > window + ledger::time_for_many(&cx.ledger)
+        waited > window && waited > window + cx.ledger.time_for_many()
     }
 
     /// Returns the number of pending proposals whose latency is being measured.
@@ -77,7 +77,7 @@ impl Office {
         if self.no_dwell_at == index {
             return false;
         }
-        let dwells = ledger::any_dwell_runs(ledger);
+        let dwells = ledger.dwells();
         if !dwells {
             self.no_dwell_at = index;
         }
@@ -178,7 +178,8 @@ mod tests {
 
     #[test]
     fn ledger_time_continues_within_term_and_rebases_in_next() {
-        let (mut f, mut office) = (Fixture::new(shared()), Office::default());
+        let mut f = Fixture::new(shared());
+        let mut office = Office::default();
         office.enter(&f.cx, 1);
         f.pass(MS * 70);
         office = office.vacated();
@@ -191,7 +192,8 @@ mod tests {
 
     #[test]
     fn idle_log_ticks_only_while_something_waits() {
-        let (mut f, mut office) = (Fixture::new(shared()), Office::default());
+        let mut f = Fixture::new(shared());
+        let mut office = Office::default();
         office.enter(&f.cx, 1);
         office.tick_ledger(&f.cx, &mut f.out, true);
         f.pass(limits::LEDGER_TICK);

@@ -6,7 +6,7 @@ use crate::controller::switchover::precheck::Prechecks;
 use crate::controller::switchover::verify::Verifying;
 use crate::controller::{Context, Level, Measure, Output, Sink};
 use crate::domain::{AskId, GroupName, QuestionId, SwitchoverId, reasons};
-use crate::ledger::{self, Applied, AskState, Ledger, RefusalReason, Refused};
+use crate::ledger::{Applied, AskState, Ledger, RefusalReason, Refused};
 use crate::switchover::{State, Switchover};
 
 impl Leader {
@@ -63,7 +63,7 @@ impl Leader {
             Applied::Logins(member) => self.alarming.on_logins(cx, member),
             Applied::Drill(id) => {
                 if let Some(drill) = cx.ledger.drills().kept.get(&id)
-                    && ledger::rehearsed(&cx.ledger, &drill.group).is_some()
+                    && cx.ledger.rehearsed(&drill.group).is_some()
                 {
                     self.questions.ask_soon(cx, &drill.group);
                 }
@@ -177,7 +177,8 @@ impl Leader {
 fn measure_steps(out: &mut Sink, switchover: &Switchover) {
     for pair in switchover.steps.windows(2) {
         let [before, step] = pair else { continue };
-        let (what, took) = (Measure::Step(step.step.clone()), step.at.since(before.at));
+        let what = Measure::Step(step.step.clone());
+        let took = step.at.since(before.at);
         out.push(Output::Measured { what, took });
     }
 }

@@ -181,7 +181,8 @@ impl Devices {
             Some(FenceOrder { group, plane, epoch, fence })
         });
         let orders: Vec<FenceOrder> = orders.collect();
-        let (asked, until) = (cx.ledger.index(), cx.now + timeout);
+        let asked = cx.ledger.index();
+        let until = cx.now + timeout;
         let (device, host) = key.clone();
         let effect = out.perform(Effect::CutOff { device, host, orders }, timeout);
         let request = self.by_host.entry(key).or_default();
@@ -241,7 +242,8 @@ impl Devices {
         let Some(request) = self.by_host.get_mut(key) else { return };
         request.stage = Stage::Idle;
         request.failures = request.failures.saturating_add(1);
-        let (first, max) = (limits::DEVICE_PAUSE, limits::DEVICE_PAUSE_MAX);
+        let first = limits::DEVICE_PAUSE;
+        let max = limits::DEVICE_PAUSE_MAX;
         request.not_before = now + backoff(request.failures, first, limits::DEVICE_DOUBLINGS, max);
         request.why.clone_from(&why);
         let (fences, (device, host)) = (request.fences.clone(), key.clone());
@@ -305,10 +307,8 @@ fn device_due(
     let grace = tenure.terms().stop + device.after;
     let patient = switchover.graceful() || switchover.state == State::Undoing;
     let grace = if patient { grace.max(tenure.wait()) } else { grace };
-    let (due, ended) = (
-        waits.lease_due(group, fence.index, grace),
-        waits.lease_due(group, fence.index, tenure.wait()),
-    );
+    let due = waits.lease_due(group, fence.index, grace);
+    let ended = waits.lease_due(group, fence.index, tenure.wait());
     if !tenure.keeps() && cx.now.max(due) >= ended {
         return Moment::NEVER;
     }
@@ -330,12 +330,14 @@ mod tests {
 
     /// Returns a request that has been logged and sent. The device has one second to respond.
     fn asked() -> (Fixture, Devices, EffectId) {
-        let (mut cluster, rack) = (exclusive(), DeviceName::new("rack").unwrap());
+        let mut cluster = exclusive();
+        let rack = DeviceName::new("rack").unwrap();
         let device =
             Device { hosts: [host()].into(), groups: [].into(), timeout: MS * 1_000, after: MS };
         cluster.devices.insert(rack.clone(), device);
-        let (mut f, mut devices, mut waits) =
-            (Fixture::new(cluster), Devices::default(), LeaseWaits::default());
+        let mut f = Fixture::new(cluster);
+        let mut devices = Devices::default();
+        let mut waits = LeaseWaits::default();
         f.register();
         f.switch(Kind::Forced, State::Fencing);
         waits.on_restored(&f.cx);

@@ -155,7 +155,8 @@ mod tests {
 
     #[test]
     fn time_without_active_plane_counts_from_first_reason_until_fencing_ends() {
-        let (mut f, mut fencing) = (Fixture::new(exclusive()), Fencing::default());
+        let mut f = Fixture::new(exclusive());
+        let mut fencing = Fencing::default();
         let id = SwitchoverId { index: 9, nth: 0 };
         fencing.note_no_active_plane(&f.cx, id, "first".into());
         assert_eq!(fencing.long_without_active_plane(&f.cx).next(), None);
@@ -170,9 +171,11 @@ mod tests {
     #[test]
     fn removed_holders_seat_is_freed_once_after_lease_expires() {
         let mut f = Fixture::new(exclusive());
-        let (mut seats, mut waits) = (SeatRelease::default(), LeaseWaits::default());
+        let mut seats = SeatRelease::default();
+        let mut waits = LeaseWaits::default();
         f.register();
-        let (request, name) = (f.key(), HolderName::new("db").unwrap());
+        let request = f.key();
+        let name = HolderName::new("db").unwrap();
         f.log(Command::RemoveHolder { request, by: "ann".into(), name, reason: "gone".into() });
         waits.on_restored(&f.cx);
         for proposed in [0, 1, 1] {

@@ -108,7 +108,8 @@ impl Holders {
             let mut rivals = tenure.seats().iter();
             let (seat, known) =
                 rivals.find(|(seat, known)| self.is_rival(cx, tenure, seat, known, holder, after))?;
-            let (name, plane) = (&holder.name, &seat.plane);
+            let name = &holder.name;
+let plane = &seat.plane;
             Some(Refusal {
                 kind: RefusalKind::Conflict,
                 why: format!("another agent is called {name}: it runs on {}, for {plane}", known.host).into(),

@@ -9,7 +9,7 @@ use crate::controller::retry::Retry;
 use crate::controller::switchover::hooks::receipt_of;
 use crate::controller::{Context, Effect, HookOrder, Receipt, Sink, limits};
 use crate::domain::{GroupName, Moment, PlaneName, Reason, reasons};
-use crate::ledger::{self, Command, Ledger};
+use crate::ledger::{Command, Ledger};
 use crate::switchover::{Hook, Replication};
 
 /// The polling state of one group.
@@ -115,7 +115,7 @@ impl Lags {
             return true;
         };
         asked.why.clear();
-        let known = ledger::known_lag(ledger, &group);
+        let known = ledger.known_lag(&group);
         let fresh = known.is_some_and(|known| {
             (known.lag_ms, &known.plane) == (lag_ms, &plane)
                 && ledger.time().since(known.at) < limits::LAG_KEPT
@@ -136,7 +136,7 @@ impl Lags {
                 let text = reasons::lag_unmeasured(&group, &why);
                 return Some((group.clone(), text));
             }
-            let known = ledger::known_lag(ledger, group)?;
+            let known = ledger.known_lag(group)?;
             let most = settings.max_lag + settings.within;
             (u128::from(known.lag_ms) > most.as_millis()).then(|| {
                 let text =
@@ -182,7 +182,8 @@ mod tests {
 
     #[test]
     fn unchanged_lag_is_not_logged_again() {
-        let (mut f, mut lags) = (Fixture::new(hooked(exclusive(), true)), Lags::default());
+        let mut f = Fixture::new(hooked(exclusive(), true));
+        let mut lags = Lags::default();
         for (text, logged) in [("10ms", 1), ("10ms", 0), ("20ms", 1)] {
             poll(&mut f, &mut lags, text);
             assert_eq!(f.out.commands().len(), logged);
@@ -192,7 +193,8 @@ mod tests {
 
     #[test]
     fn consecutive_poll_failures_are_reported_until_one_succeeds() {
-        let (mut f, mut lags) = (Fixture::new(hooked(exclusive(), true)), Lags::default());
+        let mut f = Fixture::new(hooked(exclusive(), true));
+        let mut lags = Lags::default();
         for _ in 0..limits::LAG_FAILURES {
             assert_eq!(lags.troubles(&f.cx.ledger), []);
             poll(&mut f, &mut lags, "no time");

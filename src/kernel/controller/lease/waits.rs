@@ -129,7 +129,8 @@ impl LeaseWaits {
                 return None;
             }
 
-            let (plane, hosts) = (&fence.plane, tenure.hosts_waited_for());
+            let plane = &fence.plane;
+            let hosts = tenure.hosts_waited_for();
             let text = if tenure.awaits_certificate() {
                 reasons::closed_by_restore(&group, &plane)
             } else {

@@ -62,7 +62,8 @@ impl Agreement {
     /// Halts if the ledger's ruleset is newer than this version supports, whether it was raised by
     /// an entry or came with a snapshot from disk or from a leader.
     pub(crate) fn check_rules(&mut self, ledger: &Ledger) -> Result<(), String> {
-        let (rules, known) = (ledger.ruleset(), self.ruleset);
+        let rules = ledger.ruleset();
+        let known = self.ruleset;
         if rules > known && !self.halted {
             let why = format!(
                 "the cluster decides by ruleset {rules}, this version knows up to {known}: start a \
@@ -186,7 +187,8 @@ mod tests {
 
     #[test]
     fn digests_are_bounded_and_far_future_ones_ignored() {
-        let (mut f, mut agreement) = (Fixture::new(shared()), Agreement::knowing(1));
+        let mut f = Fixture::new(shared());
+        let mut agreement = Agreement::knowing(1);
         let index = f.cx.ledger.index();
         for at in 1..=limits::DIGESTS_KEPT + 1 {
             agreement

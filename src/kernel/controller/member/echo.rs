@@ -48,7 +48,9 @@ mod tests {
 
     #[test]
     fn clock_offset_excludes_travel_time() {
-        let (mut f, mut cards, far) = (Fixture::new(shared()), Cards::default(), MemberId(2));
+        let mut f = Fixture::new(shared());
+        let mut cards = Cards::default();
+        let far = MemberId(2);
         // The other member's clock is 40 ms ahead.
         let reading = f.cx.wall_now().0 + 40;
         let ask = ECHO | f.cx.now.as_micros();

@@ -34,7 +34,8 @@ impl Reach {
     /// Updates each member's progress. Members that are silent or report that they left consensus
     /// are skipped, as they have their own alarms.
     pub(crate) fn watch(&mut self, cx: &Context, peers: &Peers) {
-        let (now, index) = (cx.now, cx.ledger.index());
+        let now = cx.now;
+        let index = cx.ledger.index();
         self.0.retain(|id, _| cx.roster().get(*id).is_some());
         for member in cx.roster().config().members.keys().filter(|id| **id != cx.me) {
             let known = &mut self.0;
@@ -82,8 +83,10 @@ mod tests {
 
     #[test]
     fn live_member_must_also_respond_and_catch_up() {
-        let (mut f, member) = (Fixture::new(shared()), MemberId(2));
-        let (mut reach, mut peers) = (Reach::default(), Peers::default());
+        let mut f = Fixture::new(shared());
+        let member = MemberId(2);
+        let mut reach = Reach::default();
+        let mut peers = Peers::default();
         peers.hear(member, f.cx.now);
         reach.watch(&f.cx, &peers);
         f.pass(limits::UNREACHED);

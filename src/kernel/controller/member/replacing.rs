@@ -33,7 +33,9 @@ impl<'a> PeerStatus<'a> {
         peers: &'a Peers,
         cards: &'a BTreeMap<MemberId, MemberHealth>,
     ) -> Self {
-        let (at, apart, applied) = (peers.heard(), peers.apart(), peers.applied());
+        let at = peers.heard();
+        let apart = peers.apart();
+        let applied = peers.applied();
         Self { me: cx.me, now: cx.now, wall: cx.wall_now(), at, apart, applied, cards }
     }
 
@@ -205,13 +207,16 @@ mod tests {
 
     /// Returns a fixture in which member 4 is planned to replace member `old`.
     fn planned(old: u64) -> Fixture {
-        let (mut f, mut cluster) = (Fixture::new(shared()), Box::new(shared()));
+        let mut f = Fixture::new(shared());
+        let mut cluster = Box::new(shared());
         let mut member = cluster.members.remove(&MemberId(old)).unwrap();
         member.id = MemberId(4);
         cluster.members.insert(member.id, member);
         let file = NewFile { base: f.cx.ledger.config_version(), text: "new".to_owned(), cluster };
         let wish = MemberWish::Replace { file, hold: false, living: true, accept_site: false };
-        let (request, by, reason) = (f.key(), "ann".to_owned(), "disk".to_owned());
+        let request = f.key();
+        let by = "ann".to_owned();
+        let reason = "disk".to_owned();
         f.log(Command::Members(MemberCommand::Request { request, by, reason, wish }));
         f
     }
@@ -240,7 +245,8 @@ mod tests {
 
     #[test]
     fn learner_is_promoted_after_keeping_up_while_majority_runs() {
-        let (part, f) = (&mut Replacing::default(), &mut planned(3));
+        let part = &mut Replacing::default();
+        let f = &mut planned(3);
         assert_eq!(turn(part, f, &[2]), "wait");
         assert_eq!(turn(part, f, &[2, 4]), "Admit");
         assert_eq!(turn(part, f, &[2, 4]), "wait");
@@ -259,7 +265,9 @@ mod tests {
 
     #[test]
     fn replaced_leader_tries_handover_for_one_election_timeout() {
-        let (part, f, all) = (&mut Replacing::default(), &mut planned(1), &[2, 3, 4]);
+        let part = &mut Replacing::default();
+        let f = &mut planned(1);
+        let all = &[2, 3, 4];
         assert_eq!([turn(part, f, all), turn(part, f, all)], ["Admit", "wait"]);
         f.pass(limits::LEARNER_STEADY);
         assert_eq!([turn(part, f, all), turn(part, f, all)], ["Enter", "hand over"]);

@@ -113,7 +113,8 @@ mod tests {
 
     #[test]
     fn peer_report_raises_alarms_until_it_expires() {
-        let (mut f, mut upkeep) = (Fixture::new(shared()), Upkeep::default());
+        let mut f = Fixture::new(shared());
+        let mut upkeep = Upkeep::default();
         let old_controllers = (0..=limits::OLD_CONTROLLERS).map(|it| it.to_string()).collect();
         let backup = Some(BackupTrouble::Overdue(60_000));
         upkeep.on_report(&f.cx, MemberId(2), UpkeepReport { backup, old_controllers });

@@ -12,7 +12,7 @@ use crate::controller::peer::PeerMessage;
 use crate::controller::{Context, RequestId, Sink, limits};
 use crate::domain::{GroupName, MemberId, Moment};
 use crate::health::ObservedChecks;
-use crate::ledger::{ALARMS_SINCE, votes_on_health};
+use crate::ledger::ALARMS_SINCE;
 
 /// An explain request that is waiting for observers.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -52,7 +52,7 @@ impl Explaining {
         self.counter += 1;
         let ask = self.counter;
         let members = cx.others().filter(|member| {
-            peers.known_by(*member) >= ALARMS_SINCE && votes_on_health(&cx.ledger, *member)
+            peers.known_by(*member) >= ALARMS_SINCE && cx.ledger.votes_on_health(*member)
         });
         let observers = cx.ledger.config().map(|config| config.observers.keys().copied());
         let waiting: BTreeSet<MemberId> = members

@@ -73,7 +73,8 @@ mod tests {
 
     #[test]
     fn only_silent_observer_is_marked_lost() {
-        let (mut f, mut liveness) = (Fixture::new(shared()), Liveness::default());
+        let mut f = Fixture::new(shared());
+        let mut liveness = Liveness::default();
         liveness.restart(&f.cx);
         f.pass(f.cx.timing().observer_silence);
         liveness.heard(MemberId(2), f.cx.now);

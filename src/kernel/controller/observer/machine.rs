@@ -172,7 +172,9 @@ impl Observer {
         if self.config.is_none() {
             return;
         }
-        let (me, incarnation, now) = (self.me, self.incarnation, self.now);
+        let me = self.me;
+        let incarnation = self.incarnation;
+        let now = self.now;
         let eye = ObserverView { me, incarnation, now, prober: &self.prober };
         let questions = &self.questions;
         let ballot = |id: QuestionId| questions.get(&id).map(|open| open.ballot.as_ref());
@@ -208,7 +210,8 @@ impl Observer {
 
     fn send_frame(&mut self, frame: &Bytes) {
         for member in self.members.keys() {
-            let (to, frame) = (*member, frame.clone());
+            let to = *member;
+            let frame = frame.clone();
             self.outputs.push_back(ObserverOutput::Send { to, frame });
         }
     }
@@ -269,7 +272,9 @@ impl Observer {
         if self.taken == 0 && held.is_none() {
             return;
         }
-        let (me, incarnation, now) = (self.me, self.incarnation, self.now);
+        let me = self.me;
+        let incarnation = self.incarnation;
+        let now = self.now;
         if let Some(held) = held {
             let heard = changed(self.held.as_ref(), held.as_ref());
             self.held = held;
@@ -354,7 +359,9 @@ impl Observer {
                     self.observing.on_asked(self.now, id);
                 }
                 Some(was) => {
-                    let (me, incarnation, now) = (self.me, self.incarnation, self.now);
+                    let me = self.me;
+                    let incarnation = self.incarnation;
+                    let now = self.now;
                     let eye = ObserverView { me, incarnation, now, prober: &self.prober };
                     let heard = voted(was.ballot.as_ref(), open.ballot.as_ref());
                     self.observing.on_voted(&eye, id, open.ballot.as_ref(), &heard);

@@ -237,7 +237,9 @@ impl OwnReports {
             return None;
         }
         self.seq += 1;
-        let (observer, incarnation, seq) = (eye.me, eye.incarnation, self.seq);
+        let observer = eye.me;
+        let incarnation = eye.incarnation;
+        let seq = self.seq;
         Some(Command::Report { observer, incarnation, seq, isolated, states })
     }
 
@@ -279,8 +281,10 @@ impl OwnReports {
             return None;
         }
         self.seq += 1;
-        let (question, observer) = (id, eye.me);
-        let (incarnation, seq) = (eye.incarnation, self.seq);
+        let question = id;
+        let observer = eye.me;
+        let incarnation = eye.incarnation;
+        let seq = self.seq;
         Some(Command::Ballot { question, observer, incarnation, seq, isolated, states })
     }
 }

@@ -158,7 +158,8 @@ impl Briefs {
         if !due {
             return None;
         }
-        let (index, config) = (cx.ledger.index(), cx.ledger.config_version());
+        let index = cx.ledger.index();
+        let config = cx.ledger.config_version();
         visitor.sent = Some((index, now));
         let on_its_way = visitor.settings_sent.is_some_and(|(version, at)| {
             version == config && now.since(at) < limits::RESEND_CONFIG

@@ -145,7 +145,9 @@ impl Survey<'_> {
     }
 
     fn judge_leg(&self, target: Target<'_>, leg: &Leg<'_>) -> Finding {
-        let (topic, path, plane) = (leg.carrier.topic(), leg.carrier.label(), target.plane);
+        let topic = leg.carrier.topic();
+        let path = leg.carrier.label();
+        let plane = target.plane;
         let checked = leg.paths.planes.get(plane);
         let checked =
             checked.filter(|it| it.upstream == *leg.upstream && target.is_current(it.epoch));
@@ -220,7 +222,9 @@ impl Survey<'_> {
     }
 
     fn judge_failure(&self, target: Target<'_>, leg: &Leg<'_>, failure: &PathResult) -> Finding {
-        let (topic, path, plane) = (leg.carrier.topic(), leg.carrier.label(), target.plane);
+        let topic = leg.carrier.topic();
+        let path = leg.carrier.label();
+        let plane = target.plane;
         if self.is_stopped(target, leg, failure) {
             let text = reasons::standby_service_stopped(&path, plane);
             return Finding::unproven(topic, text, "only a drill can prove this path");

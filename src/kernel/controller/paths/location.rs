@@ -43,7 +43,8 @@ impl Locator<'_> {
     }
 
     fn by(&self, plane: &PlaneName, matches: impl Fn(&Endpoint) -> bool) -> Option<Location> {
-        let (mut own, mut other) = (false, false);
+        let mut own = false;
+        let mut other = false;
         for (checked, target) in checks_of(self.config, self.group).flat_map(|it| &it.targets) {
             if matches(&target.endpoint) {
                 own |= checked == plane;

@@ -18,7 +18,7 @@ use crate::domain::{
     ServiceName, SiteName, WallTime, reasons, whole_ms,
 };
 use crate::lease::RegistrationState;
-use crate::ledger::{self, AlarmKind, Evidence, Group, Mode};
+use crate::ledger::{AlarmKind, Evidence, Group, Mode};
 use crate::policy::{Hold, holds_in_outage};
 use crate::switchover::FailedCheck;
 
@@ -208,10 +208,11 @@ impl<'a> Inspector<'a> {
 
     fn standby(&self, group: Subject<'_>) -> Finding {
         let Subject { name, standby, standby_index, settings, .. } = group;
-        let (ledger, config) = (self.survey.ledger, self.survey.config);
+        let ledger = self.survey.ledger;
+        let config = self.survey.config;
         let health = ledger.sum(name, standby_index, Evidence::Reports);
         if !health.good() {
-            let saw = ledger::failed_checks(ledger, name, standby_index, Evidence::Reports);
+            let saw = ledger.failed_checks(name, standby_index, Evidence::Reports);
             let text = reasons::plane_not_healthy(standby, &health.reason())
                 .with_detail(FailedCheck::brief(&saw));
             let advice = "`biplane explain GROUP` shows what the checks see: repair the plane, or correct its endpoints";
@@ -390,7 +391,7 @@ impl<'a> Inspector<'a> {
                     .quiet_if(has_alarm),
             );
         }
-        let lag = ledger::known_lag(ledger, name).filter(|lag| lag.plane == *standby);
+        let lag = ledger.known_lag(name).filter(|lag| lag.plane == *standby);
         if let Some((lag, hook)) = lag.zip(settings.hooks.replication.as_ref())
             && lag.lag_ms > whole_ms(hook.max_lag)
         {
@@ -402,7 +403,8 @@ impl<'a> Inspector<'a> {
 
     /// Returns a finding if a gateway or driver would not learn of a new route or not follow it.
     fn carrier(&self, group: Subject<'_>, carrier: &Carrier<'_>) -> Option<Finding> {
-        let (topic, path) = (carrier.topic(), carrier.label());
+        let topic = carrier.topic();
+        let path = carrier.label();
         if carrier.silent {
             let advice = "check its log and its token; if it is gone for good: `biplane gateway remove NAME`";
             return Some(Finding::no(topic, reasons::path_silent(&path), advice).quiet_if(true));
@@ -536,7 +538,8 @@ fn receivers(survey: &Survey<'_>) -> Vec<Finding> {
             findings.push(Finding::no(Alarms, alarm.condition.text.clone(), advice).quiet_if(true));
         }
         if findings.len() == before {
-            let (able, all) = (checked().count(), survey.config.members.len());
+            let able = checked().count();
+            let all = survey.config.members.len();
             let text =
                 format!("{able} of {all} controllers have what they need to notify `{name}`");
             findings.push(if able == all {

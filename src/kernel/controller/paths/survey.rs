@@ -75,7 +75,8 @@ impl<'a> Survey<'a> {
         group: &'s GroupName,
         plane: &'s PlaneName,
     ) -> Option<Target<'s>> {
-        let (wiring, other) = (self.wiring.group(group)?, self.config.other_plane(plane)?);
+        let wiring = self.wiring.group(group)?;
+        let other = self.config.other_plane(plane)?;
         Some(Target { group, plane, other, wiring, since: None })
     }
 
@@ -135,7 +136,8 @@ impl<'a> Survey<'a> {
 
 /// Returns the first few distinct texts of the findings, followed by a count of the rest.
 pub(super) fn texts<'f>(findings: impl Iterator<Item = &'f Finding>) -> Vec<Reason> {
-    let (mut named, mut more) = (Vec::new(), 0_usize);
+    let mut named = Vec::new();
+    let mut more = 0_usize;
     for Finding { text, .. } in findings {
         if named.contains(text) {
             continue;

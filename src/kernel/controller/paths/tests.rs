@@ -57,7 +57,8 @@ fn epoch(f: &Fixture) -> Epoch {
 /// Delivers reports from the gateway `front`: it follows the route, its check of east passes, and
 /// its check of west has this result.
 fn gateway_reports(f: &mut Fixture, west: PathResult, users: &[(&str, UserCounts)]) {
-    let (name, epoch) = (GatewayName::new("front").unwrap(), epoch(f));
+    let name = GatewayName::new("front").unwrap();
+    let epoch = epoch(f);
     let follows = GatewayReport {
         gateway: name.clone(),
         incarnation: Incarnation(1),

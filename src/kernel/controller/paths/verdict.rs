@@ -56,8 +56,8 @@ impl Survey<'_> {
             ));
         }
         let with = |result| findings.iter().filter(move |it| it.result == result);
-        let (broken, unproven) =
-            (texts(with(ReadinessResult::No)), texts(with(ReadinessResult::Unproven)));
+        let broken = texts(with(ReadinessResult::No));
+        let unproven = texts(with(ReadinessResult::Unproven));
         let result = match (broken.is_empty(), unproven.is_empty()) {
             (false, _) => VerificationResult::Broken,
             (true, false) => VerificationResult::Unverified,
@@ -109,7 +109,8 @@ impl Survey<'_> {
 
     fn findings_since(&self, target: Target<'_>, route: &NewRoute<'_>) -> Vec<Finding> {
         let mut findings = self.address_paths(target);
-        let (mut through_carriers, mut failing) = (self.carrier_paths(target), false);
+        let mut through_carriers = self.carrier_paths(target);
+        let mut failing = false;
         for carrier in self.carriers(target) {
             let finding = if carrier.epoch < route.epoch {
                 Some(not_following(&carrier, route.drill))
@@ -150,7 +151,8 @@ impl Survey<'_> {
         let uncarried = target.wiring.routes.iter().filter(|name| !self.is_carried(target, name));
         let judge = |name: &ServiceName| {
             let route = self.config.routes.get(name)?;
-            let (topic, plane) = (ReadinessTopic::Endpoint, target.plane);
+            let topic = ReadinessTopic::Endpoint;
+            let plane = target.plane;
             Some(match &route.front_door {
                 None => {
                     Finding::unproven(ReadinessTopic::Route, reasons::route_not_carried(name), "")
@@ -189,7 +191,8 @@ impl Survey<'_> {
 }
 
 fn not_following(carrier: &Carrier<'_>, drill: bool) -> Finding {
-    let (topic, path) = (carrier.topic(), carrier.label());
+    let topic = carrier.topic();
+    let path = carrier.label();
     if carrier.silent {
         return Finding::unproven(topic, reasons::path_silent(&path), "");
     }
@@ -217,7 +220,9 @@ fn judge_users(
     drill: bool,
 ) -> Option<Finding> {
     let users = users_since(target, carrier)?;
-    let (topic, path, plane) = (ReadinessTopic::Users, carrier.label(), target.plane);
+    let topic = ReadinessTopic::Users;
+    let path = carrier.label();
+    let plane = target.plane;
     let UserCounts { answered, failed } = counts(users, plane);
     let fell_back = counts(users, target.other).answered;
     if fell_back > 0 && !mutants::active(Mutant::M104FallbackIgnored) {

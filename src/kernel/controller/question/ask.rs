@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::times::AskTimes;
 use crate::controller::{Context, Sink, limits};
 use crate::domain::{GroupName, HealthState, MemberId, Moment, Reason, ServiceName, reasons};
-use crate::ledger::{self, Command, Evidence, Ledger};
+use crate::ledger::{Command, Evidence, Ledger};
 
 /// The backoff between one group's confirmation rounds.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -118,7 +118,7 @@ impl Questions {
         {
             return Some(why.clone());
         }
-        if ledger::rehearsed(&cx.ledger, group).is_some() {
+        if cx.ledger.rehearsed(group).is_some() {
             return Some(reasons::suspected_by_drill());
         }
         is_reported(&cx.ledger, group).then(reasons::suspected_by_report)
@@ -213,7 +213,8 @@ impl Questions {
         let first = limits::ASK_BACKOFF_MIN;
         let step = self.backoff.get(group).map_or(first, |b| b.step * 2);
         let step = step.min(limits::ASK_BACKOFF_MAX);
-        let (closed, not_before) = (cx.now, cx.now + step);
+        let closed = cx.now;
+        let not_before = cx.now + step;
         self.backoff.insert(group.clone(), Backoff { closed, not_before, step });
         self.ask_soon(cx, group);
     }
@@ -257,7 +258,8 @@ mod tests {
 
     #[test]
     fn only_suspect_active_plane_opens_round_and_only_once() {
-        let (mut f, mut questions) = (Fixture::new(shared()), Questions::default());
+        let mut f = Fixture::new(shared());
+        let mut questions = Questions::default();
         for (plane, asked) in [(1, 0), (0, 1), (0, 1)] {
             questions.suspect(&f.cx, &web(), plane, reasons::suspected_by_leader());
             questions.propose_due_questions(&f.cx, &mut f.out);
@@ -267,7 +269,8 @@ mod tests {
 
     #[test]
     fn backoff_doubles_after_each_round_without_move() {
-        let (mut f, mut questions) = (Fixture::new(shared()), Questions::default());
+        let mut f = Fixture::new(shared());
+        let mut questions = Questions::default();
         f.report([Down, Down]);
         for pause in [limits::ASK_BACKOFF_MIN, limits::ASK_BACKOFF_MIN * 2] {
             questions.on_closed(&f.cx, &shop());

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use crate::domain::{GroupName, PlaneName, Reason, reasons};
-use crate::ledger::{Evidence, Ledger, failed_checks};
+use crate::ledger::{Evidence, Ledger};
 use crate::switchover::FailedCheck;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -40,7 +40,7 @@ pub(crate) fn standby_down_reason(ledger: &Ledger, group: &GroupName) -> Option<
     let well = ledger.sum(group, active, Evidence::Reports).good();
     let wanted = !ledger.drained().contains_key(other);
     (standby.down > 0 && well && wanted).then(|| {
-        let checks = failed_checks(ledger, group, 1 - active, Evidence::Reports);
+        let checks = ledger.failed_checks(group, 1 - active, Evidence::Reports);
         reasons::standby_down(&group, &other, &standby.reason())
             .with_detail(FailedCheck::brief(&checks))
     })
@@ -58,7 +58,8 @@ mod tests {
 
     #[test]
     fn standby_is_reported_down_only_while_active_plane_is_up() {
-        let (mut f, mut standby) = (Fixture::new(shared()), Standby::default());
+        let mut f = Fixture::new(shared());
+        let mut standby = Standby::default();
         for (planes, missed) in [([Up, Up], false), ([Up, Down], true), ([Down, Down], false)] {
             f.report(planes);
             standby.review(&f.cx.ledger, &shop());

@@ -22,7 +22,7 @@ use crate::domain::{Moment, pairs};
 use crate::ledger::{
     AbortEvacuationCommand, Authorization, ClientKey, Command, EvacuateCommand, InterveneCommand,
     KEYS_SINCE, Ledger, MemberCommand, Move, Outcome, RefusalReason, RequestKey, SteerCommand,
-    SwitchCommand, UpgradeCommand, foregone_proposal, outcome_of_key,
+    SwitchCommand, UpgradeCommand,
 };
 use crate::switchover::Kind;
 
@@ -184,7 +184,7 @@ impl Requests {
             let response = plan(cx, soft, &command, by);
             return self.reply(out, id, response);
         }
-        if let Some(outcome) = foregone_proposal(&cx.ledger, &command) {
+        if let Some(outcome) = cx.ledger.foregone_proposal(&command) {
             return self.reply(out, id, response_to(&cx.ledger, &outcome));
         }
         let proposed = switch.proposed;
@@ -201,8 +201,9 @@ impl Requests {
         wish: &ConfigRequest,
     ) {
         let Some(pending) = self.pending.get(&id) else { return };
-        let (by, client) = (pending.principal.clone(), pending.client);
-        if let Some(outcome) = client.and_then(|client| outcome_of_key(&cx.ledger, client)) {
+        let by = pending.principal.clone();
+        let client = pending.client;
+        if let Some(outcome) = client.and_then(|client| cx.ledger.outcome_of_key(client)) {
             return self.reply(out, id, response_to(&cx.ledger, &outcome));
         }
         let Some(config) = cx.ledger.config() else {
@@ -272,7 +273,9 @@ impl Requests {
         }
         let why = "no quorum: no leader confirmed the request in time; nothing was changed";
         let next = "get a majority of the controllers running and connected: `biplane status` shows which are unreachable";
-        let (kind, why, next) = (RefusalKind::Unavailable, why.to_owned(), next.to_owned());
+        let kind = RefusalKind::Unavailable;
+        let why = why.to_owned();
+        let next = next.to_owned();
         self.reply(out, id, Response::Refused(Refusal { kind, why: why.into(), next }));
     }
 
@@ -288,7 +291,7 @@ impl Requests {
 
 /// Returns the stored response if the request's idempotency key matches a completed request.
 pub(crate) fn repeated(ledger: &Ledger, request: &ClientRequest) -> Option<Response> {
-    let outcome = outcome_of_key(ledger, client_key(ledger, request)?)?;
+    let outcome = ledger.outcome_of_key(client_key(ledger, request)?)?;
     Some(response_to(ledger, &outcome))
 }
 

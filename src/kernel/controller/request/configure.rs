@@ -6,7 +6,7 @@ use super::refusals::{refusal, require_ruleset};
 use crate::controller::output::{ConfigPlan, Refusal, RefusalKind, Response};
 use crate::controller::{ConfigRequest, limits};
 use crate::ledger::{
-    self, Cluster, Command, ConfigCommand, Ledger, RECONFIGURE_SINCE, RequestKey, changes,
+    Cluster, Command, ConfigCommand, Ledger, RECONFIGURE_SINCE, RequestKey, changes,
 };
 
 /// Returns the command that replaces `config`, or the response if nothing has to be logged.
@@ -35,7 +35,7 @@ pub(crate) fn configure_command(
         // A repeat of the request that made the active configuration succeeds, so it has no
         // obstacle.
         let by = if let Command::Reconfigure(it) = &command { it.by.as_str() } else { "" };
-        let in_force = same || ledger::is_repeated_config(ledger, base, &wish.text, by);
+        let in_force = same || ledger.is_repeated(base, &wish.text, by);
         let obstacle = against.filter(|_| !in_force).map(|refusal| refusal.why);
         let plan = ConfigPlan {
             version,
@@ -61,9 +61,8 @@ pub(crate) fn configure_command(
 /// its dry run.
 fn config_refusal(ledger: &Ledger, base: u64, new: &Cluster, command: &Command) -> Option<Refusal> {
     let needed = RECONFIGURE_SINCE.max(new.needs_ruleset());
-    let judged = require_ruleset(ledger, needed).and_then(|()| {
-        ledger::may_configure(ledger, base, new).map_err(|reason| refusal(ledger, &reason))
-    });
+    let judged = require_ruleset(ledger, needed)
+        .and_then(|()| ledger.may_take(base, new).map_err(|reason| refusal(ledger, &reason)));
     let stale = match judged {
         Err(refusal) if refusal.kind != RefusalKind::StaleConfiguration => {
             return Some(refusal);

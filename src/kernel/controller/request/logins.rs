@@ -7,7 +7,7 @@ use crate::controller::alarm::conditions::Conditions;
 use crate::controller::sink::LeaderAt;
 use crate::controller::{Context, Sink, limits};
 use crate::domain::{MemberId, Moment, reasons};
-use crate::ledger::{self, ALARMS_SINCE, AlarmKind, Command};
+use crate::ledger::{ALARMS_SINCE, AlarmKind, Command};
 
 const DAY_MS: u64 = 86_400_000;
 
@@ -64,7 +64,7 @@ impl Logins {
     /// Called when a member's report has been applied. If it is this member's last one, subtracts
     /// its count.
     pub(crate) fn on_logged(&mut self, cx: &Context, member: MemberId) {
-        let held = ledger::logins_told(&cx.ledger, member);
+        let held = cx.ledger.logins_told(member);
         let (seq, count) = self.said;
         if member == cx.me && held == Some((cx.incarnation, seq)) {
             self.count = self.count.saturating_sub(count);
@@ -76,7 +76,8 @@ impl Logins {
 /// Adds a condition for each long-lived token that expires soon. Its clients would be locked out,
 /// and an agent would stop its service.
 pub(crate) fn conditions_of_tokens(cx: &Context, all: &mut Conditions) {
-    let (now, soon) = (cx.wall_now(), limits::CERTIFICATE_DAYS.unsigned_abs() * DAY_MS);
+    let now = cx.wall_now();
+    let soon = limits::CERTIFICATE_DAYS.unsigned_abs() * DAY_MS;
     for (name, token) in cx.ledger.tokens().iter() {
         let Some(until) = token.expires.filter(|_| token.revoked.is_none()) else { continue };
         let lasts = until.0.saturating_sub(token.made.at.0) > 2 * soon;

@@ -153,7 +153,8 @@ mod tests {
 
     #[test]
     fn late_confirmation_covers_only_requests_before_its_round() {
-        let (mut f, mut reads) = (Fixture::new(shared()), Reads::default());
+        let mut f = Fixture::new(shared());
+        let mut reads = Reads::default();
         let mut contexts = Vec::new();
         for id in 1..=6 {
             reads.add(RequestId(id));
@@ -169,7 +170,8 @@ mod tests {
 
     #[test]
     fn request_survives_any_number_of_lost_rounds() {
-        let (mut f, mut reads) = (Fixture::new(shared()), Reads::default());
+        let mut f = Fixture::new(shared());
+        let mut reads = Reads::default();
         reads.add(RequestId(1));
         let mut last = None;
         for _ in 0..2 * ROUNDS_MAX {

@@ -17,7 +17,8 @@ use crate::drill::DrillKind;
 
 impl Controller {
     pub(crate) fn on_request(&mut self, request: ClientRequest) {
-        let (id, action) = (request.id, &request.action);
+        let id = request.id;
+        let action = &request.action;
         if *action == Action::Look {
             let view = Arc::new(self.view_with_probes());
             return self.requests.reply(&mut self.out, id, Response::Read(view));
@@ -28,7 +29,8 @@ impl Controller {
         if let Some(refusal) = self.why_not_admitted(action) {
             return self.requests.reply(&mut self.out, id, Response::Refused(refusal));
         }
-        let (to, deadline) = (self.leader_at(), self.cx.now + self.request_timeout_now());
+        let to = self.leader_at();
+        let deadline = self.cx.now + self.request_timeout_now();
         self.requests.accept(&self.cx, &mut self.out, to, &mut self.reads, request, deadline);
     }
 
@@ -159,7 +161,8 @@ impl Controller {
     }
 
     pub(crate) fn serve_reads(&mut self) {
-        let (leads, apart) = (self.leader.leads(), self.participation.stands_apart());
+        let leads = self.leader.leads();
+        let apart = self.participation.stands_apart();
         if let Some(context) = self.reads.next_round(&self.cx, leads, apart) {
             self.consensus.read_index(context);
             self.run_consensus();

@@ -86,7 +86,8 @@ impl Shifting {
 
     /// Returns the sums of all gateways' counters in `epoch`, for the source and the target plane.
     fn of(&self, shift: &Shift, epoch: Epoch) -> (Tally, Tally) {
-        let (mut home, mut to) = (Tally::default(), Tally::default());
+        let mut home = Tally::default();
+        let mut to = Tally::default();
         let said = self.heard.values().filter_map(|groups| groups.get(&shift.group));
         for traffic in said.filter(|traffic| traffic.epoch == epoch) {
             traffic.planes.get(&shift.home).into_iter().for_each(|tally| home.add(tally));
@@ -115,7 +116,8 @@ impl Shifting {
         gateway: GatewayName,
         mut traffic: BTreeMap<GroupName, Traffic>,
     ) {
-        let (shifts, drills) = (&cx.ledger.shifts().live, &cx.ledger.drills().live);
+        let shifts = &cx.ledger.shifts().live;
+        let drills = &cx.ledger.drills().live;
         traffic.retain(|group, _| shifts.contains_key(group) || drills.contains_key(group));
         if let Some(config) = cx.ledger.config() {
             for traffic in traffic.values_mut() {
@@ -134,7 +136,8 @@ impl Shifting {
     /// Adds a window to each running step about once a second. Every member does this, because any
     /// may lead next.
     fn sample(&mut self, cx: &Context) {
-        let (shifts, now) = (cx.ledger.shifts(), cx.now);
+        let shifts = cx.ledger.shifts();
+        let now = cx.now;
         self.sampled.retain(|id, _| {
             shifts.kept.get(id).is_some_and(|shift| shifts.live.get(&shift.group) == Some(id))
         });
@@ -281,7 +284,8 @@ mod tests {
             (0, 0, StepComparisonResult::Unsure),
             (9_000, 9_000, StepComparisonResult::Worse),
         ] {
-            let (mut f, mut shifting) = (Fixture::new(shared()), Shifting::default());
+            let mut f = Fixture::new(shared());
+            let mut shifting = Shifting::default();
             let shift = ShiftRequest {
                 group: shop(),
                 steps: vec![10],

@@ -2,7 +2,7 @@
 
 use crate::controller::{ShiftPlan, ShiftReport, View};
 use crate::domain::{GroupName, Reason, ShiftId, reasons};
-use crate::ledger::{self, Evidence, Ledger};
+use crate::ledger::{Evidence, Ledger};
 use crate::mutants::{self, Mutant};
 use crate::shift::{Shift, State};
 
@@ -11,7 +11,7 @@ impl View {
     pub fn shift_plan(&self, group: &GroupName, steps: Vec<u8>) -> Option<ShiftPlan> {
         let home = self.ledger.routes().get(group)?.plane.clone();
         let to = self.ledger.config()?.other_plane(&home)?.clone();
-        let obstacles = ledger::against_shift(&self.ledger, group, &steps);
+        let obstacles = self.ledger.against_shift(group, &steps);
         Some(ShiftPlan {
             obstacles: obstacles
                 .iter()
@@ -42,7 +42,8 @@ impl View {
     pub(crate) fn evacuating(&self) -> Option<String> {
         let id = self.ledger.evacuating()?;
         let it = self.ledger.evacuations().get(&id)?;
-        let (there, all) = (it.moved.len(), it.waiting.len() + it.moving.len() + it.moved.len());
+        let there = it.moved.len();
+        let all = it.waiting.len() + it.moving.len() + it.moved.len();
         Some(format!("{id}: {there} of {} groups have left {}", all + it.left.len(), it.plane))
     }
 

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::steps::Steps;
 use crate::controller::{Context, Level, Sink, limits};
 use crate::domain::{GroupName, LedgerTime, QuestionId, ServiceName, reasons};
-use crate::ledger::{self, ALARMS_SINCE, Command, Evidence, Ledger, Move};
+use crate::ledger::{ALARMS_SINCE, Command, Evidence, Ledger, Move};
 use crate::policy::{Decision, Hold};
 
 /// The state of a decision that is held.
@@ -190,7 +190,7 @@ impl Decisions {
     ) {
         // Digits are dropped from the key below, so that a countdown in the text does not log the
         // hold again.
-        let drill = ledger::rehearsed(ledger, group);
+        let drill = ledger.rehearsed(group);
         let drill = drill.map_or_else(String::new, |id| format!("{id} rehearses an outage: "));
         let words = format!("{drill}{decision}");
         let why = match decision {
@@ -254,7 +254,7 @@ fn voting_until(cx: &Context, question: QuestionId, decision: &Decision) -> Opti
     let ledger = &cx.ledger;
     let asked_at = ledger.questions().get(&question)?.asked_at;
     let travel = cx.distances.allowance() * VOTING_ROUND_TRIPS;
-    let until = asked_at + limits::VOTING + travel + ledger::time_for_many(ledger);
+    let until = asked_at + limits::VOTING + travel + ledger.time_for_many();
     (unclear && ledger.time() < until).then_some(until)
 }
 
@@ -272,7 +272,8 @@ mod tests {
 
     #[test]
     fn move_is_proposed_once_and_again_after_refusal() {
-        let (mut f, mut decisions) = (Fixture::new(shared()), Decisions::default());
+        let mut f = Fixture::new(shared());
+        let mut decisions = Decisions::default();
         f.vote([Down, Up]);
         decide(&mut f, &mut decisions);
         decide(&mut f, &mut decisions);
@@ -284,7 +285,8 @@ mod tests {
 
     #[test]
     fn hold_is_logged_once() {
-        let (mut f, mut decisions) = (Fixture::new(shared()), Decisions::default());
+        let mut f = Fixture::new(shared());
+        let mut decisions = Decisions::default();
         f.vote([Down, Down]);
         f.pass(limits::VOTING);
         f.log(Command::Tick {});
@@ -321,7 +323,8 @@ mod tests {
         let judged = limits::HELD_LOOKED_AT;
         for groups in [judged, judged + 1] {
             let f = Fixture::new(many(groups, crate::policy::Mode::Auto));
-            let (decisions, mut questions) = (holding(groups), Questions::default());
+            let decisions = holding(groups);
+            let mut questions = Questions::default();
             assert_eq!(held_groups(&f.cx.ledger, &questions, &decisions).len(), judged);
             for (name, group) in &f.cx.file.groups {
                 questions.suspect(&f.cx, &group.services[0], 0, reasons::suspected_by_leader());

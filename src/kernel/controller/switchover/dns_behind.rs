@@ -68,7 +68,8 @@ impl DnsBehind {
             let Some(member) = member.map(|member| member.id) else { continue };
             let known = self.late.get(&member);
             if known.is_none_or(|known| known.switchover < id) {
-                let (group, said) = (switchover.group.clone(), DnsAnswer::Nothing);
+                let group = switchover.group.clone();
+                let said = DnsAnswer::Nothing;
                 let late = LateDnsServer { switchover: id, group, said, retry: Retry::at(cx.now) };
                 self.late.insert(member, late);
             }
@@ -124,7 +125,8 @@ impl DnsBehind {
     pub(crate) fn troubles(&self, ledger: &Ledger) -> Vec<(String, GroupName, Reason)> {
         let Some(config) = ledger.config() else { return Vec::new() };
         let told = self.late.iter().filter_map(|(member, late)| {
-            let (name, group) = (config.name_of(*member)?, &late.group);
+            let name = config.name_of(*member)?;
+            let group = &late.group;
             let route = ledger.routes().get(group)?;
             let text = match &late.said {
                 DnsAnswer::Nothing | DnsAnswer::Absent => return None,
@@ -149,7 +151,8 @@ mod tests {
 
     #[test]
     fn new_leader_polls_late_server_until_it_serves_route() {
-        let (mut f, mut behind) = (Fixture::new(shared()), DnsBehind::default());
+        let mut f = Fixture::new(shared());
+        let mut behind = DnsBehind::default();
         let old = f.dns();
         f.switch(Kind::Forced, State::Verifying);
         f.verified(vec![reasons::member(&"b")]);

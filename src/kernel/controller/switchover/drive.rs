@@ -15,7 +15,7 @@ use crate::controller::question::standby::is_up_by_reports;
 use crate::controller::{Context, Sink, limits};
 use crate::domain::{Moment, QuestionId, Reason, reasons};
 use crate::health::Verdict;
-use crate::ledger::{self, Evidence};
+use crate::ledger::Evidence;
 use crate::mutants::{self, Mutant};
 use crate::switchover::{Event, Hook, Kind, State, Switchover};
 
@@ -84,7 +84,7 @@ impl Driver<'_> {
         let id = switchover.id;
         let exclusive = self.cx.ledger.tenure(&switchover.group).is_some();
         let event = match exclusive {
-            _ if !ledger::prepared(&self.cx.ledger, switchover) => Event::Prepare,
+            _ if !self.cx.ledger.prepared(switchover) => Event::Prepare,
             true => Event::Fence,
             false => Event::Route,
         };
@@ -139,7 +139,8 @@ impl Driver<'_> {
     /// Drives the fencing state, in which no plane may run the group. Waits for the source's
     /// holders to stop, while confirmation rounds keep checking that the target is up.
     fn drive_fencing(&mut self, switchover: &Arc<Switchover>) {
-        let (id, group) = (switchover.id, &switchover.group);
+        let id = switchover.id;
+        let group = &switchover.group;
         let proof = self.waits.fence_proof(self.cx, group);
         if let Err(due) = proof {
             self.wait_for_holders(switchover, due);
@@ -293,7 +294,8 @@ mod tests {
 
     #[test]
     fn target_opens_only_after_source_leases_expire() {
-        let (mut f, mut waits) = (Fixture::new(exclusive()), LeaseWaits::default());
+        let mut f = Fixture::new(exclusive());
+        let mut waits = LeaseWaits::default();
         f.register();
         f.switch(Kind::Forced, State::Fencing);
         waits.on_restored(&f.cx);

@@ -12,7 +12,7 @@ use crate::controller::retry::Retry;
 use crate::controller::{Context, Sink, limits};
 use crate::controller::{Effect, HookOrder, Level, Receipt, ReceiptOutcome};
 use crate::domain::{Field, Moment, Reason, SwitchoverId, reasons};
-use crate::ledger::{self, Command, HookReceipt, Ledger};
+use crate::ledger::{Command, HookReceipt, Ledger};
 use crate::switchover::{Hook, Replication, State, Switchover, parse_lag};
 
 /// A hook that is running or has been attempted.
@@ -73,9 +73,9 @@ impl RunningHooks {
         switchover: &Arc<Switchover>,
         fence: u64,
     ) -> CatchUp {
-        let Err(why) = ledger::caught_up(&cx.ledger, switchover) else { return CatchUp::Near };
+        let Err(why) = cx.ledger.caught_up(switchover) else { return CatchUp::Near };
         let Some(Replication { within, max_lag, .. }) =
-            ledger::hooks_of(&cx.ledger, switchover).and_then(|hooks| hooks.replication.clone())
+            cx.ledger.hooks(switchover).and_then(|hooks| hooks.replication.clone())
         else {
             return CatchUp::Near;
         };
@@ -101,7 +101,7 @@ impl RunningHooks {
         if let Some(fence) = closed.and_then(|tenure| tenure.fence_standing()) {
             return reasons::closed_by_restore(&group, &fence.plane);
         }
-        let behind = ledger::caught_up(&cx.ledger, switchover).is_err()
+        let behind = cx.ledger.caught_up(switchover).is_err()
             && self.by_switchover.get(id).is_some_and(|it| it.hook == Hook::Replication);
         let unsaid = cx.ledger.tenure(group).is_some_and(|tenure| tenure.keeps())
             && waits.fence_proof(cx, group).is_err();
@@ -124,9 +124,9 @@ impl RunningHooks {
         hook: Hook,
         fence: Option<u64>,
     ) {
-        let (id, now) = (switchover.id, cx.now);
-        let Some(settings) =
-            ledger::hooks_of(&cx.ledger, switchover).and_then(|hooks| hooks.get(hook)).cloned()
+        let id = switchover.id;
+        let now = cx.now;
+        let Some(settings) = cx.ledger.hooks(switchover).and_then(|hooks| hooks.get(hook)).cloned()
         else {
             // A configuration change has removed the hook, so there is nothing to wait for.
             return no_such_hook(out, id, hook, fence);
@@ -184,7 +184,9 @@ impl RunningHooks {
     pub(crate) fn on_receipt(&mut self, cx: &Context, out: &mut Sink, receipt: &Receipt) -> bool {
         let known = self.by_switchover.iter_mut().find(|(_, it)| it.retry.awaits(receipt));
         let Some((id, running)) = known else { return false };
-        let (id, hook, fence) = (*id, running.hook, running.fence);
+        let id = *id;
+        let hook = running.hook;
+        let fence = running.fence;
         running.retry.wait_until(cx.now + limits::HOOK_PAUSE);
         let said = receipt_of(hook, fence, &receipt.outcome);
         if !said.passed {
@@ -208,7 +210,7 @@ pub(crate) fn wants_after(ledger: &Ledger, switchover: &Switchover) -> bool {
     let last = ledger.groups().get(&switchover.group).and_then(|state| state.switchover);
     switchover.handover.owes_after
         && last == Some(switchover.id)
-        && ledger::hooks_of(ledger, switchover).is_some_and(|hooks| hooks.after.is_some())
+        && ledger.hooks(switchover).is_some_and(|hooks| hooks.after.is_some())
 }
 
 fn no_such_hook(out: &mut Sink, id: SwitchoverId, hook: Hook, fence: Option<u64>) {
@@ -262,8 +264,10 @@ mod tests {
 
     #[test]
     fn hook_with_lost_receipt_reruns_and_old_receipt_is_ignored() {
-        let (mut f, mut hooks) = (Fixture::new(hooked(shared(), false)), RunningHooks::default());
-        let (it, mut steps) = (f.switch(Kind::Planned, State::Preparing), Steps::default());
+        let mut f = Fixture::new(hooked(shared(), false));
+        let mut hooks = RunningHooks::default();
+        let it = f.switch(Kind::Planned, State::Preparing);
+        let mut steps = Steps::default();
         hooks.run(&f.cx, &mut f.out, &it, Hook::Before, None);
         hooks.run(&f.cx, &mut f.out, &it, Hook::Before, None);
         let [lost] = f.effects();

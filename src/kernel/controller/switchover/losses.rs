@@ -148,7 +148,9 @@ impl Losses {
         let Some(switchover) = cx.ledger.switchovers().get(&id) else {
             return;
         };
-        let (group, ended, now) = (&switchover.group, switchover.state.ended(), cx.now);
+        let group = &switchover.group;
+        let ended = switchover.state.ended();
+        let now = cx.now;
         if let Some(open) = self.open.get_mut(&id) {
             open.ended = open.ended.or_else(|| ended.then_some(now));
         } else if !ended {
@@ -165,7 +167,8 @@ impl Losses {
             return;
         }
         let known = cx.ledger.ruleset() >= DRILLS_SINCE;
-        let (now, gateways) = (cx.now, gateways.heard());
+        let now = cx.now;
+        let gateways = gateways.heard();
         let carried = |group| gateways.values().any(|it| it.report.groups.contains_key(group));
         let kept = cx.ledger.switchovers();
         let logged = |id| kept.get(id).is_none_or(|s| s.impact.connections_lost.is_some());
@@ -190,7 +193,8 @@ impl Losses {
             return;
         }
         self.look_at = cx.now + limits::LOSSES_STEP;
-        let (now, kept) = (cx.now, cx.ledger.switchovers());
+        let now = cx.now;
+        let kept = cx.ledger.switchovers();
         let waits = |ended: Moment| now.since(ended) < limits::LOSSES_FORGOTTEN;
         self.open.retain(|id, open| kept.contains_key(id) && open.ended.is_none_or(waits));
     }

@@ -6,7 +6,7 @@ use crate::controller::lease::holders::Holders;
 use crate::controller::request::refusals::refusal;
 use crate::controller::soft_state::SoftState;
 use crate::controller::{Context, Plan, Response};
-use crate::ledger::{self, Authorization, Evidence, Move, RefusalReason, SwitchCommand};
+use crate::ledger::{Authorization, Evidence, Move, RefusalReason, SwitchCommand};
 use crate::policy::{Facts, WhenBothDown};
 use crate::switchover::{
     FORCED_STEPS, FORCED_STEPS_EXCLUSIVE, Kind, PLANNED_STEPS, PLANNED_STEPS_EXCLUSIVE,
@@ -22,7 +22,7 @@ pub(crate) fn plan(
 ) -> Response {
     let SwitchCommand { moved, kind, .. } = command;
     let Move { group, to, .. } = moved;
-    let against = ledger::against_switch(&cx.ledger, command, by);
+    let against = cx.ledger.against_switch(command, by);
     let unknown = against.iter().find(|reason| {
         matches!(reason, RefusalReason::NoSuchGroup(_) | RefusalReason::NoSuchPlane(_))
     });
@@ -77,8 +77,7 @@ pub(crate) fn plan(
 fn before_a_switch(cx: &Context, holders: &Holders, moved: &Move, kind: Kind) -> Vec<String> {
     let Move { group, to, .. } = moved;
     let mut warnings = holders.listener(cx).before_a_switch(&cx.ledger, group, to);
-    warnings
-        .extend(ledger::passed_over(&cx.ledger, group, to, kind).iter().map(ToString::to_string));
+    warnings.extend(cx.ledger.passed_over(group, to, kind).iter().map(ToString::to_string));
     let tried = cx.ledger.groups().get(group).and_then(|state| state.tried.as_ref());
     let bad = tried.filter(|tried| !tried.well && tried.plane == *to);
     warnings.extend(bad.map(|tried| {

@@ -113,7 +113,8 @@ mod tests {
     #[test]
     fn precheck_opens_one_round_and_fails_if_it_closes_undecided() {
         let mut f = Fixture::new(shared());
-        let (mut checks, mut questions) = (Prechecks::default(), Questions::default());
+        let mut checks = Prechecks::default();
+        let mut questions = Questions::default();
         let it = f.switch(Kind::Planned, State::Prechecking);
         for _ in 0..2 {
             assert!(matches!(checks.judge(&f.cx.ledger, &questions, &it), Precheck::Waiting));

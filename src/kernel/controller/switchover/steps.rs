@@ -60,7 +60,8 @@ impl Steps {
         note: Reason,
     ) {
         if self.proposed.entry(switchover).or_default().insert(event) {
-            let (converging, verification) = (Vec::new(), None);
+            let converging = Vec::new();
+            let verification = None;
             out.propose(Command::Advance {
                 switchover,
                 event,
@@ -77,7 +78,9 @@ impl Steps {
     pub(crate) fn conclude(&mut self, out: &mut Sink, switchover: SwitchoverId, end: Conclusion) {
         let Conclusion { event, converging, note, verification } = end;
         if self.proposed.entry(switchover).or_default().insert(event) {
-            let (question, proof, verification) = (None, None, verification.map(Arc::new));
+            let question = None;
+            let proof = None;
+            let verification = verification.map(Arc::new);
             out.propose(Command::Advance {
                 switchover,
                 event,
@@ -111,7 +114,8 @@ mod tests {
 
     #[test]
     fn step_is_proposed_once_and_requeued_after_refusal() {
-        let (mut f, mut steps) = (Fixture::new(shared()), Steps::default());
+        let mut f = Fixture::new(shared());
+        let mut steps = Steps::default();
         let id = SwitchoverId { index: 9, nth: 0 };
         steps.advance(&mut f.out, id, Event::Route, Reason::default());
         steps.advance(&mut f.out, id, Event::Route, Reason::default());

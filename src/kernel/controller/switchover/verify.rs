@@ -262,7 +262,8 @@ impl Verifying {
         let survey = (!self.running.is_empty()).then(|| witnesses.survey(cx)).flatten();
         let of = |(id, running): (&SwitchoverId, &RunningVerification)| {
             running.started.filter(|at| cx.now.since(*at) >= limits::VERIFY_LINGERS)?;
-            let (config, switchover) = (cx.ledger.config()?, cx.ledger.switchovers().get(id)?);
+            let config = cx.ledger.config()?;
+            let switchover = cx.ledger.switchovers().get(id)?;
             let mut missing = standing(cx, witnesses, config, switchover, running).missing;
             if let Some(judged) =
                 survey.as_ref().and_then(|it| judge(cx, it, switchover, running, Vec::new()))
@@ -430,10 +431,12 @@ fn standing<'a>(
     running: &RunningVerification,
 ) -> Propagation<'a> {
     let RouteEvidence { peers, gateways, .. } = *witnesses;
-    let (mut missing, mut late_dns_servers) = (Vec::new(), Vec::new());
+    let mut missing = Vec::new();
+    let mut late_dns_servers = Vec::new();
     let vantages = &running.vantages;
     let named = vantages.iter().any(|vantage| matches!(vantage, Vantage::Dns(..)));
-    let (mut showing, mut serving) = (0, 0);
+    let mut showing = 0;
+    let mut serving = 0;
     for settings in config.serving() {
         serving += 1;
         let member = &settings.id;
@@ -527,7 +530,8 @@ mod tests {
     use crate::switchover::State;
 
     fn begun(cluster: Cluster) -> (Fixture, Verifying) {
-        let (mut f, mut verifying) = (Fixture::new(cluster), Verifying::default());
+        let mut f = Fixture::new(cluster);
+        let mut verifying = Verifying::default();
         let switchover = f.switch(Kind::Planned, State::Verifying);
         verifying.begin(&f.cx, &RouteEvidence::of(&f.soft), &switchover);
         (f, verifying)
@@ -556,7 +560,8 @@ mod tests {
     #[test]
     fn member_counts_only_after_applying_the_route_entry() {
         let (mut f, mut verifying) = begun(Cluster { zones: BTreeMap::new(), ..shared() });
-        let (id, mut peers) = (f.switchover().id, Peers::default());
+        let id = f.switchover().id;
+        let mut peers = Peers::default();
         for (applied, step) in [(id.index + 1, None), (f.cx.ledger.index(), Some(Event::Verified))]
         {
             peers.on_heartbeat(MemberId(2), applied, 1);

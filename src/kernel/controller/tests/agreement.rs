@@ -62,7 +62,8 @@ fn entry_of_newer_format_halts_applying() {
     let mut trio = Trio::steady(Mode::Auto);
     let controller = &mut trio.nodes.get_mut(&MemberId(1)).expect("it lives").controller;
     let before = controller.ledger().digest();
-    let (index, term) = (controller.ledger().index() + 1, controller.term());
+    let index = controller.ledger().index() + 1;
+    let term = controller.term();
     let newer = Envelope {
         format: FORMAT + 1,
         at: controller.ledger().time(),
@@ -116,8 +117,11 @@ fn state_with_unknown_ruleset_applies_no_further_entry() {
     // This is what happens after a start or a snapshot from the leader.
     controller.take_over_ledger();
     let before = controller.ledger().digest();
-    let (index, term) = (controller.ledger().index() + 1, controller.term());
-    let (at, wall, by) = (controller.ledger().time(), WallTime(0), MemberId(1));
+    let index = controller.ledger().index() + 1;
+    let term = controller.term();
+    let at = controller.ledger().time();
+    let wall = WallTime(0);
+    let by = MemberId(1);
     let entry = Envelope { format: FORMAT, at, wall, by, commands: vec![Command::Tick {}] };
     controller.apply_one(index, term, &entry.encode());
     assert_eq!(controller.ledger().digest(), before);

@@ -9,7 +9,8 @@ use crate::ledger::{AlarmKind, Notify, NotifyKind, limits as ledger_limits};
 pub(super) fn with_pager(mode: Mode) -> Trio {
     let mut cluster = settings::cluster(mode);
     let kind = NotifyKind::Webhook { url: "http://192.0.2.1/".to_owned() };
-    let (timeout, alive) = (Duration::from_secs(1), Some(Duration::from_secs(30)));
+    let timeout = Duration::from_secs(1);
+    let alive = Some(Duration::from_secs(30));
     let pager = NotifyName::new("pager").expect("a good name");
     cluster.notify.insert(pager, Notify { kind, format: None, timeout, alive, console: None });
     let mut trio = Trio::of(cluster);

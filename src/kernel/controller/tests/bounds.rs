@@ -10,7 +10,8 @@ pub(crate) fn many(groups: usize, mode: Mode) -> Cluster {
     let web = ServiceName::new("web").expect("a good name");
     let zone = cluster.zones.get_mut("shop.test").expect("it is there");
     for number in 1..groups {
-        let (name, service) = (format!("g-{number}"), ServiceName::new(&format!("s-{number}")));
+        let name = format!("g-{number}");
+        let service = ServiceName::new(&format!("s-{number}"));
         let service = service.expect("a good name");
         let mut settings = cluster.groups[&group("shop")].clone();
         settings.services = vec![service.clone()];

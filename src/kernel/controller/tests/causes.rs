@@ -3,13 +3,13 @@
 
 use super::alarms::{alarm_of, with_pager};
 use super::*;
-use crate::ledger::{AlarmKind, Outage, OutageResult, outages};
+use crate::ledger::{AlarmKind, Outage, OutageResult};
 use crate::switchover::Delay;
 
 const REFUSED: &str = "check tcp: connection refused";
 
 fn outages_at(trio: &Trio, node: u64) -> Vec<Outage> {
-    outages(&trio.view(node).ledger).collect()
+    trio.view(node).ledger.outages().collect()
 }
 
 /// Returns the messages of one kind that the receiver has accepted.

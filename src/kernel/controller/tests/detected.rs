@@ -131,7 +131,8 @@ fn member_that_sends_but_receives_nothing_raises_alarm() {
     trio.run_until("an alarm", |t| told(t).is_some());
     assert!(trio.now.since(began) < Duration::from_secs(30));
     let text = told(&trio).expect("an alarm").text;
-    let (name, me) = (&trio.cluster.members[&shut].name, &trio.cluster.members[&leader].name);
+    let name = &trio.cluster.members[&shut].name;
+    let me = &trio.cluster.members[&leader].name;
     assert!(
         text.contains(&format!(
             "{me} receives messages from controller {name}, but cannot reach it at"

@@ -310,7 +310,8 @@ fn explains_hold_for_votes_from_one_site() {
     // Five members, three of them at the target's site. The other two are dead, so all votes come
     // from one site.
     let mut trio = trio_with(|cluster| {
-        let (east, west) = (cluster.planes[0].site.clone(), cluster.planes[1].site.clone());
+        let east = cluster.planes[0].site.clone();
+        let west = cluster.planes[1].site.clone();
         let third = cluster.members[&MemberId(3)].site.clone();
         for (id, site) in [(4, east.clone()), (5, third)] {
             let member = cluster.members[&MemberId(3)].clone();

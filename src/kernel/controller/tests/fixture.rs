@@ -88,7 +88,8 @@ impl Fixture {
     /// Applies a command, which the ledger must accept.
     pub(crate) fn log(&mut self, command: Command) -> Vec<Applied> {
         let cx = &mut self.cx;
-        let (at, wall) = (LedgerTime(cx.now.as_micros() / 1_000), cx.wall_now());
+        let at = LedgerTime(cx.now.as_micros() / 1_000);
+        let wall = cx.wall_now();
         let entry = Envelope { format: FORMAT, at, wall, by: cx.me, commands: vec![command] };
         let applied = cx.ledger.apply(cx.ledger.index() + 1, 1, &entry.encode());
         assert!(!applied.iter().any(|it| matches!(it, Applied::Refused(..))), "{applied:?}");
@@ -118,7 +119,9 @@ impl Fixture {
     /// confirmation round is open.
     pub(crate) fn report(&mut self, planes: [HealthState; 2]) {
         for observer in [1, 2, 3].map(MemberId) {
-            let (incarnation, seq, isolated) = (Incarnation(1), self.cx.ledger.index(), false);
+            let incarnation = Incarnation(1);
+            let seq = self.cx.ledger.index();
+            let isolated = false;
             let states = BTreeMap::from([(web(), StatePair(planes))]);
             self.log(Command::Report {
                 observer,
@@ -216,7 +219,8 @@ impl Fixture {
 
     /// Ends the verification.
     pub(crate) fn verified(&mut self, converging: Vec<Reason>) {
-        let (id, event) = (self.switchover().id, switchover::Event::Verified);
+        let id = self.switchover().id;
+        let event = switchover::Event::Verified;
         Steps::default().conclude(
             &mut self.out,
             id,

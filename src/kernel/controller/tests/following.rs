@@ -49,7 +49,8 @@ fn behind() -> (Trio, MemberId, MemberId, Following) {
 #[test]
 fn stale_dns_server_follows_or_defers_to_newer_else_serves() {
     let (mut trio, leader, other, mut following) = behind();
-    let (old, new) = (trio.view(other.0), trio.view(leader.0));
+    let old = trio.view(other.0);
+    let new = trio.view(leader.0);
     assert_eq!(following.questions().len(), 2 * old.zones.len());
     assert_eq!(following.followees().len(), 2);
     // If no other server responds, stale data is better than none.
@@ -84,7 +85,8 @@ fn stale_dns_server_follows_or_defers_to_newer_else_serves() {
 #[test]
 fn restored_server_ignores_routes_from_before_restore() {
     let (trio, leader, other, mut following) = behind();
-    let (mut restored, old) = (trio.view(other.0), trio.view(leader.0).names());
+    let mut restored = trio.view(other.0);
+    let old = trio.view(leader.0).names();
     let mut ledger: serde_json::Value =
         serde_json::from_slice(&restored.ledger.to_bytes()).unwrap();
     ledger["ledger"]["revision"] = crate::domain::first_index_of(2).into();
@@ -144,7 +146,8 @@ fn newer_of_two_stale_servers_keeps_serving() {
             let answers = zones.iter().filter(|(origin, _)| !withheld.contains(*origin));
             answers.map(|(origin, zone)| (origin.clone(), zone.serial)).collect::<Vec<_>>()
         };
-        let (one, two) = (say(&older), say(&newer));
+        let one = say(&older);
+        let two = say(&newer);
         older.answered(trio.now, trio.now, two);
         newer.answered(trio.now, trio.now, one);
         assert!(newer.served().withheld.is_empty());

@@ -7,7 +7,6 @@ use super::leases::{
     with_agents_of,
 };
 use super::*;
-use crate::ledger;
 use crate::switchover::{AcceptedLoss, Hook, HookProgram, Hooks, Intervention, Replication, State};
 
 fn program() -> HookProgram {
@@ -351,7 +350,9 @@ fn lag_polls_beyond_concurrency_limit_wait() {
     let groups = limits::LAGS_AT_ONCE + 1;
     let mut cluster = bounds::many(groups, Mode::Ask);
     for settings in cluster.groups.values_mut() {
-        let (max_lag, within, every) = (ms(500), secs(4), secs(3_600));
+        let max_lag = ms(500);
+        let within = secs(4);
+        let every = secs(3_600);
         let replication = Replication { program: program(), max_lag, within, every };
         settings.hooks.replication = Some(replication);
     }
@@ -368,7 +369,7 @@ fn lag_polls_beyond_concurrency_limit_wait() {
 
 /// Returns west's lag according to the first node's ledger.
 fn known(trio: &Trio) -> Option<u64> {
-    ledger::known_lag(&trio.view(1).ledger, &group("shop")).map(|known| known.lag_ms)
+    trio.view(1).ledger.known_lag(&group("shop")).map(|known| known.lag_ms)
 }
 
 #[test]

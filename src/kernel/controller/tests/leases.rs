@@ -23,7 +23,9 @@ pub(super) const fn ms(millis: u64) -> Duration {
 }
 
 pub(super) fn terms() -> Terms {
-    let (lease, stop, margin) = (secs(5), secs(1), ms(100));
+    let lease = secs(5);
+    let stop = secs(1);
+    let margin = ms(100);
     Terms { lease, stop, margin, renew: ms(500), drift_ppm: 500, keep: false }
 }
 
@@ -122,7 +124,8 @@ impl Agent {
                 HolderAction::Stop { .. } => self.hold.stopped(),
                 HolderAction::Return { fence } => {
                     let fences = [(group("shop"), fence)].into();
-                    let (holder, after) = (self.holder.clone(), BTreeSet::new());
+                    let holder = self.holder.clone();
+                    let after = BTreeSet::new();
                     let resigns = BTreeSet::new();
                     trio.ask_action(member, Action::Return { holder, fences, after, resigns });
                     self.hold.told(fence);
@@ -139,7 +142,8 @@ impl Agent {
         let tenure = view.ledger.tenure(&group("shop")).expect("it is exclusive");
         let (_, epoch) = tenure.active().expect("its plane may act");
         let acts = [(group("shop"), (self.plane.clone(), epoch))].into();
-        let (holder, unwell) = (self.holder.clone(), BTreeMap::new());
+        let holder = self.holder.clone();
+        let unwell = BTreeMap::new();
         trio.ask_action(2, Action::Started { holder, acts, unwell });
     }
 
@@ -161,7 +165,8 @@ pub(super) fn with_agents_of(cluster: Cluster, terms: Terms) -> (Trio, Agent, Ag
 fn agents_of(mut trio: Trio, terms: Terms) -> (Trio, Agent, Agent) {
     trio.run_until("the configuration", Trio::configured);
     trio.run(secs(2));
-    let (mut east, mut west) = (Agent::new("agent-e", 1, "east"), Agent::new("agent-w", 2, "west"));
+    let mut east = Agent::new("agent-e", 1, "east");
+    let mut west = Agent::new("agent-w", 2, "west");
     for agent in [&mut east, &mut west] {
         agent.hold.set_terms(terms);
         assert!(agent.register(&mut trio, 1));
@@ -401,20 +406,23 @@ fn holder_request_with_too_many_groups_or_runs_is_refused() {
     for (count, taken) in [(most, true), (most + 1, false)] {
         let fences = (0..count).map(|n| (group(&format!("g{n}")), 1)).collect();
         let holder = east.holder.clone();
-        let (after, resigns) = (BTreeSet::new(), BTreeSet::new());
+        let after = BTreeSet::new();
+        let resigns = BTreeSet::new();
         let reply = trio.ask_action(2, Action::Return { holder, fences, after, resigns });
         assert_eq!(matches!(reply, Response::Leases { .. }), taken, "{count}");
         // Resigned groups count towards the same limit.
-        let (holder, fences) = (east.holder.clone(), [(group("shop"), 1)].into());
-        let (after, resigns) =
-            (BTreeSet::new(), (1..count).map(|n| group(&format!("g{n}"))).collect());
+        let holder = east.holder.clone();
+        let fences = [(group("shop"), 1)].into();
+        let after = BTreeSet::new();
+        let resigns = (1..count).map(|n| group(&format!("g{n}"))).collect();
         let reply = trio.ask_action(2, Action::Return { holder, fences, after, resigns });
         assert_eq!(matches!(reply, Response::Leases { .. }), taken, "{count}");
     }
     let most = crate::lease::limits::RUNS_TOGETHER;
     for (count, taken) in [(most, true), (most + 1, false)] {
         let after = (0..count as u128).map(Run).collect();
-        let (holder, fences) = (east.holder.clone(), BTreeMap::new());
+        let holder = east.holder.clone();
+        let fences = BTreeMap::new();
         let resigns = BTreeSet::new();
         let reply = trio.ask_action(2, Action::Return { holder, fences, after, resigns });
         assert_eq!(matches!(reply, Response::Leases { .. }), taken, "{count}");

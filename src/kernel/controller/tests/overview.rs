@@ -35,7 +35,8 @@ fn approval_request_includes_its_evidence() {
     let shown = overview(&trio, 3, &GroupPage::default());
     let [OpenAsk { ask, expires, group }] = &shown.asks[..] else { panic!("{shown:?}") };
     assert!(*expires > trio.view(3).wall && ask.to == plane("west") && group.unhealthy);
-    let (east, west) = (&group.health[&plane("east")], &group.health[&plane("west")]);
+    let east = &group.health[&plane("east")];
+    let west = &group.health[&plane("west")];
     assert_eq!((east.verdict.as_str(), east.votes, east.up), ("down", 3, 0));
     assert_eq!(east.worst, ServiceName::new("web").ok());
     assert!(west.since.is_some() && east.since > west.since, "{east:?} {west:?}");
@@ -51,7 +52,8 @@ fn approval_request_includes_its_evidence() {
 #[test]
 fn groups_are_paged_with_troubled_ones_first() {
     let mut cluster = settings::cluster(Mode::Observe);
-    let (shop, web) = (cluster.groups[&group("shop")].clone(), cluster.services.clone());
+    let shop = cluster.groups[&group("shop")].clone();
+    let web = cluster.services.clone();
     let web = web.into_values().next().expect("one service");
     for number in 100..160 {
         let service = ServiceName::new(&format!("s{number}")).expect("a good name");
@@ -61,7 +63,8 @@ fn groups_are_paged_with_troubled_ones_first() {
         settings::add_group(&mut cluster, &format!("g{number}"), like_shop);
     }
     let mut trio = Trio::steady_of(cluster);
-    let (groups, reason) = (vec![group("g159")], String::new());
+    let groups = vec![group("g159")];
+    let reason = String::new();
     trio.ask_action(1, Action::Freeze { groups, on: true, reason, for_ms: None, abort: false });
     let names = |page: GroupPage| -> Vec<String> {
         overview(&trio, 1, &page).groups.iter().map(|row| row.name.to_string()).collect()

@@ -18,7 +18,8 @@ fn proposer_role_is_refused_until_all_members_support_it() {
     trio.run_until("the older ruleset", |trio| {
         trio.views().filter(|view| view.ledger.ruleset() == PROPOSER_SINCE - 1).count() == 3
     });
-    let (role, hash) = (AccessRole::Proposer, "ab".repeat(32));
+    let role = AccessRole::Proposer;
+    let hash = "ab".repeat(32);
     let change = TokenChange::Create { role, groups: [].into(), hash, expires: None };
     let create = Action::Token { name: PrincipalName::new("bot").unwrap(), change };
     for action in [create, proposal("west")] {

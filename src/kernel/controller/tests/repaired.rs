@@ -48,7 +48,8 @@ impl LoneController {
 
     fn entry(commands: Vec<Command>, at: u64) -> bytes::Bytes {
         let by = MemberId(1);
-        let (at, wall) = (LedgerTime(at), WallTime(0));
+        let at = LedgerTime(at);
+        let wall = WallTime(0);
         Envelope { format: FORMAT, at, wall, by, commands }.encode().into()
     }
 

@@ -4,7 +4,7 @@ use super::alarms::skew_clock;
 use super::*;
 use crate::domain::{GroupName, RuleName, ServiceName, Verdict};
 use crate::drill::{DrillKind, RegularDrill};
-use crate::ledger::{self, AlarmKind, Group};
+use crate::ledger::{AlarmKind, Group};
 use crate::policy::{Demand, Rule};
 use crate::schedule::{ScheduleSpec, Window};
 
@@ -17,7 +17,9 @@ const fn secs(seconds: u64) -> Duration {
 pub(crate) fn with_scheduled_drill(at: &str, except: Vec<Window>) -> Cluster {
     let mut cluster = settings::cluster(Mode::Ask);
     let when = ScheduleSpec { at: at.to_owned(), zone: "UTC".to_owned(), only: Vec::new(), except };
-    let (kind, stay, late) = (DrillKind::Switch, secs(1), secs(60));
+    let kind = DrillKind::Switch;
+    let stay = secs(1);
+    let late = secs(60);
     let drill = RegularDrill { when, kind, stay, goal: None, late, overrides: BTreeSet::new() };
     cluster.groups.get_mut(&group("shop")).expect("it is there").drill = Some(drill);
     cluster
@@ -139,8 +141,8 @@ fn year_of_weekly_drills_is_retained_and_meets_drill_requirement() {
     for (name, state) in ledger.groups() {
         assert_eq!(timed(name), 52, "each time of {name} is kept for the trend");
         assert!(state.drilled.is_some_and(|at| at.0 > last), "{name}");
-        assert!(ledger::licensed_at(ledger, name, WallTime(last + 29 * DAY)), "{name}");
-        assert!(!ledger::licensed_at(ledger, name, WallTime(last + 31 * DAY)), "{name}");
+        assert!(ledger.licensed_at(name, WallTime(last + 29 * DAY)), "{name}");
+        assert!(!ledger.licensed_at(name, WallTime(last + 31 * DAY)), "{name}");
     }
 }
 
@@ -218,8 +220,11 @@ fn group_without_recent_drill_raises_alarm() {
     };
     trio.run_until("people are told", told);
     assert!(trio.view(1).status(trio.now).groups[0].drill_overdue);
-    let (kind, overrides) = (DrillKind::Switch, BTreeSet::new());
-    let (goal_ms, stay_ms, reason) = (None, 1_000, String::new());
+    let kind = DrillKind::Switch;
+    let overrides = BTreeSet::new();
+    let goal_ms = None;
+    let stay_ms = 1_000;
+    let reason = String::new();
     let drill = DrillRequest { group: group("shop"), kind, goal_ms, stay_ms, overrides, reason };
     trio.ask_action(1, Action::Drill(drill));
     trio.run_until("it is over", |t| !told(t));

@@ -14,14 +14,15 @@ const SETTLED: Duration = Duration::from_secs(20);
 /// says whether the controller at east is the leader.
 fn two_groups(east_leads: bool) -> Trio {
     let mut cluster = settings::cluster(Mode::Auto);
-    let (service, mut api) =
-        (cluster.services.values().next().unwrap().clone(), cluster.groups[&group("shop")].clone());
+    let service = cluster.services.values().next().unwrap().clone();
+    let mut api = cluster.groups[&group("shop")].clone();
     api.services = vec![ServiceName::new("rest").unwrap()];
     api.policy.mode = Mode::Ask;
     cluster.services.insert(api.services[0].clone(), service);
     settings::add_group(&mut cluster, "api", api);
     let console = Some("https://${controller}.biplane.example/".to_owned());
-    let (kind, timeout) = (NotifyKind::Program {}, Duration::from_secs(1));
+    let kind = NotifyKind::Program {};
+    let timeout = Duration::from_secs(1);
     let pager = Notify { kind, format: None, timeout, alive: None, console };
     cluster.notify.insert(NotifyName::new("pager").unwrap(), pager);
     let mut trio = Trio::steady_of(cluster);

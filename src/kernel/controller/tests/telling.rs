@@ -11,7 +11,8 @@ type ReceiverResponse = Result<ReceiptOutcome, String>;
 fn with_receiver(format: Option<Format>, alive: u64, answer: fn(&str) -> ReceiverResponse) -> Trio {
     let mut cluster = settings::cluster(Mode::Auto);
     let kind = NotifyKind::Webhook { url: "http://192.0.2.1/".to_owned() };
-    let (timeout, alive) = (Duration::from_secs(1), Some(Duration::from_secs(alive)));
+    let timeout = Duration::from_secs(1);
+    let alive = Some(Duration::from_secs(alive));
     let alive = alive.filter(|alive| !alive.is_zero());
     let pager = NotifyName::new("pager").expect("a good name");
     cluster.notify.insert(pager, Notify { kind, format, timeout, alive, console: None });

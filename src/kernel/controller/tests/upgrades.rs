@@ -84,7 +84,8 @@ fn new_cluster_raises_at_once_and_lasting_mixed_versions_alarm() {
     use crate::controller::alarm::conditions::Conditions;
     use crate::controller::member::peers::Peers;
 
-    let (mut raising, mut peers) = (Raising::new(Raise::ByHand), Peers::default());
+    let mut raising = Raising::new(Raise::ByHand);
+    let mut peers = Peers::default();
     assert!(raising.is_due(&Fixture::unconfigured(shared()).cx, &peers));
     let mut f = Fixture::new(shared());
     assert!(!raising.is_due(&f.cx, &peers));

@@ -50,7 +50,9 @@ impl HolderLiveness<'_> {
         for (host, here) in ledger.unreturned() {
             let of = here.iter().filter(|(_, left)| left.groups.contains(group));
             status.unreturned.extend(of.map(|(name, left)| {
-                let (name, plane, host) = (name.clone(), left.plane.clone(), host.clone());
+                let name = name.clone();
+                let plane = left.plane.clone();
+                let host = host.clone();
                 UnreturnedStatus { name, plane, host }
             }));
         }

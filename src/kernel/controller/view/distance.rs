@@ -91,9 +91,11 @@ fn between_controllers<'a>(
 /// Returns warnings about the keys of `[timing]`, except `question_window`, which depends on the
 /// checks.
 pub(crate) fn short_timers(config: &Cluster, pairs: &[SiteRoundTrip]) -> Vec<String> {
-    let (timing, mut warnings) = (&config.timing, Vec::new());
+    let timing = &config.timing;
+    let mut warnings = Vec::new();
     if let Some(far) = between_controllers(config, pairs) {
-        let (once, election) = (far.time(), RoundTrip::with_margin(far.time()));
+        let once = far.time();
+        let election = RoundTrip::with_margin(far.time());
         let effect = "elections fail and leaders step down";
         warnings.extend(far.require("timing.election_min", timing.election_min, election, effect));
         // A follower reads through the leader, then writes through it: two round trips each.
@@ -110,7 +112,8 @@ pub(crate) fn short_timers(config: &Cluster, pairs: &[SiteRoundTrip]) -> Vec<Str
         let is = timing.reference_interval;
         warnings.extend(far.require("timing.reference_interval", is, once, effect));
         let effect = "one lost packet makes an observer count as unreachable";
-        let (is, needed) = (timing.observer_silence, limits::HEARTBEAT + once);
+        let is = timing.observer_silence;
+        let needed = limits::HEARTBEAT + once;
         warnings.extend(far.require("timing.observer_silence", is, needed, effect));
     }
     warnings
@@ -123,7 +126,9 @@ pub(crate) fn short_group_timers(config: &Cluster, pairs: &[SiteRoundTrip]) -> V
     let to_plane = |plane: &Plane| {
         farthest(pairs.iter().filter(|pair| pair.from == plane.site || pair.to == plane.site))
     };
-    let (mut timeouts, mut slow, mut window) = (Vec::new(), Vec::new(), Duration::ZERO);
+    let mut timeouts = Vec::new();
+    let mut slow = Vec::new();
+    let mut window = Duration::ZERO;
     for (service, settings) in &config.services {
         for (name, check) in &settings.checks {
             let ways = config.planes.iter().filter_map(|it| Some((it, to_plane(it)?)));

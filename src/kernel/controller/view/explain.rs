@@ -11,7 +11,7 @@ use crate::domain::{
     CheckName, GroupName, HealthState, MemberId, MemberName, Moment, PlaneName, Reasons, RuleName,
     ServiceName, SiteName, StatePair,
 };
-use crate::ledger::{self, Cluster};
+use crate::ledger::Cluster;
 use crate::policy::{Facts, Hold, holds};
 use crate::shift::TrialResult;
 use crate::switchover::{Guards, State};
@@ -27,7 +27,7 @@ impl View {
         let config = self.cluster.as_ref()?;
         let status = self.group_status(config, group, self.inspector(now).as_ref(), now)?;
         let facts = self.ledger.facts(group, self.evidence(group))?;
-        let guards = ledger::guards_of(&self.ledger, group, self.evidence(group))?;
+        let guards = self.ledger.guards(group, self.evidence(group))?;
         let last = self.ledger.groups().get(group)?.switchover;
         let last = last.and_then(|id| self.ledger.switchovers().get(&id));
         Some(Explanation {
@@ -61,7 +61,8 @@ impl View {
             moving
                 .filter(|switchover| !switchover.state.ended() || switchover.state == State::Stuck),
         ) {
-            let (id, state) = (switchover.id, switchover.state);
+            let id = switchover.id;
+            let state = switchover.state;
             in_flight.value = format!("{id} is {state}, which does not prevent another one");
         }
         all.extend(self.trial_words(group));
@@ -84,7 +85,7 @@ impl View {
     }
 
     fn would_switch_if(&self, facts: &Facts<'_>, group: &GroupName) -> Vec<String> {
-        let barring = ledger::rules_against(&self.ledger, group, &facts.target_name, true);
+        let barring = self.ledger.rules_against(group, &facts.target_name, true);
         would_switch_if(facts, &barring.into_iter().map(|(rule, _)| rule).collect())
     }
 
@@ -105,7 +106,8 @@ impl View {
     fn question_status(&self, group: &GroupName) -> Option<QuestionStatus> {
         let id = self.ledger.groups().get(group)?.question?;
         let question = self.ledger.questions().get(&id)?;
-        let (why, asked) = (question.why.to_string(), question.asked_wall);
+        let why = question.why.to_string();
+        let asked = question.asked_wall;
         Some(QuestionStatus {
             id: id.to_string(),
             why,

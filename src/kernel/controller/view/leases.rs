@@ -173,7 +173,9 @@ impl From<&Fencing> for FencingRecord {
             FencedBy::People { certified, approved } => (None, Some(certified), Some(approved)),
         };
         let reasons = Reasons::of("said", said);
-        let (host, said, at) = (host.clone(), said.to_string(), *wall);
+        let host = host.clone();
+        let said = said.to_string();
+        let at = *wall;
         Self { host, done: *well, device, certified_by, approved_by, said, at, reasons }
     }
 }

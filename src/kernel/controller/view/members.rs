@@ -64,7 +64,8 @@ pub struct ReplacementStatus {
 impl View {
     /// Returns the state of controller replacements, or `None` before the first configuration.
     pub fn member_changes(&self, now: Moment, lineage: Lineage) -> Option<MemberChanges> {
-        let (config, members) = (self.cluster.as_ref()?, self.ledger.members());
+        let config = self.cluster.as_ref()?;
+        let members = self.ledger.members();
         let addresses = config.members.values().map(|it| (it.id, it.member_address.clone()));
         Some(MemberChanges {
             next_id: members.next_id(config),

@@ -95,7 +95,7 @@ impl View {
         let Some(config) = &self.cluster else { return status };
         config.name.as_str().clone_into(&mut status.cluster);
         status.warnings.extend(config.sites_that_take_the_quorum());
-        if ledger::member_sites(ledger) < 3 {
+        if ledger.member_sites() < 3 {
             status
                 .warnings
                 .push("automation is off: observers are at fewer than three sites".to_owned());
@@ -122,7 +122,7 @@ impl View {
 
     /// Returns warnings about shared dependencies that are down and rules that are violated.
     fn dependency_and_rule_warnings(&self) -> Vec<String> {
-        let shared = ledger::shared_down(&self.ledger).into_iter();
+        let shared = self.ledger.shared_down().into_iter();
         let shared = shared.map(|(service, groups)| {
             let groups: Vec<&str> = groups.into_iter().map(GroupName::as_str).collect();
             let groups = groups.join(", ");
@@ -131,7 +131,7 @@ impl View {
                  need it"
             )
         });
-        let broken = ledger::broken_rules(&self.ledger).into_iter();
+        let broken = self.ledger.broken_rules().into_iter();
         shared.chain(broken.map(|(rule, why)| format!("rule `{rule}` is broken: {why}"))).collect()
     }
 
@@ -276,7 +276,7 @@ impl View {
             name: name.clone(),
             plane: route.plane.clone(),
             epoch: route.epoch,
-            mode: settings.policy.decides(ledger::licensed(&self.ledger, name)),
+            mode: settings.policy.decides(self.ledger.licensed(name)),
             decision: decision.word().to_owned(),
             because: self.because(name, &decision, &listener),
             frozen: state.frozen.as_ref().map(ToString::to_string),
@@ -284,11 +284,11 @@ impl View {
             frozen_by: state.frozen_by.as_ref().map(RestrictionAuthor::from),
             ask: state.ask.filter(|id| self.ask(*id).is_some_and(|ask| ask.left_ms.is_some())),
             drilled: state.drilled,
-            drill_overdue: !ledger::drilled_lately(&self.ledger, name, self.wall),
+            drill_overdue: !self.ledger.drilled_lately(name, self.wall),
             tried: state.tried.as_ref().map(|tried| tried.shown()),
             drill: self.ledger.drills().live.get(name).copied(),
             next_drill: next_drill(&self.ledger, name),
-            goes_home: ledger::goes_home(&self.ledger, name),
+            goes_home: self.ledger.goes_home(name),
             switchover: state
                 .switchover
                 .filter(|id| {
@@ -297,7 +297,7 @@ impl View {
                 })
                 .map(|id| id.to_string()),
             lease: listener.lease_status(&self.ledger, config, name),
-            lag: ledger::known_lag(&self.ledger, name).map(LagStatus::from),
+            lag: self.ledger.known_lag(name).map(LagStatus::from),
             comparison: self.comparison_summary(name),
             readiness: inspector.map(|it| it.summary(name)),
             services,
@@ -334,13 +334,13 @@ impl View {
         if let Some(missing) = trouble.or_else(unrouted).or_else(missing) {
             return missing;
         }
-        let home = ledger::goes_home(&self.ledger, group).filter(|_| *decision == Decision::Stay);
+        let home = self.ledger.goes_home(group).filter(|_| *decision == Decision::Stay);
         if let Some(GoesHome { plane, since, at }) = home {
             return format!(
                 "{decision}; {plane} has been healthy since {since}, and the failback starts at {at}"
             );
         }
-        let drill = ledger::rehearsed(&self.ledger, group).filter(|_| *decision != Decision::Stay);
+        let drill = self.ledger.rehearsed(group).filter(|_| *decision != Decision::Stay);
         let decision = drill.map_or_else(
             || decision.to_string(),
             |drill| format!("{drill} rehearses an outage: {}", decision.word()),
@@ -348,7 +348,7 @@ impl View {
         if !asks {
             return decision;
         }
-        match ledger::denied_ask(&self.ledger, group) {
+        match self.ledger.denied(group) {
             None => format!("{decision}: `biplane approve {group}`"),
             Some((ask, done)) => denied(ask, done).to_string(),
         }
@@ -358,7 +358,7 @@ impl View {
         let service = config.services.get(name)?;
         let on_plane = |plane: usize| ServiceOnPlane {
             verdict: self.ledger.verdict(name, plane, Evidence::Reports).to_string(),
-            since: ledger::verdict_since(&self.ledger, name, plane),
+            since: self.ledger.verdict_since(name, plane),
             reports: config
                 .all_observers()
                 .map(|(id, observer, _)| {
@@ -388,7 +388,7 @@ impl View {
 
     /// Returns the route table that gateways follow.
     pub fn route_table(&self) -> RouteTable {
-        let leases = ledger::lease_entries(&self.ledger);
+        let leases = self.ledger.lease_entries();
         let revision = self.ledger.revision();
         let mut table = RouteTable { revision, routes: BTreeMap::new(), leases };
         let Some(config) = &self.cluster else { return table };
@@ -429,7 +429,8 @@ fn unchecked_groups_warning(groups: &[GroupStatus]) -> Option<String> {
     };
     let all: Vec<&GroupStatus> = groups.iter().filter(unseen).collect();
     let first = all.first()?;
-    let (name, plane) = (&first.name, &first.plane);
+    let name = &first.name;
+    let plane = &first.plane;
     let more = all.len() - 1;
     let others = if more > 0 {
         format!(" (and {more} more groups on their active planes)")

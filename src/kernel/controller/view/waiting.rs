@@ -180,7 +180,9 @@ impl View {
 
 fn ask_status(ask: &ApprovalRequest, now: LedgerTime) -> AskStatus {
     let left_ms = ask.state.live().then(|| ask.until.0.saturating_sub(now.0));
-    let (mut answered, mut switchover, mut why) = (None, None, None);
+    let mut answered = None;
+    let mut switchover = None;
+    let mut why = None;
     match &ask.state {
         AskState::Open {} => {}
         AskState::Approved { done, .. }

@@ -74,7 +74,8 @@ fn write(out: &mut String, reason: &Reason, style: &str, template: Template) {
 fn fill(out: &mut String, text: &str, reason: &Reason, template: Template) {
     // Brackets and braces do not nest, so every second piece is inside a pair.
     for (place, part) in text.split(['[', ']']).enumerate() {
-        let (start, optional) = (out.len(), place % 2 == 1);
+        let start = out.len();
+        let optional = place % 2 == 1;
         for (place, piece) in part.split(['{', '}']).enumerate() {
             if place % 2 == 0 {
                 out.push_str(piece);

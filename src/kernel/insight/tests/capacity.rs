@@ -28,7 +28,9 @@ fn forecast_of_a_steady_load_equals_that_load() {
 
 #[test]
 fn forecast_holds_in_about_95_percent_of_hours() {
-    let (mut dice, mut room, mut held) = (Xorshift::new(1), CapacityTracker::default(), 0);
+    let mut dice = Xorshift::new(1);
+    let mut room = CapacityTracker::default();
+    let mut held = 0;
     for hour in 0..1_100_u64 {
         let rate = (200 + 60 * (hour % 24).abs_diff(12)) * (700 + dice.below(600)) / 1_000;
         held += u32::from(hour >= 100 && room.bound(hour * HOUR).unwrap() >= rate);
@@ -41,8 +43,9 @@ fn forecast_holds_in_about_95_percent_of_hours() {
 #[test]
 fn forecast_is_never_below_the_last_rate() {
     for seed in 1..=50 {
-        let (mut dice, mut room, mut second) =
-            (Xorshift::new(seed), CapacityTracker::default(), 0_u64);
+        let mut dice = Xorshift::new(seed);
+        let mut room = CapacityTracker::default();
+        let mut second = 0_u64;
         for _ in 0..100 {
             second = if dice.below(60) == 0 {
                 dice.wild()

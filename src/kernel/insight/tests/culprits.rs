@@ -62,7 +62,8 @@ fn in_any_tree_the_one_slow_service_is_the_only_culprit() {
 #[test]
 fn any_input_yields_at_most_three_culprits_with_positive_rises() {
     for seed in 1..=500 {
-        let (mut dice, mut calls) = (Xorshift::new(seed), Calls::default());
+        let mut dice = Xorshift::new(seed);
+        let mut calls = Calls::default();
         for _ in 0..dice.below(20) {
             calls.add(dice.below(8) as usize, dice.below(8) as usize);
             calls.set_rate(dice.below(8) as usize, dice.wild());

@@ -22,7 +22,8 @@ fn comparison_learns_first_and_restarts_after_forget() {
 #[test]
 fn slow_service_is_blamed_after_two_windows_until_it_recovers() {
     for plane in [0, 1] {
-        let (mut shop, mut work) = (Shop::learned(2), [HEALTHY; 2]);
+        let mut shop = Shop::learned(2);
+        let mut work = [HEALTHY; 2];
         work[plane] = SLOW_CART;
         let results = shop.run(5, work);
         assert_eq!(results[0], Assessment::Normal);
@@ -138,7 +139,8 @@ fn finding_survives_an_unfamiliar_load_until_the_fault_ends() {
 
 #[test]
 fn missing_readings_raise_no_finding_and_let_one_expire() {
-    let (mut shop, calls) = (Shop::learned(10), Calls::default());
+    let mut shop = Shop::learned(10);
+    let calls = Calls::default();
     let alone = [[Reading::latency(900_000), Reading::default()]; 3];
     for _ in 0..50 {
         assert_eq!(shop.comparison.observe(&alone, None, &calls), &Assessment::Normal);

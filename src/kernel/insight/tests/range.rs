@@ -63,7 +63,9 @@ fn episode_ends_after_twelve_usual_values() {
 fn unusual_value_always_lies_outside_the_usual_range() {
     let mut unusual = 0;
     for seed in 1..=100 {
-        let (mut dice, mut range, mut second) = (Xorshift::new(seed), Range::default(), 0_u64);
+        let mut dice = Xorshift::new(seed);
+        let mut range = Range::default();
+        let mut second = 0_u64;
         for _ in 0..100 {
             second = if dice.below(100) == 0 {
                 dice.wild()

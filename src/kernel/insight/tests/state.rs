@@ -16,7 +16,8 @@ fn take_returns_median_and_counts_and_resets_the_window() {
 
 #[test]
 fn full_window_samples_evenly_over_time_and_observers() {
-    let (mut rising, mut alternating) = (Window::default(), Window::default());
+    let mut rising = Window::default();
+    let mut alternating = Window::default();
     for answer in 0..10_000 {
         rising.answer(answer);
         alternating.answer(if answer % 4 == 0 { 1_000 } else { 2_000 });
@@ -29,7 +30,8 @@ fn full_window_samples_evenly_over_time_and_observers() {
 fn windows_and_levels_are_accurate_to_a_thousandth() {
     let mut dice = Xorshift::new(1);
     for _ in 0..5_000 {
-        let (micros, mut window) = (dice.wild().max(1), Window::default());
+        let micros = dice.wild().max(1);
+        let mut window = Window::default();
         window.answer(micros);
         let kept = micros.min(u32::MAX.into());
         assert!(window.take().median_us.unwrap().abs_diff(kept) <= kept / 1_000, "{micros}");
@@ -43,8 +45,10 @@ fn comparison_is_symmetric_in_the_planes_and_its_state_round_trips() {
     let mut named = 0;
     for seed in 1..=40 {
         let mut dice = Xorshift::new(seed);
-        let (mut one, mut mirror) = (Comparison::new(3, 4), Comparison::new(3, 4));
-        let (mut readings, mut rate) = ([[Reading::latency(5_000); 2]; 4], None);
+        let mut one = Comparison::new(3, 4);
+        let mut mirror = Comparison::new(3, 4);
+        let mut readings = [[Reading::latency(5_000); 2]; 4];
+        let mut rate = None;
         for _ in 0..200 {
             let changed = &mut readings[dice.below(4) as usize][dice.below(2) as usize];
             match dice.below(20) {

@@ -72,8 +72,10 @@ impl AgentGroup {
         fenced: Option<Epoch>,
     ) -> Self {
         // A lease length of zero ensures that nothing is held before the real terms are known.
-        let (lease, stop) = (Duration::ZERO, patience);
-        let (margin, renew) = (Duration::ZERO, RETRY_INTERVAL);
+        let lease = Duration::ZERO;
+        let stop = patience;
+        let margin = Duration::ZERO;
+        let renew = RETRY_INTERVAL;
         let terms = Terms { lease, stop, margin, renew, drift_ppm: 0, keep: false };
         Self {
             hold: HeldLease::new(own, terms, fenced),

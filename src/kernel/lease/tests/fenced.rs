@@ -5,11 +5,9 @@ use super::*;
 #[test]
 fn device_confirmation_counts_only_for_its_own_fence_and_request() {
     let mut tenure = tenure();
-    let (host, first, second) = (
-        host("east-1"),
-        DeviceRequestId { index: 7, term: 1 },
-        DeviceRequestId { index: 9, term: 2 },
-    );
+    let host = host("east-1");
+    let first = DeviceRequestId { index: 7, term: 1 };
+    let second = DeviceRequestId { index: 9, term: 2 };
     assert_eq!(tenure.fence(6), Ok(()));
     assert_eq!(tenure.ask_device(&host, 6, first), Ok(()));
     // A new leader repeats the request, which invalidates the response to the previous leader.
@@ -35,7 +33,8 @@ fn device_confirmation_counts_only_for_its_own_fence_and_request() {
 #[test]
 fn returns_and_device_confirmations_together_complete_a_fence() {
     let mut tenure = tenure();
-    let (one, two) = (seat("one", 7, "east"), seat("two", 8, "east"));
+    let one = seat("one", 7, "east");
+    let two = seat("two", 8, "east");
     assert_eq!(tenure.register(one.clone(), without_predecessors("east-2"), 4), Ok(()));
     assert_eq!(tenure.register(two, without_predecessors("east-2"), 5), Ok(()));
     assert_eq!(tenure.fence(6), Ok(()));

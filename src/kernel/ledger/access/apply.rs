@@ -90,10 +90,12 @@ fn drop_expired(
     Ok(())
 }
 
-/// Returns the incarnation and sequence number of a controller's last logged report of failed
-/// logins.
-pub fn logins_told(ledger: &Ledger, member: MemberId) -> Option<(Incarnation, u64)> {
-    ledger.access.logins().get(&member).copied()
+impl Ledger {
+    /// Returns the incarnation and sequence number of a controller's last logged report of failed
+    /// logins.
+    pub fn logins_told(&self, member: MemberId) -> Option<(Incarnation, u64)> {
+        self.access.logins().get(&member).copied()
+    }
 }
 
 /// Records requests to a controller's API that had an invalid token or none. Ignores a report that

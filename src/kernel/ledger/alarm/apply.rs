@@ -25,8 +25,7 @@ pub(crate) fn update_alarms(
         clear_alarm(ledger, entry, id);
     }
     uncover_alarms(ledger, entry);
-    #[cfg(any(feature = "mutants", debug_assertions))]
-    let raised = crate::ledger::planted_faults::in_own_order(ledger, raised);
+    let raised = ledger.applying_node.reorder(raised);
     for condition in raised {
         let kind = condition.kind;
         match ledger.alarms_kept().about(kind, &condition.subject).map(|known| known.id) {

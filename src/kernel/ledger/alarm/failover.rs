@@ -15,7 +15,6 @@ use crate::domain::{
     Field, GroupName, HealthState, PlaneName, Reason, ServiceName, SwitchoverId,
     VerificationResult, reasons,
 };
-use crate::ledger::outage::times::seen_within_ms;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{Applied, FAILBACK, WATCHED_SINCE, limits};
 use crate::switchover::{FailedCheck, Kind, State, Switchover};
@@ -101,7 +100,8 @@ fn begin_failovers(
     let checks = begun.iter().filter_map(|switchover| switchover.impact.failed_checks.first());
     let text =
         text.with_detail(checks.take(limits::FAILED_CHECKS_KEPT).collect::<Vec<_>>().reason());
-    let (subject, plane) = (subject(way), Some(from.clone()));
+    let subject = subject(way);
+    let plane = Some(from.clone());
     let kind = AlarmKind::Failover;
     raise_alarm(ledger, entry, Condition { kind, subject, group: None, plane, text });
 }
@@ -131,8 +131,10 @@ fn seen_down(ledger: &Ledger, switchover: &Switchover) -> Option<Reason> {
     }
     let least = down.values().min()?;
     let services: Vec<&ServiceName> = down.keys().copied().collect();
-    let (count, observers) = (services.len(), config.all_observers().count());
-    let (services, from) = (first_few(&services), &switchover.from);
+    let count = services.len();
+    let observers = config.all_observers().count();
+    let services = first_few(&services);
+    let from = &switchover.from;
     let checks = FailedCheck::brief(&switchover.impact.failed_checks);
     Some(reasons::services_down(&services, &count, &from, &least, &observers).with_detail(checks))
 }
@@ -192,7 +194,7 @@ fn end_text(ledger: &Ledger, alarm: &Alarm, group: &GroupName) -> Option<Reason>
 fn max_outage_ms(ledger: &Ledger, switchover: &Switchover) -> Option<u64> {
     let detected = switchover.steps.iter().find(|step| step.step == "detected")?;
     let end = switchover.done_step()?;
-    let before = seen_within_ms(ledger, &switchover.group).unwrap_or_default();
+    let before = ledger.seen_within_ms(&switchover.group).unwrap_or_default();
     Some(before.saturating_add(end.at.0.saturating_sub(detected.at.0)))
 }
 
@@ -210,8 +212,12 @@ fn shared_end_text(ledger: &Ledger, alarm: &Alarm) -> Option<Reason> {
     {
         return None;
     }
-    let (mut moved, mut stuck, mut others) = (BTreeSet::new(), Vec::new(), Vec::new());
-    let (mut longest, mut unverified, mut broken) = (None, Vec::new(), Vec::new());
+    let mut moved = BTreeSet::new();
+    let mut stuck = Vec::new();
+    let mut others = Vec::new();
+    let mut longest = None;
+    let mut unverified = Vec::new();
+    let mut broken = Vec::new();
     for switchover in switchovers_since(ledger, alarm).filter(own) {
         let group = &switchover.group;
         match switchover.state {

@@ -6,27 +6,29 @@ use super::state::{Alarm, Condition};
 use crate::domain::{AlarmId, SiteName};
 use crate::ledger::Ledger;
 
-/// Returns the site whose loss would cause this condition.
-pub fn site_behind<'a>(ledger: &'a Ledger, condition: &Condition) -> Option<&'a SiteName> {
-    let config = ledger.config()?;
-    let Condition { kind, subject, group, .. } = condition;
-    // Drills and proposals have other subjects, and are not caused by an outage.
-    let group = group.as_ref().filter(|group| group.as_str() == subject);
-    let active = || Some(&ledger.routes().get(group?)?.plane);
-    match kind {
-        AlarmKind::MemberLost | AlarmKind::DnsBehind => {
-            let mut observers = config.all_observers();
-            observers.find(|(_, name, _)| name.as_str() == subject).map(|(.., site)| site)
+impl Ledger {
+    /// Returns the site whose loss would cause this condition.
+    pub fn site_behind(&self, condition: &Condition) -> Option<&SiteName> {
+        let config = self.config()?;
+        let Condition { kind, subject, group, .. } = condition;
+        // Drills and proposals have other subjects, and are not caused by an outage.
+        let group = group.as_ref().filter(|group| group.as_str() == subject);
+        let active = || Some(&self.routes().get(group?)?.plane);
+        match kind {
+            AlarmKind::MemberLost | AlarmKind::DnsBehind => {
+                let mut observers = config.all_observers();
+                observers.find(|(_, name, _)| name.as_str() == subject).map(|(.., site)| site)
+            }
+            AlarmKind::Ask | AlarmKind::Held => config.plane_site(active()?),
+            AlarmKind::Standby => config.plane_site(config.other_plane(active()?)?),
+            _ => None,
         }
-        AlarmKind::Ask | AlarmKind::Held => config.plane_site(active()?),
-        AlarmKind::Standby => config.plane_site(config.other_plane(active()?)?),
-        _ => None,
     }
 }
 
 /// Returns the open `site-lost` alarm that suppresses the notifications of a new alarm, if any.
 pub(super) fn covering(ledger: &Ledger, alarm: &Alarm) -> Option<AlarmId> {
-    let site = site_behind(ledger, &alarm.condition)?;
+    let site = ledger.site_behind(&alarm.condition)?;
     let lost = ledger.alarms_kept().about(AlarmKind::SiteLost, site.as_str())?.id;
     // The site's message names only the groups that needed an operator when it was sent. A later
     // group needs its own message.

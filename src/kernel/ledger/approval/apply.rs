@@ -10,20 +10,22 @@ use crate::ledger::author::Attribution;
 use crate::ledger::since::DENIALS_SINCE;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::checks::{check_base, check_question};
-use crate::ledger::{Applied, EventKind, Evidence, KINDS_SINCE, Move, failed_checks};
+use crate::ledger::{Applied, EventKind, Evidence, KINDS_SINCE, Move};
 use crate::policy::Decision;
 use crate::switchover::FailedCheck;
 
-/// Returns the group's denied request and the denial, if it still blocks new requests for the
-/// group.
-pub fn denied_ask<'a>(
-    ledger: &'a Ledger,
-    group: &GroupName,
-) -> Option<(&'a ApprovalRequest, &'a Attribution)> {
-    let ask = ledger.asks().get(&ledger.groups().get(group)?.ask?)?;
-    match &ask.state {
-        AskState::Denied { done } => Some((ask, done)),
-        _ => None,
+impl Ledger {
+    /// Returns the group's denied request and the denial, if it still blocks new requests for the
+    /// group.
+    pub fn denied<'a>(
+        &'a self,
+        group: &GroupName,
+    ) -> Option<(&'a ApprovalRequest, &'a Attribution)> {
+        let ask = self.asks().get(&self.groups().get(group)?.ask?)?;
+        match &ask.state {
+            AskState::Denied { done } => Some((ask, done)),
+            _ => None,
+        }
     }
 }
 
@@ -52,7 +54,8 @@ pub(crate) fn request_approval(
 /// Drops the oldest closed requests. A denial stays until it expires, because only its expiry
 /// allows a new request for its group.
 pub(crate) fn forget_old_asks(ledger: &mut Ledger) {
-    let (keeps_denials, groups) = (ledger.ruleset() >= DENIALS_SINCE, ledger.groups.all());
+    let keeps_denials = ledger.ruleset() >= DENIALS_SINCE;
+    let groups = ledger.groups.all();
     ledger.approvals.forget_old(|ask| {
         keeps_denials && groups.get(&ask.group).is_some_and(|state| state.ask == Some(ask.id))
     });
@@ -64,10 +67,11 @@ fn open_ask(ledger: &mut Ledger, entry: &mut Entry, question: QuestionId, moved:
         return;
     }
     let from = ledger.routes().get(&moved.group).map(|route| route.plane.clone());
-    let (health, expires) = (facts.source.reason(), facts.policy.ask_expires);
+    let health = facts.source.reason();
+    let expires = facts.policy.ask_expires;
     let plane = from.as_ref().and_then(|from| ledger.settings.plane_index(from));
     let checks =
-        plane.map(|at| failed_checks(ledger, &moved.group, at, Evidence::Ballots(question)));
+        plane.map(|at| ledger.failed_checks(&moved.group, at, Evidence::Ballots(question)));
     let cause = from.map_or_else(|| health.clone(), |from| reasons::plane_health(&health, &from));
     let cause = cause.with_detail(FailedCheck::brief(&checks.unwrap_or_default()));
     let id = AskId { index: entry.index, nth: entry.approvals_opened };
@@ -77,7 +81,10 @@ fn open_ask(ledger: &mut Ledger, entry: &mut Entry, question: QuestionId, moved:
         *state.ask = Some(id);
     }
     let until = ledger.time + expires;
-    let (state, certifies, proposes, at) = (AskState::Open {}, None, None, ledger.wall);
+    let state = AskState::Open {};
+    let certifies = None;
+    let proposes = None;
+    let at = ledger.wall;
     let ask = ApprovalRequest { id, group, to, base, cause, at, until, state, certifies, proposes };
     insert_ask(ledger, entry, ask);
 }
@@ -243,8 +250,9 @@ pub(crate) fn void_certificates(ledger: &mut Ledger, entry: &mut Entry, group: &
 /// Stores a new approval request and emits its event.
 pub(crate) fn insert_ask(ledger: &mut Ledger, entry: &mut Entry, mut ask: ApprovalRequest) {
     ledger.form().convert(&mut ask.cause);
-    let (id, group, text) =
-        (ask.id, ask.group.clone(), reasons::approval_requested(&ask.id, &ask.question()));
+    let id = ask.id;
+    let group = ask.group.clone();
+    let text = reasons::approval_requested(&ask.id, &ask.question());
     Arc::make_mut(&mut ledger.approvals.asks).insert(id, Arc::new(ask));
     entry.applied.push(Applied::Ask(id));
     ledger.emit(entry, EventKind::Ask, Some(group), text);

@@ -5,14 +5,12 @@ use std::sync::Arc;
 
 use super::command::{DrillCommand, DrillParams};
 use super::next::{NextDrillStep, next_of_drill};
-use super::obstacles::{against_drill, drill_obstacles};
 use super::state::DrillKey;
 use super::status::rehearses;
 use crate::domain::{DrillId, Field, LedgerTime, Reason, Reasons, Verdict, reasons};
 use crate::drill::{self, Drill, DrillKind, Event, State};
 use crate::ledger::approval::apply::{end_ask, let_go_of_ask};
 use crate::ledger::author::shortened;
-use crate::ledger::facts::unstable;
 use crate::ledger::guard::rules::known_rules;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::admit::{admit_home, keep_rules};
@@ -55,8 +53,8 @@ pub(super) fn begin_drill(
     let id = DrillId { index: entry.index, nth: entry.drills_started };
     entry.drills_started += 1;
     let obstacles = match scheduled {
-        None => against_drill(ledger, (&group, kind), &overrides, stay_ms),
-        Some(_) => drill_obstacles(ledger, &group, kind, &overrides),
+        None => ledger.against_drill((&group, kind), &overrides, stay_ms),
+        Some(_) => ledger.drill_obstacles(&group, kind, &overrides),
     };
     let reason = shortened(reason);
     let text = reasons::drill_started(&id, &kind, &group, &by, &reason);
@@ -131,7 +129,7 @@ fn start_drill_switchover(
     };
     // The return is not urgent unless the drill was cut short, so do not return to a flapping
     // plane.
-    if homeward && drill.cut_short.is_none() && unstable(ledger, &drill.group, to) {
+    if homeward && drill.cut_short.is_none() && ledger.unstable(&drill.group, to) {
         return Err(RefusalReason::Held(vec![Hold::TargetUnstable]));
     }
     let mut switchover = admit_home(ledger, &moved, Kind::Planned, &drill.by, cause)?;
@@ -222,7 +220,8 @@ pub(crate) fn abort_drill(
 /// Aborts a drill. If the route has not changed yet, the group stays. Otherwise it returns
 /// immediately.
 fn turn_drill_back(ledger: &mut Ledger, entry: &mut Entry, id: DrillId, by: &Reason) {
-    let (now, why) = (ledger.time, ledger.form().of(reasons::aborted_by(&by)));
+    let now = ledger.time;
+    let why = ledger.form().of(reasons::aborted_by(&by));
     ledger.drills.change(id, |drill| {
         drill.cut_short.get_or_insert_with(|| why.clone());
         if drill.state == State::Away {
@@ -308,7 +307,9 @@ pub(crate) fn follow_drills(ledger: &mut Ledger, entry: &mut Entry) {
 }
 
 fn take_next(ledger: &mut Ledger, entry: &mut Entry, drill: &Drill, next: NextDrillStep) {
-    let (id, now, form) = (drill.id, ledger.time, ledger.form());
+    let id = drill.id;
+    let now = ledger.time;
+    let form = ledger.form();
     let later = now + drill::limits::HOME_PAUSE;
     match next {
         NextDrillStep::Arrived(at, skipped) => {

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use crate::domain::{LedgerTime, PlaneName, Reason, Verdict, reasons};
 use crate::drill::{Drill, DrillKind, State};
-use crate::ledger::approval::apply::denied_ask;
 use crate::ledger::{Evidence, GroupState, Ledger};
 use crate::mutants::{self, Mutant};
 use crate::policy::{Decision, PlaneSum};
@@ -77,7 +76,7 @@ fn next_of_rehearsed(ledger: &Ledger, drill: &Drill, state: &GroupState) -> Opti
         // The simulated outage has become a real one.
         return end(reasons::drill_home_down(&home, &reported.reason()));
     }
-    if let Some((ask, done)) = denied_ask(ledger, group) {
+    if let Some((ask, done)) = ledger.denied(group) {
         return end(reasons::drill_denied(&done.by, &ask.id));
     }
     // An approval request gets as much time as in a real outage.
@@ -129,7 +128,8 @@ fn next_of_late(ledger: &Ledger, drill: &Drill, away: &Switchover) -> Option<Nex
 }
 
 fn next_of_away(ledger: &Ledger, drill: &Drill, frozen: bool) -> Option<NextDrillStep> {
-    let (home, to) = (reported(ledger, drill, &drill.home)?, reported(ledger, drill, &drill.to)?);
+    let home = reported(ledger, drill, &drill.home)?;
+    let to = reported(ledger, drill, &drill.to)?;
     if home.down > 0 {
         let why = reasons::drill_home_down(&drill.home, &home.reason());
         return Some(NextDrillStep::End(Verdict::Interrupted, why));

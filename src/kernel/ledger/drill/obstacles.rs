@@ -5,98 +5,99 @@ use std::sync::Arc;
 
 use crate::domain::{Field, GroupName, Reason, RuleName, reasons};
 use crate::drill::DrillKind;
-use crate::ledger::guard::rules::{depend, known_rules};
-use crate::ledger::switchover::admit::takes_two;
-use crate::ledger::switchover::hooks::known_lag;
+use crate::ledger::guard::rules::known_rules;
 use crate::ledger::{Evidence, Ledger, RefusalReason, limits};
 use crate::policy::Hold;
 use crate::switchover::{self, Switchover};
 
-/// Returns the obstacles to a drill that an operator requests. `stay_ms` is the time that the group
-/// would stay on the other plane.
-pub fn against_drill(
-    ledger: &Ledger,
-    (group, kind): (&GroupName, DrillKind),
-    overrides: &BTreeSet<RuleName>,
-    stay_ms: u64,
-) -> Vec<Reason> {
-    if let Err(unknown) = known_rules(ledger, overrides) {
-        return vec![unknown.reason()];
+impl Ledger {
+    /// Returns the obstacles to a drill that an operator requests. `stay_ms` is the time that the group
+    /// would stay on the other plane.
+    pub fn against_drill(
+        &self,
+        (group, kind): (&GroupName, DrillKind),
+        overrides: &BTreeSet<RuleName>,
+        stay_ms: u64,
+    ) -> Vec<Reason> {
+        if let Err(unknown) = known_rules(self, overrides) {
+            return vec![unknown.reason()];
+        }
+        let mut obstacles = self.drill_obstacles(group, kind, overrides);
+        if kind != DrillKind::Controllers {
+            obstacles.extend(too_long_alone(self, group, stay_ms));
+        }
+        obstacles
     }
-    let mut obstacles = drill_obstacles(ledger, group, kind, overrides);
-    if kind != DrillKind::Controllers {
-        obstacles.extend(too_long_alone(ledger, group, stay_ms));
+
+    /// Returns the obstacles to starting a drill of this kind. An outage drill cannot have `overrides`,
+    /// because the quorum moves its group.
+    pub fn drill_obstacles(
+        &self,
+        group: &GroupName,
+        kind: DrillKind,
+        overrides: &BTreeSet<RuleName>,
+    ) -> Vec<Reason> {
+        let Some(facts) = self.facts(group, Evidence::Reports) else {
+            return vec![RefusalReason::NoSuchGroup(group.clone()).reason()];
+        };
+        let mut obstacles = Vec::new();
+        if let Some(id) = self.drills().live.get(group) {
+            obstacles.push(reasons::in_progress(&id));
+        } else if self.drills().live.len() >= limits::DRILLS_AT_ONCE {
+            obstacles.push(reasons::too_many_drills(&limits::DRILLS_AT_ONCE));
+        }
+        let tied = self
+            .drills()
+            .live
+            .iter()
+            .find(|(other, _)| *other != group && self.depend(group, other));
+        obstacles.extend(tied.map(|(other, id)| reasons::drill_of_dependency(&id, &group, &other)));
+        obstacles.extend(self.shifts().live.get(group).map(|id| reasons::in_progress(&id)));
+        if !facts.source.good() {
+            obstacles.push(reasons::active_plane_unhealthy(&facts.source.reason()));
+        }
+        let last = self.last_switchover(group);
+        let open = |last: &&Arc<Switchover>| {
+            let stuck = last.state == switchover::State::Stuck;
+            !last.state.in_flight() && (stuck || !last.state.ended())
+        };
+        obstacles.extend(
+            last.filter(open).map(|last| reasons::switchover_in_state(&last.id, &last.state)),
+        );
+        if kind == DrillKind::Controllers {
+            let holds = crate::policy::stationary_drill_holds(&facts);
+            obstacles.extend(holds.iter().map(Field::reason));
+            return obstacles;
+        }
+        obstacles.extend(too_far_behind(self, group));
+        let holds = crate::policy::drill_holds(&facts, kind == DrillKind::Outage);
+        let named = |hold: &&Hold| {
+            let rule = if let Hold::Rule(rule, _) = hold { Some(rule) } else { None };
+            kind != DrillKind::Outage && rule.is_some_and(|rule| overrides.contains(rule))
+        };
+        obstacles.extend(holds.iter().filter(|hold| !named(hold)).map(Field::reason));
+        if kind == DrillKind::Outage && !overrides.is_empty() {
+            obstacles.push(reasons::drill_cannot_override());
+        }
+        obstacles.extend(known_rules(self, overrides).err().map(|reason| reason.reason()));
+        obstacles
     }
-    obstacles
 }
 
 /// Returns an obstacle if a single operator requests a long stay for a group whose switchovers need
 /// two operators.
 fn too_long_alone(ledger: &Ledger, group: &GroupName, stay_ms: u64) -> Option<Reason> {
     let long = u128::from(stay_ms) > limits::DRILL_ALONE.as_millis();
-    (long && takes_two(ledger, group)).then(|| {
+    (long && ledger.takes_two(group)).then(|| {
         let two = RefusalReason::TwoPersons(group.clone());
         reasons::drill_stay_too_long(&two, &limits::DRILL_ALONE)
     })
 }
 
-/// Returns the obstacles to starting a drill of this kind. An outage drill cannot have `overrides`,
-/// because the quorum moves its group.
-pub fn drill_obstacles(
-    ledger: &Ledger,
-    group: &GroupName,
-    kind: DrillKind,
-    overrides: &BTreeSet<RuleName>,
-) -> Vec<Reason> {
-    let Some(facts) = ledger.facts(group, Evidence::Reports) else {
-        return vec![RefusalReason::NoSuchGroup(group.clone()).reason()];
-    };
-    let mut obstacles = Vec::new();
-    if let Some(id) = ledger.drills().live.get(group) {
-        obstacles.push(reasons::in_progress(&id));
-    } else if ledger.drills().live.len() >= limits::DRILLS_AT_ONCE {
-        obstacles.push(reasons::too_many_drills(&limits::DRILLS_AT_ONCE));
-    }
-    let tied = ledger
-        .drills()
-        .live
-        .iter()
-        .find(|(other, _)| *other != group && depend(ledger, group, other));
-    obstacles.extend(tied.map(|(other, id)| reasons::drill_of_dependency(&id, &group, &other)));
-    obstacles.extend(ledger.shifts().live.get(group).map(|id| reasons::in_progress(&id)));
-    if !facts.source.good() {
-        obstacles.push(reasons::active_plane_unhealthy(&facts.source.reason()));
-    }
-    let last = ledger.last_switchover(group);
-    let open = |last: &&Arc<Switchover>| {
-        let stuck = last.state == switchover::State::Stuck;
-        !last.state.in_flight() && (stuck || !last.state.ended())
-    };
-    obstacles
-        .extend(last.filter(open).map(|last| reasons::switchover_in_state(&last.id, &last.state)));
-    if kind == DrillKind::Controllers {
-        let holds = crate::policy::stationary_drill_holds(&facts);
-        obstacles.extend(holds.iter().map(Field::reason));
-        return obstacles;
-    }
-    obstacles.extend(too_far_behind(ledger, group));
-    let holds = crate::policy::drill_holds(&facts, kind == DrillKind::Outage);
-    let named = |hold: &&Hold| {
-        let rule = if let Hold::Rule(rule, _) = hold { Some(rule) } else { None };
-        kind != DrillKind::Outage && rule.is_some_and(|rule| overrides.contains(rule))
-    };
-    obstacles.extend(holds.iter().filter(|hold| !named(hold)).map(Field::reason));
-    if kind == DrillKind::Outage && !overrides.is_empty() {
-        obstacles.push(reasons::drill_cannot_override());
-    }
-    obstacles.extend(known_rules(ledger, overrides).err().map(|reason| reason.reason()));
-    obstacles
-}
-
 /// Returns an obstacle if the standby plane's replication lag exceeds `max_lag`. A drill must not
 /// lose data.
 fn too_far_behind(ledger: &Ledger, group: &GroupName) -> Option<Reason> {
-    let known = known_lag(ledger, group)?;
+    let known = ledger.known_lag(group)?;
     let hooks = &ledger.settings.group(group)?.hooks;
     let most = hooks.replication.as_ref()?.max_lag.as_millis();
     let far = u128::from(known.lag_ms) > most;

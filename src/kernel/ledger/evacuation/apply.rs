@@ -5,9 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::command::{AbortEvacuationCommand, EvacuateCommand, Evacuation};
-use super::leaving::{
-    EvacuationProgress, against_evacuation, groups_of, has_guests, keeps_guests, leaves,
-};
+use super::leaving::{EvacuationProgress, groups_of, has_guests, keeps_guests, leaves};
 use crate::domain::{EvacuationId, Form, GroupName, Reasons, SwitchoverId, reasons};
 use crate::ledger::author::{OperatorChange, shortened};
 use crate::ledger::facts::is_out;
@@ -26,7 +24,7 @@ pub(crate) fn begin_evacuation(
     command: EvacuateCommand,
 ) -> Result<EvacuationId, RefusalReason> {
     let EvacuateCommand { by, plane, at_once, reason, .. } = command;
-    fail_on_first(against_evacuation(ledger, &plane))?;
+    fail_on_first(ledger.against_evacuation(&plane))?;
     // An entry starts at most one evacuation: it stays in progress until the end of the entry, and
     // blocks any other.
     let id = EvacuationId { index: entry.index, nth: 0 };
@@ -70,7 +68,8 @@ pub(crate) fn abort_evacuation(
         None => Outcome::Refused(RefusalReason::NoEvacuation),
         Some(id) => {
             let by = reasons::author(&by, &shortened(reason));
-            let (why, by) = (ledger.form().of(reasons::aborted_by(&by)), ledger.form().of(by));
+            let why = ledger.form().of(reasons::aborted_by(&by));
+            let by = ledger.form().of(by);
             ledger.evacuations.change(id, |it| {
                 let waiting = std::mem::take(&mut it.waiting);
                 it.left.extend(waiting.into_iter().map(|group| (group, why.clone())));

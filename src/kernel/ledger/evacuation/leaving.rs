@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::domain::{Field, GroupName, PlaneName, Reason, SwitchoverId, reasons};
 use crate::ledger::facts::is_out;
 use crate::ledger::guard::rules::{gives_way, goes_before};
-use crate::ledger::switchover::admit::{admit, takes_two};
+use crate::ledger::switchover::admit::admit;
 use crate::ledger::{DRILLS_SINCE, Evidence, Ledger, MONTHS_SINCE, Move, RefusalReason};
 use crate::policy::Hold;
 use crate::shift;
@@ -25,22 +25,57 @@ pub(crate) enum EvacuationProgress {
     Stays(Reason),
 }
 
-/// Returns all obstacles to evacuating `plane`.
-pub fn against_evacuation(ledger: &Ledger, plane: &PlaneName) -> Vec<RefusalReason> {
-    let mut against = Vec::new();
-    if ledger.ruleset() < DRILLS_SINCE {
-        against.push(RefusalReason::NeedsRuleset(DRILLS_SINCE));
+impl Ledger {
+    /// Returns all obstacles to evacuating `plane`.
+    pub fn against_evacuation(&self, plane: &PlaneName) -> Vec<RefusalReason> {
+        let mut against = Vec::new();
+        if self.ruleset() < DRILLS_SINCE {
+            against.push(RefusalReason::NeedsRuleset(DRILLS_SINCE));
+        }
+        if self.config().is_none_or(|config| config.plane_index(plane).is_none()) {
+            against.push(RefusalReason::NoSuchPlane(plane.clone()));
+        }
+        against.extend(self.evacuating().map(RefusalReason::Evacuating));
+        let other = self.settings.other_plane(plane);
+        let drained = other.and_then(|other| self.drained().get(other));
+        if let Some(why) = drained.filter(|_| self.ruleset() >= MONTHS_SINCE) {
+            against.push(RefusalReason::Held(vec![Hold::TargetDrained(why.clone())]));
+        }
+        against
     }
-    if ledger.config().is_none_or(|config| config.plane_index(plane).is_none()) {
-        against.push(RefusalReason::NoSuchPlane(plane.clone()));
+
+    /// Simulates an evacuation in the current state. Returns each affected group with `None` if it
+    /// would leave, or with the reason that it would stay.
+    pub fn evacuation_plan(&self, plane: &PlaneName) -> BTreeMap<GroupName, Option<String>> {
+        let to = self.settings.other_plane(plane).cloned();
+        let Some(to) = to else { return BTreeMap::new() };
+        let mut then = self.clone();
+        let mut there: Vec<GroupName> = groups_of(self, plane).into_iter().collect();
+        there.sort_by_key(|group| gives_way(self, group, &to));
+        let mut plan = BTreeMap::new();
+        while !there.is_empty() {
+            let goes = there.clone();
+            let waits = |group: &GroupName| {
+                goes_before(self, group, &to).into_iter().any(|first| goes.contains(first))
+                    && !is_out(self, group)
+            };
+            let (mut later, mut next): (Vec<_>, Vec<_>) = there.into_iter().partition(waits);
+            if next.is_empty() {
+                // This only guards the loop, because cyclic rules are rejected in the configuration.
+                std::mem::swap(&mut later, &mut next);
+            }
+            for group in next {
+                let (begins, why) = why_it_stays(&then, &group, plane);
+                // Safety rules count a group as gone as soon as it starts to move.
+                if let Some(route) = then.routing.route_mut(&group).filter(|_| begins) {
+                    route.plane = to.clone();
+                }
+                plan.insert(group, why.map(|why| why.to_string()));
+            }
+            there = later;
+        }
+        plan
     }
-    against.extend(ledger.evacuating().map(RefusalReason::Evacuating));
-    let other = ledger.settings.other_plane(plane);
-    let drained = other.and_then(|other| ledger.drained().get(other));
-    if let Some(why) = drained.filter(|_| ledger.ruleset() >= MONTHS_SINCE) {
-        against.push(RefusalReason::Held(vec![Hold::TargetDrained(why.clone())]));
-    }
-    against
 }
 
 /// Returns the groups that are on `plane`, may arrive there, or have some of their users there.
@@ -72,7 +107,7 @@ pub(super) fn leaves(
     };
     let to = ledger.settings.other_plane(&route.plane).cloned();
     let to = to.ok_or_else(|| EvacuationProgress::Stays(reasons::no_other_plane()))?;
-    if takes_two(ledger, group) {
+    if ledger.takes_two(group) {
         return Err(EvacuationProgress::Stays(RefusalReason::TwoPersons(group.clone()).reason()));
     }
     let moved = Move { group: group.clone(), to, base: route.epoch };
@@ -86,39 +121,6 @@ pub(super) fn leaves(
         }
         why => EvacuationProgress::Stays(why.reason()),
     })
-}
-
-/// Simulates an evacuation in the current state. Returns each affected group with `None` if it
-/// would leave, or with the reason that it would stay.
-pub fn evacuation_plan(ledger: &Ledger, plane: &PlaneName) -> BTreeMap<GroupName, Option<String>> {
-    let to = ledger.settings.other_plane(plane).cloned();
-    let Some(to) = to else { return BTreeMap::new() };
-    let mut then = ledger.clone();
-    let mut there: Vec<GroupName> = groups_of(ledger, plane).into_iter().collect();
-    there.sort_by_key(|group| gives_way(ledger, group, &to));
-    let mut plan = BTreeMap::new();
-    while !there.is_empty() {
-        let goes = there.clone();
-        let waits = |group: &GroupName| {
-            goes_before(ledger, group, &to).into_iter().any(|first| goes.contains(first))
-                && !is_out(ledger, group)
-        };
-        let (mut later, mut next): (Vec<_>, Vec<_>) = there.into_iter().partition(waits);
-        if next.is_empty() {
-            // This only guards the loop, because cyclic rules are rejected in the configuration.
-            std::mem::swap(&mut later, &mut next);
-        }
-        for group in next {
-            let (begins, why) = why_it_stays(&then, &group, plane);
-            // Safety rules count a group as gone as soon as it starts to move.
-            if let Some(route) = then.routing.route_mut(&group).filter(|_| begins) {
-                route.plane = to.clone();
-            }
-            plan.insert(group, why.map(|why| why.to_string()));
-        }
-        there = later;
-    }
-    plan
 }
 
 /// Returns whether a group would start to leave `plane`, and the reason if it would still be there

@@ -64,15 +64,17 @@ pub(crate) fn freeze_window(
     entry.applied.push(Applied::Guards);
 }
 
-/// Returns the maximum number of calendar schedules: one for each group's drills, and one for each
-/// freeze window.
-pub fn calendars(ledger: &Ledger) -> usize {
-    ledger.groups().len() + ledger.freezes.freeze_windows().len()
-}
+impl Ledger {
+    /// Returns the maximum number of calendar schedules: one for each group's drills, and one for each
+    /// freeze window.
+    pub fn calendars(&self) -> usize {
+        self.groups().len() + self.freezes.freeze_windows().len()
+    }
 
-/// Returns the last start of the freeze window that has been handled.
-pub fn freeze_begun(ledger: &Ledger, name: &FreezeName) -> Option<WallTime> {
-    ledger.freezes.freeze_windows().get(name).copied()
+    /// Returns the last start of the freeze window that has been handled.
+    pub fn freeze_begun(&self, name: &FreezeName) -> Option<WallTime> {
+        self.freezes.freeze_windows().get(name).copied()
+    }
 }
 
 /// Updates the freeze windows for a new configuration. A new or changed window may already be in

@@ -6,36 +6,73 @@ use std::sync::Arc;
 
 use crate::domain::{GroupName, PlaneName, Reason, RuleName, ServiceName};
 use crate::health::Verdict;
-use crate::ledger::question::verdicts::verdicts;
 use crate::ledger::{Ledger, RefusalReason};
 use crate::mutants::{self, Mutant};
 use crate::policy::{Presence, ProposedMove};
 use crate::switchover::{State, Switchover};
 
-/// Returns the rules that moving the group to `to` would break, each with an explanation. `out` is
-/// whether the group has failed on its active plane.
-pub fn rules_against<'a>(
-    ledger: &'a Ledger,
-    group: &GroupName,
-    to: &PlaneName,
-    out: bool,
-) -> Vec<(&'a RuleName, Reason)> {
-    let Some(config) = ledger.config().filter(|config| !config.rules.is_empty()) else {
-        return Vec::new();
-    };
-    let none = out && mutants::active(Mutant::M77OutageBreaksRules);
-    if none || mutants::active(Mutant::M59RulesIgnored) {
-        return Vec::new();
+impl Ledger {
+    /// Returns the rules that moving the group to `to` would break, each with an explanation. `out` is
+    /// whether the group has failed on its active plane.
+    pub fn rules_against(
+        &self,
+        group: &GroupName,
+        to: &PlaneName,
+        out: bool,
+    ) -> Vec<(&RuleName, Reason)> {
+        let Some(config) = self.config().filter(|config| !config.rules.is_empty()) else {
+            return Vec::new();
+        };
+        let none = out && mutants::active(Mutant::M77OutageBreaksRules);
+        if none || mutants::active(Mutant::M59RulesIgnored) {
+            return Vec::new();
+        }
+        // A group that is already on the target breaks no rule by staying.
+        let there = self.routes().get(group).is_none_or(|route| route.plane == *to);
+        let Some(to) = config.plane_index(to).filter(|_| !there) else { return Vec::new() };
+        let planes = config.planes.each_ref().map(|plane| &plane.name);
+        let going = ProposedMove { group, planes, to, out };
+        let against = config.rules.iter().filter_map(|(name, rule)| {
+            Some((name, rule.against(&going, |other| presence(self, other))?))
+        });
+        against.collect()
     }
-    // A group that is already on the target breaks no rule by staying.
-    let there = ledger.routes().get(group).is_none_or(|route| route.plane == *to);
-    let Some(to) = config.plane_index(to).filter(|_| !there) else { return Vec::new() };
-    let planes = config.planes.each_ref().map(|plane| &plane.name);
-    let going = ProposedMove { group, planes, to, out };
-    let against = config.rules.iter().filter_map(|(name, rule)| {
-        Some((name, rule.against(&going, |other| presence(ledger, other))?))
-    });
-    against.collect()
+
+    /// Returns the shared dependencies that are down, each with the groups whose failover it blocks.
+    pub fn shared_down(&self) -> BTreeMap<&ServiceName, BTreeSet<&GroupName>> {
+        let mut down: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+        for (group, settings) in self.settings.config().iter().flat_map(|config| &config.groups) {
+            for service in &settings.shared {
+                let known = down.contains_key(service);
+                if known || self.verdicts(service).into_iter().all(|it| it == Verdict::Down) {
+                    down.entry(service).or_default().insert(group);
+                }
+            }
+        }
+        down
+    }
+
+    /// Returns the rules that the current state breaks, each with an explanation.
+    pub fn broken_rules(&self) -> Vec<(&RuleName, String)> {
+        let Some(config) = self.config() else { return Vec::new() };
+        let planes = config.planes.each_ref().map(|plane| &plane.name);
+        let broken = config.rules.iter().filter_map(|(name, rule)| {
+            Some((name, rule.broken(planes, |group| presence(self, group))?))
+        });
+        broken.collect()
+    }
+
+    /// Returns whether ordering rules connect the two groups, directly or through other groups.
+    pub fn depend(&self, one: &GroupName, other: &GroupName) -> bool {
+        let rules = self.settings.config().iter().flat_map(|config| config.rules.values());
+        let mut ties: Vec<BTreeSet<&GroupName>> =
+            rules.filter_map(|rule| Some(rule.of.iter().chain(rule.first()?).collect())).collect();
+        let mut tree = BTreeSet::from([one]);
+        while let Some(tied) = ties.iter().position(|tie| !tie.is_disjoint(&tree)) {
+            tree.extend(ties.swap_remove(tied));
+        }
+        tree.contains(other)
+    }
 }
 
 /// Checks that every named rule exists. This also bounds the number of rules that a record can
@@ -48,30 +85,6 @@ pub(crate) fn known_rules(
     let known = |rule: &&RuleName| rules.is_some_and(|rules| rules.contains_key(*rule));
     let unknown = named.iter().find(|rule| !known(rule)).cloned();
     unknown.map_or(Ok(()), |rule| Err(RefusalReason::NoSuchRule(rule)))
-}
-
-/// Returns the shared dependencies that are down, each with the groups whose failover it blocks.
-pub fn shared_down(ledger: &Ledger) -> BTreeMap<&ServiceName, BTreeSet<&GroupName>> {
-    let mut down: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
-    for (group, settings) in ledger.settings.config().iter().flat_map(|config| &config.groups) {
-        for service in &settings.shared {
-            let known = down.contains_key(service);
-            if known || verdicts(ledger, service).into_iter().all(|it| it == Verdict::Down) {
-                down.entry(service).or_default().insert(group);
-            }
-        }
-    }
-    down
-}
-
-/// Returns the rules that the current state breaks, each with an explanation.
-pub fn broken_rules(ledger: &Ledger) -> Vec<(&RuleName, String)> {
-    let Some(config) = ledger.config() else { return Vec::new() };
-    let planes = config.planes.each_ref().map(|plane| &plane.name);
-    let broken = config.rules.iter().filter_map(|(name, rule)| {
-        Some((name, rule.broken(planes, |group| presence(ledger, group))?))
-    });
-    broken.collect()
 }
 
 /// Returns the groups that must move to `to` before `group`.
@@ -88,18 +101,6 @@ pub(crate) fn goes_before<'a>(
 pub(crate) fn gives_way(ledger: &Ledger, group: &GroupName, to: &PlaneName) -> bool {
     let mut rules = ledger.settings.config().iter().flat_map(|config| config.rules.values());
     rules.any(|rule| rule.gives_way(group, to))
-}
-
-/// Returns whether ordering rules connect the two groups, directly or through other groups.
-pub fn depend(ledger: &Ledger, one: &GroupName, other: &GroupName) -> bool {
-    let rules = ledger.settings.config().iter().flat_map(|config| config.rules.values());
-    let mut ties: Vec<BTreeSet<&GroupName>> =
-        rules.filter_map(|rule| Some(rule.of.iter().chain(rule.first()?).collect())).collect();
-    let mut tree = BTreeSet::from([one]);
-    while let Some(tied) = ties.iter().position(|tie| !tie.is_disjoint(&tree)) {
-        tree.extend(ties.swap_remove(tied));
-    }
-    tree.contains(other)
 }
 
 /// Returns the planes on which a group counts as present. It counts on both during a switchover,

@@ -4,32 +4,34 @@ use crate::domain::{GroupName, whole_ms};
 use crate::ledger::{Evidence, Ledger};
 use crate::switchover::Guards;
 
-/// Returns the group's conditions, from replicated state alone, or `None` if the group is unknown.
-pub fn guards_of(ledger: &Ledger, group: &GroupName, evidence: Evidence) -> Option<Guards> {
-    let facts = ledger.facts(group, evidence)?;
-    let policy = facts.policy;
-    Some(Guards {
-        ruleset: ledger.ruleset(),
-        config: ledger.config_version(),
-        mode: facts.mode().as_str().to_owned(),
-        approved: facts.approved,
-        source: facts.source.reason(),
-        source_out: facts.source.out(facts.out_when, policy.degraded_is_out),
-        target: facts.target.reason(),
-        target_good: facts.target.good(),
-        drained: facts.target_drained.cloned(),
-        unstable: facts.target_unstable,
-        frozen: facts.frozen.cloned(),
-        dwell_ms: whole_ms(policy.dwell),
-        dwell_left_ms: facts.dwell_left_ms(),
-        dwell_waived: facts.dwell_waived(),
-        budget: policy.budget.map(|budget| budget.switches),
-        budget_window_ms: policy.budget.map_or(0, |budget| whole_ms(budget.window)),
-        budget_used: policy.budget.map_or(0, |budget| facts.used(budget)),
-        budget_left_ms: facts.budget_left_ms(),
-        forbidden: facts.forbidden(),
-        in_flight: facts.in_flight,
-        sites: u64::try_from(facts.member_sites).unwrap_or(u64::MAX),
-        two_sites_voted: facts.two_sites_voted,
-    })
+impl Ledger {
+    /// Returns the group's conditions, from replicated state alone, or `None` if the group is unknown.
+    pub fn guards(&self, group: &GroupName, evidence: Evidence) -> Option<Guards> {
+        let facts = self.facts(group, evidence)?;
+        let policy = facts.policy;
+        Some(Guards {
+            ruleset: self.ruleset(),
+            config: self.config_version(),
+            mode: facts.mode().as_str().to_owned(),
+            approved: facts.approved,
+            source: facts.source.reason(),
+            source_out: facts.source.out(facts.out_when, policy.degraded_is_out),
+            target: facts.target.reason(),
+            target_good: facts.target.good(),
+            drained: facts.target_drained.cloned(),
+            unstable: facts.target_unstable,
+            frozen: facts.frozen.cloned(),
+            dwell_ms: whole_ms(policy.dwell),
+            dwell_left_ms: facts.dwell_left_ms(),
+            dwell_waived: facts.dwell_waived(),
+            budget: policy.budget.map(|budget| budget.switches),
+            budget_window_ms: policy.budget.map_or(0, |budget| whole_ms(budget.window)),
+            budget_used: policy.budget.map_or(0, |budget| facts.used(budget)),
+            budget_left_ms: facts.budget_left_ms(),
+            forbidden: facts.forbidden(),
+            in_flight: facts.in_flight,
+            sites: u64::try_from(facts.member_sites).unwrap_or(u64::MAX),
+            two_sites_voted: facts.two_sites_voted,
+        })
+    }
 }

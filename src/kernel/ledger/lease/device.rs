@@ -64,7 +64,8 @@ pub(crate) fn ask_device(
 /// the leader that made it.
 pub(crate) fn confirm(ledger: &mut Ledger, entry: &mut Entry, word: DeviceReport) {
     let DeviceReport { device, host, asked, fences, said } = word;
-    let (asked, said) = (DeviceRequestId { index: asked, term: entry.term }, ledger.bounded(said));
+    let asked = DeviceRequestId { index: asked, term: entry.term };
+    let said = ledger.bounded(said);
     for (group, fence) in fences {
         let done =
             change_lease(ledger, entry, &group, |tenure| tenure.confirmed(&host, fence, asked));

@@ -29,14 +29,16 @@ pub(crate) struct RegisteringProcess {
     pub(crate) gateway: bool,
 }
 
-/// Returns the lease table that the holders of exclusive groups follow.
-pub fn lease_entries(ledger: &Ledger) -> BTreeMap<GroupName, LeaseEntry> {
-    let entry = |(group, tenure): (&GroupName, &Arc<GroupLease>)| {
-        let exclusive = ledger.config().and_then(|config| config.groups.get(group)?.exclusive);
-        let timeout = exclusive.map_or(Duration::ZERO, |exclusive| exclusive.timeout);
-        (group.clone(), LeaseEntry::new(tenure, timeout))
-    };
-    ledger.tenures().iter().map(entry).collect()
+impl Ledger {
+    /// Returns the lease table that the holders of exclusive groups follow.
+    pub fn lease_entries(&self) -> BTreeMap<GroupName, LeaseEntry> {
+        let entry = |(group, tenure): (&GroupName, &Arc<GroupLease>)| {
+            let exclusive = self.config().and_then(|config| config.groups.get(group)?.exclusive);
+            let timeout = exclusive.map_or(Duration::ZERO, |exclusive| exclusive.timeout);
+            (group.clone(), LeaseEntry::new(tenure, timeout))
+        };
+        self.tenures().iter().map(entry).collect()
+    }
 }
 
 /// Applies `how` to a group's lease. Fails if the group has no lease, or if `how` refuses.
@@ -332,8 +334,9 @@ pub(crate) fn configure_leases(
     old: Option<&Cluster>,
     new: &Cluster,
 ) {
-    let (ruleset, index, generation) =
-        (ledger.ruleset(), entry.index, ledger.routing.first_epoch().generation);
+    let ruleset = ledger.ruleset();
+    let index = entry.index;
+    let generation = ledger.routing.first_epoch().generation;
     for (name, group) in &new.groups {
         let Some(exclusive) = &group.exclusive else { continue };
         let tenures = Arc::make_mut(&mut ledger.leases.tenures);

@@ -18,7 +18,8 @@ pub(crate) fn close_leases(ledger: &mut Ledger, entry: &mut Entry, by: &str) {
     for group in groups {
         let route = ledger.routes().get(&group).cloned();
         let other = route.as_ref().and_then(|route| ledger.settings.other_plane(&route.plane));
-        let (other, generation) = (other.cloned(), ledger.generation());
+        let other = other.cloned();
+        let generation = ledger.generation();
         let tenures = Arc::make_mut(&mut ledger.leases.tenures);
         let Some(tenure) = tenures.get_mut(&group).map(Arc::make_mut) else { continue };
         // A group that was removed has no route, and is fenced already.

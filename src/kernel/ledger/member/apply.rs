@@ -61,8 +61,12 @@ pub(crate) fn grant(
                 entry,
                 reasons::replacement_planned(&new.name, &new.id, &old, &by, &reason),
             );
-            let (plan, at, text, step) = (entry.index, ledger.wall, file.text, Step::Planned);
-            let (promoted, since) = (false, plan);
+            let plan = entry.index;
+            let at = ledger.wall;
+            let text = file.text;
+            let step = Step::Planned;
+            let promoted = false;
+            let since = plan;
             let members = members(ledger);
             members.highest_id = new.id.0;
             members.change = Some(Replacement {

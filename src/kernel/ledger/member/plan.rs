@@ -16,7 +16,8 @@ fn refuse<T>(why: Reason) -> Result<T, RefusalReason> {
 fn based_on<'a>(ledger: &'a Ledger, file: &NewFile) -> Result<&'a Arc<Cluster>, RefusalReason> {
     let config = ledger.config().ok_or(RefusalReason::NotConfigured)?;
     ledger.members().check_no_replacement().map_err(RefusalReason::Members)?;
-    let (base, current) = (file.base, ledger.config_version());
+    let base = file.base;
+    let current = ledger.config_version();
     if base == current {
         Ok(config)
     } else {
@@ -62,7 +63,8 @@ pub(super) fn replacement(
         let own = this.members.values().filter(|it| !other.members.contains_key(&it.id));
         own.cloned().collect()
     };
-    let (gone, added) = (only_in(config, &file.cluster), only_in(&file.cluster, config));
+    let gone = only_in(config, &file.cluster);
+    let added = only_in(&file.cluster, config);
     let ([old], [new]) = (gone.as_slice(), added.as_slice()) else {
         return refuse(reasons::not_one_controller());
     };

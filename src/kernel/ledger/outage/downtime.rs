@@ -8,23 +8,25 @@ use super::times::{after_fault, month_of};
 use crate::domain::{GroupName, LedgerTime, Stamp, WallTime};
 use crate::ledger::{Evidence, INSIGHT_SINCE, Ledger};
 
-/// Returns the statistics of each month, with ongoing outages counted up to `now`.
-pub fn months_until(ledger: &Ledger, now: WallTime) -> Months {
-    let mut months = ledger.months().clone();
-    let idle = now.0.saturating_sub(ledger.wall().0);
-    let now = Stamp { at: LedgerTime(ledger.time().0.saturating_add(idle)), wall: now };
-    for (group, state) in ledger.groups() {
-        let mut running = |detected, total| {
-            add(&mut months, detected, total, after_fault(ledger, group, detected, now));
-        };
-        if let Some(detected) = state.downtime.with_failover {
-            running(detected, Total::WithFailover);
+impl Ledger {
+    /// Returns the statistics of each month, with ongoing outages counted up to `now`.
+    pub fn months_until(&self, now: WallTime) -> Months {
+        let mut months = self.months().clone();
+        let idle = now.0.saturating_sub(self.wall().0);
+        let now = Stamp { at: LedgerTime(self.time().0.saturating_add(idle)), wall: now };
+        for (group, state) in self.groups() {
+            let mut running = |detected, total| {
+                add(&mut months, detected, total, after_fault(self, group, detected, now));
+            };
+            if let Some(detected) = state.downtime.with_failover {
+                running(detected, Total::WithFailover);
+            }
+            if let Some(failed) = &state.downtime.without_failover {
+                running(failed.detected, Total::WithoutFailover);
+            }
         }
-        if let Some(failed) = &state.downtime.without_failover {
-            running(failed.detected, Total::WithoutFailover);
-        }
+        months
     }
-    months
 }
 
 /// Starts counting downtime for an outage of the group's active plane.

@@ -102,57 +102,60 @@ pub(crate) fn forget_removed(ledger: &mut Ledger) {
     });
 }
 
-/// Returns the errors of a service's checks on a plane, the most common first. Only observers that
-/// see the service as unhealthy in `evidence` count.
-pub fn failed_checks_of(
-    ledger: &Ledger,
-    service: &ServiceName,
-    plane: usize,
-    evidence: Evidence,
-) -> Vec<FailedCheck> {
-    let Some(config) = ledger.config() else { return Vec::new() };
-    let mut seen: BTreeMap<&Fault, BTreeSet<_>> = BTreeMap::new();
-    for (id, name, _) in config.all_observers() {
-        if let Some(fault) = fault_of(ledger, id, service, plane)
-            && is_unhealthy(ledger.voice(id, service, plane, evidence))
-        {
-            seen.entry(fault).or_default().insert(name.clone());
+impl Ledger {
+    /// Returns the errors of a service's checks on a plane, the most common first. Only observers that
+    /// see the service as unhealthy in `evidence` count.
+    pub fn failed_checks_of(
+        &self,
+        service: &ServiceName,
+        plane: usize,
+        evidence: Evidence,
+    ) -> Vec<FailedCheck> {
+        let Some(config) = self.config() else { return Vec::new() };
+        let mut seen: BTreeMap<&Fault, BTreeSet<_>> = BTreeMap::new();
+        for (id, name, _) in config.all_observers() {
+            if let Some(fault) = fault_of(self, id, service, plane)
+                && is_unhealthy(self.voice(id, service, plane, evidence))
+            {
+                seen.entry(fault).or_default().insert(name.clone());
+            }
         }
+        let failed = |(fault, observers): (&Fault, _)| FailedCheck {
+            service: service.clone(),
+            plane: config.planes[plane].name.clone(),
+            check: fault.check.clone(),
+            saw: fault.saw.clone(),
+            observers,
+        };
+        let mut all: Vec<FailedCheck> = seen.into_iter().map(failed).collect();
+        all.sort_by_key(|it| Reverse(it.observers.len()));
+        all.truncate(limits::FAILED_CHECKS_KEPT);
+        all
     }
-    let failed = |(fault, observers): (&Fault, _)| FailedCheck {
-        service: service.clone(),
-        plane: config.planes[plane].name.clone(),
-        check: fault.check.clone(),
-        saw: fault.saw.clone(),
-        observers,
-    };
-    let mut all: Vec<FailedCheck> = seen.into_iter().map(failed).collect();
-    all.sort_by_key(|it| Reverse(it.observers.len()));
-    all.truncate(limits::FAILED_CHECKS_KEPT);
-    all
-}
 
-/// Like `failed_checks_of`, for the first critical services of a group that are not up. Each
-/// service's most common error comes before any service's second.
-pub fn failed_checks(
-    ledger: &Ledger,
-    group: &GroupName,
-    plane: usize,
-    evidence: Evidence,
-) -> Vec<FailedCheck> {
-    let config = ledger.config().filter(|_| !ledger.outages.faults.is_empty());
-    let (Some(config), Some(settings)) = (config, ledger.settings.group(group)) else {
-        return Vec::new();
-    };
-    let critical = |name: &&ServiceName| config.services.get(*name).is_some_and(|it| it.critical);
-    let mut by_service: Vec<Vec<FailedCheck>> = (settings.services.iter().filter(critical))
-        .filter(|service| ledger.verdict(service, plane, evidence) != Verdict::Up)
-        .map(|service| failed_checks_of(ledger, service, plane, evidence))
-        .filter(|results| !results.is_empty())
-        .take(limits::FAILED_CHECKS_KEPT)
-        .collect();
-    let mut all: Vec<FailedCheck> = by_service.iter_mut().map(|it| it.remove(0)).collect();
-    all.extend(by_service.into_iter().flatten());
-    all.truncate(limits::FAILED_CHECKS_KEPT);
-    all
+    /// Like `failed_checks_of`, for the first critical services of a group that are not up. Each
+    /// service's most common error comes before any service's second.
+    pub fn failed_checks(
+        &self,
+        group: &GroupName,
+        plane: usize,
+        evidence: Evidence,
+    ) -> Vec<FailedCheck> {
+        let config = self.config().filter(|_| !self.outages.faults.is_empty());
+        let (Some(config), Some(settings)) = (config, self.settings.group(group)) else {
+            return Vec::new();
+        };
+        let critical =
+            |name: &&ServiceName| config.services.get(*name).is_some_and(|it| it.critical);
+        let mut by_service: Vec<Vec<FailedCheck>> = (settings.services.iter().filter(critical))
+            .filter(|service| self.verdict(service, plane, evidence) != Verdict::Up)
+            .map(|service| self.failed_checks_of(service, plane, evidence))
+            .filter(|results| !results.is_empty())
+            .take(limits::FAILED_CHECKS_KEPT)
+            .collect();
+        let mut all: Vec<FailedCheck> = by_service.iter_mut().map(|it| it.remove(0)).collect();
+        all.extend(by_service.into_iter().flatten());
+        all.truncate(limits::FAILED_CHECKS_KEPT);
+        all
+    }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::downtime::{begin_downtime, end_downtime};
 use super::month::OutageKey;
 use super::records::{close_record, open_record};
-use super::times::{after_fault, month_of, seen_within_ms};
+use super::times::{after_fault, month_of};
 use crate::domain::{GroupName, Stamp};
 use crate::ledger::{Ledger, MONTHS_SINCE, limits};
 use crate::switchover::Switchover;
@@ -33,7 +33,8 @@ pub(crate) fn begin_outage(
         let took = after_fault(ledger, group, detected, until);
         u64::from(u128::from(took) <= goal.as_millis())
     };
-    let (detect, locate) = (within(detected, goals.detect), within(located, goals.locate));
+    let detect = within(detected, goals.detect);
+    let locate = within(located, goals.locate);
     let months = Arc::make_mut(&mut ledger.outages.months);
     let month = months.entry(month_of(detected.wall)).or_default();
     month.outages += 1;
@@ -100,7 +101,7 @@ pub(super) fn first_seen(
     found: Stamp,
 ) -> Stamp {
     // Two observers can report the same fault this far apart.
-    let apart = Duration::from_millis(seen_within_ms(ledger, group).unwrap_or_default());
+    let apart = Duration::from_millis(ledger.seen_within_ms(group).unwrap_or_default());
     let long = limits::SEEN_BEFORE.max(apart);
     let near = |ill: &Stamp| ill.at < found.at && found.at.since(ill.at) <= long;
     ill.filter(near).unwrap_or(found)

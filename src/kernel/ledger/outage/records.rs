@@ -3,9 +3,8 @@
 use std::cmp::Reverse;
 use std::sync::Arc;
 
-use super::faults::{failed_checks, store_faults};
+use super::faults::store_faults;
 use super::state::{Outage, OutageEnd, OutageResult, Outages, SharedFault};
-use super::times::seen_within_ms;
 use crate::domain::{GroupName, MemberId, OutageId, Reasons, Stamp};
 use crate::ledger::{EVIDENCE_SINCE, Evidence, Ledger, limits};
 use crate::switchover::{Delay, FailedCheck, Switchover};
@@ -61,20 +60,22 @@ impl Outage {
     }
 }
 
-/// Returns the retained outages in their API form, newest first.
-pub fn outages(ledger: &Ledger) -> impl Iterator<Item = Outage> {
-    ledger.outages.records.kept.values().rev().map(|outage| outage.shown(ledger))
-}
+impl Ledger {
+    /// Returns the retained outages in their API form, newest first.
+    pub fn outages(&self) -> impl Iterator<Item = Outage> {
+        self.outages.records.kept.values().rev().map(|outage| outage.shown(self))
+    }
 
-/// Returns one outage in its API form.
-pub fn find_outage(ledger: &Ledger, id: OutageId) -> Option<Outage> {
-    ledger.outages.records.kept.get(&id).map(|outage| outage.shown(ledger))
-}
+    /// Returns one outage in its API form.
+    pub fn find_outage(&self, id: OutageId) -> Option<Outage> {
+        self.outages.records.kept.get(&id).map(|outage| outage.shown(self))
+    }
 
-/// Returns the newest outage of a group that began no later than the log entry `index`.
-pub fn newest_outage_of(ledger: &Ledger, group: &GroupName, index: u64) -> Option<OutageId> {
-    let mut newest_first = ledger.outages.records.kept.values().rev();
-    newest_first.find(|it| it.id.index <= index && it.group == *group).map(|it| it.id)
+    /// Returns the newest outage of a group that began no later than the log entry `index`.
+    pub fn newest_outage_of(&self, group: &GroupName, index: u64) -> Option<OutageId> {
+        let mut newest_first = self.outages.records.kept.values().rev();
+        newest_first.find(|it| it.id.index <= index && it.group == *group).map(|it| it.id)
+    }
 }
 
 /// Changes the open outage of a group, if it has one. An unchanged record remains shared with
@@ -100,7 +101,7 @@ pub(super) fn open_record(ledger: &mut Ledger, group: &GroupName, detected: Stam
         plane,
         detected,
         located,
-        seen_within_ms: seen_within_ms(ledger, group).unwrap_or_default(),
+        seen_within_ms: ledger.seen_within_ms(group).unwrap_or_default(),
         failed_checks: Vec::new(),
         held: Vec::new(),
         switchover: None,
@@ -123,7 +124,7 @@ pub(crate) fn note_faults(ledger: &mut Ledger, observer: MemberId, faults: Vec<S
 pub(super) fn add_failed_checks(ledger: &mut Ledger, group: &GroupName) {
     change(ledger, group, |ledger, outage| {
         for plane in [0, 1] {
-            outage.add_checks(failed_checks(ledger, group, plane, Evidence::Reports));
+            outage.add_checks(ledger.failed_checks(group, plane, Evidence::Reports));
         }
     });
 }

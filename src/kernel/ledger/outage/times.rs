@@ -8,22 +8,24 @@ pub(super) fn month_of(at: WallTime) -> String {
     at.to_string().chars().take(7).collect()
 }
 
-/// Returns the maximum time, in milliseconds, until an observer reports a fault of one of the
-/// group's critical services. This is the wait for the next probe, plus the time for `fall` failed
-/// probes.
-pub fn seen_within_ms(ledger: &Ledger, group: &GroupName) -> Option<u64> {
-    let config = ledger.config()?;
-    let services = config.groups.get(group)?.services.iter();
-    let critical = services.filter_map(|name| config.services.get(name)).filter(|s| s.critical);
-    let met = |check: &Check| {
-        let timeout = check.targets.values().map(|target| target.timeout).max();
-        let timeout = timeout.unwrap_or_default();
-        let each = check.fast_interval.max(timeout);
-        check.interval + timeout + each * check.fall.saturating_sub(1)
-    };
-    // Use the slowest check, because it may be the only one that detects the fault.
-    let slowest = critical.flat_map(|service| service.checks.values()).map(met).max()?;
-    u64::try_from(slowest.as_millis()).ok()
+impl Ledger {
+    /// Returns the maximum time, in milliseconds, until an observer reports a fault of one of the
+    /// group's critical services. This is the wait for the next probe, plus the time for `fall` failed
+    /// probes.
+    pub fn seen_within_ms(&self, group: &GroupName) -> Option<u64> {
+        let config = self.config()?;
+        let services = config.groups.get(group)?.services.iter();
+        let critical = services.filter_map(|name| config.services.get(name)).filter(|s| s.critical);
+        let met = |check: &Check| {
+            let timeout = check.targets.values().map(|target| target.timeout).max();
+            let timeout = timeout.unwrap_or_default();
+            let each = check.fast_interval.max(timeout);
+            check.interval + timeout + each * check.fall.saturating_sub(1)
+        };
+        // Use the slowest check, because it may be the only one that detects the fault.
+        let slowest = critical.flat_map(|service| service.checks.values()).map(met).max()?;
+        u64::try_from(slowest.as_millis()).ok()
+    }
 }
 
 /// Returns an upper bound on the milliseconds from the start of a fault to `until`. It includes the
@@ -34,6 +36,6 @@ pub(super) fn after_fault(
     detected: Stamp,
     until: Stamp,
 ) -> u64 {
-    let before = seen_within_ms(ledger, group).unwrap_or_default();
+    let before = ledger.seen_within_ms(group).unwrap_or_default();
     before.saturating_add(until.at.0.saturating_sub(detected.at.0))
 }

@@ -19,7 +19,8 @@ pub(crate) fn look_at_planes(ledger: &mut Ledger, entry: &Entry) {
     if ledger.ruleset() < KINDS_SINCE {
         return;
     }
-    let (mut groups, mut all) = (BTreeSet::new(), false);
+    let mut groups = BTreeSet::new();
+    let mut all = false;
     for applied in &entry.applied {
         match applied {
             Applied::Reported(_, services) => {
@@ -102,7 +103,8 @@ fn look_at_source(ledger: &mut Ledger, group: &GroupName, moved: bool) {
         _ => now.then_some(ledger.stamp()),
     };
     let ill = ledger.ruleset() >= MONTHS_SINCE && is_seen_ill(ledger, &settings.services, plane);
-    let (ill, out) = (since(state.ill_since, ill), since(state.out_since, out));
+    let ill = since(state.ill_since, ill);
+    let out = since(state.out_since, out);
     if (state.ill_since, state.out_since) != (ill, out)
         && let Some(state) = ledger.groups.outage_mut(group, OutageKey(()))
     {

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use super::reports::emit_observer_event;
 use super::state::{Question, QuestionKey};
-use super::verdicts::votes_on_health;
 use crate::domain::{
     GroupName, Incarnation, MemberId, QuestionId, Reason, ServiceName, StatePair, reasons,
 };
@@ -15,14 +14,16 @@ use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::delay::look_at_delays;
 use crate::ledger::{Applied, RefusalReason, Refused, limits};
 
-/// Returns how much longer than `question_window` confirmation rounds currently stay open.
-pub fn time_for_many(ledger: &Ledger) -> Duration {
-    if ledger.ruleset() < TIME_FOR_MANY_SINCE {
-        return Duration::ZERO;
+impl Ledger {
+    /// Returns how much longer than `question_window` confirmation rounds currently stay open.
+    pub fn time_for_many(&self) -> Duration {
+        if self.ruleset() < TIME_FOR_MANY_SINCE {
+            return Duration::ZERO;
+        }
+        let asked: usize = self.open_questions().map(|(_, question)| question.groups.len()).sum();
+        let many = u32::try_from(asked.saturating_sub(limits::ASKED_EASILY)).unwrap_or(u32::MAX);
+        limits::ASKED_GROUP * many
     }
-    let asked: usize = ledger.open_questions().map(|(_, question)| question.groups.len()).sum();
-    let many = u32::try_from(asked.saturating_sub(limits::ASKED_EASILY)).unwrap_or(u32::MAX);
-    limits::ASKED_GROUP * many
 }
 
 pub(crate) fn open_question(
@@ -80,7 +81,7 @@ pub(crate) fn vote(
     isolated: bool,
     states: BTreeMap<ServiceName, StatePair>,
 ) {
-    if !votes_on_health(ledger, observer) || !ledger.votes.is_newer_message(observer, word) {
+    if !ledger.votes_on_health(observer) || !ledger.votes.is_newer_message(observer, word) {
         let reason = RefusalReason::OldNews(observer);
         return entry.refuse(Refused::Ballot, reason);
     }

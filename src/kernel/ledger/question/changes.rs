@@ -4,11 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::state::RecordedVerdict;
-use super::verdicts::verdicts;
 use crate::domain::{PlaneName, ServiceName, WallTime, reasons, whole_ms};
 use crate::health::Verdict;
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::{Applied, EventKind, Evidence, HEALTH_SINCE, failed_checks_of, limits};
+use crate::ledger::{Applied, EventKind, Evidence, HEALTH_SINCE, limits};
 use crate::switchover::FailedCheck;
 
 /// The default for a service without a recorded verdict.
@@ -21,9 +20,11 @@ struct VerdictChange {
     now: RecordedVerdict,
 }
 
-/// Returns the time at which the verdict from the reports last changed, if that is known.
-pub fn verdict_since(ledger: &Ledger, service: &ServiceName, plane: usize) -> Option<WallTime> {
-    ledger.votes.standing.get(service)?[plane].since
+impl Ledger {
+    /// Returns the time at which the verdict from the reports last changed, if that is known.
+    pub fn verdict_since(&self, service: &ServiceName, plane: usize) -> Option<WallTime> {
+        self.votes.standing.get(service)?[plane].since
+    }
 }
 
 /// Records the verdicts that this entry has changed, and emits their events. `ruleset` is the one
@@ -68,7 +69,7 @@ fn record(
     changes: &mut Vec<VerdictChange>,
 ) {
     let before = ledger.votes.standing.get(service).copied().unwrap_or([UNSEEN; 2]);
-    for (plane, (was, is)) in before.into_iter().zip(verdicts(ledger, service)).enumerate() {
+    for (plane, (was, is)) in before.into_iter().zip(ledger.verdicts(service)).enumerate() {
         if was.is == is {
             continue;
         }
@@ -93,7 +94,7 @@ fn emit_verdict_change(
     change: &VerdictChange,
 ) {
     let VerdictChange { service, plane, now } = change;
-    let checks = failed_checks_of(ledger, service, *plane, Evidence::Reports);
+    let checks = ledger.failed_checks_of(service, *plane, Evidence::Reports);
     let plane = planes[*plane];
     let text = match now.is {
         _ if now.changes > limits::VERDICT_CHANGES_TOLD => {
@@ -134,7 +135,7 @@ fn emit_grouped_changes(
         let text = reasons::verdicts_changed(&all.len(), &verdict, planes[plane], &services);
         let failed = all.iter().filter(|_| verdict != Verdict::Up).take(limits::FAILED_CHECKS_KEPT);
         let checks = failed.filter_map(|it| {
-            failed_checks_of(ledger, &it.service, plane, Evidence::Reports).into_iter().next()
+            ledger.failed_checks_of(&it.service, plane, Evidence::Reports).into_iter().next()
         });
         let text = text.with_detail(FailedCheck::brief(&checks.collect::<Vec<_>>()));
         let group = ledger.group_of(&all[0].service);

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::verdicts::verdicts;
 use crate::domain::{
     Field, GroupName, Incarnation, MemberId, PlaneName, Reason, ServiceName, StatePair, reasons,
 };
@@ -40,7 +39,7 @@ pub(crate) fn report(
         touched.extend(was.states.keys().cloned());
     }
     let touched: Vec<ServiceName> = touched.into_iter().collect();
-    let verdicts = touched.iter().map(|service| (service.clone(), verdicts(ledger, service)));
+    let verdicts = touched.iter().map(|service| (service.clone(), ledger.verdicts(service)));
     let before: Verdicts = verdicts.collect();
     let state = ledger.votes.observers.entry(observer).or_default();
     state.incarnation = word.0;
@@ -90,7 +89,7 @@ pub(super) fn emit_observer_event(
 fn note_flaps(ledger: &mut Ledger, before: Verdicts) {
     let now = ledger.time;
     for (service, was) in before {
-        for (plane, (was, is)) in was.into_iter().zip(verdicts(ledger, &service)).enumerate() {
+        for (plane, (was, is)) in was.into_iter().zip(ledger.verdicts(&service)).enumerate() {
             if matches!(was, Verdict::Down | Verdict::NoData) || is != Verdict::Down {
                 continue;
             }

@@ -62,11 +62,22 @@ impl Ledger {
     }
 }
 
-/// Returns whether the reports and health votes of this controller or observer count. Those of a
-/// learner do not.
-pub fn votes_on_health(ledger: &Ledger, id: MemberId) -> bool {
-    ledger.config().is_some_and(|config| config.is_observer(id))
-        || counted_learner(ledger) == Some(id)
+impl Ledger {
+    /// Returns whether the reports and health votes of this controller or observer count. Those of a
+    /// learner do not.
+    pub fn votes_on_health(&self, id: MemberId) -> bool {
+        self.config().is_some_and(|config| config.is_observer(id))
+            || counted_learner(self) == Some(id)
+    }
+
+    /// Returns the quorum's verdicts on a service on both planes, from the current reports.
+    pub fn verdicts(&self, service: &ServiceName) -> [Verdict; 2] {
+        let Some(config) = self.config() else { return [Verdict::NoData; 2] };
+        let voices =
+            config.all_observers().map(|(id, ..)| voices(self, id, service, Evidence::Reports));
+        let voices: Vec<StatePair> = voices.collect();
+        [0, 1].map(|plane| verdict(config.observing(), voices.iter().map(|pair| pair.0[plane])))
+    }
 }
 
 fn counted_learner(ledger: &Ledger) -> Option<MemberId> {
@@ -88,15 +99,6 @@ fn voices(
         Evidence::Ballots(question) => ledger.votes.ballot_states(question, observer, service),
     });
     pair.unwrap_or_default()
-}
-
-/// Returns the quorum's verdicts on a service on both planes, from the current reports.
-pub fn verdicts(ledger: &Ledger, service: &ServiceName) -> [Verdict; 2] {
-    let Some(config) = ledger.config() else { return [Verdict::NoData; 2] };
-    let voices =
-        config.all_observers().map(|(id, ..)| voices(ledger, id, service, Evidence::Reports));
-    let voices: Vec<StatePair> = voices.collect();
-    [0, 1].map(|plane| verdict(config.observing(), voices.iter().map(|pair| pair.0[plane])))
 }
 
 pub(crate) fn ballots_about(

@@ -111,7 +111,9 @@ impl Restore {
         if !self.keep_ruleset {
             ledger.ruleset = ledger.ruleset.max(RESTORE_SINCE);
         }
-        let (index, term, generation) = (ledger.index, ledger.term, self.lineage.generation());
+        let index = ledger.index;
+        let term = ledger.term;
+        let generation = self.lineage.generation();
         let entry = &mut Entry { index, term, ..Entry::default() };
         let restored = self.record(backup, config, index);
         let data = restored.audit_entry(ledger.time);
@@ -120,8 +122,10 @@ impl Restore {
             reasons::cluster_restored(&generation, &backup.index, &self.by, &restored.reason);
         ledger.emit(entry, EventKind::Configured, None, text.clone());
 
-        let (name, members) = (self.name.clone(), self.members.clone());
-        let (by, reason) = (self.by.as_str().into(), ledger.bounded(text));
+        let name = self.name.clone();
+        let members = self.members.clone();
+        let by = self.by.as_str().into();
+        let reason = ledger.bounded(text);
         let kept = KeptConfig { text: self.text.clone(), by, reason, at: ledger.wall };
         ledger.settings.replace_members(Cluster { name, members, ..config.clone() }, kept);
         ledger.routing.begin_generation(generation, index, steps * SERIAL_GAP);
@@ -132,13 +136,15 @@ impl Restore {
         close_leases(&mut ledger, entry, RESTORE);
         if ledger.ruleset() >= RESTORE_SINCE {
             ledger.routing.note_restore(restored);
-            let (kind, subject) = (AlarmKind::Restore, TOKENS_RESTORED.to_owned());
+            let kind = AlarmKind::Restore;
+            let subject = TOKENS_RESTORED.to_owned();
             let text = reasons::tokens_restored();
             let tokens = Condition { kind, subject, group: None, plane: None, text };
             update_alarms(&mut ledger, entry, vec![tokens], Vec::new());
         }
         ledger.set_timers();
-        let (before, head) = (Arc::clone(&backup.audit.head), Arc::clone(&ledger.audit.head));
+        let before = Arc::clone(&backup.audit.head);
+        let head = Arc::clone(&ledger.audit.head);
         Ok((ledger, AuditRecord { index, term, before, head, data: data.into() }))
     }
 
@@ -149,7 +155,8 @@ impl Restore {
         if backup.ruleset() > RULESET {
             return Err(RestoreError::Ruleset(backup.ruleset()));
         }
-        let (new, old) = (self.lineage.generation(), backup.generation());
+        let new = self.lineage.generation();
+        let old = backup.generation();
         let steps = new.saturating_sub(old);
         if !(1..=limits::GENERATIONS_SKIPPED).contains(&steps) {
             return Err(RestoreError::Generation(new, old));
@@ -208,7 +215,8 @@ fn end_operations(ledger: &mut Ledger, entry: &mut Entry) {
         end_shift(ledger, entry, id, Verdict::Interrupted, why());
     }
     let request = RequestKey::new(MemberId(0), Incarnation(0), 0);
-    let (by, reason) = (RESTORE.to_owned(), String::new());
+    let by = RESTORE.to_owned();
+    let reason = String::new();
     // The refusal when there is no evacuation is harmless.
     abort_evacuation(ledger, AbortEvacuationCommand { request, by, reason });
     follow_evacuation(ledger, entry);

@@ -71,7 +71,7 @@ impl Backup {
         let header = BackupHeader {
             biplane_backup: FORMAT,
             cluster: ledger.config()?.name.clone(),
-            lineage: super::reads::lineage_of(&ledger),
+            lineage: ledger.lineage(),
             generation: ledger.generation(),
             index: ledger.index(),
             term: ledger.term(),
@@ -110,7 +110,8 @@ impl Backup {
         let summed = summed.filter(|(body, sum)| Sha256::digest(body)[..] == sum[..]);
         let (body, _) = summed.ok_or_else(|| damaged("its checksum does not match"))?;
         let end = body.iter().position(|byte| *byte == b'\n').ok_or(BackupError::NoBackup)?;
-        let (line, packed) = (&body[..end], &body[end + 1..]);
+        let line = &body[..end];
+        let packed = &body[end + 1..];
         let Versions { biplane_backup, ruleset } = read_json(line).map_err(BackupError::Damaged)?;
         if biplane_backup > FORMAT {
             return Err(BackupError::Newer("format", biplane_backup));
@@ -120,7 +121,8 @@ impl Backup {
         }
         let header: BackupHeader = read_json(line).map_err(BackupError::Damaged)?;
         let ledger = Ledger::from_bytes(packed).map_err(|error| damaged(&error.to_string()))?;
-        let (biplane_backup, version) = (header.biplane_backup, header.version.clone());
+        let biplane_backup = header.biplane_backup;
+        let version = header.version.clone();
         let read = Self::of(ledger, header.made_at).map(|read| Self {
             header: BackupHeader { biplane_backup, version, ..read.header },
             ..read

@@ -19,7 +19,9 @@ impl Ledger {
     }
 }
 
-/// Returns the lineage (history) that a state belongs to, or 0 if it records no restore.
-pub fn lineage_of(ledger: &Ledger) -> Lineage {
-    ledger.restores().last().map(|restored| restored.lineage).unwrap_or_default()
+impl Ledger {
+    /// Returns the lineage (history) that a state belongs to, or 0 if it records no restore.
+    pub fn lineage(&self) -> Lineage {
+        self.restores().last().map(|restored| restored.lineage).unwrap_or_default()
+    }
 }

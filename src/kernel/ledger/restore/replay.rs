@@ -16,7 +16,8 @@ pub fn replay_store(store: &Recovered) -> Result<(Ledger, Vec<AuditRecord>), Str
         Some(snapshot) => Ledger::from_bytes(&snapshot.data).map_err(|error| error.to_string())?,
         None => Ledger::default(),
     };
-    let (floor, mut records) = (ledger.index(), Vec::new());
+    let floor = ledger.index();
+    let mut records = Vec::new();
     if (floor, ledger.term()) != store.floor() {
         return Err("its snapshot holds the state of another entry".to_owned());
     }
@@ -26,7 +27,9 @@ pub fn replay_store(store: &Recovered) -> Result<(Ledger, Vec<AuditRecord>), Str
         if unreadable || ledger.ruleset() > RULESET {
             return Err(newer());
         }
-        let (index, term, before) = (entry.index, entry.term, Arc::clone(&ledger.audit().head));
+        let index = entry.index;
+        let term = entry.term;
+        let before = Arc::clone(&ledger.audit().head);
         ledger.apply(index, term, &entry.data);
         let head = Arc::clone(&ledger.audit().head);
         if head != before {

@@ -27,9 +27,9 @@ pub(crate) fn reconfigure(
     entry: &mut Entry,
     command: ConfigCommand,
 ) -> Outcome {
-    match may_configure(ledger, command.base, &command.cluster) {
+    match ledger.may_take(command.base, &command.cluster) {
         Err(RefusalReason::StaleConfiguration { .. })
-            if is_repeated_config(ledger, command.base, &command.text, &command.by) =>
+            if ledger.is_repeated(command.base, &command.text, &command.by) =>
         {
             Outcome::Configured(ledger.config_version())
         }
@@ -45,12 +45,50 @@ pub(crate) fn reconfigure(
     }
 }
 
-/// Returns whether this is a retry of the request that set the current configuration: the same text
-/// and author, based on the previous version.
-pub fn is_repeated_config(ledger: &Ledger, base: u64, text: &str, by: &str) -> bool {
-    let kept = ledger.configs().get(&ledger.config_version());
-    base.checked_add(1) == Some(ledger.config_version())
-        && kept.is_some_and(|kept| kept.text == text && kept.by == by)
+impl Ledger {
+    /// Returns whether this is a retry of the request that set the current configuration: the same text
+    /// and author, based on the previous version.
+    pub fn is_repeated(&self, base: u64, text: &str, by: &str) -> bool {
+        let kept = self.configs().get(&self.config_version());
+        base.checked_add(1) == Some(self.config_version())
+            && kept.is_some_and(|kept| kept.text == text && kept.by == by)
+    }
+
+    /// Checks whether `new` may replace configuration version `base`.
+    pub fn may_take(&self, base: u64, new: &Cluster) -> Result<(), RefusalReason> {
+        let old = self.config().ok_or(RefusalReason::NotConfigured)?;
+        if base != self.config_version() {
+            return Err(RefusalReason::StaleConfiguration { base, current: self.config_version() });
+        }
+        if new.needs_ruleset() > self.ruleset() {
+            return Err(RefusalReason::NeedsRuleset(new.needs_ruleset()));
+        }
+        if let Some(what) = changed_fixed_setting(old, new) {
+            return Err(RefusalReason::Fixed(what));
+        }
+        self.members().check_no_replacement().map_err(RefusalReason::Members)?;
+        if let Some(id) = new.observers.keys().find(|id| self.members().retired.contains_key(id)) {
+            let next = self.members().next_id(old);
+            return Err(RefusalReason::Members(reasons::member_id_used(id, &next)));
+        }
+        if let Some(reason) = leases_bar(self, old, new) {
+            return Err(reason);
+        }
+        let in_use = |name: &&GroupName| {
+            let last = self.last_switchover(name);
+            last.is_some_and(|switchover| !switchover.state.ended())
+        };
+        let busy = old.groups.keys().filter(|name| loses_services(old, new, name)).find(in_use);
+        if let Some((name, id)) =
+            busy.and_then(|name| Some((name, self.groups().get(name)?.switchover?)))
+        {
+            return Err(RefusalReason::Busy(name.clone(), id));
+        }
+        match would_move(self, old, new).filter(|_| self.ruleset() >= ALARMS_SINCE) {
+            Some(reason) => Err(reason),
+            None => Ok(()),
+        }
+    }
 }
 
 /// Stores the text of the configuration that the first leader logged. The text comes in a separate
@@ -61,47 +99,9 @@ pub(crate) fn keep_text(ledger: &mut Ledger, entry: &mut Entry, version: u64, te
         let reason = RefusalReason::OtherConfiguration(version);
         return entry.refuse(Refused::Configuration, reason);
     }
-    let (by, reason) = (
-        ledger.form().of(reasons::first_leader()),
-        ledger.form().of(reasons::initial_cluster_file()),
-    );
+    let by = ledger.form().of(reasons::first_leader());
+    let reason = ledger.form().of(reasons::initial_cluster_file());
     ledger.settings.keep(KeptConfig { text, by, reason, at: ledger.wall });
-}
-
-/// Checks whether `new` may replace configuration version `base`.
-pub fn may_configure(ledger: &Ledger, base: u64, new: &Cluster) -> Result<(), RefusalReason> {
-    let old = ledger.config().ok_or(RefusalReason::NotConfigured)?;
-    if base != ledger.config_version() {
-        return Err(RefusalReason::StaleConfiguration { base, current: ledger.config_version() });
-    }
-    if new.needs_ruleset() > ledger.ruleset() {
-        return Err(RefusalReason::NeedsRuleset(new.needs_ruleset()));
-    }
-    if let Some(what) = changed_fixed_setting(old, new) {
-        return Err(RefusalReason::Fixed(what));
-    }
-    ledger.members().check_no_replacement().map_err(RefusalReason::Members)?;
-    if let Some(id) = new.observers.keys().find(|id| ledger.members().retired.contains_key(id)) {
-        let next = ledger.members().next_id(old);
-        return Err(RefusalReason::Members(reasons::member_id_used(id, &next)));
-    }
-    if let Some(reason) = leases_bar(ledger, old, new) {
-        return Err(reason);
-    }
-    let in_use = |name: &&GroupName| {
-        let last = ledger.last_switchover(name);
-        last.is_some_and(|switchover| !switchover.state.ended())
-    };
-    let busy = old.groups.keys().filter(|name| loses_services(old, new, name)).find(in_use);
-    if let Some((name, id)) =
-        busy.and_then(|name| Some((name, ledger.groups().get(name)?.switchover?)))
-    {
-        return Err(RefusalReason::Busy(name.clone(), id));
-    }
-    match would_move(ledger, old, new).filter(|_| ledger.ruleset() >= ALARMS_SINCE) {
-        Some(reason) => Err(reason),
-        None => Ok(()),
-    }
 }
 
 /// Returns a refusal if the new configuration would send existing users to another plane. That can
@@ -115,7 +115,9 @@ fn would_move(ledger: &Ledger, old: &Cluster, new: &Cluster) -> Option<RefusalRe
     };
     let moved = |what: Reason, had: &GroupName, has: &GroupName| {
         let (from, to) = is(had).zip(will_be(has))?;
-        let (from, to, group) = (from.clone(), to.clone(), has.clone());
+        let from = from.clone();
+        let to = to.clone();
+        let group = has.clone();
         (from != to).then_some(RefusalReason::WouldMove { what, from, to, group })
     };
     let followed = names(old);
@@ -159,11 +161,13 @@ pub(crate) fn take_config(
     ledger.alarms.configure(&new);
     drop_asks_of_gone_groups(ledger, entry);
     ledger.set_timers();
-    let (reason, version) = (shortened(reason), ledger.config_version());
+    let reason = shortened(reason);
+    let version = ledger.config_version();
     let told = reasons::config_applied(&version, &by, &reason);
     ledger.emit(entry, EventKind::Configured, None, told);
     open_anew(ledger, entry, &old, &new, &by);
-    let (by, reason) = (by.into(), reason.into());
+    let by = by.into();
+    let reason = reason.into();
     ledger.settings.keep(KeptConfig { text, by, reason, at: ledger.wall });
     entry.applied.push(Applied::Configured);
 }

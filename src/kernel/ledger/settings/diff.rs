@@ -105,7 +105,8 @@ fn elements(was: &[Value], is: &[Value]) -> (Vec<Value>, Vec<Value>) {
     // The lists in the cluster file contain strings.
     let texts =
         |list: &[Value]| -> BTreeSet<String> { list.iter().map(Value::to_string).collect() };
-    let (before, after) = (texts(was), texts(is));
+    let before = texts(was);
+    let after = texts(is);
     let beside = |list: &[Value], other: &BTreeSet<String>, inside: bool| -> Vec<Value> {
         list.iter().filter(|one| other.contains(&one.to_string()) == inside).cloned().collect()
     };

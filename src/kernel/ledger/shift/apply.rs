@@ -12,9 +12,8 @@ use crate::domain::{
 };
 use crate::drill::DrillKind;
 use crate::ledger::author::shortened;
-use crate::ledger::drill::obstacles::drill_obstacles;
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::switchover::admit::{admit, takes_two};
+use crate::ledger::switchover::admit::admit;
 use crate::ledger::switchover::apply::{advance_switchover, begin_switchover};
 use crate::ledger::switchover::step::{Step, abort_event};
 use crate::ledger::{
@@ -42,7 +41,7 @@ pub(crate) fn begin_shift(
     let to = to.ok_or_else(|| RefusalReason::NoSuchPlane(home.clone()))?;
     let id = ShiftId { index: entry.index, nth: entry.shifts_started };
     entry.shifts_started += 1;
-    let obstacles = against_shift(ledger, &group, &steps);
+    let obstacles = ledger.against_shift(&group, &steps);
     let reason = shortened(reason);
     let text = reasons::shift_started(&id, &group, &home, &to, &by, &reason);
     ledger.emit(entry, EventKind::Shift, Some(group.clone()), text);
@@ -90,32 +89,34 @@ fn sends_users(ledger: &Ledger, group: &GroupName) -> bool {
     config.routes.values().any(|route| route.group == *group) || names.any(|it| it.group == *group)
 }
 
-/// Returns the obstacles to starting a shift of this group with these steps.
-pub fn against_shift(ledger: &Ledger, group: &GroupName, steps: &[u8]) -> Vec<Reason> {
-    let settings = ledger.settings.group(group);
-    let mut obstacles = Vec::new();
-    if settings.is_some_and(|settings| settings.exclusive.is_some())
-        || ledger.tenure(group).is_some()
-    {
-        obstacles.push(reasons::shift_of_exclusive_group(&group));
+impl Ledger {
+    /// Returns the obstacles to starting a shift of this group with these steps.
+    pub fn against_shift(&self, group: &GroupName, steps: &[u8]) -> Vec<Reason> {
+        let settings = self.settings.group(group);
+        let mut obstacles = Vec::new();
+        if settings.is_some_and(|settings| settings.exclusive.is_some())
+            || self.tenure(group).is_some()
+        {
+            obstacles.push(reasons::shift_of_exclusive_group(&group));
+        }
+        if settings.is_some_and(|settings| settings.hooks.before.is_some()) {
+            let why = reasons::shift_with_before_hook();
+            obstacles.push(why);
+        }
+        if self.ruleset() >= MONTHS_SINCE && !sends_users(self, group) {
+            obstacles.push(reasons::shift_without_routes(&group));
+        }
+        if self.takes_two(group) {
+            obstacles.push(RefusalReason::TwoPersons(group.clone()).reason());
+        }
+        if self.shifts().live.len() >= limits::SHIFTS_AT_ONCE {
+            obstacles.push(reasons::too_many_shifts(&limits::SHIFTS_AT_ONCE));
+        }
+        // A shift ends with a planned switchover, so it has the same preconditions.
+        obstacles.extend(self.drill_obstacles(group, DrillKind::Switch, &BTreeSet::new()));
+        obstacles.extend(invalid_steps_reason(steps));
+        obstacles
     }
-    if settings.is_some_and(|settings| settings.hooks.before.is_some()) {
-        let why = reasons::shift_with_before_hook();
-        obstacles.push(why);
-    }
-    if ledger.ruleset() >= MONTHS_SINCE && !sends_users(ledger, group) {
-        obstacles.push(reasons::shift_without_routes(&group));
-    }
-    if takes_two(ledger, group) {
-        obstacles.push(RefusalReason::TwoPersons(group.clone()).reason());
-    }
-    if ledger.shifts().live.len() >= limits::SHIFTS_AT_ONCE {
-        obstacles.push(reasons::too_many_shifts(&limits::SHIFTS_AT_ONCE));
-    }
-    // A shift ends with a planned switchover, so it has the same preconditions.
-    obstacles.extend(drill_obstacles(ledger, group, DrillKind::Switch, &BTreeSet::new()));
-    obstacles.extend(invalid_steps_reason(steps));
-    obstacles
 }
 
 /// Applies the leader's comparison of the planes for the step that began with `epoch`.
@@ -135,7 +136,8 @@ pub(crate) fn shift_compared(
     {
         return;
     }
-    let (found, why) = (compared.found, ledger.bounded(compared.why.clone()));
+    let found = compared.found;
+    let why = ledger.bounded(compared.why.clone());
     if found == StepComparisonResult::Fit && shift.until.is_some_and(|until| until > ledger.time) {
         return;
     }
@@ -220,7 +222,8 @@ fn send_share(
 ) -> Option<Epoch> {
     let route = ledger.routing.route_mut(group)?;
     (route.share, route.epoch) = (share, route.epoch.next());
-    let (plane, epoch) = (route.plane.clone(), route.epoch);
+    let plane = route.plane.clone();
+    let epoch = route.epoch;
     let other = ledger.settings.other_plane(&plane).cloned();
     ledger.groups.set_cut(group, gives_up);
     entry.routed.insert(group.clone());
@@ -406,7 +409,8 @@ fn note_trial(ledger: &mut Ledger, shift: &Shift, verdict: Verdict, why: &Reason
     if !shift.trial || ledger.ruleset() < MONTHS_SINCE {
         return;
     }
-    let (plane, at) = (shift.to.clone(), ledger.wall);
+    let plane = shift.to.clone();
+    let at = ledger.wall;
     let tried = TrialResult {
         shift: shift.id,
         plane,

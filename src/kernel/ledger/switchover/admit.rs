@@ -29,31 +29,47 @@ pub(crate) fn fail_on_first(against: Vec<RefusalReason>) -> Result<(), RefusalRe
     against.into_iter().next().map_or(Ok(()), Err)
 }
 
-/// Returns all obstacles to starting or proposing a switchover.
-pub fn against_switch(
-    ledger: &Ledger,
-    command: &SwitchCommand,
-    by: Authorization,
-) -> Vec<RefusalReason> {
-    let SwitchCommand { moved, kind, overrides, .. } = command;
-    let mut against = Vec::new();
-    match by {
-        Authorization::One if takes_two(ledger, &moved.group) => {
-            against.push(RefusalReason::TwoPersons(moved.group.clone()));
+impl Ledger {
+    /// Returns all obstacles to starting or proposing a switchover.
+    pub fn against_switch(&self, command: &SwitchCommand, by: Authorization) -> Vec<RefusalReason> {
+        let SwitchCommand { moved, kind, overrides, .. } = command;
+        let mut against = Vec::new();
+        match by {
+            Authorization::One if self.takes_two(&moved.group) => {
+                against.push(RefusalReason::TwoPersons(moved.group.clone()));
+            }
+            Authorization::One => {}
+            Authorization::Two if self.ruleset() < KINDS_SINCE => {
+                against.push(RefusalReason::NeedsRuleset(KINDS_SINCE));
+            }
+            Authorization::Two => {
+                against.extend(
+                    self.approvals.proposed_by_another(command).map(RefusalReason::AskOpen),
+                );
+            }
         }
-        Authorization::One => {}
-        Authorization::Two if ledger.ruleset() < KINDS_SINCE => {
-            against.push(RefusalReason::NeedsRuleset(KINDS_SINCE));
-        }
-        Authorization::Two => {
-            against
-                .extend(ledger.approvals.proposed_by_another(command).map(RefusalReason::AskOpen));
-        }
+        against.extend(against_proposer(self, command).map(RefusalReason::Proposer));
+        against.extend(against_move(self, moved, *kind));
+        against.extend(against_rules(self, moved, overrides));
+        against
     }
-    against.extend(against_proposer(ledger, command).map(RefusalReason::Proposer));
-    against.extend(against_move(ledger, moved, *kind));
-    against.extend(against_rules(ledger, moved, overrides));
-    against
+
+    /// Returns whether a switchover of the group needs two operators. The two-person rule applies only
+    /// while the group is healthy on its active plane.
+    pub fn takes_two(&self, group: &GroupName) -> bool {
+        let settings = self.settings.group(group);
+        let users = self.routes().get(group).map(|route| &route.plane);
+        // The route of an exclusive group can point to a plane without the lease, where users are not
+        // served.
+        let served = self
+            .tenure(group)
+            .is_none_or(|tenure| tenure.active().is_some_and(|(plane, _)| Some(plane) == users));
+        settings.is_some_and(|settings| settings.two_persons)
+            && served
+            && self
+                .facts(group, Evidence::Reports)
+                .is_some_and(|facts| facts.source.rehearsed || facts.source.good())
+    }
 }
 
 /// Returns the obstacle to a proposer's request, if any. A proposer may skip no check. It does not
@@ -67,7 +83,7 @@ fn against_proposer(ledger: &Ledger, command: &SwitchCommand) -> Option<Reason> 
     if *kind != Kind::Planned || accept_loss.is_some() || !overrides.is_empty() {
         return Some(reasons::proposer_only_proposes(&by));
     }
-    takes_two(ledger, &moved.group).then(|| reasons::proposer_is_no_second_person(&moved.group))
+    ledger.takes_two(&moved.group).then(|| reasons::proposer_is_no_second_person(&moved.group))
 }
 
 pub(crate) fn admit_switch(
@@ -75,7 +91,7 @@ pub(crate) fn admit_switch(
     command: &SwitchCommand,
     by: Authorization,
 ) -> Result<Switchover, RefusalReason> {
-    fail_on_first(against_switch(ledger, command, by))?;
+    fail_on_first(ledger.against_switch(command, by))?;
     let SwitchCommand { moved, kind, by, reason, accept_loss, overrides, .. } = command;
     let mut switchover =
         wanted_switchover(ledger, moved, *kind, by, shortened(reason.clone()).into())?;
@@ -223,21 +239,4 @@ fn refuses_for_both(ledger: &Ledger, group: &GroupName) -> bool {
             && facts.source.out(facts.out_when, facts.policy.degraded_is_out)
             && !facts.target.good()
     })
-}
-
-/// Returns whether a switchover of the group needs two operators. The two-person rule applies only
-/// while the group is healthy on its active plane.
-pub fn takes_two(ledger: &Ledger, group: &GroupName) -> bool {
-    let settings = ledger.settings.group(group);
-    let users = ledger.routes().get(group).map(|route| &route.plane);
-    // The route of an exclusive group can point to a plane without the lease, where users are not
-    // served.
-    let served = ledger
-        .tenure(group)
-        .is_none_or(|tenure| tenure.active().is_some_and(|(plane, _)| Some(plane) == users));
-    settings.is_some_and(|settings| settings.two_persons)
-        && served
-        && ledger
-            .facts(group, Evidence::Reports)
-            .is_some_and(|facts| facts.source.rehearsed || facts.source.good())
 }

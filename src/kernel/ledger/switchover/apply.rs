@@ -7,7 +7,6 @@ use super::budget::dwells_from;
 use super::checks::{check_base, check_prepared, check_route, check_target, check_way_back, moved};
 use super::command::Move;
 use super::delay::delayed;
-use super::hooks::{caught_up, hooks_of, known_lag};
 use super::kept::SwitchoverKey;
 use super::passed_over::passed_over_by;
 use super::step::Step;
@@ -16,10 +15,8 @@ use crate::domain::{
 };
 use crate::ledger::approval::apply::{ask_is_moot, end_proposals};
 use crate::ledger::drill::status::{drill_leaves_healthy, of_drill};
-use crate::ledger::guard::snapshot::guards_of;
 use crate::ledger::lease::fence::{fence_group, open_plane, opened_epoch};
 use crate::ledger::lease::unreturned::missing_stop_reports;
-use crate::ledger::outage::faults::failed_checks;
 use crate::ledger::outage::months::{begin_outage, detection_times, end_outage};
 use crate::ledger::outage::records::note_switchover;
 use crate::ledger::question::verdicts::{Evidence, ballots_about};
@@ -82,7 +79,8 @@ pub(crate) fn begin_switchover(
         // Capture the conditions before this becomes the group's latest switchover and counts
         // against the budget.
         let evidence = switchover.question.map_or(Evidence::Reports, Evidence::Ballots);
-        switchover.guards = guards_of(ledger, &switchover.group, evidence)
+        switchover.guards = ledger
+            .guards(&switchover.group, evidence)
             .map(|guards| Arc::new(guards.in_form(ledger.form())));
     }
     switchover.passed_over = passed_over_by(ledger, &switchover);
@@ -108,7 +106,8 @@ pub(crate) fn begin_switchover(
         .advance(Event::Precheck, ledger.time, ledger.wall, entry.term)
         .expect("a planned switchover takes `precheck`: it stands in the table");
     let last = ledger.groups().get(&switchover.group).and_then(|state| state.switchover);
-    let (now, wall) = (ledger.time, ledger.wall);
+    let now = ledger.time;
+    let wall = ledger.wall;
     let switchovers = Arc::make_mut(&mut ledger.switchovers.switchovers);
     if let Some(old) = last.and_then(|last| switchovers.get_mut(&last))
         && old.state.next(Event::Overtake).is_ok()
@@ -136,7 +135,8 @@ pub(crate) fn begin_switchover(
         &cause,
         &of_drill(ledger, &switchover),
     );
-    let (group, drill) = (group.clone(), switchover.drill);
+    let group = group.clone();
+    let drill = switchover.drill;
     Arc::make_mut(&mut ledger.switchovers.switchovers).insert(id, Arc::new(switchover));
     if let Some(drill) = drill {
         ledger.drills.note_switchover(drill, id);
@@ -153,7 +153,7 @@ pub(crate) fn begin_switchover(
 fn add_cause(ledger: &mut Ledger, switchover: &mut Switchover) {
     let Some(plane) = ledger.settings.plane_index(&switchover.from) else { return };
     let evidence = switchover.question.map_or(Evidence::Reports, Evidence::Ballots);
-    let checks = failed_checks(ledger, &switchover.group, plane, evidence);
+    let checks = ledger.failed_checks(&switchover.group, plane, evidence);
     if switchover.kind.by_ballots() {
         switchover.cause = switchover.cause.clone().with_detail(FailedCheck::brief(&checks));
     }
@@ -169,7 +169,8 @@ pub(crate) fn advance_switchover(
     converging: Vec<Reason>,
     note: Reason,
 ) {
-    let (event, form) = (step.event, ledger.form());
+    let event = step.event;
+    let form = ledger.form();
     if let Err(reason) = take_step(ledger, entry, id, step) {
         return entry.refuse(Refused::Step(id, event), reason);
     }
@@ -220,12 +221,12 @@ pub(super) fn take_step(
             check_route(ledger, &switchover, question)?;
             fence_group(ledger, entry, group)?;
             note_ballots(ledger, id, question, group);
-            let known = known_lag(ledger, group).filter(|known| known.plane == *to).cloned();
+            let known = ledger.known_lag(group).filter(|known| known.plane == *to).cloned();
             ledger.switchovers.change(id, |s| s.handover.known_lag = known);
         }
         Event::Activate => {
             check_target(ledger, &switchover, question)?;
-            caught_up(ledger, &switchover)?;
+            ledger.caught_up(&switchover)?;
             let unsaid = missing_stop_reports(ledger, group, proof);
             let epoch = open_plane(ledger, entry, group, to, proof)?;
             ledger.switchovers.change(id, |s| s.skipped.extend(unsaid));
@@ -300,9 +301,10 @@ fn note_verification(
 
 /// Records a step that the transition table allows.
 fn record_step(ledger: &mut Ledger, switchover: &Switchover, event: Event, term: u64) {
-    let (now, wall) = (ledger.time, ledger.wall);
+    let now = ledger.time;
+    let wall = ledger.wall;
     let done = matches!(event, Event::Verified | Event::Accept);
-    let after = hooks_of(ledger, switchover).is_some_and(|hooks| hooks.after.is_some())
+    let after = ledger.hooks(switchover).is_some_and(|hooks| hooks.after.is_some())
         && !(mutants::active(Mutant::M87AfterNotQueued) && switchover.kind == Kind::Automatic);
     ledger.switchovers.change(switchover.id, |s| {
         s.advance(event, now, wall, term).expect("the table was asked before the step");
@@ -323,7 +325,8 @@ fn route_to(
     opened: Option<Epoch>,
     kind: Kind,
 ) -> Epoch {
-    let (first, practised) = (ledger.routing.first_epoch(), drill_leaves_healthy(ledger, group));
+    let first = ledger.routing.first_epoch();
+    let practised = drill_leaves_healthy(ledger, group);
     let before = ledger.groups().get(group).and_then(|state| state.changed_at);
     let dwells_from = dwells_from(ledger, group, practised == Some(true), before);
     let routes = ledger.routes();

@@ -46,15 +46,17 @@ pub(super) fn note_automatic(ledger: &mut Ledger, group: &GroupName) {
     }
 }
 
-/// Returns whether any group is still in its cooldown, by ledger time.
-pub fn any_dwell_runs(ledger: &Ledger) -> bool {
-    let Some(config) = ledger.config() else { return false };
-    ledger.groups().iter().any(|(name, state)| {
-        let (Some(changed), Some(group)) = (state.changed_at, config.groups.get(name)) else {
-            return false;
-        };
-        ledger.time < changed + group.policy.dwell
-    })
+impl Ledger {
+    /// Returns whether any group is still in its cooldown, by ledger time.
+    pub fn dwells(&self) -> bool {
+        let Some(config) = self.config() else { return false };
+        self.groups().iter().any(|(name, state)| {
+            let (Some(changed), Some(group)) = (state.changed_at, config.groups.get(name)) else {
+                return false;
+            };
+            self.time < changed + group.policy.dwell
+        })
+    }
 }
 
 /// Resets a group's budget by clearing the times of its automatic switchovers.

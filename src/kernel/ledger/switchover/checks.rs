@@ -1,7 +1,6 @@
 //! The preconditions of a switchover's steps. This module only reads the ledger.
 
 use super::command::Move;
-use super::hooks::prepared;
 use crate::domain::{GroupName, QuestionId};
 use crate::ledger::{Evidence, Ledger, RefusalReason};
 use crate::mutants::{self, Mutant};
@@ -43,7 +42,7 @@ pub(super) fn check_prepared(
     ledger: &Ledger,
     switchover: &Switchover,
 ) -> Result<(), RefusalReason> {
-    if prepared(ledger, switchover) { Ok(()) } else { Err(RefusalReason::NotPrepared) }
+    if ledger.prepared(switchover) { Ok(()) } else { Err(RefusalReason::NotPrepared) }
 }
 
 /// Checks whether the route may change: the base epoch must be current and, unless the switchover

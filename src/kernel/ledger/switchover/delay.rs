@@ -6,7 +6,6 @@
 
 use super::kept::{FailoverDelay, SwitchoverKey};
 use crate::domain::{Field, GroupName, Reason, Reasons, reasons};
-use crate::ledger::drill::status::rehearsed;
 use crate::ledger::outage::records::keep_delays;
 use crate::ledger::{Evidence, Ledger, WATCHED_SINCE, limits};
 use crate::policy::{Decision, Hold};
@@ -26,7 +25,7 @@ pub(crate) fn begin_delays(ledger: &mut Ledger, group: &GroupName) {
 /// Records the reasons that currently block the group's failover, and ends those that have cleared.
 pub(crate) fn look_at_delays(ledger: &mut Ledger, group: &GroupName) {
     let out = ledger.groups().get(group).is_some_and(|state| state.out_since.is_some());
-    if ledger.ruleset() < WATCHED_SINCE || !out || rehearsed(ledger, group).is_some() {
+    if ledger.ruleset() < WATCHED_SINCE || !out || ledger.rehearsed(group).is_some() {
         return;
     }
     let found: Vec<Reason> = match ledger.decision(group, Evidence::Reports) {
@@ -37,7 +36,8 @@ pub(crate) fn look_at_delays(ledger: &mut Ledger, group: &GroupName) {
         Some(Decision::Ask) => vec![reasons::awaiting_approval()],
         _ => Vec::new(),
     };
-    let (now, form) = (ledger.time, ledger.form());
+    let now = ledger.time;
+    let form = ledger.form();
     let Some(state) = ledger.groups.switchover_mut(group, SwitchoverKey(())) else { return };
     for known in state.delays.iter_mut().filter(|known| known.until.is_none()) {
         if !found.iter().any(|why| known.why.is_like(why)) {

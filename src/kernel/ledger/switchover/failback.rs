@@ -13,13 +13,15 @@ use crate::ledger::{Evidence, limits};
 use crate::policy::Mode;
 use crate::switchover::{Kind, State, Switchover};
 
-/// Returns the pending failback of a group, if it has one.
-pub fn goes_home(ledger: &Ledger, group: &GroupName) -> Option<GoesHome> {
-    let FailbackWait { since, due } = ledger.groups().get(group)?.home_well?;
-    let left = due.0.saturating_sub(since.at.0);
-    let (plane, at) =
-        (failback_target(ledger, group)?, WallTime(since.wall.0.saturating_add(left)));
-    Some(GoesHome { plane, since: since.wall, at })
+impl Ledger {
+    /// Returns the pending failback of a group, if it has one.
+    pub fn goes_home(&self, group: &GroupName) -> Option<GoesHome> {
+        let FailbackWait { since, due } = self.groups().get(group)?.home_well?;
+        let left = due.0.saturating_sub(since.at.0);
+        let plane = failback_target(self, group)?;
+        let at = WallTime(since.wall.0.saturating_add(left));
+        Some(GoesHome { plane, since: since.wall, at })
+    }
 }
 
 /// Starts or cancels the wait for a group's failback. Returns whether anything changed.

@@ -7,38 +7,49 @@ use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{Applied, EventKind, LEASES_SINCE, RefusalReason, Refused};
 use crate::switchover::{Hook, HookNote, Hooks, Kind, KnownLag, State, Switchover};
 
-/// Returns the hooks of a switchover's group.
-pub fn hooks_of<'a>(ledger: &'a Ledger, switchover: &Switchover) -> Option<&'a Hooks> {
-    Some(&ledger.settings.group(&switchover.group)?.hooks)
-}
+impl Ledger {
+    /// Returns the hooks of a switchover's group.
+    pub fn hooks(&self, switchover: &Switchover) -> Option<&Hooks> {
+        Some(&self.settings.group(&switchover.group)?.hooks)
+    }
 
-/// Returns whether a switchover may proceed from its prechecks. A planned one needs its `before`
-/// hook, if any, to have succeeded or been skipped.
-pub fn prepared(ledger: &Ledger, switchover: &Switchover) -> bool {
-    let wanted = switchover.kind == Kind::Planned
-        && hooks_of(ledger, switchover).is_some_and(|hooks| hooks.before.is_some());
-    let note = switchover.handover.hooks.get(&Hook::Before);
-    !wanted || note.is_some_and(|note| note.passed || note.skipped_by.is_some())
-}
+    /// Returns whether a switchover may proceed from its prechecks. A planned one needs its `before`
+    /// hook, if any, to have succeeded or been skipped.
+    pub fn prepared(&self, switchover: &Switchover) -> bool {
+        let wanted = switchover.kind == Kind::Planned
+            && self.hooks(switchover).is_some_and(|hooks| hooks.before.is_some());
+        let note = switchover.handover.hooks.get(&Hook::Before);
+        !wanted || note.is_some_and(|note| note.passed || note.skipped_by.is_some())
+    }
 
-/// Checks, as far as the log shows, that the target's data is close enough to what the source wrote
-/// before it was fenced.
-pub fn caught_up(ledger: &Ledger, switchover: &Switchover) -> Result<(), RefusalReason> {
-    let Some(replication) =
-        hooks_of(ledger, switchover).and_then(|hooks| hooks.replication.as_ref())
-    else {
-        return Ok(());
-    };
-    let fence = ledger.tenure(&switchover.group).and_then(|tenure| tenure.fence_standing());
-    let note = switchover.handover.hooks.get(&Hook::Replication);
-    let note = note.filter(|note| fence.is_some_and(|fence| note.fence == Some(fence.index)));
-    let near = |lag: u64| u128::from(lag) <= replication.max_lag.as_millis();
-    let lag = note.and_then(|note| note.lag_ms);
-    let accepted = switchover.handover.accepted_loss.is_some_and(|loss| loss.covers(lag));
-    match note {
-        Some(_) if lag.is_some_and(near) || accepted => Ok(()),
-        Some(note) => Err(RefusalReason::Behind(behind(note))),
-        None => Err(RefusalReason::Behind(reasons::lag_not_asked())),
+    /// Checks, as far as the log shows, that the target's data is close enough to what the source wrote
+    /// before it was fenced.
+    pub fn caught_up(&self, switchover: &Switchover) -> Result<(), RefusalReason> {
+        let Some(replication) = self.hooks(switchover).and_then(|hooks| hooks.replication.as_ref())
+        else {
+            return Ok(());
+        };
+        let fence = self.tenure(&switchover.group).and_then(|tenure| tenure.fence_standing());
+        let note = switchover.handover.hooks.get(&Hook::Replication);
+        let note = note.filter(|note| fence.is_some_and(|fence| note.fence == Some(fence.index)));
+        let near = |lag: u64| u128::from(lag) <= replication.max_lag.as_millis();
+        let lag = note.and_then(|note| note.lag_ms);
+        let accepted = switchover.handover.accepted_loss.is_some_and(|loss| loss.covers(lag));
+        match note {
+            Some(_) if lag.is_some_and(near) || accepted => Ok(()),
+            Some(note) => Err(RefusalReason::Behind(behind(note))),
+            None => Err(RefusalReason::Behind(reasons::lag_not_asked())),
+        }
+    }
+
+    /// Returns the last reported lag of the group's standby plane, or `None` if there is none or the
+    /// group has no `replication` hook.
+    pub fn known_lag(&self, group: &GroupName) -> Option<&KnownLag> {
+        let settings = self.settings.group(group)?;
+        settings.hooks.replication.as_ref()?;
+        let route = self.routes().get(group)?;
+        let known = self.groups().get(group)?.lag.as_ref()?;
+        (known.plane != route.plane).then_some(known)
     }
 }
 
@@ -73,16 +84,6 @@ pub(crate) fn hook_ended(
         let text = reasons::hook_failed(&id, &hook, &text);
         ledger.emit(entry, EventKind::Switchover, group, text);
     }
-}
-
-/// Returns the last reported lag of the group's standby plane, or `None` if there is none or the
-/// group has no `replication` hook.
-pub fn known_lag<'a>(ledger: &'a Ledger, group: &GroupName) -> Option<&'a KnownLag> {
-    let settings = ledger.settings.group(group)?;
-    settings.hooks.replication.as_ref()?;
-    let route = ledger.routes().get(group)?;
-    let known = ledger.groups().get(group)?.lag.as_ref()?;
-    (known.plane != route.plane).then_some(known)
 }
 
 /// Records the replication lag that the leader measured. A report about the active plane is

@@ -2,10 +2,9 @@
 
 use std::sync::Arc;
 
-use super::admit::{Authorization, admit_switch, takes_two};
+use super::admit::{Authorization, admit_switch};
 use super::apply::{begin_switchover, take_step};
 use super::command::{InterveneCommand, SwitchCommand};
-use super::hooks::hooks_of;
 use super::step::{Step, abort_event};
 use crate::domain::{Reason, Verdict, reasons};
 use crate::ledger::author::shortened;
@@ -85,7 +84,7 @@ pub(crate) fn intervene(
     // Under the two-person rule, one operator must not be able to leave the group away. The drill
     // therefore continues, and retries the return.
     let homeward = practised.and_then(|id| ledger.drills().kept.get(&id)?.back).is_some();
-    let alone = homeward && takes_two(ledger, &switchover.group);
+    let alone = homeward && ledger.takes_two(&switchover.group);
     if let Some(drill) = practised.filter(|_| !alone)
         && ledger.drills().live.get(&switchover.group) == Some(&drill)
     {
@@ -104,7 +103,8 @@ fn skip(
     by: &str,
     accept_loss: Option<AcceptedLoss>,
 ) -> Result<(), RefusalReason> {
-    let (id, form) = (switchover.id, ledger.form());
+    let id = switchover.id;
+    let form = ledger.form();
     match (switchover.state, switchover.stuck_in) {
         (State::Preparing, _) => {
             let note = HookNote {
@@ -153,7 +153,7 @@ fn skip(
 /// Returns whether a switchover waits for replication. An operator can skip only that wait, never
 /// the wait for leases.
 fn catches_up(ledger: &Ledger, switchover: &Switchover) -> bool {
-    hooks_of(ledger, switchover).is_some_and(|hooks| hooks.replication.is_some())
+    ledger.hooks(switchover).is_some_and(|hooks| hooks.replication.is_some())
 }
 
 /// Returns the event that retries the step in which a switchover is stuck.

@@ -9,47 +9,51 @@ use crate::switchover::{Event, Kind, Switchover};
 /// overrode.
 const PASSED_OVER_SINCE: u32 = 8;
 
-/// Returns [`passed_over`] for a switchover that is about to start. The list is empty for one that
+/// Returns `Ledger::passed_over` for a switchover that is about to start. The list is empty for one that
 /// belongs to a drill or a shift, which it does not end.
 pub(super) fn passed_over_by(ledger: &Ledger, switchover: &Switchover) -> Vec<Reason> {
     let Switchover { group, to, kind, drill, shift, .. } = switchover;
     if ledger.ruleset() < PASSED_OVER_SINCE || drill.is_some() || shift.is_some() {
         return Vec::new();
     }
-    passed_over(ledger, group, to, *kind)
+    ledger.passed_over(group, to, *kind)
 }
 
-/// Returns one reason for each restriction that a manual switchover would ignore, and each
-/// operation that it would end.
-pub fn passed_over(ledger: &Ledger, group: &GroupName, to: &PlaneName, kind: Kind) -> Vec<Reason> {
-    let Some(state) = ledger.groups().get(group).filter(|_| !kind.by_ballots()) else {
-        return Vec::new();
-    };
-    let mut all = Vec::new();
-    if let Some(why) = &state.frozen {
-        let (by, since) = state.frozen_by.as_ref().map(|it| (&it.by, it.at)).unzip();
-        all.push(reasons::ignores_freeze(&group, &by, &since, &why));
+impl Ledger {
+    /// Returns one reason for each restriction that a manual switchover would ignore, and each
+    /// operation that it would end.
+    pub fn passed_over(&self, group: &GroupName, to: &PlaneName, kind: Kind) -> Vec<Reason> {
+        let Some(state) = self.groups().get(group).filter(|_| !kind.by_ballots()) else {
+            return Vec::new();
+        };
+        let mut all = Vec::new();
+        if let Some(why) = &state.frozen {
+            let (by, since) = state.frozen_by.as_ref().map(|it| (&it.by, it.at)).unzip();
+            all.push(reasons::ignores_freeze(&group, &by, &since, &why));
+        }
+        if let Some(why) = self.drained().get(to).filter(|_| kind == Kind::Forced) {
+            let (by, since) = self.drains().get(to).map(|it| (&it.by, it.at)).unzip();
+            all.push(reasons::ignores_drain(&to, &by, &since, &why));
+        }
+        let drill = self.drills().running_for(group);
+        all.extend(drill.map(|it| reasons::ends_operation(&it.id, &it.by)));
+        let shift = self.shifts().running_for(group);
+        all.extend(shift.map(|it| reasons::ends_operation(&it.id, &it.by)));
+        let last = state.switchover.and_then(|last| self.switchovers().get(&last));
+        let gives_way = last.filter(|last| last.state.next(Event::Overtake).is_ok());
+        all.extend(gives_way.map(|it| reasons::replaces_switchover(&it.id, &it.by, &it.state)));
+        let proposed = self
+            .approvals
+            .live_proposals()
+            .filter(|(ask, _)| ask.group == *group && matches!(ask.state, AskState::Open {}));
+        all.extend(proposed.map(|(ask, it)| {
+            let id = ask.id;
+            let by = &it.switch.by;
+            let to = &ask.to;
+            reasons::ends_proposal(&by, &group, &to, &id)
+        }));
+        let unstable = self.facts(group, Evidence::Reports).is_some_and(|it| it.target_unstable);
+        all.extend(unstable.then(|| reasons::ignores_flapping(&to)));
+        all
     }
-    if let Some(why) = ledger.drained().get(to).filter(|_| kind == Kind::Forced) {
-        let (by, since) = ledger.drains().get(to).map(|it| (&it.by, it.at)).unzip();
-        all.push(reasons::ignores_drain(&to, &by, &since, &why));
-    }
-    let drill = ledger.drills().running_for(group);
-    all.extend(drill.map(|it| reasons::ends_operation(&it.id, &it.by)));
-    let shift = ledger.shifts().running_for(group);
-    all.extend(shift.map(|it| reasons::ends_operation(&it.id, &it.by)));
-    let last = state.switchover.and_then(|last| ledger.switchovers().get(&last));
-    let gives_way = last.filter(|last| last.state.next(Event::Overtake).is_ok());
-    all.extend(gives_way.map(|it| reasons::replaces_switchover(&it.id, &it.by, &it.state)));
-    let proposed = ledger
-        .approvals
-        .live_proposals()
-        .filter(|(ask, _)| ask.group == *group && matches!(ask.state, AskState::Open {}));
-    all.extend(proposed.map(|(ask, it)| {
-        let (id, by, to) = (ask.id, &it.switch.by, &ask.to);
-        reasons::ends_proposal(&by, &group, &to, &id)
-    }));
-    let unstable = ledger.facts(group, Evidence::Reports).is_some_and(|it| it.target_unstable);
-    all.extend(unstable.then(|| reasons::ignores_flapping(&to)));
-    all
 }

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use super::admit::{Authorization, admit_switch, against_switch, fail_on_first};
+use super::admit::{Authorization, admit_switch, fail_on_first};
 use super::command::{Move, Proposal, SwitchCommand};
 use crate::domain::{AskId, reasons};
 use crate::ledger::access::proposer::is_from_proposer;
@@ -41,7 +41,7 @@ pub(crate) fn propose(
         // The same request again is a retry. A different one replaces the open proposal.
         if known.switch.proposer && !switch.proposer {
             // An operator's request replaces a proposer's, unless it is refused.
-            fail_on_first(against_switch(ledger, &switch, Authorization::Two))?;
+            fail_on_first(ledger.against_switch(&switch, Authorization::Two))?;
         } else if rest(&known.switch) == rest(&switch) {
             return Ok(ask);
         }
@@ -80,14 +80,16 @@ pub(crate) fn propose(
     Ok(id)
 }
 
-/// Returns the outcome of a proposer's request that would change nothing: a refusal, or the request
-/// that it repeats. A controller answers these without a log entry, so that a program in a loop
-/// fills neither the log nor the stored outcomes.
-pub fn foregone_proposal(ledger: &Ledger, switch: &SwitchCommand) -> Option<Outcome> {
-    let judged = switch.proposer.then(|| admit_proposer(ledger, switch))?;
-    judged
-        .map(|repeated| repeated.map(Outcome::Asked))
-        .unwrap_or_else(|why| Some(Outcome::Refused(why)))
+impl Ledger {
+    /// Returns the outcome of a proposer's request that would change nothing: a refusal, or the request
+    /// that it repeats. A controller answers these without a log entry, so that a program in a loop
+    /// fills neither the log nor the stored outcomes.
+    pub fn foregone_proposal(&self, switch: &SwitchCommand) -> Option<Outcome> {
+        let judged = switch.proposer.then(|| admit_proposer(self, switch))?;
+        judged
+            .map(|repeated| repeated.map(Outcome::Asked))
+            .unwrap_or_else(|why| Some(Outcome::Refused(why)))
+    }
 }
 
 /// Checks whether a proposer may make this request. Returns the earlier request if this one repeats
@@ -96,7 +98,7 @@ fn admit_proposer(ledger: &Ledger, switch: &SwitchCommand) -> Result<Option<AskI
     if let Some(ask) = ledger.approvals.proposed_before(switch) {
         return Ok(Some(ask));
     }
-    fail_on_first(against_switch(ledger, switch, Authorization::Two))?;
+    fail_on_first(ledger.against_switch(switch, Authorization::Two))?;
     let Move { group, to, base } = &switch.moved;
     let recent = || ledger.approvals.recent_of_proposers(ledger.time);
     for ask in recent().filter(|ask| (&ask.group, &ask.to, &ask.base) == (group, to, base)) {

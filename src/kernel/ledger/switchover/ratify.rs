@@ -6,7 +6,6 @@ use super::budget::note_automatic;
 use super::checks::{check_base, check_question};
 use super::command::Move;
 use crate::domain::{GroupName, QuestionId, reasons};
-use crate::ledger::drill::status::{licensed, rehearsed};
 use crate::ledger::question::verdicts::{Evidence, ballots_about};
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{AskState, RefusalReason, Refused};
@@ -20,8 +19,7 @@ pub(crate) fn decide(
     question: QuestionId,
     moves: Vec<Move>,
 ) {
-    #[cfg(any(feature = "mutants", debug_assertions))]
-    let moves = crate::ledger::planted_faults::in_own_order(ledger, moves);
+    let moves = ledger.applying_node.reorder(moves);
     for moved in moves {
         let group = moved.group.clone();
         match ratify(ledger, question, &moved) {
@@ -65,7 +63,7 @@ fn ratify(
     }
     let cause = reasons::plane_health(&facts.source.reason(), &route.plane);
     let (kind, by) = who_stands_for(ledger, &moved.group);
-    let drill = rehearsed(ledger, &moved.group).filter(|_| facts.source.rehearsed);
+    let drill = ledger.rehearsed(&moved.group).filter(|_| facts.source.rehearsed);
     Ok(Switchover {
         drill,
         question: Some(question),
@@ -79,7 +77,7 @@ fn ratify(
 fn who_stands_for(ledger: &Ledger, group: &GroupName) -> (Kind, String) {
     let ask = ledger.groups().get(group).and_then(|state| ledger.asks().get(&state.ask?));
     let settings = ledger.settings.group(group);
-    let licensed = licensed(ledger, group);
+    let licensed = ledger.licensed(group);
     let asks = settings.is_some_and(|group| group.policy.decides(licensed) == Mode::Ask);
     match ask.map(|ask| &ask.state) {
         Some(AskState::Approved { done, .. }) if asks => (Kind::Approved, done.by.clone()),

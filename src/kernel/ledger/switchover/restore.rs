@@ -8,7 +8,9 @@ use crate::switchover::{State, Switchover};
 /// Ends running and stuck switchovers, drops pending `after` hooks, and starts the cooldown of
 /// every group.
 pub(crate) fn end_switchovers(ledger: &mut Ledger) {
-    let (now, wall, term) = (ledger.time, ledger.wall, ledger.term);
+    let now = ledger.time;
+    let wall = ledger.wall;
+    let term = ledger.term;
     let open = |it: &Switchover| !it.state.ended() || it.state == State::Stuck;
     let all = ledger.switchovers().values().filter(|it| open(it) || it.handover.owes_after);
     let ids: Vec<SwitchoverId> = all.map(|it| it.id).collect();

@@ -153,14 +153,14 @@ fn acknowledgement_resets_the_budget_or_the_flap_count() {
     for round in ["web=uu", "web=ud", "web=uu", "web=ud", "web=uu"] {
         book.all_report(round);
     }
-    assert_eq!(unstable_planes(&book.ledger), [(group("shop"), plane("west"))].into());
+    assert_eq!(book.ledger.unstable_planes(), [(group("shop"), plane("west"))].into());
     let mut unstable = condition(AlarmKind::Unstable, "shop on west");
     unstable.plane = Some(plane("west"));
     let id = raise(&mut book, unstable).expect("it is new");
     let acknowledge = book.acknowledge(id);
     let applied = book.log(vec![acknowledge]);
     assert!(applied.contains(&Applied::Guards), "{applied:?}");
-    assert!(unstable_planes(&book.ledger).is_empty());
+    assert!(book.ledger.unstable_planes().is_empty());
 
     let (mut book, question) = TestLedger::ready();
     book.log(vec![Command::Raise { ruleset: 3 }]);

@@ -95,7 +95,8 @@ fn rounds_that_close_together_are_all_reported_with_their_groups() {
 }
 
 fn drain_of(member: u64, counter: u64) -> Command {
-    let (by, reason) = ("operator".to_owned(), String::new());
+    let by = "operator".to_owned();
+    let reason = String::new();
     Command::Drain {
         request: key(member, counter),
         by,

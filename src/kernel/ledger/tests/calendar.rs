@@ -28,7 +28,7 @@ fn guarded() -> TestLedger {
 }
 
 fn window_command(book: &TestLedger, after: u64) -> Command {
-    let begun = freeze_begun(&book.ledger, &release()).expect("it is configured");
+    let begun = book.ledger.freeze_begun(&release()).expect("it is configured");
     Command::FreezeWindow {
         name: release(),
         at: WallTime(begun.0 + after * 1_000),
@@ -48,7 +48,9 @@ fn propose(book: &mut TestLedger, by: &str) -> Outcome {
 
 fn answered(book: &mut TestLedger, ask: AskId, by: &str) -> Outcome {
     book.counter += 1;
-    let (request, by, reason) = (key(1, book.counter), by.to_owned(), String::new());
+    let request = key(1, book.counter);
+    let by = by.to_owned();
+    let reason = String::new();
     book.settle(Command::Answer { request, by, ask, approve: true, reason })
 }
 

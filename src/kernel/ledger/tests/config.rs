@@ -58,7 +58,8 @@ fn new_group_starts_on_its_preferred_plane_and_others_stay() {
     let mut book = book();
     let Outcome::Switchover(moved, _) = book.switch(Kind::Forced, "shop", "west") else { panic!() };
     book.advance(moved, Event::Route);
-    let (shop, mail) = (book.epoch("shop"), book.epoch("mail"));
+    let shop = book.epoch("shop");
+    let mail = book.epoch("mail");
     let mut new = wider();
     for group in new.groups.values_mut() {
         group.home = plane("west");
@@ -77,7 +78,8 @@ fn new_group_starts_on_its_preferred_plane_and_others_stay() {
 fn recreated_group_gets_a_higher_epoch_and_serial() {
     let mut book = book();
     assert_eq!(book.configure(wider()), Outcome::Configured(2));
-    let (first, serial) = (book.epoch("files"), book.ledger.serials()["files.test"]);
+    let first = book.epoch("files");
+    let serial = book.ledger.serials()["files.test"];
     assert_eq!(book.configure(cluster()), Outcome::Configured(3));
     assert!(!book.ledger.routes().contains_key(&group("files")));
     assert!(!book.ledger.groups().contains_key(&group("files")));
@@ -336,7 +338,8 @@ fn diff_of_a_list_shows_added_and_removed_elements() {
 
 #[test]
 fn reordering_name_servers_counts_as_a_change() {
-    let (old, mut new) = (wider(), wider());
+    let old = wider();
+    let mut new = wider();
     let origin = new.zones.keys().next().expect("there is one").clone();
     let servers = |cluster: &mut Cluster, change: fn(&mut Vec<NameServer>)| {
         change(&mut cluster.zones.get_mut(&origin).expect("it is there").name_servers);

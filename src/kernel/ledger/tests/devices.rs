@@ -44,7 +44,9 @@ impl TestLedger {
     pub(super) fn with_device() -> Self {
         let mut cluster = exclusive();
         let hosts = [host("east-1"), host("east-2")].into();
-        let (groups, timeout, after) = (BTreeSet::new(), secs(5), secs(1));
+        let groups = BTreeSet::new();
+        let timeout = secs(5);
+        let after = secs(1);
         cluster.devices.insert(rack(), Device { hosts, groups, timeout, after });
         let mut book = Self::empty();
         book.log(vec![Command::Raise { ruleset: LEASES_SINCE }]);
@@ -72,7 +74,9 @@ impl TestLedger {
 
     pub(super) fn certify_command(&mut self, by: &str, fence: Option<u64>) -> Command {
         self.counter += 1;
-        let (request, by, reason) = (key(1, self.counter), by.to_owned(), "unplugged".to_owned());
+        let request = key(1, self.counter);
+        let by = by.to_owned();
+        let reason = "unplugged".to_owned();
         Command::Certify { request, by, group: group("shop"), plane: plane("east"), fence, reason }
     }
 }
@@ -83,7 +87,10 @@ fn step_forced(
     event: Event,
     proof: Option<FenceProof>,
 ) -> Vec<Applied> {
-    let (switchover, question, converging, note) = (id, None, Vec::new(), Reason::default());
+    let switchover = id;
+    let question = None;
+    let converging = Vec::new();
+    let note = Reason::default();
     book.log(vec![Command::Advance {
         switchover,
         event,
@@ -97,7 +104,9 @@ fn step_forced(
 
 fn approve_by(book: &mut TestLedger, by: &str, ask: AskId) -> Outcome {
     book.counter += 1;
-    let (request, by, reason) = (key(1, book.counter), by.to_owned(), String::new());
+    let request = key(1, book.counter);
+    let by = by.to_owned();
+    let reason = String::new();
     book.settle(Command::Answer { request, by, ask, approve: true, reason })
 }
 

@@ -51,7 +51,8 @@ fn route(door: Endpoint) -> GatewayRoute {
 }
 
 fn page(host: &str) -> ProbeKind {
-    let (path, host) = ("/healthz".to_owned(), host.to_owned());
+    let path = "/healthz".to_owned();
+    let host = host.to_owned();
     let status = (200, 299);
     ProbeKind::Http(HttpProbe {
         path,

@@ -13,7 +13,7 @@ fn under(ruleset: u32) -> TestLedger {
 
 /// Returns the only recorded month, as the API shows it `idle` seconds after the last entry.
 fn month(book: &TestLedger, idle: u64) -> Month {
-    let months = months_until(&book.ledger, WallTime(book.ledger.wall().0 + idle * 1_000));
+    let months = book.ledger.months_until(WallTime(book.ledger.wall().0 + idle * 1_000));
     let [month] = months.into_values().collect::<Vec<_>>().try_into().expect("one month");
     month
 }

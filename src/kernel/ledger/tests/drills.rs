@@ -66,7 +66,9 @@ impl TestLedger {
 
 fn abort_command(book: &mut TestLedger, drill: DrillId) -> Command {
     book.counter += 1;
-    let (request, by, reason) = (key(1, book.counter), "bob".to_owned(), "enough".to_owned());
+    let request = key(1, book.counter);
+    let by = "bob".to_owned();
+    let reason = "enough".to_owned();
     Command::AbortDrill { request, by, drill, reason }
 }
 
@@ -79,7 +81,7 @@ fn switch_drill_moves_group_waits_and_moves_it_back() {
     assert_eq!((book.on("shop").as_str(), book.drilled(id).state), ("west", drill::State::Away));
     assert_eq!(book.drilled(id).took_ms, Some(700));
     assert_eq!(book.ledger.switchovers()[&away].drill, Some(id));
-    assert!(!any_dwell_runs(&book.ledger), "a drill makes no real outage wait");
+    assert!(!book.ledger.dwells(), "a drill makes no real outage wait");
     book.pass(secs(50));
     assert_eq!(book.drilled(id).state, drill::State::Away);
     assert!(book.ledger.next_timer().is_some());
@@ -350,8 +352,8 @@ fn aborted_drill_leaves_group_on_original_plane() {
 fn outage_drill_needs_quorum_and_does_not_count_as_real_outage() {
     let mut book = TestLedger::practising();
     let id = book.start(DrillKind::Outage, "shop");
-    assert_eq!(rehearsed(&book.ledger, &group("shop")), Some(id));
-    assert_eq!(rehearsed(&book.ledger, &group("mail")), None);
+    assert_eq!(book.ledger.rehearsed(&group("shop")), Some(id));
+    assert_eq!(book.ledger.rehearsed(&group("mail")), None);
     let question = book.ask("shop");
     assert!(!refused(&book.decide(question, "shop", "west")).is_empty(), "nobody has voted");
     book.all_vote(question, "web=uu");
@@ -363,7 +365,7 @@ fn outage_drill_needs_quorum_and_does_not_count_as_real_outage() {
     let state = &book.ledger.groups()[&group("shop")];
     assert!(state.automatic.is_empty(), "it takes nothing of the budget");
     assert!(!state.cut, "connections to a plane that is well are not cut");
-    assert_eq!(rehearsed(&book.ledger, &group("shop")), None, "west does not count as out");
+    assert_eq!(book.ledger.rehearsed(&group("shop")), None, "west does not count as out");
     book.pass(secs(60));
     book.carry_out("web=uu");
     assert_eq!((book.verdict(id).0, book.on("shop").as_str()), (Some(Verdict::Succeeded), "east"));
@@ -399,12 +401,9 @@ fn failover_needs_approval_unless_drill_requirement_is_met() {
     assert_eq!(decision(&mut book), "switch");
     book.at = ended;
     book.pass(license);
-    assert!(super::licensed(&book.ledger, &group("shop")));
+    assert!(book.ledger.licensed(&group("shop")));
     book.pass(Duration::from_millis(1));
-    assert_eq!(
-        (super::licensed(&book.ledger, &group("shop")), decision(&mut book)),
-        (false, "ask")
-    );
+    assert_eq!((book.ledger.licensed(&group("shop")), decision(&mut book)), (false, "ask"));
 }
 
 #[test]
@@ -427,7 +426,8 @@ fn freeze_ends_outage_drill_before_group_moves() {
     let question = book.ask("shop");
     book.all_vote(question, "web=uu");
     // The freeze also applies to later commands of the same entry.
-    let (freeze, moves) = (book.freeze(true), vec![book.to("shop", "west")]);
+    let freeze = book.freeze(true);
+    let moves = vec![book.to("shop", "west")];
     let applied = book.log(vec![freeze, Command::Decide { question, moves }]);
     assert_eq!((refused(&applied).len(), book.last("shop")), (1, None));
     assert_eq!(book.verdict(id), (Some(Verdict::Interrupted), "the group is frozen: release"));

@@ -66,12 +66,14 @@ fn random_book(dice: &mut Dice, round: usize) -> TestLedger {
 
 /// Applies one random operator command or health report.
 fn apply_random_event(book: &mut TestLedger, dice: &mut Dice) {
-    let (name, at) = (dice.pick(&["shop", "mail"]), dice.pick(&["east", "west"]));
+    let name = dice.pick(&["shop", "mail"]);
+    let at = dice.pick(&["east", "west"]);
     let kind = dice.pick(&[Kind::Planned, Kind::Forced]);
     match dice.next() % 9 {
         0 | 1 => book.all_report(dice.pick(&["web=ud", "web=du", "web=dd imap=du", "imap=ud"])),
         2 => {
-            let (on, freeze) = (dice.chance(70), book.freeze(true));
+            let on = dice.chance(70);
+            let freeze = book.freeze(true);
             let command = if on { freeze } else { book.freeze(false) };
             book.log(vec![command]);
         }
@@ -119,7 +121,8 @@ fn names(dice: &mut Dice) -> BTreeSet<RuleName> {
 
 #[test]
 fn dry_run_predicts_switchover_refusals() {
-    let (mut dice, mut refused) = (Dice(8), 0);
+    let mut dice = Dice(8);
+    let mut refused = 0;
     for round in 0..3_000 {
         let mut book = random_book(&mut dice, round);
         let name = dice.pick(&["shop", "shop", "mail"]);
@@ -130,7 +133,7 @@ fn dry_run_predicts_switchover_refusals() {
             command.moved.base.counter += 1;
         }
         for by in [Authorization::One, Authorization::Two] {
-            let said = against_switch(&book.ledger, &command, by);
+            let said = book.ledger.against_switch(&command, by);
             let real = match by {
                 Authorization::One => Command::Switch(command.clone()),
                 Authorization::Two => Command::Propose(command.clone()),
@@ -152,12 +155,8 @@ fn dry_run_predicts_drill_shift_and_evacuation_refusals() {
         let kind = dice.pick(&DrillKind::ALL);
         let mut command = book.drill_command(kind, name);
         (command.overrides, command.stay_ms) = (names(&mut dice), dice.pick(&[1_000, 3_600_000]));
-        let said = against_drill(
-            &book.ledger,
-            (&command.group, kind),
-            &command.overrides,
-            command.stay_ms,
-        );
+        let said =
+            book.ledger.against_drill((&command.group, kind), &command.overrides, command.stay_ms);
         let mut then = book.clone();
         let refused = match then.settle(Command::Drill(command)) {
             Outcome::Drill(id) => then.drilled(id).verdict == Some(Verdict::Refused),
@@ -167,7 +166,7 @@ fn dry_run_predicts_drill_shift_and_evacuation_refusals() {
 
         let mut command = book.shift_command(name);
         command.steps = if dice.chance(20) { vec![50, 5] } else { vec![5, 50] };
-        let said = against_shift(&book.ledger, &command.group, &command.steps);
+        let said = book.ledger.against_shift(&command.group, &command.steps);
         let mut then = book.clone();
         let Outcome::Shift(id) = then.settle(Command::Shift(command)) else { panic!("it is kept") };
         let refused = then.ledger.shifts().kept[&id].verdict == Some(Verdict::Refused);
@@ -181,8 +180,8 @@ fn dry_run_predicts_drill_shift_and_evacuation_refusals() {
 /// wait for its turn, or have a target that is not up. No other group may stay.
 fn evacuation(book: &mut TestLedger, dice: &mut Dice, round: usize) {
     let left = plane(dice.pick(&["east", "west"]));
-    let said = against_evacuation(&book.ledger, &left);
-    let plan = evacuation_plan(&book.ledger, &left);
+    let said = book.ledger.against_evacuation(&left);
+    let plan = book.ledger.evacuation_plan(&left);
     let command = EvacuateCommand {
         request: key(2, 1),
         by: "ann".to_owned(),
@@ -221,7 +220,7 @@ fn manual_switchover_reports_and_records_overridden_freeze() {
         };
         let by = "ann".to_owned();
         book.log(vec![Command::Freeze { request, by, groups, on, reason, for_ms, abort }]);
-        let told = passed_over(&book.ledger, &group("shop"), &plane("west"), Kind::Planned);
+        let told = book.ledger.passed_over(&group("shop"), &plane("west"), Kind::Planned);
         let frozen = "shop is frozen by ann since 2023-11-14T22:13:21.000Z (release): a manual switch moves it anyway";
         assert_eq!(told, [frozen]);
         let drain = book.drain("west", true);

@@ -59,7 +59,7 @@ fn planned_switchover_starts_no_cooldown() {
         let mut book = book(ruleset);
         assert!(matches!(book.switch(Kind::Planned, "shop", "west"), Outcome::Switchover(..)));
         carry(&mut book, "web=uu cart=uu");
-        assert_eq!(any_dwell_runs(&book.ledger), held);
+        assert_eq!(book.ledger.dwells(), held);
         // Only one service fails, because a group may leave a completely failed plane during the
         // cooldown.
         let holds = try_failover(&mut book, "east", "web=ud cart=uu");
@@ -88,11 +88,11 @@ fn cooldown_is_waived_once_and_only_for_total_failure() {
 fn manual_switchover_ends_cooldown() {
     let mut book = book(NOW);
     assert_eq!(try_failover(&mut book, "west", "web=du cart=uu"), []);
-    assert!(any_dwell_runs(&book.ledger));
+    assert!(book.ledger.dwells());
     book.pass(secs(6));
     assert!(matches!(book.switch(Kind::Planned, "shop", "east"), Outcome::Switchover(..)));
     carry(&mut book, "web=uu cart=uu");
-    assert!(!any_dwell_runs(&book.ledger));
+    assert!(!book.ledger.dwells());
     assert_eq!(try_failover(&mut book, "west", "web=du cart=uu"), []);
 }
 

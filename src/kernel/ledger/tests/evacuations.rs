@@ -9,7 +9,8 @@ use crate::shift::StepComparisonResult;
 
 fn evacuate_command(book: &mut TestLedger, at_once: u32) -> EvacuateCommand {
     book.counter += 1;
-    let (request, by) = (key(1, book.counter), "ann".to_owned());
+    let request = key(1, book.counter);
+    let by = "ann".to_owned();
     EvacuateCommand { request, by, plane: plane("east"), at_once, reason: "fire".to_owned() }
 }
 
@@ -23,7 +24,9 @@ fn evacuate(book: &mut TestLedger, at_once: u32) -> EvacuationId {
 
 fn abort_evacuation_command(book: &mut TestLedger) -> Command {
     book.counter += 1;
-    let (request, by, reason) = (key(1, book.counter), "bob".to_owned(), "no fire".to_owned());
+    let request = key(1, book.counter);
+    let by = "bob".to_owned();
+    let reason = "no fire".to_owned();
     Command::AbortEvacuation(AbortEvacuationCommand { request, by, reason })
 }
 

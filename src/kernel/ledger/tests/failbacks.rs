@@ -48,7 +48,7 @@ fn failback_waits_until_preferred_plane_is_continuously_healthy() {
     book.all_report("web=uu");
     book.pass(secs(59));
     assert_eq!(goes_home(&book, "shop"), None, "there was a break");
-    let told = super::goes_home(&book.ledger, &group("shop")).expect("it is about to");
+    let told = book.ledger.goes_home(&group("shop")).expect("it is about to");
     assert_eq!((told.plane.as_str(), told.at.0 - told.since.0), ("east", 60_000));
     book.pass(secs(2));
     let id = goes_home(&book, "shop").expect("it goes");
@@ -63,7 +63,7 @@ fn failback_waits_until_preferred_plane_is_continuously_healthy() {
     book.advance(id, Event::Verify);
     book.advance(id, Event::Verified);
     assert_eq!(book.on("shop"), "east");
-    assert_eq!(super::goes_home(&book.ledger, &group("shop")), None);
+    assert_eq!(book.ledger.goes_home(&group("shop")), None);
 }
 
 #[test]

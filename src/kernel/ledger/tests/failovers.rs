@@ -132,9 +132,12 @@ fn stuck_failover_notification_says_what_to_do() {
     let id = fail_over_groups(&mut book, &names(1))[0];
     book.advance(id, Event::Route);
     book.advance(id, Event::Verify);
-    let (proof, converging, question) = (None, Vec::new(), None);
+    let proof = None;
+    let converging = Vec::new();
+    let question = None;
     let note = "no gateway follows: see their logs".to_owned();
-    let (switchover, event) = (id, Event::Strand);
+    let switchover = id;
+    let event = Event::Strand;
     book.log(vec![Command::Advance {
         switchover,
         event,

@@ -29,7 +29,7 @@ fn results(outage: &Outage) -> Vec<(&str, usize)> {
 }
 
 fn newest(book: &TestLedger) -> Outage {
-    outages(&book.ledger).next().unwrap()
+    book.ledger.outages().next().unwrap()
 }
 
 pub(super) fn story_of_faults(mut each: impl FnMut(&str, Vec<u8>)) {
@@ -68,10 +68,10 @@ fn fault_is_logged_once_and_forgotten_when_its_service_recovers() {
 fn each_outage_lists_its_own_causes_most_reported_first() {
     let mut book = with_ruleset(EVIDENCE_SINCE);
     fail(&mut book, 1, "timed out");
-    assert_eq!(outages(&book.ledger).count(), 0, "one observer makes no outage");
+    assert_eq!(book.ledger.outages().count(), 0, "one observer makes no outage");
     fail(&mut book, 2, "status 500");
     fail(&mut book, 3, "status 500");
-    let now = failed_checks(&book.ledger, &group("shop"), 0, Evidence::Reports);
+    let now = book.ledger.failed_checks(&group("shop"), 0, Evidence::Reports);
     assert_eq!((now[0].saw.as_str(), now.len()), ("status 500", 2));
     (0..20).for_each(|n| fail(&mut book, 1, &format!("value {n}")));
     book.all_report("web=uu");
@@ -120,11 +120,12 @@ fn old_outages_are_removed_and_an_open_one_stays() {
     book.all_report("imap=du");
     book.report(1, "web=du");
     let mut ledger = book.ledger;
-    let (shop, now) = (group("shop"), ledger.stamp());
+    let shop = group("shop");
+    let now = ledger.stamp();
     for _ in 0..=2 * limits::OUTAGES_KEPT {
         outage::months::begin_outage(&mut ledger, &shop, now, now);
         outage::months::end_outage(&mut ledger, &shop);
     }
-    assert_eq!(outages(&ledger).count(), limits::OUTAGES_KEPT + 1);
-    assert_eq!(outages(&ledger).last().map(|it| it.group), Some(group("mail")));
+    assert_eq!(ledger.outages().count(), limits::OUTAGES_KEPT + 1);
+    assert_eq!(ledger.outages().last().map(|it| it.group), Some(group("mail")));
 }

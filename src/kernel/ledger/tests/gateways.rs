@@ -19,7 +19,8 @@ fn watched() -> TestLedger {
 
 fn remove_gateway(book: &mut TestLedger) -> Command {
     book.counter += 1;
-    let (request, by) = (key(1, book.counter), "ann".to_owned());
+    let request = key(1, book.counter);
+    let by = "ann".to_owned();
     Command::RemoveGateway { request, by, name: edge(), reason: "sold".to_owned() }
 }
 
@@ -49,7 +50,8 @@ fn removing_gateway_clears_its_alarms() {
 #[test]
 fn outrank_raises_epoch_above_gateway_and_keeps_plane() {
     let mut book = watched();
-    let (before, serial) = (book.epoch("shop"), book.ledger.serials().clone());
+    let before = book.epoch("shop");
+    let serial = book.ledger.serials().clone();
     let applied = book.log(vec![above(before, 4)]);
     assert_eq!(refused(&applied), Vec::<&RefusalReason>::new());
     assert_eq!(book.epoch("shop").counter, before.counter + 5);
@@ -79,7 +81,8 @@ fn older_ruleset_refuses_gateway_removal_and_outrank() {
     let mut book = TestLedger::with(cluster());
     book.log(vec![Command::Raise { ruleset: WATCHED_SINCE - 1 }]);
     book.all_report("web=uu imap=uu");
-    let (remove, raise) = (remove_gateway(&mut book), above(book.epoch("shop"), 4));
+    let remove = remove_gateway(&mut book);
+    let raise = above(book.epoch("shop"), 4);
     let digest =
         |book: &TestLedger| (book.ledger.routes().clone(), book.ledger.events().kept.len());
     let before = digest(&book);

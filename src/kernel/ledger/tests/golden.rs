@@ -126,7 +126,8 @@ fn story_3(mut each: impl FnMut(&str, Vec<u8>)) -> TestLedger {
     take(&mut book, "notified", Command::Notified { target, notice });
     let cleared = vec![alarm];
     take(&mut book, "alarms-cleared", Command::Alarms { raised: Vec::new(), cleared });
-    let (member, incarnation) = (MemberId(1), Incarnation(1));
+    let member = MemberId(1);
+    let incarnation = Incarnation(1);
     let from = "192.0.2.9".to_owned();
     let failed = Command::LoginsFailed { member, incarnation, seq: 1, count: 3, from };
     take(&mut book, "logins-failed", failed);
@@ -149,7 +150,8 @@ fn story_4(mut each: impl FnMut(&str, Vec<u8>)) -> TestLedger {
     };
     take(&mut book, "raise-4", Command::Raise { ruleset: 4 });
     take(&mut book, "configure-exclusive", Command::Configure(Box::new(exclusive())));
-    let (east, west) = (holder("agent-e", 1), holder("agent-w", 2));
+    let east = holder("agent-e", 1);
+    let west = holder("agent-w", 2);
     let command = book.register_command(&east, "east");
     take(&mut book, "register", command);
     book.register(&west, "west", "shop");
@@ -159,7 +161,8 @@ fn story_4(mut each: impl FnMut(&str, Vec<u8>)) -> TestLedger {
         panic!("accepted")
     };
     let advance = |event, proof| {
-        let (converging, note) = (Vec::new(), Reason::default());
+        let converging = Vec::new();
+        let note = Reason::default();
         Command::Advance {
             switchover,
             event,
@@ -171,8 +174,10 @@ fn story_4(mut each: impl FnMut(&str, Vec<u8>)) -> TestLedger {
         }
     };
     let fence = take(&mut book, "advance-fence", advance(Event::Fence, None));
-    let (hook, text) = (Hook::Replication, "14s".to_owned());
-    let (lag_ms, fence_of) = (Some(14_000), Some(fence));
+    let hook = Hook::Replication;
+    let text = "14s".to_owned();
+    let lag_ms = Some(14_000);
+    let fence_of = Some(fence);
     let receipt = HookReceipt { hook, passed: true, text: text.into(), lag_ms, fence: fence_of };
     take(&mut book, "hook-ended", Command::HookEnded { switchover, receipt });
     let command = book.intervene_command(switchover, Intervention::Skip, Some("15s"));
@@ -357,7 +362,8 @@ fn golden_snapshot_round_trips_and_accepts_further_entries() {
     // The compressor's output may change, so only check that the old file still decompresses.
     let packed = golden("snapshot.lz4", &book.ledger.pack());
     assert_eq!(Ledger::from_bytes(&packed), Ok(ledger.clone()));
-    let (mut old, mut new) = (TestLedger { ledger, ..book.clone() }, book);
+    let mut old = TestLedger { ledger, ..book.clone() };
+    let mut new = book;
     for book in [&mut old, &mut new] {
         book.report(2, "web=uu imap=dd");
     }

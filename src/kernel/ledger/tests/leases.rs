@@ -12,7 +12,10 @@ use crate::switchover::Intervention;
 /// Returns [`cluster`] with `shop` made exclusive.
 pub(super) fn exclusive() -> Cluster {
     let mut cluster = cluster();
-    let (lease, stop, margin, renew) = (secs(5), secs(1), secs(0), secs(1));
+    let lease = secs(5);
+    let stop = secs(1);
+    let margin = secs(0);
+    let renew = secs(1);
     let terms = Terms { lease, stop, margin, renew, drift_ppm: 500, keep: false };
     let settings = Exclusive {
         terms,
@@ -51,9 +54,11 @@ impl TestLedger {
     pub(super) fn register_command(&mut self, holder: &Holder, at: &str) -> Command {
         let request = self.next_key();
         let host = HostName::new(&format!("{at}-1")).expect("a good name");
-        let (planes, groups) = ([plane(at)].into(), [group("shop")].into());
+        let planes = [plane(at)].into();
+        let groups = [group("shop")].into();
         let after = BTreeSet::new();
-        let (holder, gateway) = (holder.clone(), false);
+        let holder = holder.clone();
+        let gateway = false;
         Command::Register { request, holder, host, planes, groups, after, gateway }
     }
 
@@ -68,13 +73,16 @@ impl TestLedger {
     pub(super) fn return_command(&mut self, holder: &Holder, fence: u64) -> Command {
         let request = self.next_key();
         let fences = [(group("shop"), fence)].into();
-        let (after, resigns) = (BTreeSet::new(), BTreeSet::new());
+        let after = BTreeSet::new();
+        let resigns = BTreeSet::new();
         Command::Return { request, holder: holder.clone(), fences, after, resigns }
     }
 
     pub(super) fn resign_command(&mut self, holder: &Holder) -> Command {
         let request = self.next_key();
-        let (fences, after, resigns) = (BTreeMap::new(), BTreeSet::new(), [group("shop")].into());
+        let fences = BTreeMap::new();
+        let after = BTreeSet::new();
+        let resigns = [group("shop")].into();
         Command::Return { request, holder: holder.clone(), fences, after, resigns }
     }
 
@@ -96,14 +104,17 @@ impl TestLedger {
         loss: Option<&str>,
     ) -> Command {
         let accept_loss = loss.map(|loss| loss.parse().expect("a good loss"));
-        let (by, reason) = ("ann".to_owned(), "to see".to_owned());
+        let by = "ann".to_owned();
+        let reason = "to see".to_owned();
         let request = self.next_key();
         Command::Intervene(InterveneCommand { request, by, switchover, what, accept_loss, reason })
     }
 
     pub(super) fn remove_command(&mut self, holder: &Holder) -> Command {
         let request = self.next_key();
-        let (by, name, reason) = ("ann".to_owned(), holder.name.clone(), String::new());
+        let by = "ann".to_owned();
+        let name = holder.name.clone();
+        let reason = String::new();
         Command::RemoveHolder { request, by, name, reason }
     }
 
@@ -139,7 +150,8 @@ impl TestLedger {
 
     fn judge(&self, holder: &Holder, at: &str, counter: u64) -> Result<(), Refusal> {
         let epoch = Epoch { generation: 1, counter };
-        let (group, plane) = (group("shop"), plane(at));
+        let group = group("shop");
+        let plane = plane(at);
         let lease = secs(5);
         let renewal =
             Renewal { holder: holder.clone(), seq: 1, group, plane, epoch, lease, keep: false };
@@ -160,7 +172,8 @@ fn lease_refused(outcome: &Outcome) -> Option<&RefusalReason> {
 #[test]
 fn exclusive_switchover_fences_then_activates_then_routes() {
     let (mut book, id, fence) = TestLedger::fencing();
-    let (east, west) = (holder("agent-e", 1), holder("agent-w", 2));
+    let east = holder("agent-e", 1);
+    let west = holder("agent-w", 2);
     assert_eq!(book.state(id), State::Fencing);
     assert!(
         matches!(book.judge(&east, "east", 1), Err(Refusal::Fenced { fence: f, .. }) if f == fence)
@@ -323,7 +336,8 @@ fn holder_requests_are_per_group_idempotent_and_need_ruleset_4() {
     let planes: BTreeSet<_> = [plane("east")].into();
     let groups: BTreeSet<_> = ["shop", "mail", "none"].map(group).into();
     let after = BTreeSet::new();
-    let (holder, gateway) = (other.clone(), false);
+    let holder = other.clone();
+    let gateway = false;
     let register = Command::Register { request, holder, host, planes, groups, after, gateway };
     let Outcome::Leases { refused } = book.settle(register.clone()) else { panic!("answered") };
     assert_eq!(refused.len(), 2, "{refused:?}");

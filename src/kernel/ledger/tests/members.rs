@@ -37,7 +37,9 @@ impl MemberBook {
 
     fn wish(&mut self, wish: MemberWish) -> Command {
         self.counter += 1;
-        let (request, by, reason) = (key(1, self.counter), "ann".to_owned(), "disk".to_owned());
+        let request = key(1, self.counter);
+        let by = "ann".to_owned();
+        let reason = "disk".to_owned();
         Command::Members(MemberCommand::Request { request, by, reason, wish })
     }
 
@@ -183,7 +185,9 @@ pub(super) fn story_of_members(mut each: impl FnMut(&str, Vec<u8>)) {
     let mut book = MemberBook::without_three();
     let plan = book.ledger.index() + 1;
     let step = |step| Command::Members(MemberCommand::Step { plan, step });
-    let (request, by, lost) = (key(2, 1), "ann".to_owned(), BTreeSet::new());
+    let request = key(2, 1);
+    let by = "ann".to_owned();
+    let lost = BTreeSet::new();
     let upgrade = UpgradeCommand { request, by, ruleset: MEMBERS_SINCE, lost };
     let story = [
         ("members-replace", book.replace(|new, _| new.id = MemberId(4))),

@@ -388,7 +388,9 @@ fn report(observer: u64, word: (u64, u64), isolated: bool, said: &str) -> Comman
 }
 
 fn advance(switchover: SwitchoverId, event: Event, question: Option<QuestionId>) -> Command {
-    let (proof, converging, note) = (None, Vec::new(), Reason::default());
+    let proof = None;
+    let converging = Vec::new();
+    let note = Reason::default();
     Command::Advance { switchover, event, question, proof, converging, note, verification: None }
 }
 

@@ -135,8 +135,10 @@ fn outage_without_failover_is_counted() {
 fn evacuation_does_not_use_budget() {
     let mut book = book_with_monthly_stats();
     book.counter += 1;
-    let (request, by) = (key(1, book.counter), "ann".to_owned());
-    let (at_once, reason) = (10, String::new());
+    let request = key(1, book.counter);
+    let by = "ann".to_owned();
+    let at_once = 10;
+    let reason = String::new();
     let command = EvacuateCommand { request, by, plane: plane("east"), at_once, reason };
     book.log(vec![Command::Evacuate(command)]);
     for name in ["shop", "mail"] {
@@ -148,7 +150,8 @@ fn evacuation_does_not_use_budget() {
 /// Applies the commands that gained fields in ruleset 7 from their golden files.
 pub(super) fn story_of_months(mut each: impl FnMut(&str, Vec<u8>)) {
     let mut cluster = cluster();
-    let (demand, of) = (Demand::AtLeast { count: 2 }, [group("shop"), group("mail")].into());
+    let demand = Demand::AtLeast { count: 2 };
+    let of = [group("shop"), group("mail")].into();
     let both = RuleName::new("both").expect("a good name");
     cluster.rules.insert(both.clone(), Rule { demand, of, on: None });
     let mut book = TestLedger::with(cluster);

@@ -17,7 +17,9 @@ fn book() -> TestLedger {
 }
 
 fn proposer_token() -> TokenChange {
-    let (role, groups, hash) = (AccessRole::Proposer, BTreeSet::new(), "ab".repeat(32));
+    let role = AccessRole::Proposer;
+    let groups = BTreeSet::new();
+    let hash = "ab".repeat(32);
     TokenChange::Create { role, groups, hash, expires: None }
 }
 
@@ -33,7 +35,8 @@ fn propose(book: &mut TestLedger, by: &str, name: &str) -> Outcome {
 
 fn answer_as(book: &mut TestLedger, by: &str, ask: AskId, approve: bool) -> Outcome {
     book.counter += 1;
-    let (request, by) = (key(1, book.counter), by.to_owned());
+    let request = key(1, book.counter);
+    let by = by.to_owned();
     book.settle(Command::Answer { request, by, ask, approve, reason: String::new() })
 }
 

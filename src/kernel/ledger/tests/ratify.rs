@@ -202,7 +202,7 @@ fn observer_restarts_do_not_count_as_flapping() {
         book.log(vec![report(1, (incarnation, 1), false, "web=??")]);
         book.log(vec![report(1, (incarnation, 2), false, "web=ud")]);
     }
-    assert!(!unstable(&book.ledger, &group("shop"), &plane("west")));
+    assert!(!book.ledger.unstable(&group("shop"), &plane("west")));
 }
 
 #[test]

@@ -111,7 +111,8 @@ fn freeze_and_switch_are_refused_before_configuration() {
     let moved =
         Move { group: group("shop"), to: plane("west"), base: Epoch { generation: 1, counter: 1 } };
     let request = key(1, 77);
-    let (by, reason) = (String::new(), String::new());
+    let by = String::new();
+    let reason = String::new();
     let command = SwitchCommand {
         request,
         by,

@@ -40,8 +40,11 @@ fn go_on_restored(book: &mut TestLedger, restore: &Restore) -> AuditRecord {
 
 fn certify_restore(book: &mut TestLedger, by: &str) -> AskId {
     book.counter += 1;
-    let (request, by, reason) = (key(1, book.counter), by.to_owned(), String::new());
-    let (group, plane) = (group("shop"), plane("west"));
+    let request = key(1, book.counter);
+    let by = by.to_owned();
+    let reason = String::new();
+    let group = group("shop");
+    let plane = plane("west");
     match book.settle(Command::Certify { request, by, group, plane, fence: None, reason }) {
         Outcome::Asked(ask) => ask,
         other => panic!("{other:?}"),
@@ -59,7 +62,8 @@ fn busy() -> TestLedger {
     for event in [Event::Route, Event::Verify, Event::Verified] {
         assert!(refused(&book.advance(id, event)).is_empty());
     }
-    let (mut freeze, drain) = (book.freeze(true), book.drain("east", true));
+    let mut freeze = book.freeze(true);
+    let drain = book.drain("east", true);
     if let Command::Freeze { groups, .. } = &mut freeze {
         *groups = [group("mail")].into();
     }
@@ -92,7 +96,7 @@ fn restore_keeps_operator_decisions_and_ends_work_in_progress() {
     let alarms: Vec<_> = new.alarms_kept().open.values().map(|it| it.condition.kind).collect();
     assert_eq!(alarms, [AlarmKind::Restore]);
     assert!(new.events().kept.iter().take(3).eq(old.events().kept.iter().take(3)));
-    assert_eq!((lineage_of(new).generation(), new.config_version()), (2, 2));
+    assert_eq!((new.lineage().generation(), new.config_version()), (2, 2));
 
     let line = record.line();
     assert!(line.is_sound() && *line.before == *old.audit().head);
@@ -110,7 +114,9 @@ fn restore_ends_drills_shifts_evacuations_and_approval_requests() {
     arranged.settle(Command::Shift(shift));
     assert_eq!((arranged.ledger.drills().live.len(), arranged.ledger.shifts().live.len()), (1, 1));
     let mut evacuating = TestLedger::practising();
-    let (request, by, reason) = (key(1, 99), "ann".to_owned(), String::new());
+    let request = key(1, 99);
+    let by = "ann".to_owned();
+    let reason = String::new();
     let evacuate = EvacuateCommand { request, by, plane: plane("east"), at_once: 1, reason };
     evacuating.settle(Command::Evacuate(evacuate));
     assert!(evacuating.ledger.evacuating().is_some());
@@ -177,7 +183,8 @@ fn restored_exclusive_group_needs_two_operators_then_lease_wait() {
     let mut book = TestLedger::exclusive();
     let restore = restore_of(&book.ledger, 2);
     go_on_restored(&mut book, &restore);
-    let (id, fence) = (book.last("shop").expect("it waits to open"), book.ledger.index());
+    let id = book.last("shop").expect("it waits to open");
+    let fence = book.ledger.index();
     assert!(refused(&book.step(id, Event::Fence, None)).is_empty());
     let open = |book: &mut TestLedger, fence, proof| {
         let applied = book.step(id, Event::Activate, Some(FenceProof { fence, proof }));
@@ -211,7 +218,7 @@ fn downgrade_restore_keeps_old_format_and_activates_no_plane() {
     let restore = Restore { keep_ruleset: true, ..restore_of(&book.ledger, 2) };
     go_on_restored(&mut book, &restore);
     let ledger = &book.ledger;
-    assert_eq!((ledger.ruleset(), lineage_of(ledger)), (LEASES_SINCE, Lineage::default()));
+    assert_eq!((ledger.ruleset(), ledger.lineage()), (LEASES_SINCE, Lineage::default()));
     let text = String::from_utf8(ledger.to_bytes()).expect("JSON");
     for newer in ["\"restores\"", "\"restored\"", "\"fields\""] {
         assert!(!text.contains(newer), "{newer}");
@@ -228,7 +235,8 @@ fn store_replay_includes_uncommitted_entries() {
     for (index, command) in (1..).zip(commands) {
         let data = book.entry(vec![command]);
         book.log_bytes(&data);
-        let (data, context) = (data.into(), bytes::Bytes::new());
+        let data = data.into();
+        let context = bytes::Bytes::new();
         store.entries.push(LogEntry { index, term: 1, kind: 0, data, context });
     }
     store.hard_state = HardState { term: 1, vote: 1, commit: 1 };

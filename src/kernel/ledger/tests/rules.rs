@@ -60,7 +60,7 @@ fn move_that_breaks_rule_needs_override_which_is_recorded() {
         panic!("a person has named it")
     };
     assert_eq!(book.ledger.switchovers()[&id].skipped, ["rule both"]);
-    assert_eq!(broken_rules(&book.ledger), []);
+    assert_eq!(book.ledger.broken_rules(), []);
 }
 
 #[test]
@@ -80,7 +80,7 @@ fn rule_does_not_block_failover_unless_group_yields() {
         assert_eq!(forbids(&asked), held, "a person is told the same: {asked:?}");
         if let Some(id) = book.last(then).filter(|_| !held) {
             arrive(&mut book, &Outcome::Switchover(id, false));
-            let [(_, how)] = broken_rules(&book.ledger).try_into().expect("it is broken now");
+            let [(_, how)] = book.ledger.broken_rules().try_into().expect("it is broken now");
             assert_eq!(how, "2 of mail, shop are on west, and at most 1 may be");
         }
     }
@@ -91,7 +91,7 @@ fn dependent_groups_cannot_be_drilled_at_the_same_time() {
     let mut book = book_with_rule(Demand::Gate { groups: [group("mail")].into() }, &["shop"]);
     book.start(DrillKind::Outage, "mail");
     let obstacles =
-        drill_obstacles(&book.ledger, &group("shop"), DrillKind::Controllers, &BTreeSet::new());
+        book.ledger.drill_obstacles(&group("shop"), DrillKind::Controllers, &BTreeSet::new());
     assert!(obstacles[0].legacy().contains("shop and mail depend on each other"), "{obstacles:?}");
 }
 

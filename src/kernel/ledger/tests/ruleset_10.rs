@@ -17,7 +17,7 @@ fn health(book: &TestLedger) -> Vec<String> {
 }
 
 fn since(book: &TestLedger, plane: usize) -> Option<WallTime> {
-    verdict_since(&book.ledger, &service("web"), plane)
+    book.ledger.verdict_since(&service("web"), plane)
 }
 
 /// Returns a freeze or thaw command with an idempotency key. `on` also serves as the request body.
@@ -111,7 +111,7 @@ fn plane_that_fails_with_many_services_has_one_event() {
     let mut fewer = cluster();
     fewer.services.remove(&service("s10"));
     assert_eq!(book.configure(fewer), Outcome::Configured(2));
-    assert_eq!(verdict_since(&book.ledger, &service("s10"), 0), None, "it is forgotten");
+    assert_eq!(book.ledger.verdict_since(&service("s10"), 0), None, "it is forgotten");
 }
 
 #[test]
@@ -141,7 +141,8 @@ fn events_name_their_author_and_their_switchover() {
         let newest = book.ledger.events().kept.iter().rfind(|it| it.kind != EventKind::Route);
         *newest.expect("an event").shown().about.expect("it is structured")
     };
-    let (by, plane) = (Some("operator".to_owned()), Some("west".to_owned()));
+    let by = Some("operator".to_owned());
+    let plane = Some("west".to_owned());
     let started = About { by: by.clone(), plane, switchover: Some(id), ..About::default() };
     assert_eq!(about(&book), started);
     let freeze = book.freeze(true);
@@ -154,7 +155,8 @@ fn events_name_their_author_and_their_switchover() {
 
 #[test]
 fn golden_log_of_ruleset_10_ends_in_its_golden_snapshot() {
-    let (mut book, mut written) = (TestLedger::empty(), Vec::new());
+    let mut book = TestLedger::empty();
+    let mut written = Vec::new();
     let mut commands = vec![
         Command::Raise { ruleset: 9 },
         Command::Configure(Box::new(cluster())),

@@ -21,7 +21,8 @@ fn comparison_settings_need_ruleset_11() {
 
 #[test]
 fn golden_log_of_ruleset_11_ends_in_its_golden_snapshot() {
-    let (mut book, mut written) = (TestLedger::empty(), Vec::new());
+    let mut book = TestLedger::empty();
+    let mut written = Vec::new();
     let finding = reasons::plane_slow(
         &"web",
         &"east",

@@ -8,7 +8,8 @@ use crate::domain::{Verification, VerificationResult, reasons};
 /// Logs a forced switchover that ends with a broken path, and from ruleset 12 on an alarm about it.
 /// Returns the ledger and its log.
 fn broken_switchover(ruleset: u32) -> (TestLedger, Vec<u8>) {
-    let (mut book, mut written) = (TestLedger::empty(), Vec::new());
+    let mut book = TestLedger::empty();
+    let mut written = Vec::new();
     let mut log = |book: &mut TestLedger, command| {
         let entry = book.entry(vec![command]);
         book.ledger.apply(book.ledger.index() + 1, 1, &entry);

@@ -5,7 +5,8 @@ use super::*;
 use crate::domain::reasons;
 
 fn story() -> Vec<u8> {
-    let (mut book, mut log) = (TestLedger::empty(), Vec::new());
+    let mut book = TestLedger::empty();
+    let mut log = Vec::new();
     let mut take = |make: &dyn Fn(&mut TestLedger) -> Command| {
         let command = make(&mut book);
         let entry = book.entry(vec![command]);

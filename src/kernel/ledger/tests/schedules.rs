@@ -10,9 +10,12 @@ use crate::ledger::lease::unreturned::{missing_stop_reports, note_silent};
 use crate::schedule::ScheduleSpec;
 
 pub(super) fn regular() -> RegularDrill {
-    let (at, zone) = ("0 3 * * tue".to_owned(), "Europe/Berlin".to_owned());
+    let at = "0 3 * * tue".to_owned();
+    let zone = "Europe/Berlin".to_owned();
     let when = ScheduleSpec { at, zone, ..ScheduleSpec::default() };
-    let (kind, stay, late) = (DrillKind::DryRun, Duration::ZERO, Duration::from_secs(60));
+    let kind = DrillKind::DryRun;
+    let stay = Duration::ZERO;
+    let late = Duration::from_secs(60);
     RegularDrill { when, kind, stay, goal: None, late, overrides: BTreeSet::new() }
 }
 
@@ -56,7 +59,8 @@ fn scheduled_time_is_handled_once_and_new_schedule_restarts() {
 fn lists_of_agents_without_stop_report_are_bounded() {
     let mut book = TestLedger::exclusive();
     book.log(vec![Command::Raise { ruleset: DRILLS_SINCE }]);
-    let (shop, east) = (group("shop"), plane("east"));
+    let shop = group("shop");
+    let east = plane("east");
     for n in 0..limits::UNSAID_NAMED {
         let agent = holder(&format!("more-{n}"), 100 + n as u128);
         assert_eq!(

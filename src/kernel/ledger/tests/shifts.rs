@@ -41,7 +41,9 @@ fn start_shift(book: &mut TestLedger, name: &str) -> ShiftId {
 
 fn steer_command(book: &mut TestLedger, shift: ShiftId, what: ShiftControl) -> Command {
     book.counter += 1;
-    let (request, by, reason) = (key(1, book.counter), "bob".to_owned(), "a look".to_owned());
+    let request = key(1, book.counter);
+    let by = "bob".to_owned();
+    let reason = "a look".to_owned();
     Command::Steer(SteerCommand { request, by, shift, what, reason })
 }
 

@@ -109,7 +109,8 @@ fn serial_grows_by_one_with_each_entry_that_changes_its_zone() {
     assert_eq!(serials(&book), (1, 1), "a decision alone changes no record");
     book.all_report("web=uu imap=uu");
     // A route change and its undo in one entry raise the serial only once.
-    let (there, back) = (Event::Route, Event::Undo);
+    let there = Event::Route;
+    let back = Event::Undo;
     let steps = [there, Event::Verify, back].map(|event| advance(shop, event, Some(question)));
     let applied = book.log(steps.to_vec());
     assert!(refused(&applied).is_empty(), "{applied:?}");
@@ -174,11 +175,12 @@ fn record_keeps_conditions_as_they_were_at_decision() {
     assert_eq!((&then.frozen, &then.drained), (&None, &None));
 
     book.log(vec![advance(id, Event::Route, Some(question))]);
-    let (freeze, drain) = (book.freeze(true), book.drain("west", true));
+    let freeze = book.freeze(true);
+    let drain = book.drain("west", true);
     book.log(vec![freeze, drain]);
     book.configure(wider());
     assert_eq!(guards(&book), then);
-    let now = guards_of(&book.ledger, &group("shop"), Evidence::Reports).expect("a known group");
+    let now = book.ledger.guards(&group("shop"), Evidence::Reports).expect("a known group");
     assert!(now.frozen.is_some() && now.dwell_left_ms > 0 && now.budget_used == 1, "{now:?}");
 
     // Snapshots include the field, and a snapshot without it still loads.
@@ -209,7 +211,8 @@ fn older_ruleset_records_no_conditions() {
 fn manual_switchover_records_conditions_that_would_block_failover() {
     let mut book = TestLedger::new();
     book.log(vec![Command::Raise { ruleset: GUARDS_SINCE }]);
-    let (freeze, drain) = (book.freeze(true), book.drain("west", true));
+    let freeze = book.freeze(true);
+    let drain = book.drain("west", true);
     book.log(vec![freeze, drain]);
     let Outcome::Switchover(id, _) = book.switch(Kind::Forced, "shop", "west") else {
         panic!("accepted")

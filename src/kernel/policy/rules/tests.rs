@@ -165,7 +165,8 @@ fn some_group_is_trapped(
             let at = GROUPS.iter().position(|known| *known == name.as_str()).map_or(0, |n| at[n]);
             Presence([at == 0, at == 1])
         };
-        let (mut trapped, mut went) = (false, false);
+        let mut trapped = false;
+        let mut went = false;
         for (n, name) in GROUPS.iter().enumerate().filter(|(n, _)| at[*n] == from) {
             let group = group(name);
             let going =
@@ -240,7 +241,8 @@ proptest! {
     fn ordering_rules_are_refused_exactly_when_plane_cannot_be_emptied(
         rules in prop::collection::vec(order_rule(), 0..4),
     ) {
-        let (planes, rules) = (planes(), named(rules));
+        let planes = planes();
+let rules = named(rules);
         let refused = !traps(&rules, planes.each_ref()).is_empty();
         let trapped = [(0, 0), (1, 31)].into_iter().any(|all| some_group_is_trapped(&rules, false, all));
         prop_assert_eq!(refused, trapped);

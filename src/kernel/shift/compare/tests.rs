@@ -69,11 +69,14 @@ fn simulate_shift(
 ) -> Option<usize> {
     (0..4).find(|step| {
         let stay = [9, 9, 3, 1][*step];
-        let (mut home, mut target) = (Tally::default(), Tally::default());
+        let mut home = Tally::default();
+        let mut target = Tally::default();
         let (mut here, mut there) = fails;
-        let (mut windows, mut before) = (Windows::default(), [(0, 0); 2]);
+        let mut windows = Windows::default();
+        let mut before = [(0, 0); 2];
         for answered in 1_u64.. {
-            let (at_home, at_target) = (here.next(dice), there.next(dice));
+            let at_home = here.next(dice);
+            let at_target = there.next(dice);
             dice.answer(&mut target, at_target, later);
             (0..stay).for_each(|_| dice.answer(&mut home, at_home, 0));
             if answered % WINDOW == 0 {
@@ -136,7 +139,8 @@ fn bursty_failures_on_equal_planes_rarely_cause_rollback() {
 
 #[test]
 fn interim_check_detects_target_that_degrades_during_step() {
-    let (mut home, mut target) = (Tally::default(), Tally::default());
+    let mut home = Tally::default();
+    let mut target = Tally::default();
     let mut windows = Windows::default();
     let turned = (0_u64..300).find(|second| {
         let failed = if *second < 60 { 0 } else { 10 };

@@ -28,7 +28,8 @@ fn read(words: &[&str]) -> Option<Result<Action, String>> {
 
 fn write(action: &Action) -> Option<String> {
     let Action::Plane { plane, service, state } = action else { return None };
-    let (at, state) = (PLANES[*plane], write_state(*state));
+    let at = PLANES[*plane];
+    let state = write_state(*state);
     Some(match service {
         None => format!("plane {at} {state}"),
         Some(service) => format!("service {} on {at} {state}", service_word(*service)),

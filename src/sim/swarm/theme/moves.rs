@@ -67,7 +67,8 @@ impl Script<'_> {
         let plane = rng.place(2);
         self.dies(at, (plane, None), 4 * SECOND);
         let shop = || vec![group("shop")];
-        let (what, other) = (rng.below(4), self.plane_name(1 - plane));
+        let what = rng.below(4);
+        let other = self.plane_name(1 - plane);
         let change = |plan: &mut Self, at, on: bool| {
             let wish = match what {
                 0 => ClientOperation::Freeze { groups: shop(), on },
@@ -101,7 +102,8 @@ impl Script<'_> {
         let plane = rng.place(2);
         let drain = |plan: &Self, on| ClientOperation::Drain { plane: plan.plane_name(plane), on };
         self.ask_leader(at, drain(self, true));
-        let (group, to) = (group("shop"), Some(self.plane_name(plane)));
+        let group = group("shop");
+        let to = Some(self.plane_name(plane));
         let wish = ClientOperation::Switch { group, to, forced: false, loss: None };
         self.ask(at + rng.between(100 * MS, 300 * MS), ProcessSelector::Follower, wish);
         self.ask_leader(at + rng.between(400 * MS, 700 * MS), drain(self, false));
@@ -137,7 +139,9 @@ impl Script<'_> {
     pub(super) fn strike_evacuated(&mut self, rng: &mut Rng, at: Micros) -> Micros {
         let plane = rng.place(2);
         if rng.chance(500) {
-            let (who, from, span) = (ProcessSelector::All, Outsider::Door, Some(4 * SECOND));
+            let who = ProcessSelector::All;
+            let from = Outsider::Door;
+            let span = Some(4 * SECOND);
             self.put(at - 10 * MS, Action::CutApi { who, from, on: true, span });
         } else if self.params.shape.hooks {
             let hook = Hook::Before;
@@ -195,7 +199,9 @@ impl Script<'_> {
         self.put(at + 2 * SECOND, Action::Program { hook, does: HookBehaviour::Passes });
         if rng.chance(400) {
             // Notifications pile up while their receivers are unreachable.
-            let (who, from, span) = (ProcessSelector::All, Outsider::Clients, Some(3 * SECOND));
+            let who = ProcessSelector::All;
+            let from = Outsider::Clients;
+            let span = Some(3 * SECOND);
             self.put(at, Action::CutApi { who, from, on: true, span });
             self.dies(at + 20 * MS, (rng.place(2), None), 3 * SECOND);
         } else {

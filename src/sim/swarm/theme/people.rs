@@ -79,7 +79,9 @@ impl Script<'_> {
             self.put(at - 10 * MS, Action::Program { hook, does: HookBehaviour::Hangs });
             self.put(at + lasts, Action::Program { hook, does: HookBehaviour::Passes });
         } else {
-            let (who, from, span) = (ProcessSelector::All, Outsider::Door, Some(lasts));
+            let who = ProcessSelector::All;
+            let from = Outsider::Door;
+            let span = Some(lasts);
             self.put(at - 10 * MS, Action::CutApi { who, from, on: true, span });
         }
         self.ask_leader(at, ClientOperation::Drill { group: group("shop"), kind, stay_ms: 500 });
@@ -101,7 +103,8 @@ impl Script<'_> {
                 let plane = usize::from(rng.chance(700));
                 let state = ServiceState::Slow(rng.between(60, 150) * MS);
                 self.put(within, Action::Plane { plane, service: None, state });
-                let (at, state) = (within + 6 * SECOND, ServiceState::Up);
+                let at = within + 6 * SECOND;
+                let state = ServiceState::Up;
                 self.put(at, Action::Plane { plane, service: None, state });
             }
             4..7 => {
@@ -161,7 +164,8 @@ impl Script<'_> {
         self.put(dies, Action::Plane { plane: 0, service: None, state: ServiceState::Dead });
         self.put(dies + lasts, Action::Plane { plane: 0, service: None, state: ServiceState::Up });
         // Bring the group home in case it failed over.
-        let (home, group) = (Some(self.plane_name(0)), group("shop"));
+        let home = Some(self.plane_name(0));
+        let group = group("shop");
         let back = ClientOperation::Switch { group, to: home, forced: false, loss: None };
         self.ask_leader(dies + lasts + 3 * SECOND, back);
         self.struck += 1;

@@ -33,7 +33,8 @@ fn seen(world: &World, class: Class) -> u64 {
 fn asked(cut: bool) -> World {
     let mut world = World::new(Params::fair(3));
     if cut {
-        let (who, ways) = (ProcessSelector::Leader, Ways::Both);
+        let who = ProcessSelector::Leader;
+        let ways = Ways::Both;
         world.act_at(6 * SECOND, Action::CutOff { who, ways, span: None });
     }
     for wish in [ClientOperation::Read, switch()] {
@@ -46,7 +47,8 @@ fn asked(cut: bool) -> World {
 
 #[test]
 fn counts_refusals_by_leader_without_quorum() {
-    let (alone, well) = (asked(true), asked(false));
+    let alone = asked(true);
+    let well = asked(false);
     for class in [Class::StaleReadRefused, Class::MinorityRefused] {
         assert_eq!((seen(&alone, class), seen(&well, class)), (1, 0), "{class:?}");
     }
@@ -68,7 +70,8 @@ fn batch(index: u64, term: u64, command: Command) -> PersistBatch {
 /// Returns the counts after a leader of term 4 wrote `command` at index 9, and an entry of term
 /// `committed` was committed there.
 fn tried(alone: bool, led: u64, command: Command, committed: u64) -> [u64; 2] {
-    let (mut goals, mut counts) = (Goals::new(3), Counts::default());
+    let mut goals = Goals::new(3);
+    let mut counts = Counts::default();
     goals.alone_since[0] = alone.then_some(1);
     goals.wrote(0, 4, led, &batch(9, 4, command));
     let entry = Committed { index: 9, term: committed, born: 0, envelope: None };
@@ -115,7 +118,8 @@ fn counts_stale_route_table_at_gateway() {
 fn counts_leader_crash_between_decision_and_route_change() {
     let died = |early: bool| {
         let mut world = World::new(Params::fair(3));
-        let (service, state) = (None, ServiceState::Dead);
+        let service = None;
+        let state = ServiceState::Dead;
         world.act_at(6 * SECOND, Action::Plane { plane: 0, service, state });
         let mut dead = false;
         world.run_until(20 * SECOND, |world| {
@@ -156,7 +160,8 @@ fn counts_suppressed_duplicate_switchover_once() {
 fn counts_mid_switch_snapshot_only_during_a_switchover() {
     let mut world = World::new(Params::fair(3));
     let taken = |world: &mut World| {
-        let (kind, text) = ("snapshot", "took over the state".to_owned());
+        let kind = "snapshot";
+        let text = "took over the state".to_owned();
         let event =
             biplane_kernel::controller::Event { level: Level::Info, kind, group: None, text };
         world.carry_out(1, biplane_kernel::controller::Output::Event(event));

@@ -130,7 +130,8 @@ fn detects_switchover_without_second_operator() {
 
 #[test]
 fn detects_rollback_to_unhealthy_plane() {
-    let (who, from) = (ProcessSelector::All, Outsider::Door);
+    let who = ProcessSelector::All;
+    let from = Outsider::Door;
     let shut = Action::CutApi { who, from, on: true, span: None };
     let mut world = world_of(Shape::default(), [(5_900, shut), (6_000, ask(0, switch()))]);
     let view = view_of(&world, 0);
@@ -173,7 +174,8 @@ fn detects_incorrect_evacuation_record() {
 #[test]
 fn detects_lost_notification() {
     // The alarm's receivers are unreachable.
-    let (who, from) = (ProcessSelector::All, Outsider::Clients);
+    let who = ProcessSelector::All;
+    let from = Outsider::Clients;
     let shut = Action::CutApi { who, from, on: true, span: None };
     let world = world_of(
         Shape { dwell: Duration::ZERO, ..Shape::default() },
@@ -247,7 +249,8 @@ fn detects_scheduled_drill_started_twice_or_missed() {
 
 #[test]
 fn detects_drill_that_returns_too_early() {
-    let (kind, stay_ms) = (DrillKind::Switch, 2_000);
+    let kind = DrillKind::Switch;
+    let stay_ms = 2_000;
     let drill = ClientOperation::Drill { group: group("shop"), kind, stay_ms };
     let world = world_of(Shape::default(), [(6_000, ask(0, drill))]);
     let view = view_of(&world, 0);

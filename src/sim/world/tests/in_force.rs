@@ -172,7 +172,8 @@ fn group_that_is_added_again_starts_a_new_history() {
     let last = view_of(&world, 0).applied;
     let index = |number| (1..=last).find(|index| settings.number_at(*index) == number);
     let [third, fifth] = [3, 5].map(|number| index(number).expect("it is in force"));
-    let (extra, shop) = (group("extra"), group("shop"));
+    let extra = group("extra");
+    let shop = group("shop");
     assert_eq!(settings.began(&extra, last), fifth);
     assert_eq!(settings.began(&extra, third - 1), index(2).expect("it is in force"));
     assert_eq!(settings.began(&shop, last), index(1).expect("it is in force"));
@@ -188,8 +189,8 @@ fn detects_external_effect_not_justified_by_log() {
         // The node takes its next turn without publishing a view that justifies the effect.
         oracle.turned(0, &[])
     };
-    let (name, server) =
-        ("shop.biplane.test".to_owned(), "10.1.0.1:53".to_owned().try_into().expect("fixed"));
+    let name = "shop.biplane.test".to_owned();
+    let server = "10.1.0.1:53".to_owned().try_into().expect("fixed");
     let ask = Effect::AskDns { member: MemberId(1), server, name };
     assert_violation(
         performed(&ask),
@@ -202,7 +203,8 @@ fn detects_external_effect_not_justified_by_log() {
     let (target, settings) = world.env.cluster.notify.iter().next().expect("somebody is told");
     let id = Some(EventId { index: 9_999, nth: 0 });
     let told = |id| {
-        let (target, settings) = (target.clone(), settings.clone());
+        let target = target.clone();
+        let settings = settings.clone();
         Effect::Notify { target, settings, id, body: String::new() }
     };
     assert_violation(performed(&told(id)), "which is not in the ledger");

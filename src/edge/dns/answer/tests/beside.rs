@@ -127,7 +127,8 @@ fn plane_with_host_name_is_answered_as_cname_also_during_shift() {
         answer(&published, Instant::now(), &query("www.biplane.test", A), &asker, &mut out);
         answers(&out).join(";")
     };
-    let (east, west) = ("www.biplane.test 5 10.1.0.0", "www.biplane.test 5 lb.cloud.test");
+    let east = "www.biplane.test 5 10.1.0.0";
+    let west = "www.biplane.test 5 lb.cloud.test";
     assert_eq!(shown(&route("east", 7), 1), east);
     assert_eq!(shown(&route("west", 8), 1), west);
     let shifted = Route { share: 50, ..route("east", 9) };

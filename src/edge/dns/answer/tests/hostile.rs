@@ -31,7 +31,8 @@ fn malformed_query_gets_header_only_formerr() {
         [header(0x0100, counts), question("shop.biplane.test", A), rest.to_vec()].concat()
     };
     let record = [wire("x"), vec![0, 1, 0, 1, 0, 0, 0, 0, 0, 4, 1, 2, 3, 4]].concat();
-    let (opt_one, two) = (opt(1232, 0, false, &[]), opt(1232, 0, false, &[]));
+    let opt_one = opt(1232, 0, false, &[]);
+    let two = opt(1232, 0, false, &[]);
     let table: Vec<(&str, Vec<u8>)> = vec![
         ("no question", header(0x0100, [0; 4])),
         ("two questions", one([2, 0, 0, 0], &question("shop.biplane.test", A))),

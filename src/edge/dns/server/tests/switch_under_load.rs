@@ -44,7 +44,9 @@ fn thousand_names_switch_under_load_without_failed_query() {
     let done = AtomicBool::new(false);
     std::thread::scope(|scope| {
         for thread in 0..2 {
-            let (server, asked, done) = (&server, &asked, &done);
+            let server = &server;
+            let asked = &asked;
+            let done = &done;
             scope.spawn(move || {
                 let socket = udp_to(server);
                 let mut newest = 0;

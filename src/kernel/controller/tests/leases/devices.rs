@@ -62,7 +62,8 @@ fn cutting_off_silent_host_opens_target_before_lease_expires() {
         let (mut trio, _silent, mut west) = with_device(Mode::Ask, keep);
         let after = until_asked(&mut trio, SwitchKind::Forced);
         assert!(after + ms(50) >= grace() && after < grace() + ms(200), "{after:?}");
-        let (group, plane) = (group("shop"), plane("east"));
+        let group = group("shop");
+        let plane = plane("east");
         let orders = &trio.devices_asked[0].1;
         assert_eq!((&orders[0].group, &orders[0].plane, orders.len()), (&group, &plane, 1));
         trio.run(ms(300));
@@ -285,7 +286,9 @@ fn pending_certification_is_void_once_fence_ends() {
     let (mut trio, mut east, mut west) = with_agents(Mode::Ask, Terms { keep: true, ..terms() });
     start_switch(&mut trio, "west", SwitchKind::Forced);
     trio.run_until("the fence", |t| has_taken_step(t, "fencing"));
-    let (group, plane, reason) = (group("shop"), plane("east"), String::new());
+    let group = group("shop");
+    let plane = plane("east");
+    let reason = String::new();
     let certify = Action::Certify { group, plane, fence: None, reason };
     let Response::Asked { ask } = trio.ask_action(2, certify.clone()) else { panic!("asked") };
     let Response::Asked { ask: again } = trio.ask_action(2, certify) else { panic!("asked") };
@@ -334,7 +337,8 @@ fn removed_groups_name_is_freed_after_fence_is_certified() {
     let mut without = exclusive(Mode::Ask, terms());
     without.groups.remove(&group("shop"));
     without.zones.clear();
-    let (text, reason) = ("without".to_owned(), String::new());
+    let text = "without".to_owned();
+    let reason = String::new();
     let cluster = Arc::new(without);
     let wish = ConfigRequest { text, cluster, base: None, dry_run: false, reason };
     let taken = trio.ask_action(2, Action::Configure(Arc::new(wish)));
@@ -343,7 +347,8 @@ fn removed_groups_name_is_freed_after_fence_is_certified() {
     let alarms = trio.view(1).alarms();
     let alarm = alarms.iter().find(|alarm| alarm.subject == "name of shop").expect("an alarm");
     assert!(alarm.text.contains("--certify-fenced east"), "{}", alarm.text);
-    let (reason, fence) = ("pulled the plug".to_owned(), None);
+    let reason = "pulled the plug".to_owned();
+    let fence = None;
     let certify = Action::Certify { group: group("shop"), plane: plane("east"), fence, reason };
     let Response::Asked { ask } = trio.ask_action(2, certify) else { panic!("it is asked") };
     let approve = Action::Answer { ask, approve: true, reason: String::new() };

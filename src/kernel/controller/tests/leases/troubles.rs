@@ -46,7 +46,8 @@ fn stands_by(trio: &mut Trio, agent: &Agent) {
 fn report_unhealthy(trio: &mut Trio, agent: &Agent, stopped: bool) {
     let epoch = trio.view(1).routes[&group("shop")].epoch;
     let unwell = Unwell { plane: agent.plane.clone(), epoch, stopped };
-    let (holder, unwell) = (agent.holder.clone(), [(group("shop"), unwell)].into());
+    let holder = agent.holder.clone();
+    let unwell = [(group("shop"), unwell)].into();
     let reply = trio.ask_action(2, Action::Started { holder, acts: BTreeMap::new(), unwell });
     assert!(matches!(&reply, Response::Leases { refused } if refused.is_empty()), "{reply:?}");
     trio.run(ms(100));

@@ -11,7 +11,7 @@ use crate::controller::view::overview::{
 use crate::controller::{AlarmStatus, MemberStatus, SwitchoverRecord, View, limits};
 use crate::domain::{GroupName, HealthState, Moment, ServiceName, WallTime, whole_ms};
 use crate::health::Verdict;
-use crate::ledger::{self, AlarmKind, ApprovalRequest, AskState, Cluster, Evidence, GroupState};
+use crate::ledger::{AlarmKind, ApprovalRequest, AskState, Cluster, Evidence, GroupState};
 use crate::switchover::{State, Switchover};
 
 /// All verdicts, from worst to best.
@@ -44,7 +44,8 @@ impl View {
                 .collect(),
         };
         let Some(config) = &self.cluster else { return overview };
-        let (goals, counts) = (&config.goals, &mut overview.counts);
+        let goals = &config.goals;
+        let counts = &mut overview.counts;
         overview.goals = GoalsShown {
             detect_ms: whole_ms(goals.detect),
             locate_ms: whole_ms(goals.locate),
@@ -182,11 +183,13 @@ impl OverviewBuilder<'_> {
         let active = self.config.plane_index(&ledger.routes().get(name)?.plane)?;
         let mut bad = [false; 2];
         for service in self.critical(name)? {
-            let verdicts = ledger::verdicts(ledger, service);
+            let verdicts = ledger.verdicts(service);
             bad = [0, 1].map(|plane| bad[plane] || verdicts[plane] != Verdict::Up);
         }
         let idle = ledger.tenure(name).is_some_and(|tenure| {
-            let (heard, since, now) = (&self.view.holders, self.view.started, self.now);
+            let heard = &self.view.holders;
+            let since = self.view.started;
+            let now = self.now;
             let runs = tenure.active().is_some_and(|(on, epoch)| tenure.acting(on, epoch).1 > 0);
             !runs
                 || HolderLiveness { heard, since, now }
@@ -248,11 +251,11 @@ impl OverviewBuilder<'_> {
     fn health(&self, group: &GroupName, plane: usize) -> Option<PlaneHealth> {
         let ledger = &self.view.ledger;
         let all: Vec<(&ServiceName, Verdict)> =
-            self.critical(group)?.map(|it| (it, ledger::verdicts(ledger, it)[plane])).collect();
+            self.critical(group)?.map(|it| (it, ledger.verdicts(it)[plane])).collect();
         let with = |verdict| all.iter().filter(move |(_, is)| *is == verdict).map(|(it, _)| *it);
         let verdict = VERDICTS.into_iter().find(|it| with(*it).next().is_some());
         let verdict = verdict.unwrap_or(Verdict::NoData);
-        let times = with(verdict).map(|service| ledger::verdict_since(ledger, service, plane));
+        let times = with(verdict).map(|service| ledger.verdict_since(service, plane));
         // A plane is up since its last service recovered, and unhealthy since its first one failed.
         let since = if verdict == Verdict::Up { times.max() } else { times.min() };
         let worst = with(verdict).next().filter(|_| verdict != Verdict::Up);

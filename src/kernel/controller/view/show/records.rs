@@ -10,7 +10,6 @@ use crate::controller::{
     SwitchoverRecord,
 };
 use crate::domain::{HealthState, PlaneName, Reasons, ServiceName, StatePair, SwitchoverId};
-use crate::ledger;
 use crate::switchover::Delay;
 use crate::switchover::{Hook, HookNote, State, Switchover};
 
@@ -78,7 +77,7 @@ impl View {
                 advice: advice::in_retrospect(s),
                 verification: s.impact.verification.as_ref().map(|it| it.shown()),
                 failed_checks: s.impact.failed_checks.clone(),
-                seen_within_ms: ledger::seen_within_ms(&self.ledger, &s.group),
+                seen_within_ms: self.ledger.seen_within_ms(&s.group),
             },
             stuck_in: s.stuck_in.map(|state| state.to_string()),
             fencing: s.fencing.iter().map(FencingRecord::from).collect(),
@@ -103,6 +102,7 @@ impl View {
 
 fn hook_record(hook: Hook, note: &HookNote) -> HookRecord {
     let HookNote { passed, text, lag_ms, fence: _, skipped_by, at, wall } = note.clone();
-    let (reasons, text) = (Reasons::of("text", &text), text.to_string());
+    let reasons = Reasons::of("text", &text);
+    let text = text.to_string();
     HookRecord { hook, passed, text, lag_ms, skipped_by, at, wall, reasons }
 }

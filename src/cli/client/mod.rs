@@ -1,0 +1,5 @@
+//! The client directory, and the API client that is built from its files.
+
+pub(crate) mod client_dir;
+pub(crate) mod known_generation;
+pub(crate) mod reach;

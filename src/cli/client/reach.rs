@@ -1,0 +1,189 @@
+//! Builds an API client from the files in a client directory.
+
+use std::fs::File;
+use std::io::{self, Read as _};
+use std::path::Path;
+use std::sync::OnceLock;
+
+use biplane_config::limits::FILE;
+use biplane_config::{Credential, Faults, parse_client, text_of};
+use biplane_edge::api::ReasonBody;
+use biplane_edge::api::client::{ApiClient, ApiError};
+use biplane_edge::identity::{Trust, api_client_tls, certified_client_tls};
+use biplane_kernel::domain::Address;
+use serde::de::DeserializeOwned;
+
+use crate::GlobalOptions;
+use crate::client::client_dir::{CLIENT_FILE, DirSources};
+use crate::client::known_generation::KnownGeneration;
+use crate::exit::{Exit, Failure};
+
+/// An API client for the controllers of one cluster.
+#[derive(Debug)]
+pub(crate) struct Reach {
+    /// The underlying client, which uses any controller that responds.
+    pub(crate) client: ApiClient,
+    controllers: Vec<Address>,
+    /// The error that forced a stale read from a single controller, if there was one.
+    stale_cause: OnceLock<Failure>,
+    _known: KnownGeneration,
+}
+
+impl Reach {
+    /// Locates the client directory and loads it.
+    pub(crate) fn open(shared: &GlobalOptions) -> Result<Self, Failure> {
+        let dir = DirSources::of_this_process(shared.dir.clone()).directory()?;
+        Self::in_directory(&dir)
+    }
+
+    /// Loads the client directory `dir`.
+    pub(crate) fn in_directory(dir: &Path) -> Result<Self, Failure> {
+        let file = dir.join(CLIENT_FILE);
+        let text = read(&file)?;
+        let settings = parse_client(&file, &text)?;
+        let (token, tls) = match &settings.credential {
+            Credential::Token(file) => (one_token(file)?, api_client_tls(&settings.ca)),
+            Credential::Certificate(certificate, key) => {
+                (String::new(), certified_client_tls(&settings.ca, certificate, key))
+            }
+        };
+        let tls = tls.map_err(|error| {
+            Failure::failed(
+                error.to_string(),
+                "copy ca.crt from the directory that `biplane init` created",
+            )
+        })?;
+        let client = ApiClient::new(settings.controllers.clone(), Some(tls), token);
+        let trust = Trust::read(&settings.ca)?;
+        let known = KnownGeneration::read(dir, &trust);
+        let client = client.trusting(trust).sharing(&known.newest).comparing();
+        let client = client.with_credential(credential(&settings.credential, &file));
+        Ok(Self {
+            client,
+            controllers: settings.controllers,
+            stale_cause: OnceLock::new(),
+            _known: known,
+        })
+    }
+
+    /// Sends a GET request. Without a quorum, falls back to one controller's local state, and also
+    /// returns the error that caused the fallback.
+    pub(crate) async fn read<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        stale: bool,
+    ) -> Result<(T, Option<Failure>), ApiError> {
+        let and = if path.contains('?') { '&' } else { '?' };
+        let alone = format!("{path}{and}stale=true");
+        if stale {
+            return self.client.get_json(&alone).await.map(|body| (body, None));
+        }
+        let error = match self.client.get_json(path).await {
+            Ok(body) => return Ok((body, None)),
+            Err(error) => error,
+        };
+        if error.status() != Some(503) {
+            return Err(error);
+        }
+        match self.client.get_json(&alone).await {
+            Ok(body) => Ok((body, Some(stale_read_error(error)))),
+            Err(_) => Err(error),
+        }
+    }
+
+    /// Fetches data that a command only displays. Without a quorum, it falls back to one
+    /// controller's local state, and [`Self::shown`] reports that.
+    pub(crate) async fn show<T: DeserializeOwned>(&self, path: &str) -> Result<T, ApiError> {
+        let (body, refused) = self.read(path, self.stale_cause.get().is_some()).await?;
+        if let Some(why) = refused {
+            self.stale_cause.get_or_init(|| why);
+        }
+        Ok(body)
+    }
+
+    /// Ends a read-only command. Fails if any of its data came from a stale read.
+    pub(crate) fn shown(mut self) -> Result<Exit, Failure> {
+        self.stale_cause.take().map_or(Ok(Exit::Done), Err)
+    }
+
+    /// Posts a command whose body is only a reason. `next` is the advice to give if its outcome is
+    /// unknown.
+    pub(crate) async fn order(&self, path: &str, reason: &str, next: &str) -> Result<(), Failure> {
+        let body = ReasonBody { reason: reason.to_owned() };
+        let sent = self.client.post_json::<_, ()>(path, &body, None).await;
+        sent.map(drop).map_err(|error| Failure::unsettled(error, next))
+    }
+
+    /// Returns a separate client for each controller.
+    pub(crate) fn each(&self) -> impl Iterator<Item = ApiClient> + '_ {
+        self.controllers.iter().map(|controller| self.client.of(controller.clone()))
+    }
+
+    /// Turns an API path into a full URL for display.
+    pub(crate) fn url(&self, path: &str) -> String {
+        self.controllers
+            .first()
+            .map_or_else(|| path.to_owned(), |first| format!("https://{first}{path}"))
+    }
+}
+
+/// Returns the advice to give if the controllers reject the credential.
+fn credential(shown: &Credential, client: &Path) -> String {
+    let client = client.display();
+    match shown {
+        Credential::Token(file) => format!(
+            "check that the token in {} (`token` in {client}) belongs to this cluster and is still valid. `biplane init` \
+             wrote the first token to `token`; an admin creates others with `biplane token create`",
+            file.display()
+        ),
+        Credential::Certificate(certificate, _) => format!(
+            "check that the certificate in {} (`certificate` in {client}) belongs to this cluster and is still valid. \
+             `biplane certificate` issues others; it needs ca.key",
+            certificate.display()
+        ),
+    }
+}
+
+/// Adds a note to `error` that the output comes from one controller and may be stale.
+fn stale_read_error(error: ApiError) -> Failure {
+    let Failure { exit, what, next } = Failure::from(error);
+    let next = format!("the output is the state that one controller knows, and may be old; {next}");
+    Failure { exit, what, next }
+}
+
+/// Reads a token file, which contains only the token.
+fn one_token(file: &Path) -> Result<String, Failure> {
+    let text = read(file)?;
+    let token = text.trim();
+    if !token.is_empty() && token.bytes().all(|byte| byte.is_ascii_graphic()) {
+        return Ok(token.to_owned());
+    }
+    let what = if token.is_empty() { "is empty" } else { "contains more than one word" };
+    Err(Failure::failed(
+        format!("{}: the token file {what}", file.display()),
+        "write one token into this file, and nothing else; `biplane init` created the first token",
+    ))
+}
+
+/// Reads a text file, up to the size limit for configuration files.
+pub(crate) fn read(path: &Path) -> Result<String, Failure> {
+    Ok(read_or(path)??)
+}
+
+/// Like `read`, but keeps I/O errors (outer) apart from invalid text (inner).
+pub(crate) fn read_or(path: &Path) -> Result<Result<String, Faults>, Failure> {
+    let bytes = bytes_of(path).map_err(|error| {
+        Failure::failed(
+            format!("{}: {error}", path.display()),
+            "check the path, and that this user may read the file",
+        )
+    })?;
+    Ok(text_of(&path.display().to_string(), bytes))
+}
+
+/// Reads at most one byte more than the size limit, so that an oversized file can be detected.
+fn bytes_of(path: &Path) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    File::open(path)?.take(FILE.max + 1).read_to_end(&mut bytes)?;
+    Ok(bytes)
+}

@@ -1,0 +1,126 @@
+//! `biplane events`: prints or follows the events of a cluster.
+
+use std::sync::Arc;
+
+use biplane_edge::api::EventsBody;
+use biplane_edge::api::client::EventUpdate;
+use biplane_kernel::domain::EventId;
+use biplane_kernel::ledger::LoggedEvent;
+
+use crate::client::reach::Reach;
+use crate::exit::{Exit, Failure};
+use crate::output::render::printable;
+use crate::{Context, block_on, print, say, try_print};
+
+/// Arguments.
+#[derive(Clone, Debug, clap::Args)]
+pub struct EventsArgs {
+    /// Only events after this one, for example e120-0
+    #[arg(long, value_name = "ID")]
+    since: Option<EventId>,
+    /// Print events as they happen. If a controller fails, the command continues at another one
+    #[arg(long, short)]
+    follow: bool,
+}
+
+pub(crate) fn run(args: &EventsArgs, context: &Context) -> Result<Exit, Failure> {
+    let reach = Reach::open(&context.shared)?;
+    let json = context.shared.json;
+    block_on(async {
+        let since = args.since.unwrap_or_default();
+        let body: EventsBody = reach.show(&format!("/v1/events?since={since}")).await?;
+        if body.gap && args.since.is_some() {
+            gap();
+        }
+        for event in &body.events {
+            print(&line(event, json)?);
+        }
+        if args.follow {
+            follow(reach, body.newest, json).await?;
+            return Ok(Exit::Done);
+        }
+        reach.shown()
+    })?
+}
+
+/// Formats an event as one line of text, or of JSON.
+fn line(event: &LoggedEvent, json: bool) -> Result<String, Failure> {
+    if json {
+        let text = serde_json::to_string(event).map_err(|error| Failure {
+            exit: Exit::Bug,
+            ..Failure::failed(error.to_string(), "")
+        })?;
+        return Ok(text + "\n");
+    }
+    let LoggedEvent { id, at, kind, text, .. } = event;
+    Ok(format!(
+        "{at}  {:<8}  {:<10}  {}\n",
+        id.to_string(),
+        kind.as_str(),
+        printable(&text.to_string())
+    ))
+}
+
+fn gap() {
+    say("biplane: some events are missing here, because they are no longer stored");
+}
+
+async fn follow(reach: Reach, newest: EventId, json: bool) -> Result<(), Failure> {
+    let client = Arc::new(reach.client);
+    let mut watch = Arc::clone(&client).events(Some(newest));
+    loop {
+        match watch.next().await {
+            EventUpdate::Event(event) => {
+                if !try_print(&line(&event, json)?) {
+                    return Ok(());
+                }
+            }
+            EventUpdate::Gap => gap(),
+            EventUpdate::Lost { controller, why, turned_away } => {
+                say(&format!(
+                    "biplane: lost the connection to {controller}: {}; trying the next controller",
+                    printable(&why)
+                ));
+                // A plain request returns the reason for the rejection. If it succeeds, that
+                // controller does not know of the revocation yet, so keep following.
+                if turned_away
+                    && let Err(error) = client.get_json::<EventsBody>("/v1/events").await
+                    && matches!(error.status(), Some(401 | 403))
+                {
+                    return Err(error.into());
+                }
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use biplane_kernel::domain::WallTime;
+    use biplane_kernel::ledger::EventKind;
+
+    use super::*;
+
+    #[test]
+    fn event_is_formatted_as_one_line() {
+        let id = EventId { index: 12, nth: 1 };
+        let at = WallTime(951_827_696_789);
+        let kind = EventKind::Freeze;
+        let event = LoggedEvent {
+            about: None,
+            id,
+            at,
+            kind,
+            group: None,
+            text: "all groups frozen, by\nann".into(),
+            reasons: Default::default(),
+        };
+        let told = line(&event, false).unwrap();
+        assert_eq!(
+            told,
+            "2000-02-29T12:34:56.789Z  e12-1     freeze      all groups frozen, by ann\n"
+        );
+        let told = line(&event, true).unwrap();
+        assert!(told.ends_with("}\n") && told.contains(r#""id":"e12-1""#), "{told}");
+    }
+}

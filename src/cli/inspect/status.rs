@@ -1,0 +1,50 @@
+//! `biplane status`: shows the state of the cluster.
+
+use std::io::IsTerminal as _;
+use std::time::Duration;
+
+use biplane_kernel::controller::Status;
+
+use crate::client::reach;
+use crate::exit::{Exit, Failure};
+use crate::output::show;
+use crate::{Context, block_on, output, print};
+
+/// Arguments.
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct StatusArgs {
+    /// Let one controller answer from its own state, which may be old. This also happens when there is no quorum
+    #[arg(long)]
+    stale: bool,
+    /// Refresh every SECONDS until Ctrl-C
+    #[arg(long, value_name = "SECONDS", num_args = 0..=1, default_missing_value = "2")]
+    #[arg(value_parser = clap::value_parser!(u64).range(1..=3600))]
+    watch: Option<u64>,
+}
+
+/// The escape sequence that clears a terminal.
+const CLEAR: &str = "\x1b[H\x1b[2J";
+
+/// Prints the status, once or repeatedly.
+pub(crate) fn run(args: &StatusArgs, context: &Context) -> Result<Exit, Failure> {
+    let Some(seconds) = args.watch else { return once(args, context) };
+    let dumb = std::env::var_os("TERM").is_some_and(|term| term == "dumb");
+    let clears = std::io::stdout().is_terminal() && !dumb && !context.shared.json;
+    loop {
+        if clears {
+            print(CLEAR);
+        }
+        // An error does not end `--watch`: it may be temporary.
+        if let Err(failure) = once(args, context) {
+            crate::say(&format!("{failure}\n"));
+        }
+        std::thread::sleep(Duration::from_secs(seconds));
+    }
+}
+
+fn once(args: &StatusArgs, context: &Context) -> Result<Exit, Failure> {
+    let reach = reach::Reach::open(&context.shared)?;
+    let (status, refused) = block_on(reach.read::<Status>("/v1/status", args.stale))??;
+    output(context.shared.json, &status, || show::status(&status))?;
+    refused.map_or(Ok(Exit::Done), Err)
+}

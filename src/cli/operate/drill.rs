@@ -1,0 +1,462 @@
+//! `biplane drill plan | start | status | abort | list | report`: tests of a failover.
+
+mod page;
+
+use std::time::Duration;
+
+use biplane_edge::api::{DrillBegun, DrillBody};
+use biplane_kernel::controller::{DrillPlan, DrillReport};
+use biplane_kernel::domain::{
+    DrillId, GroupName, PlaneName, RuleName, Verdict, VerificationResult,
+};
+use biplane_kernel::drill::{Drill, DrillKind, State};
+
+use crate::client::reach::Reach;
+use crate::exit::{Exit, Failure};
+use crate::operate::follow::{self, PollTarget};
+use crate::operate::freeze::{in_ms, span};
+use crate::output::render::{Table, millis, printable};
+use crate::output::show;
+use crate::output::show::comparison::labelled;
+use crate::{Context, block_on, output, print, print_json, typed};
+
+/// Interval at which the command line polls a running drill.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Commands on drills.
+#[derive(Clone, Debug, clap::Subcommand)]
+pub enum DrillCommand {
+    /// Show what a drill would do, and what prevents it
+    Plan(PlanArgs),
+    /// Switch a group to the other plane and back, and measure how long users waited
+    Start(StartArgs),
+    /// Show a drill
+    Status(WhichArgs),
+    /// Abort a drill. Its group stays on its old plane, or returns there at once
+    Abort(AbortArgs),
+    /// List stored drills, newest first
+    List(ListArgs),
+    /// Show a drill with every step of its switchovers
+    Report(ReportArgs),
+}
+
+/// The group and the kind of a drill.
+#[derive(Clone, Debug, clap::Args)]
+pub(crate) struct WhatArgs {
+    /// The group
+    #[arg(value_parser = typed::name::<GroupName>)]
+    group: GroupName,
+    /// `switch`: a planned switchover. `outage`: Biplane treats the active plane as failed and decides by quorum.
+    /// `controllers`: the leader hands over, and no group moves. `dry-run`: only check
+    #[arg(long, value_name = "KIND", default_value = "switch", value_parser = kind)]
+    kind: DrillKind,
+    /// Ignore this safety rule during the drill. The record says so. Repeat the option for more rules
+    #[arg(long = "override", value_name = "RULE", value_parser = typed::name::<RuleName>)]
+    overrides: Vec<RuleName>,
+}
+
+/// Arguments of `plan`.
+#[derive(Clone, Debug, clap::Args)]
+pub struct PlanArgs {
+    #[command(flatten)]
+    what: WhatArgs,
+    /// How long the group would stay on the other plane, for example 10m [default: 1m]
+    #[arg(long, value_name = "TIME", value_parser = span)]
+    stay: Option<Duration>,
+}
+
+/// Arguments of `start`.
+#[derive(Clone, Debug, clap::Args)]
+pub struct StartArgs {
+    #[command(flatten)]
+    what: WhatArgs,
+    /// Recovery goal, for example 5s. The drill fails if the other plane serves users later
+    #[arg(long, value_name = "TIME", value_parser = span)]
+    goal: Option<Duration>,
+    /// How long the group stays on the other plane, for example 10m [default: 1m]
+    #[arg(long, value_name = "TIME", value_parser = span)]
+    stay: Option<Duration>,
+    /// Reason, stored in the record
+    #[arg(long, value_name = "TEXT", default_value = "")]
+    reason: String,
+    /// Start the drill and return at once
+    #[arg(long)]
+    no_wait: bool,
+}
+
+/// Arguments of `status`.
+#[derive(Clone, Debug, clap::Args)]
+pub struct WhichArgs {
+    /// The drill, for example d120-0, or `last` for the newest [default: the running one, else the newest]
+    #[arg(value_name = "last|ID")]
+    which: Option<String>,
+}
+
+/// Arguments of `report`.
+#[derive(Clone, Debug, clap::Args)]
+pub struct ReportArgs {
+    #[command(flatten)]
+    which: WhichArgs,
+    /// Write a self-contained HTML page that includes the recovery times of earlier drills: > report.html
+    #[arg(long)]
+    html: bool,
+}
+
+/// Arguments of `abort`.
+#[derive(Clone, Debug, clap::Args)]
+pub struct AbortArgs {
+    /// The drill, for example d120-0 [default: the running one]
+    #[arg(value_name = "ID")]
+    which: Option<DrillId>,
+    /// Reason, stored in the record
+    #[arg(long, value_name = "TEXT", default_value = "")]
+    reason: String,
+}
+
+/// Arguments of `list`.
+#[derive(Clone, Debug, clap::Args)]
+pub struct ListArgs {
+    /// Only drills of this group
+    #[arg(long, value_name = "GROUP", value_parser = typed::name::<GroupName>)]
+    group: Option<GroupName>,
+}
+
+fn kind(text: &str) -> Result<DrillKind, String> {
+    DrillKind::from_name(text).ok_or_else(|| {
+        let all = DrillKind::ALL.map(DrillKind::as_str).join(", ");
+        format!("`{text}` is not a kind of drill: use one of {all}")
+    })
+}
+
+pub(crate) fn run(command: DrillCommand, context: &Context) -> Result<Exit, Failure> {
+    let reach = Reach::open(&context.shared)?;
+    let json = context.shared.json;
+    match command {
+        DrillCommand::Plan(args) => block_on(plan(&reach, args, json))?,
+        DrillCommand::Start(args) => block_on(start(&reach, args, json))?,
+        DrillCommand::Status(which) => {
+            let report = block_on(one(&reach, &which))??;
+            output(json, &report.drill, || words(&report.drill) + &waits(&report))?;
+            reach.shown()
+        }
+        DrillCommand::Report(ReportArgs { which, html }) => {
+            let report = block_on(one(&reach, &which))??;
+            if html {
+                let all: Vec<Drill> = block_on(reach.show("/v1/drills"))??;
+                print(&page::write(&report, &all))
+            } else if json {
+                print_json(&report)?
+            } else {
+                print(&whole(&report))
+            }
+            reach.shown()
+        }
+        DrillCommand::Abort(args) => block_on(abort(&reach, args, json))?,
+        DrillCommand::List(args) => {
+            let mut drills: Vec<Drill> = block_on(reach.show("/v1/drills"))??;
+            drills.retain(|drill| args.group.as_ref().is_none_or(|group| drill.group == *group));
+            output(json, &drills, || table(&drills))?;
+            reach.shown()
+        }
+    }
+}
+
+async fn plan(reach: &Reach, args: PlanArgs, json: bool) -> Result<Exit, Failure> {
+    let PlanArgs { what: WhatArgs { group, kind, overrides }, stay } = args;
+    let overrides = overrides.into_iter().collect();
+    let goal_ms = None;
+    let stay_ms = in_ms(stay);
+    let dry_run = true;
+    let reason = String::new();
+    let body = DrillBody { group, kind, goal_ms, stay_ms, overrides, dry_run, reason };
+    let plan = reach.client.post_json::<_, DrillPlan>("/v1/drills", &body, None).await?.body;
+    output(json, &plan, || plan_words(&plan))?;
+    Ok(if plan.obstacles.is_empty() { Exit::Done } else { Exit::Failed })
+}
+
+fn plan_words(plan: &DrillPlan) -> String {
+    let DrillPlan { group, kind, home, to, steps, obstacles, warnings } = plan;
+    let mut text = format!("drill `{kind}` of {group}, {}:\n", way(home, to));
+    for (index, step) in steps.iter().enumerate() {
+        text.push_str(&format!("  {}. {}\n", index + 1, printable(step)));
+    }
+    if obstacles.is_empty() {
+        text.push_str("no obstacles now\n");
+    }
+    for obstacle in obstacles {
+        text.push_str(&format!("obstacle: {}\n", printable(obstacle)));
+    }
+    text.extend(warnings.iter().map(|warning| labelled("warning", warning)));
+    if obstacles.iter().any(|obstacle| obstacle.starts_with("rule `")) {
+        text.push_str("to ignore a rule, name it: --override RULE\n");
+    }
+    text
+}
+
+async fn start(reach: &Reach, args: StartArgs, json: bool) -> Result<Exit, Failure> {
+    let StartArgs { what, goal, stay, reason, no_wait } = args;
+    let WhatArgs { group, kind, overrides } = what;
+    let overrides = overrides.into_iter().collect();
+    let goal_ms = in_ms(goal);
+    let stay_ms = in_ms(stay);
+    let dry_run = false;
+    let body = DrillBody { group, kind, goal_ms, stay_ms, overrides, dry_run, reason };
+    let sent = reach.client.post_json::<_, DrillBegun>("/v1/drills", &body, None).await;
+    let DrillBegun { drill, url } =
+        sent.map_err(|error| Failure::unsettled(error, &check_with("list")))?.body;
+    if no_wait {
+        // A refused drill has already ended, so report the refusal even with `--no-wait`.
+        let path = format!("/v1/drills/{drill}");
+        if let Ok(DrillReport { drill, .. }) = reach.client.get_json::<DrillReport>(&path).await
+            && drill.verdict == Some(Verdict::Refused)
+        {
+            return ended(&drill);
+        }
+        let begun = DrillBegun { drill, url: reach.url(&url) };
+        output(json, &begun, || format!("drill {drill} started: biplane drill status {drill}\n"))?;
+        return Ok(Exit::Done);
+    }
+    let drill = until_ended(reach, drill, json).await?;
+    if json {
+        print_json(&drill)?;
+    }
+    ended(&drill)
+}
+
+/// Polls a drill until it ends, and prints each change.
+async fn until_ended(reach: &Reach, id: DrillId, json: bool) -> Result<Drill, Failure> {
+    let shown_by = format!("biplane drill status {id}");
+    let path = format!("/v1/drills/{id}");
+    let what = format!("drill {id}");
+    let followed = PollTarget { path, what, shown_by: &shown_by, every: POLL_INTERVAL };
+    let mut told = None;
+    let mut waited = None;
+    let mut warned = json;
+    let ended = |DrillReport { drill, waits_for, capacity_warning, .. }: &DrillReport| {
+        if let Some(warning) = capacity_warning.as_ref().filter(|_| !warned) {
+            print(&labelled("warning", warning));
+            warned = true;
+        }
+        if waited != *waits_for && !json {
+            if let Some(what) = waits_for {
+                print(&format!("{id} waits for: {}\n", printable(what)));
+            }
+            waited.clone_from(waits_for);
+        }
+        if told != Some(drill.state) && !json {
+            told = Some(drill.state);
+            print(&news(drill));
+        }
+        drill.state == State::Ended
+    };
+    Ok(follow::poll_until_settled(&reach.client, followed, ended).await?.drill)
+}
+
+/// Describes the direction of a drill, or the plane on which its group stays.
+fn way(home: &PlaneName, to: &PlaneName) -> String {
+    if home == to { format!("which stays on {home}") } else { format!("from {home} to {to}") }
+}
+
+fn news(drill: &Drill) -> String {
+    let Drill { id, kind, group, home, to, state, .. } = drill;
+    match state {
+        State::Leaving => format!("{id}: {kind} of {group}, {}\n", way(home, to)),
+        State::Away => {
+            let took =
+                drill.took_ms.map_or_else(String::new, |took| format!(" after {}", millis(took)));
+            if *kind == DrillKind::Controllers {
+                return format!("{id}: another controller leads{took}\n");
+            }
+            match &drill.verification {
+                Some(found) if found.result == VerificationResult::Verified => {
+                    format!("{id}: {group} is served by {to}{took}\n")
+                }
+                _ => format!("{id}: the route of {group} leads to {to}{took}, not verified\n"),
+            }
+        }
+        State::Returning => format!("{id}: {group} returns to {home}\n"),
+        State::Ended => words(drill),
+    }
+}
+
+fn ended(drill: &Drill) -> Result<Exit, Failure> {
+    if drill.verdict == Some(Verdict::Succeeded) {
+        return Ok(Exit::Done);
+    }
+    let verdict = drill.verdict.map_or("not over", Verdict::as_str);
+    let next = match drill.verdict {
+        Some(Verdict::Refused) => {
+            format!(
+                "`biplane status` shows freezes, excluded planes and running drills; `biplane drill plan {}` shows what \
+                 prevents this drill",
+                drill.group
+            )
+        }
+        _ => format!(
+            "see every step: biplane drill report {}; `biplane ready {}` shows what to repair",
+            drill.id, drill.group
+        ),
+    };
+    Err(Failure::failed(
+        format!("drill {} {verdict}: {}", drill.id, printable(&drill.why.to_string())),
+        next,
+    ))
+}
+
+async fn one(reach: &Reach, args: &WhichArgs) -> Result<DrillReport, Failure> {
+    let which = match &args.which {
+        Some(which) => which.clone(),
+        None => {
+            let drills: Vec<Drill> = reach.show("/v1/drills").await?;
+            let live =
+                drills.iter().find(|drill| drill.verdict.is_none()).or_else(|| drills.first());
+            let next = "start one: biplane drill start GROUP";
+            live.ok_or_else(|| Failure::failed("no drill has run yet", next))?.id.to_string()
+        }
+    };
+    if which != "last" && which.parse::<DrillId>().is_err() {
+        let what = format!("`{which}` is not a drill");
+        return Err(Failure::usage(what, "write its id, for example d120-0, or `last`"));
+    }
+    Ok(reach.show(&format!("/v1/drills/{which}")).await?)
+}
+
+async fn abort(reach: &Reach, args: AbortArgs, json: bool) -> Result<Exit, Failure> {
+    let AbortArgs { which, reason } = args;
+    let id = match which {
+        Some(id) => id,
+        None => only_running_drill(reach).await?,
+    };
+    let path = format!("/v1/drills/{id}/abort");
+    reach.order(&path, &reason, &check_with(&format!("status {id}"))).await?;
+    let drill = until_ended(reach, id, json).await?;
+    if json {
+        print_json(&drill)?;
+    }
+    if drill.verdict == Some(Verdict::Interrupted) { Ok(Exit::Done) } else { ended(&drill) }
+}
+
+/// Returns the only running drill. Fails if there is none, or more than one.
+async fn only_running_drill(reach: &Reach) -> Result<DrillId, Failure> {
+    let drills: Vec<Drill> = reach.client.get_json("/v1/drills").await?;
+    let live: Vec<&Drill> = drills.iter().filter(|drill| drill.verdict.is_none()).collect();
+    match live[..] {
+        [one] => Ok(one.id),
+        [] => {
+            Err(Failure::failed("no drill is running", "`biplane drill list` shows earlier drills"))
+        }
+        _ => {
+            let each: Vec<String> =
+                live.iter().map(|d| format!("{} ({})", d.id, d.group)).collect();
+            let what = format!("{} drills are running: {}", live.len(), each.join(", "));
+            Err(Failure::usage(what, "name one: biplane drill abort ID"))
+        }
+    }
+}
+
+/// Returns the advice for a request whose outcome is unknown.
+fn check_with(verb: &str) -> String {
+    format!("`biplane drill {verb}` shows it; a group can only have one drill at a time")
+}
+
+/// Formats the event that a running drill is waiting for, and any capacity warning.
+fn waits(report: &DrillReport) -> String {
+    let next = match &report.waits_for {
+        Some(what) => Some(format!("waits for: {}\n", printable(what))),
+        None => report.left_ms.map(|left| format!("returns in: {}\n", millis(left))),
+    };
+    let warning = report.capacity_warning.as_ref().map(|it| labelled("warning", it));
+    next.into_iter().chain(warning).collect()
+}
+
+fn words(drill: &Drill) -> String {
+    let Drill { id, kind, group, home, to, by, why, .. } = drill;
+    let word = drill.result();
+    let mut text =
+        format!("drill {id}: {kind} of {group}, {}, by {}: {word}\n", way(home, to), printable(by));
+    let mut line = |label: &str, value: String| {
+        if !value.is_empty() {
+            text.push_str(&format!("{label}: {}\n", printable(&value)));
+        }
+    };
+    line("reason", drill.reason.clone());
+    line("why", why.to_string());
+    line(
+        "problem",
+        drill.trouble.clone().filter(|trouble| trouble != why).unwrap_or_default().to_string(),
+    );
+    let done = match kind {
+        DrillKind::Controllers => "another controller led after",
+        _ if drill.is_unverified() || drill.trouble.is_some() => "switchover took",
+        _ => "recovery time",
+    };
+    line(done, drill.took_ms.map(millis).unwrap_or_default());
+    line("goal", drill.goal_ms.map(millis).unwrap_or_default());
+    text
+}
+
+fn whole(report: &DrillReport) -> String {
+    let mut text = words(&report.drill) + &waits(report);
+    for record in [&report.there, &report.home_again, &report.instead].into_iter().flatten() {
+        text.push('\n');
+        text.push_str(&show::switchover(record));
+    }
+    text
+}
+
+fn table(drills: &[Drill]) -> String {
+    let mut table =
+        Table::new(&["DRILL", "KIND", "GROUP", "BEGAN", "BY", "TOOK", "GOAL", "VERDICT", "WHY"]);
+    for drill in drills {
+        let word = drill.result();
+        table.row([
+            drill.id.to_string(),
+            drill.kind.to_string(),
+            drill.group.to_string(),
+            drill.began.wall.to_string(),
+            drill.by.clone(),
+            drill.took_ms.map(millis).unwrap_or_default(),
+            drill.goal_ms.map(millis).unwrap_or_default(),
+            word.to_owned(),
+            drill.why.to_string(),
+        ]);
+    }
+    table.render_or("no drill has run yet: `biplane drill plan GROUP` shows what one would do")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn drill(verdict: &str) -> Drill {
+        serde_json::from_value(serde_json::json!({
+            "id": "d9-0", "kind": "switch", "group": "shop", "home": "east", "to": "west", "by": "ann", "stay_ms": 1000,
+            "state": "ended", "began": { "at": 1, "wall": 1 }, "took_ms": 1250, "goal_ms": 1000, "verdict": verdict,
+            "why": "west went down",
+        }))
+        .unwrap()
+    }
+
+    #[test]
+    fn only_a_successful_drill_exits_with_success() {
+        assert_eq!(ended(&drill("succeeded")), Ok(Exit::Done));
+        for verdict in ["failed", "interrupted", "refused"] {
+            let failure = ended(&drill(verdict)).unwrap_err();
+            assert!(failure.what.contains("west went down"), "{failure}");
+        }
+    }
+
+    #[test]
+    fn drill_summary_shows_recovery_time_and_goal() {
+        let text = words(&drill("failed"));
+        assert!(text.contains("recovery time: 1.2 s") && text.contains("goal: 1.0 s"), "{text}");
+        assert!(table(&[drill("failed")]).contains("d9-0"));
+        assert!(table(&[]).contains("drill plan"));
+    }
+
+    #[test]
+    fn unknown_drill_kind_error_lists_the_valid_kinds() {
+        assert_eq!(kind("outage"), Ok(DrillKind::Outage));
+        assert!(kind("x").unwrap_err().contains("dry-run"));
+    }
+}

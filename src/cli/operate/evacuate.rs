@@ -1,0 +1,199 @@
+//! `biplane evacuate`: switches all groups away from a plane, tracked in a single record.
+
+use std::time::Duration;
+
+use biplane_edge::api::{EvacuateBody, EvacuationBegun, EvacuationPlan};
+use biplane_kernel::controller::SwitchoverRecord;
+use biplane_kernel::domain::{EvacuationId, GroupName, PlaneName, VerificationResult};
+use biplane_kernel::ledger::Evacuation;
+
+use crate::client::reach::Reach;
+use crate::exit::{Exit, Failure};
+use crate::operate::follow::{self, PollTarget};
+use crate::output::render::printable;
+use crate::{Context, block_on, output, print, typed};
+
+/// Interval at which the command line polls a running evacuation.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// Advice for a request whose outcome is unknown.
+const CHECK: &str = "`biplane evacuate` shows the last evacuation; only one runs at a time";
+
+/// Arguments of `biplane evacuate`.
+#[derive(Clone, Debug, clap::Args)]
+pub struct EvacuateArgs {
+    /// The plane to evacuate. Without one, the command shows the last evacuation
+    #[arg(value_parser = typed::name::<PlaneName>)]
+    plane: Option<PlaneName>,
+    /// How many groups switch at the same time [default: 10]
+    #[arg(long, value_name = "COUNT")]
+    at_once: Option<u32>,
+    /// Reason, stored in the record
+    #[arg(long, value_name = "TEXT", default_value = "")]
+    reason: String,
+    /// Show which groups would switch and which would stay, without doing it
+    #[arg(long, requires = "plane", conflicts_with = "no_wait")]
+    dry_run: bool,
+    /// Start the evacuation and return at once
+    #[arg(long)]
+    no_wait: bool,
+    /// Start no further switchover. Running ones finish
+    #[arg(long, conflicts_with_all = ["plane", "at_once", "no_wait"])]
+    abort: bool,
+}
+
+pub(crate) fn run(args: EvacuateArgs, context: &Context) -> Result<Exit, Failure> {
+    let reach = Reach::open(&context.shared)?;
+    block_on(follow(&reach, args, context.shared.json))?
+}
+
+async fn follow(reach: &Reach, args: EvacuateArgs, json: bool) -> Result<Exit, Failure> {
+    let EvacuateArgs { plane, at_once, reason, dry_run, no_wait, abort } = args;
+    if abort {
+        reach.order("/v1/evacuations/abort", &reason, CHECK).await?;
+    }
+    let Some(plane) = plane else {
+        let kept: Vec<Evacuation> = reach.client.get_json("/v1/evacuations").await?;
+        let next = "name the plane to evacuate: biplane evacuate PLANE";
+        let last =
+            kept.first().ok_or_else(|| Failure::failed("no plane has been evacuated yet", next))?;
+        output(json, last, || words(last))?;
+        return Ok(Exit::Done);
+    };
+    let path = format!("/v1/planes/{plane}/evacuate");
+    let body = EvacuateBody { at_once, dry_run, reason };
+    if dry_run {
+        let plan = reach.client.post_json::<_, EvacuationPlan>(&path, &body, None).await?.body;
+        output(json, &plan, || plan_words(&plan))?;
+        let free = plan.stay.is_empty() && plan.obstacles.is_empty();
+        return Ok(if free { Exit::Done } else { Exit::Failed });
+    }
+    let sent = reach.client.post_json::<_, EvacuationBegun>(&path, &body, None).await;
+    let EvacuationBegun { evacuation, url } =
+        sent.map_err(|error| Failure::unsettled(error, CHECK))?.body;
+    if no_wait {
+        let begun = EvacuationBegun { evacuation, url: reach.url(&url) };
+        output(json, &begun, || format!("{evacuation} started: `biplane evacuate` shows it\n"))?;
+        return Ok(Exit::Done);
+    }
+    let last = until_over(reach, evacuation, json).await?;
+    let stay = last.left.len();
+    output(json, &last, || words(&last))?;
+    let broken = tell_unverified(reach, evacuation, json).await;
+    if stay == 0 && broken > 0 {
+        let what = format!("{broken} groups have left {plane}, but not all of their users arrive");
+        return Err(Failure::failed(what, "`biplane ready` says what to repair"));
+    }
+    if stay == 0 {
+        return Ok(Exit::Done);
+    }
+    let what = format!("{stay} groups stay on {plane}");
+    Err(Failure::failed(
+        what,
+        "`biplane explain GROUP` says why a group stays; to switch it anyway, use `biplane switch GROUP` with --forced, \
+         --override RULE or --with-approval",
+    ))
+}
+
+/// Prints the evacuation's finished switchovers that were not verified. Returns the number whose
+/// verification found a broken path.
+async fn tell_unverified(reach: &Reach, id: EvacuationId, json: bool) -> usize {
+    // The evacuation has already ended, so failing to read the records is not an error.
+    let records: Vec<SwitchoverRecord> =
+        reach.client.get_json("/v1/switchovers").await.unwrap_or_default();
+    let mut broken = 0;
+    for record in records.iter().filter(|it| it.evacuation == Some(id) && it.state == "done") {
+        let doubted = record
+            .impact
+            .verification
+            .as_ref()
+            .filter(|it| it.result != VerificationResult::Verified);
+        let Some(found) = doubted else { continue };
+        broken += usize::from(found.is_broken());
+        if !json {
+            print(&format!("{}: {}\n", record.group, printable(&record.outcome)));
+        }
+    }
+    broken
+}
+
+/// Polls an evacuation until it ends, and prints its progress.
+async fn until_over(reach: &Reach, id: EvacuationId, json: bool) -> Result<Evacuation, Failure> {
+    let path = format!("/v1/evacuations/{id}");
+    let what = id.to_string();
+    let followed = PollTarget { path, what, shown_by: "biplane evacuate", every: POLL_INTERVAL };
+    let mut told = usize::MAX;
+    let over = |it: &Evacuation| {
+        let settled = it.moved.len() + it.left.len();
+        if it.ended.is_none() && told != settled && !json {
+            told = settled;
+            let all = settled + it.moving.len() + it.waiting.len();
+            print(&format!("{id}: {} of {all} groups have left {}\n", it.moved.len(), it.plane));
+        }
+        it.ended.is_some()
+    };
+    follow::poll_until_settled(&reach.client, followed, over).await
+}
+
+fn plan_words(plan: &EvacuationPlan) -> String {
+    let EvacuationPlan { plane, leave, stay, obstacles, warnings } = plan;
+    let mut text = format!(
+        "{plane} would be excluded as a target, and {} of {} groups would leave it\n",
+        leave.len(),
+        leave.len() + stay.len()
+    );
+    if !leave.is_empty() {
+        let leave: Vec<&str> = leave.iter().map(GroupName::as_str).collect();
+        text.push_str(&format!("would leave: {}\n", leave.join(", ")));
+    }
+    for (group, why) in stay {
+        text.push_str(&format!("{group} would stay: {}\n", printable(why)));
+    }
+    for (what, all) in [("warning", warnings), ("obstacle", obstacles)] {
+        for one in all {
+            text.push_str(&format!("{what}: {}\n", printable(one)));
+        }
+    }
+    text
+}
+
+fn words(it: &Evacuation) -> String {
+    let Evacuation { id, plane, by, reason, moved, left, moving, waiting, .. } = it;
+    let state = if it.ended.is_some() { "ended" } else { "running" };
+    let mut text = format!("{id}: evacuation of {plane}, by {}: {state}\n", printable(by));
+    if !reason.is_empty() {
+        text.push_str(&format!("reason: {}\n", printable(reason)));
+    }
+    text.push_str(&format!("switched: {}\n", moved.len()));
+    for (what, count) in [("switching now", moving.len()), ("waiting", waiting.len())] {
+        if count > 0 {
+            text.push_str(&format!("{what}: {count}\n"));
+        }
+    }
+    for (group, why) in left {
+        text.push_str(&format!("{group} stays: {}\n", printable(&why.to_string())));
+    }
+    text.push_str(&format!(
+        "the evacuation excluded {plane} as a target; to allow it again: biplane undrain {plane}\n"
+    ));
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn summary_lists_remaining_groups_and_the_undrain_command() {
+        let it: Evacuation = serde_json::from_value(serde_json::json!({
+            "id": "v9-0", "plane": "east", "by": "ann", "reason": "fire", "at_once": 10, "began": { "at": 1, "wall": 1 },
+            "ended": { "at": 2, "wall": 2 }, "moved": ["shop"], "left": { "mail": "the target is drained" },
+        }))
+        .unwrap();
+        let text = words(&it);
+        for part in
+            ["by ann: ended", "switched: 1", "mail stays: the target is drained", "undrain east"]
+        {
+            assert!(text.contains(part), "{part}: {text}");
+        }
+    }
+}

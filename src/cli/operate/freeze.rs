@@ -1,0 +1,239 @@
+//! `biplane freeze | thaw | drain | undrain`: limits for automatic switchovers.
+
+use std::time::Duration;
+
+use biplane_edge::api::{DrainBody, FreezeBody};
+use biplane_kernel::controller::Status;
+use biplane_kernel::domain::{GroupName, PlaneName, whole_ms};
+use biplane_kernel::ledger::RestrictionAuthor;
+use biplane_runtime::clock::Clock;
+use serde::Serialize;
+
+use crate::client::reach::Reach;
+use crate::exit::{Exit, Failure};
+use crate::output::render::duration;
+use crate::{Context, block_on, output, print, print_json, typed};
+
+/// Arguments of `freeze`.
+#[derive(Clone, Debug, clap::Args)]
+pub struct FreezeArgs {
+    #[command(flatten)]
+    whose: GroupSelection,
+    /// Duration, for example 30m or 8h [default: until `biplane thaw`]
+    #[arg(long = "for", value_name = "TIME", value_parser = span)]
+    span: Option<Duration>,
+    /// Also abort running switchovers that have not changed the route yet
+    #[arg(long)]
+    abort: bool,
+}
+
+/// Arguments of `thaw`.
+#[derive(Clone, Debug, clap::Args)]
+pub struct ThawArgs {
+    #[command(flatten)]
+    whose: GroupSelection,
+}
+
+/// Which groups, and why.
+#[derive(Clone, Debug, clap::Args)]
+struct GroupSelection {
+    /// The group
+    #[arg(value_parser = typed::name::<GroupName>, required_unless_present = "all")]
+    group: Option<GroupName>,
+    /// All groups that exist now
+    #[arg(long, conflicts_with = "group")]
+    all: bool,
+    /// Reason, stored in the log. `status` shows the reason of a freeze
+    #[arg(long, value_name = "TEXT", default_value = "")]
+    reason: String,
+}
+
+impl GroupSelection {
+    fn path(&self) -> String {
+        match &self.group {
+            Some(group) => format!("/v1/groups/{group}/freeze"),
+            None => "/v1/freeze".to_owned(),
+        }
+    }
+
+    /// The argument as typed on the command line.
+    fn argument(&self) -> &str {
+        self.group.as_ref().map_or("--all", GroupName::as_str)
+    }
+
+    fn words(&self) -> String {
+        match &self.group {
+            Some(group) => format!("group {group} is"),
+            None => "all current groups are".to_owned(),
+        }
+    }
+}
+
+/// Arguments of `drain`.
+#[derive(Clone, Debug, clap::Args)]
+pub struct DrainArgs {
+    /// The plane
+    #[arg(value_parser = typed::name::<PlaneName>)]
+    plane: PlaneName,
+    /// Reason. `status` shows it
+    #[arg(long, value_name = "TEXT", default_value = "")]
+    reason: String,
+    /// Duration, for example 30m or 8h [default: until `biplane undrain`]
+    #[arg(long = "for", value_name = "TIME", value_parser = span)]
+    span: Option<Duration>,
+}
+
+/// Arguments of `undrain`.
+#[derive(Clone, Debug, clap::Args)]
+pub struct UndrainArgs {
+    /// The plane
+    #[arg(value_parser = typed::name::<PlaneName>)]
+    plane: PlaneName,
+    /// Reason, stored in the log
+    #[arg(long, value_name = "TEXT", default_value = "")]
+    reason: String,
+}
+
+/// Parses a non-zero duration such as `90s` or `8h`.
+pub(crate) fn span(text: &str) -> Result<Duration, String> {
+    let span = biplane_config::duration(text).filter(|span| !span.is_zero());
+    span.ok_or_else(|| format!("`{text}` is not a time: write for example 90s, 30m or 8h"))
+}
+
+pub(crate) fn in_ms(span: Option<Duration>) -> Option<u64> {
+    span.map(whole_ms)
+}
+
+/// Formats the length of a restriction: `for 8 h`, or until the command `end` is run.
+fn until(span: Option<Duration>, end: &str) -> String {
+    span.map_or_else(|| format!("until `{end}`"), |span| format!("for {}", duration(span)))
+}
+
+pub(crate) fn freeze(args: FreezeArgs, context: &Context) -> Result<Exit, Failure> {
+    let FreezeArgs { whose, span, abort } = args;
+    let until = until(span, &format!("biplane thaw {}", whose.argument()));
+    let told = format!("{} frozen: no automatic switchovers {until}\n", whose.words());
+    let body = FreezeBody { on: true, reason: whose.reason.clone(), for_ms: in_ms(span), abort };
+    set(&whose.path(), &body, "", context)?;
+    if !context.shared.json {
+        let longer = span.and_then(|span| longer_freezes(&whose, span, context));
+        print(&longer.unwrap_or(told));
+    }
+    Ok(Exit::Done)
+}
+
+/// Returns a message if an earlier freeze outlasts the new one and so stays in force.
+fn longer_freezes(whose: &GroupSelection, span: Duration, context: &Context) -> Option<String> {
+    let reach = Reach::open(&context.shared).ok()?;
+    let status: Status = block_on(reach.client.get_json("/v1/status")).ok()?.ok()?;
+    let mut longer = status.groups.iter().filter_map(|group| {
+        let named = whose.group.as_ref().is_none_or(|name| *name == group.name);
+        let by = group.frozen_by.as_ref().filter(|by| named && lasts_longer(by, span))?;
+        Some((&group.name, by))
+    });
+    let (name, by) = longer.next()?;
+    let until = by.until.map_or_else(|| "it is thawed".to_owned(), |until| until.to_string());
+    let others = match (&whose.group, longer.count()) {
+        (Some(_), _) => String::new(),
+        (None, 0) => format!("all current groups are frozen for at least {}\n", duration(span)),
+        (None, more) => format!(
+            "all current groups are frozen for at least {}, and {} of them for longer\n",
+            duration(span),
+            more + 1
+        ),
+    };
+    Some(format!(
+        "{others}group {name} is already frozen by {} until {until}; to shorten this, run `biplane thaw {name}` first\n",
+        by.by
+    ))
+}
+
+/// Returns whether a freeze or exclusion has no end, or was set for longer than `span` and also
+/// ends later.
+fn lasts_longer(by: &RestrictionAuthor, span: Duration) -> bool {
+    let ms = in_ms(Some(span)).unwrap_or(u64::MAX);
+    let end = Clock.wall().0.saturating_add(ms);
+    by.until.is_none_or(|until| until.0 > end && until.0.saturating_sub(by.at.0) > ms)
+}
+
+pub(crate) fn thaw(args: ThawArgs, context: &Context) -> Result<Exit, Failure> {
+    let told = format!("{} thawed\n", args.whose.words());
+    let path = args.whose.path();
+    let body = FreezeBody { on: false, reason: args.whose.reason, for_ms: None, abort: false };
+    set(&path, &body, &told, context)
+}
+
+pub(crate) fn drain(args: DrainArgs, context: &Context) -> Result<Exit, Failure> {
+    let DrainArgs { plane, reason, span } = args;
+    let until = until(span, &format!("biplane undrain {plane}"));
+    let told = format!(
+        "{plane} is excluded as a switchover target {until}; only --forced overrides this\n"
+    );
+    if let Some(span) = span
+        && let Some(longer) = longer_drain(&plane, span, context)?
+    {
+        if context.shared.json {
+            print_json(&longer)?;
+        } else {
+            let until = longer.until.map_or_else(
+                || format!("until `biplane undrain {plane}`"),
+                |until| format!("until {until}"),
+            );
+            print(&format!(
+                "{plane} is already excluded by {}, {until}: nothing changes\n",
+                longer.by
+            ));
+        }
+        return Ok(Exit::Done);
+    }
+    let body = DrainBody { on: true, reason, for_ms: in_ms(span) };
+    set(&format!("/v1/planes/{plane}/drain"), &body, &told, context)
+}
+
+/// Returns the existing exclusion of `plane` if it outlasts the new one.
+fn longer_drain(
+    plane: &PlaneName,
+    span: Duration,
+    context: &Context,
+) -> Result<Option<RestrictionAuthor>, Failure> {
+    let reach = Reach::open(&context.shared)?;
+    let status: Status = block_on(reach.client.get_json("/v1/status"))??;
+    let drained = status.planes.into_iter().find(|each| each.name == *plane);
+    Ok(drained.and_then(|plane| plane.drained_by).filter(|by| lasts_longer(by, span)))
+}
+
+pub(crate) fn undrain(args: UndrainArgs, context: &Context) -> Result<Exit, Failure> {
+    let UndrainArgs { plane, reason } = args;
+    let body = DrainBody { on: false, reason, for_ms: None };
+    let told = format!("{plane} can be a switchover target again\n");
+    set(&format!("/v1/planes/{plane}/drain"), &body, &told, context)
+}
+
+fn set<B: Serialize + Sync>(
+    path: &str,
+    body: &B,
+    told: &str,
+    context: &Context,
+) -> Result<Exit, Failure> {
+    let reach = Reach::open(&context.shared)?;
+    let sent = block_on(reach.client.post_json::<_, ()>(path, body, None))?;
+    let next =
+        "`biplane status` shows freezes and excluded planes; it is safe to repeat the command";
+    sent.map_err(|error| Failure::unsettled(error, next))?;
+    output(context.shared.json, body, || told.to_owned())?;
+    Ok(Exit::Done)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn duration_must_be_positive_and_have_a_unit() {
+        assert_eq!(span("90s"), Ok(Duration::from_secs(90)));
+        assert_eq!(span("8h"), Ok(Duration::from_secs(8 * 3600)));
+        for wrong in ["", "0s", "8", "h", "-1m"] {
+            assert!(span(wrong).is_err(), "{wrong}");
+        }
+    }
+}

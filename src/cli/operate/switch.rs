@@ -1,0 +1,499 @@
+//! `biplane switch`: starts a switchover and follows it, or confirms that a plane is fenced.
+
+use std::time::Duration;
+
+use biplane_edge::api::client::{ApiError, ApiResponse};
+use biplane_edge::api::{AcceptedBody, AskedBody, CertifyBody, SwitchBody};
+use biplane_kernel::controller::{GroupStatus, Plan, SwitchKind, SwitchoverRecord};
+use biplane_kernel::domain::bits::hex;
+use biplane_kernel::domain::{Epoch, GroupName, PlaneName, RuleName, VerificationResult};
+use biplane_kernel::switchover::{AcceptedLoss, LAGGED};
+use biplane_runtime::clock::Clock;
+use serde::Serialize;
+
+use crate::client::reach::Reach;
+use crate::exit::{Exit, Failure};
+use crate::operate::approvals;
+use crate::operate::follow::{self, WaitOutcome};
+use crate::output::render;
+use crate::output::show;
+use crate::{Context, block_on, output, print, print_json, typed};
+
+/// Default for `biplane switch --wait`, in seconds.
+const WAIT: u64 = 60;
+
+/// Arguments.
+#[derive(Clone, Debug, clap::Args)]
+pub struct SwitchArgs {
+    /// The group to switch
+    #[arg(value_parser = typed::name::<GroupName>)]
+    group: GroupName,
+    /// Target plane. Required with `--forced` [default: the other plane]
+    #[arg(long, value_name = "PLANE", value_parser = typed::name::<PlaneName>)]
+    to: Option<PlaneName>,
+    /// Switch without prechecks. The record lists what was skipped
+    #[arg(long)]
+    forced: bool,
+    /// With `--forced`, for an exclusive group whose target is behind: accept the loss of up to this much recent data (12s,
+    /// 2m, any)
+    #[arg(long, value_name = "TIME", requires = "forced")]
+    accept_loss: Option<AcceptedLoss>,
+    /// Ignore this safety rule. The record says so. Repeat the option for more rules
+    #[arg(long = "override", value_name = "RULE", value_parser = typed::name::<RuleName>)]
+    overrides: Vec<RuleName>,
+    /// Ask a second person to approve first. The switchover starts when they do
+    #[arg(long, conflicts_with = "dry_run")]
+    with_approval: bool,
+    /// Do not switch. Confirm that the service no longer runs on any host of this plane, so that the waiting switchover can
+    /// continue. A second person must approve
+    #[arg(long, value_name = "PLANE", value_parser = typed::name::<PlaneName>,
+        conflicts_with_all = ["to", "forced", "dry_run", "epoch", "key", "overrides", "with_approval"])]
+    certify_fenced: Option<PlaneName>,
+    /// Confirm only this fence: the log index that `biplane status --json` shows [default: the current fence]
+    #[arg(long, value_name = "INDEX", requires = "certify_fenced")]
+    fence: Option<u64>,
+    /// Show what would happen, without doing it
+    #[arg(long)]
+    dry_run: bool,
+    /// Fail if the route has another epoch
+    #[arg(long, value_name = "E")]
+    epoch: Option<Epoch>,
+    /// Reason, stored in the record
+    #[arg(long, value_name = "TEXT", default_value = "")]
+    reason: String,
+    /// Idempotency key: a command that is repeated with the same key runs once [default: a new key]
+    #[arg(long, value_name = "KEY")]
+    key: Option<String>,
+    /// Start the switchover and return at once
+    #[arg(long)]
+    no_wait: bool,
+    /// Follow the switchover for at most this many seconds [default: 60; not followed with `--with-approval`]
+    #[arg(long, value_name = "SECONDS", conflicts_with = "no_wait")]
+    wait: Option<u64>,
+}
+
+/// The `--json` output for a switchover that is not followed.
+#[derive(Debug, Serialize)]
+struct Started<'a> {
+    switchover: &'a str,
+    repeated: bool,
+    url: String,
+    idempotency_key: &'a str,
+}
+
+/// Starts the switchover, follows it and reports the result.
+pub(crate) fn run(args: SwitchArgs, context: &Context) -> Result<Exit, Failure> {
+    let reach = Reach::open(&context.shared)?;
+    match args.certify_fenced.clone() {
+        Some(plane) => block_on(certify(args, plane, context, &reach))?,
+        None => block_on(switch(args, context, &reach))?,
+    }
+}
+
+/// Returns the plane that must be fenced before the group can continue, if any.
+async fn fenced_plane(reach: &Reach, group: &GroupName) -> Option<PlaneName> {
+    let status: GroupStatus = reach.client.get_json(&format!("/v1/groups/{group}")).await.ok()?;
+    Some(status.lease?.fence?.plane)
+}
+
+/// Requests a second operator's approval that `plane` is fenced, and waits for it unless
+/// `--no-wait` is given.
+async fn certify(
+    args: SwitchArgs,
+    plane: PlaneName,
+    context: &Context,
+    reach: &Reach,
+) -> Result<Exit, Failure> {
+    let SwitchArgs { group, fence, reason, no_wait, wait, .. } = args;
+    let path = format!("/v1/groups/{group}/certify-fenced");
+    let body = CertifyBody { plane: plane.clone(), fence, reason };
+    let sent = reach.client.post_json::<_, AskedBody>(&path, &body, None).await;
+    if sent.as_ref().is_err_and(|error| error.status() == Some(409))
+        && let Some(fenced) = fenced_plane(reach, &group).await.filter(|fenced| *fenced != plane)
+    {
+        return Err(Failure::failed(
+            format!("{group} waits for the fence of {fenced}, not of {plane}"),
+            format!("if the service runs on no host of {fenced}, use --certify-fenced {fenced}"),
+        ));
+    }
+    let next = "`biplane pending` shows it; it is safe to repeat the command";
+    let AskedBody { ask, url } = sent.map_err(|error| Failure::unsettled(error, next))?.body;
+    let json = context.shared.json;
+    if !json {
+        print(&awaits_approval(&ask));
+    }
+    if no_wait {
+        if json {
+            print_json(&AskedBody { ask, url: reach.url(&url) })?;
+        }
+        return Ok(Exit::Done);
+    }
+    let status =
+        approvals::until_certified(reach, ask, Duration::from_secs(wait.unwrap_or(WAIT))).await?;
+    if json {
+        print_json(&status)?;
+    } else {
+        let by = status.answered.map(|done| format!(", approved by {}", done.by));
+        print(&format!("{plane} is confirmed as fenced for {group}{}\n", by.unwrap_or_default()));
+    }
+    Ok(Exit::Done)
+}
+
+async fn switch(args: SwitchArgs, context: &Context, reach: &Reach) -> Result<Exit, Failure> {
+    let path = format!("/v1/groups/{}/switch", args.group);
+    let json = context.shared.json;
+    let epoch = expected_epoch(&args, reach, json).await?;
+    let key = args.key.unwrap_or_else(fresh_key);
+    let body = SwitchBody {
+        to: args.to,
+        kind: if args.forced { SwitchKind::Forced } else { SwitchKind::Planned },
+        dry_run: args.dry_run,
+        epoch,
+        accept_loss: args.accept_loss.map(|loss| loss.to_string()),
+        overrides: args.overrides.into_iter().collect(),
+        reason: args.reason,
+    };
+    if args.dry_run {
+        let plan: ApiResponse<Plan> = reach.client.post_json(&path, &body, None).await?;
+        output(json, &plan.body, || show::plan(&plan.body))?;
+        return Ok(if plan.body.obstacles.is_empty() { Exit::Done } else { Exit::Failed });
+    }
+    if args.with_approval {
+        let limit = args.wait.map(Duration::from_secs);
+        return propose(reach, &args.group, (&body, &key), limit, json).await;
+    }
+    let answer: ApiResponse<AcceptedBody> = reach
+        .client
+        .post_json(&path, &body, Some(&key))
+        .await
+        .map_err(|error| unsettled(error, reach, &key))?;
+    let AcceptedBody { switchover, repeated, url } = answer.body;
+    let url = reach.url(&url);
+    if args.no_wait {
+        let started = Started { switchover: &switchover, repeated, url, idempotency_key: &key };
+        if json {
+            print_json(&started)?;
+        } else {
+            print(&format!("switchover {switchover} started: biplane explain {switchover}\n"));
+            let path = format!("/v1/switchovers/{switchover}");
+            // Ignore a failure to read the record: the switchover has started regardless.
+            if let Ok(record) = reach.client.get_json::<SwitchoverRecord>(&path).await {
+                warn(json, &record.passed_over);
+            }
+        }
+        return Ok(Exit::Done);
+    }
+    let mut told = 0;
+    let tell = |record: &SwitchoverRecord| {
+        if !json {
+            if told == 0 {
+                warn(json, &record.passed_over);
+            }
+            print(&news(record, &mut told));
+        }
+    };
+    let wait = args.wait.unwrap_or(WAIT);
+    let limit = Duration::from_secs(wait);
+    match follow::until_ended(&reach.client, &switchover, limit, tell).await? {
+        WaitOutcome::Yes(record) => ended_of(reach, &record, json).await,
+        WaitOutcome::NotYet => Err(Failure {
+            exit: Exit::Unknown,
+            what: format!("switchover {switchover} has not ended after {wait} s"),
+            next: format!("check again: biplane explain {switchover} (GET {url})"),
+        }),
+    }
+}
+
+/// Runs the client-side checks, and returns the epoch on which the switchover is conditional:
+/// `--epoch`, or else that of the current route.
+async fn expected_epoch(
+    args: &SwitchArgs,
+    reach: &Reach,
+    json: bool,
+) -> Result<Option<Epoch>, Failure> {
+    if args.forced && args.to.is_none() {
+        // Without an explicit target, a repeated command, or the same one from a colleague, would
+        // send users back to the failed plane.
+        return Err(Failure::usage(
+            "--forced does not check the target, so it needs --to PLANE",
+            format!(
+                "biplane switch {} --to PLANE --forced; `biplane status` lists the planes",
+                args.group
+            ),
+        ));
+    }
+    let before = group_now(reach, &args.group).await?;
+    // With an idempotency key this may be a retry, which the cluster recognises.
+    if args.to.is_none()
+        && args.key.is_none()
+        && args.epoch.is_none_or(|epoch| epoch == before.epoch)
+    {
+        refuse_if_unfinished(&before)?;
+    }
+    if args.dry_run {
+        return Ok(args.epoch);
+    }
+    warn(json, &silent_agent_warnings(&before));
+    Ok(args.epoch.or(Some(before.epoch)))
+}
+
+/// Refuses a switch to "the other plane" while a switchover is unfinished: it may undo the same
+/// switch by a colleague.
+fn refuse_if_unfinished(before: &GroupStatus) -> Result<(), Failure> {
+    let GroupStatus { name, plane, switchover: Some(id), .. } = before else { return Ok(()) };
+    Err(Failure::failed(
+        format!("{name} has an unfinished switchover, {id}, and its route leads to {plane} now"),
+        format!("see that switchover: biplane explain {id}; or name the target: --to PLANE"),
+    ))
+}
+
+/// Requests the approval of a second operator. If `limit` is set, waits for the switchover.
+async fn propose(
+    reach: &Reach,
+    group: &GroupName,
+    (body, key): (&SwitchBody, &str),
+    limit: Option<Duration>,
+    json: bool,
+) -> Result<Exit, Failure> {
+    let path = format!("/v1/groups/{group}/propose");
+    let sent = reach.client.post_json::<_, AskedBody>(&path, body, Some(key)).await;
+    let AskedBody { ask, url } = sent.map_err(|error| unsettled(error, reach, key))?.body;
+    if !json {
+        print(&awaits_approval(&ask));
+    }
+    match limit {
+        Some(limit) => approvals::until_switched(reach, ask, limit, json).await,
+        None => {
+            if json {
+                print_json(&AskedBody { ask, url: reach.url(&url) })?;
+            }
+            Ok(Exit::Done)
+        }
+    }
+}
+
+/// Formats the line that announces a new approval request.
+pub(crate) fn awaits_approval(ask: &impl std::fmt::Display) -> String {
+    format!("{ask}: another person must approve it with `biplane approve {ask}`\n")
+}
+
+/// Reports how a switchover ended, and which agents may still run the service.
+pub(crate) async fn ended_of(
+    reach: &Reach,
+    record: &SwitchoverRecord,
+    json: bool,
+) -> Result<Exit, Failure> {
+    let exit = ended(record, json);
+    warn(json, &stale_route_warnings(record));
+    // Ignore a failure to read the group: the result is already final.
+    if record.handover.enforcement.is_some()
+        && let Ok(status) = group_now(reach, &record.group).await
+    {
+        warn(json, &unreturned(&status));
+    }
+    exit
+}
+
+async fn group_now(reach: &Reach, group: &GroupName) -> Result<GroupStatus, Failure> {
+    Ok(reach.client.get_json(&format!("/v1/groups/{group}")).await?)
+}
+
+/// Returns warnings about unresponsive agents on the active plane, which will not receive the order
+/// to stop.
+fn silent_agent_warnings(status: &GroupStatus) -> Vec<String> {
+    let holders = status.lease.iter().flat_map(|lease| &lease.holders);
+    let silent = holders.filter(|holder| holder.plane == status.plane);
+    silent
+        .filter_map(|holder| {
+            let silent = Duration::from_millis(holder.silent_ms?);
+            Some(format!(
+                "agent {} on {} has not responded for {}: {} may still run there, and this switchover does not stop it",
+                holder.name,
+                holder.host,
+                render::duration(silent),
+                status.name
+            ))
+        })
+        .collect()
+}
+
+/// Returns warnings about agents that never confirmed, after a switchover, that they stopped the
+/// service.
+fn unreturned(status: &GroupStatus) -> Vec<String> {
+    let left = status.lease.iter().flat_map(|lease| &lease.unreturned);
+    left.map(|left| {
+        format!(
+            "agent {} on {} never confirmed that it has stopped {}: make sure that it no longer runs there (`biplane alarms`)",
+            left.name, left.host, status.name
+        )
+    })
+    .collect()
+}
+
+/// Returns warnings about controllers and gateways that had not adopted the new route when the
+/// switchover ended.
+fn stale_route_warnings(record: &SwitchoverRecord) -> Vec<String> {
+    let SwitchoverRecord { from, to, converging, .. } = record;
+    let done = record.state == "done";
+    let late = converging.iter().filter(|_| done).map(|who| {
+        let (what, alarm) = if who.starts_with("member ") {
+            ("its DNS server may still send users to", "dns-behind")
+        } else {
+            ("its users may still be on", "gateway-behind or gateway-lost")
+        };
+        format!(
+            "{who} does not use {to} yet: {what} {from}. If this lasts, `biplane alarms` shows it ({alarm})"
+        )
+    });
+    late.collect()
+}
+
+fn warn(json: bool, warnings: &[String]) {
+    for warning in warnings.iter().filter(|_| !json) {
+        crate::say(&format!("warning: {}\n", render::printable(warning)));
+    }
+}
+
+/// Generates a random idempotency key.
+fn fresh_key() -> String {
+    hex(&Clock.entropy()[..16])
+}
+
+/// Converts an API error. For an unknown outcome, the advice gives the URL to check and the key
+/// that makes a retry safe.
+fn unsettled(error: ApiError, reach: &Reach, key: &str) -> Failure {
+    let ApiError::UnknownOutcome { why, settle } = error else { return error.into() };
+    Failure {
+        exit: Exit::Unknown,
+        what: format!("{why}: the switchover may or may not have started"),
+        next: format!(
+            "check GET {} (`biplane explain last`), or repeat the command with --key {key}",
+            reach.url(&settle)
+        ),
+    }
+}
+
+/// Formats the steps that have not been printed yet. `told` counts the printed ones and is updated.
+pub(crate) fn news(record: &SwitchoverRecord, told: &mut usize) -> String {
+    let mut text = String::new();
+    if *told == 0 {
+        let SwitchoverRecord { id, group, from, to, kind, .. } = record;
+        text = format!("switchover {id}: {group} from {from} to {to}, {kind}\n");
+    }
+    let started = record.steps.first().map(|step| step.at).unwrap_or_default();
+    for step in record.steps.iter().skip(*told) {
+        let after = render::duration(step.at.since(started));
+        text.push_str(&format!("  {:<12} +{after}\n", render::printable(&step.step)));
+    }
+    *told = record.steps.len();
+    text
+}
+
+pub(crate) fn ended(record: &SwitchoverRecord, json: bool) -> Result<Exit, Failure> {
+    if json {
+        print_json(record)?;
+    }
+    let SwitchoverRecord { id, state, outcome, group, to, .. } = record;
+    let verification = record.impact.verification.as_ref();
+    if state == "done" {
+        if verification.is_some_and(|it| it.is_broken()) {
+            let next =
+                format!("the route stays on {to}; `biplane ready {group}` says what to repair");
+            return Err(Failure::failed(
+                format!("switchover {id}: {}", render::printable(outcome)),
+                next,
+            ));
+        }
+        if !json {
+            let epoch = record.epoch.map_or_else(String::new, |epoch| format!(", epoch {epoch}"));
+            print(&format!("{group} is on {to}{epoch}\n"));
+            if let Some(found) =
+                verification.filter(|it| it.result == VerificationResult::Unverified)
+            {
+                print(&format!(
+                    "route changed, not verified\n{}",
+                    show::readiness::unproven(found)
+                ));
+            }
+        }
+        return Ok(Exit::Done);
+    }
+    let legacy = record.reasons.legacy("outcome", outcome);
+    let mut next = format!("see the full record: biplane explain {id}");
+    if record.handover.enforcement.is_some() && legacy.contains("the target is not up") {
+        next = format!(
+            "the health checks of {group} must pass on {to} while its service is on standby there: see `services` in the \
+             cluster file, or use --forced; {next}"
+        );
+    }
+    if state == "stuck" {
+        next = format!("fix the cause, then retry: biplane switchover retry {id}; {next}");
+    } else if legacy.starts_with("precheck: users cannot reach") {
+        next = format!(
+            "`biplane ready {group}` says what to repair; to switch anyway: biplane switch {group} --to {to} --forced; {next}"
+        );
+    } else if legacy.contains("precheck") && record.handover.enforcement.is_none() {
+        next = format!(
+            "to switch without the prechecks: biplane switch {group} --to {to} --forced; {next}"
+        );
+    }
+    if legacy.starts_with(LAGGED) {
+        next = format!(
+            "switch again when {to} has caught up, or accept the data loss: biplane switch {group} --to {to} --forced \
+             --accept-loss TIME; {next}"
+        );
+    }
+    Err(Failure::failed(
+        format!("switchover {id} ended {state}: {}", render::printable(outcome)),
+        next,
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn record(state: &str, steps: usize) -> SwitchoverRecord {
+        let steps: Vec<_> = ["planned", "routed", "verified"][..steps]
+            .iter()
+            .enumerate()
+            .map(|(n, step)| serde_json::json!({"step": step, "at": 100 + 15 * n, "wall": 0}))
+            .collect();
+        serde_json::from_value(serde_json::json!({
+            "id": "s9-0", "group": "shop", "from": "east", "to": "west", "kind": "planned",
+            "state": state, "base": "1.7", "epoch": "1.8", "by": "admin", "cause": "", "ballots": {},
+            "skipped": [], "steps": steps, "converging": [], "outcome": "west went down",
+        }))
+        .unwrap()
+    }
+
+    #[test]
+    fn each_step_is_printed_once() {
+        let mut told = 0;
+        let first = news(&record("routing", 1), &mut told);
+        assert_eq!(
+            first,
+            "switchover s9-0: shop from east to west, planned\n  planned      +0 ms\n"
+        );
+        assert_eq!(news(&record("routing", 1), &mut told), "");
+        let rest = news(&record("done", 3), &mut told);
+        assert_eq!(rest, "  routed       +15 ms\n  verified     +30 ms\n");
+    }
+
+    #[test]
+    fn only_a_done_switchover_exits_with_success() {
+        assert_eq!(ended(&record("done", 3), false), Ok(Exit::Done));
+        for state in ["undone", "stuck", "overtaken"] {
+            let failure = ended(&record(state, 2), false).unwrap_err();
+            assert_eq!(failure.exit, Exit::Failed);
+            assert!(failure.what.contains("west went down"), "{failure}");
+        }
+    }
+
+    #[test]
+    fn idempotency_keys_are_unique() {
+        let key = fresh_key();
+        assert_eq!(key.len(), 32);
+        assert_ne!(key, fresh_key());
+    }
+}

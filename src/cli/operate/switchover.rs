@@ -1,0 +1,90 @@
+//! `biplane switchover retry | skip | abort | pause | resume`: actions on a running or stuck
+//! switchover.
+
+use biplane_edge::api::InterveneBody;
+use biplane_kernel::controller::SwitchoverRecord;
+use biplane_kernel::domain::SwitchoverId;
+use biplane_kernel::switchover::{AcceptedLoss, Intervention};
+
+use crate::client::reach::Reach;
+use crate::exit::{Exit, Failure};
+use crate::{Context, block_on, output};
+
+/// Commands on a switchover.
+#[derive(Clone, Debug, clap::Subcommand)]
+pub enum SwitchoverCommand {
+    /// Retry the step at which a switchover is stuck
+    Retry(WhichArgs),
+    /// Continue without what a switchover waits for: a hook, replication, an agent's confirmation, or the verification
+    Skip(SkipArgs),
+    /// Abort a switchover and return to the old plane, if no data would be lost
+    Abort(WhichArgs),
+    /// Pause a switchover that has changed nothing yet. Any other switchover of the group replaces it
+    Pause(WhichArgs),
+    /// Resume a paused switchover from its prechecks
+    Resume(WhichArgs),
+}
+
+/// Arguments of most commands.
+#[derive(Clone, Debug, clap::Args)]
+pub struct WhichArgs {
+    /// The switchover, for example s120-0, or `last` for the newest
+    #[arg(value_name = "last|ID")]
+    which: String,
+    /// Reason, stored in the record
+    #[arg(long, value_name = "TEXT", default_value = "")]
+    reason: String,
+}
+
+/// Arguments of `skip`.
+#[derive(Clone, Debug, clap::Args)]
+pub struct SkipArgs {
+    #[command(flatten)]
+    which: WhichArgs,
+    /// If the target is behind: accept the loss of up to this much recent data (12s, 2m, any)
+    #[arg(long, value_name = "TIME")]
+    accept_loss: Option<AcceptedLoss>,
+}
+
+pub(crate) fn run(command: SwitchoverCommand, context: &Context) -> Result<Exit, Failure> {
+    let (what, which, accept_loss) = match command {
+        SwitchoverCommand::Retry(which) => (Intervention::Retry, which, None),
+        SwitchoverCommand::Skip(SkipArgs { which, accept_loss }) => {
+            (Intervention::Skip, which, accept_loss)
+        }
+        SwitchoverCommand::Abort(which) => (Intervention::Abort, which, None),
+        SwitchoverCommand::Pause(which) => (Intervention::Pause, which, None),
+        SwitchoverCommand::Resume(which) => (Intervention::Resume, which, None),
+    };
+    let reach = Reach::open(&context.shared)?;
+    block_on(intervene(&reach, what, &which, accept_loss, context.shared.json))?
+}
+
+async fn intervene(
+    reach: &Reach,
+    what: Intervention,
+    args: &WhichArgs,
+    accept_loss: Option<AcceptedLoss>,
+    json: bool,
+) -> Result<Exit, Failure> {
+    let id = if args.which == "last" {
+        let record: SwitchoverRecord = reach.client.get_json("/v1/switchovers/last").await?;
+        record.id
+    } else {
+        let id = args.which.parse::<SwitchoverId>();
+        let wrong = |_| {
+            let what = format!("`{}` is not a switchover", args.which);
+            Failure::usage(what, "write its id, for example s120-0, or `last`")
+        };
+        id.map_err(wrong)?.to_string()
+    };
+    let loss = accept_loss.map(|loss| loss.to_string());
+    let body = InterveneBody { accept_loss: loss, reason: args.reason.clone() };
+    let path = format!("/v1/switchovers/{id}/{what}");
+    let sent = reach.client.post_json::<_, ()>(&path, &body, None).await;
+    let next = format!("`biplane explain {id}` shows it; check it before you repeat the command");
+    sent.map_err(|error| Failure::unsettled(error, &next))?;
+    let value = serde_json::json!({ "switchover": id, "done": what });
+    output(json, &value, || format!("{id}: {what}: follow it with `biplane explain {id}`\n"))?;
+    Ok(Exit::Done)
+}

@@ -1,0 +1,89 @@
+//! `biplane driver FILE`: loads the configuration, then runs a driver or checks its targets.
+
+use std::path::PathBuf;
+
+use biplane_config::{DriverSettings, parse_driver};
+use biplane_edge::actuate::{Inspection, TargetSettings};
+use biplane_edge::telemetry::Metrics;
+use biplane_runtime::driver;
+use biplane_runtime::shutdown::{outlive_hangups, stop_on_signals};
+use serde::Serialize;
+
+use crate::client::reach;
+use crate::exit::{Exit, Failure};
+use crate::output::render::{printable, wrapped};
+use crate::serve::node::{on_runtime, start_log};
+use crate::{Context, print, print_json};
+
+/// Arguments of `biplane driver`.
+#[derive(Debug, clap::Args)]
+pub struct DriverArgs {
+    /// Configuration file of the driver
+    #[arg(value_name = "driver.toml")]
+    file: PathBuf,
+    /// Read each target and check the permissions, then exit. Changes nothing
+    #[arg(long)]
+    check: bool,
+}
+
+/// The result of `--check` for one target.
+#[derive(Debug, Serialize)]
+struct TargetCheck<'a> {
+    target: &'a str,
+    ok: bool,
+    state: &'static str,
+    detail: String,
+}
+
+pub(crate) fn run(args: &DriverArgs, context: &Context) -> Result<Exit, Failure> {
+    let settings = parse_driver(&args.file, &reach::read(&args.file)?)?;
+    if args.check {
+        return check(&settings, context);
+    }
+    start_log(&settings.log)?;
+    let metrics = Metrics::install().map_err(failed)?;
+    on_runtime(async {
+        let stop = stop_on_signals().map_err(failed)?;
+        outlive_hangups("reads `ca` and `token` again; driver.toml is read only at the start")
+            .map_err(failed)?;
+        driver::run(settings, metrics, stop).await.map_err(failed)
+    })?;
+    Ok(Exit::Done)
+}
+
+/// Returns a warning for each target whose files this host cannot use. Used by
+/// `biplane config check`.
+pub(crate) fn warnings(settings: &DriverSettings) -> Vec<String> {
+    let of = |target: &TargetSettings| {
+        Some(format!("`targets.{}`: {}", target.name, target.check_files().err()?))
+    };
+    // Targets need an async runtime to read their files.
+    on_runtime(async { Ok(settings.targets.iter().filter_map(of).collect()) }).unwrap_or_default()
+}
+
+fn failed(error: impl std::fmt::Display) -> Failure {
+    Failure::failed(error.to_string(), "")
+}
+
+fn check(settings: &DriverSettings, context: &Context) -> Result<Exit, Failure> {
+    let results = on_runtime(async { driver::check(settings).await.map_err(failed) })?;
+    let mut all = Vec::new();
+    for (target, result) in settings.targets.iter().zip(&results) {
+        let (state, detail) = match result {
+            Ok(Inspection::InSync) => ("in-sync", "it serves the route".to_owned()),
+            Ok(Inspection::Differs) => ("differs", "the driver would write the route".to_owned()),
+            Ok(Inspection::Ahead) => ("ahead", "it has a newer epoch than the route".to_owned()),
+            Err(failure) => (failure.word(), failure.to_string()),
+        };
+        all.push(TargetCheck { target: &target.name, ok: result.is_ok(), state, detail });
+    }
+    if context.shared.json {
+        print_json(&all)?;
+    } else {
+        for TargetCheck { target, ok, state, detail } in &all {
+            let word = if *ok { "ok" } else { state };
+            print(&wrapped(&format!("{target}: {word}: {}", printable(detail)), "  "));
+        }
+    }
+    Ok(if results.iter().all(Result::is_ok) { Exit::Done } else { Exit::Failed })
+}

@@ -1,0 +1,72 @@
+//! `biplane node FILE`: loads the configuration and runs a controller.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use biplane_config::{LogSettings, parse_cluster, parse_node};
+use biplane_edge::orphans;
+use biplane_edge::telemetry::{LogFormat, Metrics, init_logging};
+use biplane_kernel::ledger::Cluster;
+use biplane_runtime::node::{self, NodeError};
+use biplane_runtime::shutdown::{outlive_hangups, stop_on_signals};
+
+use crate::client::reach;
+use crate::exit::{Exit, Failure};
+use crate::setup::programs;
+
+/// Arguments of `biplane node`.
+#[derive(Debug, clap::Args)]
+pub struct NodeArgs {
+    /// Configuration file of the controller
+    #[arg(value_name = "node.toml")]
+    file: PathBuf,
+}
+
+pub(crate) fn run(args: &NodeArgs) -> Result<Exit, Failure> {
+    let text = reach::read(&args.file)?;
+    let settings = parse_node(&args.file, &text)?;
+    start_log(&settings.log)?;
+    for warning in programs::of_node(&args.file, &text, &settings) {
+        tracing::warn!("{warning}");
+    }
+    let (cluster, text) = read_cluster(&settings.cluster)?;
+    let metrics = Metrics::install().map_err(|e| Failure::failed(e.to_string(), ""))?;
+    on_runtime(async {
+        let stop = stop_on_signals().map_err(|error| Failure::failed(error.to_string(), ""))?;
+        outlive_hangups("reads its certificates again; node.toml is read only at the start")
+            .map_err(|error| Failure::failed(error.to_string(), ""))?;
+        tracing::info!(member = %settings.member, "starting");
+        node::run(&settings, cluster, text, Some(metrics), stop).await.map_err(|error| {
+            let exit =
+                if matches!(error, NodeError::Replaced) { Exit::Replaced } else { Exit::Failed };
+            Failure { exit, ..Failure::failed(error.to_string(), "") }
+        })
+    })?;
+    Ok(Exit::Done)
+}
+
+/// Initialises logging for the process.
+pub(crate) fn start_log(log: &LogSettings) -> Result<(), Failure> {
+    let format = if log.json { LogFormat::Json } else { LogFormat::Text };
+    init_logging(format, &log.filter).map_err(|error| Failure::failed(error.to_string(), ""))
+}
+
+/// Runs `work` on a multi-threaded runtime, for long-running processes.
+pub(crate) fn on_runtime<T>(work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
+    orphans::start_reaper();
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .enable_all()
+        .build()
+        .map_err(|error| Failure::failed(format!("cannot start the async runtime: {error}"), ""))?;
+    runtime.block_on(work)
+}
+
+/// Reads and validates the cluster file. Returns the cluster and the file's text.
+pub(crate) fn read_cluster(file: &Path) -> Result<(Arc<Cluster>, Arc<str>), Failure> {
+    let text = reach::read(file)?;
+    let checked = parse_cluster(&file.display().to_string(), &text)?;
+    for warning in &checked.warnings {
+        tracing::warn!("{warning}");
+    }
+    Ok((Arc::new(checked.cluster), Arc::from(text)))
+}

@@ -1,0 +1,105 @@
+//! Checks whether a node has the files that health checks name: secrets to send, and CA
+//! certificates.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use biplane_config::line_of;
+use biplane_kernel::domain::ProbeKind;
+use biplane_kernel::ledger::Cluster;
+
+/// A file that a health check refers to.
+struct ReferencedFile {
+    /// Key path of the check in the cluster file.
+    keys: Vec<String>,
+    path: String,
+    /// Whether the check sends the file's contents, as opposed to using it as a CA.
+    secret: bool,
+}
+
+/// Returns every check in a cluster file, with its key path.
+fn checks(cluster: &Cluster) -> impl Iterator<Item = (Vec<String>, &ProbeKind)> {
+    let of_services = cluster.services.iter().flat_map(|(name, service)| {
+        service.checks.iter().filter_map(move |(check, settings)| {
+            let target = settings.targets.values().next()?;
+            let keys = ["services", name.as_str(), "checks", check.as_str()];
+            Some((keys.map(str::to_owned).to_vec(), &target.kind))
+        })
+    });
+    let of_drills = cluster.groups.iter().filter_map(|(name, group)| {
+        let check = group.abort.as_ref()?.check.as_ref()?;
+        let keys = ["groups", name.as_str(), "abort", "check"];
+        Some((keys.map(str::to_owned).to_vec(), &check.kind))
+    });
+    let of_doors = cluster.routes.iter().filter_map(|(name, route)| {
+        let keys = ["routes", name.as_str(), "front_door"];
+        Some((keys.map(str::to_owned).to_vec(), &route.door_check.as_ref()?.kind))
+    });
+    of_services.chain(of_drills).chain(of_doors)
+}
+
+fn named_by(cluster: &Cluster) -> Vec<ReferencedFile> {
+    let mut named = Vec::new();
+    for (keys, kind) in checks(cluster) {
+        let mut note = |path: &str, secret| {
+            named.push(ReferencedFile { keys: keys.clone(), path: path.to_owned(), secret });
+        };
+        if kind.ca().starts_with('/') {
+            note(kind.ca(), false);
+        }
+        kind.fields()
+            .into_iter()
+            .flat_map(|fields| fields.secret_files())
+            .for_each(|path| note(path, true));
+    }
+    named
+}
+
+/// Returns a warning, with its line in the cluster file, for each file that this node cannot read
+/// or may not send. `secrets` lists the directories whose files it may send.
+pub(crate) fn missing(
+    (file, text): (&Path, &str),
+    cluster: &Cluster,
+    secrets: &[PathBuf],
+) -> Vec<String> {
+    let told = |named: ReferencedFile| {
+        let why = obstacle(&named, secrets)?;
+        let keys: Vec<&str> = named.keys.iter().map(String::as_str).collect();
+        let line = line_of(text, &keys).map(|line| format!(":{line}")).unwrap_or_default();
+        Some(format!(
+            "{}{line}: `{}`: {why}; this check does not run here",
+            file.display(),
+            keys.join(".")
+        ))
+    };
+    named_by(cluster).into_iter().filter_map(told).collect()
+}
+
+fn obstacle(
+    ReferencedFile { path, secret, .. }: &ReferencedFile,
+    secrets: &[PathBuf],
+) -> Option<String> {
+    let real = match fs::File::open(path).and_then(|_| fs::canonicalize(path)) {
+        Ok(real) => real,
+        Err(error) => return Some(format!("this node cannot read {path}: {error}")),
+    };
+    let holds = |dir: &PathBuf| fs::canonicalize(dir).is_ok_and(|dir| real.starts_with(dir));
+    let elsewhere = *secret && !secrets.iter().any(holds);
+    elsewhere.then(|| {
+        format!("this node may not send {path}: add its directory to `secrets` in the node's file")
+    })
+}
+
+/// Returns a hint if checks refer to files, which cannot be verified without `node.toml`.
+pub(crate) fn of_nodes(cluster: &Cluster) -> Option<String> {
+    let named = named_by(cluster);
+    let ReferencedFile { keys, path, .. } = named.first()?;
+    let more = match named.len() - 1 {
+        0 => String::new(),
+        more => format!(", and {more} more"),
+    };
+    Some(format!(
+        "`{}` reads {path} on every node{more}: `biplane config check node.toml` on that host says whether it can",
+        keys.join(".")
+    ))
+}

@@ -1,0 +1,354 @@
+//! `biplane config`: checks files, and changes the configuration of a running cluster.
+
+use std::path::{Path, PathBuf};
+
+use biplane_config::parse_cluster;
+use biplane_edge::api::client::{ApiError, ApiResponse};
+use biplane_edge::api::{ConfigBody, ConfigWish, ConfiguredBody};
+use biplane_kernel::controller::ConfigPlan;
+use biplane_kernel::ledger::Change;
+use clap::Subcommand;
+use serde_json::Value;
+
+use crate::client::reach::{self, Reach};
+use crate::exit::{Exit, Failure};
+use crate::output::render::{self, Table};
+use crate::setup::config_check;
+use crate::setup::toml_values;
+use crate::{Context, block_on, output, print, print_exactly, print_json, say};
+
+/// Commands on configurations.
+#[derive(Debug, Subcommand)]
+pub enum ConfigCommand {
+    /// Check files and show each error with its position. The name of a file tells its kind
+    Check {
+        /// cluster.toml, node.toml, observer.toml, gateway.toml, agent.toml or client.toml. The name must begin like one of
+        /// them
+        #[arg(required = true, value_name = "FILE")]
+        files: Vec<PathBuf>,
+    },
+    /// Print the active configuration, or an earlier one
+    Show {
+        /// Version to print [default: the active one]
+        #[arg(long, value_name = "N")]
+        version: Option<u64>,
+        /// List the stored configurations instead
+        #[arg(long, conflicts_with = "version")]
+        list: bool,
+    },
+    /// Show what a cluster file would change, without changing it
+    Diff {
+        /// The cluster file
+        #[arg(value_name = "FILE")]
+        file: PathBuf,
+    },
+    /// Activate a cluster file on all controllers. No group switches because of it
+    Apply(ApplyArgs),
+}
+
+/// Arguments of `config apply`.
+#[derive(Clone, Debug, clap::Args)]
+pub struct ApplyArgs {
+    /// The cluster file
+    #[arg(value_name = "FILE", required_unless_present = "kept")]
+    file: Option<PathBuf>,
+    /// Activate the stored configuration with this version instead of a file
+    #[arg(long, value_name = "N", conflicts_with = "file")]
+    kept: Option<u64>,
+    /// Show what would change, without changing it
+    #[arg(long)]
+    dry_run: bool,
+    /// Fail if another version than this one is active
+    #[arg(long, value_name = "N")]
+    version: Option<u64>,
+    /// Reason, stored with the configuration
+    #[arg(long, value_name = "TEXT", default_value = "")]
+    reason: String,
+}
+
+pub(crate) fn run(command: ConfigCommand, context: &Context) -> Result<Exit, Failure> {
+    match command {
+        ConfigCommand::Check { files } => config_check::run(&files, context),
+        ConfigCommand::Show { version, list } => show(version, list, context),
+        ConfigCommand::Diff { file } => {
+            let args = ApplyArgs {
+                file: Some(file),
+                kept: None,
+                dry_run: true,
+                version: None,
+                reason: String::new(),
+            };
+            apply(args, context)
+        }
+        ConfigCommand::Apply(args) => apply(args, context),
+    }
+}
+
+fn show(version: Option<u64>, list: bool, context: &Context) -> Result<Exit, Failure> {
+    let reach = Reach::open(&context.shared)?;
+    let body: ConfigBody = block_on(reach.show(&path_of(version)))??;
+    if context.shared.json {
+        print_json(&body)?;
+    } else if list {
+        print(&listed(&body));
+    } else {
+        let number = body.version;
+        print_exactly(&text_of(body)?);
+        // Give the hint only for the active version. With an earlier one, the suggested command
+        // would always fail.
+        if version.is_none() {
+            say(&format!(
+                "biplane: configuration {number}; `config apply --version {number}` fails if another one is active by then"
+            ));
+        }
+    }
+    reach.shown()
+}
+
+fn path_of(version: Option<u64>) -> String {
+    version.map_or_else(|| "/v1/config".to_owned(), |n| format!("/v1/config/{n}"))
+}
+
+async fn kept(reach: &Reach, version: Option<u64>) -> Result<ConfigBody, ApiError> {
+    reach.client.get_json(&path_of(version)).await
+}
+
+/// Returns the configuration text, or an error if the cluster has not stored it yet.
+pub(crate) fn text_of(body: ConfigBody) -> Result<String, Failure> {
+    body.text.ok_or_else(|| {
+        Failure::failed(
+            format!("the cluster has not stored the text of configuration {} yet", body.version),
+            "the leader stores it once its cluster.toml matches: check that every controller runs this version of \
+             biplane, and check `biplane status` for a file that differs",
+        )
+    })
+}
+
+fn listed(body: &ConfigBody) -> String {
+    let mut table = Table::new(&["VERSION", "ACTIVE", "BY", "WHEN", "REASON"]);
+    for (number, origin) in &body.kept {
+        let in_force = render::yes_no(*number == body.version);
+        table.row([
+            number.to_string(),
+            in_force.to_owned(),
+            origin.by.clone(),
+            origin.at.to_string(),
+            origin.reason.clone(),
+        ]);
+    }
+    table.render()
+}
+
+fn apply(args: ApplyArgs, context: &Context) -> Result<Exit, Failure> {
+    let own = args.file.as_deref().map(read_checked).transpose()?;
+    let reach = Reach::open(&context.shared)?;
+    block_on(apply_to(own, args, context, &reach))?
+}
+
+/// Reads and validates a cluster file locally, so that errors can name the file.
+fn read_checked(file: &Path) -> Result<String, Failure> {
+    let text = reach::read(file)?;
+    for warning in parse_cluster(&file.display().to_string(), &text)?.warnings {
+        say(&format!("warning: {}", render::printable(&warning)));
+    }
+    Ok(text)
+}
+
+async fn apply_to(
+    own: Option<String>,
+    args: ApplyArgs,
+    context: &Context,
+    reach: &Reach,
+) -> Result<Exit, Failure> {
+    let text = match own {
+        Some(text) => text,
+        None => text_of(kept(reach, args.kept).await?)?,
+    };
+    let base = match args.version {
+        Some(version) => version,
+        None => kept(reach, None).await?.version,
+    };
+    let mut wish = ConfigWish { text, reason: args.reason, dry_run: true };
+    let condition = base.to_string();
+    let plan: ApiResponse<ConfigPlan> =
+        reach.client.put_json_over("/v1/config", &wish, &condition).await?;
+    let plan = plan.body;
+    let json = context.shared.json;
+    if args.dry_run {
+        output(json, &plan, || planned(&plan))?;
+        return Ok(if plan.obstacle.is_none() { Exit::Done } else { Exit::Failed });
+    }
+    // If the configuration is already active, the final line is enough.
+    if !json && !plan.in_force {
+        print(&planned(&plan));
+    }
+    wish.dry_run = false;
+    let answer: ApiResponse<ConfiguredBody> =
+        reach.client.put_json_over("/v1/config", &wish, &condition).await.map_err(unsettled)?;
+    output(json, &answer.body, || done(&answer.body, plan.in_force))?;
+    Ok(Exit::Done)
+}
+
+fn unsettled(error: ApiError) -> Failure {
+    let next = "`biplane config show --list` shows it; it is safe to repeat the command";
+    Failure::in_doubt(error, "the configuration may or may not be active", next)
+}
+
+/// Formats the result of `config apply`. `before` is whether the configuration was already active.
+fn done(body: &ConfiguredBody, before: bool) -> String {
+    let ConfiguredBody { version, changed } = body;
+    if !*changed || before {
+        return format!("configuration {version} is already active: nothing has changed\n");
+    }
+    format!(
+        "configuration {version} is active. Each controller writes it to its cluster.toml, if it may and the file was not \
+         edited\n"
+    )
+}
+
+fn planned(plan: &ConfigPlan) -> String {
+    let mut text = String::new();
+    if plan.in_force {
+        text.push_str(&format!("this is configuration {}, which is active\n", plan.version));
+    } else if plan.changes.is_empty() {
+        text.push_str(&format!("no setting of configuration {} changes\n", plan.version));
+    } else {
+        text.push_str(&format!("changes to configuration {}:\n", plan.version));
+    }
+    for change in &plan.changes {
+        for line in lines(change) {
+            text.push_str(&format!("  {}\n", render::printable(&line)));
+        }
+    }
+    if plan.all > plan.changes.len() {
+        text.push_str(&format!("  and {} more\n", plan.all - plan.changes.len()));
+    }
+    let kinds =
+        plan.changes.iter().filter_map(|change| Some((group_of_kind(&change.path)?, change)));
+    for (group, change) in kinds {
+        let exclusive = change.is.as_ref().is_some_and(|is| is == "exclusive");
+        let means = if exclusive {
+            "has no service until the wait for the other plane has ended and an agent has started the service"
+        } else {
+            "is no longer started by agents, and they stop it now: start it by other means, on both planes"
+        };
+        text.push_str(&format!("warning: {group} {means} (docs/guides/exclusive-groups.md)\n"));
+    }
+    if let Some(obstacle) = &plan.obstacle {
+        text.push_str(&format!(
+            "the cluster would refuse this now: {}\n",
+            render::printable(obstacle)
+        ));
+    }
+    text
+}
+
+/// Returns the group name if `path` is `groups.NAME.kind`.
+fn group_of_kind(path: &str) -> Option<&str> {
+    path.strip_prefix("groups.")?.strip_suffix(".kind")
+}
+
+/// Formats a change in the syntax of the file. A new table is followed by its keys.
+pub(crate) fn lines(change: &Change) -> Vec<String> {
+    let Change { path, was, is, added, removed } = change;
+    let one = |line: String| vec![line];
+    match (was, is) {
+        _ if !added.is_empty() || !removed.is_empty() => {
+            let gone = removed.iter().map(|value| format!("- {}", toml_values::value(value)));
+            let new = added.iter().map(|value| format!("+ {}", toml_values::value(value)));
+            let elements: Vec<String> = gone.chain(new).collect();
+            one(format!("~ {path}: {}", elements.join(", ")))
+        }
+        (Some(was), Some(is)) => {
+            one(format!("~ {path}: {} → {}", toml_values::value(was), toml_values::value(is)))
+        }
+        (None, Some(Value::Object(table))) => {
+            let keys = toml_values::lines(table).into_iter().map(|line| format!("    {line}"));
+            std::iter::once(format!("+ {path}")).chain(keys).collect()
+        }
+        (None, Some(is)) => one(format!("+ {path}: {}", toml_values::value(is))),
+        (Some(Value::Object(_)), None) => one(format!("- {path}")),
+        (Some(was), None) => one(format!("- {path}: {}", toml_values::value(was))),
+        (None, None) => one(format!("~ {path}: same values in another order")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn change(path: &str, was: Option<Value>, is: Option<Value>) -> Change {
+        Change { path: path.to_owned(), was, is, ..Change::default() }
+    }
+
+    fn plan(changes: Vec<Change>) -> ConfigPlan {
+        let all = changes.len();
+        ConfigPlan { version: 3, changes, all, in_force: false, obstacle: None }
+    }
+
+    #[test]
+    fn plan_lists_each_change_in_file_syntax() {
+        let home = |was, is| change("groups.shop.home", was, is);
+        let services = Change {
+            added: vec![json!("pay")],
+            removed: vec![json!("cart")],
+            ..change(
+                "groups.shop.services",
+                Some(json!(["web", "cart"])),
+                Some(json!(["web", "pay"])),
+            )
+        };
+        let blog = json!({ "home": "west", "budget": { "switches": 3, "window": "1h" } });
+        let told = ConfigPlan {
+            all: 11,
+            obstacle: Some("not now".to_owned()),
+            ..plan(vec![
+                home(Some(json!("east")), Some(json!("west"))),
+                home(None, Some(json!("west"))),
+                home(Some(json!("east")), None),
+                services,
+                change("groups.blog", None, Some(blog.clone())),
+                change("groups.old", Some(blog), None),
+                change("timing.tick", Some(json!("50ms")), Some(json!("1s"))),
+                change("services.x.checks.y.args", Some(json!(["-v"])), Some(json!([]))),
+                change("planes", None, None),
+            ])
+        };
+        let expected = [
+            "changes to configuration 3:",
+            "  ~ groups.shop.home: \"east\" → \"west\"",
+            "  + groups.shop.home: \"west\"",
+            "  - groups.shop.home: \"east\"",
+            "  ~ groups.shop.services: - \"cart\", + \"pay\"",
+            "  + groups.blog",
+            "      budget = { switches = 3, window = \"1h\" }",
+            "      home = \"west\"",
+            "  - groups.old",
+            "  ~ timing.tick: \"50ms\" → \"1s\"",
+            "  ~ services.x.checks.y.args: [\"-v\"] → []",
+            "  ~ planes: same values in another order",
+            "  and 2 more",
+            "the cluster would refuse this now: not now",
+            "",
+        ];
+        assert_eq!(planned(&told), expected.join("\n"));
+        assert_eq!(planned(&plan(Vec::new())), "no setting of configuration 3 changes\n");
+    }
+
+    #[test]
+    fn already_active_configuration_is_reported_as_unchanged() {
+        let same = ConfigPlan { in_force: true, ..plan(Vec::new()) };
+        assert_eq!(planned(&same), "this is configuration 3, which is active\n");
+        let words = |changed, before| done(&ConfiguredBody { version: 3, changed }, before);
+        assert!(words(true, false).starts_with("configuration 3 is active. Each controller"));
+        for (changed, before) in [(false, true), (true, true), (false, false)] {
+            let said = words(changed, before);
+            assert!(
+                said.starts_with("configuration 3 is already active: nothing has changed"),
+                "{said}"
+            );
+        }
+    }
+}

@@ -1,0 +1,11 @@
+//! Commands that create, check and change configuration files.
+
+pub(crate) mod check_files;
+pub(crate) mod config;
+pub(crate) mod config_check;
+pub mod init;
+pub(crate) mod member_text;
+pub(crate) mod new_cluster;
+pub(crate) mod programs;
+pub(crate) mod tls_files;
+pub(crate) mod toml_values;

@@ -1,0 +1,466 @@
+//! The lifecycle of a gateway process: startup, configuration reload, handover of its listening
+//! sockets to a successor, and shutdown.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use biplane_config::{self as config, parse_gateway, text_of};
+use biplane_edge::agent::AgentStoreError;
+use biplane_edge::telemetry::Metrics;
+use biplane_gateway::{
+    Gateway, HttpMode, Predecessor, Sockets, Successor, TakeoverFault, TakeoverListener, hand_over,
+};
+use tokio::process::Command;
+use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::sync::mpsc;
+use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
+use tokio_util::sync::CancellationToken;
+
+use crate::gateway::{GatewayParts, GatewayStartError, RunningGateway};
+use crate::limits::{
+    GATEWAY_DESCRIPTORS, GATEWAY_FILES_EVERY, TAKEOVER_DIRECTORY, TAKEOVER_ROUTES,
+};
+use crate::{descriptors, service};
+
+/// The start options of a gateway process.
+#[derive(Debug)]
+pub struct GatewayStartOptions {
+    /// The path of `gateway.toml`, which is reloaded when it changes.
+    pub file: PathBuf,
+    /// Whether to take over from a process that is running with this file, if there is one.
+    pub takeover: bool,
+    /// Inherited listening sockets.
+    pub given: Sockets,
+}
+
+/// Runs a gateway until `stop` is cancelled, or until another process has taken over and this one's
+/// connections have ended.
+pub fn run(
+    begin: GatewayStartOptions,
+    settings: config::GatewaySettings,
+    metrics: Metrics,
+    stop: CancellationToken,
+) -> crate::Process<'static, GatewayStartError> {
+    Box::pin(run_until_stopped(begin, settings, metrics, stop))
+}
+
+async fn run_until_stopped(
+    begin: GatewayStartOptions,
+    settings: config::GatewaySettings,
+    metrics: Metrics,
+    stop: CancellationToken,
+) -> Result<(), GatewayStartError> {
+    let signals = Signals::catch()?;
+    // Resolve the path now, before an upgrade replaces the executable.
+    let program = own_program();
+    // Any later change of these files triggers a reload.
+    let seen = stamps(&file_names(&begin.file, &settings)).await;
+    let parts = GatewayParts::read(&settings, Some(metrics.clone()))?;
+    let needed = u64::try_from(settings.connections).unwrap_or(u64::MAX).saturating_mul(2);
+    descriptors::raise_limit("this gateway", needed.saturating_add(GATEWAY_DESCRIPTORS));
+    let GatewayStartOptions { file, takeover, given } = begin;
+    let running = start(takeover, given, parts).await?;
+    let desk = settings.data_dir.as_deref().and_then(open_desk);
+    service::ready();
+    let life =
+        GatewayProcess { file, program, metrics, settings, running, seen, distrusted: false };
+    life.until(stop, signals, desk).await;
+    Ok(())
+}
+
+/// Starts the gateway. With `takeover`, it replaces the running process.
+async fn start(
+    takeover: bool,
+    given: Sockets,
+    parts: GatewayParts,
+) -> Result<RunningGateway, GatewayStartError> {
+    let former = if takeover { request_sockets(&parts).await? } else { None };
+    let (former, mut given) = match former {
+        Some((former, sockets)) => (Some(former), sockets),
+        None => (None, given),
+    };
+    let mut running = RunningGateway::prepare(parts, &mut given)?;
+    for address in given.left() {
+        tracing::warn!(%address, "closes a socket that it was given: gateway.toml has no [[listen]] for it");
+    }
+    drop(given);
+    let Some(former) = former else {
+        running.begin();
+        let held = running.hold_leases();
+        tolerate_unusable_data_dir(&running, held)?;
+        running.make_kernel_gate().await?;
+        return Ok(running);
+    };
+    // Check this first, or no gateway would be left once the old process has let go.
+    running.can_write()?;
+    wait_for_routes(running.gateway()).await;
+    blocking(move || former.ready()).await?;
+    running.begin();
+    tracing::info!("has taken over from the previous process");
+    hold_leases_after(&mut running).await?;
+    running.make_kernel_gate().await?;
+    Ok(running)
+}
+
+/// Requests the listening sockets of the running process, if there is one.
+async fn request_sockets(
+    parts: &GatewayParts,
+) -> Result<Option<(Predecessor, Sockets)>, GatewayStartError> {
+    let dir = parts.data_dir.clone().ok_or(GatewayStartError::NoDirectory)?;
+    let name = parts.settings.name.clone();
+    let found = blocking(move || Predecessor::ask(&dir, &name)).await?;
+    if found.is_none() {
+        tracing::info!("no process of this gateway runs: there is nothing to take over");
+    }
+    Ok(found)
+}
+
+async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, TakeoverFault> + Send + 'static,
+) -> Result<T, TakeoverFault> {
+    let done = tokio::task::spawn_blocking(work).await;
+    done.unwrap_or_else(|error| Err(io::Error::other(error).into()))
+}
+
+/// Waits until every listener has a route, or until a timeout.
+async fn wait_for_routes(gateway: &Gateway) {
+    let mut changes = gateway.changes();
+    let lacking = || gateway.unknown_routes();
+    let complete = async { while !lacking().is_empty() && changes.changed().await.is_ok() {} };
+    if timeout(TAKEOVER_ROUTES, complete).await.is_err() {
+        for route in lacking() {
+            tracing::warn!(%route, "takes over without a route for one of its listeners");
+        }
+    }
+}
+
+/// Starts holding leases after a takeover. The old process unlocks the data directory once it has
+/// returned its leases.
+async fn hold_leases_after(running: &mut RunningGateway) -> Result<(), GatewayStartError> {
+    let began = Instant::now();
+    let mut told = false;
+    loop {
+        match running.hold_leases() {
+            // Meanwhile all but the exclusive groups are served.
+            Err(GatewayStartError::Kept(error @ AgentStoreError::Taken { .. })) => {
+                if began.elapsed() > TAKEOVER_DIRECTORY && !std::mem::replace(&mut told, true) {
+                    tracing::error!(
+                        "gets no leases until the earlier process releases them: {error}"
+                    );
+                }
+                tokio::time::sleep(Duration::from_millis(20)).await;
+            }
+            held => return tolerate_unusable_data_dir(running, held),
+        }
+    }
+}
+
+/// Tolerates an unusable data directory, unless a packet-filter fence is configured. The gateway
+/// then serves shared groups but no exclusive ones.
+fn tolerate_unusable_data_dir(
+    running: &RunningGateway,
+    held: Result<(), GatewayStartError>,
+) -> Result<(), GatewayStartError> {
+    match held {
+        Err(GatewayStartError::Kept(error))
+            if !running.has_kernel_gate() && !matches!(error, AgentStoreError::Taken { .. }) =>
+        {
+            tracing::error!(
+                "serves no exclusive group until `data_dir` can be used; it is tried again: {error}"
+            );
+            Ok(())
+        }
+        held => held,
+    }
+}
+
+/// Returns the path by which this executable was invoked, if it resolves to it. That path may be a
+/// symlink that later points to a newer version.
+fn own_program() -> Option<PathBuf> {
+    let own = std::env::current_exe().ok()?;
+    let called = PathBuf::from(std::env::args_os().next()?);
+    let mut places = vec![std::env::current_dir().ok()?.join(&called)];
+    if called.components().count() == 1 {
+        let path = std::env::var_os("PATH").unwrap_or_default();
+        places = std::env::split_paths(&path).map(|dir| dir.join(&called)).collect();
+    }
+    let leads_here = |place: &PathBuf| std::fs::canonicalize(place).is_ok_and(|real| real == own);
+    Some(places.into_iter().find(leads_here).unwrap_or(own))
+}
+
+/// Returns the files that the gateway's configuration depends on.
+fn file_names(file: &Path, settings: &config::GatewaySettings) -> Vec<PathBuf> {
+    let http = settings.listen.iter().filter_map(|listen| listen.http.as_ref());
+    let own = [file, &settings.ca, &settings.token];
+    own.into_iter().chain(http.flat_map(HttpMode::files)).map(Path::to_owned).collect()
+}
+
+async fn stamps(files: &[PathBuf]) -> Vec<Stamp> {
+    let stamp = |file: &PathBuf| {
+        let found = std::fs::metadata(file).ok()?;
+        Some((found.modified().ok()?, found.len()))
+    };
+    let files = files.to_vec();
+    let stamps = tokio::task::spawn_blocking(move || files.iter().map(stamp).collect());
+    stamps.await.unwrap_or_default()
+}
+
+fn open_desk(dir: &Path) -> Option<TakeoverListener> {
+    let opened = TakeoverListener::open(dir);
+    let why = |error: &io::Error| {
+        tracing::warn!("no other process can take over from this one: {}: {error}", dir.display());
+    };
+    opened.inspect_err(why).ok()
+}
+
+/// A file's modification time and size.
+type Stamp = Option<(SystemTime, u64)>;
+
+/// The signals that a gateway handles, other than those for termination.
+struct Signals {
+    /// SIGHUP.
+    reload: Signal,
+    /// SIGUSR2.
+    replace: Signal,
+}
+
+impl Signals {
+    /// Installs the handlers, so that these signals do not terminate the process.
+    fn catch() -> io::Result<Self> {
+        let reload = SignalKind::hangup();
+        let replace = SignalKind::user_defined2();
+        Ok(Self { reload: signal(reload)?, replace: signal(replace)? })
+    }
+}
+
+/// The state of a running gateway process.
+struct GatewayProcess {
+    file: PathBuf,
+    program: Option<PathBuf>,
+    metrics: Metrics,
+    /// The settings in effect.
+    settings: config::GatewaySettings,
+    running: RunningGateway,
+    /// The stamps of the configuration files when they were last read.
+    seen: Vec<Stamp>,
+    /// Whether the changed `ca` gave no access at the last attempt. That may change without a
+    /// change of the file, so it is retried.
+    distrusted: bool,
+}
+
+impl GatewayProcess {
+    async fn until(
+        mut self,
+        stop: CancellationToken,
+        mut signals: Signals,
+        desk: Option<TakeoverListener>,
+    ) {
+        let (ready, mut successors) = mpsc::channel(1);
+        let mut look = interval(GATEWAY_FILES_EVERY);
+        look.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut alive = interval(service::watched_every().unwrap_or(GATEWAY_FILES_EVERY));
+        alive.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            tokio::select! {
+                () = stop.cancelled() => break,
+                _ = alive.tick() => service::alive(),
+                Some(()) = signals.reload.recv() => {
+                    tracing::info!(signal = "SIGHUP", "reads {} again", self.file.display());
+                    self.seen = stamps(&file_names(&self.file, &self.settings)).await;
+                    service::reloading();
+                    self.distrusted = false;
+                    self.reload().await;
+                    service::ready();
+                }
+                _ = look.tick() => {
+                    let now = stamps(&file_names(&self.file, &self.settings)).await;
+                    if now != self.seen {
+                        (self.seen, self.distrusted) = (now, false);
+                        self.reload().await;
+                    } else if self.distrusted {
+                        self.reload().await;
+                    }
+                    self.running.hold_leases_again();
+                }
+                Some(()) = signals.replace.recv() => self.start_next(),
+                Some(stream) = accept_takeover_request(desk.as_ref()) => {
+                    tokio::spawn(pass_sockets(self.running.gateway_handle(), stream, ready.clone()));
+                }
+                Some(successor) = successors.recv() => {
+                    // The takeover socket's file belongs to the successor, so do not remove it.
+                    drop(desk);
+                    return self.running.hand_over(successor, &stop).await;
+                }
+            }
+        }
+        service::stopping();
+        if let Some(desk) = desk {
+            desk.close();
+        }
+        self.running.leave().await;
+    }
+
+    /// Reloads the configuration. An invalid file changes nothing.
+    async fn reload(&mut self) {
+        let file = self.file.clone();
+        let metrics = self.metrics.clone();
+        let read = tokio::task::spawn_blocking(move || read(&file, metrics)).await;
+        let read =
+            read.unwrap_or_else(|error| Err(format!("reading it ended in a panic: {error}")));
+        let told = std::mem::take(&mut self.distrusted);
+        let read = match read {
+            Ok((settings, parts)) => {
+                let tried = self.running.may_trust(&parts).await;
+                self.distrusted = tried.is_err();
+                tried.map(|()| (settings, parts))
+            }
+            Err(why) => Err(why),
+        };
+        if told && self.distrusted {
+            return;
+        }
+        let changed = match read {
+            Ok((settings, parts)) => {
+                let changed = self.running.change(parts).await.map_err(|error| error.to_string());
+                changed.map(|()| settings)
+            }
+            Err(why) => Err(why),
+        };
+        let file = self.file.display();
+        match changed {
+            Ok(settings) => {
+                let later = needs_restart(&self.settings, &settings);
+                if !later.is_empty() {
+                    let keys = later.join(", ");
+                    // A new process finds this one through the data directory.
+                    let how = if later.contains(&"data_dir") {
+                        "stop this one, and start it again"
+                    } else {
+                        "`biplane gateway --takeover`, or SIGUSR2 to this one"
+                    };
+                    tracing::warn!("{file}: a change of {keys} needs a new process: {how}");
+                }
+                let listeners = settings.listen.len();
+                tracing::info!(listeners, "reloaded {file}");
+                service::status("");
+                // Keys that need a restart keep their values from startup.
+                let config::GatewaySettings {
+                    name, admin, host, data_dir, kernel_gate, log, ..
+                } = self.settings.clone();
+                self.settings = config::GatewaySettings {
+                    name,
+                    admin,
+                    host,
+                    data_dir,
+                    kernel_gate,
+                    log,
+                    ..settings
+                };
+            }
+            Err(why) => {
+                service::status(&format!("{file} is not used: {why}"));
+                tracing::error!("{file} is not used, and nothing has changed: {why}");
+            }
+        }
+    }
+
+    /// Spawns a successor that takes over. If the executable was replaced, the successor runs the
+    /// new version.
+    fn start_next(&self) {
+        tracing::info!(signal = "SIGUSR2", "starts a process that takes over");
+        let Some(program) = &self.program else {
+            return tracing::error!(
+                "cannot start it: this process does not know its program's file"
+            );
+        };
+        match successor(program).spawn() {
+            Ok(mut next) => {
+                tokio::spawn(async move {
+                    match next.wait().await {
+                        // The successor took over, and was later replaced in turn.
+                        Ok(ended) if ended.success() => {}
+                        ended => tracing::error!(
+                            ?ended,
+                            "the process that was to take over has ended: this one keeps running"
+                        ),
+                    }
+                });
+            }
+            Err(error) => tracing::error!("cannot start {}: {error}", program.display()),
+        }
+    }
+}
+
+/// Returns this process's command line with `--takeover` added.
+fn successor(program: &Path) -> Command {
+    let mut command = Command::new(program);
+    let mut args = std::env::args_os().skip(1);
+    while let Some(arg) = args.next() {
+        // Drop `--parent`, because the successor must outlive this process.
+        if arg == "--parent" {
+            args.next();
+        } else if arg != "--takeover" && !arg.as_encoded_bytes().starts_with(b"--parent=") {
+            command.arg(arg);
+        }
+    }
+    // The service manager's watchdog must follow the main process, whose PID changes.
+    command.arg("--takeover").env_remove("WATCHDOG_PID");
+    command
+}
+
+/// Passes the sockets to a requesting process, and sends it to `ready` once it is ready.
+async fn pass_sockets(
+    gateway: Arc<Gateway>,
+    stream: std::os::unix::net::UnixStream,
+    ready: mpsc::Sender<Successor>,
+) {
+    let name = gateway.report().gateway;
+    let sockets = gateway.sockets();
+    drop(gateway);
+    match blocking(move || hand_over(stream, &name, &sockets)).await {
+        Ok(successor) => {
+            let _ = ready.send(successor).await;
+        }
+        Err(error) => {
+            tracing::warn!(
+                "a process asked to take over and did not: {error}; this one keeps running"
+            );
+        }
+    }
+}
+
+async fn accept_takeover_request(
+    desk: Option<&TakeoverListener>,
+) -> Option<std::os::unix::net::UnixStream> {
+    match desk {
+        Some(desk) => desk.next().await.ok(),
+        None => std::future::pending().await,
+    }
+}
+
+fn read(file: &Path, metrics: Metrics) -> Result<(config::GatewaySettings, GatewayParts), String> {
+    let name = file.display().to_string();
+    let bytes = std::fs::read(file).map_err(|error| error.to_string())?;
+    let text = text_of(&name, bytes).map_err(|faults| faults.to_string())?;
+    let settings = parse_gateway(file, &text).map_err(|faults| faults.to_string())?;
+    let parts = GatewayParts::read(&settings, Some(metrics)).map_err(|error| error.to_string())?;
+    Ok((settings, parts))
+}
+
+/// Returns the changed keys that take effect only in a new process.
+fn needs_restart(
+    old: &config::GatewaySettings,
+    new: &config::GatewaySettings,
+) -> Vec<&'static str> {
+    let differ = [
+        ("name", old.name != new.name),
+        ("admin", old.admin != new.admin),
+        ("host", old.host != new.host),
+        ("data_dir", old.data_dir != new.data_dir),
+        ("[kernel_gate]", old.kernel_gate != new.kernel_gate),
+        ("[log]", old.log != new.log),
+    ];
+    differ.into_iter().filter_map(|(key, differs)| differs.then_some(key)).collect()
+}

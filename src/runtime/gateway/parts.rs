@@ -1,0 +1,140 @@
+//! Loads the settings and credentials that a gateway needs to start.
+
+use std::fmt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use biplane_config as config;
+use biplane_edge::agent::AgentStoreError;
+use biplane_edge::api::PartyKind;
+use biplane_edge::api::client::ApiClient;
+use biplane_edge::identity::{IdentityError, Trust, trusting_client_tls};
+use biplane_edge::kernel_gate::{GateError, GateSettings};
+use biplane_edge::telemetry::Metrics;
+use biplane_gateway::{GatewayError, GatewaySettings, StoredRoutes, TakeoverFault};
+use biplane_kernel::domain::{Address, HostName, Incarnation};
+
+use crate::holder_client::credential;
+
+/// A gateway's settings, with the contents of all files that they name.
+#[derive(Clone)]
+pub struct GatewayParts {
+    /// The proxy's settings. The incarnation is set at startup.
+    pub settings: GatewaySettings,
+    /// The controllers' API addresses.
+    pub controllers: Vec<Address>,
+    /// TLS settings that trust the cluster's CA. `None` means plain HTTP, for tests only.
+    pub tls: Option<Arc<rustls::ClientConfig>>,
+    /// The CA certificates behind `tls`.
+    pub trust: Trust,
+    /// The API token.
+    pub token: String,
+    /// Advice for the operator in case the token is refused.
+    pub credential: String,
+    /// The packet-filter fence, which lets traffic through this host only under a lease.
+    pub kernel_gate: Option<GateSettings>,
+    /// The host name that fencing devices use. Defaults to the gateway's name.
+    pub host: Option<HostName>,
+    /// The directory for the last routes and the record of earlier runs.
+    pub data_dir: Option<PathBuf>,
+    /// The contents of the CA file.
+    pub authority: String,
+    /// Time that open connections get to finish at shutdown.
+    pub stop_timeout: Duration,
+    /// Time that open connections get to finish after another process has taken over.
+    pub drain_timeout: Duration,
+    /// The process's metrics, if it has any.
+    pub metrics: Option<Metrics>,
+}
+
+impl fmt::Debug for GatewayParts {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("GatewayParts")
+            .field("settings", &self.settings)
+            .field("controllers", &self.controllers)
+            .finish_non_exhaustive()
+    }
+}
+
+impl GatewayParts {
+    /// Reads the CA certificate and the token.
+    pub fn read(
+        settings: &config::GatewaySettings,
+        metrics: Option<Metrics>,
+    ) -> Result<Self, GatewayStartError> {
+        let carried = GatewaySettings {
+            listeners: settings.listen.clone(),
+            admin: Some(settings.admin),
+            connect_timeout: settings.connect_timeout,
+            connections: settings.connections,
+            ..GatewaySettings::new(settings.name.clone(), Incarnation::default())
+        };
+        let text = |path: &Path| {
+            let file = path.display().to_string();
+            std::fs::read_to_string(path)
+                .map_err(|error| IdentityError::File { file, why: error.to_string() })
+        };
+        let token = text(&settings.token)?;
+        let authority = text(&settings.ca)?;
+        let trust = Trust::parse(&settings.ca, authority.as_bytes())?;
+        Ok(Self {
+            settings: carried,
+            controllers: settings.controllers.clone(),
+            tls: Some(trusting_client_tls(&trust)?),
+            trust,
+            authority,
+            token: token.trim_start_matches('\u{feff}').trim().to_owned(),
+            credential: credential(&settings.token, "gateway.toml", settings.name.as_str()),
+            kernel_gate: settings.kernel_gate.clone(),
+            host: settings.host.clone(),
+            data_dir: settings.data_dir.clone(),
+            stop_timeout: settings.stop_timeout,
+            drain_timeout: settings.drain_timeout,
+            metrics,
+        })
+    }
+
+    /// Returns an API client with these credentials.
+    pub(crate) fn client(&self) -> ApiClient {
+        let Self { controllers, tls, trust, token, credential, .. } = self.clone();
+        ApiClient::new(controllers, tls, token)
+            .with_credential(credential)
+            .trusting(trust)
+            .acting_as(PartyKind::Gateway, self.settings.name.as_str())
+    }
+
+    /// Returns the file of stored routes, if there is a data directory.
+    pub(crate) fn stored(&self) -> Option<StoredRoutes> {
+        let dir = self.data_dir.as_ref()?;
+        Some(StoredRoutes::new(dir, self.authority.as_bytes()))
+    }
+}
+
+/// An error that prevents a gateway from starting.
+#[derive(Debug, thiserror::Error)]
+pub enum GatewayStartError {
+    /// The CA certificate or the token cannot be read.
+    #[error(transparent)]
+    Identity(#[from] IdentityError),
+    /// The proxy cannot start, for example because a port is taken.
+    #[error(transparent)]
+    Gateway(#[from] GatewayError),
+    /// The packet-filter fence cannot be set up.
+    #[error(transparent)]
+    Gate(#[from] GateError),
+    /// The data directory cannot be used.
+    #[error("cannot use `data_dir`: {0}")]
+    Kept(#[from] AgentStoreError),
+    /// Signal handlers cannot be installed.
+    #[error("cannot catch signals: {0}")]
+    Signals(#[from] std::io::Error),
+    /// The takeover failed, and the old process keeps running.
+    #[error("cannot take over: {0}")]
+    Takeover(#[from] TakeoverFault),
+    /// A takeover needs a data directory to find the running process.
+    #[error(
+        "--takeover needs `data_dir` in gateway.toml: the new process finds the running one there"
+    )]
+    NoDirectory,
+}

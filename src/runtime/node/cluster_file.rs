@@ -1,0 +1,130 @@
+//! Watches this controller's cluster file. A changed file is read only to report whether it differs
+//! from the active configuration. After a configuration change through the log, the controller
+//! rewrites the file, unless an operator has edited it meanwhile.
+
+use std::fs::{self, File};
+use std::io::{self, Write as _};
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use biplane_config::{parse_cluster, text_of};
+use biplane_kernel::controller::View;
+use biplane_kernel::ledger::{Cluster, Ledger};
+use tokio::sync::watch;
+
+use crate::limits::CLUSTER_FILE_EVERY;
+use crate::node::inbox::Inbox;
+
+type Views = watch::Receiver<Option<Arc<View>>>;
+
+/// A file's modification time and size.
+type Stamp = Option<(SystemTime, u64)>;
+
+/// The result of checking the cluster file.
+enum ClusterFileCheck {
+    /// The configuration in the file.
+    Parsed(Arc<Cluster>),
+    /// The file held an earlier configuration, and was updated to this version.
+    Written(u64),
+    /// The file holds an earlier configuration and cannot be written. Carries the active
+    /// configuration and the error.
+    Behind(Arc<Cluster>, String),
+}
+
+/// Polls the file and notifies the kernel when it changes. Runs until the future is dropped.
+pub(crate) async fn watch(file: PathBuf, inbox: Inbox, views: Views) {
+    let mut turn = tokio::time::interval(CLUSTER_FILE_EVERY);
+    turn.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    let mut last = (stamp(&file).await, 0);
+    loop {
+        turn.tick().await;
+        // Without a quorum, this controller's configuration may be stale.
+        let in_touch = views.borrow().clone().filter(|view| {
+            // A replaced controller is not in the new file, and may still be needed.
+            view.in_quorum && !view.ledger.members().retired.contains_key(&view.member)
+        });
+        let Some(ledger) = in_touch.map(|view| Arc::clone(&view.ledger)) else { continue };
+        let now = (stamp(&file).await, ledger.config_version());
+        if now == last {
+            continue;
+        }
+        last = now;
+        let path = file.clone();
+        let found = tokio::task::spawn_blocking(move || check_and_update(&path, &ledger)).await;
+        let shown = file.display();
+        match found {
+            Ok(Ok(ClusterFileCheck::Parsed(cluster))) => inbox.cluster_file(cluster),
+            Ok(Ok(ClusterFileCheck::Written(version))) => {
+                tracing::info!(
+                    "{shown} was updated to configuration {version}, which is now in force"
+                );
+                // Read the new file on the next tick.
+                last.0 = None;
+            }
+            Ok(Ok(ClusterFileCheck::Behind(in_force, why))) => {
+                tracing::info!(
+                    "{shown} holds an older configuration and cannot be updated ({why}): the cluster's configuration stays in force"
+                );
+                inbox.cluster_file(in_force);
+            }
+            Ok(Err(why)) => tracing::warn!("the changed cluster file {shown} is not used: {why}"),
+            Err(error) => {
+                tracing::error!(%error, "reading the cluster file ended in a panic: this is a bug")
+            }
+        }
+    }
+}
+
+async fn stamp(file: &Path) -> Stamp {
+    let found = tokio::fs::metadata(file).await.ok()?;
+    Some((found.modified().ok()?, found.len()))
+}
+
+fn check_and_update(file: &Path, ledger: &Ledger) -> Result<ClusterFileCheck, String> {
+    let name = file.display().to_string();
+    let bytes = fs::read(file).map_err(|error| error.to_string())?;
+    let text = text_of(&name, bytes).map_err(|faults| faults.to_string())?;
+    let read = |text: &str| {
+        let checked = parse_cluster(&name, text).map_err(|faults| faults.to_string())?;
+        Ok::<_, String>(Arc::new(checked.cluster))
+    };
+    let Some(newer) = newer(file, &text, ledger) else {
+        return read(&text).map(ClusterFileCheck::Parsed);
+    };
+    match replace(file, newer) {
+        Ok(()) => Ok(ClusterFileCheck::Written(ledger.config_version())),
+        Err(error) => Ok(ClusterFileCheck::Behind(read(newer)?, error.to_string())),
+    }
+}
+
+/// Returns the active configuration's text if the file holds an earlier configuration and has not
+/// been modified since the change.
+fn newer<'a>(file: &Path, text: &str, ledger: &'a Ledger) -> Option<&'a str> {
+    let kept = ledger.configs();
+    let in_force = kept.get(&ledger.config_version())?;
+    let earlier = kept.values().any(|earlier| earlier.at < in_force.at && earlier.text == text);
+    let changed = fs::metadata(file).and_then(|found| found.modified()).ok()?;
+    let changed = changed.duration_since(UNIX_EPOCH).ok()?.as_millis();
+    let untouched = changed < u128::from(in_force.at.0);
+    (text != in_force.text && earlier && untouched).then_some(in_force.text.as_str())
+}
+
+/// Replaces the file atomically, preserving its owner and mode.
+fn replace(file: &Path, text: &str) -> io::Result<()> {
+    let file = fs::canonicalize(file)?;
+    let next = file.with_extension(format!("new-{}", std::process::id()));
+    let before = fs::metadata(&file)?;
+    let written = File::create(&next).and_then(|mut to| {
+        to.write_all(text.as_bytes())?;
+        to.set_permissions(before.permissions())?;
+        let user = before.uid();
+        let group = before.gid();
+        std::os::unix::fs::fchown(&to, Some(user), Some(group))?;
+        to.sync_all()
+    });
+    written.and_then(|()| fs::rename(&next, &file)).inspect_err(|_| {
+        let _ = fs::remove_file(&next);
+    })
+}

@@ -1,0 +1,55 @@
+//! Starts a controller's pull interfaces on their own threads.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use biplane_edge::names::Names;
+use biplane_edge::pull::{Interfaces, bind};
+use tokio_util::task::AbortOnDropHandle;
+
+use crate::node::api_threads::ApiThreads;
+use crate::node::parts::NodeParts;
+use crate::node::routes::RouteFeed;
+use crate::node::shell::Shell;
+use crate::node::{Listener, NodeError};
+
+/// The running pull interfaces. They end soon after this is dropped.
+#[derive(Debug)]
+pub(crate) struct Pull {
+    _threads: ApiThreads,
+    _feed: AbortOnDropHandle<()>,
+}
+
+/// Starts the pull interfaces. Returns `None` if `node.toml` has no `[pull]`.
+pub(crate) fn start(
+    parts: &NodeParts,
+    shell: &Shell,
+    names: Names,
+) -> Result<Option<Pull>, NodeError> {
+    let Some(settings) = &parts.pull else { return Ok(None) };
+    let (feed, snapshots) = RouteFeed::new(shell, parts.certificates.follow.clone());
+    let networks = settings.allow.clone();
+    let allows = move |client: IpAddr| {
+        networks.is_empty() || networks.iter().any(|network| network.contains(client))
+    };
+    let interfaces = Interfaces::new(snapshots, Box::new(allows), settings.overlap, names);
+    let threads = ApiThreads::start().map_err(NodeError::PullThreads)?;
+    // A tokio listener is bound to the runtime in which it is created.
+    let entered = threads.handle().enter();
+    let listen = |listener, address| {
+        bind(address).map_err(|error| NodeError::Listen { listener, address, error })
+    };
+    if let Some(address) = settings.http {
+        tokio::spawn(Arc::clone(&interfaces).serve_http(listen(Listener::PULL_HTTP, address)?));
+    }
+    if let Some(address) = settings.agent_check {
+        tokio::spawn(interfaces.serve_agent_check(listen(Listener::AGENT_CHECK, address)?));
+    }
+    drop(entered);
+    tracing::info!(
+        http = settings.http.map(tracing::field::display),
+        agent_check = settings.agent_check.map(tracing::field::display),
+        "pull interfaces started"
+    );
+    Ok(Some(Pull { _threads: threads, _feed: AbortOnDropHandle::new(tokio::spawn(feed.run())) }))
+}

@@ -1,0 +1,56 @@
+//! Writes a backup before a ruleset is raised. After the raise, that backup is the only way to
+//! downgrade.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use biplane_edge::storage::{read_backup, write_whole};
+use biplane_kernel::controller::View;
+use biplane_kernel::ledger::{Backup, Ledger};
+use tokio::sync::watch;
+
+use crate::clock::Clock;
+
+/// Writes the backup into the data directory once every member supports a newer ruleset, and again
+/// with the last state before the raise. Runs until the controller stops.
+pub(crate) async fn keep(data_dir: PathBuf, mut views: watch::Receiver<Option<Arc<View>>>) {
+    let mut before: Option<Arc<View>> = None;
+    while views.changed().await.is_ok() {
+        let Some(view) = views.borrow_and_update().clone() else { continue };
+        let ruleset = view.ledger.ruleset();
+        let was = before.replace(Arc::clone(&view));
+        let (next, ledger) = match (was, view.upgrade.ready) {
+            // The first raise of a new cluster has no older version to return to.
+            (Some(was), _) if (2..ruleset).contains(&was.ledger.ruleset()) => {
+                (ruleset, Arc::clone(&was.ledger))
+            }
+            (was, Some((next, _)))
+                if next > ruleset && was.as_ref().is_none_or(|was| was.upgrade.ready.is_none()) =>
+            {
+                (next, Arc::clone(&view.ledger))
+            }
+            _ => continue,
+        };
+        let file = data_dir.join(format!("before-ruleset-{next}.backup"));
+        // `write` logs its own failure.
+        let _ = tokio::task::spawn_blocking(move || write(&file, Ledger::clone(&ledger))).await;
+    }
+}
+
+fn write(file: &Path, ledger: Ledger) {
+    let Some(backup) = Backup::of(ledger, Clock.wall()) else { return };
+    // A restarted process reapplies old entries, which must not overwrite a newer backup.
+    if read_backup(file).is_ok_and(|kept| kept.header.index >= backup.header.index) {
+        return;
+    }
+    let file_name = file.display();
+    let ruleset = backup.header.ruleset;
+    match write_whole(file, &backup.to_bytes()) {
+        Ok(()) => {
+            tracing::info!("wrote {file_name}: a backup under ruleset {ruleset}, for a downgrade")
+        }
+        Err(error) => tracing::error!(
+            "cannot write {file_name}: {error}. Run `biplane backup FILE` before the upgrade is finished"
+        ),
+    }
+}

@@ -1,0 +1,45 @@
+//! Runs a controller's backups, and reports backup problems and old controllers to its kernel.
+
+use std::sync::Arc;
+
+use biplane_edge::telemetry::names::{RULESET as IN_FORCE, RULESET_KNOWN};
+use biplane_kernel::controller::UpkeepReport;
+use biplane_kernel::ledger::RULESET;
+use tokio_util::task::AbortOnDropHandle;
+
+use crate::limits::UPKEEP_EVERY;
+use crate::node::backups::Backups;
+use crate::node::learned;
+use crate::node::parts::NodeParts;
+use crate::node::raise_backup;
+use crate::node::shell::Shell;
+
+/// Starts the tasks. They end when the handles are dropped.
+pub(crate) fn start(parts: &NodeParts, shell: &Shell) -> Vec<AbortOnDropHandle<()>> {
+    let cluster = parts.cluster.name.as_str();
+    let member = parts.member.name.as_str();
+    let backups = parts.backup.clone().map(|it| Arc::new(Backups::new(it, cluster, member)));
+    let schedule = backups.clone().map(|backups| tokio::spawn(backups.run(shell.backend())));
+    let before_raise = tokio::spawn(raise_backup::keep(parts.data_dir.clone(), shell.view()));
+    let compared = tokio::spawn(learned::keep(parts.data_dir.clone(), shell.view()));
+    let inbox = shell.inbox();
+    let views = shell.view();
+    let lineages = shell.transport().lineages();
+    let tell = tokio::spawn(async move {
+        metrics::gauge!(RULESET_KNOWN).set(RULESET);
+        let mut told = UpkeepReport::default();
+        loop {
+            tokio::time::sleep(UPKEEP_EVERY).await;
+            if let Some(view) = views.borrow().as_ref() {
+                metrics::gauge!(IN_FORCE).set(view.ledger.ruleset());
+            }
+            let backup = backups.as_ref().and_then(|backups| backups.trouble());
+            let report = UpkeepReport { backup, old_controllers: lineages.old_controllers() };
+            if report != told {
+                inbox.upkeep(report.clone());
+                told = report;
+            }
+        }
+    });
+    schedule.into_iter().chain([before_raise, compared, tell]).map(AbortOnDropHandle::new).collect()
+}
