@@ -4,7 +4,7 @@
     clippy::disallowed_types,
     clippy::disallowed_methods,
     clippy::float_arithmetic,
-    reason = "programs for people: they print, and they wait on real clocks"
+    reason = "commands print their output and wait on real clocks"
 )]
 
 mod audit;

@@ -4,7 +4,7 @@
     clippy::disallowed_types,
     clippy::disallowed_methods,
     clippy::float_arithmetic,
-    reason = "this is where the outside world is touched: clocks, sleeps and hash maps are allowed here"
+    reason = "the I/O layer may use real clocks, sleeps and hash maps"
 )]
 
 pub mod actuate;

@@ -41,7 +41,7 @@ pub(crate) fn describe(status: ExitStatus) -> String {
 /// A running program and its process group. Dropping it kills the group, unless the program has
 /// been waited for.
 pub(crate) struct Group {
-    /// The leader of the group.
+    /// The leader of the process group.
     pub(crate) child: Child,
 }
 
@@ -57,10 +57,10 @@ impl Group {
         Pid::from_raw(i32::try_from(self.child.id()?).ok()?)
     }
 
-    /// Kills the group. Does nothing once the program has been waited for.
+    /// Kills the process group. Does nothing once the program has been waited for.
     pub(crate) fn kill(&self) {
         if let Some(pid) = self.pid() {
-            // The group may be empty already.
+            // The process group may be empty already.
             let _ = kill_process_group(pid, Signal::KILL);
         }
     }
@@ -69,7 +69,7 @@ impl Group {
     /// not reap the program, so [`Self::kill`] still reaches the group.
     #[allow(
         deprecated,
-        reason = "its successor is unsafe, for descriptors that others may close; nobody closes this one"
+        reason = "the replacement is unsafe because a descriptor may be closed; this one is owned"
     )]
     pub(crate) fn exit(&self) -> io::Result<AsyncFd<OwnedFd>> {
         let pid = self.pid().ok_or(io::ErrorKind::NotFound)?;

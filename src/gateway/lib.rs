@@ -13,7 +13,7 @@
 #![allow(
     clippy::disallowed_types,
     clippy::disallowed_methods,
-    reason = "like the edge, it touches the outside world: clocks and sleeps are allowed here"
+    reason = "the gateway does I/O, so it may use real clocks and sleeps"
 )]
 
 mod admin;

@@ -1,7 +1,7 @@
 //! Macros that declare a fieldless enum together with the list of its variants and their names, so
 //! that neither can miss a variant.
 
-/// Declares an enum and `ALL`.
+/// Declares an enum with a constant `ALL` that lists its variants.
 #[macro_export]
 macro_rules! listed {
     ($(#[$meta:meta])* $vis:vis enum $name:ident { $($(#[$doc:meta])* $variant:ident $(= $number:literal)?,)* }) => {
@@ -15,7 +15,8 @@ macro_rules! listed {
     };
 }
 
-/// Declares an enum with `Variant = "name"` lines, and `ALL`, `as_str`, `from_name` and `Display`.
+/// Declares an enum from `Variant = "name"` lines, and generates `ALL`, `as_str`, `from_name` and
+/// `Display` for it.
 #[macro_export]
 macro_rules! labelled {
     ($(#[$meta:meta])* $vis:vis enum $name:ident { $($(#[$doc:meta])* $variant:ident = $text:literal,)* }) => {
@@ -41,7 +42,8 @@ macro_rules! labelled {
     };
 }
 
-/// Like [`labelled`], for an enum that derives `Serialize` or `Deserialize`: it is stored and sent under the same names.
+/// Like [`labelled`], for an enum that derives `Serialize` or `Deserialize`. The same names are
+/// used for serialisation.
 #[macro_export]
 macro_rules! named {
     ($(#[$meta:meta])* $vis:vis enum $name:ident { $($(#[$doc:meta])* $variant:ident = $text:literal,)* }) => {

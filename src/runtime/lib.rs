@@ -4,7 +4,7 @@
     clippy::disallowed_types,
     clippy::disallowed_methods,
     clippy::float_arithmetic,
-    reason = "the shell around the kernel: real clocks, real entropy"
+    reason = "the runtime supplies real time and randomness to the kernel"
 )]
 
 pub mod agent;

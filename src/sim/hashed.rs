@@ -31,11 +31,11 @@ impl Digest {
     }
 }
 
-/// A digest that is written to.
+/// A serde serializer that writes into a digest.
 struct Hashed<'a>(&'a mut Digest);
 
 impl Hashed<'_> {
-    /// With what a value of several parts begins with.
+    /// Hashes the first word of a compound value: `BEGIN`, or the index of its variant.
     const fn begun(self, word: u64) -> Self {
         self.0.word(word);
         self
@@ -51,7 +51,7 @@ impl fmt::Write for Hashed<'_> {
 
 type Done = Result<(), fmt::Error>;
 
-/// The numbers that fit into a word.
+/// Implements the methods for types that convert to `u64` without loss.
 macro_rules! words {
     ($($name:ident $kind:ty),*) => {
         $(fn $name(self, value: $kind) -> Done {
@@ -61,7 +61,7 @@ macro_rules! words {
     };
 }
 
-/// The signed ones: their bits, as those of 64.
+/// Implements the methods for signed integers, which are sign-extended to 64 bits.
 macro_rules! signed_words {
     ($($name:ident $kind:ty),*) => {
         $(fn $name(self, value: $kind) -> Done {
@@ -188,13 +188,14 @@ impl Serializer for Hashed<'_> {
         self.serialize_tuple_variant(name, index, variant, len)
     }
 
-    /// As postcard does: what has a form for people and one for programs takes the second.
+    /// Selects the compact form of types that also have a readable one, as postcard does.
     fn is_human_readable(&self) -> bool {
         false
     }
 }
 
-/// The parts of a value whose length its type or an end tells.
+/// Implements the traits for sequences and tuples. Only a sequence needs an end marker, because a
+/// tuple's type fixes its length.
 macro_rules! parts {
     ($($kind:ident $part:ident $end:expr),*) => {
         $(impl $kind for Hashed<'_> {
@@ -240,7 +241,8 @@ impl SerializeMap for Hashed<'_> {
     }
 }
 
-/// A field is known by its place: one that is left out because it holds nothing leaves a mark there.
+/// Implements the traits for structs. Fields are identified by position, not by name, so an omitted
+/// field is hashed as `LEFT_OUT`.
 macro_rules! fields {
     ($($kind:ident),*) => {
         $(impl $kind for Hashed<'_> {

@@ -4,7 +4,7 @@
 #![allow(
     clippy::disallowed_types,
     clippy::disallowed_methods,
-    reason = "it reads files; the kernel inside gets its time from them"
+    reason = "replay does file I/O; its kernel takes time from the journal"
 )]
 
 mod replay;

@@ -145,7 +145,7 @@ fn live(trio: &mut Trio, life: &mut Workload, hours: u64, changes: u64) -> Vec<S
         let (memory, sizes) = trio.take_seen();
         let sample = Sample { memory, sizes };
         let Sizes { store, snapshot, entries, audit, journal } = sample.sizes;
-        #[expect(clippy::cast_precision_loss, reason = "a figure for people")]
+        #[expect(clippy::cast_precision_loss, reason = "only for the report")]
         let hour = (hours as usize * place) as f64 / SAMPLES as f64;
         println!(
             "    {hour:5.2} {:10} {:10} {:13} {entries:8} {:10} {:12} {:8}",

@@ -102,7 +102,7 @@ fn one(cluster: &mut Cluster, (load, of_leader): (Load, bool), rounds: usize, ac
     let before = asked(cluster, loaded, load);
     let began = Instant::now();
     let under_load = judged(&usual, cluster, loaded, other);
-    #[expect(clippy::cast_precision_loss, reason = "a figure for people")]
+    #[expect(clippy::cast_precision_loss, reason = "only for the report")]
     let rate = (asked(cluster, loaded, load) - before) as f64 / began.elapsed().as_secs_f64();
     println!("    answers in a second: {rate:.0}; {}", bearing.saw());
     under_load.iter().for_each(|line| println!("    {line}"));

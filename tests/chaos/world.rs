@@ -49,7 +49,7 @@ pub(crate) struct World {
 
 /// How often each node was killed, followed by the count for the gateway.
 pub(crate) type KillCounts = Arc<[AtomicU64; 4]>;
-/// The gateway's index in `Lives`.
+/// The gateway's index in `KillCounts`.
 pub(crate) const GATEWAY: usize = 3;
 
 /// Returns the address of a node's API.

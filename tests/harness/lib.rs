@@ -1,4 +1,5 @@
-//! What the tests and campaigns share to run real clusters. It uses no crate of the product, so changes there do not rebuild it.
+//! Helpers with which tests and campaigns run real clusters. This crate depends on none of the
+//! product's crates, so changes to them do not rebuild it.
 
 #![allow(
     clippy::disallowed_types,

@@ -7,7 +7,7 @@
     clippy::unwrap_used,
     clippy::unwrap_in_result,
     clippy::print_stdout,
-    reason = "tests watch real processes on a real clock, and a failed step is the end of a test"
+    reason = "tests watch real processes on a real clock, and panic when a step fails"
 )]
 
 mod alerts;

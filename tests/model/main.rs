@@ -20,7 +20,7 @@
     clippy::disallowed_methods,
     clippy::print_stdout,
     clippy::print_stderr,
-    reason = "it is a program, prints what it found, and tells how long it took"
+    reason = "this program prints its findings and measures its running time"
 )]
 
 mod book;

@@ -16,7 +16,7 @@
     clippy::print_stderr,
     clippy::disallowed_types,
     clippy::disallowed_methods,
-    reason = "it is a program, prints a table, and tells how long it took"
+    reason = "this program prints a table and measures its running time"
 )]
 
 mod hunt;

@@ -105,7 +105,7 @@ pub struct Reconciler {
     wanted: Option<Arc<Wanted>>,
     state: State,
     confirmed: Option<Epoch>,
-    /// The newest epoch that the target was seen to have, even if its stamp was removed since.
+    /// The newest epoch read from the target, even if its stamp has since been removed.
     highest: Option<Epoch>,
     /// The precondition of the next write.
     seen: Option<Observed>,

@@ -41,7 +41,7 @@ pub(super) fn kill_group(leader: u32) {
     // 0 and 1 are never the process group of a hook.
     let leader = i32::try_from(leader).ok().filter(|leader| *leader > 1).and_then(Pid::from_raw);
     if let Some(leader) = leader {
-        // The group may be empty already.
+        // The process group may be empty already.
         let _ = kill_process_group(leader, Signal::KILL);
     }
 }

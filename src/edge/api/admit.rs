@@ -189,7 +189,7 @@ async fn enter(
 /// The access that a role has to a route.
 enum Allowed {
     Everything,
-    /// Only a dry run. Any other request gets this refusal.
+    /// Only dry runs are allowed. Any other request is refused with `otherwise`.
     DryRun {
         otherwise: Problem,
     },

@@ -55,7 +55,7 @@ struct SinceQuery {
     #[serde(default)]
     #[expect(
         dead_code,
-        reason = "a watch is always from this node; known here, so that it is not refused"
+        reason = "accepted but ignored, because a watch always reads this node's own state"
     )]
     stale: bool,
 }

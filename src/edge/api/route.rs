@@ -20,7 +20,7 @@ pub(super) struct Shape {
     pub(super) schema: fn(&mut schemars::SchemaGenerator) -> schemars::Schema,
 }
 
-#[cfg_attr(not(test), expect(clippy::extra_unused_type_parameters, reason = "no schemas"))]
+#[cfg_attr(not(test), expect(clippy::extra_unused_type_parameters, reason = "used in tests"))]
 const fn shape<T: JsonSchema>() -> Shape {
     Shape {
         #[cfg(test)]
@@ -29,7 +29,7 @@ const fn shape<T: JsonSchema>() -> Shape {
 }
 
 /// An API route: a method and a path, with their handler and documentation.
-#[cfg_attr(not(test), expect(dead_code, reason = "a test writes the document"))]
+#[cfg_attr(not(test), expect(dead_code, reason = "only the OpenAPI test reads some fields"))]
 pub struct Route {
     /// The method. `GET` includes `HEAD`.
     pub method: &'static str,

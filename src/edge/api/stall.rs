@@ -1,4 +1,4 @@
-//! A stream whose writes may not stall for ever.
+//! A write timeout for streams whose peer has stopped reading.
 
 use std::future::Future as _;
 use std::io;

@@ -41,7 +41,7 @@ pub(super) enum ServerReply {
     Unknown {
         /// Whether any server timed out.
         silent: bool,
-        /// Each server's reason.
+        /// The reason why each server failed.
         why: String,
     },
 }

@@ -1,4 +1,4 @@
-//! Tests whether an endpoint accepts connections, without its program seeing one.
+//! Tests whether an endpoint accepts connections, without the server process seeing one.
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;

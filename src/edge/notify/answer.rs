@@ -100,7 +100,7 @@ mod tests {
 
     use super::*;
 
-    #[expect(clippy::unwrap_in_result, reason = "a test's own mistakes end it")]
+    #[expect(clippy::unwrap_in_result, reason = "invalid test input should panic")]
     fn judged(status: u16, fields: &[(&str, &str)], said: &str) -> Result<(), DeliveryError> {
         let mut answer = Response::builder().status(status);
         for (name, value) in fields {

@@ -90,7 +90,7 @@ where
 
 /// Parses a value into millionths. Returns `None` if it is negative or not finite; the median of
 /// zero requests, for example, is NaN.
-#[expect(clippy::float_arithmetic, reason = "Prometheus knows no other numbers")]
+#[expect(clippy::float_arithmetic, reason = "Prometheus values are floats")]
 fn millionths(text: &str) -> Option<u64> {
     let value = text.parse::<f64>().ok().filter(|it| it.is_finite() && *it >= 0.0)?;
     Some((value * 1e6).round() as u64)

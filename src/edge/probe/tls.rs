@@ -73,7 +73,8 @@ impl Tls {
         Self { given: roots, ..Self::default() }
     }
 
-    /// Whom a check trusts: `ca` is as [`biplane_kernel::domain::HttpProbe`] has it.
+    /// Returns the CAs that a check trusts. `ca` is PEM, the absolute path of a PEM file, or empty
+    /// for the system's CAs, as in [`biplane_kernel::domain::HttpProbe`].
     pub(super) async fn trust(
         &self,
         files: &Files,

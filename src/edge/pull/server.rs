@@ -33,7 +33,7 @@ pub struct Snapshot {
     pub table: Option<Arc<Table>>,
     /// The freshness of the routes.
     pub standing: Standing,
-    /// When the standing was determined. An old snapshot shows that the process was suspended.
+    /// When `standing` was computed. An old value shows that the process was suspended.
     pub taken: Instant,
 }
 

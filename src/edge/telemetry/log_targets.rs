@@ -45,7 +45,7 @@ struct Directive<'a> {
 pub(super) fn with_current_targets(filter: &str) -> String {
     let parts: Vec<&str> = filter.split(',').map(str::trim).collect();
     let mut earlier: Vec<Directive<'_>> = parts.iter().filter_map(|part| earlier(part)).collect();
-    // Of two directives for one target the later wins, so the more specific comes last.
+    // The last directive for a target wins, so more specific directives must come last.
     earlier.sort_by_key(|directive| directive.target.len());
 
     let mut added = Vec::new();

@@ -109,13 +109,13 @@ const fn flag(set: bool) -> f64 {
 }
 
 /// Converts to a gauge value. Exact up to 2^53.
-#[expect(clippy::cast_precision_loss, reason = "Prometheus knows no other numbers")]
+#[expect(clippy::cast_precision_loss, reason = "Prometheus values are floats")]
 const fn signed(value: i64) -> f64 {
     value as f64
 }
 
 /// Converts to a gauge value. Exact up to 2^53.
-#[expect(clippy::cast_precision_loss, reason = "Prometheus knows no other numbers")]
+#[expect(clippy::cast_precision_loss, reason = "Prometheus values are floats")]
 pub(super) const fn number(value: u64) -> f64 {
     value as f64
 }

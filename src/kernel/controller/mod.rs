@@ -158,7 +158,8 @@ pub struct Boot {
     /// The number of entries above which the log is compacted: [`limits::LOG_ENTRIES`], or fewer in
     /// a simulation.
     pub log_entries: usize,
-    /// The newest ruleset that it says it knows: [`crate::ledger::RULESET`], or less to stand for an older version.
+    /// The newest ruleset that this member announces: [`crate::ledger::RULESET`], or a lower one to
+    /// simulate an older version.
     #[serde(default = "newest_ruleset")]
     pub ruleset: u32,
     /// The policy for raising the ruleset when this member leads.

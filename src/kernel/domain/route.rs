@@ -24,7 +24,7 @@ impl Route {
     }
 }
 
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde hands it over by reference")]
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
 const fn is_none(share: &u8) -> bool {
     *share == 0
 }

@@ -109,7 +109,7 @@ pub struct Drill {
     pub reasons: Reasons,
 }
 
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde hands it over by reference")]
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
 const fn is_zero(count: &u32) -> bool {
     *count == 0
 }

@@ -170,7 +170,7 @@ fn refusal_if_unsupported(ruleset: u32, command: &Command) -> Option<RefusalReas
         | Command::Confirm { .. }
         | Command::DeviceFailed { .. }
         | Command::Certify { .. } => (LEASES_SINCE, "exclusive groups are not known yet"),
-        // Every ruleset has these, or their capability checks the ruleset itself.
+        // These commands exist in every ruleset, or their handlers check the ruleset.
         Command::Configure(_)
         | Command::ConfigText { .. }
         | Command::Tick { .. }

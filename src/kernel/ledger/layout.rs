@@ -76,7 +76,8 @@ macro_rules! layout {
 
 struct Reader;
 
-// A new field also belongs in `Ledger::look`. Derived fields start empty: `snapshot` rebuilds them.
+// Add a new field to `Ledger::look` too, which visits the state for its digest. Derived fields
+// start empty, and the `snapshot` module rebuilds them.
 layout! {
     ledger:
     required index = &ledger.index;

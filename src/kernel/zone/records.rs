@@ -41,7 +41,7 @@ const fn usual_ttl() -> u32 {
     FIXED_TTL
 }
 
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde calls it")]
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
 const fn is_usual_ttl(ttl: &u32) -> bool {
     *ttl == FIXED_TTL
 }

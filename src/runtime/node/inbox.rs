@@ -57,7 +57,7 @@ impl Lane {
 
 /// The result of waiting for an input.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[expect(clippy::large_enum_variant, reason = "it is never stored, and nearly always an input")]
+#[expect(clippy::large_enum_variant, reason = "never stored, and nearly always `Input`")]
 pub enum InboxPoll {
     Input(Input),
     /// No input arrived in time.

@@ -16,5 +16,5 @@ pub use faults::Kind;
 pub use oracle::{Mistake, Outcome, Score};
 pub use run::{calm_day, with_faults};
 
-/// A factor of one.
+/// The factor 1.0, in thousandths.
 const ONE: u64 = 1_000;

@@ -80,7 +80,7 @@ impl Plan {
                 self.strike_outside(rng, kind, (at, end), who);
             }
             Fault::SlowAnswers => self.strike_readers(rng, at),
-            // These are lasting network conditions (`Weather`), not single actions.
+            // These are lasting `NetworkConditions`, not single actions.
             Fault::Loss | Fault::Duplicates | Fault::Clog | Fault::ProbeLoss => {}
         }
     }

@@ -20,7 +20,7 @@ pub struct Params {
     pub seed: u64,
     /// The settings of the built-in cluster.
     pub shape: Shape,
-    /// Another cluster in place of the built-in one: [`crate::adopt`] made it of somebody's file.
+    /// A cluster that replaces the built-in one, imported from a user's file by [`crate::adopt`].
     pub cluster: Option<Arc<Cluster>>,
     /// The delays and losses of the network between members.
     pub weather: NetworkConditions,

@@ -39,7 +39,7 @@ impl ApiClient {
         Self { comparison: Some(Arc::new(comparison)), ..self }
     }
 
-    /// Connects to a controller, unless it is from before a restore.
+    /// Connects to a controller, unless it belongs to the cluster from before a restore.
     pub(super) async fn open_compared(
         &self,
         comparison: &Comparison,

@@ -85,7 +85,7 @@ impl SecondaryAddress {
 #[derive(Debug)]
 pub struct Transfers {
     secondaries: Vec<Secondary>,
-    /// The zones of the controller's own ledger.
+    /// The zones rendered from the controller's own ledger.
     committed: ArcSwap<BTreeMap<String, Arc<Zone>>>,
     /// Wakes the task that sends NOTIFY messages.
     changed: Notify,

@@ -146,7 +146,7 @@ pub(super) struct GroupComparisonState {
     pub(super) name: GroupName,
     /// A hash of the settings that the measurements depend on.
     basis: u64,
-    /// [`Observed::route`] of the last window, which may predate a restart.
+    /// [`GroupWindow::route`] of the last window, which may predate a restart.
     route: (u8, u8),
     /// The last known load in whole units per second. Used while no source reports the load.
     rate: Option<u64>,

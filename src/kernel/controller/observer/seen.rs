@@ -8,7 +8,7 @@ use crate::domain::{GroupName, HealthState, Moment, ServiceName};
 use crate::health::{CheckSeen, ObservedChecks, Prober};
 use crate::ledger::Cluster;
 
-/// Returns the checks that this observer cannot run, at most `UNMADE_TOLD`.
+/// Returns the checks that this observer cannot run, at most `UNRUNNABLE_CHECKS_REPORTED`.
 pub(crate) fn unmade_of(prober: &Prober, config: &Cluster, now: Moment) -> ObservedChecks {
     let mut seen = ObservedChecks::new();
     for (service, plane, check, what) in prober.unmade(now, limits::UNRUNNABLE_CHECKS_REPORTED) {

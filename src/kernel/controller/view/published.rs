@@ -154,7 +154,7 @@ pub struct RouteEntry {
     pub proxy_protocol: Option<ProxyProtocol>,
 }
 
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde hands it over by reference")]
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
 const fn is_none(share: &u8) -> bool {
     *share == 0
 }

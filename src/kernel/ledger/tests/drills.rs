@@ -447,7 +447,7 @@ fn outage_drill_without_decision_times_out() {
     assert_eq!(book.verdict(id).0, Some(Verdict::Interrupted));
 }
 
-/// Like [`Book::carry_out`], but uses the votes already cast in `question`.
+/// Like [`TestLedger::carry_out`], but uses the votes already cast in `question`.
 fn carry_out_on(book: &mut TestLedger, question: QuestionId) -> SwitchoverId {
     let id = book.last("shop").expect("a switchover");
     for event in [Event::Route, Event::Verify, Event::Verified] {
