@@ -16,7 +16,7 @@ use super::{CampaignOptions, ROUND};
 const NAME: &str = "biplane-chaos";
 /// The name of the file that marks a run's directory as retained for inspection.
 const KEPT: &str = "findings";
-/// Minimum number of runs in which every kind of fault must be injected.
+/// A campaign of at least this many runs must inject every kind of fault at least once.
 const ENOUGH: u64 = 4;
 /// A kind of fault that was injected this often must have had a visible effect. A single injection
 /// may be masked by another fault.

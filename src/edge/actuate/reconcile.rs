@@ -1,6 +1,8 @@
 //! The state machine that keeps one target on its route. It reads no clock and does no I/O.
 //!
-//!     observe ──differs──▶ apply ──▶ observe (read back) ──matches──▶ check permissions, wait
+//! ```text
+//! observe ──differs──▶ apply ──▶ observe (read back) ──matches──▶ check permissions, wait
+//! ```
 //!
 //! A write always names the last observation as its precondition, and each observation allows one
 //! write. So a write is never repeated blindly: after any failure, the next call is an observation.

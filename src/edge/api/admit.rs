@@ -239,7 +239,7 @@ pub(super) fn reject_login(state: &ApiState, peer: Option<&Peer>, why: String) -
     let next = "send `Authorization: Bearer TOKEN`; `biplane init` wrote the first token, and an admin makes others with `biplane \
                 token create`";
     match state.login_limiter.failed(from, Instant::now()) {
-        LoginFailure::WithinLimit => {
+        LoginFailure::Tolerated => {
             state.backend.login_failed(from);
             tracing::warn!(%from, "a login to the API failed: {why}");
             Problem::new(ProblemKind::Unauthorized, why, next)

@@ -11,7 +11,7 @@ use super::limits::{FAILED_LOGIN_ADDRESSES, FAILED_LOGINS_WITHIN};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum LoginFailure {
     /// Within the limit: respond with the reason, and log it.
-    WithinLimit,
+    Tolerated,
     /// The first failure over the limit: log once that logging pauses.
     FirstOverLimit,
     /// Over the limit: respond with 429, and log nothing.
@@ -48,7 +48,7 @@ impl LoginLimiter {
         }
         *count = count.saturating_add(1);
         match *count {
-            count if count <= self.limit => LoginFailure::WithinLimit,
+            count if count <= self.limit => LoginFailure::Tolerated,
             count if count == self.limit + 1 => LoginFailure::FirstOverLimit,
             _ => LoginFailure::OverLimit,
         }
@@ -66,12 +66,12 @@ mod tests {
         let b = IpAddr::from([192, 0, 2, 2]);
         let begun = Instant::now();
         for _ in 0..3 {
-            assert_eq!(knocks.failed(a, begun), LoginFailure::WithinLimit);
+            assert_eq!(knocks.failed(a, begun), LoginFailure::Tolerated);
         }
         assert_eq!(knocks.failed(a, begun), LoginFailure::FirstOverLimit);
         assert_eq!(knocks.failed(a, begun), LoginFailure::OverLimit);
-        assert_eq!(knocks.failed(b, begun), LoginFailure::WithinLimit, "another address");
-        assert_eq!(knocks.failed(a, begun + FAILED_LOGINS_WITHIN), LoginFailure::WithinLimit);
+        assert_eq!(knocks.failed(b, begun), LoginFailure::Tolerated, "another address");
+        assert_eq!(knocks.failed(a, begun + FAILED_LOGINS_WITHIN), LoginFailure::Tolerated);
     }
 
     #[test]
@@ -80,13 +80,10 @@ mod tests {
         let now = Instant::now();
         let address = |n: usize| IpAddr::from(u32::try_from(n).unwrap_or(0).to_be_bytes());
         for n in 0..FAILED_LOGIN_ADDRESSES {
-            assert_eq!(knocks.failed(address(n), now), LoginFailure::WithinLimit);
+            assert_eq!(knocks.failed(address(n), now), LoginFailure::Tolerated);
         }
         assert_eq!(knocks.failed(address(FAILED_LOGIN_ADDRESSES), now), LoginFailure::OverLimit);
         let later = now + FAILED_LOGINS_WITHIN;
-        assert_eq!(
-            knocks.failed(address(FAILED_LOGIN_ADDRESSES), later),
-            LoginFailure::WithinLimit
-        );
+        assert_eq!(knocks.failed(address(FAILED_LOGIN_ADDRESSES), later), LoginFailure::Tolerated);
     }
 }

@@ -20,7 +20,6 @@ pub(super) struct Shape {
     pub(super) schema: fn(&mut schemars::SchemaGenerator) -> schemars::Schema,
 }
 
-#[cfg_attr(not(test), expect(clippy::extra_unused_type_parameters, reason = "used in tests"))]
 const fn shape<T: JsonSchema>() -> Shape {
     Shape {
         #[cfg(test)]

@@ -8,7 +8,8 @@ use std::time::Duration;
 use super::limits::SLOTS;
 use super::pass::{Pass, Protocol};
 
-/// The index of a way within its process, which is used in the names of its sets and chains.
+/// The index of a `Way` (a group on a plane) within this process. It appears in the names of that
+/// way's nftables sets and chains.
 pub(super) type WayIndex = usize;
 
 /// Returns the prefix of a holder's table names. The process's run id follows it.

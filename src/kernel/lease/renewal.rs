@@ -151,6 +151,7 @@ pub enum Refusal {
 /// A controller's reply to a renewal.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", schemars(rename = "Answer"))]
 pub enum RenewalReply {
     /// The lease is granted. It ends one lease length after this renewal was sent.
     Granted(Renewal),

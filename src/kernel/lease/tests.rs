@@ -145,7 +145,7 @@ fn mismatched_or_late_grant_starts_nothing() {
 }
 
 #[test]
-fn fenced_epoch_is_never_held_again_and_return_follows_the_stop() {
+fn fenced_epoch_is_never_held_again_and_fence_is_acknowledged_only_after_stop() {
     let mut hold = acting(0);
     let late = hold.renew(epoch(1), at(900)).expect("nothing is fenced");
     hold.fence(epoch(1), 40);
@@ -425,7 +425,7 @@ fn gateway_registers_on_both_planes_and_starts_on_the_active_one() {
 }
 
 #[test]
-fn process_accounts_only_for_predecessors_on_its_own_disk() {
+fn new_process_accounts_only_for_listed_predecessors_on_the_same_host() {
     let mut tenure = tenure();
     tenure.set_terms(Terms { keep: true, ..terms() });
     let after: BTreeSet<Run> = [Run(1)].into();

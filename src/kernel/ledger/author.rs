@@ -27,6 +27,7 @@ pub(super) fn shortened(reason: String) -> String {
 /// The author and time of an action.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", schemars(rename = "Done"))]
 pub struct Attribution {
     /// The author.
     pub by: String,

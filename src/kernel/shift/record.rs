@@ -13,6 +13,7 @@ use crate::domain::{
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
+#[cfg_attr(feature = "schemas", schemars(rename = "Found"))]
 pub enum StepComparisonResult {
     /// The target plane is not worse.
     Fit,
@@ -25,6 +26,7 @@ pub enum StepComparisonResult {
 /// The gateways' measurements of one plane during a step.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", schemars(rename = "Seen"))]
 pub struct PlaneTrafficSummary {
     /// Number of connections that the plane answered.
     pub answered: u64,
@@ -70,6 +72,7 @@ pub struct Compared {
 /// One step of a gradual shift or of its rollback.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", schemars(rename = "Rung"))]
 pub struct ShiftStep {
     /// Percentage of users on the target plane.
     pub share: u8,
@@ -85,6 +88,7 @@ pub struct ShiftStep {
 /// The result of the last trial shift to a group's standby plane.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", schemars(rename = "Tried"))]
 pub struct TrialResult {
     /// The trial shift.
     pub shift: ShiftId,

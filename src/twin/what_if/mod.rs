@@ -37,7 +37,7 @@ pub mod limits {
     /// Time for the simulated cluster to reach the recorded state, in addition to the time that its
     /// health checks need.
     pub const WARM_UP: Duration = Duration::from_secs(600);
-    /// Shortest hold that a what-if replay lists. This omits the moment in which only one observer
-    /// sees a failure.
+    /// Shortest delay of a failover (hold) that a what-if replay lists. This omits the moment in
+    /// which only one observer sees a failure.
     pub const SHORTEST_HOLD: Duration = Duration::from_secs(1);
 }

@@ -83,7 +83,7 @@ impl FakeExporter {
         Self { address, silent }
     }
 
-    /// Sets every metric to an unhealthy value.
+    /// Sets every metric except `QUORUM` to an unhealthy value.
     pub(super) fn report_unhealthy() {
         say(true);
     }

@@ -42,8 +42,8 @@ impl Reasons {
         self.0.get(name)
     }
 
-    /// Returns the legacy sentence of the field `name`, whose rendered text is `shown`. The result
-    /// does not depend on the server's version or wording.
+    /// Returns the field `name`, whose rendered text is `shown`, in the fixed wording that rulesets
+    /// below 9 store (its legacy sentence). The result does not depend on the server's version.
     pub fn legacy(&self, name: &str, shown: &str) -> String {
         self.get(name).map_or_else(|| shown.to_owned(), Reason::legacy)
     }

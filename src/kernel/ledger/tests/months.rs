@@ -1,5 +1,5 @@
-//! Tests of when an outage is detected and located, of monthly outage statistics, and of which
-//! moves count against the budget.
+//! Tests of when an outage is detected (first report) and located (reported by a quorum), of
+//! monthly outage statistics, and of which moves count against the budget.
 
 use super::golden::golden;
 use super::*;
