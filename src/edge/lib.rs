@@ -10,6 +10,7 @@
 pub mod actuate;
 pub mod agent;
 pub mod api;
+pub mod atomic_file;
 pub mod audit;
 #[doc(hidden)]
 pub mod compat;

@@ -6,8 +6,8 @@ use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
+use biplane_edge::atomic_file::write_through;
 use biplane_edge::identity::{Fingerprint, Trust};
-use biplane_edge::storage::write_through;
 use biplane_kernel::controller::RouteTable;
 use biplane_kernel::domain::bits::hex;
 use serde::{Deserialize, Serialize};

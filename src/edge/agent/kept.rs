@@ -16,6 +16,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::limits::{RUNS_KEPT, STATE_FILE_BYTES};
+use crate::atomic_file::write_through;
 
 /// The file name in the agent's data directory.
 const NAME: &str = "fenced.json";
@@ -177,6 +178,6 @@ pub(super) fn read<T: DeserializeOwned>(
 pub(super) fn put<T: Serialize>(dir: &Path, name: &str, held: &T) -> Result<(), AgentStoreError> {
     let file = dir.join(name);
     let new = dir.join(format!("{name}.new"));
-    let written = || crate::storage::write_through(&file, &new, &serde_json::to_vec(held)?);
+    let written = || write_through(&file, &new, &serde_json::to_vec(held)?);
     written().map_err(|why| AgentStoreError::File { file: file.clone(), why })
 }

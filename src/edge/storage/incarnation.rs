@@ -9,6 +9,7 @@ use std::path::Path;
 use biplane_kernel::domain::Incarnation;
 
 use super::error::StoreError;
+use crate::atomic_file::write_through;
 
 /// The name of the file that holds the number.
 const FILE: &str = "incarnation";
@@ -49,7 +50,7 @@ pub fn raise_incarnation(dir: &Path, whose: &str) -> Result<Incarnations, StoreE
     if text.len() as u64 > BYTES {
         return Err(corrupt("it would be too long to be read again"));
     }
-    super::write_through(&dir.join(FILE), &dir.join(NEXT), text.as_bytes()).map_err(failed)?;
+    write_through(&dir.join(FILE), &dir.join(NEXT), text.as_bytes()).map_err(failed)?;
     Ok(Incarnations { _dir: handle, incarnation: Incarnation(number) })
 }
 

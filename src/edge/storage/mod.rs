@@ -17,7 +17,7 @@ mod sim_disk;
 #[cfg(test)]
 mod tests;
 
-pub use backup_file::{read_backup, write_through, write_whole};
+pub use backup_file::{read_backup, write_whole};
 pub use birth::{BIRTH_TOKEN_FILE, STORE_FILE, birth_token, join_token, open_dir};
 pub use error::StoreError;
 pub use incarnation::{Incarnations, raise_incarnation};
