@@ -55,15 +55,18 @@ mod tests {
 
     #[test]
     fn clock_runs_forward_at_the_rate_of_the_machine() {
-        let (here, there) = (Clock.now(), Instant::now());
+        // The thread may be preempted between two readings, so each bound has its own.
+        let before = Instant::now();
+        let here = Clock.now();
+        let after = Instant::now();
         let mut last = here;
-        while there.elapsed() < Duration::from_millis(20) {
+        while after.elapsed() < Duration::from_millis(20) {
             let now = Clock.now();
             assert!(now >= last);
             last = now;
         }
         let ours = Clock.now().since(here);
-        let theirs = there.elapsed() + Duration::from_millis(1);
+        let theirs = before.elapsed() + Duration::from_millis(1);
         assert!(ours >= Duration::from_millis(19) && ours <= theirs, "{ours:?} {theirs:?}");
     }
 
