@@ -114,7 +114,7 @@ impl DeviceTrouble {
 }
 
 /// The loss, duplication and delay on a link between a node and an outside party.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub struct LinkQuality {
     /// Lost messages per thousand.
     pub lost: u32,
@@ -122,6 +122,14 @@ pub struct LinkQuality {
     pub twice: u32,
     /// Maximum extra delay of a delivered message.
     pub late: Micros,
+}
+
+/// Traces print this type, and a seed's trace must not change with the type's name.
+impl std::fmt::Debug for LinkQuality {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let Self { lost, twice, late } = self;
+        write!(f, "Rough {{ lost: {lost}, twice: {twice}, late: {late:?} }}")
+    }
 }
 
 /// A filter that selects frames by kind, sender and receiver. `None` matches any.
