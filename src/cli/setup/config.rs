@@ -1,5 +1,6 @@
 //! `biplane config`: checks files, and changes the configuration of a running cluster.
 
+use std::io::{IsTerminal as _, stderr, stdin, stdout};
 use std::path::{Path, PathBuf};
 
 use biplane_config::parse_cluster;
@@ -14,7 +15,7 @@ use crate::client::reach::{self, Reach};
 use crate::exit::{Exit, Failure};
 use crate::output::render::{self, Table};
 use crate::setup::config_check;
-use crate::setup::toml_values;
+use crate::setup::{config_endpoints, toml_values};
 use crate::{Context, block_on, output, print, print_exactly, print_json, say};
 
 /// Commands on configurations.
@@ -26,6 +27,9 @@ pub enum ConfigCommand {
         /// them
         #[arg(required = true, value_name = "FILE")]
         files: Vec<PathBuf>,
+        /// Also fail on warnings, such as a certificate with which the process would not start on this machine
+        #[arg(long)]
+        strict: bool,
     },
     /// Print the active configuration, or an earlier one
     Show {
@@ -42,7 +46,8 @@ pub enum ConfigCommand {
         #[arg(value_name = "FILE")]
         file: PathBuf,
     },
-    /// Activate a cluster file on all controllers. No group switches because of it
+    /// Activate a cluster file on all controllers. No group switches because of it. At a terminal, a
+    /// removal needs a confirmation
     Apply(ApplyArgs),
 }
 
@@ -64,11 +69,17 @@ pub struct ApplyArgs {
     /// Reason, stored with the configuration
     #[arg(long, value_name = "TEXT", default_value = "")]
     reason: String,
+    /// Do not ask for a confirmation at a terminal
+    #[arg(long, short)]
+    yes: bool,
+    /// Fail if anything would be removed, such as a group, a DNS name or a receiver
+    #[arg(long)]
+    no_removals: bool,
 }
 
 pub(crate) fn run(command: ConfigCommand, context: &Context) -> Result<Exit, Failure> {
     match command {
-        ConfigCommand::Check { files } => config_check::run(&files, context),
+        ConfigCommand::Check { files, strict } => config_check::run(&files, strict, context),
         ConfigCommand::Show { version, list } => show(version, list, context),
         ConfigCommand::Diff { file } => {
             let args = ApplyArgs {
@@ -77,6 +88,8 @@ pub(crate) fn run(command: ConfigCommand, context: &Context) -> Result<Exit, Fai
                 dry_run: true,
                 version: None,
                 reason: String::new(),
+                yes: false,
+                no_removals: false,
             };
             apply(args, context)
         }
@@ -164,29 +177,82 @@ async fn apply_to(
         Some(text) => text,
         None => text_of(kept(reach, args.kept).await?)?,
     };
-    let base = match args.version {
-        Some(version) => version,
-        None => kept(reach, None).await?.version,
-    };
+    let active = kept(reach, None).await?;
+    let base = args.version.unwrap_or(active.version);
     let mut wish = ConfigWish { text, reason: args.reason, dry_run: true };
     let condition = base.to_string();
     let plan: ApiResponse<ConfigPlan> =
         reach.client.put_json_over("/v1/config", &wish, &condition).await?;
     let plan = plan.body;
     let json = context.shared.json;
-    if args.dry_run {
+    // If the configuration is already active, the final line is enough.
+    if args.dry_run || (!json && !plan.in_force) {
         output(json, &plan, || planned(&plan))?;
+    }
+    let doubts = address_warnings(active.text.as_deref(), &wish.text).await;
+    doubts.iter().for_each(|doubt| say(&format!("warning: {}", render::printable(doubt))));
+    let removals = removals(&plan);
+    if args.no_removals && !removals.is_empty() {
+        return Err(Failure::failed(
+            format!("--no-removals refuses this configuration, which ends:\n{}", indented(&removals).trim_end()),
+            "if the file is out of date, add your change to the output of `biplane config show`",
+        ));
+    }
+    if args.dry_run {
         return Ok(if plan.obstacle.is_none() { Exit::Done } else { Exit::Failed });
     }
-    // If the configuration is already active, the final line is enough.
-    if !json && !plan.in_force {
-        print(&planned(&plan));
+    let risky = !removals.is_empty() || !doubts.is_empty();
+    let attended = stdin().is_terminal() && stderr().is_terminal();
+    if risky && attended && !args.yes && plan.obstacle.is_none() {
+        if json || !stdout().is_terminal() {
+            say(planned(&plan).trim_end());
+        }
+        confirm().await?;
     }
     wish.dry_run = false;
     let answer: ApiResponse<ConfiguredBody> =
         reach.client.put_json_over("/v1/config", &wish, &condition).await.map_err(unsettled)?;
     output(json, &answer.body, || done(&answer.body, plan.in_force))?;
+    crate::notify::warn_of_unusable_receivers(reach).await;
     Ok(Exit::Done)
+}
+
+/// Returns warnings about the changed addresses that do not answer.
+async fn address_warnings(active: Option<&str>, new: &str) -> Vec<String> {
+    let parsed = |text| parse_cluster("cluster.toml", text).ok().map(|checked| checked.cluster);
+    match active.and_then(parsed).zip(parsed(new)) {
+        Some((active, new)) => config_endpoints::warnings(&active, &new).await,
+        None => Vec::new(),
+    }
+}
+
+/// Asks the person at the terminal, and fails unless the answer is yes.
+async fn confirm() -> Result<(), Failure> {
+    say("Apply this configuration? Type yes to go on:");
+    // The connection to the controller stays served while the person thinks.
+    let typed = tokio::task::spawn_blocking(|| stdin().lines().next()?.ok()).await;
+    match typed.ok().flatten().map(|line| line.trim().to_lowercase()).as_deref() {
+        Some("yes" | "y") => Ok(()),
+        _ => Err(Failure::failed(
+            "the configuration was not confirmed: nothing has changed",
+            "if the file is out of date, add your change to the output of `biplane config show`; --yes skips the question",
+        )),
+    }
+}
+
+/// Returns what the plan ends. An older controller does not say, so its removed tables are listed.
+fn removals(plan: &ConfigPlan) -> Vec<String> {
+    if let Some(removals) = &plan.removals {
+        return removals.clone();
+    }
+    let removed = |it: &&Change| it.is.is_none() && it.was.as_ref().is_some_and(Value::is_object);
+    let tables = plan.changes.iter().filter(removed).map(|change| change.path.clone());
+    let unlisted = plan.all > plan.changes.len();
+    tables.chain(unlisted.then(|| "whatever the unlisted changes remove".to_owned())).collect()
+}
+
+fn indented(lines: &[String]) -> String {
+    lines.iter().map(|line| format!("  {}\n", render::printable(line))).collect()
 }
 
 fn unsettled(error: ApiError) -> Failure {
@@ -222,6 +288,12 @@ fn planned(plan: &ConfigPlan) -> String {
     }
     if plan.all > plan.changes.len() {
         text.push_str(&format!("  and {} more\n", plan.all - plan.changes.len()));
+    }
+    if let Some(removals) = plan.removals.as_ref().filter(|removals| !removals.is_empty()) {
+        text.push_str(&format!("this ends:\n{}", indented(removals)));
+    }
+    for note in &plan.notes {
+        text.push_str(&format!("note: {}\n", render::printable(note)));
     }
     let kinds =
         plan.changes.iter().filter_map(|change| Some((group_of_kind(&change.path)?, change)));
@@ -285,7 +357,18 @@ mod tests {
 
     fn plan(changes: Vec<Change>) -> ConfigPlan {
         let all = changes.len();
-        ConfigPlan { version: 3, changes, all, in_force: false, obstacle: None }
+        let (removals, notes) = (None, Vec::new());
+        ConfigPlan { version: 3, changes, all, removals, notes, in_force: false, obstacle: None }
+    }
+
+    #[test]
+    fn removals_are_derived_from_the_changes_if_an_older_controller_lists_none() {
+        let older = plan(vec![
+            change("groups.old", Some(json!({ "home": "west" })), None),
+            change("groups.shop.license", Some(json!("30d")), None),
+        ]);
+        assert_eq!(removals(&older), ["groups.old"]);
+        assert!(removals(&ConfigPlan { removals: Some(Vec::new()), ..older }).is_empty());
     }
 
     #[test]

@@ -31,7 +31,9 @@ pub(super) fn read(
     let mut unread = Vec::new();
     let note = |name: &str| unread.push(name.to_owned());
     let mut owner: BTreeMap<ServiceName, GroupName> = BTreeMap::new();
-    for (name, section) in named_sections_or(top, "groups", GroupName::new, note) {
+    let sections = named_sections_or(top, "groups", GroupName::new, note);
+    let mut names: BTreeSet<GroupName> = sections.iter().map(|it| it.0.value.clone()).collect();
+    for (name, section) in sections {
         if RESERVED_NAMES.contains(&name.value.as_str()) {
             let what =
                 "is reserved: it means the last switchover on the command line and in the API"
@@ -39,8 +41,9 @@ pub(super) fn read(
             section.fault(&name.place, "", what, "choose another name");
         }
         let group = read_group(&section, planes, services, &name.value, &mut owner, timing);
+        let renamed_from = read_renamed_from(&section, &mut names);
         section.finish();
-        groups.note(name, group);
+        groups.note(name, group.map(|group| Group { renamed_from, ..group }));
     }
     groups.faulty.extend(unread);
     groups
@@ -85,6 +88,21 @@ fn read_group(
         abort,
         shared,
         two_persons,
+        renamed_from: None,
+    })
+}
+
+/// Reads the earlier name of a group. `names` has the names of all groups, and the earlier names that
+/// were read before.
+fn read_renamed_from(section: &Section<'_>, names: &mut BTreeSet<GroupName>) -> Option<GroupName> {
+    let write = "the earlier name of this group, which no other group has; or leave this out";
+    section.parsed_or_none("renamed_from", write, |text| {
+        let name = GroupName::new(text).map_err(|error| error.to_string())?;
+        if names.insert(name.clone()) {
+            Ok(name)
+        } else {
+            Err(format!("`{text}` is the name, or the `renamed_from`, of a group in this file"))
+        }
     })
 }
 

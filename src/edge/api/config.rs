@@ -201,13 +201,36 @@ pub(super) async fn put(
         let next = "send back the ETag of GET /v1/config, for example If-Match: \"3\"";
         return Err(Problem::new(ProblemKind::NoCondition, why, next));
     }
-    let (text, (cluster, warnings)) = checked(&state, text).await?;
+    let (text, parsed) = checked(&state, text).await?;
+    let renewed = with_active_members(&state, &text, &parsed.0).await;
+    let note = renewed.is_some().then(|| MEMBERS_RENEWED.to_owned());
+    let (text, (cluster, warnings)) = match renewed {
+        Some(text) => checked(&state, text).await?,
+        None => (text, parsed),
+    };
     let wish =
         ConfigRequest { text, cluster: Arc::new(cluster), base, dry_run, reason: reason(why)? };
     match reply(&state, &principal, Action::Configure(Arc::new(wish))).await? {
-        Reply::ConfigPlan(plan) => rendered(StatusCode::OK, &ConfigDryRun { plan, warnings }),
+        Reply::ConfigPlan(mut plan) => {
+            plan.notes.extend(note);
+            rendered(StatusCode::OK, &ConfigDryRun { plan, warnings })
+        }
         other => answer(other),
     }
+}
+
+const MEMBERS_RENEWED: &str =
+    "the file names controllers that have been replaced, so [members] stays as in the active configuration";
+
+/// Returns `text` with the active controllers, if it dates from before a replacement or a restore.
+/// Controllers write the text to their own files, so it must not name former ones.
+async fn with_active_members(state: &ApiState, text: &str, file: &Cluster) -> Option<String> {
+    let view = state.backend.view().borrow().clone()?;
+    let ledger = &view.ledger;
+    let active = ledger.configs().get(&ledger.config_version());
+    let active = Arc::clone(active.filter(|_| ledger.has_former_members(file))?);
+    let (with_members_of, text) = (state.with_members_of, text.to_owned());
+    tokio::task::spawn_blocking(move || with_members_of(&text, &active.text)).await.ok()?
 }
 
 /// Takes the permit to parse a configuration. There is only one, because a cluster file can have

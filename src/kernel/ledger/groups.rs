@@ -75,6 +75,9 @@ pub struct GroupState {
     /// preferred plane.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub home_well: Option<FailbackWait>,
+    /// The earlier names of a renamed group, oldest first. Since ruleset 12.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub former_names: Vec<GroupName>,
 }
 
 store! {
@@ -94,6 +97,18 @@ impl GroupStore {
     /// Adds a group if it is missing.
     pub(crate) fn ensure(&mut self, name: &GroupName) {
         Arc::make_mut(&mut self.all).entry(name.clone()).or_default();
+    }
+
+    /// Adds a group with the state that it takes over from a removed or renamed one.
+    pub(crate) fn insert(&mut self, name: GroupName, state: GroupState) {
+        Arc::make_mut(&mut self.all).insert(name, state);
+    }
+
+    /// Drops the former names for which `taken` is true.
+    pub(crate) fn forget_former_names(&mut self, taken: impl Fn(&GroupName) -> bool) {
+        for state in Arc::make_mut(&mut self.all).values_mut() {
+            state.former_names.retain(|name| !taken(name));
+        }
     }
 
     /// Sets [`GroupState::cut`]. The field belongs with the route, so both switchovers and shifts

@@ -123,6 +123,9 @@ pub enum Hold {
     Rule(RuleName, Reason),
     /// This service, which both planes use, is down.
     SharedDown(ServiceName),
+    /// This service's checks have changed, and have not passed on the active plane since. Since
+    /// ruleset 12.
+    Unproven(ServiceName),
 }
 
 impl fmt::Display for Hold {
@@ -151,6 +154,7 @@ impl Field for Hold {
             Self::Observed => reasons::hold_observed(),
             Self::Asks => reasons::hold_asks(),
             Self::SharedDown(service) => reasons::hold_shared_down(&service),
+            Self::Unproven(service) => reasons::hold_unproven(&service),
             Self::Rule(rule, why) => reasons::hold_rule(&rule, &why),
         }
     }
@@ -176,6 +180,9 @@ impl Hold {
             Self::OneSiteVoted => "observers of a second site (not only the target's) see it too",
             Self::Observed => "the group's mode is ask or auto",
             Self::SharedDown(_) => "the shared dependency is up again, or an operator switches",
+            Self::Unproven(_) => {
+                "the checks pass once (if they have a mistake, `biplane config apply` corrects it), or an operator switches"
+            }
             Self::Rule(..) => {
                 "the rule allows it, or an operator switches and names it (--override)"
             }
@@ -276,7 +283,9 @@ pub(super) fn source_holds(facts: &Facts<'_>) -> Option<Hold> {
     if source.out(facts.out_when, facts.policy.degraded_is_out) {
         return None;
     }
-    Some(if source.partial > 0 {
+    Some(if let Some(service) = &source.unproven {
+        Hold::Unproven(service.clone())
+    } else if source.partial > 0 {
         Hold::Partial
     } else if source.no_data > 0 || source.critical == 0 {
         Hold::NoData

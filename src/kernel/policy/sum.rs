@@ -18,6 +18,9 @@ pub struct PlaneSum {
     pub no_data: usize,
     /// Whether an outage drill makes this healthy plane count as failed.
     pub rehearsed: bool,
+    /// The first service that fails checks which have not passed since they changed. It counts as
+    /// neither up nor down.
+    pub unproven: Option<ServiceName>,
     /// The first service that is not up, for messages.
     pub first_not_up: Option<(ServiceName, Verdict)>,
 }
@@ -36,6 +39,13 @@ impl PlaneSum {
         if verdict != Verdict::Up && self.first_not_up.is_none() {
             self.first_not_up = Some((service.clone(), verdict));
         }
+    }
+
+    /// Counts one critical service whose bad verdict may come from a mistake in its changed checks.
+    pub(crate) fn add_unproven(&mut self, service: &ServiceName, verdict: Verdict) {
+        self.critical += 1;
+        self.unproven.get_or_insert_with(|| service.clone());
+        self.first_not_up.get_or_insert_with(|| (service.clone(), verdict));
     }
 
     /// Makes a fully healthy plane count as failed, for an outage drill. On any other plane the

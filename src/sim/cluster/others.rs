@@ -9,7 +9,7 @@ use biplane_kernel::switchover::Hooks;
 use super::group;
 
 /// Number of alternative configurations.
-pub const OTHERS: u64 = 8;
+pub const OTHERS: u64 = 9;
 /// The name of the additional group in some of them.
 pub const EXTRA: &str = "extra";
 /// The configuration with the additional group.
@@ -18,8 +18,12 @@ pub const WITH_EXTRA: u64 = 3;
 pub const SHORTER_LEASES: u64 = 6;
 /// The configuration in which the additional group is shared.
 pub const WITH_EXTRA_SHARED: u64 = 7;
+/// The name to which the additional group is renamed.
+pub(crate) const SPARE: &str = "spare";
+/// The configuration in which the additional group is shared and renamed.
+pub(crate) const WITH_SPARE: u64 = 8;
 
-/// Returns one of eight variants of `first`:
+/// Returns one of nine variants of `first`:
 ///
 /// - 0: unchanged
 /// - 1: checks need one more success to rise
@@ -30,6 +34,7 @@ pub const WITH_EXTRA_SHARED: u64 = 7;
 /// - 5: a longer cooldown and a small budget
 /// - 6: shorter leases
 /// - 7: like 3, but the new group is shared
+/// - 8: like 7, but the new group is renamed
 pub fn another(first: &Cluster, which: u64) -> Cluster {
     let mut other = first.clone();
     match which {
@@ -44,6 +49,12 @@ pub fn another(first: &Cluster, which: u64) -> Cluster {
             apart(&mut other);
             if let Some(extra) = other.groups.get_mut(&group(EXTRA)) {
                 extra.exclusive = None;
+            }
+        }
+        WITH_SPARE => {
+            other = another(first, WITH_EXTRA_SHARED);
+            if !first.groups.contains_key(EXTRA) && !first.groups.contains_key(SPARE) {
+                rename_extra(&mut other);
             }
         }
         4 => {
@@ -71,6 +82,15 @@ pub fn another(first: &Cluster, which: u64) -> Cluster {
         _ => {}
     }
     other
+}
+
+/// Renames the additional group. Its DNS names stay.
+fn rename_extra(cluster: &mut Cluster) {
+    let Some(mut settings) = cluster.groups.remove(EXTRA) else { return };
+    settings.renamed_from = Some(group(EXTRA));
+    cluster.groups.insert(group(SPARE), settings);
+    let names = cluster.zones.values_mut().flat_map(|zone| &mut zone.names);
+    names.filter(|name| name.group.as_str() == EXTRA).for_each(|name| name.group = group(SPARE));
 }
 
 /// Moves the first non-critical service into a new group of its own.

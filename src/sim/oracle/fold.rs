@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use biplane_kernel::domain::{FreezeName, GroupName, LedgerTime, PlaneName, WallTime, whole_ms};
-use biplane_kernel::ledger::{Cluster, Command, FreezeWindow, RequestKey};
+use biplane_kernel::ledger::{Cluster, Command, FreezeWindow, RequestKey, SAFE_CHANGES_SINCE, limits};
 
 use super::{Book, Committed};
 
@@ -26,6 +26,9 @@ pub(super) struct FreezeTracker {
     /// The state after the last command.
     pub(super) now: FreezesAndDrains,
     frozen: BTreeMap<GroupName, Frozen>,
+    /// The freezes of removed groups, by the first name of the group.
+    shelved: BTreeMap<GroupName, Frozen>,
+    ruleset: u32,
     /// When each drain ends, or `None` if an operator must end it.
     drained: BTreeMap<PlaneName, Option<LedgerTime>>,
     /// For each freeze window, the latest start time that has been handled.
@@ -51,8 +54,14 @@ impl FreezeTracker {
         for command in &envelope.commands {
             if matches!(command, Command::Configure(_) | Command::Reconfigure(_)) {
                 let new = book.settings.at(entry.index);
+                if let Some(new) = new.filter(|_| self.ruleset >= SAFE_CHANGES_SINCE) {
+                    self.hand_over(book, new);
+                }
                 self.configure(cluster.map(AsRef::as_ref), new.map(AsRef::as_ref));
                 cluster = new;
+            }
+            if let Command::Raise { ruleset } = command {
+                self.ruleset = self.ruleset.max(*ruleset);
             }
             before(command, &self.now);
             if let Some(cluster) = cluster {
@@ -78,6 +87,20 @@ impl FreezeTracker {
         self.drained.retain(|_, until| lasts(until));
         if before != (self.frozen.len(), self.drained.len()) {
             self.show();
+        }
+    }
+
+    /// Keeps the freezes of the groups that `new` lacks, for their return under any of their names.
+    fn hand_over(&mut self, book: &Book, new: &Cluster) {
+        for (group, frozen) in self.frozen.iter().filter(|it| !new.groups.contains_key(it.0)) {
+            self.shelved.insert(book.settings.first_name(group).clone(), frozen.clone());
+        }
+        for group in new.groups.keys() {
+            let frozen = self.shelved.remove(book.settings.first_name(group));
+            let lasts = |it: &Frozen| it.until.is_none_or(|until| until > self.time);
+            if let Some(frozen) = frozen.filter(lasts) {
+                self.frozen.insert(group.clone(), frozen);
+            }
         }
     }
 
@@ -107,7 +130,7 @@ impl FreezeTracker {
         let Some(theirs) = theirs.next().cloned() else { return };
         let added = new.groups.keys().filter(|group| !old.groups.contains_key(*group));
         for group in added.filter(|group| is_in(window, group)) {
-            self.frozen.insert(group.clone(), theirs.clone());
+            self.freeze(group, theirs.clone());
         }
     }
 
@@ -150,6 +173,15 @@ impl FreezeTracker {
                 let groups = cluster.groups.keys().filter(|group| is_in(window, group));
                 for group in groups.filter(|_| *left_ms > 0) {
                     self.freeze(group, Frozen { until, window: Some(name.clone()) });
+                }
+            }
+            Command::RewindTime { to } if self.wall.0 > to.0 + whole_ms(limits::TIME_AHEAD) => {
+                self.wall = *to;
+                for (name, window) in &cluster.freezes {
+                    if let Some(begun) = self.begun.get_mut(name).filter(|begun| **begun > *to) {
+                        *begun = WallTime(to.0.saturating_sub(whole_ms(window.lasts)));
+                        self.frozen.retain(|_, it| it.window.as_ref() != Some(name));
+                    }
                 }
             }
             _ => return,

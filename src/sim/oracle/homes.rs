@@ -23,7 +23,7 @@ impl Oracle for Failbacks {
         "homes"
     }
 
-    fn published(&mut self, _book: &Book, _at: Micros, _node: usize, view: &View) -> Finding {
+    fn published(&mut self, book: &Book, _at: Micros, _node: usize, view: &View) -> Finding {
         let all = view.ledger.switchovers();
         let home = |s: &&Arc<Switchover>| s.by == FAILBACK;
         let going = all.values().filter(home).filter(|s| !s.state.ended()).count();
@@ -37,7 +37,7 @@ impl Oracle for Failbacks {
         }
         for s in all.values().filter(home) {
             if self.0.insert(s.id) {
-                follows_an_outage(view, s)?;
+                follows_an_outage(book, view, s)?;
             }
         }
         Ok(())
@@ -46,11 +46,11 @@ impl Oracle for Failbacks {
 
 /// Checks that the group's previous move was a failover based on health votes, and that the
 /// failback delay has passed since.
-fn follows_an_outage(view: &View, home: &Switchover) -> Finding {
+fn follows_an_outage(book: &Book, view: &View, home: &Switchover) -> Finding {
     let before = view.ledger.switchovers().range(..home.id).rev().map(|(_, s)| s);
-    let moved =
-        |s: &&Arc<Switchover>| s.group == home.group && s.epoch.is_some() && s.by != FAILBACK;
-    let mut before = before.filter(moved);
+    let same = |group| book.settings.first_name(group) == book.settings.first_name(&home.group);
+    let moved = |s: &&Arc<Switchover>| s.epoch.is_some() && s.by != FAILBACK;
+    let mut before = before.filter(|s| same(&s.group)).filter(moved);
     // The earlier record may have been pruned.
     let Some(last) = before.next() else { return Ok(()) };
     if !last.kind.by_ballots() || last.drill.is_some() || last.to != home.from {

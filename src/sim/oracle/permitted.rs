@@ -39,7 +39,7 @@ impl Permitted {
         }
         let license = settings.and_then(|settings| settings.policy.license);
         if let Some(license) = license.filter(|_| s.kind == Kind::Automatic && s.drill.is_none())
-            && !drilled(view, s, license)
+            && !drilled(book, view, s, license)
         {
             return Err(format!(
                 "{} moves {} automatically, although its drill requirement is not met",
@@ -62,17 +62,18 @@ impl Permitted {
 
 /// Returns whether a drill that moved the group succeeded at most `license` before the switchover
 /// was decided.
-fn drilled(view: &View, s: &Switchover, license: Duration) -> bool {
+fn drilled(book: &Book, view: &View, s: &Switchover, license: Duration) -> bool {
     let Some(decided) = s.steps.iter().find(|step| step.step == "decided") else { return true };
     let moves = |drill: &Drill| matches!(drill.kind, DrillKind::Switch | DrillKind::Outage);
     let recent = |drill: &Drill| {
-        let ended = drill.ended.map(|ended| ended.wall);
-        ended.is_some_and(|at| {
-            at <= decided.wall && u128::from(decided.wall.0 - at.0) <= license.as_millis()
+        // The wall time may have been set back in between, so ledger time tells the order.
+        drill.ended.is_some_and(|ended| {
+            let age_ms = decided.wall.0.saturating_sub(ended.wall.0);
+            ended.at <= decided.at && u128::from(age_ms) <= license.as_millis()
         })
     };
     view.ledger.drills().kept.values().any(|drill| {
-        drill.group == s.group
+        book.settings.first_name(&drill.group) == book.settings.first_name(&s.group)
             && drill.verdict == Some(Verdict::Succeeded)
             && moves(drill)
             && recent(drill)

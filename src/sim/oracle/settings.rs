@@ -137,8 +137,13 @@ impl Settings {
         self.in_force.partition_point(|(from, _)| *from <= index) as u64
     }
 
-    /// Returns the index since which the group has existed without interruption, as of `index`. A
-    /// group that is removed and added again starts afresh.
+    /// Returns the name that a renamed group had before, or else its own.
+    pub(super) fn first_name<'a>(&'a self, group: &'a GroupName) -> &'a GroupName {
+        let mut all = self.in_force.iter().filter_map(|(_, cluster)| cluster.groups.get(group));
+        all.find_map(|settings| settings.renamed_from.as_ref()).unwrap_or(group)
+    }
+
+    /// Returns the index since which the group has existed without interruption, as of `index`.
     pub fn began(&self, group: &GroupName, index: u64) -> u64 {
         let past = self.in_force.iter().rev().skip_while(|(from, _)| *from > index);
         let there = past.take_while(|(_, cluster)| cluster.groups.contains_key(group));

@@ -206,5 +206,8 @@ impl Plan {
             let action = ask(rng, nodes);
             self.put(at + rng.small(3 * SECOND), action);
         }
+        if rng.chance(400) {
+            self.strike_renamed(rng, at);
+        }
     }
 }

@@ -1,11 +1,12 @@
 //! Generates configuration changes that add an exclusive group, remove it or make it shared while
 //! its agents receive nothing, and then add it again. The last change is requested during the
-//! group's fence, and must be accepted only once no agent runs the service.
+//! group's fence, and must be accepted only once no agent runs the service. Other changes rename a
+//! shared group, remove it and restore it.
 
 use super::{FAULTS_FROM, HEALED_AT, Plan};
 use crate::action::{Action, AgentTrouble, ProcessSelector};
 use crate::client::ClientOperation;
-use crate::cluster::{EXTRA, PLANES, WITH_EXTRA, WITH_EXTRA_SHARED, group};
+use crate::cluster::{EXTRA, PLANES, WITH_EXTRA, WITH_EXTRA_SHARED, WITH_SPARE, group};
 use crate::holders::AGENTS;
 use crate::queue::{MS, Micros, SECOND};
 use crate::rng::Rng;
@@ -19,14 +20,33 @@ impl Plan {
         }
     }
 
+    /// Adds a shared group and moves it off its preferred plane. Then renames, removes and restores
+    /// it in a random order.
+    pub(super) fn strike_renamed(&mut self, rng: &mut Rng, mut at: Micros) {
+        let to = Some(self.cluster.planes[0].name.clone());
+        let mut wishes = vec![
+            ClientOperation::Configure(WITH_EXTRA_SHARED),
+            ClientOperation::Switch { group: group(EXTRA), to, forced: true, loss: None },
+            ClientOperation::Freeze { groups: vec![group(EXTRA)], on: rng.chance(500) },
+        ];
+        let later = [0, WITH_EXTRA_SHARED, WITH_SPARE];
+        wishes.extend((0..5).map(|_| ClientOperation::Configure(*rng.pick(&later))));
+        for wish in wishes {
+            if at < HEALED_AT {
+                self.put(at, Action::Ask { who: ProcessSelector::Leader, wish });
+            }
+            at += rng.between(200 * MS, 2 * SECOND);
+        }
+    }
+
     /// Injects one such sequence, and returns the time at which it ends.
     fn strike_created(&mut self, rng: &mut Rng, at: Micros, lease: Micros) -> Micros {
         let first = self.cluster.planes[0].name.clone();
         let mut ask =
             |at: Micros, wish| self.put(at, Action::Ask { who: ProcessSelector::Leader, wish });
         ask(at, ClientOperation::Configure(WITH_EXTRA));
-        // The group prefers the second plane. Move it to the first, so that when it is added again
-        // it starts on the second while an agent on the first may still be active.
+        // The group prefers the second plane. Move it to the first, so that a group that forgot
+        // its plane would start on the second while an agent on the first may still be active.
         let to = Some(first);
         let forced = true;
         let moved = ClientOperation::Switch { group: group(EXTRA), to, forced, loss: None };

@@ -1,5 +1,7 @@
 //! Tests changing and rolling back the configuration of a running cluster.
 
+mod mistakes;
+
 use std::path::Path;
 
 use serde_json::Value;

@@ -14,7 +14,15 @@ const MATCH: &str = "if-match: \"3\"";
 fn plan() -> ConfigPlan {
     let is = Some("west".into());
     let change = Change { path: "groups.shop.home".to_owned(), is, ..Change::default() };
-    ConfigPlan { version: 3, changes: vec![change], all: 1, in_force: false, obstacle: None }
+    ConfigPlan {
+        version: 3,
+        changes: vec![change],
+        all: 1,
+        removals: Some(vec!["service cart".to_owned()]),
+        notes: Vec::new(),
+        in_force: false,
+        obstacle: None,
+    }
 }
 
 #[tokio::test]

@@ -37,10 +37,13 @@ pub(crate) fn configure_command(
         let by = if let Command::Reconfigure(it) = &command { it.by.as_str() } else { "" };
         let in_force = same || ledger.is_repeated(base, &wish.text, by);
         let obstacle = against.filter(|_| !in_force).map(|refusal| refusal.why);
+        let effects = ledger.effects_of(config, &wish.cluster);
         let plan = ConfigPlan {
             version,
             changes,
             all,
+            removals: Some(effects.removals),
+            notes: effects.notes,
             in_force,
             obstacle: obstacle.map(|why| why.to_string()),
         };

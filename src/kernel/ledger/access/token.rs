@@ -68,6 +68,15 @@ impl AccessStore {
         self.tokens.values().filter(|token| which(token)).count()
     }
 
+    /// Lets the tokens that are limited to a group follow it to its new name.
+    pub(crate) fn rename_group(&mut self, from: &GroupName, to: &GroupName) {
+        let tokens = Arc::make_mut(&mut self.tokens).values_mut();
+        for token in tokens.filter(|token| token.groups.contains(from)).map(Arc::make_mut) {
+            token.groups.remove(from);
+            token.groups.insert(to.clone());
+        }
+    }
+
     /// Revokes a name. This works even if the ledger has no token for it, because the name may have
     /// a token file or a certificate.
     pub(super) fn revoke_token(

@@ -28,7 +28,7 @@ pub(crate) fn leases_bar(ledger: &Ledger, old: &Cluster, new: &Cluster) -> Optio
 }
 
 /// Returns the group's unfinished or stuck switchover, drill or shift, as a reason.
-fn operation_in_progress(ledger: &Ledger, group: &GroupName) -> Option<Reason> {
+pub(crate) fn operation_in_progress(ledger: &Ledger, group: &GroupName) -> Option<Reason> {
     let last = ledger.last_switchover(group);
     let over = |state: State| matches!(state, State::Done | State::Undone | State::Overtaken);
     let live = last.filter(|last| !over(last.state));

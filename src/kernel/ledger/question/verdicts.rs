@@ -55,7 +55,12 @@ impl Ledger {
         let Some(settings) = config.groups.get(group) else { return sum };
         for name in &settings.services {
             if config.services.get(name).is_some_and(|service| service.critical) {
-                sum.add(name, self.verdict(name, plane, evidence));
+                match self.verdict(name, plane, evidence) {
+                    bad @ (Verdict::Down | Verdict::Degraded) if self.is_unproven(name, plane) => {
+                        sum.add_unproven(name, bad);
+                    }
+                    verdict => sum.add(name, verdict),
+                }
             }
         }
         sum

@@ -1,11 +1,14 @@
 //! Applies a new configuration, which replaces the old one as a whole. No route moves: an existing
-//! group keeps its plane, epoch, conditions and history.
+//! group keeps its plane, epoch, conditions and history, and a renamed or returning one resumes
+//! them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::cluster::Cluster;
+use super::cluster::{Cluster, Member};
 use super::kept::KeptConfig;
+use super::succession::{Succession, emit_group_changes};
+use super::unproven::mark_unproven;
 use crate::domain::{GroupName, Reason, reasons};
 use crate::ledger::approval::apply::{drop_asks_of_gone_groups, void_proposals};
 use crate::ledger::author::shortened;
@@ -74,6 +77,8 @@ impl Ledger {
         if let Some(reason) = leases_bar(self, old, new) {
             return Err(reason);
         }
+        let change = Succession::between(self, old, new);
+        change.check_renames(self)?;
         let in_use = |name: &&GroupName| {
             let last = self.last_switchover(name);
             last.is_some_and(|switchover| !switchover.state.ended())
@@ -84,10 +89,25 @@ impl Ledger {
         {
             return Err(RefusalReason::Busy(name.clone(), id));
         }
-        match would_move(self, old, new).filter(|_| self.ruleset() >= ALARMS_SINCE) {
+        match would_move(self, &change).filter(|_| self.ruleset() >= ALARMS_SINCE) {
             Some(reason) => Err(reason),
-            None => Ok(()),
+            None => change.check_anchors(self),
         }
+    }
+
+    /// Returns whether `file` dates from before a replacement of a controller or a restore: it names
+    /// controllers whose ids have been given up, and differs in no other controller.
+    pub fn has_former_members(&self, file: &Cluster) -> bool {
+        let Some(config) = self.config() else { return false };
+        let exchanged = self.generation() > 1 || !self.members().retired.is_empty();
+        let highest = self.members().highest_id(config);
+        let fits = |member: &Member| match config.members.get(&member.id) {
+            Some(active) => (&active.name, active.role) == (&member.name, member.role),
+            None => member.id <= highest,
+        };
+        exchanged
+            && file.members.keys().any(|id| !config.members.contains_key(id))
+            && file.members.values().all(fits)
     }
 }
 
@@ -107,16 +127,11 @@ pub(crate) fn keep_text(ledger: &mut Ledger, entry: &mut Entry, version: u64, te
 /// Returns a refusal if the new configuration would send existing users to another plane. That can
 /// happen if a DNS name or gateway route is assigned to another group, or to a new group, which
 /// starts on its preferred plane.
-fn would_move(ledger: &Ledger, old: &Cluster, new: &Cluster) -> Option<RefusalReason> {
-    let is = |group: &GroupName| Some(&ledger.routes().get(group)?.plane);
-    let will_be = |group: &GroupName| {
-        let home = || new.groups.get(group).map(|settings| &settings.home);
-        is(group).filter(|_| new.groups.contains_key(group)).or_else(home)
-    };
+fn would_move(ledger: &Ledger, change: &Succession<'_>) -> Option<RefusalReason> {
+    let Succession { old, new, .. } = change;
     let moved = |what: Reason, had: &GroupName, has: &GroupName| {
-        let (from, to) = is(had).zip(will_be(has))?;
-        let from = from.clone();
-        let to = to.clone();
+        let from = ledger.routes().get(had)?.plane.clone();
+        let to = change.plane_of(ledger, has)?;
         let group = has.clone();
         (from != to).then_some(RefusalReason::WouldMove { what, from, to, group })
     };
@@ -147,6 +162,9 @@ pub(crate) fn take_config(
     // The open rounds refer to the old configuration. The leader opens new ones for any failure
     // that persists.
     close_questions(ledger, entry, |_, _| !mutants::active(Mutant::M63OldQuestionStays));
+    let change = Succession::between(ledger, &old, &new);
+    mark_unproven(ledger, &change);
+    let group_changes = change.hand_over(ledger, entry.index);
     ledger.votes.forget_observers(&old, &new);
     ledger.settings.replace(Arc::clone(&new));
     ledger.groups.configure(&new);
@@ -165,6 +183,7 @@ pub(crate) fn take_config(
     let version = ledger.config_version();
     let told = reasons::config_applied(&version, &by, &reason);
     ledger.emit(entry, EventKind::Configured, None, told);
+    emit_group_changes(ledger, entry, group_changes);
     open_anew(ledger, entry, &old, &new, &by);
     let by = by.into();
     let reason = reason.into();
@@ -208,7 +227,7 @@ fn changed_fixed_setting(old: &Cluster, new: &Cluster) -> Option<Reason> {
     let planes = |cluster: &Cluster| cluster.planes.clone().map(|plane| plane.name);
     let members = |cluster: &Cluster| -> Vec<_> {
         let of =
-            |(id, member): (&_, &super::cluster::Member)| (*id, member.name.clone(), member.role);
+            |(id, member): (&_, &Member)| (*id, member.name.clone(), member.role);
         cluster.members.iter().map(of).collect()
     };
     let clock = |cluster: &Cluster| {

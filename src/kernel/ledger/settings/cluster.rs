@@ -16,7 +16,7 @@ use crate::lease::Exclusive;
 use crate::ledger::alarm::format::Format;
 use crate::ledger::since::{
     ALARMS_SINCE, DRILLS_SINCE, EVIDENCE_SINCE, INSIGHT_SINCE, KINDS_SINCE, LEASES_SINCE,
-    MONTHS_SINCE, WATCHED_SINCE, WITNESS_SINCE,
+    MONTHS_SINCE, SAFE_CHANGES_SINCE, WATCHED_SINCE, WITNESS_SINCE,
 };
 use crate::policy::{ASK_EXPIRES, OutWhen, Policy, Rule};
 use crate::schedule::ScheduleSpec;
@@ -125,6 +125,9 @@ pub struct Group {
     /// Whether a manual switchover of the healthy group needs a second operator's approval.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub two_persons: bool,
+    /// The earlier name of the group, whose state it takes over. Since ruleset 12.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub renamed_from: Option<GroupName>,
 }
 
 /// A version of the PROXY protocol, which sends the client's address in a header at the start of a
@@ -390,6 +393,8 @@ impl Cluster {
         let newest = if calls || !self.comparison.is_default() { INSIGHT_SINCE } else { newest };
         let links = self.notify.values().any(|notify| notify.console.is_some());
         let newest = if links { EVIDENCE_SINCE } else { newest };
+        let renames = self.groups.values().any(|group| group.renamed_from.is_some());
+        let newest = if renames { SAFE_CHANGES_SINCE } else { newest };
         probes.max(alarms).max(witness).max(leases).max(drills).max(newest)
     }
 

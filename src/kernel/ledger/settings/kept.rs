@@ -6,6 +6,8 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::cluster::{Cluster, Goals, Group};
+use super::removed::RemovedGroups;
+use super::unproven::Unproven;
 use crate::domain::{GroupName, PlaneName, Reason, ServiceName, WallTime};
 use crate::ledger::limits;
 use crate::ledger::store::store;
@@ -26,6 +28,10 @@ store! {
         pub(super) config: Option<Arc<Cluster>>,
         pub(super) config_version: u64,
         pub(super) configs: Arc<BTreeMap<u64, Arc<KeptConfig>>>,
+        /// What is remembered of removed groups. Since ruleset 12.
+        pub(super) removed: Arc<RemovedGroups>,
+        /// The checks that have changed and not passed since. Since ruleset 12.
+        pub(super) unproven: Arc<Unproven>,
         /// The group of each service. Derived from `config`.
         pub(super) group_of: Arc<BTreeMap<ServiceName, GroupName>>,
         /// Whether any group has automatic failback. Derived from `config`.

@@ -272,6 +272,7 @@ fn group(group: &Group) -> Value {
         abort,
         shared,
         two_persons,
+        renamed_from,
     } = group;
     let out_when = match out_when {
         OutWhen::AnyCritical => json!("any_critical"),
@@ -294,6 +295,7 @@ fn group(group: &Group) -> Value {
     put(&mut words, "abort", abort.as_ref().map(abort_rule));
     put(&mut words, "shared", (!shared.is_empty()).then(|| json!(shared)));
     put(&mut words, "two_persons", two_persons.then(|| json!(true)));
+    put(&mut words, "renamed_from", renamed_from.as_ref().map(|name| json!(name)));
     words
 }
 

@@ -34,11 +34,12 @@ function apply({ text, base, kept }) {
     request: ({ reason }) => request(reason, false),
     barred: () => (live.overview.config_version === base ? null : "Another version became active. Cancel, and review the changes again."),
     plan: async () => {
-      const { version, changes, all, in_force: active, obstacle, warnings = [] } = await send(request("", true));
+      const { version, changes, all, in_force: active, obstacle, removals = [], notes = [], warnings = [] } = await send(request("", true));
       return {
         basis: version, heading: `Dry run: ${count(all, "change")} to configuration ${version}`, steps: changes.map(difference),
         obstacles: [obstacle, active && "this text is already active"].filter(Boolean),
-        warnings: [...warnings, all > changes.length && `${all - changes.length} more changes are not listed`].filter(Boolean),
+        warnings: [...removals.map(removal => `This ends ${removal}`), ...notes, ...warnings,
+          all > changes.length && `${all - changes.length} more changes are not listed`].filter(Boolean),
       };
     },
     command: ({ reason }) => commandLine(["config", "apply", ...(kept ? [] : ["cluster.toml"])], { kept, version: base, reason }),

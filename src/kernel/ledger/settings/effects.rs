@@ -1,0 +1,202 @@
+//! Describes what a new configuration would end, and what else an operator should know before
+//! applying it. The texts are only shown, never stored.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
+
+use super::cluster::Cluster;
+use super::removed::last_plane;
+use super::succession::Succession;
+use super::unproven::newly_unproven;
+use crate::domain::{GroupName, reasons};
+use crate::ledger::since::SAFE_CHANGES_SINCE;
+use crate::ledger::{Ledger, limits};
+use crate::zone::ZoneSettings;
+
+/// The consequences of a configuration change, one sentence each.
+pub(crate) struct Effects {
+    /// Everything that would be removed or lost.
+    pub(crate) removals: Vec<String>,
+    pub(crate) notes: Vec<String>,
+}
+
+impl Ledger {
+    /// Returns the consequences of replacing `old`, which is in force, with `new`.
+    pub(crate) fn effects_of(&self, old: &Cluster, new: &Cluster) -> Effects {
+        let change = Succession::between(self, old, new);
+        let removals = [
+            ended_groups(self, &change),
+            ended_routes(self, &change),
+            ended_names(old, new),
+            ended_receivers(old, new),
+            ended_safeguards(self, old, new),
+            ended_checks(old, new),
+        ];
+        let notes = [group_notes(self, &change), check_notes(self, &change)];
+        Effects { removals: bounded(removals.concat()), notes: bounded(notes.concat()) }
+    }
+}
+
+fn bounded(mut lines: Vec<String>) -> Vec<String> {
+    let more = lines.len().saturating_sub(limits::CHANGES_SHOWN);
+    lines.truncate(limits::CHANGES_SHOWN);
+    lines.extend((more > 0).then(|| format!("and {more} more")));
+    lines
+}
+
+/// Returns the entries of `old` whose key `new` lacks.
+fn gone<'a, K: Ord, V>(
+    old: &'a BTreeMap<K, V>,
+    new: &'a BTreeMap<K, V>,
+) -> impl Iterator<Item = (&'a K, &'a V)> {
+    old.iter().filter(|(key, _)| !new.contains_key(*key))
+}
+
+fn ended_groups(ledger: &Ledger, change: &Succession<'_>) -> Vec<String> {
+    let removed = change.removed().into_iter().filter_map(|name| describe_removal(ledger, name));
+    let shared = change.new.groups.iter().filter(|(_, group)| group.exclusive.is_none());
+    let leases = shared.filter(|(name, _)| ledger.is_exclusive(name));
+    let leases =
+        leases.map(|(name, _)| format!("the lease of group {name}: its agents stop the service"));
+    removed.chain(leases).collect()
+}
+
+fn describe_removal(ledger: &Ledger, name: &GroupName) -> Option<String> {
+    let (route, state) = ledger.routes().get(name).zip(ledger.groups().get(name))?;
+    let dwell = ledger.settings.group(name)?.policy.dwell;
+    let cooling = state.changed_at.is_some_and(|at| ledger.time() < at + dwell);
+    let ends = |id: &dyn Display| format!("{id} ends");
+    let details = [
+        Some(format!("on {} at epoch {}", route.plane, route.epoch)),
+        state.frozen.as_ref().map(|why| reasons::hold_frozen(&why).to_string()),
+        cooling.then(|| "in its cooldown".to_owned()),
+        state.drilled.map(|at| format!("drilled at {at}")),
+        ledger.is_exclusive(name).then(|| "its agents stop the service".to_owned()),
+        state.ask.map(|id| format!("approval request {}", ends(&id))),
+        ledger.drills().live.get(name).map(|id| format!("drill {}", ends(id))),
+        ledger.shifts().live.get(name).map(|id| format!("gradual shift {}", ends(id))),
+    ];
+    let details: Vec<String> = details.into_iter().flatten().collect();
+    Some(format!("group {name}: {}", details.join("; ")))
+}
+
+fn ended_routes(ledger: &Ledger, change: &Succession<'_>) -> Vec<String> {
+    let mut lines = Vec::new();
+    for (name, was) in &change.old.routes {
+        let Some(route) = ledger.routes().get(&was.group) else { continue };
+        let (plane, epoch) = (&route.plane, route.epoch);
+        match change.new.routes.get(name) {
+            None => lines.push(format!(
+                "route {name}: its gateways and drivers stay on {plane} at epoch {epoch}, and follow no switchover"
+            )),
+            Some(is) if change.earlier(&is.group) != Some(&was.group) => lines.push(format!(
+                "epoch {epoch} of group {} on route {name}: its gateways and drivers give it up, and follow group {}",
+                was.group, is.group
+            )),
+            Some(_) => {}
+        }
+    }
+    lines
+}
+
+fn ended_names(old: &Cluster, new: &Cluster) -> Vec<String> {
+    let kept: BTreeSet<String> = new.zones.values().flat_map(dns_entries).collect();
+    let zones = gone(&old.zones, &new.zones);
+    let zones = zones.map(|(origin, _)| format!("zone {origin}: controllers stop answering for it"));
+    let entries = old.zones.values().flat_map(dns_entries).filter(|it| !kept.contains(it));
+    zones.chain(entries).collect()
+}
+
+/// Returns the names that follow a route, and the static records, of a zone.
+fn dns_entries(zone: &ZoneSettings) -> Vec<String> {
+    let names = zone.names.iter().map(|it| format!("DNS name {}", it.name));
+    let records = zone.fixed.records.iter().flat_map(|(name, sets)| {
+        sets.iter().map(move |set| format!("{} record of {name}", set.data.kind().to_uppercase()))
+    });
+    names.chain(records).collect()
+}
+
+fn ended_receivers(old: &Cluster, new: &Cluster) -> Vec<String> {
+    let left = if new.notify.is_empty() { ": no receiver is left to get alarms" } else { "" };
+    gone(&old.notify, &new.notify).map(|(name, _)| format!("receiver {name}{left}")).collect()
+}
+
+fn ended_safeguards(ledger: &Ledger, old: &Cluster, new: &Cluster) -> Vec<String> {
+    let windows = gone(&old.freezes, &new.freezes).map(|(name, _)| {
+        let why = reasons::freeze_window(&name);
+        let freezes = ledger.groups().values().filter_map(|state| state.frozen.as_ref());
+        let frozen = freezes.filter(|frozen| frozen.is(&why)).count();
+        let thaws = if frozen > 0 { ": the freeze that it has begun ends" } else { "" };
+        format!("freeze window {name}{thaws}")
+    });
+    let rules = gone(&old.rules, &new.rules).map(|(name, _)| format!("safety rule {name}"));
+    let devices =
+        gone(&old.devices, &new.devices).map(|(name, _)| format!("fencing device {name}"));
+    let observers = gone(&old.observers, &new.observers);
+    let observers = observers.map(|(_, observer)| format!("observer {}", observer.name));
+    windows.chain(rules).chain(devices).chain(observers).collect()
+}
+
+fn ended_checks(old: &Cluster, new: &Cluster) -> Vec<String> {
+    let mut lines = Vec::new();
+    for (service, was) in &old.services {
+        match new.services.get(service) {
+            None => lines.push(format!("service {service}")),
+            Some(is) => lines.extend(
+                gone(&was.checks, &is.checks)
+                    .map(|(check, _)| format!("check {check} of service {service}")),
+            ),
+        }
+    }
+    lines
+}
+
+fn group_notes(ledger: &Ledger, change: &Succession<'_>) -> Vec<String> {
+    const STATE: &str = "freeze, cooldown and drill record";
+    let removed: BTreeSet<&GroupName> = change.removed().into_iter().collect();
+    let mut notes = Vec::new();
+    if !removed.is_empty() {
+        notes.push(if ledger.ruleset() >= SAFE_CHANGES_SINCE {
+            format!("a removed group that is added again resumes its plane, {STATE}")
+        } else {
+            format!(
+                "until the upgrade is finished, a removed group loses its plane, {STATE}: if it is added again, it \
+                 starts on `home`"
+            )
+        });
+    }
+    for (name, group) in change.added().filter_map(|name| change.new.groups.get_key_value(name)) {
+        if let Some(earlier) = change.earlier(name) {
+            let Some(plane) = last_plane(ledger, earlier) else { continue };
+            notes.push(if earlier == name {
+                format!("group {name} resumes on {plane}, with its {STATE}")
+            } else {
+                format!("group {earlier} is renamed to {name}, and stays on {plane} with its {STATE}")
+            });
+            continue;
+        }
+        let home = &group.home;
+        let mut owners = group.services.iter().filter_map(|service| ledger.group_of(service));
+        if let Some(from) = &group.renamed_from {
+            notes.push(format!("group {name} starts on {home}: the cluster has no state of group {from} for it"));
+        } else if let Some(from) = owners.find(|owner| removed.contains(owner)) {
+            notes.push(format!(
+                "group {name} starts on {home} without the state of group {from}; to keep that, write \
+                 renamed_from = \"{from}\""
+            ));
+        }
+        if ledger.drained().contains_key(home) {
+            notes.push(format!("group {name} starts on {home}, which is excluded (drained)"));
+        }
+    }
+    notes
+}
+
+fn check_notes(ledger: &Ledger, change: &Succession<'_>) -> Vec<String> {
+    let note = |(service, planes): (_, BTreeSet<usize>)| {
+        let planes = planes.into_iter().map(|plane| change.new.planes[plane].name.as_str());
+        let planes = planes.collect::<Vec<_>>().join(" and ");
+        format!("{service} causes no failover until its new checks have passed on {planes}")
+    };
+    newly_unproven(ledger, change).into_iter().map(note).collect()
+}

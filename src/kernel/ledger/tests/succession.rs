@@ -1,0 +1,341 @@
+//! Tests of groups that are removed, added again or renamed, and of checks that change.
+
+use std::sync::Arc;
+
+use super::leases::exclusive;
+use super::*;
+use crate::domain::{CheckName, Endpoint, ProbeKind, ProbeTarget};
+use crate::health::Check;
+use crate::lease::Proof;
+use crate::policy::{Decision, Hold};
+
+fn book_of(ruleset: u32, cluster: Cluster) -> TestLedger {
+    let mut book = TestLedger::empty();
+    book.log(vec![Command::Raise { ruleset }, Command::Configure(Box::new(cluster))]);
+    book
+}
+
+/// Returns a ledger in which `shop` has failed over to west, is in its cooldown, and is frozen.
+fn failed_over(ruleset: u32, cluster: Cluster) -> TestLedger {
+    let mut book = book_of(ruleset, cluster);
+    let question = book.ask("shop");
+    book.all_vote(question, "web=du");
+    book.decide(question, "shop", "west");
+    let id = book.last("shop").unwrap();
+    for event in [Event::Route, Event::Verify, Event::Verified] {
+        assert!(refused(&book.advance(id, event)).is_empty());
+    }
+    let freeze = book.freeze(true);
+    book.settle(freeze);
+    let drilled = GroupState { drilled: Some(book.ledger.wall()), ..state_of(&book, "shop") };
+    book.ledger.groups.insert(group("shop"), drilled);
+    book
+}
+
+fn state_of(book: &TestLedger, name: &str) -> GroupState {
+    book.ledger.groups()[&group(name)].clone()
+}
+
+fn assert_protected_as(now: &GroupState, before: &GroupState) {
+    assert!(before.frozen.is_some() && before.changed_at.is_some() && before.drilled.is_some());
+    assert_eq!((&now.frozen, &now.frozen_by), (&before.frozen, &before.frozen_by));
+    assert_eq!((now.changed_at, &now.automatic), (before.changed_at, &before.automatic));
+    assert_eq!((now.drilled, now.switchover), (before.drilled, before.switchover));
+}
+
+fn without_shop(mut cluster: Cluster) -> Cluster {
+    cluster.groups.remove("shop");
+    cluster.zones.remove("shop.test");
+    cluster.routes.clear();
+    cluster
+}
+
+/// Gives `shop` another name, with or without `renamed_from`.
+fn shop_as(name: &str, declared: bool, mut cluster: Cluster) -> Cluster {
+    let settings = cluster.groups.remove("shop").unwrap();
+    let renamed_from = declared.then(|| group("shop"));
+    cluster.groups.insert(group(name), Group { renamed_from, ..settings });
+    cluster.zones.get_mut("shop.test").unwrap().names[0].group = group(name);
+    cluster.routes.values_mut().for_each(|route| route.group = group(name));
+    cluster
+}
+
+#[track_caller]
+fn apply(book: &mut TestLedger, cluster: Cluster) {
+    let outcome = book.configure(cluster);
+    assert!(matches!(outcome, Outcome::Configured(_)), "{outcome:?}");
+    assert_eq!(Ledger::from_bytes(&book.ledger.pack()).as_ref(), Ok(&book.ledger));
+}
+
+#[track_caller]
+fn refusal(book: &mut TestLedger, cluster: Cluster) -> RefusalReason {
+    match book.configure(cluster) {
+        Outcome::Refused(reason) => reason,
+        other => panic!("not refused: {other:?}"),
+    }
+}
+
+fn dissolve(book: &mut TestLedger) {
+    let fence = book.ledger.tenures()[&group("shop")].fence_standing().unwrap().index;
+    let proof = FenceProof { fence, proof: Proof::Waited };
+    assert!(refused(&book.log(vec![Command::Dissolve { group: group("shop"), proof }])).is_empty());
+}
+
+#[test]
+fn returning_group_resumes_its_plane_and_protection_at_a_higher_epoch() {
+    let mut book = failed_over(RULESET, cluster());
+    // A gateway can raise an epoch far above the log index.
+    book.ledger.routing.route_mut(&group("shop")).unwrap().epoch.counter = 5_000;
+    let (before, epoch) = (state_of(&book, "shop"), book.epoch("shop"));
+    apply(&mut book, without_shop(cluster()));
+    apply(&mut book, cluster());
+    assert_eq!((book.on("shop").as_str(), book.epoch("shop")), ("west", epoch.next()));
+    assert_protected_as(&state_of(&book, "shop"), &before);
+    assert!(book.ledger.settings.removed().is_empty());
+    let mut events = book.ledger.events().kept.iter();
+    assert!(events.any(|event| event.text.to_string().contains("shop is back")));
+}
+
+#[test]
+fn older_ruleset_forgets_a_removed_group_and_refuses_a_rename() {
+    let mut book = failed_over(SAFE_CHANGES_SINCE - 1, cluster());
+    let renamed = shop_as("store", true, cluster());
+    assert_eq!(refusal(&mut book, renamed), RefusalReason::NeedsRuleset(SAFE_CHANGES_SINCE));
+    let effects = book.ledger.effects_of(&cluster(), &without_shop(cluster()));
+    assert!(effects.notes[0].contains("loses its plane"), "{:?}", effects.notes);
+    apply(&mut book, without_shop(cluster()));
+    assert!(book.ledger.settings.removed().is_empty());
+    apply(&mut book, cluster());
+    assert_eq!(book.on("shop"), "east");
+}
+
+#[test]
+fn renamed_group_keeps_its_state_and_tokens_and_an_older_file_undoes_the_rename() {
+    let mut book = failed_over(RULESET, cluster());
+    let create = book.token("bob", token());
+    book.settle(create);
+    let (before, mut epoch) = (state_of(&book, "shop"), book.epoch("shop"));
+    let store = || shop_as("store", true, cluster());
+    let steps = [
+        ("store", store()),
+        ("shop", cluster()),
+        ("store", store()),
+        ("store", shop_as("store", false, cluster())),
+        ("", without_shop(cluster())),
+        ("shop", cluster()),
+    ];
+    for (name, cluster) in steps {
+        apply(&mut book, cluster);
+        if name.is_empty() {
+            continue;
+        }
+        assert_eq!(book.on(name), "west");
+        assert!(book.epoch(name) >= std::mem::replace(&mut epoch, book.epoch(name)));
+        assert_protected_as(&state_of(&book, name), &before);
+        let tokens = book.ledger.tokens().values();
+        assert!(tokens.flat_map(|token| &token.groups).eq([&group(name)]));
+    }
+    assert_eq!(state_of(&book, "shop").former_names, [group("store")]);
+}
+
+#[test]
+fn new_group_under_a_former_name_starts_afresh() {
+    let mut book = failed_over(RULESET, cluster());
+    apply(&mut book, shop_as("store", true, cluster()));
+    let mut both = shop_as("store", false, wider());
+    both.zones.remove("files.test");
+    let files = both.groups.remove("files").unwrap();
+    both.groups.insert(group("shop"), Group { home: plane("east"), ..files });
+    apply(&mut book, both);
+    assert_eq!((book.on("shop").as_str(), state_of(&book, "shop").frozen), ("east", None));
+    assert!(state_of(&book, "store").former_names.is_empty());
+}
+
+#[test]
+fn group_is_not_renamed_during_its_switchover() {
+    let mut book = book_of(RULESET, cluster());
+    let Outcome::Switchover(id, _) = book.switch(Kind::Planned, "shop", "west") else { panic!() };
+    let renamed = || shop_as("store", true, cluster());
+    assert!(matches!(refusal(&mut book, renamed()), RefusalReason::RenameHeld(..)));
+    book.advance(id, Event::Abandon);
+    apply(&mut book, renamed());
+}
+
+#[test]
+fn exclusive_group_resumes_its_plane_and_is_renamed_only_after_its_service_has_stopped() {
+    let with_home = |home: &str| {
+        let mut cluster = exclusive();
+        cluster.groups.get_mut("shop").unwrap().home = plane(home);
+        cluster
+    };
+    let mut book = book_of(RULESET, with_home("west"));
+    apply(&mut book, with_home("east"));
+    let renamed = || shop_as("store", true, with_home("east"));
+    assert_eq!(refusal(&mut book, renamed()), RefusalReason::RenameExclusive(group("shop")));
+    for (name, cluster) in [("shop", with_home("east")), ("store", renamed())] {
+        let epoch = book.epoch("shop");
+        apply(&mut book, without_shop(exclusive()));
+        assert_eq!(refusal(&mut book, cluster.clone()), RefusalReason::StillFenced(group("shop")));
+        dissolve(&mut book);
+        // Without `renamed_from`, a group on east would start on the old data.
+        let mut unrelated = shop_as("other", false, with_home("east"));
+        unrelated.zones.remove("shop.test");
+        assert!(matches!(refusal(&mut book, unrelated), RefusalReason::WouldMove { .. }));
+        apply(&mut book, cluster);
+        let lease = book.ledger.tenure(&group(name)).unwrap();
+        assert_eq!(lease.active(), Some((&plane("west"), book.epoch(name))));
+        assert!(book.epoch(name) > epoch);
+    }
+}
+
+#[test]
+fn new_group_cannot_take_the_name_of_a_removed_one_to_another_plane() {
+    let mut book = failed_over(RULESET, cluster());
+    apply(&mut book, without_shop(cluster()));
+    let mut other = shop_as("store", false, cluster());
+    assert!(matches!(refusal(&mut book, other.clone()), RefusalReason::WouldMove { .. }));
+    other.groups.get_mut("store").unwrap().home = plane("west");
+    apply(&mut book, other);
+}
+
+#[test]
+fn oldest_removed_groups_are_forgotten_but_never_those_of_the_last_change() {
+    let with = |prefix: &str, count: usize| {
+        let mut cluster = cluster();
+        let names = (0..count).map(|nth| group(&format!("{prefix}{nth}")));
+        cluster.groups.extend(names.map(|name| (name, settings(&[]))));
+        cluster
+    };
+    let mut book = book_of(RULESET, with("a", 2));
+    let remembered = |book: &TestLedger| book.ledger.settings.removed().len();
+    book.configure(with("b", limits::REMOVED_GROUPS_KEPT + 1));
+    assert_eq!(remembered(&book), 2);
+    let events = book.ledger.events().kept.len();
+    book.configure(with("c", 1));
+    assert_eq!(remembered(&book), limits::REMOVED_GROUPS_KEPT + 1);
+    assert!(!book.ledger.settings.removed().contains_key("a0"));
+    assert_eq!(book.ledger.events().kept.len(), events + limits::GROUP_CHANGES_TOLD + 2);
+    book.configure(cluster());
+    assert_eq!(remembered(&book), limits::REMOVED_GROUPS_KEPT);
+    assert!(book.ledger.settings.removed().contains_key("c0"));
+}
+
+#[test]
+fn effects_list_everything_that_ends() {
+    let mut full = asking();
+    full.groups.get_mut("shop").unwrap().policy.mode = Mode::Auto;
+    let upstream = ["east", "west"].map(|at| (plane(at), endpoint(80))).into();
+    let (front_door, door_check, proxy_protocol) = (None, None, None);
+    let route =
+        GatewayRoute { group: group("shop"), upstream, front_door, door_check, proxy_protocol };
+    full.routes.insert(service("web"), route);
+    let book = failed_over(RULESET, full.clone());
+    let removals = |new: &Cluster| book.ledger.effects_of(&full, new).removals;
+    let wanted = [
+        "group shop: on west at epoch 1.2; the group is frozen: release; in its cooldown; drilled",
+        "route web: its gateways and drivers stay on west at epoch 1.2",
+        "zone shop.test",
+        "DNS name www.shop.test",
+        "receiver pager: no receiver is left",
+    ];
+    let found = removals(&without_shop(cluster()));
+    assert_eq!(found.len(), wanted.len(), "{found:#?}");
+    assert!(found.iter().zip(wanted).all(|(line, start)| line.starts_with(start)), "{found:#?}");
+    assert_eq!(removals(&shop_as("store", true, full.clone())), Vec::<String>::new());
+    let undeclared = book.ledger.effects_of(&full, &shop_as("store", false, full.clone()));
+    assert!(undeclared.removals[1].starts_with("epoch 1.2 of group shop on route web"));
+    assert!(undeclared.notes[1].ends_with("write renamed_from = \"shop\""));
+}
+
+fn endpoint(port: u16) -> Endpoint {
+    Endpoint { host: "10.0.0.1".to_owned(), port }
+}
+
+/// Returns [`cluster`] with a check of `web` that has this port on east.
+fn checking(port: u16) -> Cluster {
+    let target =
+        |port| Arc::new(ProbeTarget { endpoint: endpoint(port), kind: ProbeKind::Tcp, timeout: secs(1) });
+    let check = Check {
+        targets: [(plane("east"), target(port)), (plane("west"), target(81))].into(),
+        interval: secs(1),
+        fast_interval: secs(1),
+        fall: 3,
+        rise: 2,
+        slow: None,
+    };
+    let mut cluster = cluster();
+    cluster.services.get_mut("web").unwrap().checks.insert(CheckName::new("port").unwrap(), check);
+    cluster
+}
+
+fn decision_after(book: &mut TestLedger, said: &str) -> Decision {
+    book.all_report(said);
+    book.ledger.decision(&group("shop"), Evidence::Reports).unwrap()
+}
+
+#[test]
+fn changed_check_causes_no_failover_until_it_has_passed() {
+    let mut book = book_of(RULESET, checking(80));
+    book.all_report("web=uu");
+    let held = vec![Hold::Unproven(service("web"))];
+    // The second typo follows a failure, but not one that counts.
+    for typo in [8, 9] {
+        apply(&mut book, checking(typo));
+        assert_eq!(decision_after(&mut book, "web=du"), Decision::Hold(held.clone()));
+    }
+    let question = book.ask("shop");
+    book.all_vote(question, "web=du");
+    assert_eq!(refused(&book.decide(question, "shop", "west")), [&RefusalReason::Held(held)]);
+    apply(&mut book, checking(8080));
+    assert_eq!(decision_after(&mut book, "web=uu"), Decision::Stay);
+    assert!(book.ledger.settings.unproven().is_empty());
+    assert_eq!(decision_after(&mut book, "web=du"), Decision::Switch);
+}
+
+#[test]
+fn failure_counts_if_the_change_cannot_have_caused_it() {
+    let mut slower = checking(80);
+    slower.services.get_mut("web").unwrap().checks.values_mut().for_each(|check| check.fall = 5);
+    let mut second = checking(80);
+    second.services.get_mut("stats").unwrap().critical = true;
+    for (ruleset, before, new) in [
+        (RULESET, "web=du", checking(8)),
+        (RULESET, "web=uu", slower),
+        (RULESET, "web=uu stats=du", second),
+        (SAFE_CHANGES_SINCE - 1, "web=uu", checking(8)),
+    ] {
+        let mut book = book_of(ruleset, checking(80));
+        book.all_report(before);
+        apply(&mut book, new);
+        assert_eq!(decision_after(&mut book, "web=du stats=du"), Decision::Switch, "{before}");
+    }
+}
+
+#[test]
+fn failing_service_that_becomes_critical_causes_no_failover() {
+    let mut book = book_of(RULESET, cluster());
+    book.all_report("web=uu stats=du");
+    let mut new = cluster();
+    new.services.get_mut("stats").unwrap().critical = true;
+    apply(&mut book, new);
+    let held = Decision::Hold(vec![Hold::Unproven(service("stats"))]);
+    assert_eq!(decision_after(&mut book, "web=uu stats=du"), held);
+}
+
+#[test]
+fn members_of_a_file_are_former_only_if_their_ids_were_given_up() {
+    let with_ids = |ids: [u64; 3]| {
+        let mut cluster = cluster();
+        let members = cluster.members.values().zip(ids);
+        let members = members.map(|(it, id)| (MemberId(id), Member { id: MemberId(id), ..it.clone() }));
+        cluster.members = members.collect();
+        cluster
+    };
+    let mut book = book_of(RULESET, with_ids([1, 2, 5]));
+    assert!(!book.ledger.has_former_members(&with_ids([1, 2, 3])), "nobody was replaced");
+    book.ledger.routing.begin_generation(2, 9, 0);
+    assert!(book.ledger.has_former_members(&with_ids([1, 2, 3])));
+    for ids in [[1, 2, 5], [1, 2, 6], [2, 1, 3]] {
+        assert!(!book.ledger.has_former_members(&with_ids(ids)), "{ids:?}");
+    }
+}
