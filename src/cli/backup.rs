@@ -1,22 +1,25 @@
 //! `biplane backup`: saves the state of a cluster to a file, or checks such a file.
 
-use std::io;
+use std::io::{self, IsTerminal as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use biplane_edge::storage::{read_backup, write_whole};
+use biplane_edge::storage::{read_backup, read_backup_from, write_whole};
 use biplane_kernel::domain::spoken_span;
 use biplane_kernel::ledger::{Backup, BackupHeader};
 use biplane_runtime::clock::Clock;
 
 use crate::client::reach::Reach;
 use crate::exit::{Exit, Failure};
-use crate::{Context, block_on, print, print_exactly, print_json};
+use crate::{Context, block_on, print, print_exactly, print_json, say};
+
+/// The file name that stands for standard input or output.
+const PIPE: &str = "-";
 
 /// Arguments of `biplane backup`.
 #[derive(Debug, clap::Args)]
 pub struct BackupArgs {
-    /// The backup file. An older backup of this name is replaced
+    /// The backup file. An older backup of this name is replaced. `-` is standard output, or standard input with --check
     file: PathBuf,
     /// Do not write the file: read it as a restore would, and show what it holds
     #[arg(long)]
@@ -30,6 +33,9 @@ pub struct BackupArgs {
 }
 
 pub(super) fn run(args: &BackupArgs, context: &Context) -> Result<Exit, Failure> {
+    if args.file == Path::new(PIPE) && !args.check {
+        return to_standard_output(args, context);
+    }
     let backup = if args.check {
         read(&args.file)?
     } else {
@@ -43,13 +49,43 @@ pub(super) fn run(args: &BackupArgs, context: &Context) -> Result<Exit, Failure>
         print_json(&serde_json::json!({ "file": args.file, "backup": backup.header }))?;
     } else {
         let done = if args.check { "is complete" } else { "is written" };
-        print(&format!("{} {done}\n{}", args.file.display(), described(&backup)));
+        print(&format!("{} {done}\n{}", source(&args.file), described(&backup)));
     }
+    Ok(Exit::Done)
+}
+
+/// Writes a backup to standard output, and its description to standard error.
+fn to_standard_output(args: &BackupArgs, context: &Context) -> Result<Exit, Failure> {
+    if io::stdout().is_terminal() {
+        let next = "name a file, or redirect standard output";
+        return Err(Failure::usage("a backup is not written to a terminal", next));
+    }
+    if context.shared.json {
+        let what = "`backup -` and --json both need standard output";
+        return Err(Failure::usage(what, "name a file, or leave out --json"));
+    }
+    let (backup, bytes) = block_on(fetch(&Reach::open(&context.shared)?, args.stale))??;
+    let mut out = io::stdout().lock();
+    // Unlike text that nobody reads, a backup that a closed pipe cuts short is a failure.
+    out.write_all(&bytes).and_then(|()| out.flush()).map_err(|error| {
+        Failure::failed(
+            format!("cannot write the backup to standard output: {error}"),
+            "discard the incomplete output, and check the program or file that receives it",
+        )
+    })?;
+    say(&format!("the backup is written to standard output\n{}", described(&backup).trim_end()));
     Ok(Exit::Done)
 }
 
 /// Fetches a backup, verifies it, and writes it.
 pub(super) async fn save(reach: &Reach, file: &Path, stale: bool) -> Result<Backup, Failure> {
+    let (backup, bytes) = fetch(reach, stale).await?;
+    write(file, &bytes)?;
+    Ok(backup)
+}
+
+/// Fetches and verifies a backup. Returns it with the bytes that the controller sent.
+async fn fetch(reach: &Reach, stale: bool) -> Result<(Backup, Vec<u8>), Failure> {
     let path = if stale { "/v1/backup?stale=true" } else { "/v1/backup" };
     let bytes = reach.client.get_bytes(path).await.map_err(|error| match error.status() {
         Some(404) => Failure::failed(
@@ -68,13 +104,16 @@ pub(super) async fn save(reach: &Reach, file: &Path, stale: bool) -> Result<Back
             "use the controllers' version",
         )
     })?;
-    write(file, &bytes)?;
-    Ok(backup)
+    Ok((backup, bytes.into()))
 }
 
 /// Writes a backup. Refuses to overwrite anything but an empty file or an intact backup.
 pub(super) fn write(file: &Path, bytes: &[u8]) -> Result<(), Failure> {
     let failed = |why: String, next| Failure::failed(format!("{}: {why}", file.display()), next);
+    if file == Path::new(PIPE) {
+        let why = "this command cannot write its backup to standard output".to_owned();
+        return Err(failed(why, "name a file"));
+    }
     if let Ok(found) = std::fs::metadata(file)
         && !(found.is_file() && (found.len() == 0 || read_backup(file).is_ok()))
     {
@@ -87,14 +126,21 @@ pub(super) fn write(file: &Path, bytes: &[u8]) -> Result<(), Failure> {
     write_whole(file, bytes).map_err(|error| failed(error.to_string(), next))
 }
 
-/// Reads and verifies a backup.
+/// Names the place that a backup is read from.
+fn source(file: &Path) -> String {
+    if file == Path::new(PIPE) { "standard input".to_owned() } else { file.display().to_string() }
+}
+
+/// Reads and verifies a backup, from standard input if `file` is `-`.
 pub(super) fn read(file: &Path) -> Result<Backup, Failure> {
-    read_backup(file).map_err(|error| {
+    let piped = file == Path::new(PIPE);
+    let read = if piped { read_backup_from(io::stdin().lock()) } else { read_backup(file) };
+    read.map_err(|error| {
         let next = match error.kind() {
             io::ErrorKind::InvalidData => "use another backup, or the version that wrote this one",
             _ => "check the path, and that this user may read the file",
         };
-        Failure::failed(format!("{}: {error}", file.display()), next)
+        Failure::failed(format!("{}: {error}", source(file)), next)
     })
 }
 

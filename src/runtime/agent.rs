@@ -13,7 +13,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use biplane_config::AgentSettings;
 use biplane_edge::agent::{AgentStoreError, FenceStore, NoCgroup, WatchdogError};
-use biplane_edge::api::client::{NewestLog, Watch, WatchEvent};
+use biplane_edge::api::client::{KnownControllers, NewestLog, Watch, WatchEvent};
 use biplane_edge::identity::IdentityError;
 use biplane_edge::kernel_gate::{GateError, KernelGate};
 use biplane_edge::telemetry::Metrics;
@@ -29,6 +29,7 @@ use tokio_util::task::TaskTracker;
 use unheld::UnholdableGroups;
 
 use crate::clock::Clock;
+use crate::controller_addresses;
 use crate::holder_client::{HolderClient, LastRequestError};
 use crate::kernel_gate;
 use crate::limits::{AGENT_ANSWER, AGENT_INPUTS, AGENT_POLL_EVERY, LEASE_ANSWER};
@@ -143,8 +144,12 @@ impl RunningAgent {
         let guard = Arc::new(AgentWatchdog::new(settings.watchdog.clone())?);
         let newest = NewestLog::default();
         newest.remember(settings.groups.keys().filter_map(|group| kept.fenced(group)));
-        let follows = Arc::new(access::client(&settings, AGENT_ANSWER)?.sharing(&newest));
-        let speaks = Arc::new(access::client(&settings, LEASE_ANSWER)?.sharing(&newest));
+        let known = KnownControllers::load(settings.controllers.clone(), Some(&settings.data_dir));
+        let client = |answer| {
+            let client = access::client(&settings, answer);
+            client.map(|client| Arc::new(client.sharing(&newest).learning(&known)))
+        };
+        let (follows, speaks) = (client(AGENT_ANSWER)?, client(LEASE_ANSWER)?);
         let run = new_run();
         let holder = Holder { name: settings.name.clone(), run };
         // Block all traffic that the configuration names, even if an earlier process left it open.
@@ -177,6 +182,8 @@ impl RunningAgent {
         let groups = settings.groups.keys().cloned().collect();
         let followed = follow(follows.watch(), into.clone(), (groups, Arc::clone(&unheld)));
         tasks.spawn(end.clone().run_until_cancelled_owned(followed));
+        let addresses = controller_addresses::keep(known, Arc::clone(&follows), "agent.toml");
+        tasks.spawn(end.clone().run_until_cancelled_owned(addresses));
         let reloaded = access::keep_current(Arc::clone(&settings), [follows, Arc::clone(&speaks)]);
         tasks.spawn(end.clone().run_until_cancelled_owned(reloaded));
         tracing::info!(holder = %holder, plane = %settings.plane, "the agent has started: it runs the fence hooks first");

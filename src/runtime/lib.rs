@@ -13,6 +13,7 @@ pub mod certificates;
 pub mod clock;
 #[doc(hidden)]
 pub mod compat;
+mod controller_addresses;
 mod descriptors;
 pub mod driver;
 #[cfg(test)]

@@ -214,6 +214,11 @@ pub const BACKUP_GRACE: Duration = Duration::from_secs(30);
 /// Interval at which a controller checks its backups, and looks for connections from controllers of
 /// the cluster as it was before a restore.
 pub const UPKEEP_EVERY: Duration = Duration::from_millis(500);
+/// Interval at which a controller checks its store's file, and reports clones and outdated files.
+pub const IDENTITY_CHECK_EVERY: Duration = Duration::from_secs(1);
+/// Interval at which a gateway, driver or agent tests those addresses in its file that the
+/// controllers do not announce.
+pub const ADDRESS_CHECK_EVERY: Duration = Duration::from_secs(5);
 /// Minimum time between two checks for changes of the cluster's membership.
 pub const ROSTER_EVERY: Duration = Duration::from_millis(50);
 

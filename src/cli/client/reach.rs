@@ -2,15 +2,14 @@
 
 use std::fs::File;
 use std::io::{self, Read as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
 use biplane_config::limits::FILE;
 use biplane_config::{Credential, Faults, parse_client, text_of};
 use biplane_edge::api::ReasonBody;
-use biplane_edge::api::client::{ApiClient, ApiError};
+use biplane_edge::api::client::{ApiClient, ApiError, KnownControllers};
 use biplane_edge::identity::{Trust, api_client_tls, certified_client_tls};
-use biplane_kernel::domain::Address;
 use serde::de::DeserializeOwned;
 
 use crate::GlobalOptions;
@@ -23,7 +22,9 @@ use crate::exit::{Exit, Failure};
 pub(crate) struct Reach {
     /// The underlying client, which uses any controller that responds.
     pub(crate) client: ApiClient,
-    controllers: Vec<Address>,
+    /// The path of `client.toml`.
+    file: PathBuf,
+    controllers: SavedOnDrop,
     /// The error that forced a stale read from a single controller, if there was one.
     stale_cause: OnceLock<Failure>,
     _known: KnownGeneration,
@@ -56,11 +57,14 @@ impl Reach {
         let client = ApiClient::new(settings.controllers.clone(), Some(tls), token);
         let trust = Trust::read(&settings.ca)?;
         let known = KnownGeneration::read(dir, &trust);
-        let client = client.trusting(trust).sharing(&known.newest).comparing();
+        let controllers = KnownControllers::load(settings.controllers.clone(), Some(dir));
+        let client = client.trusting(trust).sharing(&known.newest);
+        let client = client.learning(&controllers).comparing();
         let client = client.with_credential(credential(&settings.credential, &file));
         Ok(Self {
             client,
-            controllers: settings.controllers,
+            file,
+            controllers: SavedOnDrop(controllers),
             stale_cause: OnceLock::new(),
             _known: known,
         })
@@ -116,14 +120,33 @@ impl Reach {
 
     /// Returns a separate client for each controller.
     pub(crate) fn each(&self) -> impl Iterator<Item = ApiClient> + '_ {
-        self.controllers.iter().map(|controller| self.client.of(controller.clone()))
+        self.client.current_controllers().into_iter().map(|controller| self.client.of(controller))
+    }
+
+    /// Returns what to correct in `client.toml`, if controllers have left the addresses in it. Call
+    /// it after a request, whose response announces the current addresses.
+    pub(crate) async fn outdated_addresses(&self) -> Option<String> {
+        self.client.check_addresses().await;
+        self.controllers.0.advice(&self.file.display().to_string())
     }
 
     /// Turns an API path into a full URL for display.
     pub(crate) fn url(&self, path: &str) -> String {
-        self.controllers
+        self.client
+            .current_controllers()
             .first()
             .map_or_else(|| path.to_owned(), |first| format!("https://{first}{path}"))
+    }
+}
+
+/// The controllers' addresses, which are saved for the next command if the directory is writable.
+#[derive(Debug)]
+struct SavedOnDrop(KnownControllers);
+
+impl Drop for SavedOnDrop {
+    fn drop(&mut self) {
+        // Best effort: without the file, the next command still has the addresses of `client.toml`.
+        let _ = self.0.save();
     }
 }
 

@@ -82,7 +82,7 @@ pub(crate) fn run(args: &RecoverArgs, context: &Context) -> Result<Exit, Failure
 
 fn open(dir: &Path) -> Result<Survivor, Failure> {
     let failed = |why: &str, next| Failure::failed(format!("{}: {why}", dir.display()), next);
-    if !dir.join(STORE_FILE).exists() {
+    if matches!(dir.join(STORE_FILE).try_exists(), Ok(false)) {
         return Err(failed(
             "there is no store",
             "name the `data_dir` of a controller that has its data",

@@ -1,7 +1,7 @@
 //! Reads backup files, and writes files atomically.
 
 use std::fs::File;
-use std::io::{self, Read as _};
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use biplane_kernel::ledger::Backup;
@@ -17,7 +17,15 @@ const BACKUP_BYTES: u64 = 1 << 30;
 /// Fails if the file cannot be read, or with [`io::ErrorKind::InvalidData`] if it is not a usable
 /// backup.
 pub fn read_backup(path: &Path) -> io::Result<Backup> {
-    let mut file = File::open(path)?.take(64);
+    read_backup_from(File::open(path)?)
+}
+
+/// Like [`read_backup`], from a stream.
+///
+/// # Errors
+/// As for [`read_backup`].
+pub fn read_backup_from(source: impl Read) -> io::Result<Backup> {
+    let mut file = source.take(64);
     let mut bytes = Vec::new();
     file.read_to_end(&mut bytes)?;
     if Backup::begins(&bytes) {

@@ -68,7 +68,7 @@ fn members_of(token: &str) -> Option<Vec<MemberId>> {
 /// therefore leaves the token, the store or both, but never neither. An existing store is never
 /// recreated, even if its file is empty.
 pub fn open_dir(dir: &Path, identity: &Identity) -> Result<RedbStore, StoreError> {
-    let failed = |error: io::Error| StoreError::Failed(format!("{}: {error}", dir.display()));
+    let failed = |error: io::Error| StoreError::of_path(dir, &error);
     if !dir.try_exists().map_err(failed)? {
         return Err(StoreError::NoBirth(dir.to_owned()));
     }
@@ -124,7 +124,7 @@ fn create_store(
     identity: &Identity,
     token: &str,
 ) -> Result<(), StoreError> {
-    let failed = |error: io::Error| StoreError::Failed(format!("{}: {error}", dir.display()));
+    let failed = |error: io::Error| StoreError::of_path(dir, &error);
     let identity = &identity_from_token(dir, identity, token)?;
     let unborn = dir.join(NEW_STORE_FILE);
     match fs::remove_file(&unborn) {

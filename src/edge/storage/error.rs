@@ -1,8 +1,10 @@
 //! Store errors. Their messages tell the operator what to do.
 
+use std::io;
 use std::path::{Path, PathBuf};
 
 use biplane_kernel::domain::MemberId;
+use rustix::io::Errno;
 
 /// The reason why a store cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -81,8 +83,28 @@ pub enum StoreError {
         "the disk is full: {0}. Please make room: a running node then exits, so that its supervisor restarts it. Without a supervisor, start the node again"
     )]
     Full(String),
-    /// An I/O operation failed.
-    #[error("the disk failed: {0}. Repair it (or make room) and start the node again")]
+    /// This user may not use the store or its directory.
+    #[error(
+        "access is denied: {0}. The data directory and all files in it must belong to the user that runs this process: correct their owner with `chown -R`, and check their mode"
+    )]
+    Denied(String),
+    /// The file system is mounted read-only.
+    #[error(
+        "the file system is read-only: {0}. Mount it for writing; under systemd, name the data directory in `ReadWritePaths=`. If it was writable before, look for disk errors in the kernel's log"
+    )]
+    ReadOnly(String),
+    /// The data directory is a file, or the store is a directory.
+    #[error("{0}. Check `data_dir`: it must name a directory, and the store in it must be a file")]
+    WrongPath(String),
+    /// The process or the host has run out of memory, open files or locks.
+    #[error(
+        "the operating system has run out of a resource: {0}. Raise that limit, and start this process again"
+    )]
+    Exhausted(String),
+    /// An I/O operation failed for another reason.
+    #[error(
+        "reading or writing failed: {0}. Check the disk and the kernel's log, and start the node again"
+    )]
     Failed(String),
     /// Another error, with the path that it concerns.
     #[error("{}: {error}", path.display())]
@@ -94,6 +116,31 @@ pub enum StoreError {
 }
 
 impl StoreError {
+    /// Classifies an I/O error by its cause.
+    pub(super) fn of_io(error: &io::Error) -> Self {
+        Self::variant_for(error)(error.to_string())
+    }
+
+    /// Like `of_io`, and names the path that the error concerns.
+    pub(super) fn of_path(path: &Path, error: &io::Error) -> Self {
+        Self::variant_for(error)(format!("{}: {error}", path.display()))
+    }
+
+    fn variant_for(error: &io::Error) -> fn(String) -> Self {
+        use io::ErrorKind as Kind;
+        let exhausted = [Errno::MFILE, Errno::NFILE, Errno::NOMEM, Errno::NOLCK];
+        match error.kind() {
+            Kind::StorageFull | Kind::QuotaExceeded | Kind::FileTooLarge => Self::Full,
+            Kind::PermissionDenied => Self::Denied,
+            Kind::ReadOnlyFilesystem => Self::ReadOnly,
+            Kind::NotADirectory | Kind::IsADirectory => Self::WrongPath,
+            _ if Errno::from_io_error(error).is_some_and(|it| exhausted.contains(&it)) => {
+                Self::Exhausted
+            }
+            _ => Self::Failed,
+        }
+    }
+
     /// Returns whether the error was caused by lack of disk space.
     pub fn is_full(&self) -> bool {
         match self {
@@ -116,6 +163,25 @@ impl StoreError {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn io_error_is_explained_by_its_cause() {
+        let causes = [
+            (Errno::ACCESS, "chown"),
+            (Errno::PERM, "chown"),
+            (Errno::ROFS, "is read-only"),
+            (Errno::NOSPC, "the disk is full"),
+            (Errno::DQUOT, "the disk is full"),
+            (Errno::NOTDIR, "`data_dir`"),
+            (Errno::MFILE, "Raise that limit"),
+            (Errno::IO, "Check the disk"),
+        ];
+        for (errno, words) in causes {
+            let said = StoreError::of_io(&errno.into()).to_string();
+            assert!(said.contains(words), "{said}");
+            assert_eq!(said.contains("Check the disk"), errno == Errno::IO, "{said}");
+        }
+    }
 
     #[test]
     fn error_message_names_path_exactly_once() {

@@ -33,7 +33,7 @@ pub struct Incarnations {
 /// # Errors
 /// Fails if the directory belongs to another observer, is in use, or cannot be read or written.
 pub fn raise_incarnation(dir: &Path, whose: &str) -> Result<Incarnations, StoreError> {
-    let failed = |error: io::Error| StoreError::Failed(format!("{}: {error}", dir.display()));
+    let failed = |error: io::Error| StoreError::of_path(dir, &error);
     fs::DirBuilder::new().recursive(true).mode(0o700).create(dir).map_err(failed)?;
     let handle = File::open(dir).map_err(failed)?;
     handle.try_lock().map_err(|error| match error {

@@ -13,11 +13,12 @@ mod record;
 mod redb_store;
 mod restored;
 mod sim_disk;
+mod watched;
 
 #[cfg(test)]
 mod tests;
 
-pub use backup_file::{read_backup, write_whole};
+pub use backup_file::{read_backup, read_backup_from, write_whole};
 pub use birth::{BIRTH_TOKEN_FILE, STORE_FILE, birth_token, join_token, open_dir};
 pub use error::StoreError;
 pub use incarnation::{Incarnations, raise_incarnation};
@@ -26,6 +27,7 @@ pub use redb_store::survivor::Survivor;
 pub use redb_store::{Identity, RedbStore};
 pub use restored::{restore_dir, with_lineage};
 pub use sim_disk::{DiskCounts, DiskFaults, SimDisk};
+pub use watched::{StoreCheck, WatchedStore};
 
 use biplane_kernel::consensus::{PersistBatch, Recovered};
 

@@ -87,22 +87,16 @@ enum IfEmpty<'a> {
     Refuse,
 }
 
-/// Maps a redb error to `Corrupt` for damaged data, `Full` for lack of space, and otherwise
-/// `Failed`.
+/// Maps a redb error to `Corrupt` for damaged data, and an I/O error by its cause.
 fn failed(error: impl Into<redb::Error>) -> StoreError {
     match error.into() {
         redb::Error::Corrupted(why) => StoreError::Corrupt(why),
         redb::Error::Io(error) if error.kind() == io::ErrorKind::UnexpectedEof => {
             StoreError::Corrupt("the file is cut short".to_owned())
         }
-        redb::Error::Io(error) if is_full(&error) => StoreError::Full(error.to_string()),
+        redb::Error::Io(error) => StoreError::of_io(&error),
         other => StoreError::Failed(other.to_string()),
     }
-}
-
-fn is_full(error: &io::Error) -> bool {
-    use io::ErrorKind as Kind;
-    matches!(error.kind(), Kind::StorageFull | Kind::QuotaExceeded | Kind::FileTooLarge)
 }
 
 /// Runs `work` and turns a panic into `Corrupt`, because a damaged file can make redb panic.

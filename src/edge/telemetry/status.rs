@@ -1,9 +1,9 @@
 //! Exports the cluster's status as gauges.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use biplane_kernel::controller::{GroupStatus, MemberStatus, Status};
-use biplane_kernel::domain::HealthState;
+use biplane_kernel::controller::{FurtherGroups, GroupStatus, MemberStatus, Status};
+use biplane_kernel::domain::{HealthState, PlaneName};
 use biplane_kernel::ledger::AlarmKind;
 
 use super::names::{
@@ -12,12 +12,74 @@ use super::names::{
     REPLICATION_LAG, REPORT, ROUTE_EPOCH, TERM, TRIED, VERDICT,
 };
 
-/// Maximum number of groups that get their own gauges. Further groups are visible only through the
-/// API. Each series costs a scraper resources for as long as it retains the series.
+/// Maximum number of groups that get their own gauges. The services of further groups share one
+/// `biplane_verdict` for each plane. Each series costs a scraper resources for as long as it retains
+/// the series.
 pub const LABELLED_GROUPS: usize = 500;
+
+/// The label `service` of the worst verdict in the further groups. No service can have this name.
+const FURTHER_SERVICES: &str = "(others)";
+
+/// The labels of one `biplane_verdict`.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct VerdictLabels {
+    service: String,
+    plane: String,
+}
+
+impl VerdictLabels {
+    fn set(&self, value: f64) {
+        let Self { service, plane } = self.clone();
+        metrics::gauge!(VERDICT, "service" => service, "plane" => plane).set(value);
+    }
+}
+
+/// Exports the status of a cluster of any size.
+///
+/// The recorder keeps the last value of a gauge for ever, which would keep an alert firing for a
+/// service or controller that has left the configuration. Such a gauge becomes NaN.
+#[derive(Debug, Default)]
+pub struct StatusGauges {
+    verdicts: BTreeSet<VerdictLabels>,
+    members: BTreeSet<String>,
+}
+
+impl StatusGauges {
+    /// Sets the gauges of `status`, which has at most [`LABELLED_GROUPS`] groups, and of the rest.
+    pub fn record(&mut self, status: &Status, further: &FurtherGroups) {
+        record_with(status, further);
+        let services = status.groups.iter().flat_map(|group| &group.services);
+        let own = services.flat_map(|service| {
+            let labels = |plane: &PlaneName| VerdictLabels {
+                service: service.name.to_string(),
+                plane: plane.to_string(),
+            };
+            service.planes.keys().map(labels)
+        });
+        let verdicts: BTreeSet<_> =
+            own.chain(further.verdicts.keys().map(further_labels)).collect();
+        self.verdicts.difference(&verdicts).for_each(|gone| gone.set(f64::NAN));
+        self.verdicts = verdicts;
+        let members: BTreeSet<_> = status.members.iter().map(|it| it.name.to_string()).collect();
+        for gone in self.members.difference(&members) {
+            for gauge in [CERTIFICATE_DAYS, LAG, CLOCK_DIFFERENCE] {
+                metrics::gauge!(gauge, "member" => gone.clone()).set(f64::NAN);
+            }
+        }
+        self.members = members;
+    }
+}
+
+fn further_labels(plane: &PlaneName) -> VerdictLabels {
+    VerdictLabels { service: FURTHER_SERVICES.to_owned(), plane: plane.to_string() }
+}
 
 /// Sets the gauges of the cluster's status. Call it before each rendering of the metrics.
 pub fn record_status(status: &Status) {
+    record_with(status, &FurtherGroups::default());
+}
+
+fn record_with(status: &Status, further: &FurtherGroups) {
     let leads = status.leader.as_ref() == Some(&status.node);
     metrics::gauge!(LEADER).set(flag(leads));
     metrics::gauge!(QUORUM).set(flag(status.quorum));
@@ -28,10 +90,14 @@ pub fn record_status(status: &Status) {
     }
     record_alarms(&status.alarms);
     metrics::gauge!(OPEN_QUESTIONS).set(number(status.open_questions as u64));
-    let practised = status.groups.iter().filter(|group| !group.drill_overdue).count() as u64;
-    if !status.groups.is_empty() {
-        let ratio = number(practised) / number(status.groups.len() as u64);
-        metrics::gauge!(DRILL_COVERAGE).set(ratio);
+    let drilled = further.drilled + status.groups.iter().filter(|it| !it.drill_overdue).count();
+    let groups = further.count + status.groups.len();
+    if groups > 0 {
+        metrics::gauge!(DRILL_COVERAGE).set(number(drilled as u64) / number(groups as u64));
+    }
+    for (plane, verdicts) in &further.verdicts {
+        let values = verdicts.iter().map(|it| verdict(it.as_str()));
+        further_labels(plane).set(values.fold(f64::NAN, f64::min));
     }
     for group in status.groups.iter().take(LABELLED_GROUPS) {
         record_group(status, group);

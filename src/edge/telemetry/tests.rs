@@ -159,6 +159,26 @@ fn number_of_groups_with_gauges_is_limited() {
 }
 
 #[test]
+fn further_groups_share_their_worst_verdict_and_removed_services_have_none() {
+    use biplane_kernel::controller::FurtherGroups;
+    use biplane_kernel::health::Verdict;
+
+    let (recorder, metrics) = local();
+    let mut gauges = StatusGauges::default();
+    let verdicts = [(PlaneName::new("east").unwrap(), [Verdict::Up, Verdict::Down].into())].into();
+    let further = FurtherGroups { count: 9, drilled: 0, verdicts };
+    let steps = [(2, further, "1"), (1, FurtherGroups::default(), "NaN")];
+    for (groups, further, value) in steps {
+        ::metrics::with_local_recorder(&recorder, || gauges.record(&status(groups), &further));
+        let text = metrics.render();
+        for service in ["(others)", "s1"] {
+            let line = format!("biplane_verdict{{service=\"{service}\",plane=\"east\"}} {value}\n");
+            assert!(text.contains(&line), "{line}: {text}");
+        }
+    }
+}
+
+#[test]
 fn every_metric_renders_with_its_help_and_type() {
     let (recorder, metrics) = local();
     ::metrics::with_local_recorder(&recorder, || {

@@ -13,9 +13,9 @@ use tokio_rustls::server::TlsStream;
 
 use super::bulk::RECEIVED;
 use super::dial::tune;
-use super::door::{Admission, HandshakeSlot, PeerSlot};
+use super::door::{Admission, HandshakeSlot, Origin, PeerSlot};
 use super::frame::{FrameError, read_frame, write_frame};
-use super::hello::{Greeting, Hello, HelloReply, Lane, Mismatch, Postscript, decode, encode};
+use super::hello::{Greeting, Hello, HelloReply, Lane, Mismatch, Postscript, Run, decode, encode};
 use super::limits::{ACCEPT_PAUSE, HANDSHAKE_TIMEOUT, MAX_BULK_FRAME, MAX_HELLO, MAX_NORMAL_FRAME};
 use super::roster::{self, RosterStatus};
 use super::{Incoming, PeerCredentials, TransportState, outlet};
@@ -80,7 +80,7 @@ async fn receive(
         () = stranger.shed.cancelled() => return,
         greeted = timeout(HANDSHAKE_TIMEOUT, greet(socket, shared)) => greeted,
     };
-    let AcceptedPeer { connection, member, lane, chain, postscript } = match greeted {
+    let AcceptedPeer { connection, member, lane, chain, postscript, run } = match greeted {
         Ok(Ok(guest)) => guest,
         Ok(Err(RefusedHandshake { why, .. })) if why.is_empty() => return,
         Ok(Err(RefusedHandshake { who, why })) => {
@@ -93,9 +93,11 @@ async fn receive(
     };
     let observes = lane == Lane::Observer;
     let who = format!("{} {member}", if observes { "observer" } else { "member" });
-    let (seat, contested) = PeerSlot::take(&door, (member, lane), Instant::now());
+    let origin = Origin { address, run };
+    let (seat, rival) = PeerSlot::take(&door, (member, lane), origin, Instant::now());
     drop(stranger);
-    if contested && !postscript.as_ref().is_some_and(|said| said.renews) {
+    if let Some(rival) = rival {
+        shared.clones.note(member, [rival.address, address]);
         shared.refusals.refused(&who, TWO_PROCESSES);
     }
     if let Some(link) = shared.links.get(member) {
@@ -156,6 +158,7 @@ struct AcceptedPeer {
     lane: Lane,
     chain: Vec<CertificateDer<'static>>,
     postscript: Option<Postscript>,
+    run: Option<Run>,
 }
 
 async fn greet(
@@ -213,7 +216,8 @@ async fn greet(
         RefusedHandshake { who: shown, why: "it closed during the hello".to_owned() }
     })?;
     let postscript = decode::<(Hello, Postscript)>(&hello).ok().map(|(_, postscript)| postscript);
-    Ok(AcceptedPeer { connection, member, lane, chain, postscript })
+    let run = Run::of(&hello, lane);
+    Ok(AcceptedPeer { connection, member, lane, chain, postscript, run })
 }
 
 fn admit(

@@ -87,9 +87,11 @@ async fn greet(
 
     let hello = Hello::new(settings.cluster.clone(), settings.me, lane);
     let postscript = Postscript { trusts: tls.trust.fingerprints(), renews };
+    let (lineage, run) = (settings.lineage.0, shared.run);
     let said = match greeting(link.id, shared) {
-        Some(greeting) => encode(&(hello, postscript, settings.lineage.0, greeting)),
-        None => encode(&(hello, postscript, settings.lineage.0)),
+        _ if lane == Lane::Observer => encode(&(hello, postscript, lineage, run)),
+        Some(greeting) => encode(&(hello, postscript, lineage, greeting, run)),
+        None => encode(&(hello, postscript, lineage)),
     };
     write_frame(&mut connection, &said).await.map_err(of_frame)?;
     let answer = read_frame(&mut connection, MAX_HELLO).await.map_err(of_frame)?;

@@ -9,7 +9,7 @@ use std::time::Instant;
 use biplane_kernel::domain::MemberId;
 use tokio_util::sync::CancellationToken;
 
-use super::hello::Lane;
+use super::hello::{Lane, Run};
 use super::limits::{CONTEST, CONTEST_SPAN, MAX_STRANGERS, MAX_STRANGERS_PER_ADDRESS};
 
 /// The registry of a transport's incoming connections.
@@ -22,12 +22,28 @@ struct AdmissionState {
     strangers: BTreeMap<IpAddr, VecDeque<(u64, CancellationToken)>>,
     /// The newest connection of each member and lane. Each member has at most two, so the map is
     /// bounded by the number of peers.
-    members: BTreeMap<(MemberId, Lane), (u64, CancellationToken)>,
-    /// The recent times at which a live connection of each member was replaced; at most [`CONTEST`]
-    /// each.
+    members: BTreeMap<(MemberId, Lane), Occupant>,
+    /// The recent times at which a live connection of each member was replaced by that of another
+    /// process; at most [`CONTEST`] each.
     replaced: BTreeMap<(MemberId, Lane), VecDeque<Instant>>,
     /// The counter that numbers the connections.
     next: u64,
+}
+
+/// The process that has opened a connection. The copy of a running virtual machine has the same run
+/// as the original, and differs only in its address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Origin {
+    pub(super) address: IpAddr,
+    pub(super) run: Option<Run>,
+}
+
+/// The connection that holds a [`PeerSlot`].
+#[derive(Debug)]
+struct Occupant {
+    number: u64,
+    origin: Origin,
+    replaced: CancellationToken,
 }
 
 impl AdmissionState {
@@ -101,32 +117,42 @@ pub(super) struct PeerSlot {
 }
 
 impl PeerSlot {
-    /// Takes the slot. Also returns whether a live connection was replaced [`CONTEST`] times within
-    /// `CONTEST_SPAN`.
-    pub(super) fn take(door: &Admission, key: (MemberId, Lane), now: Instant) -> (Self, bool) {
+    /// Takes the slot. Also returns the process that held it, if different processes have replaced
+    /// each other's live connection [`CONTEST`] times within `CONTEST_SPAN`.
+    pub(super) fn take(
+        door: &Admission,
+        key: (MemberId, Lane),
+        origin: Origin,
+        now: Instant,
+    ) -> (Self, Option<Origin>) {
         let mut guests = door.guests();
         let number = guests.number();
         let replaced = CancellationToken::new();
-        let mut contested = false;
-        if let Some((_, older)) = guests.members.insert(key, (number, replaced.clone())) {
-            older.cancel();
+        let mut rival = None;
+        let older =
+            guests.members.insert(key, Occupant { number, origin, replaced: replaced.clone() });
+        if let Some(older) = &older {
+            older.replaced.cancel();
+        }
+        // One process replaces its own connections after a reload, and on a lossy path.
+        if let Some(older) = older.filter(|older| older.origin != origin) {
             let times = guests.replaced.entry(key).or_default();
             times.push_back(now);
             if times.len() >= CONTEST {
                 let first = times.pop_front();
-                contested =
-                    first.is_some_and(|at| now.saturating_duration_since(at) < CONTEST_SPAN);
+                let rapid = |at: &Instant| now.saturating_duration_since(*at) < CONTEST_SPAN;
+                rival = first.filter(rapid).map(|_| older.origin);
             }
         }
         drop(guests);
-        (Self { door: door.clone(), key, number, replaced }, contested)
+        (Self { door: door.clone(), key, number, replaced }, rival)
     }
 }
 
 impl Drop for PeerSlot {
     fn drop(&mut self) {
         let mut guests = self.door.guests();
-        if guests.members.get(&self.key).is_some_and(|(number, _)| *number == self.number) {
+        if guests.members.get(&self.key).is_some_and(|held| held.number == self.number) {
             guests.members.remove(&self.key);
         }
     }
@@ -181,15 +207,18 @@ mod tests {
         let key = (MemberId(2), Lane::Normal);
         let began = Instant::now();
         let mut seats = Vec::new();
-        let mut take = |after: Duration| {
-            let (seat, contested) = PeerSlot::take(&door, key, began + after);
+        let mut take = |run: u64, second: u64| {
+            let origin = Origin { address: address(1), run: Some(Run(run)) };
+            let at = began + Duration::from_secs(second);
+            let (seat, rival) = PeerSlot::take(&door, key, origin, at);
             seats.push(seat);
-            contested
+            rival.is_some()
         };
-        for second in 0..u64::try_from(CONTEST).unwrap() {
-            assert!(!take(Duration::from_secs(second)), "{second}");
+        assert!((0..20).all(|_| !take(0, 0)), "one process that reconnects is no contest");
+        for turn in 1..u64::try_from(CONTEST).unwrap() {
+            assert!(!take(turn % 2, turn), "{turn}");
         }
-        assert!(take(Duration::from_secs(20)));
-        assert!(!take(Duration::from_secs(200)), "slowly is no contest");
+        assert!(take(2, 20));
+        assert!(!take(1, 200), "slowly is no contest");
     }
 }

@@ -74,6 +74,21 @@ pub(super) struct Greeting {
     pub address: String,
 }
 
+/// A random number that tells two processes of one member apart. It follows a member's greeting, or
+/// an observer's lineage. Older versions neither send nor read it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Run(pub u64);
+
+impl Run {
+    /// Returns the run in an encoded hello for `lane`, if it has one.
+    pub(super) fn of(hello: &[u8], lane: Lane) -> Option<Self> {
+        if lane == Lane::Observer {
+            return decode::<(Hello, Postscript, u128, Self)>(hello).ok().map(|(.., run)| run);
+        }
+        decode::<(Hello, Postscript, u128, Greeting, Self)>(hello).ok().map(|(.., run)| run)
+    }
+}
+
 /// The accepting side's reply to a hello.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum HelloReply {

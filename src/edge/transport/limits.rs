@@ -71,11 +71,14 @@ pub const UNREACHABLE_EVERY: Duration = Duration::from_millis(100);
 pub const MAX_STRANGERS: usize = 64;
 /// Maximum number of unauthenticated connections from one address. One more closes the oldest.
 pub const MAX_STRANGERS_PER_ADDRESS: usize = 16;
-/// If a controller's connection is replaced this many times within [`CONTEST_SPAN`], two processes
-/// are suspected of using its id.
+/// If a controller's connection is replaced by that of another process this many times within
+/// [`CONTEST_SPAN`], two processes use its id.
 pub const CONTEST: usize = 5;
-/// Time window of [`CONTEST`]. An unstable network replaces connections more slowly.
+/// Time window of [`CONTEST`]. Restarts replace connections more slowly.
 pub const CONTEST_SPAN: Duration = Duration::from_secs(30);
+/// A controller or observer counts as running twice for this time after its processes last replaced
+/// each other's connection. It is several times [`BACKOFF_MAX`].
+pub const CLONE_HEARD: Duration = Duration::from_secs(8);
 /// Pause after the operating system refused to accept a connection (out of file descriptors).
 pub const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 

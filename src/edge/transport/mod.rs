@@ -12,6 +12,7 @@
 mod accept;
 mod backoff;
 mod bulk;
+mod clones;
 mod dial;
 mod door;
 #[cfg(test)]
@@ -29,6 +30,7 @@ mod renewal;
 mod roster;
 
 use std::fmt;
+use std::hash::{BuildHasher as _, RandomState};
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -40,6 +42,7 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+pub use clones::Clones;
 pub use guests::{ConnectedPeers, PeerCredentials};
 pub use lineage::Lineages;
 pub use link::PeerState;
@@ -49,7 +52,7 @@ use std::collections::BTreeMap;
 
 use biplane_kernel::controller::Traffic;
 use biplane_kernel::domain::{Address, Lineage, MemberId};
-use hello::Lane;
+use hello::{Lane, Run};
 use outlet::Outlets;
 use refusal::RefusalLog;
 use roster::Links;
@@ -143,6 +146,8 @@ struct TransportState {
     outlets: Outlets,
     guests: ConnectedPeers,
     lineages: Lineages,
+    clones: Clones,
+    run: Run,
 }
 
 impl TransportState {
@@ -161,6 +166,8 @@ impl TransportState {
             outlets: Outlets::default(),
             guests: ConnectedPeers::default(),
             lineages: Lineages::default(),
+            clones: Clones::default(),
+            run: Run(RandomState::new().hash_one(())),
         }
     }
 }
@@ -286,6 +293,11 @@ impl Transport {
     /// Returns a handle to the record of peers from other lineages that have tried to connect.
     pub fn lineages(&self) -> Lineages {
         self.shared.lineages.clone()
+    }
+
+    /// Returns a handle to the record of peers that run twice.
+    pub fn clones(&self) -> Clones {
+        self.shared.clones.clone()
     }
 
     /// Returns the state of the link to each peer, for metrics and status.

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::member::identity::identity_warnings;
 use super::member::participation::{BEHIND, SLOW_DISK};
 use super::view::distance;
 use super::{Controller, Output, ReadDetails, View, limits};
@@ -46,6 +47,7 @@ impl Controller {
         }
         let twins = self.soft.gateways.heard().iter().filter(|(_, heard)| {
             heard.twin_at.is_some_and(|at| self.cx.now.since(at) < limits::GATEWAY_SILENCE)
+                || heard.twins.any_confirmed()
         });
         warnings.extend(twins.map(|(name, _)| {
             format!("two processes use the gateway name `{name}`: give each its own name")
@@ -57,6 +59,7 @@ impl Controller {
         warnings.extend(distance::short_timers(config, &round_trips));
         warnings.extend(self.soft.unmade.warnings(&self.cx, &self.soft.local));
         warnings.extend(self.soft.upkeep.warnings(&self.cx));
+        warnings.extend(identity_warnings(&self.cx, self.soft.paths.reports()));
         if let Some(why) = self.participation.why_apart() {
             warnings.push(format!("{why}; it shows what it last knew"));
         } else if self.participation.waits_for_disk(&self.cx) {

@@ -20,7 +20,8 @@ pub(super) fn remove_gateway(
     ledger.emit(entry, EventKind::Alarm, None, text);
     let about =
         |kind: AlarmKind| ledger.alarms_kept().about(kind, name.as_str()).map(|alarm| alarm.id);
-    let kinds = [AlarmKind::GatewayLost, AlarmKind::GatewayBehind, AlarmKind::Ahead];
+    let kinds =
+        [AlarmKind::GatewayLost, AlarmKind::GatewayBehind, AlarmKind::Ahead, AlarmKind::Duplicate];
     let over: Vec<AlarmId> = kinds.into_iter().filter_map(about).collect();
     for id in over {
         clear_alarm(ledger, entry, id);

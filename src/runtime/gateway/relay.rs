@@ -8,7 +8,8 @@ use biplane_edge::api::client::{ApiClient, ApiError};
 use biplane_edge::api::{NamesBody, NamesWanted};
 use biplane_kernel::controller::NameTable;
 use tokio::sync::watch;
-use tokio::time::timeout;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
 
 use crate::limits::{RELAY_EVERY, RELAY_RETRY, RELAY_SOON};
 
@@ -43,12 +44,24 @@ impl Relay {
     }
 }
 
-/// Offers the table to one controller, periodically and on every change.
-pub(crate) async fn relay_to_controller(
-    mut known: NameTableReceiver,
-    client: ApiClient,
+/// Offers the table to each controller, also after it has moved. Runs until the future is dropped.
+pub(crate) async fn relay_to_controllers(
+    known: NameTableReceiver,
+    client: Arc<ApiClient>,
     path: String,
 ) {
+    loop {
+        let controllers = client.current_controllers();
+        let relay = |one| relay_to_controller(known.clone(), client.of(one), path.clone());
+        let _tasks: JoinSet<()> = controllers.iter().cloned().map(relay).collect();
+        while client.current_controllers() == controllers {
+            sleep(RELAY_EVERY).await;
+        }
+    }
+}
+
+/// Offers the table to one controller, periodically and on every change.
+async fn relay_to_controller(mut known: NameTableReceiver, client: ApiClient, path: String) {
     loop {
         let names = known.borrow_and_update().clone();
         let pause = match names {

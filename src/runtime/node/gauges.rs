@@ -2,12 +2,9 @@
 
 use std::sync::Arc;
 
-use biplane_edge::telemetry::names::{
-    ACTIVE_PLANE, APPLIED_INDEX, FRAMES_DROPPED, FRAMES_SENT, LEADER, MEMBERS_CONNECTED, QUORUM,
-    ROUTE_EPOCH, TERM,
-};
+use biplane_edge::telemetry::names::{FRAMES_DROPPED, FRAMES_SENT, MEMBERS_CONNECTED};
 use biplane_edge::telemetry::{
-    LABELLED_GROUPS, Metrics, UPKEEP_INTERVAL, begin_counters, record_alarms, record_status,
+    LABELLED_GROUPS, Metrics, StatusGauges, UPKEEP_INTERVAL, begin_counters,
 };
 use biplane_edge::transport::Transport;
 use biplane_kernel::controller::View;
@@ -36,6 +33,7 @@ impl Gauges {
     /// would be too costly, because ten thousand groups may move at once.
     pub async fn run(mut self, stop: CancellationToken) {
         begin_counters();
+        let mut gauges = StatusGauges::default();
         let mut turn = tokio::time::interval(GAUGES_EVERY);
         turn.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         let mut upkeep = tokio::time::interval(UPKEEP_INTERVAL);
@@ -55,13 +53,8 @@ impl Gauges {
             let news = self.view.has_changed().unwrap_or(false);
             let view = self.view.borrow_and_update().clone();
             if let (true, Some(view)) = (news, view) {
-                if view.routes.len() <= LABELLED_GROUPS {
-                    record_status(&view.status(Clock.now()));
-                } else {
-                    // The full status of thousands of groups is too expensive to build every
-                    // second.
-                    write_view(&view);
-                }
+                let (status, further) = view.gauge_status(Clock.now(), LABELLED_GROUPS);
+                gauges.record(&status, &further);
             }
         }
     }
@@ -75,26 +68,5 @@ impl Gauges {
             metrics::counter!(FRAMES_DROPPED, "peer" => peer).absolute(state.dropped_frames);
         }
         metrics::gauge!(MEMBERS_CONNECTED).set(connected);
-    }
-}
-
-#[expect(
-    clippy::cast_precision_loss,
-    reason = "gauges are floats; 2^53 terms and entries are enough"
-)]
-fn write_view(view: &View) {
-    metrics::gauge!(APPLIED_INDEX).set(view.applied as f64);
-    metrics::gauge!(TERM).set(view.term as f64);
-    metrics::gauge!(LEADER).set(u32::from(view.leader == Some(view.member)));
-    metrics::gauge!(QUORUM).set(u32::from(view.in_quorum));
-    record_alarms(&view.alarms_by_kind());
-    let Some(cluster) = &view.cluster else { return };
-    for (group, route) in view.routes.iter().take(LABELLED_GROUPS) {
-        metrics::gauge!(ROUTE_EPOCH, "group" => group.to_string()).set(route.epoch.counter as f64);
-        for plane in &cluster.planes {
-            let labels = [("group", group.to_string()), ("plane", plane.name.to_string())];
-            let active = u32::from(plane.name == route.plane);
-            metrics::gauge!(ACTIVE_PLANE, &labels).set(active);
-        }
     }
 }

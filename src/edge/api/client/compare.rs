@@ -34,7 +34,7 @@ impl ApiClient {
     /// Makes the client compare the log indexes of its controllers before its first request.
     #[must_use]
     pub fn comparing(self) -> Self {
-        let controllers = self.access.load().controllers.clone();
+        let controllers = self.current_controllers();
         let comparison = Comparison { controllers, done: OnceCell::new() };
         Self { comparison: Some(Arc::new(comparison)), ..self }
     }

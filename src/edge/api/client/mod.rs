@@ -11,6 +11,7 @@ mod connection;
 mod error;
 mod events;
 mod gate;
+mod known;
 mod newest;
 mod reload;
 mod round;
@@ -40,6 +41,7 @@ pub use census::Census;
 pub use error::ApiError;
 pub use events::{EventUpdate, EventWatch};
 pub use gate::Gate;
+pub use known::KnownControllers;
 pub use newest::NewestLog;
 pub use watch::{Watch, WatchEvent};
 
@@ -47,8 +49,9 @@ use answer::{Attempt, AttemptFault, read_all, read_json};
 use biplane_kernel::domain::{Address, EventId};
 use compare::Comparison;
 use connection::{Connection, SendFault};
+use known::Order;
 
-use super::parties::{PARTY, TRUSTS};
+use super::parties::{OUTDATED, PARTY, TRUSTS};
 use super::problem::Problem;
 use crate::identity::{Current, Trust};
 use crate::names::Names;
@@ -118,6 +121,10 @@ pub struct ApiClient {
     newest: NewestLog,
     /// Set if the client checks all controllers for a restore before its first request.
     comparison: Option<Arc<Comparison>>,
+    /// Set if the client learns the controllers' addresses.
+    known: Option<KnownControllers>,
+    /// Whether the client is for one controller, and so uses no learned address.
+    pinned: bool,
 }
 
 impl fmt::Debug for ApiClient {
@@ -175,6 +182,8 @@ impl ApiClient {
             adopted: Current::new(()),
             newest: NewestLog::default(),
             comparison: None,
+            known: None,
+            pinned: false,
         }
     }
 
@@ -186,17 +195,18 @@ impl ApiClient {
         let names = self.names.clone();
         let comparison = self.comparison.clone();
         let alone = Self::with_access(access).with_times(self.times).sharing(&self.newest);
-        Self { names, comparison, ..alone }
+        Self { names, comparison, known: self.known.clone(), pinned: true, ..alone }
     }
 
-    /// Returns the addresses of the controllers.
+    /// Returns all addresses of the controllers, including learned ones.
     pub fn controllers(&self) -> Vec<Address> {
-        self.access.load().controllers.clone()
+        let Order { current, fallback } = self.address_order();
+        [current, fallback].concat()
     }
 
-    /// Returns the number of controllers.
+    /// Returns the number of addresses.
     fn count(&self) -> usize {
-        self.access.load().controllers.len()
+        self.controllers().len()
     }
 
     /// Sets the advice shown for a 401: where the credential is on this machine, and how to fix it.
@@ -346,12 +356,20 @@ impl ApiClient {
         }
     }
 
-    /// Returns the controllers, starting with the preferred one.
+    /// Returns the controllers, starting with the preferred one. Other fallback addresses are last.
     fn in_turn(&self) -> impl Iterator<Item = (usize, Address)> + use<> {
         let first = self.preferred.load(Ordering::Relaxed);
-        let turn: Vec<_> = self.access.load().controllers.iter().cloned().enumerate().collect();
-        let count = turn.len();
-        turn.into_iter().cycle().skip(first).take(count)
+        let Order { current, fallback } = self.address_order();
+        let fallback_from = current.len();
+        let mut turn: Vec<_> = current.into_iter().chain(fallback).enumerate().collect();
+        turn.sort_by_key(|(index, _)| (*index != first, *index >= fallback_from, *index < first));
+        turn.into_iter()
+    }
+
+    /// Prefers the current address that follows the one at `index`.
+    fn prefer_next(&self, index: usize) {
+        let next = Some(index + 1).filter(|next| *next < self.address_order().current.len());
+        self.preferred.store(next.unwrap_or(0), Ordering::Relaxed);
     }
 
     async fn attempt(
@@ -405,6 +423,7 @@ impl ApiClient {
         // current cluster.
         let old = |why| AttemptFault::Failed(SendFault::NotSent(why));
         self.newest.judge(&head.headers).map_err(old)?;
+        self.learn(&head.headers);
         let body = read_all(body, self.times.answer).await?;
         if connection.usable() {
             self.keep_idle(controller.clone(), connection);
@@ -434,6 +453,9 @@ impl ApiClient {
         }
         if let Some(party) = &access.party {
             request = request.header(PARTY, party);
+            if self.known.as_ref().is_some_and(KnownControllers::is_outdated) {
+                request = request.header(OUTDATED, "controllers");
+            }
         }
         if !order.body.is_empty() {
             request = request.header(header::CONTENT_TYPE, "application/json");

@@ -47,7 +47,9 @@ impl ApiClient {
         if new.token == old.token && new.trust.includes(&old.trust) {
             return Ok(());
         }
-        let trial = Self { names: self.names.clone(), ..Self::with_access(Access::clone(&new)) };
+        let known = self.known.clone().filter(|_| new.controllers == old.controllers);
+        let trial =
+            Self { names: self.names.clone(), known, ..Self::with_access(Access::clone(&new)) };
         trial.with_times(self.times).get_json::<Value>("/v1/routes?stale=true").await.map(drop)
     }
 
@@ -56,6 +58,9 @@ impl ApiClient {
     pub fn adopt(&self, other: &Self) {
         let new = other.access.load_full();
         let old = self.access.swap(Arc::clone(&new));
+        if let Some(known) = &self.known {
+            known.configure(&new.controllers);
+        }
         // Idle connections were opened with the former certificates.
         self.idle.lock().unwrap_or_else(PoisonError::into_inner).clear();
         if !new.trust.includes(&old.trust) {

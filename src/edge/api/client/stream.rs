@@ -48,6 +48,7 @@ impl Stream {
             |(SendFault::NotSent(why) | SendFault::Sent(why) | SendFault::Silent(why))| why,
         )?;
         client.newest.judge(response.headers())?;
+        client.learn(response.headers());
         let kind = response.headers().get(header::CONTENT_TYPE);
         if response.status() != 200 || kind.is_none_or(|kind| kind != MEDIA_TYPE) {
             let turned_away = matches!(response.status().as_u16(), 401 | 403);

@@ -1,7 +1,6 @@
 //! Watches the route table on any available controller.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Instant;
 
 use biplane_kernel::controller::{NameTable, RouteEntry, RouteTable};
@@ -73,7 +72,6 @@ struct ReaderDropped;
 
 impl Follower {
     async fn run(mut self) {
-        let count = u32::try_from(self.client.count()).unwrap_or(u32::MAX).max(1);
         loop {
             for (index, controller) in self.client.in_turn() {
                 let began = Instant::now();
@@ -85,12 +83,16 @@ impl Follower {
                 // controller.
                 let held = began.elapsed() >= self.client.times.backoff_max;
                 self.failures = if held { 1 } else { self.failures.saturating_add(1) };
-                let next = (index + 1) % self.client.count().max(1);
-                self.client.preferred.store(next, Ordering::Relaxed);
+                self.client.prefer_next(index);
                 if self.send_to_reader(WatchEvent::Lost { controller, why }).await.is_err() {
                     return;
                 }
+                if held {
+                    // The addresses may have changed meanwhile, so begin a new turn.
+                    break;
+                }
             }
+            let count = u32::try_from(self.client.count()).unwrap_or(u32::MAX).max(1);
             if self.failures < count && self.client.count() > 0 {
                 continue;
             }
@@ -186,7 +188,7 @@ fn parse_event(event: &SseEvent) -> Result<Option<WatchEvent>, String> {
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
-    use std::sync::atomic::AtomicU64;
+    use std::sync::atomic::{AtomicU64, Ordering};
     use std::time::Duration;
 
     use biplane_kernel::domain::{Epoch, GroupName, PlaneName};
@@ -213,6 +215,7 @@ mod tests {
             share: 0,
             counted: false,
             proxy_protocol: None,
+            former_groups: Vec::new(),
         };
         let change = RouteChange { name: ServiceName::new("web").unwrap(), entry, revision };
         let long = if revision > EVENTS as u64 { 64 * 1024 } else { 0 };

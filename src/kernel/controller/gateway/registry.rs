@@ -6,7 +6,8 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::shown::GatewaysShown;
-use crate::controller::{Context, GatewayReport, Level, Sink, limits};
+use super::twins::Twins;
+use crate::controller::{CarrierKind, Context, GatewayReport, Level, Sink, limits};
 use crate::domain::{Epoch, GatewayName, GroupName, Moment};
 use crate::ledger::{AlarmKind, Ledger};
 
@@ -28,6 +29,9 @@ pub(crate) struct LastGatewayReport {
     pub(crate) at: Moment,
     /// When an older process last reported under the same name.
     pub(crate) twin_at: Option<Moment>,
+    /// The other processes that report, or have reported, under the same name.
+    #[serde(default, skip_serializing_if = "Twins::is_empty")]
+    pub(crate) twins: Twins,
     /// How far the gateway was behind the routes at the time of the report.
     pub(crate) behind: Option<EpochsBehind>,
     /// How far the gateway was ahead of the routes at that time.
@@ -50,6 +54,9 @@ pub(crate) struct Gateways {
     heard: BTreeMap<GatewayName, LastGatewayReport>,
     /// Gateways that have signed off while a `gateway-lost` alarm names them.
     farewells: BTreeSet<GatewayName>,
+    /// Names of which a twin has signed off while a `duplicate` alarm names them.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    twin_farewells: BTreeSet<GatewayName>,
     /// The summary for views, cached until a gateway reports.
     #[serde(skip)]
     shown: Option<Arc<GatewaysShown>>,
@@ -64,31 +71,42 @@ impl Gateways {
         self.farewells.contains(name)
     }
 
+    pub(crate) fn twins_have_left(&self, name: &GatewayName) -> bool {
+        self.twin_farewells.contains(name)
+    }
+
     /// Records a report. Returns the groups whose epoch differs from the gateway's previous report.
     pub(crate) fn on_report(
         &mut self,
         cx: &Context,
         out: &mut Sink,
         report: GatewayReport,
+        kind: CarrierKind,
     ) -> Vec<GroupName> {
         let now = cx.now;
         self.shown = None;
+        if report.groups.is_empty() && self.on_twin_farewell(&cx.ledger, &report) {
+            return Vec::new();
+        }
         let known = self.heard.get_mut(&report.gateway);
         let mut twin_at = None;
+        let mut twins = Twins::default();
         if let Some(known) = known {
-            // Incarnations come from a wall clock, which may have stepped back, so ignore the older
-            // one only while the newer one still reports.
+            // Incarnations come from a wall clock, which may have stepped back, so the older one
+            // is a twin only while the newer one still reports.
             if known.report.incarnation > report.incarnation
                 && now.since(known.at) < limits::GATEWAY_SILENCE
             {
                 if known.twin_at.replace(now).is_none() {
-                    let name = report.gateway;
+                    let name = &report.gateway;
                     let text = format!(
-                        "two processes use the gateway name `{name}`, and only the newer one counts: give each its own name"
+                        "two processes use the gateway name `{name}`: give each its own name"
                     );
                     out.event(Level::Warn, "gateway", None, text);
                 }
-                return Vec::new();
+                let changed = known.twins.on_report(now, report);
+                known.twins.review(now, known.at, kind);
+                return changed;
             }
             twin_at = known.twin_at;
             // A gateway that stops carrying all groups is shutting down, so nothing needs to wait
@@ -97,6 +115,9 @@ impl Gateways {
                 self.on_farewell(&cx.ledger, report.gateway);
                 return Vec::new();
             }
+            twins = std::mem::take(&mut known.twins);
+            twins.swap(report.incarnation, &known.report, known.at);
+            twins.review(now, now, kind);
         } else if self.heard.len() >= limits::GATEWAYS {
             self.heard.retain(|_, heard| now.since(heard.at) < limits::GATEWAY_FORGOTTEN);
             if self.heard.len() >= limits::GATEWAYS {
@@ -106,13 +127,36 @@ impl Gateways {
         let name = report.gateway.clone();
         let behind = behind(&cx.ledger, &report);
         let newer = newer(&cx.ledger, &report);
-        let heard = LastGatewayReport { report, at: now, twin_at, behind, newer };
+        let heard = LastGatewayReport { report, at: now, twin_at, twins, behind, newer };
         self.farewells.remove(&name);
         let before = |group| self.heard.get(&name)?.report.groups.get(group);
         let changed = heard.report.groups.iter().filter(|(group, at)| before(*group) != Some(at));
         let changed = changed.map(|(group, _)| group.clone()).collect();
         self.heard.insert(name, heard);
         changed
+    }
+
+    /// Handles the sign-off of one of several gateways with the same name. Returns whether `report`
+    /// was that.
+    fn on_twin_farewell(&mut self, ledger: &Ledger, report: &GatewayReport) -> bool {
+        let name = &report.gateway;
+        let Some(known) = self.heard.get_mut(name) else { return false };
+        if known.report.incarnation == report.incarnation {
+            let Some(twin) = known.twins.take_latest() else { return false };
+            (known.behind, known.newer) =
+                (behind(ledger, &twin.report), newer(ledger, &twin.report));
+            (known.report, known.at) = (twin.report, twin.at);
+        } else if known.twins.take(report.incarnation).is_none() {
+            return false;
+        }
+        // Without this record, the alarm would stay open as if this controller had restarted.
+        let alarms = ledger.alarms_kept();
+        let told = |name: &GatewayName| alarms.about(AlarmKind::Duplicate, name.as_str()).is_some();
+        self.twin_farewells.retain(told);
+        if told(name) {
+            self.twin_farewells.insert(name.clone());
+        }
+        true
     }
 
     /// Handles a gateway's sign-off. It is remembered while an alarm names the gateway, or that
@@ -132,6 +176,7 @@ impl Gateways {
     pub(crate) fn remove(&mut self, name: &GatewayName) {
         self.heard.remove(name);
         self.farewells.remove(name);
+        self.twin_farewells.remove(name);
         self.shown = None;
     }
 
@@ -140,7 +185,18 @@ impl Gateways {
             return Arc::clone(shown);
         }
         let all = self.heard.iter();
-        let all = all.map(|(name, heard)| (name.clone(), (heard.report.groups.clone(), heard.at)));
+        let all = all.map(|(name, heard)| {
+            // A name follows a route, and is reachable, only as far as all its processes are.
+            let (mut groups, mut at) = (heard.report.groups.clone(), heard.at);
+            for twin in heard.twins.confirmed() {
+                at = at.min(twin.at);
+                for (group, epoch) in &twin.report.groups {
+                    let oldest = groups.entry(group.clone()).or_insert(*epoch);
+                    *oldest = (*oldest).min(*epoch);
+                }
+            }
+            (name.clone(), (groups, at))
+        });
         Arc::new(all.collect())
     }
 

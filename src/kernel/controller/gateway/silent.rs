@@ -2,6 +2,7 @@
 //! removed by an operator, however long that takes, because users may still be sent through it.
 
 use super::registry::Gateways;
+use super::twins::has_silent_twin;
 use crate::controller::alarm::conditions::Conditions;
 use crate::controller::paths::received::PathReports;
 use crate::controller::{Action, Context, Refusal, RefusalKind, limits};
@@ -28,7 +29,8 @@ pub(crate) fn conditions_of_silent(cx: &Context, gateways: &Gateways, all: &mut 
     }
 }
 
-/// Returns a refusal if `action` removes a gateway that is still reporting or is unknown.
+/// Returns a refusal if `action` removes a gateway that is unknown, or of which every process is
+/// still reporting.
 pub(crate) fn refuse_gateway_removal(
     cx: &Context,
     gateways: &Gateways,
@@ -36,6 +38,9 @@ pub(crate) fn refuse_gateway_removal(
     action: &Action,
 ) -> Option<Refusal> {
     let Action::RemoveGateway { name, .. } = action else { return None };
+    if has_silent_twin(cx, gateways, name) {
+        return None;
+    }
     let Some(heard) = gateways.heard().get(name) else {
         let alarm = cx.ledger.alarms_kept().about(AlarmKind::GatewayLost, name.as_str());
         return (alarm.is_none() && paths.last_of(name).is_none()).then(|| Refusal {

@@ -67,7 +67,7 @@ fn gateway_reports(f: &mut Fixture, west: PathResult, users: &[(&str, UserCounts
         lost: BTreeMap::new(),
         traffic: BTreeMap::new(),
     };
-    f.soft.gateways.on_report(&f.cx, &mut f.out, follows);
+    f.soft.gateways.on_report(&f.cx, &mut f.out, follows, Default::default());
     let upstreams = &f.cx.file.routes[&web()].upstream;
     let checked = |(name, result)| {
         (

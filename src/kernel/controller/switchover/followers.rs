@@ -7,6 +7,7 @@
 use std::time::Duration;
 
 use crate::controller::gateway::registry::{EpochsBehind, Gateways, LastGatewayReport};
+use crate::controller::gateway::twins::has_forgotten_twin;
 use crate::controller::{Context, limits};
 use crate::domain::{Epoch, GatewayName, GroupName, Reason, reasons};
 
@@ -58,7 +59,8 @@ pub(crate) fn gateway_behind_reason(
 }
 
 /// Classifies the gateways by whether they follow the group's route at `epoch`. Those that do not
-/// carry the group are ignored.
+/// carry the group are ignored. If several processes use one name, the one with the oldest epoch
+/// counts.
 pub(crate) fn followers<'a>(
     cx: &Context,
     gateways: &'a Gateways,
@@ -68,11 +70,14 @@ pub(crate) fn followers<'a>(
 ) -> Followers<'a> {
     let mut followers = Followers::default();
     for (name, heard) in gateways.heard() {
-        match heard.report.groups.get(group) {
+        let twins = heard.twins.with_users(cx.now).map(|twin| (&twin.report, twin.at));
+        let processes = twins.chain([(&heard.report, heard.at)]);
+        match processes.filter_map(|(report, at)| Some((*report.groups.get(group)?, at))).min() {
             None => {}
-            Some(shown) if *shown >= epoch => followers.showing += 1,
-            Some(_) if cx.now.since(heard.at) >= in_time => followers.silent.push(name),
-            Some(shown) => followers.behind.push((name, *shown)),
+            Some(_) if has_forgotten_twin(cx, gateways, name) => followers.silent.push(name),
+            Some((shown, _)) if shown >= epoch => followers.showing += 1,
+            Some((_, at)) if cx.now.since(at) >= in_time => followers.silent.push(name),
+            Some((shown, _)) => followers.behind.push((name, shown)),
         }
     }
     followers

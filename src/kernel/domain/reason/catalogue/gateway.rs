@@ -3,6 +3,9 @@
 use super::entry::{Entry, build, catalogue};
 
 catalogue! {
+    addresses_outdated(parties, more, addresses) =
+        "`controllers` is outdated in the files of {parties}[ and {more} more]. They use the addresses that they have \
+         learned, and would miss them after a loss of their `data_dir`: write {addresses} there";
     epoch_implausible() = "that is no epoch that it could have had" => "the group cannot have reached that epoch";
     epoch_kept(group, why) = "the epoch of {group} stays: {why}" => "the epoch of {group} was not raised: {why}";
     epoch_kept_exclusive() = "it is exclusive";
@@ -20,6 +23,9 @@ catalogue! {
     gateway_behind(name, groups, group, follows, current) =
         "gateway {name} follows outdated routes[ of {groups} groups]; for {group}, it follows epoch {follows} instead of \
          {current}: its users may still be on the old plane; check its log, and restart it";
+    gateway_name_shared(name) =
+        "more than one gateway or driver has reported as {name}, and one that stops leaves its users on an old route: give \
+         each its own `name`, start those that have stopped, and then run `biplane gateway remove {name}`";
     gateway_on_old_epoch(name, epoch) = "gateway {name} still follows epoch {epoch}";
     gateway_removed(name, by, reason) = "gateway {name} removed by {by}[: {reason}]";
     gateway_unreachable(name) =
