@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use biplane_edge::api::client::ApiError;
-use biplane_edge::api::{NewToken, TokenShown};
+use biplane_edge::api::{NewToken, TokenShown, Whoami};
 use biplane_edge::identity::new_token;
 use biplane_kernel::domain::{AccessRole, GroupName, PrincipalName, WallTime};
 use biplane_runtime::clock::Clock;
@@ -59,7 +59,10 @@ pub(super) fn run(command: TokenCommand, context: &Context) -> Result<Exit, Fail
     match command {
         TokenCommand::Create { name, role, groups, days } => {
             let (token, hash) = new_token(Clock.entropy());
-            let expires = in_days(days);
+            // This host's clock may be wrong. Older controllers do not tell their time.
+            let caller = block_on(reach.client.get_json::<Whoami>("/v1/whoami"))?;
+            let now = caller.ok().and_then(|caller| caller.now);
+            let expires = days_after(now.unwrap_or_else(|| Clock.wall()), days);
             let groups = groups.into_iter().collect();
             let body = NewToken { name, role, groups, hash, expires: Some(expires) };
             let sent = block_on(reach.client.post_json::<_, ()>("/v1/tokens", &body, None))?;
@@ -102,7 +105,11 @@ pub(super) fn run(command: TokenCommand, context: &Context) -> Result<Exit, Fail
 }
 
 pub(super) fn in_days(days: u16) -> WallTime {
-    WallTime(Clock.wall().0.saturating_add(u64::from(days) * DAY_MS))
+    days_after(Clock.wall(), days)
+}
+
+fn days_after(start: WallTime, days: u16) -> WallTime {
+    WallTime(start.0.saturating_add(u64::from(days) * DAY_MS))
 }
 
 fn unsettled(error: ApiError) -> Failure {

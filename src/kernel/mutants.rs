@@ -224,6 +224,12 @@ listed! {
         M104FallbackIgnored = 104,
         /// A gateway that follows the route counts as proof that users arrive.
         M105PathsNotJudged = 105,
+        /// A group that is renamed, or removed and added again, starts on its preferred plane.
+        M106ReturnsToHome = 106,
+        /// A controller takes its own wall clock for the cluster time.
+        M110OwnClockBelieved = 110,
+        /// A log whose wall time is ahead of all clocks is never set back.
+        M111TimeNeverRewound = 111,
     }
 }
 

@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::member::clock::Clocks;
 use super::member::distances::Distances;
-use crate::domain::{Incarnation, MemberId, Moment, WallTime, whole_ms};
+use crate::domain::{Incarnation, MemberId, Moment};
 use crate::ledger::{Cluster, Ledger, Roster, Timing};
 
 /// The read-only context of the parts. Only the controller advances the time and applies entries.
@@ -18,8 +19,9 @@ pub(crate) struct Context {
     pub(crate) file: Arc<Cluster>,
     pub(crate) started: Moment,
     pub(crate) now: Moment,
-    /// The last reading of the wall clock, and when it arrived.
-    pub(crate) wall: (WallTime, Moment),
+    /// The wall clocks of the controllers, and the cluster time.
+    #[serde(default)]
+    pub(crate) clocks: Clocks,
     #[serde(deserialize_with = "Ledger::deserialize_indexed")]
     pub(crate) ledger: Ledger,
     /// The round-trip times to the other members, for timeouts that must allow for them.
@@ -30,12 +32,6 @@ pub(crate) struct Context {
 impl Context {
     pub(crate) fn timing(&self) -> &Timing {
         self.ledger.config().map_or(&self.file.timing, |cluster| &cluster.timing)
-    }
-
-    pub(crate) fn wall_now(&self) -> WallTime {
-        let (wall, at) = self.wall;
-        let since = whole_ms(self.now.since(at));
-        WallTime(wall.0.saturating_add(since))
     }
 
     /// Returns the other members, ordered by id.

@@ -88,7 +88,11 @@ impl Controller {
                 pass_on(&self.cx, &mut self.out, &self.soft.peers, &report, PeerMessage::OwnPaths);
                 self.soft.paths.on_controller(&self.cx, &mut self.out, self.cx.me, report);
             }
-            Input::WallClock(wall) => self.cx.wall = (wall, self.cx.now),
+            Input::WallClock(wall) => {
+                if self.cx.on_own_clock(wall) {
+                    self.soft.cards.on_clock_jump(&mut self.out);
+                }
+            }
             Input::Stopping => {
                 if self.consensus.transfer_leadership() {
                     let text = "asked to stop: handing leadership over".to_owned();
@@ -122,7 +126,8 @@ impl Controller {
                      are committed: {FORGOTTEN}"
                 ));
             }
-            PeerMessage::Heartbeat { applied, ruleset, .. } => {
+            PeerMessage::Heartbeat { incarnation, applied, ruleset, .. } => {
+                self.soft.cards.greet(&self.cx, &mut self.out, from, incarnation, ruleset);
                 self.soft.peers.on_heartbeat(from, applied, ruleset);
                 if !self.soft.peers.apart().contains(&from) {
                     let by_leader = self.consensus.leader() == Some(from);
@@ -130,6 +135,7 @@ impl Controller {
                 }
             }
             PeerMessage::Card { wall, certificate_until } => {
+                self.cx.on_clock_of(from, crate::domain::WallTime(wall));
                 self.soft.cards.on_card(&self.cx, &mut self.out, from, wall, certificate_until);
             }
             PeerMessage::Holders(holders) => self.soft.holders.on_holders(&self.cx, holders),
@@ -313,7 +319,9 @@ impl Controller {
     }
 
     fn on_gateway(&mut self, report: GatewayReport) {
-        let changed = self.soft.gateways.on_report(&self.cx, &mut self.out, report);
+        let paths = self.soft.paths.reports().last_of(&report.gateway);
+        let kind = paths.map(|paths| paths.kind).unwrap_or_default();
+        let changed = self.soft.gateways.on_report(&self.cx, &mut self.out, report, kind);
         self.leader.on_gateway(&self.cx.ledger, &changed);
     }
 }
@@ -355,6 +363,7 @@ fn take_forwarded(out: &mut Sink, from: MemberId, commands: Vec<Bytes>) {
             | Command::ConfigText { .. }
             | Command::Members(MemberCommand::Step { .. } | MemberCommand::Release { .. })
             | Command::Tick {}
+            | Command::RewindTime { .. }
             | Command::ObserverLost { .. }
             | Command::Question { .. }
             | Command::Decide { .. }

@@ -225,6 +225,7 @@ fn weight_of(command: &Command) -> usize {
         | Command::HookEnded { .. }
         | Command::Scheduled { .. }
         | Command::FreezeWindow { .. }
+        | Command::RewindTime { .. }
         | Command::Lag { .. }
         | Command::Lost { .. }
         | Command::CutShort { .. }

@@ -60,6 +60,10 @@ impl CapacityTracker {
     /// Records the rate of the whole group, summed over both planes. A rate from an earlier hour
     /// counts towards the latest hour.
     pub fn observe(&mut self, second: u64, rate: u64) {
+        // After the time was set back, hours would otherwise not pass until it has caught up.
+        if second / HOUR + 1 < self.hour {
+            self.hour = second / HOUR;
+        }
         let hour = (second / HOUR).max(self.hour);
         let passed = if self.peaks.is_empty() { 1 } else { hour - self.hour };
         for _ in 0..passed.min(HOURS_KEPT as u64) {

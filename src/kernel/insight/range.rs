@@ -74,6 +74,10 @@ impl Range {
     /// Records `value`, and returns the details if it is unusual. Days are counted from the first
     /// value. A value from an earlier day counts towards the latest day.
     pub fn observe(&mut self, second: u64, value: i64) -> Option<Unusual> {
+        // After the time was set back, days would otherwise not pass until it has caught up.
+        if second.saturating_add(DAY) < self.today {
+            self.today = second;
+        }
         let mut passed = second.saturating_sub(self.today) / DAY;
         self.today += passed * DAY;
         if self.days.is_empty() {

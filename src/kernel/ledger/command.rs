@@ -407,6 +407,8 @@ pub enum Command {
     /// Raises the ruleset to one that every controller supports, from the next entry on. The
     /// ruleset is never lowered.
     Raise { ruleset: u32 },
+    /// Sets the wall time back, because it is ahead of the clocks of a majority. Since ruleset 12.
+    RewindTime { to: WallTime },
     /// An operator finishes an upgrade. Since ruleset 9.
     Upgrade(super::UpgradeCommand),
     /// Excludes a plane as a target, or allows it again.

@@ -64,6 +64,7 @@ impl Command {
             | Self::Confirm { .. }
             | Self::Certify { .. }
             | Self::Raise { .. }
+            | Self::RewindTime { .. }
             | Self::Drain { .. } => {}
         }
     }

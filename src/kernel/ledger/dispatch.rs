@@ -22,6 +22,7 @@ use super::member::apply::{advance_replacement, grant, release};
 use super::outage::records::note_faults;
 use super::question::apply::{open_question, vote};
 use super::question::reports::{observer_lost, report};
+use super::rewind::rewind_time;
 use super::settings::apply::{configure, keep_text, reconfigure};
 use super::shift::apply::{begin_shift, shift_compared, steer_shift};
 use super::state::{Entry, Ledger};
@@ -49,6 +50,7 @@ pub(super) fn apply_command(l: &mut Ledger, e: &mut Entry, command: Command) {
     }
     match command {
         Command::Tick {} => {}
+        Command::RewindTime { to } => rewind_time(l, e, to),
         Command::Raise { ruleset } => l.ruleset = l.ruleset.max(ruleset),
         Command::Upgrade(it) => once(l, e, it.request, |l, e| finish_upgrade(l, e, it)),
         Command::Configure(cluster) => configure(l, e, *cluster),
@@ -145,6 +147,7 @@ fn refusal_if_unsupported(ruleset: u32, command: &Command) -> Option<RefusalReas
         Command::Reconfigure(_) => (RECONFIGURE_SINCE, "unknown variant `reconfigure`"),
         Command::Upgrade(_) => (RESTORE_SINCE, "unknown variant `upgrade`"),
         Command::Faults { .. } => (EVIDENCE_SINCE, "unknown variant `faults`"),
+        Command::RewindTime { .. } => (super::MAJORITY_TIME_SINCE, "unknown variant `rewind-time`"),
         Command::Members(_) => (MEMBERS_SINCE, "unknown variant `members`"),
         Command::Token { change, .. } if change.creates_proposer() => {
             (PROPOSER_SINCE, "unknown variant `proposer`")

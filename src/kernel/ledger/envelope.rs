@@ -26,7 +26,8 @@ pub struct Envelope {
     /// Ledger time. Applying the entry advances the ledger's clock to this value, but never sets it
     /// back.
     pub at: LedgerTime,
-    /// Wall-clock time of the leader that proposed the entry.
+    /// Cluster time, as the leader knows it. Applying the entry advances the ledger's wall time to
+    /// this value. Only [`Command::RewindTime`] sets it back.
     pub wall: WallTime,
     /// The leader that proposed the entry.
     pub by: MemberId,

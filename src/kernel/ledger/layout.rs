@@ -84,11 +84,14 @@ layout! {
     required term = &ledger.term;
     required time = &ledger.time;
     required wall = &ledger.wall;
+    optional rewind = &ledger.rewind, unless rewind.is_none();
     required generation = ledger.routing.generation();
     optional ruleset = &ledger.ruleset;
     optional config = ledger.settings.config();
     required config_version = ledger.settings.config_version();
     optional configs = ledger.settings.configs(), unless configs.is_empty();
+    optional removed = ledger.settings.removed(), unless removed.is_empty();
+    optional unproven = ledger.settings.unproven(), unless unproven.is_empty();
     optional members = ledger.members.members(), unless members.is_empty();
     optional tokens = ledger.access.tokens(), unless tokens.is_empty();
     optional events = ledger.events.events(), unless events.is_empty();
@@ -119,8 +122,10 @@ layout! {
     required settled = &ledger.settled;
     required audit = &ledger.audit;
     => Ledger {
-        index, term, time, wall, ruleset, settled, audit,
-        settings: SettingsStore::restore(config, config_version, configs, Arc::default(), false),
+        index, term, time, wall, rewind, ruleset, settled, audit,
+        settings: SettingsStore::restore(
+            config, config_version, configs, removed, unproven, Arc::default(), false,
+        ),
         members: MemberStore::restore(members),
         routing: RouteStore::restore(generation, revision, routes, serials, restores),
         access: AccessStore::restore(tokens, logins),

@@ -37,6 +37,7 @@ mod question;
 mod reads;
 mod request_outcomes;
 mod restore;
+mod rewind;
 mod routing;
 mod settings;
 mod shift;
@@ -99,8 +100,9 @@ pub use shift::command::{ShiftCommand, ShiftControl, SteerCommand};
 pub use shift::state::Shifts;
 pub use since::{
     ALARMS_SINCE, DRILLS_SINCE, EVIDENCE_SINCE, GUARDS_SINCE, HEALTH_SINCE, INSIGHT_SINCE,
-    KEYS_SINCE, KINDS_SINCE, LEASES_SINCE, MEMBERS_SINCE, MONTHS_SINCE, PROPOSER_SINCE,
-    REASONS_SINCE, RECONFIGURE_SINCE, RESTORE_SINCE, TOKENS_SINCE, WATCHED_SINCE,
+    KEYS_SINCE, KINDS_SINCE, LEASES_SINCE, MAJORITY_TIME_SINCE, MEMBERS_SINCE, MONTHS_SINCE,
+    OPERATIONS_SINCE, PROPOSER_SINCE, REASONS_SINCE, RECONFIGURE_SINCE, RESTORE_SINCE,
+    SAFE_CHANGES_SINCE, TOKENS_SINCE, WATCHED_SINCE,
 };
 pub use snapshot::SnapshotError;
 pub use state::Ledger;
@@ -128,6 +130,9 @@ pub mod limits {
     pub const REFUSALS_KEPT: usize = 16;
     /// Time for which request outcomes are retained, measured by the replicated log.
     pub const OUTCOMES_KEPT_FOR: Duration = Duration::from_secs(24 * 3600);
+    /// The log's wall time is set back if it is further ahead of the clocks of a majority. A smaller
+    /// lead ends by itself.
+    pub const TIME_AHEAD: Duration = Duration::from_secs(30);
     /// Maximum number of audit chain links in the replicated state. Older ones are in the log.
     pub const AUDIT_LINKS: usize = 16;
     /// Maximum number of timestamps of automatic switchovers that are retained per group. This is
@@ -147,6 +152,18 @@ pub mod limits {
     /// Maximum total size in bytes of the configuration texts that are retained for a rollback. The
     /// active one is retained at any size.
     pub const CONFIGS_BYTES: usize = 4 << 20;
+    /// Maximum number of removed groups whose plane and state are remembered. The oldest are
+    /// forgotten first, but never those that the latest change removed.
+    pub const REMOVED_GROUPS_KEPT: usize = 1_000;
+    /// Maximum number of routes, DNS names and services that are remembered of one removed group.
+    /// A new group can take a further one to another plane.
+    pub const ANCHORS_KEPT: usize = 32;
+    /// Maximum number of former names that are remembered of one group. The oldest are forgotten
+    /// first.
+    pub const FORMER_NAMES_KEPT: usize = 8;
+    /// Maximum number of groups that get an event each when one configuration removes, renames or
+    /// restores them. One further event counts the rest.
+    pub const GROUP_CHANGES_TOLD: usize = 16;
     /// Maximum number of replaced controllers that are remembered. An older one is still refused,
     /// but is not told that it was replaced.
     pub const RETIRED_KEPT: usize = 64;

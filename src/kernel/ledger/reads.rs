@@ -36,7 +36,7 @@ impl Ledger {
         self.time
     }
 
-    /// Returns the latest wall-clock time that a leader has logged.
+    /// Returns the cluster time of the last entry.
     pub const fn wall(&self) -> WallTime {
         self.wall
     }

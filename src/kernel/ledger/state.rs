@@ -18,6 +18,7 @@ use super::member::state::MemberStore;
 use super::outage::month::OutageStore;
 use super::question::state::VoteStore;
 use super::request_outcomes::RequestOutcomes;
+use super::rewind::Rewind;
 use super::routing::RouteStore;
 use super::settings::kept::SettingsStore;
 use super::shift::state::ShiftStore;
@@ -36,6 +37,8 @@ pub struct Ledger {
     pub(super) term: u64,
     pub(super) time: LedgerTime,
     pub(super) wall: WallTime,
+    /// The last time that `wall` was set back, while that can be undone. Since ruleset 12.
+    pub(super) rewind: Option<Arc<Rewind>>,
     /// The ruleset in force. It is 0 until it is first raised, which means ruleset 1.
     pub(super) ruleset: u32,
     pub(super) settings: SettingsStore,

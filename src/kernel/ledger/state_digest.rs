@@ -23,7 +23,8 @@ impl Ledger {
     pub fn look(&self, at: &mut impl StateVisitor) {
         let Self { index, term, time, wall, ruleset, settled, audit, .. } = self;
         // Adding a field to a store causes a compile error here.
-        let (config, config_version, configs, _group_of, _sends_home) = self.settings.parts();
+        let (config, config_version, configs, removed, unproven, _group_of, _sends_home) =
+            self.settings.parts();
         let (generation, revision, routes, serials, restores) = self.routing.parts();
         let (members,) = self.members.parts();
         let (tokens, logins) = self.access.parts();
@@ -43,6 +44,7 @@ impl Ledger {
         at.own(&(index, term, time, wall, generation, ruleset, config_version, revision));
         at.own(&(freeze_windows, drains, logins, observers, drained, serials, audit));
         restores.iter().for_each(|restored| at.own(restored));
+        self.rewind.iter().for_each(|rewind| at.own(rewind));
         at.own(&config.is_some());
         if !members.is_empty() {
             at.own(members);
@@ -75,6 +77,12 @@ impl Ledger {
         }
         if !faults.is_empty() {
             at.shared(20, faults);
+        }
+        if !removed.is_empty() {
+            at.shared(24, removed);
+        }
+        if !unproven.is_empty() {
+            at.shared(25, unproven);
         }
     }
 }

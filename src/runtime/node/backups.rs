@@ -15,7 +15,6 @@ use biplane_kernel::controller::{Action, BackupTrouble, Response};
 use biplane_kernel::domain::{WallTime, whole_ms};
 use biplane_kernel::ledger::{Backup, Ledger};
 
-use crate::clock::Clock;
 use crate::limits::{BACKUP_GRACE, BACKUP_RETRY};
 use crate::node::backend::NodeBackend;
 
@@ -57,7 +56,7 @@ impl Backups {
             tokio::time::sleep(interval.saturating_sub(self.age().unwrap_or(interval))).await;
             // Without a quorum the state may be stale, and must not displace good backups.
             let made = match kernel.ask(String::new(), Action::Read).await {
-                Response::Read(view) => self.make(Ledger::clone(&view.ledger)).await,
+                Response::Read(view) => self.make(Ledger::clone(&view.ledger), view.wall).await,
                 _ => false,
             };
             if !made {
@@ -67,8 +66,8 @@ impl Backups {
     }
 
     /// Writes a backup of `ledger` and returns whether it succeeded.
-    async fn make(self: &Arc<Self>, ledger: Ledger) -> bool {
-        let Some(backup) = Backup::of(ledger, Clock.wall()) else { return false };
+    async fn make(self: &Arc<Self>, ledger: Ledger, now: WallTime) -> bool {
+        let Some(backup) = Backup::of(ledger, now) else { return false };
         let this = Arc::clone(self);
         let written = tokio::task::spawn_blocking(move || {
             this.write(&backup.to_bytes(), backup.header.made_at)
@@ -98,8 +97,11 @@ impl Backups {
             at.to_string().chars().take(19).filter(char::is_ascii_alphanumeric).collect();
         let file = directory.join(format!("{}{time}{SUFFIX}", self.prefix));
         write_whole(&file, bytes)?;
-        // The new backup is retained even if the clock was set back.
-        let others = self.own_files()?.into_iter().rev().filter(|other| *other != file);
+        // Names that sort after the new one are from a time that was set back. They go first,
+        // because they would otherwise stay and displace every later backup.
+        let (earlier, ahead): (Vec<_>, Vec<_>) =
+            self.own_files()?.into_iter().partition(|other| *other < file);
+        let others = ahead.into_iter().chain(earlier).rev().filter(|other| *other != file);
         others.skip(keep.saturating_sub(1)).try_for_each(fs::remove_file)
     }
 
@@ -171,6 +173,17 @@ mod tests {
         let kept = ["x-a-19700101T000001Z.backup", "x-a-19700101T000004Z.backup"];
         assert_eq!(own.own_files().unwrap(), kept.map(|name| temp.path().join("new").join(name)));
         assert_eq!(other.own_files().unwrap().len(), 1);
+    }
+
+    #[test]
+    fn backups_named_after_a_future_time_do_not_displace_later_ones() {
+        let temp = tempfile::tempdir().unwrap();
+        let own = backups(temp.path().to_owned(), "a");
+        for second in [50, 51, 1, 2] {
+            own.write(b"", WallTime(second * 1000)).unwrap();
+        }
+        let kept = ["x-a-19700101T000001Z.backup", "x-a-19700101T000002Z.backup"];
+        assert_eq!(own.own_files().unwrap(), kept.map(|name| temp.path().join(name)));
     }
 
     #[test]

@@ -22,6 +22,15 @@ type Views = watch::Receiver<Option<Arc<View>>>;
 /// A file's modification time and size.
 type Stamp = Option<(SystemTime, u64)>;
 
+/// The watcher's evidence about whether the file was modified after the last configuration change.
+#[derive(Clone, Copy)]
+struct Seen {
+    /// Whether the file has changed while the configuration has not. This needs no clock.
+    edited: bool,
+    /// By how many milliseconds this host's clock, which dates the file, is ahead of cluster time.
+    clock_ms: i64,
+}
+
 /// The result of checking the cluster file.
 enum ClusterFileCheck {
     /// The configuration in the file.
@@ -51,9 +60,13 @@ pub(crate) async fn watch(file: PathBuf, inbox: Inbox, views: Views) {
         if now == last {
             continue;
         }
+        let edited = last.1 == now.1;
         last = now;
         let path = file.clone();
-        let found = tokio::task::spawn_blocking(move || check_and_update(&path, &ledger)).await;
+        let own = views.borrow().as_ref().and_then(|view| view.cards.get(&view.member).copied());
+        let seen = Seen { edited, clock_ms: own.map_or(0, |own| own.clock_ms) };
+        let found =
+            tokio::task::spawn_blocking(move || check_and_update(&path, &ledger, seen)).await;
         let shown = file.display();
         match found {
             Ok(Ok(ClusterFileCheck::Parsed(cluster))) => inbox.cluster_file(cluster),
@@ -83,7 +96,7 @@ async fn stamp(file: &Path) -> Stamp {
     Some((found.modified().ok()?, found.len()))
 }
 
-fn check_and_update(file: &Path, ledger: &Ledger) -> Result<ClusterFileCheck, String> {
+fn check_and_update(file: &Path, ledger: &Ledger, seen: Seen) -> Result<ClusterFileCheck, String> {
     let name = file.display().to_string();
     let bytes = fs::read(file).map_err(|error| error.to_string())?;
     let text = text_of(&name, bytes).map_err(|faults| faults.to_string())?;
@@ -91,7 +104,7 @@ fn check_and_update(file: &Path, ledger: &Ledger) -> Result<ClusterFileCheck, St
         let checked = parse_cluster(&name, text).map_err(|faults| faults.to_string())?;
         Ok::<_, String>(Arc::new(checked.cluster))
     };
-    let Some(newer) = newer(file, &text, ledger) else {
+    let Some(newer) = newer(file, &text, ledger, seen) else {
         return read(&text).map(ClusterFileCheck::Parsed);
     };
     match replace(file, newer) {
@@ -102,13 +115,14 @@ fn check_and_update(file: &Path, ledger: &Ledger) -> Result<ClusterFileCheck, St
 
 /// Returns the active configuration's text if the file holds an earlier configuration and has not
 /// been modified since the change.
-fn newer<'a>(file: &Path, text: &str, ledger: &'a Ledger) -> Option<&'a str> {
+fn newer<'a>(file: &Path, text: &str, ledger: &'a Ledger, seen: Seen) -> Option<&'a str> {
     let kept = ledger.configs();
     let in_force = kept.get(&ledger.config_version())?;
-    let earlier = kept.values().any(|earlier| earlier.at < in_force.at && earlier.text == text);
+    let earlier = kept.range(..ledger.config_version()).any(|(_, earlier)| earlier.text == text);
     let changed = fs::metadata(file).and_then(|found| found.modified()).ok()?;
     let changed = changed.duration_since(UNIX_EPOCH).ok()?.as_millis();
-    let untouched = changed < u128::from(in_force.at.0);
+    let untouched =
+        !seen.edited && changed < u128::from(in_force.at.0.saturating_add_signed(seen.clock_ms));
     (text != in_force.text && earlier && untouched).then_some(in_force.text.as_str())
 }
 

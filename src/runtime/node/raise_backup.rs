@@ -6,10 +6,9 @@ use std::sync::Arc;
 
 use biplane_edge::storage::{read_backup, write_whole};
 use biplane_kernel::controller::View;
+use biplane_kernel::domain::WallTime;
 use biplane_kernel::ledger::{Backup, Ledger};
 use tokio::sync::watch;
-
-use crate::clock::Clock;
 
 /// Writes the backup into the data directory once every member supports a newer ruleset, and again
 /// with the last state before the raise. Runs until the controller stops.
@@ -32,13 +31,15 @@ pub(crate) async fn keep(data_dir: PathBuf, mut views: watch::Receiver<Option<Ar
             _ => continue,
         };
         let file = data_dir.join(format!("before-ruleset-{next}.backup"));
+        let now = view.wall;
         // `write` logs its own failure.
-        let _ = tokio::task::spawn_blocking(move || write(&file, Ledger::clone(&ledger))).await;
+        let _ =
+            tokio::task::spawn_blocking(move || write(&file, Ledger::clone(&ledger), now)).await;
     }
 }
 
-fn write(file: &Path, ledger: Ledger) {
-    let Some(backup) = Backup::of(ledger, Clock.wall()) else { return };
+fn write(file: &Path, ledger: Ledger, now: WallTime) {
+    let Some(backup) = Backup::of(ledger, now) else { return };
     // A restarted process reapplies old entries, which must not overwrite a newer backup.
     if read_backup(file).is_ok_and(|kept| kept.header.index >= backup.header.index) {
         return;

@@ -154,8 +154,11 @@ pub struct Book {
     pub seats: BTreeMap<MemberId, usize>,
     /// The observers' reports in the chain.
     pub reports: Reports,
-    /// The initial wall clock time, or `None` once any wall clock has jumped.
+    /// The initial wall clock time, or `None` once jumps of wall clocks may have moved the cluster
+    /// time.
     pub wall_began: Option<WallTime>,
+    /// The jumps of the controllers' wall clocks.
+    pub wall_clocks: super::WallClocks,
     /// The recent health checks.
     pub probes: BTreeMap<ProbeHistoryKey, VecDeque<FinishedProbe>>,
     /// The start and end times of the checks by which each observer process reached another site.

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 
 use biplane_kernel::controller::View;
 use biplane_kernel::domain::{DrillId, GroupName, WallTime};
-use biplane_kernel::ledger::{Cluster, FreezeWindow};
+use biplane_kernel::ledger::{Cluster, Command, FreezeWindow};
 
-use super::{Book, End, Finding, Oracle};
+use super::{Book, Committed, End, Finding, Oracle};
 use crate::queue::{Micros, SECOND};
 
 /// One minute in milliseconds. All simulated schedules fire on whole minutes.
@@ -23,11 +23,24 @@ const MAX_ELECTION_TIME: Micros = 4 * SECOND;
 pub(super) struct Calendar {
     begun: BTreeMap<(GroupName, WallTime), DrillId>,
     shown: u64,
+    /// The index of the last entry that set the time back.
+    rewound_at: u64,
 }
 
 impl Oracle for Calendar {
     fn name(&self) -> &'static str {
         "calendar"
+    }
+
+    fn committed(&mut self, _book: &Book, entry: &Committed) -> Finding {
+        // After the time was set back, later times are due once more.
+        for command in entry.envelope.iter().flat_map(|envelope| &envelope.commands) {
+            if let Command::RewindTime { to } = command {
+                self.rewound_at = entry.index;
+                self.begun.retain(|(_, at), _| at <= to);
+            }
+        }
+        Ok(())
     }
 
     fn published(&mut self, _book: &Book, _at: Micros, _node: usize, view: &View) -> Finding {
@@ -36,7 +49,9 @@ impl Oracle for Calendar {
         }
         self.shown = view.applied;
         for drill in view.ledger.drills().kept.values() {
-            let Some(at) = drill.scheduled else { continue };
+            let Some(at) = drill.scheduled.filter(|_| drill.id.index >= self.rewound_at) else {
+                continue;
+            };
             let first = *self.begun.entry((drill.group.clone(), at)).or_insert(drill.id);
             if first != drill.id {
                 return Err(format!("{} and {first} both began for {at}", drill.id));

@@ -13,6 +13,7 @@ mod audit;
 mod book;
 mod bounded;
 mod calendar;
+mod cluster_time;
 mod convergence;
 mod delivered;
 mod drills;
@@ -57,6 +58,7 @@ mod single_writer;
 mod state_machine_safety;
 mod trust;
 mod two_persons;
+mod unmoved;
 mod verified;
 mod waits;
 mod way_back;
@@ -67,6 +69,7 @@ use std::fmt::Debug;
 use std::sync::Arc;
 
 pub use book::{Book, Committed, FinishedProbe, NodeBook, ProbeHistoryKey, Terms};
+pub use cluster_time::WallClocks;
 pub use memberships::Memberships;
 pub use one_vote::Vote;
 pub use replay::{Recorder, digest_output};
@@ -313,6 +316,7 @@ pub fn all(cluster: &Arc<Cluster>, compared: u64) -> Vec<Box<dyn Oracle>> {
         Box::new(log_matching::LogMatching),
         Box::new(leader_completeness::LeaderCompleteness::default()),
         Box::new(state_machine_safety::StateMachineSafety::new(compared)),
+        Box::new(unmoved::Unmoved::default()),
         Box::new(quorum_decision::QuorumDecision::new(cluster)),
         Box::new(never_older::NeverOlder::default()),
         Box::new(single_writer::SingleWriter::default()),
@@ -345,6 +349,7 @@ pub fn all(cluster: &Arc<Cluster>, compared: u64) -> Vec<Box<dyn Oracle>> {
         Box::new(two_persons::TwoPersons::default()),
         Box::new(evacuations::Evacuations::default()),
         Box::new(calendar::Calendar::default()),
+        Box::new(cluster_time::ClusterTime::default()),
         Box::new(delivered::Delivered::default()),
         Box::new(weights::Weights::default()),
         Box::new(explained::Explained::default()),

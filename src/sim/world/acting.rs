@@ -117,10 +117,12 @@ impl World {
             }
             Action::WallStep { who, by_ms } => {
                 self.env.see(Class::WallStep);
-                self.env.book.wall_began = None;
                 self.each(who, |w, place| match w.processes.observer_number(place) {
                     Some(nth) => w.processes.beside[nth].clock.step_wall(by_ms),
-                    None => w.processes.nodes[place].clock.step_wall(by_ms),
+                    None => {
+                        w.processes.nodes[place].clock.step_wall(by_ms);
+                        w.env.book.step_wall(now, place, by_ms);
+                    }
                 });
             }
             Action::DiskStall { who, span } => {

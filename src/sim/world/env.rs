@@ -91,6 +91,7 @@ impl Env {
             book: Book {
                 worst_ppm: params.drift_ppm.unsigned_abs(),
                 wall_began: Some(wall_at(params.ahead)),
+                wall_clocks: crate::oracle::WallClocks::starting_at(wall_at(params.ahead)),
                 memberships: Memberships::of(cluster.voters()),
                 ..Book::new(members)
             },

@@ -154,6 +154,13 @@ impl World {
         self.nodes[node] = Some(Running::biplane(&["node", &file]));
     }
 
+    /// Starts a node by a `biplane` command that has no arguments yet.
+    pub(crate) fn start_node_by(&mut self, node: usize, mut command: std::process::Command) {
+        let file = self.path(&format!("{}/node.toml", NODES[node]));
+        command.args(["node", &file, "--parent"]).arg(std::process::id().to_string());
+        self.nodes[node] = Some(Running::start(&mut command));
+    }
+
     /// Starts a node under the given umask.
     pub(crate) fn start_node_with_umask(&mut self, node: usize, umask: &str) {
         let file = self.path(&format!("{}/node.toml", NODES[node]));

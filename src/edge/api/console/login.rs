@@ -48,6 +48,9 @@ pub struct Whoami {
     pub expires: Option<WallTime>,
     /// Whether the caller authenticated with a client certificate. There is no logout then.
     pub certificate: bool,
+    /// The cluster time, by which `expires` is judged.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub now: Option<WallTime>,
 }
 
 fn shown(state: &ApiState, principal: Principal, certified: Option<&Peer>) -> Whoami {
@@ -57,7 +60,14 @@ fn shown(state: &ApiState, principal: Principal, certified: Option<&Peer>) -> Wh
         None => (state.backend.view().borrow().as_ref())
             .and_then(|view| view.ledger.tokens().get(&name)?.expires),
     };
-    Whoami { name, role, groups, expires, certificate: certified.is_some() }
+    Whoami {
+        name,
+        role,
+        groups,
+        expires,
+        certificate: certified.is_some(),
+        now: Some(state.backend.wall()),
+    }
 }
 
 /// `GET /v1/whoami`.

@@ -6,11 +6,10 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::controller::member::health::Cards;
 use crate::controller::{Context, Sink, limits};
-use crate::domain::{FreezeName, GroupName, MemberId, Moment, WallTime, reasons, whole_ms};
+use crate::domain::{FreezeName, GroupName, Moment, WallTime, reasons, whole_ms};
 use crate::drill::RegularDrill;
-use crate::ledger::{Cluster, Command, DRILLS_SINCE, FreezeWindow, KINDS_SINCE};
+use crate::ledger::{Command, DRILLS_SINCE, FreezeWindow, KINDS_SINCE};
 use crate::schedule::Schedule;
 
 /// Time after which a scheduled drill or freeze window is proposed again if it has not reached the
@@ -33,6 +32,9 @@ struct NextOccurrence {
 pub(crate) struct Schedules {
     groups: BTreeMap<GroupName, NextOccurrence>,
     freezes: BTreeMap<FreezeName, NextOccurrence>,
+    /// The cluster time of the last check.
+    #[serde(default)]
+    checked: WallTime,
 }
 
 impl Schedules {
@@ -42,18 +44,25 @@ impl Schedules {
 
     /// Proposes the drills and freeze windows that are due, including those that must be logged as
     /// skipped.
-    pub(crate) fn watch(&mut self, cx: &Context, out: &mut Sink, cards: &Cards) {
+    pub(crate) fn watch(&mut self, cx: &Context, out: &mut Sink) {
         let Some(config) = cx.ledger.config().cloned() else { return };
+        let Some(wall) = cx.cluster_time() else { return };
+        // The search for a window's next start began at a later time, and skipped earlier starts.
+        if std::mem::replace(&mut self.checked, wall) > wall {
+            self.freezes.clear();
+        }
         let regular = |name: &GroupName| config.groups.get(name)?.drill.as_ref();
         self.groups.retain(|name, _| regular(name).is_some());
         self.freezes.retain(|name, _| config.freezes.contains_key(name));
         if cx.ledger.ruleset() >= KINDS_SINCE {
             for (name, window) in &config.freezes {
-                let begun = self.freeze_due(cx, cards, name, window, &config);
+                let begun = self.freeze_due(cx, name, window);
                 begun.into_iter().for_each(|command| out.propose(command));
             }
         }
-        if cx.ledger.ruleset() < DRILLS_SINCE || !clocks_agree(cx, cards, &config) {
+        // A drill moves users, so unlike a freeze it waits while the time is in doubt.
+        if cx.ledger.ruleset() < DRILLS_SINCE || !cx.clocks_agree_within(limits::SCHEDULE_CLOCKS_MS)
+        {
             return;
         }
         for name in config.groups.keys() {
@@ -79,10 +88,8 @@ impl Schedules {
     fn freeze_due(
         &mut self,
         cx: &Context,
-        cards: &Cards,
         name: &FreezeName,
         window: &FreezeWindow,
-        config: &Cluster,
     ) -> Option<Command> {
         let done = cx.ledger.freeze_begun(name)?;
         let of = (cx.ledger.config_version(), done);
@@ -96,11 +103,7 @@ impl Schedules {
             let due = NextOccurrence { of, next, proposed: None };
             self.freezes.insert(name.clone(), due);
         }
-        // Use the majority's clocks, so that a window starts even if this clock is behind.
-        let at = self.freezes.get(name)?.next?;
-        if !is_reached(cx, cards, at, config) {
-            return None;
-        }
+        let at = self.freezes.get(name)?.next.filter(|at| *at <= wall)?;
         let due = self.freezes.get_mut(name)?;
         if due.proposed.is_some_and(|proposed| now.since(proposed) < REPROPOSE_AFTER) {
             return None;
@@ -149,42 +152,19 @@ impl Schedules {
     }
 }
 
-/// Returns whether a majority of members agree with this node's clock. A wrong clock would start a
-/// drill at the wrong time and mark the scheduled one as done.
-fn clocks_agree(cx: &Context, cards: &Cards, config: &Cluster) -> bool {
-    let cards = cards.shown(cx);
-    let near = |id| {
-        let card = cards.get(id);
-        card.is_some_and(|card| card.clock_least_ms.unsigned_abs() <= limits::SCHEDULE_CLOCKS_MS)
-    };
-    config.voting().reached(config.members.keys().filter(|id| near(*id)).count())
-}
-
-/// Returns whether the clocks of a majority of members have reached `at`, regardless of this node's
-/// own.
-fn is_reached(cx: &Context, cards: &Cards, at: WallTime, config: &Cluster) -> bool {
-    let wall = cx.wall_now();
-    let cards = cards.shown(cx);
-    let by = |id: &MemberId| {
-        let ahead = cards.get(id).map(|card| card.clock_least_ms);
-        ahead.is_some_and(|ahead| wall.0.saturating_add_signed(ahead) >= at.0)
-    };
-    config.voting().reached(config.members.keys().filter(|id| by(id)).count())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::controller::tests::fixture::*;
+    use crate::domain::MemberId;
 
     fn proposed(after: Duration, other_clock_ms: u64) -> Vec<Command> {
         let mut f = Fixture::new(with_scheduled_drill("15 22 * * *", Vec::new()));
         let mut schedules = Schedules::default();
-        let mut cards = Cards::default();
         f.pass(after);
-        cards.on_card(&f.cx, &mut f.out, MemberId(2), f.cx.wall_now().0 + other_clock_ms, 0);
-        schedules.watch(&f.cx, &mut f.out, &cards);
-        schedules.watch(&f.cx, &mut f.out, &cards);
+        f.cx.on_clock_of(MemberId(2), WallTime(f.cx.wall_now().0 + other_clock_ms));
+        schedules.watch(&f.cx, &mut f.out);
+        schedules.watch(&f.cx, &mut f.out);
         f.out.take_batch()
     }
 

@@ -4,11 +4,13 @@
 mod bootstrap;
 mod office;
 mod on_applied;
+mod rewind;
 
 use std::sync::Arc;
 
 use bootstrap::Bootstrap;
 use office::Office;
+use rewind::Rewinding;
 use serde::{Deserialize, Serialize};
 
 use super::alarm::raise::Alarming;
@@ -73,6 +75,8 @@ pub(crate) struct Leader {
     #[serde(default)]
     sites: Sites,
     notifying: Notifying,
+    #[serde(default)]
+    rewinding: Rewinding,
     schedules: Schedules,
     watching: DrillAborts,
     #[serde(default)]
@@ -187,7 +191,8 @@ impl Leader {
             return;
         }
         self.office.tick_if_timer_due(cx, out);
-        self.schedules.watch(cx, out, &soft.cards);
+        self.rewinding.watch(cx, out, self.office.ledger_now(cx));
+        self.schedules.watch(cx, out);
         soft.losses.propose(cx, out, &soft.gateways);
         soft.shifting.watch(cx, out, self.office.ledger_now(cx));
         self.approvals.watch(cx, out, &mut self.questions);
@@ -214,6 +219,7 @@ impl Leader {
             path_alarms: &self.path_alarms,
         }
         .conditions();
+        self.rewinding.conditions(cx, &mut conditions);
         self.sites.look(cx, soft, &mut conditions);
         let (raised, left_out) = self.alarming.newly_raised(cx, &conditions);
         let raised = self.sites.arrange(&cx.ledger, &conditions, raised);

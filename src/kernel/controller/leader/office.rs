@@ -120,7 +120,7 @@ impl Office {
         let envelope = Envelope {
             format: FORMAT,
             at,
-            wall: cx.wall_now(),
+            wall: cx.wall_for_log(),
             by: cx.me,
             commands: vec![command],
         };
@@ -130,7 +130,14 @@ impl Office {
         }
     }
 
-    /// Proposes the queued commands, in entries of bounded size.
+    /// Returns whether to delay proposals, because the cluster time for their entries is about to
+    /// become known.
+    fn awaits_clocks(&self, cx: &Context) -> bool {
+        cx.cluster_time().is_none()
+            && self.base.is_some_and(|(since, _)| cx.now.since(since) < limits::CLOCKS_AWAITED)
+    }
+
+    /// Proposes the queued commands, in entries of bounded weight.
     pub(super) fn flush(
         &mut self,
         cx: &Context,
@@ -138,7 +145,7 @@ impl Office {
         consensus: &mut Consensus,
         waits: &mut LeaseWaits,
     ) {
-        if out.commands().is_empty() {
+        if out.commands().is_empty() || self.awaits_clocks(cx) {
             return;
         }
         let Some(at) = self.ledger_now(cx) else { return };
@@ -150,7 +157,7 @@ impl Office {
             }
             commands.iter_mut().for_each(|it| it.convert_reasons(cx.ledger.form()));
             let envelope =
-                Envelope { format: FORMAT, at, wall: cx.wall_now(), by: cx.me, commands };
+                Envelope { format: FORMAT, at, wall: cx.wall_for_log(), by: cx.me, commands };
             let taken = consensus.propose(envelope.encode());
             if let Err(error @ NotProposed::TooLarge(_)) = taken {
                 // The batch can never fit, and keeping it would block all later commands.

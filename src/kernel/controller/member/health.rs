@@ -1,6 +1,6 @@
 //! Cards: periodic messages in which members share their wall clock and certificate expiry. They
-//! are shown to operators, raise alarms, and are consulted by schedules and by the replacement of a
-//! controller.
+//! are shown to operators, raise alarms, and are consulted by the replacement of a controller. Clock
+//! offsets are relative to the cluster time, so a wrong clock of this member is attributed to it.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -11,7 +11,9 @@ use serde::{Deserialize, Serialize};
 use super::peers::Peers;
 use crate::controller::peer::PeerMessage;
 use crate::controller::{Context, MemberHealth, Sink, limits};
-use crate::domain::{MemberId, MemberName, Moment, Reason, WallTime, reasons, whole_ms};
+use crate::domain::{
+    Incarnation, MemberId, MemberName, Moment, Reason, WallTime, reasons, whole_ms,
+};
 
 /// First ruleset in which members understand cards, the messages with a member's clock and
 /// certificate expiry.
@@ -63,6 +65,12 @@ pub(crate) struct Cards {
     certificate_until: Option<WallTime>,
     due: Moment,
     told: BTreeMap<MemberId, CardHistory>,
+    /// The offsets of this member's own clock.
+    #[serde(default)]
+    own: CardHistory,
+    /// The process of each member that has been sent a first card.
+    #[serde(default)]
+    greeted: BTreeMap<MemberId, Incarnation>,
     /// The summary for views, cached until a card changes.
     #[serde(skip)]
     shown: Option<Arc<BTreeMap<MemberId, MemberHealth>>>,
@@ -81,9 +89,37 @@ impl Cards {
         }
     }
 
+    /// Sends a card with the next heartbeat, because the others still count this member's old time.
+    pub(crate) fn on_clock_jump(&mut self, out: &mut Sink) {
+        self.due = Moment::default();
+        out.view_changed();
+    }
+
+    /// Answers the first heartbeat of a member's process with a card, so that it learns the cluster
+    /// time at once.
+    pub(crate) fn greet(
+        &mut self,
+        cx: &Context,
+        out: &mut Sink,
+        member: MemberId,
+        process: Incarnation,
+        ruleset: u32,
+    ) {
+        let Some(wall) = cx.own_wall().filter(|_| ruleset >= CARDS_SINCE) else { return };
+        if self.greeted.insert(member, process) != Some(process) {
+            out.send(member, self.card_at(wall).encode());
+        }
+    }
+
+    fn card_at(&self, wall: WallTime) -> PeerMessage {
+        let until = self.certificate_until.unwrap_or_default();
+        PeerMessage::Card { wall: wall.0, certificate_until: until.0 }
+    }
+
     /// Forgets the members that have left the cluster.
     pub(crate) fn keep(&mut self, stays: impl Fn(MemberId) -> bool) {
         self.told.retain(|id, _| stays(*id));
+        self.greeted.retain(|id, _| stays(*id));
         self.shown = None;
     }
 
@@ -94,16 +130,16 @@ impl Cards {
 
     /// Returns whether the next heartbeat should be accompanied by a card. Most are not.
     pub(crate) fn is_due(&self, cx: &Context) -> bool {
-        cx.now >= self.due && cx.wall.0 != WallTime::default()
+        cx.now >= self.due && cx.own_wall().is_some()
     }
 
     /// Sends this member's card to the others.
     pub(crate) fn report_to_members(&mut self, cx: &Context, out: &mut Sink, peers: &Peers) {
         self.due = cx.now + limits::CARD;
-        let wall = cx.wall_now();
-        let until = self.certificate_until.unwrap_or_default();
-        let frame = PeerMessage::Card { wall: wall.0, certificate_until: until.0 }.encode();
-        peers.broadcast_since(cx, out, CARDS_SINCE, &frame);
+        let Some(wall) = cx.own_wall() else { return };
+        self.own.note(cx.now, offset_ms(cx, wall));
+        self.shown = None;
+        peers.broadcast_since(cx, out, CARDS_SINCE, &self.card_at(wall).encode());
     }
 
     /// Records another member's card.
@@ -116,11 +152,10 @@ impl Cards {
         certificate_until: u64,
     ) {
         // This member or the sender has just started and has not read its wall clock yet.
-        if cx.wall.0 == WallTime::default() || wall == 0 {
+        if cx.own_wall().is_none() || wall == 0 {
             return;
         }
-        let signed = |at: u64| i64::try_from(at).unwrap_or(i64::MAX);
-        let clock_ms = signed(wall).saturating_sub(signed(cx.wall_now().0));
+        let clock_ms = offset_ms(cx, WallTime(wall));
         self.shown = None;
         let told = self.told.entry(from).or_default();
         told.note(cx.now, clock_ms);
@@ -143,11 +178,16 @@ impl Cards {
             return Arc::clone(shown);
         }
         let certificate_until = self.certificate_until;
-        let own =
-            MemberHealth { clock_ms: 0, clock_least_ms: 0, clock_sure: true, certificate_until };
+        let own = MemberHealth { certificate_until, ..self.own.card(Duration::ZERO) };
         let told = self.told.iter().map(|(id, told)| (*id, told.card(cx.distances.to(*id))));
         Arc::new(told.chain([(cx.me, own)]).collect())
     }
+}
+
+/// Returns by how many milliseconds `clock` is ahead of the cluster time.
+fn offset_ms(cx: &Context, clock: WallTime) -> i64 {
+    let signed = |at: WallTime| i64::try_from(at.0).unwrap_or(i64::MAX);
+    signed(clock).saturating_sub(signed(cx.wall_now()))
 }
 
 /// Returns the whole days from `now` to `until`, negative if `until` has passed.

@@ -59,16 +59,17 @@ impl Fixture {
     /// Returns member 1 with an empty ledger.
     pub(crate) fn unconfigured(cluster: Cluster) -> Self {
         let now = Moment::from_micros(1_000_000);
-        let cx = Context {
+        let mut cx = Context {
             me: MemberId(1),
             incarnation: Incarnation(1),
             file: Arc::new(cluster),
             started: now,
             now,
-            wall: (WallTime(1_700_000_000_000), now),
+            clocks: Default::default(),
             ledger: Ledger::default(),
             distances: Default::default(),
         };
+        cx.on_own_clock(WallTime(1_700_000_000_000));
         Self { cx, out: Sink::default(), soft: SoftState::new("".into(), None, 1) }
     }
 

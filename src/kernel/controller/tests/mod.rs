@@ -5,6 +5,7 @@ mod agreement;
 mod alarms;
 mod bounds;
 mod causes;
+mod clocks;
 mod cluster;
 mod comparing;
 mod configure;

@@ -7,7 +7,7 @@ use crate::ledger::{AlarmKind, RULESET};
 const NEXT: u32 = RULESET + 1;
 const WAIT: Duration = Duration::from_secs(20);
 
-fn run_version(trio: &mut Trio, ids: &[u64], ruleset: u32, raise: Raise) {
+pub(super) fn run_version(trio: &mut Trio, ids: &[u64], ruleset: u32, raise: Raise) {
     for id in ids {
         let soft = &mut trio.nodes.get_mut(&MemberId(*id)).expect("it lives").controller.soft;
         (soft.agreement, soft.raising) = (Agreement::knowing(ruleset), Raising::new(raise));

@@ -107,7 +107,7 @@ pub struct MemberStatus {
     pub kind: String,
     /// Whether the member considers itself isolated.
     pub isolated: bool,
-    /// How many milliseconds the member's wall clock is ahead of the responding node's, corrected
+    /// How many milliseconds the member's wall clock is ahead of the cluster time, corrected
     /// for travel time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_ms: Option<i64>,

@@ -20,6 +20,14 @@ fn capacity_is_enough_once_the_plane_has_served_the_forecast() {
 }
 
 #[test]
+fn hours_keep_passing_after_time_was_set_back() {
+    let mut room = CapacityTracker::default();
+    room.observe(10_000 * HOUR, 9_000);
+    (0..3).for_each(|hour| room.observe(hour * HOUR, 100));
+    assert_eq!(room.bound(2 * HOUR), Some(150));
+}
+
+#[test]
 fn forecast_of_a_steady_load_equals_that_load() {
     let mut room = CapacityTracker::default();
     (0..30).for_each(|hour| room.observe(hour * HOUR, 777));

@@ -24,6 +24,14 @@ fn unusual_needs_two_days_and_a_fifteen_percent_margin() {
 }
 
 #[test]
+fn days_keep_passing_after_time_was_set_back() {
+    let mut range = Range::default();
+    range.observe(400 * DAY, 100);
+    (0..3).for_each(|day| _ = range.observe(day * DAY, 100));
+    assert!(range.usual().is_some());
+}
+
+#[test]
 fn constant_signal_gets_a_minimum_range_of_five_percent() {
     let mut range = Range::default();
     (0..3).for_each(|day| _ = range.observe(day * DAY, -10_000));

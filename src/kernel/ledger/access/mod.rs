@@ -2,4 +2,5 @@
 
 pub(super) mod apply;
 pub(super) mod proposer;
+pub(super) mod rewind;
 pub(super) mod token;

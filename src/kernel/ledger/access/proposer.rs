@@ -65,6 +65,7 @@ fn author(command: &Command) -> Option<(RequestKey, &str)> {
         | Command::ConfigText { .. }
         | Command::Tick {}
         | Command::Raise { .. }
+        | Command::RewindTime { .. }
         | Command::LoginsFailed { .. }
         | Command::Report { .. }
         | Command::Faults { .. }

@@ -155,6 +155,14 @@ impl AlarmStore {
         }
     }
 
+    /// Dates the open alarms no later than `now`. Receivers reject an alarm that ends before it
+    /// began.
+    pub(crate) fn rewind(&mut self, now: WallTime) {
+        for alarm in Arc::make_mut(&mut self.alarms).open.values_mut().filter(|it| it.at > now) {
+            Arc::make_mut(alarm).at = now;
+        }
+    }
+
     /// Updates the set of receivers. A new receiver does not get earlier notifications.
     pub(crate) fn configure(&mut self, config: &Cluster) {
         if self.alarms.told.is_empty() && config.notify.is_empty() {

@@ -4,6 +4,7 @@ pub(super) mod apply;
 pub(super) mod command;
 pub(super) mod next;
 pub(super) mod obstacles;
+pub(super) mod rewind;
 pub(super) mod schedule;
 pub(super) mod state;
 pub(super) mod status;

@@ -116,7 +116,10 @@ fn freeze_newcomers(
     let Some(placed) = placed.filter(|placed| placed.by == CALENDAR) else { return };
     let added = new.groups.keys().filter(|group| !old.groups.contains_key(*group));
     for group in added.filter(|it| window.groups.is_empty() || window.groups.contains(*it)) {
-        set_frozen(ledger, group, Some(&why), Some(&placed));
+        // A renamed or returning group may bring a longer freeze.
+        if ledger.groups().get(group).is_some_and(|state| ends_before(state, &placed)) {
+            set_frozen(ledger, group, Some(&why), Some(&placed));
+        }
     }
 }
 
@@ -193,7 +196,7 @@ fn abandon_switchovers(
 }
 
 /// Emits one event for each named group, or a single event if the command covers all groups.
-fn emit_freeze_events(
+pub(super) fn emit_freeze_events(
     ledger: &mut Ledger,
     entry: &mut Entry,
     named: &BTreeSet<GroupName>,
@@ -241,7 +244,11 @@ pub(crate) fn thaw_the_expired(ledger: &mut Ledger, entry: &mut Entry) {
 
 /// Closes the confirmation rounds of thawed groups, so that health votes from during the freeze
 /// decide nothing.
-fn forget_ballots_about(ledger: &mut Ledger, entry: &mut Entry, thawed: &BTreeSet<GroupName>) {
+pub(super) fn forget_ballots_about(
+    ledger: &mut Ledger,
+    entry: &mut Entry,
+    thawed: &BTreeSet<GroupName>,
+) {
     if ledger.ruleset() < ALARMS_SINCE {
         return;
     }
@@ -263,7 +270,7 @@ pub(super) fn placed_now(ledger: &Ledger, by: &str, for_ms: Option<u64>) -> Rest
 }
 
 /// Freezes a group, or thaws it if `why` is `None`.
-fn set_frozen(
+pub(super) fn set_frozen(
     ledger: &mut Ledger,
     group: &GroupName,
     why: Option<&Reason>,
@@ -277,7 +284,7 @@ fn set_frozen(
 }
 
 /// Returns the reason that `status` shows for a freeze window.
-fn frozen_for(name: &FreezeName) -> Reason {
+pub(super) fn frozen_for(name: &FreezeName) -> Reason {
     reasons::freeze_window(&name)
 }
 

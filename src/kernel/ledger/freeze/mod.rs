@@ -3,3 +3,4 @@
 pub(super) mod apply;
 pub(super) mod drain;
 pub(super) mod placed;
+pub(super) mod rewind;

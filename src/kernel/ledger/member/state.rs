@@ -149,3 +149,12 @@ store! {
         pub(super) members: Arc<Members>,
     }
 }
+
+impl MemberStore {
+    /// Dates a running replacement no later than `now`, so that it can become overdue.
+    pub(crate) fn rewind(&mut self, now: WallTime) {
+        if let Some(change) = &mut Arc::make_mut(&mut self.members).change {
+            change.at = change.at.min(now);
+        }
+    }
+}

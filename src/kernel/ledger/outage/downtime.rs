@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use super::month::{Downtime, FailedPlane, Month, Months, OutageKey};
+use super::rewind::count_in;
 use super::times::{after_fault, month_of};
 use crate::domain::{GroupName, LedgerTime, Stamp, WallTime};
 use crate::ledger::groups::GroupStore;
@@ -13,6 +14,9 @@ impl Ledger {
     /// Returns the statistics of each month, with ongoing outages counted up to `now`.
     pub fn months_until(&self, now: WallTime) -> Months {
         let mut months = self.months().clone();
+        if let Some(rewind) = &self.rewind {
+            count_in(&mut months, rewind);
+        }
         let idle = now.0.saturating_sub(self.wall().0);
         let now = Stamp { at: LedgerTime(self.time().0.saturating_add(idle)), wall: now };
         for (group, state) in self.groups() {

@@ -6,6 +6,7 @@ pub(super) mod faults;
 pub(super) mod month;
 pub(super) mod months;
 pub(super) mod records;
+pub(super) mod rewind;
 pub(super) mod state;
 pub(super) mod times;
 pub(super) mod track;

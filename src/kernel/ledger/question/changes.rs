@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::state::RecordedVerdict;
+use super::state::{RecordedVerdict, VoteStore};
 use crate::domain::{PlaneName, ServiceName, WallTime, reasons, whole_ms};
 use crate::health::Verdict;
+use crate::ledger::settings::unproven::note_passed;
 use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::{Applied, EventKind, Evidence, HEALTH_SINCE, limits};
 use crate::switchover::FailedCheck;
@@ -24,6 +25,15 @@ impl Ledger {
     /// Returns the time at which the verdict from the reports last changed, if that is known.
     pub fn verdict_since(&self, service: &ServiceName, plane: usize) -> Option<WallTime> {
         self.votes.standing.get(service)?[plane].since
+    }
+}
+
+impl VoteStore {
+    /// Dates the last change of each verdict no later than `now`.
+    pub(crate) fn rewind(&mut self, now: WallTime) {
+        for verdict in Arc::make_mut(&mut self.standing).values_mut().flatten() {
+            verdict.since = verdict.since.map(|since| since.min(now));
+        }
     }
 }
 
@@ -53,6 +63,7 @@ pub(crate) fn note_verdicts(ledger: &mut Ledger, entry: &mut Entry, ruleset: u32
     let mut changes = Vec::new();
     for service in services {
         record(ledger, service, raised, &mut changes);
+        note_passed(ledger, service);
     }
     let planes = config.planes.each_ref().map(|plane| &plane.name);
     if changes.len() <= limits::VERDICTS_TOLD {

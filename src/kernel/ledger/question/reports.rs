@@ -8,7 +8,7 @@ use crate::domain::{
 };
 use crate::health::Verdict;
 use crate::ledger::state::{Entry, Ledger};
-use crate::ledger::{Applied, EventKind, RefusalReason, Refused};
+use crate::ledger::{Applied, EventKind, OPERATIONS_SINCE, RefusalReason, Refused};
 
 /// Verdicts of some services on both planes.
 type Verdicts = Vec<(ServiceName, [Verdict; 2])>;
@@ -85,12 +85,20 @@ pub(super) fn emit_observer_event(
 
 /// Records a flap for each service that has just gone down. A plane that flaps too often is
 /// unstable. A change from no data to down is not a flap, because it only means that the observers
-/// are back.
+/// are back. Neither is a failure on an excluded plane, where operators restart services on purpose.
 fn note_flaps(ledger: &mut Ledger, before: Verdicts) {
     let now = ledger.time;
+    let excluded = |ledger: &Ledger, plane: usize| {
+        let plane = ledger.config().map(|config| &config.planes[plane].name);
+        ledger.ruleset() >= OPERATIONS_SINCE
+            && plane.is_some_and(|plane| ledger.drained().contains_key(plane))
+    };
     for (service, was) in before {
         for (plane, (was, is)) in was.into_iter().zip(ledger.verdicts(&service)).enumerate() {
-            if matches!(was, Verdict::Down | Verdict::NoData) || is != Verdict::Down {
+            if matches!(was, Verdict::Down | Verdict::NoData)
+                || is != Verdict::Down
+                || excluded(ledger, plane)
+            {
                 continue;
             }
             let keep = flap_times_kept(ledger, &service);

@@ -25,7 +25,8 @@ use crate::ledger::state::{Entry, Ledger};
 use crate::ledger::switchover::restore::end_switchovers;
 use crate::ledger::{
     AbortEvacuationCommand, AlarmKind, AskState, AuditRecord, Cluster, Condition, EventKind,
-    GroupState, KeptConfig, Member, RESTORE_SINCE, RULESET, RequestKey, limits,
+    GroupState, KeptConfig, MAJORITY_TIME_SINCE, Member, RESTORE_SINCE, RULESET, RequestKey,
+    limits,
 };
 use crate::mutants::{self, Mutant};
 
@@ -110,6 +111,11 @@ impl Restore {
         ledger.wall = ledger.wall.max(self.at);
         if !self.keep_ruleset {
             ledger.ruleset = ledger.ruleset.max(RESTORE_SINCE);
+            // Either the backup or this host has a wrong time. The clocks of the new controllers
+            // decide, and need this ruleset to set the time back.
+            if ledger.is_ahead_of(self.at) {
+                ledger.ruleset = ledger.ruleset.max(MAJORITY_TIME_SINCE);
+            }
         }
         let index = ledger.index;
         let term = ledger.term;

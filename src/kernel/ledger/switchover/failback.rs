@@ -42,6 +42,19 @@ pub(crate) fn look_home(ledger: &mut Ledger, group: &GroupName) -> bool {
     true
 }
 
+/// Dates the waits for a failback no later than the ledger's wall time, which has been set back.
+pub(crate) fn rewind(ledger: &mut Ledger) {
+    let now = ledger.stamp();
+    let ahead = |wait: FailbackWait| wait.since.wall > now.wall;
+    for group in ledger.groups.select(|state| state.home_well.is_some_and(ahead)) {
+        let state = ledger.groups.switchover_mut(&group, SwitchoverKey(()));
+        if let Some(wait) = state.and_then(|state| state.home_well.as_mut()) {
+            let waited_ms = now.at.0.saturating_sub(wait.since.at.0);
+            wait.since.wall = WallTime(now.wall.0.saturating_sub(waited_ms));
+        }
+    }
+}
+
 fn failback_after(settings: &SettingsStore, group: &GroupName) -> Option<std::time::Duration> {
     settings.group(group)?.policy.failback
 }

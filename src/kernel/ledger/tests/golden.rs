@@ -299,6 +299,7 @@ fn there_is_a_golden_file_for_each_command() {
         Command::Freeze { .. } => "freeze",
         Command::Drain { .. } => "drain",
         Command::Raise { .. } => "raise",
+        Command::RewindTime { .. } => "rewind-time",
         Command::Upgrade(_) => "upgrade",
         Command::Ask { .. } => "ask",
         Command::AskOver { .. } => "ask-over",

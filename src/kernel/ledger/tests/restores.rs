@@ -38,6 +38,19 @@ fn go_on_restored(book: &mut TestLedger, restore: &Restore) -> AuditRecord {
     record
 }
 
+#[test]
+fn backup_whose_time_is_ahead_is_restored_with_ruleset_that_sets_it_back() {
+    let mut book = TestLedger::new();
+    book.log(vec![Command::Raise { ruleset: MAJORITY_TIME_SINCE - 1 }]);
+    let to = WallTime(1_600_000_000_000);
+    let restore = Restore { at: to, ..restore_of(&book.ledger, 2) };
+    let for_downgrade = Restore { keep_ruleset: true, ..restore.clone() };
+    assert_eq!(for_downgrade.apply(&book.ledger).unwrap().0.ruleset(), MAJORITY_TIME_SINCE - 1);
+    go_on_restored(&mut book, &restore);
+    book.log(vec![Command::RewindTime { to }]);
+    assert_eq!(book.ledger.wall(), to);
+}
+
 fn certify_restore(book: &mut TestLedger, by: &str) -> AskId {
     book.counter += 1;
     let request = key(1, book.counter);

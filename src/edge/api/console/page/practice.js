@@ -126,7 +126,7 @@ function results(runs) {
 export function practiceView() {
   const [due, drills, shifts] = ["/v1/overview?order=drill", "/v1/drills?limit=300", "/v1/shifts?limit=100"].map(path => read(path));
   const running = list => (list.data ?? []).filter(it => it.state !== "ended");
-  const runs = [...(drills.data ?? []), ...(shifts.data ?? [])].sort((one, other) => other.began.wall - one.began.wall);
+  const runs = [...(drills.data ?? []), ...(shifts.data ?? [])].sort((one, other) => other.began.at - one.began.at);
   return [
     heading("Practice", "A drill proves that a group can fail over. A gradual shift moves its users in steps."),
     loaded(due, ({ groups }) => [

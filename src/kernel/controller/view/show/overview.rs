@@ -117,11 +117,14 @@ impl OverviewBuilder<'_> {
     fn switchovers(&self, counts: &mut Counts) -> Vec<SwitchoverRecord> {
         let all = || self.view.ledger.switchovers().values().rev().map(AsRef::as_ref);
         let oldest = self.view.wall.0.saturating_sub(whole_ms(limits::OVERVIEW_RECENT));
+        // A record from a time that was set back would otherwise stay recent until that date.
+        let newest = self.view.wall.0.saturating_add(whole_ms(limits::OVERVIEW_RECENT));
         let stuck = all().filter(|s| s.state == State::Stuck && self.is_current(s));
         let open = stuck.chain(all().filter(|s| !s.state.ended() && s.state != State::Stuck));
         counts.moving = open.clone().count();
         let recent = all().filter(|s| {
-            let lately = s.steps.last().is_some_and(|step| step.wall.0 >= oldest);
+            let lately =
+                s.steps.last().is_some_and(|step| (oldest..=newest).contains(&step.wall.0));
             lately && s.state.ended() && s.state != State::Stuck
         });
         open.chain(recent).take(limits::OVERVIEW_SWITCHOVERS).map(|s| self.view.record(s)).collect()

@@ -1,0 +1,48 @@
+//! Notices that the log's wall time is ahead of the clocks of a majority, and has it set back.
+
+use serde::{Deserialize, Serialize};
+
+use crate::controller::alarm::conditions::Conditions;
+use crate::controller::{Context, Sink, limits};
+use crate::domain::{LedgerTime, Moment, reasons};
+use crate::ledger::{AlarmKind, Command, MAJORITY_TIME_SINCE};
+use crate::mutants::{self, Mutant};
+
+/// The subject of the alarm. It has a space, so that no controller has this name.
+const SUBJECT: &str = "cluster time";
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Rewinding {
+    /// Since when the log's wall time has been ahead.
+    ahead_since: Option<Moment>,
+}
+
+impl Rewinding {
+    /// Proposes a rewind once the log has been ahead for long enough to rule out late messages.
+    pub(super) fn watch(&mut self, cx: &Context, out: &mut Sink, at: Option<LedgerTime>) {
+        // An idle log would otherwise keep tokens expired that the rewind has moved.
+        if at.is_some_and(|at| cx.ledger.undoes_rewind(at, cx.wall_for_log())) {
+            out.propose(Command::Tick {});
+        }
+        let latest = cx.majority_range().map(|range| *range.end());
+        let Some(to) = latest.filter(|latest| cx.ledger.is_ahead_of(*latest)) else {
+            self.ahead_since = None;
+            return;
+        };
+        let since = *self.ahead_since.get_or_insert(cx.now);
+        if cx.now.since(since) >= limits::REWIND_AFTER
+            && cx.ledger.ruleset() >= MAJORITY_TIME_SINCE
+            && !mutants::active(Mutant::M111TimeNeverRewound)
+        {
+            out.propose(Command::RewindTime { to });
+            self.ahead_since = None;
+        }
+    }
+
+    /// Reports a log that is ahead while its ruleset cannot set it back.
+    pub(super) fn conditions(&self, cx: &Context, all: &mut Conditions) {
+        if self.ahead_since.is_some() && cx.ledger.ruleset() < MAJORITY_TIME_SINCE {
+            all.add(AlarmKind::Clock, SUBJECT, reasons::time_ahead(&cx.ledger.wall()));
+        }
+    }
+}

@@ -1,0 +1,47 @@
+//! Corrects the drill schedules and drill requirements after the wall time was set back.
+
+use std::collections::BTreeMap;
+
+use super::state::DrillKey;
+use crate::domain::{GroupName, Stamp, Verdict, WallTime};
+use crate::drill::DrillKind;
+use crate::ledger::Ledger;
+
+/// Restarts the schedules that are ahead of the ledger's wall time, and dates the last successful
+/// drills that lie after it. Returns the previous times of those drills.
+pub(crate) fn rewind(ledger: &mut Ledger) -> BTreeMap<GroupName, WallTime> {
+    let now = ledger.wall;
+    let mut replaced = BTreeMap::new();
+    for name in ledger.groups.select(|state| state.drilled.max(state.scheduled) > Some(now)) {
+        let ended = last_success(ledger, &name);
+        // Ledger time does not jump, so it tells the drill's age. Without this, an old drill would
+        // meet the requirement for another whole period.
+        let age_ms = ended.map_or(0, |ended| ledger.time.0.saturating_sub(ended.at.0));
+        let Some(state) = ledger.groups.drill_mut(&name, DrillKey(())) else { continue };
+        *state.scheduled = state.scheduled.map(|done| done.min(now));
+        if let Some(was) = state.drilled.filter(|at| *at > now) {
+            *state.drilled = Some(WallTime(now.0.saturating_sub(age_ms)));
+            replaced.insert(name, was);
+        }
+    }
+    replaced
+}
+
+/// Returns the end of the group's last drill that counts for its drill requirement, if the record
+/// is retained.
+fn last_success(ledger: &Ledger, group: &GroupName) -> Option<Stamp> {
+    let newest_first = ledger.drills().kept.values().rev();
+    let mut passed = newest_first.filter(|drill| drill.verdict == Some(Verdict::Succeeded));
+    let moved = |kind| matches!(kind, DrillKind::Switch | DrillKind::Outage);
+    passed.find(|drill| drill.group == *group && moved(drill.kind))?.ended
+}
+
+/// Puts back the previous times of the last successful drills.
+pub(crate) fn undo(ledger: &mut Ledger, replaced: &BTreeMap<GroupName, WallTime>) {
+    for (name, was) in replaced {
+        if let Some(state) = ledger.groups.drill_mut(name, DrillKey(())) {
+            // A drill since the rewind is dated too early, and is really newer than `was`.
+            *state.drilled = (*state.drilled).max(Some(*was));
+        }
+    }
+}

@@ -1,0 +1,172 @@
+//! Tests of setting the wall time back.
+
+use super::months::outage;
+use super::schedules::regular;
+use super::*;
+use crate::domain::FreezeName;
+use crate::drill::DrillKind;
+use crate::schedule::ScheduleSpec;
+
+const DAY_MS: u64 = 86_400_000;
+const JUMP_MS: u64 = 400 * DAY_MS;
+
+fn true_time(book: &TestLedger) -> WallTime {
+    WallTime(1_700_000_000_000 + book.at)
+}
+
+fn log_at(book: &mut TestLedger, wall: WallTime, command: Command) -> Vec<Applied> {
+    let (at, commands) = (LedgerTime(book.at), vec![command]);
+    book.log_bytes(&Envelope { format: FORMAT, at, wall, by: MemberId(1), commands }.encode())
+}
+
+/// Returns a healthy ledger with a drill requirement of 30 days.
+fn licensing(ruleset: u32) -> TestLedger {
+    let mut cluster = cluster();
+    cluster.groups.get_mut(&group("shop")).unwrap().policy.license = Some(secs(30 * 86_400));
+    let mut book = TestLedger::with(cluster);
+    book.forms.stop();
+    book.log(vec![Command::Raise { ruleset }]);
+    book.all_report("web=uu imap=uu");
+    book
+}
+
+/// Logs one entry whose wall time is far ahead. The ledger keeps that time.
+fn jump(book: &mut TestLedger) -> WallTime {
+    let wrong = WallTime(true_time(book).0 + JUMP_MS);
+    log_at(book, wrong, Command::Tick {});
+    wrong
+}
+
+fn rewind(book: &mut TestLedger) -> Vec<Applied> {
+    let to = true_time(book);
+    book.log(vec![Command::RewindTime { to }])
+}
+
+fn drill(book: &mut TestLedger) {
+    book.start(DrillKind::Switch, "shop");
+    book.carry_out("web=uu");
+    book.pass(secs(60));
+    book.carry_out("web=uu");
+}
+
+fn create_token(book: &mut TestLedger, name: &str, expires: WallTime) {
+    let (role, groups, hash) = (AccessRole::Viewer, BTreeSet::new(), name.to_owned());
+    let change = TokenChange::Create { role, groups, hash, expires: Some(expires) };
+    let command = book.token(name, change);
+    book.log(vec![command]);
+}
+
+fn expiry(book: &TestLedger, name: &str) -> Option<WallTime> {
+    book.ledger.tokens()[&PrincipalName::new(name).unwrap()].expires
+}
+
+fn outages_by_month(book: &TestLedger) -> Vec<(String, u64, u64)> {
+    let months = book.ledger.months_until(book.ledger.wall()).into_iter();
+    months.map(|(name, month)| (name, month.outages, month.recovered_in_time)).collect()
+}
+
+#[test]
+fn time_that_jumped_under_older_ruleset_is_set_back_only_after_raise() {
+    let mut book = licensing(MAJORITY_TIME_SINCE - 1);
+    drill(&mut book);
+    let wrong = jump(&mut book);
+    assert_eq!(refused(&rewind(&mut book)).len(), 1);
+    assert_eq!((book.ledger.wall(), book.ledger.licensed(&group("shop"))), (wrong, false));
+    book.log(vec![Command::Raise { ruleset: MAJORITY_TIME_SINCE }]);
+    rewind(&mut book);
+    assert_eq!(book.ledger.wall(), true_time(&book));
+    assert!(book.ledger.licensed(&group("shop")));
+    assert_eq!(book.ledger.events().kept.back().unwrap().text.kind(), Some("time_rewound"));
+    assert_eq!(Ledger::from_bytes(&book.ledger.to_bytes()).as_ref(), Ok(&book.ledger));
+    let newest = book.ledger.events().newest();
+    rewind(&mut book);
+    assert_eq!(book.ledger.events().newest(), newest, "a repeated command has no effect");
+}
+
+#[test]
+fn drill_at_wrong_time_meets_requirement_only_for_its_period() {
+    let mut book = licensing(MAJORITY_TIME_SINCE);
+    jump(&mut book);
+    drill(&mut book);
+    book.pass(secs(20 * 86_400));
+    rewind(&mut book);
+    assert!(book.ledger.licensed(&group("shop")));
+    book.pass(secs(11 * 86_400));
+    assert!(!book.ledger.licensed(&group("shop")));
+    book.pass(secs(380 * 86_400));
+    assert!(!book.ledger.licensed(&group("shop")), "the wrong date has come, without a jump");
+}
+
+#[test]
+fn schedules_restart_and_window_of_wrong_time_ends() {
+    let mut book = licensing(MAJORITY_TIME_SINCE);
+    let wrong = jump(&mut book);
+    let name = FreezeName::new("release").unwrap();
+    let when = ScheduleSpec { at: "0 18 * * *".into(), zone: "UTC".into(), ..Default::default() };
+    let mut cluster = cluster();
+    let window = FreezeWindow { when, lasts: secs(3_600), groups: [group("shop")].into() };
+    cluster.freezes.insert(name.clone(), window);
+    cluster.groups.get_mut(&group("shop")).unwrap().drill = Some(regular());
+    book.configure(cluster);
+    let by_operator = book.freeze_for(secs(600), false);
+    let window = Command::FreezeWindow { name: name.clone(), at: wrong, left_ms: 3_600_000 };
+    book.log(vec![by_operator, window]);
+    rewind(&mut book);
+    let now = true_time(&book);
+    let shop = &book.ledger.groups()[&group("shop")];
+    assert_eq!((shop.scheduled, &shop.frozen), (Some(now), &None));
+    assert_eq!(book.ledger.freeze_begun(&name), Some(WallTime(now.0 - 3_600_000)));
+    let placed = book.ledger.groups()[&group("mail")].frozen_by.clone().unwrap();
+    assert_eq!((placed.at, placed.until_wall), (now, Some(WallTime(now.0 + 600_000))));
+}
+
+#[test]
+fn token_expiry_moves_only_if_counted_from_wrong_time() {
+    let mut book = licensing(MAJORITY_TIME_SINCE);
+    let before = WallTime(true_time(&book).0 + 500 * DAY_MS);
+    create_token(&mut book, "before", before);
+    let wrong = jump(&mut book);
+    create_token(&mut book, "wrong", WallTime(wrong.0 + 90 * DAY_MS - 300));
+    let right = WallTime(true_time(&book).0 + 500 * DAY_MS + 3_600_000);
+    create_token(&mut book, "right", right);
+    rewind(&mut book);
+    assert_eq!((expiry(&book, "before"), expiry(&book, "right")), (Some(before), Some(right)));
+    assert_eq!(expiry(&book, "wrong"), Some(WallTime(true_time(&book).0 + 90 * DAY_MS - 300)));
+}
+
+#[test]
+fn outages_at_wrong_time_count_in_current_month() {
+    let mut book = licensing(MAJORITY_TIME_SINCE);
+    book.configure(cluster());
+    book.all_report("web=du");
+    outage(&mut book, "web=du", "west", 1);
+    book.all_report("web=uu");
+    jump(&mut book);
+    book.all_report("web=dd");
+    assert_eq!(outages_by_month(&book).len(), 2);
+    rewind(&mut book);
+    book.all_report("web=uu");
+    assert_eq!(outages_by_month(&book), [("2023-11".to_owned(), 2, 2)]);
+    // A jump that is too short to undo the first rewind leads to a second one.
+    let wrong = WallTime(true_time(&book).0 + DAY_MS);
+    log_at(&mut book, wrong, Command::Tick {});
+    rewind(&mut book);
+    assert_eq!(outages_by_month(&book), [("2023-11".to_owned(), 2, 2)]);
+}
+
+#[test]
+fn rewind_by_wrong_clocks_is_undone_when_they_return() {
+    let mut book = licensing(MAJORITY_TIME_SINCE);
+    drill(&mut book);
+    let expires = WallTime(true_time(&book).0 + 90 * DAY_MS);
+    create_token(&mut book, "agent", expires);
+    book.all_report("web=du");
+    outage(&mut book, "web=du", "west", 1);
+    let months = outages_by_month(&book);
+    let to = WallTime(true_time(&book).0 - JUMP_MS);
+    log_at(&mut book, to, Command::RewindTime { to });
+    assert_eq!(book.ledger.wall(), to);
+    book.pass(secs(20));
+    assert!(book.ledger.licensed(&group("shop")));
+    assert_eq!((expiry(&book, "agent"), outages_by_month(&book)), (Some(expires), months));
+}
