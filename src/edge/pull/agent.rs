@@ -3,6 +3,11 @@
 //!
 //! Only an agent reply can undo what an earlier reply has set, so each reply states the whole
 //! state. HAProxy ignores text after `#`, so a reply that starts with `#` changes nothing.
+//!
+//! HAProxy has one administrative state for its operator and for the agent, so `ready` and `drain`
+//! also end an operator's maintenance. With [`KEEP_MAINT`], replies use only the weight and the
+//! operational state. That is not the default, because a server that is configured as `disabled`,
+//! or that an earlier reply has drained, gets no users until a reply says `ready`.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -13,6 +18,9 @@ use tokio::time::timeout;
 
 use super::limits::{LINE_BYTES, LINE_PAUSE, REQUEST_WAIT};
 use super::server::{Interfaces, NO_ROUTES, Outcome, STALE, ServedRoutes};
+
+/// The word after `GROUP/PLANE` that asks for replies without an administrative state.
+const KEEP_MAINT: &str = "keep-maint";
 
 /// Serves one connection: reads a line and replies.
 pub(super) async fn converse(interfaces: Arc<Interfaces>, mut stream: TcpStream) {
@@ -57,7 +65,12 @@ pub(super) fn answer(
         }
         Some(known) => &known.table,
     };
-    let (name, group, plane) = match table.find(line) {
+    let (path, keeps_maint) = match line.trim().rsplit_once(char::is_whitespace) {
+        Some((path, word)) if word.eq_ignore_ascii_case(KEEP_MAINT) => (path, true),
+        _ => (line, false),
+    };
+    let (ready, idle) = if keeps_maint { ("up", "up 0%") } else { ("up ready", "up drain") };
+    let (name, group, plane) = match table.find(path) {
         Ok(found) => found,
         Err(why) => return (Outcome::Invalid, format!("#{why}")),
     };
@@ -66,10 +79,10 @@ pub(super) fn answer(
         0 if group.lease.is_some() => "down".to_owned(),
         // HAProxy polls each server on its own schedule. Keep the old plane up for a while, or
         // HAProxy could mark it as down before it learns that the new one is up.
-        0 if just_moved => "up ready 1%".to_owned(),
+        0 if just_moved => format!("{ready} 1%"),
         0 if group.cut => "down".to_owned(),
-        0 => "up drain".to_owned(),
-        weight => format!("up ready {weight}%"),
+        0 => idle.to_owned(),
+        weight => format!("{ready} {weight}%"),
     };
     (Outcome::Answered, format!("{state} #epoch {}", group.route.epoch))
 }

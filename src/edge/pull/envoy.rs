@@ -2,10 +2,11 @@
 //! JSON.
 //!
 //! Envoy accepts any version, and repeats the last accepted one in each request. The version
-//! therefore contains the epoch of each route, and a controller with an older epoch refuses the
-//! request.
+//! therefore contains the group and the epoch of each route, and a controller with an older version
+//! refuses the request.
 
 use std::collections::BTreeSet;
+use std::fmt;
 use std::net::SocketAddr;
 
 use biplane_kernel::domain::Epoch;
@@ -44,14 +45,46 @@ impl Request {
         Ok(request)
     }
 
-    /// Returns the epoch and configuration number that Envoy has for `route`. A version is a
-    /// comma-separated list of `ROUTE:EPOCH:CONFIGURATION`.
-    fn version_of(&self, route: &str) -> Option<(Epoch, u64)> {
-        self.version_info.split(',').find_map(|version| {
-            let (epoch, config) =
-                version.strip_prefix(route)?.strip_prefix(':')?.split_once(':')?;
-            Some((epoch.parse().ok()?, config.parse().ok()?))
-        })
+    /// Returns the version of `route` that Envoy has.
+    fn version_of<'a>(&'a self, route: &'a str) -> Option<Version<'a>> {
+        let entry = |separator: char| {
+            let mut entries = self.version_info.split(',');
+            entries.find_map(|entry| entry.strip_prefix(route)?.strip_prefix(separator))
+        };
+        let (epoch, config) = entry(':')?.split_once(':')?;
+        let (epoch, config) = (epoch.parse().ok()?, config.parse().ok()?);
+        Some(Version { route, group: entry('='), epoch, config })
+    }
+}
+
+/// The version of one route: `ROUTE:EPOCH:CONFIGURATION,ROUTE=GROUP`. The group is a separate entry
+/// so that controllers of earlier releases, which skip it, can still read the epoch.
+#[derive(Clone, Copy, Debug)]
+struct Version<'a> {
+    route: &'a str,
+    /// `None` in a version from a controller of an earlier release.
+    group: Option<&'a str>,
+    epoch: Epoch,
+    config: u64,
+}
+
+impl Version<'_> {
+    fn is_newer_than(self, other: Self) -> bool {
+        if self.group.zip(other.group).is_some_and(|(own, others)| own != others) {
+            // The route was moved to another group, and epochs of different groups cannot be
+            // compared. The generation comes first, because a restore can lower the number of the
+            // configuration.
+            return (self.epoch.generation, self.config) > (other.epoch.generation, other.config);
+        }
+        (self.epoch, self.config) > (other.epoch, other.config)
+    }
+}
+
+impl fmt::Display for Version<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { route, group, epoch, config } = self;
+        write!(f, "{route}:{epoch}:{config}")?;
+        group.map_or(Ok(()), |group| write!(f, ",{route}={group}"))
     }
 }
 
@@ -68,12 +101,13 @@ pub(super) async fn answer(
         let (route, group) = table.route(name).map_err(Refusal::unknown)?;
         let epoch = group.route.epoch;
         let config = table.config;
-        if request.version_of(name) > Some((epoch, config)) {
+        let version = Version { route: name, group: Some(route.group.as_str()), epoch, config };
+        if request.version_of(name).is_some_and(|known| known.is_newer_than(version)) {
             return Err(Refusal::withheld(format!(
                 "Envoy has a newer version of {name} than {epoch}:{config}: ask another controller"
             )));
         }
-        versions.push(format!("{name}:{epoch}:{config}"));
+        versions.push(version.to_string());
         assignments.push(assignment(name, route, group, names, deadline));
     }
     let resources = try_join_all(assignments).await?;

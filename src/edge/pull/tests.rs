@@ -1,5 +1,7 @@
 //! Tests the four pull interfaces for each group state and each freshness of the routes.
 
+mod haproxy;
+
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -116,6 +118,23 @@ fn haproxy_keeps_old_plane_of_shared_group_during_overlap() {
 }
 
 #[test]
+fn keep_maint_replies_have_no_administrative_state() {
+    let now = Instant::now();
+    let before = table(shared("east", 7, 0));
+    for (table, words) in [
+        (before.clone(), ["up 100%", "up 0%"]),
+        (table(shared("east", 7, 25)), ["up 75%", "up 25%"]),
+        (table(shared("west", 7, 0)).after(&before, Some(now)), ["up 1%", "up 100%"]),
+        (table(exclusive("east", 7, Some("east"))), ["up 100%", "down"]),
+    ] {
+        let known = known(table, None);
+        let said = ["shop/east keep-maint", "shop/west  Keep-Maint\r"]
+            .map(|line| agent::answer(Some(&known), line, OVERLAP, now).1);
+        assert_eq!(said, words.map(|it| format!("{it} #epoch 1.7")));
+    }
+}
+
+#[test]
 fn table_never_returns_to_older_epoch() {
     let table = table(shared("east", 7, 0)).after(&table(shared("west", 8, 0)), None);
     assert_eq!(statuses(&known(table, None)), [503, 200]);
@@ -184,10 +203,17 @@ async fn envoy_never_gets_older_version_than_it_has() {
         ("web:1.10:5", false),
         ("api:1.1:1,web:1.11:4", false),
         ("web:2.1:1", false),
+        ("web:1.11:3,web=shop", false),
+        ("web:1.10:4,web=shop", true),
+        // The route belonged to a group with a higher epoch, or will belong to one with a lower.
+        ("web:1.393:3,web=api", true),
+        ("web:1.2:5,web=api", false),
+        ("web:2.1:1,web=api", false),
+        ("web-2:1.1:3,web-2=api,web:1.11:3,web=shop", false),
     ] {
         let answer =
             envoy_gets(&table, json!({ "versionInfo": has, "resourceNames": ["web"] })).await;
-        let due = if answered { Ok(json!("web:1.10:4")) } else { Err(503) };
+        let due = if answered { Ok(json!("web:1.10:4,web=shop")) } else { Err(503) };
         assert_eq!(answer.map(|answer| answer["version_info"].clone()), due, "{has}");
     }
     assert_eq!(envoy_gets(&table, json!({ "resource_names": ["web", "api"] })).await, Err(404));
