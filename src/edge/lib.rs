@@ -17,6 +17,7 @@ pub mod audit;
 pub mod compat;
 pub mod device;
 pub mod dns;
+pub mod headers;
 pub mod identity;
 pub mod journal;
 pub mod kernel_gate;

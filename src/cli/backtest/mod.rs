@@ -1,5 +1,6 @@
 //! `biplane backtest`: runs the detection rules over a user's own history. It needs no cluster.
 
+mod credentials;
 mod prometheus;
 
 use std::fs::File;
@@ -33,6 +34,8 @@ pub struct BacktestArgs {
     requests: u64,
     #[command(flatten)]
     source: prometheus::Source,
+    #[command(flatten)]
+    credentials: credentials::Credentials,
 }
 
 fn parse_calls(text: &str) -> Result<(String, Vec<String>), String> {
@@ -57,7 +60,9 @@ pub(super) fn run(args: &BacktestArgs, context: &Context) -> Result<Exit, Failur
     let options = Options { calls: &args.calls, learn: args.learn, requests: args.requests };
     let report = match &args.file {
         Some(path) => of_file(path, options, &mut notes)?,
-        None => backtest::judge(args.source.fetch(&mut notes)?, options, &mut notes)?,
+        None => {
+            backtest::judge(args.source.fetch(&args.credentials, &mut notes)?, options, &mut notes)?
+        }
     };
     if !args.calls.is_empty() && !matches!(report, Report::Planes(_)) {
         notes.push("--calls has no effect: this history does not compare two planes.".to_owned());

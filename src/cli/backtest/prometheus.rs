@@ -11,6 +11,7 @@ use biplane_backtest::{
 use biplane_edge::identity::{read_token, webhook_tls};
 use biplane_edge::probe::History as Server;
 
+use super::credentials::Credentials;
 use crate::block_on;
 use crate::exit::Failure;
 
@@ -128,23 +129,26 @@ struct Session {
 
 impl Session {
     /// Fetches every series of a query, page by page. Fails if there is none, unless
-    /// `may_be_empty`.
+    /// `may_be_empty`. Adds a note if the server warns that the result may be partial.
     fn series(
         &self,
         query: &str,
         may_be_empty: bool,
+        notes: &mut Vec<String>,
     ) -> Result<BTreeMap<LabelSet, Points>, Failure> {
         let mut all: BTreeMap<LabelSet, Points> = BTreeMap::new();
         let mut start = self.from;
         let mut steps = FIRST_PAGE;
         let mut values = 0;
+        let mut warning = None;
         while start <= self.to {
             let end = self.to.min(start + (steps - 1) * self.step);
             let page = block_on(self.server.range(query, start..=end, self.step))?.map_err(|why| {
                 let what = format!("Prometheus did not answer {}: {why}", quoted(query));
-                Failure::failed(what, "check the query and the URL, and --token-file or --ca if the server needs them")
+                Failure::failed(what, "check the query and the URL, and --token-file, --user, --header or --ca if the server needs them")
             })?;
-            for series in page.into_iter().filter(|series| !series.values.is_empty()) {
+            warning = warning.or(page.warning);
+            for series in page.series.into_iter().filter(|series| !series.values.is_empty()) {
                 values += series.values.len();
                 let points = series
                     .values
@@ -168,42 +172,51 @@ impl Session {
                 .clamp(FIRST_PAGE, PAGE);
         }
         if all.is_empty() && !may_be_empty {
-            let what = format!("{} has no values in that time", quoted(query));
+            let warned =
+                warning.map(|it| format!(", and the server warns: {it}")).unwrap_or_default();
+            let what = format!("{} has no values in that time{warned}", quoted(query));
             return Err(Failure::failed(
                 what,
                 "check the query, --from and --to, and how long Prometheus keeps data",
             ));
         }
+        notes.extend(warning.map(|warning| {
+            format!("The result of {} may be partial. The server warns: {warning}", quoted(query))
+        }));
         Ok(all)
     }
 }
 
 impl Source {
     /// Fetches the history that the options describe.
-    pub(super) fn fetch(&self, notes: &mut Vec<String>) -> Result<History, Failure> {
+    pub(super) fn fetch(
+        &self,
+        credentials: &Credentials,
+        notes: &mut Vec<String>,
+    ) -> Result<History, Failure> {
         if self.query.is_none() && self.latency.is_empty() && self.failures.is_empty() {
             let next =
                 "add --query for unusual values, or --latency or --failures to compare the planes";
             return Err(Failure::usage("--prometheus needs a query", next));
         }
-        let session = self.session()?;
+        let session = self.session(credentials)?;
         if let Some(query) = &self.query {
-            let series = session.series(query, false)?.into_iter();
+            let series = session.series(query, false, notes)?.into_iter();
             let series = series.map(|(labels, points)| Series { name: name_of(labels), points });
             return Ok(History::Signals(series.collect(), Labels::default()));
         }
         let mut figures = Figures::new();
         for query in &self.latency {
-            self.add(&session, (query, Figure::Micros), &mut figures)?;
+            self.add(&session, (query, Figure::Micros), &mut figures, notes)?;
         }
         for query in &self.failures {
-            if self.add(&session, (query, Figure::Failed), &mut figures)? == 0 {
+            if self.add(&session, (query, Figure::Failed), &mut figures, notes)? == 0 {
                 notes.push(format!("{} has no values in that time.", quoted(query)));
             }
         }
         let mut rates: BTreeMap<u64, f64> = BTreeMap::new();
         if let Some(query) = &self.rate {
-            for (second, rate) in session.series(query, false)?.into_values().flatten() {
+            for (second, rate) in session.series(query, false, notes)?.into_values().flatten() {
                 *rates.entry(second as u64).or_default() += rate.max(0.0);
             }
         }
@@ -211,7 +224,7 @@ impl Source {
         Ok(History::Planes(Planes::new(figures, rates, REQUESTS)?))
     }
 
-    fn session(&self) -> Result<Session, Failure> {
+    fn session(&self, credentials: &Credentials) -> Result<Session, Failure> {
         let (span, step) = if self.query.is_some() { (56 * DAY, 300) } else { (7 * DAY, 60) };
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
         let to = self.to.map_or(now, |to| to.second(now));
@@ -241,6 +254,7 @@ impl Source {
                     "write a URL such as http://localhost:9090",
                 )
             })?;
+        let server = server.with_headers(credentials.read(self.token_file.is_some())?);
         Ok(Session { server, from, to, step })
     }
 
@@ -251,9 +265,10 @@ impl Source {
         session: &Session,
         (text, figure): (&str, Figure),
         figures: &mut Figures,
+        notes: &mut Vec<String>,
     ) -> Result<usize, Failure> {
         let (plane, query) = plane_and_query(text);
-        let all = session.series(query, figure == Figure::Failed)?;
+        let all = session.series(query, figure == Figure::Failed, notes)?;
         let count = all.len();
         let factor = if figure == Figure::Failed { REQUESTS } else { 1e6 };
         for (labels, mut points) in all {

@@ -1,13 +1,15 @@
 //! Parses the request options of a check: extra headers and credentials, trusted CAs, and accepted
-//! statuses.
+//! statuses. Receivers of alarms take the same headers and credentials.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
 use biplane_kernel::domain::{BasicAuth, FieldValue, RequestFields};
 use rustls::RootCertStore;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 
+use super::super::files::path;
 use super::super::limits;
 use super::super::reader::{Placed, Section};
 use super::checks::{absolute, one_line};
@@ -15,7 +17,7 @@ use super::checks::{absolute, one_line};
 /// An example of a reference to a secret file, for error messages.
 const SECRET: &str = "{ file = \"/etc/biplane/secrets/NAME\" }";
 
-/// Header fields that a check sets itself.
+/// Header fields that every request sets itself.
 const RESERVED_HEADERS: [&str; 9] = [
     "connection",
     "content-length",
@@ -28,19 +30,66 @@ const RESERVED_HEADERS: [&str; 9] = [
     "upgrade",
 ];
 
-/// Reads `headers` and `basic_auth`.
+/// Header fields that a request to a receiver of alarms sets in addition.
+const RECEIVER_HEADERS: [&str; 3] = ["host", "biplane-notice", "biplane-signature"];
+
+/// The kind of request whose options are read.
+#[derive(Clone, Copy)]
+enum Request<'a> {
+    /// A health check in the cluster file.
+    Check,
+    /// A message to a receiver of alarms, in this `node.toml`.
+    Alarm(&'a Path),
+}
+
+impl Request<'_> {
+    /// Returns the reason why a secret may not be written into the configuration file.
+    const fn why_no_secret(self) -> &'static str {
+        match self {
+            Self::Check => "every controller stores and shows this file",
+            Self::Alarm(_) => "this file is not protected like one",
+        }
+    }
+
+    /// Returns where the file with a secret belongs.
+    const fn secret_home(self) -> &'static str {
+        match self {
+            Self::Check => "a file on each observer",
+            Self::Alarm(_) => "a file",
+        }
+    }
+}
+
+/// Reads `headers` and `basic_auth` of a check.
 pub(super) fn read(section: &Section<'_>) -> Option<Box<RequestFields>> {
-    let headers = read_headers(section);
-    let basic_auth = read_basic_auth(section);
+    let fields = read_fields(section, Request::Check);
+    (fields != RequestFields::default()).then(|| Box::new(fields))
+}
+
+/// Reads `headers` and `basic_auth` of a receiver of alarms. Relative paths are resolved against
+/// the directory of `file`.
+pub(crate) fn read_of_receiver(file: &Path, section: &Section<'_>) -> RequestFields {
+    let fields = read_fields(section, Request::Alarm(file));
+    for key in ["headers", "basic_auth"] {
+        if section.has(key) && section.has("program") {
+            let what = "is only for webhooks, not for a program".to_owned();
+            section.fault(&section.place_of(key), key, what, "leave it out");
+        }
+    }
+    fields
+}
+
+fn read_fields(section: &Section<'_>, request: Request<'_>) -> RequestFields {
+    let headers = read_headers(section, request);
+    let basic_auth = read_basic_auth(section, request);
     if basic_auth.is_some() && headers.contains_key("authorization") {
         let what = "sets the same header as headers.authorization".to_owned();
         section.fault(&section.place_of("basic_auth"), "basic_auth", what, "remove one of them");
     }
-    let fields = RequestFields { headers, basic_auth };
-    (fields != RequestFields::default()).then(|| Box::new(fields))
+    RequestFields { headers, basic_auth }
 }
 
-fn read_headers(section: &Section<'_>) -> BTreeMap<String, FieldValue> {
+fn read_headers(section: &Section<'_>, request: Request<'_>) -> BTreeMap<String, FieldValue> {
     let mut headers = BTreeMap::new();
     let Some(mut table) = section.section("headers") else { return headers };
     let keys = table.keys();
@@ -51,7 +100,7 @@ fn read_headers(section: &Section<'_>) -> BTreeMap<String, FieldValue> {
     }
     for key in keys {
         let name = key.value.to_ascii_lowercase();
-        if let Err((what, write)) = header_name(&name) {
+        if let Err((what, write)) = header_name(&name, request) {
             table.fault(&key.place, &key.value, what, &write);
             continue;
         }
@@ -61,10 +110,10 @@ fn read_headers(section: &Section<'_>) -> BTreeMap<String, FieldValue> {
             continue;
         }
         let value = match table.table_named(&key) {
-            Some(file) => read_file(&file, true),
+            Some(file) => read_file(&file, true, request),
             None => {
                 let text = table.parsed_named(&key, "a text, or { file = \"/PATH\" }", one_line);
-                text.and_then(|text| literal_header_value(&table, &key, &name, text))
+                text.and_then(|text| literal_header_value(&table, &key, &name, text, request))
             }
         };
         if let Some(value) = value {
@@ -74,11 +123,16 @@ fn read_headers(section: &Section<'_>) -> BTreeMap<String, FieldValue> {
     headers
 }
 
-fn header_name(name: &str) -> Result<(), (String, String)> {
+fn header_name(name: &str, request: Request<'_>) -> Result<(), (String, String)> {
     let sound = |b: u8| b.is_ascii_alphanumeric() || b"!#$%&'*+-.^_`|~".contains(&b);
     if name.is_empty() || !name.bytes().all(sound) {
         let write = "write letters, digits and -, for example \"x-tenant\"".to_owned();
         return Err(("is not a header's name".to_owned(), write));
+    }
+    if matches!(request, Request::Alarm(_))
+        && (RESERVED_HEADERS.contains(&name) || RECEIVER_HEADERS.contains(&name))
+    {
+        return Err(("is set by Biplane itself".to_owned(), "leave it out".to_owned()));
     }
     if name == "host" {
         let write = "write host = \"…\" next to `headers`: TLS uses that name too";
@@ -90,31 +144,36 @@ fn header_name(name: &str) -> Result<(), (String, String)> {
     Ok(())
 }
 
-/// Accepts a literal header value, unless the header's name suggests a secret. Every controller
-/// stores and shows the cluster file.
+/// Accepts a literal header value, unless the header's name suggests a secret.
 fn literal_header_value(
     table: &Section<'_>,
     key: &Placed<String>,
     name: &str,
     text: String,
+    request: Request<'_>,
 ) -> Option<FieldValue> {
     let secret = matches!(name, "authorization" | "proxy-authorization" | "cookie")
         || ["token", "secret", "password", "api-key", "apikey"]
             .iter()
             .any(|part| name.contains(part));
     if secret {
-        let what = "contains a secret, but every controller stores and shows this file".to_owned();
-        let write = format!("put the value into a file on each observer, and write {SECRET}");
+        let what = format!("contains a secret, but {}", request.why_no_secret());
+        let write = format!("put the value into {}, and write {SECRET}", request.secret_home());
         table.fault(&key.place, &key.value, what, &write);
         return None;
     }
     Some(FieldValue::Text(text))
 }
 
-/// Reads a reference to a file on each observer, with an optional prefix to send before its
-/// contents.
-fn read_file(section: &Section<'_>, with_prefix: bool) -> Option<FieldValue> {
-    let file = section.parsed("file", "the absolute path of a file on each observer", absolute);
+/// Reads a reference to a file, with an optional prefix to send before its contents.
+fn read_file(section: &Section<'_>, with_prefix: bool, request: Request<'_>) -> Option<FieldValue> {
+    let file = match request {
+        Request::Check => {
+            section.parsed("file", "the absolute path of a file on each observer", absolute)
+        }
+        Request::Alarm(node_file) => path(node_file, section, "file", "the path of a file")
+            .map(|file| file.display().to_string()),
+    };
     let prefix = if with_prefix {
         section.parsed_or_none(
             "prefix",
@@ -128,7 +187,7 @@ fn read_file(section: &Section<'_>, with_prefix: bool) -> Option<FieldValue> {
     Some(FieldValue::File { file: file?, prefix: prefix.unwrap_or_default() })
 }
 
-fn read_basic_auth(section: &Section<'_>) -> Option<BasicAuth> {
+fn read_basic_auth(section: &Section<'_>, request: Request<'_>) -> Option<BasicAuth> {
     let write = format!("{{ user = \"probe\", password = {SECRET} }}");
     if section.has("basic_auth") && section.text_or_table("basic_auth").is_none() {
         let what = "needs a user and a password file".to_owned();
@@ -150,16 +209,16 @@ fn read_basic_auth(section: &Section<'_>) -> Option<BasicAuth> {
         }
     });
     let file = match table.text_or_table("password") {
-        Some(password) => read_file(&password, false),
+        Some(password) => read_file(&password, false, request),
         None => {
             let what = match table.has("password") {
-                true => "is a secret, but every controller stores and shows this file",
-                false => "is missing",
+                true => format!("is a secret, but {}", request.why_no_secret()),
+                false => "is missing".to_owned(),
             };
             let place = table.place_of("password");
             let write =
-                format!("put it into a file on each observer, and write password = {SECRET}");
-            table.fault(&place, "password", what.to_owned(), &write);
+                format!("put it into {}, and write password = {SECRET}", request.secret_home());
+            table.fault(&place, "password", what, &write);
             None
         }
     };
@@ -177,7 +236,7 @@ fn read_basic_auth(section: &Section<'_>) -> Option<BasicAuth> {
 pub(super) fn read_ca(section: &Section<'_>, verified: bool) -> String {
     let write = "the absolute path of a file on each observer, or certificates as PEM";
     let ca = match section.text_or_table("ca") {
-        Some(table) => match read_file(&table, false) {
+        Some(table) => match read_file(&table, false, Request::Check) {
             Some(FieldValue::File { file, .. }) => Some(file),
             _ => None,
         },
@@ -267,4 +326,44 @@ fn status_range(text: &str) -> Result<(u16, u16), String> {
     let high: u16 = high.trim().parse().map_err(|_| wrong())?;
     let sound = (100..=599).contains(&low) && (low..=599).contains(&high);
     if sound { Ok((low, high)) } else { Err(wrong()) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::super::reader::Reader;
+    use super::*;
+
+    fn receiver(text: &str) -> Result<RequestFields, String> {
+        let file = Path::new("/etc/biplane/node.toml");
+        Reader::read("node.toml", text, |top| Some(read_of_receiver(file, top)))
+            .map_err(|faults| faults.to_string())
+    }
+
+    #[test]
+    fn secret_files_of_a_receiver_are_relative_to_the_node_file() {
+        let fields = receiver(
+            "headers = { X-Scope-OrgID = 'shop', x-api-key = { file = '/run/key' } }\n\
+             basic_auth = { user = 'biplane', password = { file = 'password' } }",
+        );
+        let fields = fields.unwrap();
+        assert_eq!(fields.headers["x-scope-orgid"], FieldValue::Text("shop".to_owned()));
+        assert_eq!(
+            fields.secret_files().collect::<Vec<_>>(),
+            ["/run/key", "/etc/biplane/password"]
+        );
+    }
+
+    #[test]
+    fn receiver_rejects_literal_secrets_and_headers_that_would_not_be_sent() {
+        for (text, why) in [
+            ("basic_auth = { user = 'a', password = 'b' }", "is a secret"),
+            ("headers.authorization = 'Bearer x'", "contains a secret"),
+            ("headers.biplane-signature = 'x'", "is set by Biplane itself"),
+            ("headers.content-length = '1'", "is set by Biplane itself"),
+            ("program = ['/bin/true']\nheaders.x-tenant = 'a'", "is only for webhooks"),
+        ] {
+            let said = receiver(text).unwrap_err();
+            assert!(said.contains(why), "{said}");
+        }
+    }
 }

@@ -9,6 +9,7 @@ use hyper::http::response::Parts;
 
 use super::webhook::Address;
 use super::{limits, short};
+use crate::headers::RequestHeaders;
 
 /// The reason why delivery was not confirmed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -44,18 +45,26 @@ impl DeliveryError {
     }
 }
 
-/// Classifies a response. `said` is the start of its body.
-pub(super) fn judge(head: &Parts, said: &str, address: &Address) -> Result<(), DeliveryError> {
+/// Classifies a response. `said` is the start of its body. The secrets of `sent` are redacted from
+/// the error, which every reader of the alarms can see.
+pub(super) fn judge(
+    head: &Parts,
+    said: &str,
+    address: &Address,
+    sent: &RequestHeaders,
+) -> Result<(), DeliveryError> {
     let status = head.status;
     if status.is_success() {
         return Ok(());
     }
-    let words = said.split_whitespace().collect::<Vec<_>>().join(" ");
+    // The ellipsis lets `hide` find a secret that the size limit has cut.
+    let cut = if said.len() >= limits::ANSWER_BYTES { "…" } else { "" };
+    let words = sent.hide(format!("{said}{cut}")).split_whitespace().collect::<Vec<_>>().join(" ");
     let words = if words.is_empty() { words } else { format!(": {words}") };
     let host = address.host_field();
     let why = format!("{host} answers with status {}{words}", status.as_u16());
     if status.is_redirection() {
-        return Err(DeliveryError::Failed(match moved_to(&head.headers, address) {
+        return Err(DeliveryError::Failed(match moved_to(&head.headers, address, sent) {
             Some(to) => format!(
                 "{host} has moved to {to} (status {}): write that address as its `webhook`",
                 status.as_u16()
@@ -72,7 +81,7 @@ pub(super) fn judge(head: &Parts, said: &str, address: &Address) -> Result<(), D
 }
 
 /// Returns the target of a redirect without its query and fragment, which may be secret.
-fn moved_to(fields: &HeaderMap, address: &Address) -> Option<String> {
+fn moved_to(fields: &HeaderMap, address: &Address, sent: &RequestHeaders) -> Option<String> {
     let to = fields.get(LOCATION)?.to_str().ok()?;
     let to = to.split(['?', '#']).next().filter(|to| !to.is_empty())?;
     let scheme = if address.tls { "https" } else { "http" };
@@ -81,7 +90,7 @@ fn moved_to(fields: &HeaderMap, address: &Address) -> Option<String> {
         None if to.contains("://") => to.to_owned(),
         None => format!("{scheme}://{}/{}", address.host_field(), to.trim_start_matches('/')),
     };
-    Some(whole.chars().take(limits::MOVED_CHARS).collect())
+    Some(sent.hide(whole).chars().take(limits::MOVED_CHARS).collect())
 }
 
 /// Parses `Retry-After`, which is seconds or a date (RFC 9110, 10.2.3).
@@ -107,7 +116,12 @@ mod tests {
             answer = answer.header(*name, *value);
         }
         let (head, ()) = answer.body(()).unwrap().into_parts();
-        judge(&head, said, &Address::parse("http://hook.test:81/x").unwrap())
+        judge(
+            &head,
+            said,
+            &Address::parse("http://hook.test:81/x").unwrap(),
+            &RequestHeaders::default(),
+        )
     }
 
     #[test]

@@ -11,6 +11,7 @@ mod format;
 mod preflight;
 mod program;
 mod sign;
+mod time;
 mod webhook;
 
 #[cfg(test)]
@@ -29,7 +30,9 @@ use std::sync::Arc;
 use biplane_kernel::domain::{EventId, NotifyName};
 use biplane_kernel::ledger::{Format, Notify, NotifyKind};
 use rustls::ClientConfig;
+pub use time::TimeSource;
 
+use crate::headers::RequestHeaders;
 use crate::names::Names;
 
 /// Limits of notifications.
@@ -77,12 +80,19 @@ pub struct Local {
     pub tls: Option<Arc<ClientConfig>>,
     /// The program and its arguments.
     pub program: Vec<String>,
+    /// Further headers of a webhook's requests. They replace the format's headers of the same name.
+    pub headers: RequestHeaders,
 }
 
 impl Local {
-    /// Returns the webhook's URL with this node's token substituted. Fails if the node lacks a
+    /// Returns the webhook's address with this node's token substituted. Fails if the node lacks a
     /// secret or a token that the format needs.
-    fn url_for(&self, target: &NotifyName, settings: &Notify, url: &str) -> Result<String, String> {
+    fn address_for(
+        &self,
+        target: &NotifyName,
+        settings: &Notify,
+        url: &str,
+    ) -> Result<Address, String> {
         let lacks = |key: &str| {
             format!(
                 "this node has no {key} for `{target}`: write [notify.{target}] {key} = \"FILE\" in its node.toml"
@@ -95,7 +105,19 @@ impl Local {
         if self.token.is_none() && (format == Format::Pagerduty || url.contains(TOKEN)) {
             return Err(lacks("token"));
         }
-        Ok(url.replace(TOKEN, self.token.as_deref().unwrap_or_default()))
+        // The parse error would quote the URL, and with it the token.
+        Address::parse(&url.replace(TOKEN, self.token.as_deref().unwrap_or_default())).map_err(|_| {
+            format!("the webhook of `{target}` is no URL with this node's token: percent-encode the token in its file")
+        })
+    }
+
+    /// Returns the configured headers, set up to redact the token as well.
+    fn headers_hiding_token(&self) -> RequestHeaders {
+        let mut headers = self.headers.clone();
+        if let Some(token) = &self.token {
+            headers.add_secret(token);
+        }
+        headers
     }
 
     /// Returns the program and its arguments, or fails if none is configured.
@@ -115,6 +137,7 @@ impl fmt::Debug for Local {
             .field("secret", &self.secret.is_some())
             .field("token", &self.token.is_some())
             .field("program", &self.program)
+            .field("headers", &self.headers)
             .finish_non_exhaustive()
     }
 }
@@ -139,12 +162,18 @@ pub struct Notifier {
     /// The defaults for receivers without local settings. Third-party formats need no secret.
     defaults: Arc<Local>,
     names: Names,
+    time: TimeSource,
 }
 
 impl Notifier {
     /// Creates a notifier with this node's local settings for each receiver.
     pub fn new(local: BTreeMap<NotifyName, Local>) -> Self {
-        Self { local: Arc::new(local), defaults: Arc::default(), names: Names::of_system() }
+        Self {
+            local: Arc::new(local),
+            defaults: Arc::default(),
+            names: Names::of_system(),
+            time: TimeSource::default(),
+        }
     }
 
     /// Sets the TLS settings for webhooks that this node's file does not mention.
@@ -159,6 +188,13 @@ impl Notifier {
         Self { names, ..self }
     }
 
+    /// Sets the source of the time for signatures and for the expiry of alerts. With a wrong time,
+    /// receivers would drop every alarm, including the one about the clock.
+    #[must_use]
+    pub fn with_time(self, time: TimeSource) -> Self {
+        Self { time, ..self }
+    }
+
     /// Delivers one notification. Dropping the future cancels the attempt, and kills the program
     /// and its children.
     ///
@@ -169,12 +205,13 @@ impl Notifier {
         match &told.settings.kind {
             NotifyKind::Webhook { url } => {
                 let wording = told.settings.wording(&told.target);
-                let url = local
-                    .url_for(&told.target, &told.settings, url)
+                let address = local
+                    .address_for(&told.target, &told.settings, url)
                     .map_err(DeliveryError::Failed)?;
-                let letter = format::write(&told, &wording, local)
+                let letter = format::write(&told, &wording, local, self.time.now())
                     .map_err(|error| DeliveryError::Failed(short(error)))?;
-                webhook::post(&url, local.tls.clone(), &letter, &self.names)
+                let headers = local.headers_hiding_token();
+                webhook::post(&address, local.tls.clone(), &letter, &headers, &self.names)
                     .await
                     .map_err(DeliveryError::shortened)
             }

@@ -5,8 +5,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use biplane_kernel::domain::{Endpoint, NotifyName};
 use biplane_kernel::ledger::{Notify, NotifyKind};
 
-use super::webhook::{self, Address};
-use super::{Notifier, limits, short};
+use super::{Notifier, limits, short, webhook};
 use crate::names::knock;
 
 /// The reason why this node could not deliver to a receiver.
@@ -44,11 +43,7 @@ impl Notifier {
                 Err(PreflightError::Settings(short(format_args!("`{path}` is not executable"))))
             };
         };
-        let url = local.url_for(target, settings, url).map_err(PreflightError::Settings)?;
-        // The parse error would quote the URL, which may hold the token.
-        let address = Address::parse(&url).map_err(|_| {
-            PreflightError::Settings("its address is no URL with this node's token".to_owned())
-        })?;
+        let address = local.address_for(target, settings, url).map_err(PreflightError::Settings)?;
         if address.tls {
             let handshake = tokio::time::timeout(
                 settings.timeout,

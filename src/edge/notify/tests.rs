@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use biplane_kernel::domain::{BasicAuth, FieldValue, RequestFields};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 
@@ -107,6 +108,47 @@ async fn only_success_status_confirms_delivery() {
     let kind = NotifyKind::Webhook { url: "http://127.0.0.1:1/".to_owned() };
     let why = hook().tell(told(kind)).await.expect_err("nobody listens").to_string();
     assert!(why.starts_with("no connection to 127.0.0.1:1"), "{why}");
+}
+
+#[tokio::test]
+async fn configured_headers_are_sent_and_their_secrets_are_redacted() {
+    let auth = BasicAuth { user: "Aladdin".to_owned(), password_file: "password".to_owned() };
+    let headers = [("x-scope-orgid", "shop"), ("user-agent", "ours")];
+    let headers = headers.map(|(name, text)| (name.to_owned(), FieldValue::Text(text.to_owned())));
+    let fields = RequestFields { headers: headers.into(), basic_auth: Some(auth) };
+    let headers = RequestHeaders::build(&fields, |_| Ok(b"open sesame".to_vec())).unwrap();
+    let notifier = notifier(Local { secret: Some(SECRET.to_vec()), headers, ..Local::default() });
+    let (kind, asked) = receiver(b"HTTP/1.1 401 No\r\n\r\nopen sesame is wrong").await;
+    let why = notifier.tell(told(kind)).await.expect_err("no receipt").to_string();
+    assert!(why.ends_with("status 401: *** is wrong"), "{why}");
+    let asked = asked.await.unwrap();
+    for line in ["authorization: Basic QWxhZGRpbjpvcGVuIHNlc2FtZQ==", "x-scope-orgid: shop"] {
+        assert!(asked.lines().any(|it| it == line), "{asked}");
+    }
+    let agents: Vec<&str> = asked.lines().filter(|it| it.starts_with("user-agent")).collect();
+    assert_eq!(agents, ["user-agent: ours"]);
+}
+
+#[tokio::test]
+async fn errors_never_quote_the_token() {
+    let failure = async |token: &str, answer: String| {
+        let (kind, _asked) = receiver_that(false, answer).await;
+        let NotifyKind::Webhook { url } = kind else { panic!("{kind:?}") };
+        let kind = NotifyKind::Webhook { url: url.replace("hook", TOKEN) };
+        let (secret, token) = (Some(SECRET.to_vec()), Some(token.to_owned()));
+        let notifier = notifier(Local { secret, token, ..Local::default() });
+        let why = notifier.tell(told(kind)).await.expect_err("no receipt").to_string();
+        assert!(!why.contains("hush"), "{why}");
+        why
+    };
+    assert!(failure("hush<hush", String::new()).await.contains("percent-encode the token"));
+    let long = "hush".repeat(40);
+    let echoed = format!("HTTP/1.1 404 No\r\n\r\nCannot POST /{long}");
+    assert!(failure(&long, echoed).await.ends_with("Cannot POST /***"));
+    let cut = format!("HTTP/1.1 404 No\r\n\r\n{}{long}", " ".repeat(limits::ANSWER_BYTES - 10));
+    assert!(failure(&long, cut).await.ends_with("***…"));
+    let moved = format!("HTTP/1.1 308 Moved\r\nlocation: https://new.test/{long}\r\n\r\n");
+    assert!(failure(&long, moved).await.contains("moved to https://new.test/*** ("));
 }
 
 #[tokio::test]

@@ -17,6 +17,7 @@ use tokio_rustls::TlsConnector;
 use super::answer::{DeliveryError, judge};
 use super::format::WebhookRequest;
 use super::limits;
+use crate::headers::RequestHeaders;
 use crate::names::Names;
 use crate::stream::{Stream, request_once};
 
@@ -59,7 +60,9 @@ impl Address {
         };
         let authority = uri.authority().ok_or_else(|| wrong("it names no host"))?;
         if authority.as_str().contains('@') {
-            return Err(wrong("a user or a password does not belong there: the body is signed"));
+            return Err(wrong(
+                "a user or a password does not belong there: a receiver of alarms takes `basic_auth` in node.toml",
+            ));
         }
         let host = authority.host();
         let bare = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
@@ -84,13 +87,13 @@ impl Address {
 }
 
 pub(super) async fn post(
-    url: &str,
+    address: &Address,
     tls: Option<Arc<ClientConfig>>,
     letter: &WebhookRequest,
+    headers: &RequestHeaders,
     names: &Names,
 ) -> Result<(), DeliveryError> {
-    let address = Address::parse(url).map_err(|error| DeliveryError::Failed(error.to_string()))?;
-    exchange(connect(&address, tls, names).await?, &address, letter).await
+    exchange(connect(address, tls, names).await?, address, letter, headers).await
 }
 
 /// Connects, and completes the TLS handshake for an `https` address.
@@ -123,6 +126,7 @@ async fn exchange(
     stream: Stream,
     address: &Address,
     letter: &WebhookRequest,
+    headers: &RequestHeaders,
 ) -> Result<(), DeliveryError> {
     let mut request = Request::post(&address.path)
         .header(HOST, address.host_field())
@@ -132,9 +136,10 @@ async fn exchange(
     for (name, value) in &letter.fields {
         request = request.header(*name, value);
     }
-    let request = request
+    let mut request = request
         .body(Full::new(Bytes::from(letter.body.clone())))
         .map_err(|error| format!("cannot be asked: {error}"))?;
+    request.headers_mut().extend(headers.to_map());
     let broke =
         |error: hyper::Error| format!("the connection to {} broke: {error}", address.host_field());
     let mut options = http1::Builder::new();
@@ -142,7 +147,7 @@ async fn exchange(
     let delivery = request_once(&options, stream, request, |response| async {
         let (head, body) = response.into_parts();
         let said = if head.status.is_success() { String::new() } else { body_prefix(body).await };
-        judge(&head, &said, address)
+        judge(&head, &said, address, headers)
     });
     delivery.await.map_err(broke)?
 }

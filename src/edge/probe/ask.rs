@@ -13,9 +13,8 @@ use tokio::time::Instant;
 use super::exec::Programs;
 use super::files::Files;
 use super::progress::{Collected, Progress, Stage};
-use super::sent::CheckHeaders;
 use super::tls::{Protocol, Tls, Trust};
-use super::{certificate, dns, fault, grpc, http, limits, prometheus};
+use super::{certificate, dns, fault, grpc, http, limits, prometheus, sent};
 use crate::names::{self, Names};
 use crate::stream::Stream;
 
@@ -92,7 +91,7 @@ impl ProbeEnv {
             Some(Err(ProbeFault::TimedOut)) | None => Err(progress.timeout_fault(target, took)),
             Some(outcome) => outcome,
         };
-        let outcome = outcome.map_err(|fault| progress.sent.hide(fault));
+        let outcome = outcome.map_err(|fault| sent::hide(&progress.sent, fault));
         let timings = ProbeTimings { total: took, ..progress.timings };
         ProbeResult { id, began: progress.began, outcome, timings }
     }
@@ -110,7 +109,7 @@ impl ProbeEnv {
             progress.stage = Stage::Target;
             return self.programs.run(endpoint, probe, target.timeout).await;
         }
-        progress.sent = CheckHeaders::read(&self.files, target.kind.fields()).await?;
+        progress.sent = sent::headers(&self.files, target.kind.fields()).await?;
         let trust = match over_tls(&target.kind) {
             Some(tls) => Some(self.tls.trust(&self.files, tls.verify, target.kind.ca()).await?),
             None => None,
@@ -209,7 +208,7 @@ async fn run_protocol(
     progress: &mut Progress,
 ) -> Result<(), ProbeFault> {
     let endpoint = &target.endpoint;
-    let headers = progress.sent.headers.clone();
+    let headers = progress.sent.to_map();
     let how = (http2, &headers);
     match &target.kind {
         ProbeKind::Http(probe) => http::ask(stream, endpoint, probe, how, progress).await,

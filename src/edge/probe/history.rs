@@ -18,7 +18,8 @@ use tokio::time::Instant;
 use tokio_rustls::TlsConnector;
 
 use super::http::authority;
-use super::prometheus::escaped;
+use super::prometheus::may_be_partial;
+use crate::headers::{RequestHeaders, escaped};
 use crate::names::{Names, Unconnected};
 use crate::stream::{Stream, request_once};
 
@@ -40,10 +41,19 @@ pub struct RangeSeries {
     pub values: Vec<(f64, String)>,
 }
 
+/// The result of a range query.
+#[derive(Clone, Debug, PartialEq)]
+pub struct RangeResult {
+    pub series: Vec<RangeSeries>,
+    /// The server's reason why series or values may be missing.
+    pub warning: Option<String>,
+}
+
 #[derive(Deserialize)]
 struct RangeResponse {
     #[serde(default)]
     error: String,
+    warnings: Option<Vec<String>>,
     data: Option<Data>,
 }
 
@@ -61,6 +71,7 @@ pub struct History {
     prefix: String,
     tls: Option<Arc<ClientConfig>>,
     token: Option<String>,
+    headers: RequestHeaders,
     names: Names,
 }
 
@@ -127,7 +138,23 @@ impl History {
         let endpoint = Endpoint { host: at.host().trim_matches(['[', ']']).to_owned(), port };
         let path = uri.path().trim_end_matches('/');
         let prefix = path.rsplit_once("/api/v1").map_or(path, |(prefix, _)| prefix).to_owned();
-        Ok(Self { endpoint, https, prefix, tls, token, names: Names::of_system() })
+        let headers = RequestHeaders::default();
+        Ok(Self { endpoint, https, prefix, tls, token, headers, names: Names::of_system() })
+    }
+
+    /// Sets the headers that are sent with each query.
+    #[must_use]
+    pub fn with_headers(self, headers: RequestHeaders) -> Self {
+        Self { headers, ..self }
+    }
+
+    /// Shortens a text from the server, and redacts the credentials from it.
+    fn quote(&self, text: String) -> String {
+        let mut sent = self.headers.clone();
+        if let Some(token) = &self.token {
+            sent.add_secret(token);
+        }
+        super::fault::short(sent.hide(text))
     }
 
     /// Runs a query over a range of Unix seconds, with one value every `step` seconds.
@@ -139,7 +166,7 @@ impl History {
         query: &str,
         seconds: RangeInclusive<u64>,
         step: u64,
-    ) -> Result<Vec<RangeSeries>, HistoryError> {
+    ) -> Result<RangeResult, HistoryError> {
         let (prefix, query, (start, end)) = (&self.prefix, escaped(query), seconds.into_inner());
         let target = format!(
             "{prefix}/api/v1/query_range?query={query}&start={start}&end={end}&step={step}"
@@ -147,9 +174,12 @@ impl History {
         let (status, body) = (tokio::time::timeout(QUERY_TIMEOUT, self.get(&target)).await)
             .map_err(|_| HistoryError::TimedOut)??;
         match read_json::<RangeResponse>(&body) {
-            Ok(RangeResponse { data: Some(data), .. }) if status == 200 => Ok(data.result),
+            Ok(RangeResponse { data: Some(data), warnings, .. }) if status == 200 => {
+                let warning = warnings.into_iter().flatten().find(|it| may_be_partial(it));
+                Ok(RangeResult { series: data.result, warning: warning.map(|it| self.quote(it)) })
+            }
             Ok(RangeResponse { error, .. }) if !error.is_empty() => {
-                Err(HistoryError::Rejected(super::fault::short(error)))
+                Err(HistoryError::Rejected(self.quote(error)))
             }
             _ if status == 200 => Err(HistoryError::NotPrometheus),
             _ => Err(HistoryError::Status(status)),
@@ -182,7 +212,8 @@ impl History {
         if let Some(token) = &self.token {
             request = request.header(AUTHORIZATION, format!("Bearer {token}"));
         }
-        let request = request.body(Full::<Bytes>::default()).map_err(HistoryError::Request)?;
+        let mut request = request.body(Full::<Bytes>::default()).map_err(HistoryError::Request)?;
+        request.headers_mut().extend(self.headers.to_map());
         let options = http1::Builder::new();
         let answer = request_once(&options, stream, request, |response| async {
             let (head, body) = response.into_parts();

@@ -28,7 +28,7 @@ mod travel;
 mod verify;
 
 pub use exec::{HookError, Programs};
-pub use history::{History, HistoryError, RangeSeries};
+pub use history::{History, HistoryError, RangeResult, RangeSeries};
 pub use path::{PathConnection, PathProber, local_addresses, unconnected};
 pub use runner::{Checks, FrontDoorError, ProbeRunner, ProbeSettings};
 

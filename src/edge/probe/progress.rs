@@ -7,8 +7,8 @@ use biplane_kernel::domain::{MetricSample, Moment, ProbeFault, ProbeTarget, Prob
 
 use super::fault::short;
 use super::limits;
-use super::sent::CheckHeaders;
 use super::travel::Travel;
+use crate::headers::RequestHeaders;
 
 /// The step that a probe is waiting for.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -44,7 +44,7 @@ pub(super) struct Progress {
     pub(super) stage: Stage,
     pub(super) travel: Travel,
     /// The headers to send, and the secrets to redact if the target echoes them.
-    pub(super) sent: CheckHeaders,
+    pub(super) sent: RequestHeaders,
     /// Set if the target responded in HTTP/2 to an HTTP/1.1 request.
     pub(super) in_http2: bool,
     /// Set for a query of the plane comparison, whose samples are collected here instead of
@@ -57,7 +57,7 @@ impl Progress {
         let timings = ProbeTimings::default();
         let stage = Stage::default();
         let travel = Travel::default();
-        let sent = CheckHeaders::default();
+        let sent = RequestHeaders::default();
         Self { began, timings, stage, travel, sent, in_http2: false, collected: None }
     }
 

@@ -2,10 +2,10 @@
 //! bounds.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use biplane_kernel::domain::{Endpoint, MetricSample, ProbeFault, PrometheusProbe};
 use hyper::header::HeaderMap;
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 use serde_json::Value;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -14,6 +14,7 @@ use super::fault::short;
 use super::http;
 use super::http::{GetRequest, Head};
 use super::progress::Progress;
+use crate::headers::escaped;
 
 /// The fields of a Prometheus response that the probe uses.
 #[derive(Deserialize)]
@@ -24,7 +25,22 @@ struct InstantResponse {
     error_type: String,
     #[serde(default)]
     error: String,
+    /// A federated store, such as Thanos, says here which parts of it did not answer.
+    warnings: Option<Vec<String>>,
     data: Option<Data>,
+}
+
+/// The result of an instant query.
+struct Answer {
+    samples: Vec<Sample>,
+    /// The server's reason why samples may be missing.
+    warning: Option<String>,
+}
+
+/// Returns whether a warning may mean that data is missing. Prometheus begins its remarks about the
+/// query itself, such as "metric might not be a counter", with `PromQL`.
+pub(super) fn may_be_partial(warning: &str) -> bool {
+    !warning.starts_with("PromQL ")
 }
 
 #[derive(Deserialize)]
@@ -60,7 +76,8 @@ pub(super) async fn ask<S>(
 where
     S: AsyncRead + AsyncWrite + Unpin,
 {
-    let target = format!("{}?query={}", probe.path, escaped(&probe.query));
+    let separator = if probe.path.contains('?') { '&' } else { '?' };
+    let target = format!("{}{separator}query={}", probe.path, escaped(&probe.query));
     let authority = http::authority(endpoint, &probe.host, probe.tls);
     let question =
         GetRequest { target: &target, authority: &authority, tls: probe.tls, http2, headers };
@@ -75,8 +92,15 @@ where
         let what = format!("more than {most} KiB of samples: let the query sum them up");
         return Err(ProbeFault::WrongAnswer(what));
     }
-    let samples = read(status, &body.text)?;
-    let Some(collected) = &mut progress.collected else { return judge_samples(probe, &samples) };
+    let Answer { samples, warning } = read(status, &body.text)?;
+    let warning = warning.map(|warning| short(progress.sent.hide(warning)));
+    let Some(collected) = &mut progress.collected else {
+        return with_warning(judge_samples(probe, &samples), warning, endpoint);
+    };
+    if let Some(warning) = warning {
+        // Missing samples would look like a change of load or of failures on one plane.
+        return wrong(format_args!("the result may be partial: {warning}"));
+    }
     let labelled = |sample: &Sample| MetricSample {
         labels: collected
             .labels
@@ -88,6 +112,31 @@ where
     Ok(())
 }
 
+/// Adds the server's warning to a failure, or logs it if the check has passed.
+///
+/// The outcome stands. A store that spans both planes warns when one of them is lost, so discarding
+/// partial results would block the failover.
+fn with_warning(
+    outcome: Result<(), ProbeFault>,
+    warning: Option<String>,
+    server: &Endpoint,
+) -> Result<(), ProbeFault> {
+    static PASSED: AtomicU64 = AtomicU64::new(0);
+    match (outcome, warning) {
+        (Err(ProbeFault::WrongAnswer(why)), Some(warning)) => {
+            wrong(format_args!("{why}; the result may be partial: {warning}"))
+        }
+        (Ok(()), Some(warning)) => {
+            let so_far = PASSED.fetch_add(1, Ordering::Relaxed) + 1;
+            if so_far.is_power_of_two() {
+                tracing::warn!(%server, so_far, "a check passed on a result that may be partial: {warning}");
+            }
+            Ok(())
+        }
+        (outcome, _) => outcome,
+    }
+}
+
 /// Parses a value into millionths. Returns `None` if it is negative or not finite; the median of
 /// zero requests, for example, is NaN.
 #[expect(clippy::float_arithmetic, reason = "Prometheus values are floats")]
@@ -96,18 +145,11 @@ fn millionths(text: &str) -> Option<u64> {
     Some((value * 1e6).round() as u64)
 }
 
-/// Percent-encodes every byte except letters, digits and `-._~` (RFC 3986, section 2.1).
-pub(super) fn escaped(text: &str) -> String {
-    const RESERVED: &AsciiSet =
-        &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
-    utf8_percent_encode(text, RESERVED).to_string()
-}
-
 fn wrong<T>(what: impl ToString) -> Result<T, ProbeFault> {
     Err(ProbeFault::WrongAnswer(short(what)))
 }
 
-fn read(status: u16, body: &[u8]) -> Result<Vec<Sample>, ProbeFault> {
+fn read(status: u16, body: &[u8]) -> Result<Answer, ProbeFault> {
     let answer: InstantResponse = match serde_json::from_slice(body) {
         Ok(answer) => answer,
         Err(_) if status != 200 => return wrong(format_args!("status {status}, not 200")),
@@ -123,7 +165,8 @@ fn read(status: u16, body: &[u8]) -> Result<Vec<Sample>, ProbeFault> {
         let error = answer.error;
         return wrong(format_args!("status {status}, {}: {kind}: {error}", answer.status));
     };
-    samples(data)
+    let warning = answer.warnings.into_iter().flatten().find(|warning| may_be_partial(warning));
+    Ok(Answer { samples: samples(data)?, warning })
 }
 
 fn samples(data: Data) -> Result<Vec<Sample>, ProbeFault> {

@@ -16,14 +16,7 @@ use super::fault::{self, short};
 use super::files::{FilePurpose, Files};
 use super::limits;
 use super::verify::{AnyCertificate, Authorities};
-
-/// The locations of the system's CA bundle on common distributions.
-const SYSTEM_ROOTS: [&str; 4] = [
-    "/etc/ssl/certs/ca-certificates.crt",
-    "/etc/pki/tls/certs/ca-bundle.crt",
-    "/etc/ssl/ca-bundle.pem",
-    "/etc/ssl/cert.pem",
-];
+use crate::identity::SYSTEM_ROOTS;
 
 /// The application protocols to offer by ALPN (RFC 7301).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

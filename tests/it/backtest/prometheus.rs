@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 use std::fs;
+use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpListener;
 use std::path::Path;
 use std::process::Command;
@@ -157,4 +158,52 @@ fn history_is_read_from_prometheus_in_pages() {
     let secret = refusal(&["--prometheus", &url.replace("//", "//me:hush@"), "--query", "up"], 2);
     assert!(secret.contains("password") && !secret.contains("hush"), "{secret}");
     process.kill();
+}
+
+/// Starts a server that, like a federated store with tenants, demands these header lines and warns
+/// that its result is partial. Returns its URL.
+fn partial_store(demands: &'static [&'static str]) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    let values: Vec<Value> = (0..90).map(|step| json!([START + step * 60, "1"])).collect();
+    let data = json!({ "resultType": "matrix", "result": [{ "metric": {}, "values": values }] });
+    let body = json!({ "status": "success", "warnings": ["store west is down"], "data": data });
+    std::thread::spawn(move || {
+        for mut stream in listener.incoming().map_while(Result::ok) {
+            let lines = BufReader::new(&stream).lines().map_while(Result::ok);
+            let head: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
+            let known = demands.iter().all(|due| head.iter().any(|line| line == due));
+            let (status, body) = if known { (200, body.to_string()) } else { (401, String::new()) };
+            let length = body.len();
+            write!(stream, "HTTP/1.1 {status} X\r\ncontent-length: {length}\r\n\r\n{body}")
+                .unwrap();
+        }
+    });
+    url
+}
+
+#[test]
+fn login_and_headers_are_sent_and_a_partial_result_is_noted() {
+    let url = partial_store(&[
+        "authorization: Basic QWxhZGRpbjpvcGVuIHNlc2FtZQ==",
+        "x-scope-orgid: shop",
+        "x-api-key: open sesame",
+    ]);
+    let dir = tempfile::tempdir().unwrap();
+    let secret = dir.path().join("secret").display().to_string();
+    fs::write(&secret, "\u{feff}open sesame\r\n").unwrap();
+    let key = format!("X-Api-Key={secret}");
+    let end = (START + 89 * 60).to_string();
+    let query =
+        ["--prometheus", &url, "--query", "up", "--step", "1m", "--from", "89m", "--to", &end];
+    let login = ["--user", "Aladdin", "--password-file", &secret];
+    let headers = ["--header", "X-Scope-OrgID: shop", "--header-file", &key];
+    let said = report(&[&query[..], &login, &headers].concat());
+    assert!(said["notes"].to_string().contains("The server warns: store west is down"), "{said}");
+
+    assert!(refusal(&[&query[..], &login].concat(), 1).contains("401"));
+    let twice = [&query[..], &login, &["--header", "Authorization=x"]].concat();
+    assert!(refusal(&twice, 2).contains("two options"));
+    assert!(refusal(&[&query[..], &login[..2]].concat(), 2).contains("--password-file"));
+    assert!(refusal(&["history.csv", "--header", "a=b"], 2).contains("cannot be used with"));
 }

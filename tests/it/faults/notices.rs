@@ -3,6 +3,7 @@
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::path::Path;
 use std::process::{Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Instant;
@@ -171,27 +172,57 @@ fn active(address: SocketAddr) -> Result<Vec<String>, String> {
     Ok(alerts.iter().filter_map(name).collect())
 }
 
-#[test]
-#[ignore = "needs prometheus-alertmanager"]
-fn real_alertmanager_receives_alarm_and_its_resolution() {
+/// Starts a real Alertmanager with its files in `dir`, and with these settings of its web server.
+fn alertmanager(dir: &Path, web_settings: &str) -> (Running, SocketAddr) {
     const PROGRAM: &str = "prometheus-alertmanager";
     crate::process::require_programs(&[PROGRAM]);
-    let _turn = alone();
     let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
-    let dir = tempfile::tempdir().unwrap();
-    let file = dir.path().join("alertmanager.yml");
+    let (file, web_file) = (dir.join("alertmanager.yml"), dir.join("web.yml"));
     std::fs::write(&file, "route: { receiver: nobody }\nreceivers: [{ name: nobody }]\n").unwrap();
+    std::fs::write(&web_file, web_settings).unwrap();
     // `--pdeathsig` kills Alertmanager with the thread that started it, even if the tests are
     // killed.
     let mut command = Command::new("setpriv");
     command
         .args(["--pdeathsig", "KILL", PROGRAM, "--config.file"])
         .arg(&file)
-        .arg(format!("--storage.path={}", dir.path().display()))
+        .arg(format!("--web.config.file={}", web_file.display()))
+        .arg(format!("--storage.path={}", dir.display()))
         .arg(format!("--web.listen-address={address}"))
         .arg("--cluster.listen-address=")
         .stdout(Stdio::null());
-    let _alertmanager = Running::start(&mut command);
+    let process = Running::start(&mut command);
+    until(LIMIT, || TcpStream::connect(address).map(drop).map_err(|error| error.to_string()));
+    (process, address)
+}
+
+#[test]
+#[ignore = "needs prometheus-alertmanager"]
+fn real_alertmanager_with_basic_authentication_accepts_only_the_right_password() {
+    // The bcrypt hash of "open sesame".
+    const USERS: &str = "basic_auth_users: { biplane: '$2b$04$lD7DbqZvxUUZEAyg64DrgubDGbKwaohexf6XxG13vNMlb/gmmgqFe' }";
+    let _turn = alone();
+    let dir = tempfile::tempdir().unwrap();
+    let (_alertmanager, address) = alertmanager(dir.path(), USERS);
+    let receiver = format!("\n[notify.am]\nwebhook = 'http://{address}/api/v2/alerts'\n");
+    let world = World::steady_of(|text| text + &receiver);
+    let node = world.file("a/node.toml");
+    let login = "[notify.am]\nbasic_auth = { user = 'biplane', password = { file = 'password' } }";
+    writeln!(std::fs::File::options().append(true).open(&node).unwrap(), "{login}").unwrap();
+    for (password, exit, words) in [("wrong", 1, "401"), ("open sesame\r\n", 0, "accepted")] {
+        std::fs::write(world.file("a/password"), password).unwrap();
+        let (code, said) =
+            world.biplane(&["notify", "test", "am", "--node", node.to_str().unwrap()]);
+        assert!(code == Some(exit) && said.contains(words), "{said}");
+    }
+}
+
+#[test]
+#[ignore = "needs prometheus-alertmanager"]
+fn real_alertmanager_receives_alarm_and_its_resolution() {
+    let _turn = alone();
+    let dir = tempfile::tempdir().unwrap();
+    let (_alertmanager, address) = alertmanager(dir.path(), "{}");
     until(LIMIT, || active(address).map(drop));
     let url = format!("http://{address}/api/v2/alerts");
     let mut world = cluster_with_webhooks(&[("alertmanager", url)], "ask");

@@ -12,9 +12,7 @@ mod tests;
 
 pub use template::{TemplateError, check as check_template};
 
-use std::time::{SystemTime, UNIX_EPOCH};
-
-use biplane_kernel::domain::{WallTime, whole_ms};
+use biplane_kernel::domain::WallTime;
 use biplane_kernel::ledger::{Format, Wording};
 use message::Bundle;
 use serde_json::Value;
@@ -40,9 +38,8 @@ pub(super) fn write(
     told: &Notification,
     wording: &Wording,
     local: &Local,
+    wall: WallTime,
 ) -> Result<WebhookRequest, String> {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    let wall = WallTime(whole_ms(now));
     let token = local.token.as_deref();
     let bundle = || Bundle::read(&told.body);
     let mut fields = Vec::new();
@@ -65,7 +62,7 @@ pub(super) fn write(
     };
     fields.push(("Biplane-Notice", told.id.map(|id| id.to_string()).unwrap_or_default()));
     if let Some(secret) = &local.secret {
-        let signature = sign::signature(secret, now.as_secs(), body.as_bytes());
+        let signature = sign::signature(secret, wall.0 / 1_000, body.as_bytes());
         fields.push(("Biplane-Signature", signature));
     }
     Ok(WebhookRequest { content_type, fields, body })

@@ -34,7 +34,22 @@ fn letter(name: &str, format: Option<Format>, body: &Value) -> WebhookRequest {
     let wording = settings.wording(&target);
     let told = Notification { target, settings, id: None, body: body.to_string() };
     let local = Local { token: Some("k".repeat(32)), ..Local::default() };
-    write(&told, &wording, &local).unwrap()
+    write(&told, &wording, &local, crate::notify::TimeSource::default().now()).unwrap()
+}
+
+#[test]
+fn signature_and_expiry_of_alerts_use_the_given_time() {
+    let kind = NotifyKind::Webhook { url: "http://192.0.2.1/".to_owned() };
+    let format = Some(Format::Alertmanager);
+    let settings = Notify { kind, format, timeout: EVERY, alive: None, console: None };
+    let target = NotifyName::new("ops").unwrap();
+    let wording = settings.wording(&target);
+    let body = bundle(&[message(Phase::Raised, "clock", "wrong")]).to_string();
+    let told = Notification { target, settings, id: None, body };
+    let local = Local { secret: Some(vec![1; 32]), ..Local::default() };
+    let sent = write(&told, &wording, &local, WallTime(4_000_000_000_000)).unwrap();
+    assert!(sent.body.contains(r#""endsAt":"2096-"#), "{}", sent.body);
+    assert!(sent.fields.iter().any(|(_, value)| value.starts_with("t=4000000000,")));
 }
 
 fn posted(format: Format, body: &Value) -> Value {

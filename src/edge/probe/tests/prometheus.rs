@@ -130,3 +130,40 @@ async fn invalid_or_oversized_prometheus_response_fails_with_reason() {
     let ended = tokio::time::timeout(Duration::from_secs(5), flood).await;
     assert!(ended.is_ok(), "the probe's socket was closed");
 }
+
+#[tokio::test]
+async fn warning_of_partial_result_is_quoted_in_a_failure_and_changes_no_outcome() {
+    let mut probing = probing();
+    let mut outcome = async |warning: &str, above: &str| {
+        let data = r#""data":{"resultType":"scalar","result":[1,"1"]}"#;
+        let body = format!(r#"{{"status":"success","warnings":["{warning}"],{data}}}"#);
+        probing.ask(server(ok_with(&body)).await, ProbeKind::Prometheus(query(above, ""))).await
+    };
+    assert_eq!(outcome("store east is down", "0").await, Ok(()));
+    let partial = "the query is 1, not above 2; the result may be partial: store east is down";
+    assert_eq!(wrong(outcome("store east is down", "2").await), partial);
+    let remark = "PromQL info: metric might not be a counter";
+    assert_eq!(wrong(outcome(remark, "2").await), "the query is 1, not above 2");
+}
+
+#[tokio::test]
+async fn query_is_added_to_the_parameters_of_the_path() {
+    let (listener, address) = listen().await;
+    let probing = probing();
+    let path = "/api/v1/query?partial_response=false".to_owned();
+    probing.start(at(address), ProbeKind::Prometheus(PrometheusProbe { path, ..query("0", "") }));
+    let request = read_request(&mut listener.accept().await.expect("a probe").0).await;
+    assert!(request.starts_with("GET /api/v1/query?partial_response=false&query=sum"), "{request}");
+}
+
+#[tokio::test]
+async fn plane_comparison_gets_no_samples_of_a_partial_result() {
+    let data = r#""data":{"resultType":"scalar","result":[1,"1"]}"#;
+    let body = format!(r#"{{"status":"success","warnings":["store east is down"],{data}}}"#);
+    let endpoint = at(server(ok_with(&body)).await);
+    let kind = ProbeKind::Prometheus(query("", ""));
+    let target = ProbeTarget { endpoint, kind, timeout: TIMEOUT };
+    let probing = probing();
+    let samples = probing.runner.checks().query(target, Default::default()).await;
+    assert_eq!(wrong(samples.map(drop)), "the result may be partial: store east is down");
+}
